@@ -63,6 +63,8 @@ struct member_health health_judge(const struct member_signs *member, const struc
 
 /* True if the group can rely on the member when another one fails. */
 static inline bool health_is_dependable(struct member_health h) { return h.stores && h.has_room && h.reads; }
+/* True if a learner may get a vote. A full or slow member still helps to commit. */
+static inline bool health_may_vote(struct member_health h) { return h.stores && h.reads; }
 /* True if a group refuses growth: the members with room are no majority, but would be one with the full ones. */
 static inline bool health_lacks_room(unsigned voters, unsigned with_room, unsigned full)
 {

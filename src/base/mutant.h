@@ -264,6 +264,8 @@
     X(mark_not_loaded,       "V15: a shard that is loaded forgets that it has marks")                            \
     X(second_machine_votes,  "P80: a member gets its vote alone, and makes the number even")                     \
     X(two_voters_rest,       "P80: an even number of voters stays")                                              \
+    X(second_copy_on_machine, "P93: a successor is chosen on the machine of another member")                     \
+    X(successor_votes_beside, "P93: a successor gets its vote before its predecessor on that machine loses one") \
     X(heals_heard_member,    "P81: a member that its group hears is replaced")                                   \
     X(outage_counted,        "P81: silence counts while a group has no majority")                                \
     X(silence_forgotten,     "P81: a new leader counts silence from zero")                                       \

@@ -76,6 +76,14 @@ struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id)
     return (struct ctrl_member *)ctrl_member_find(m->all, *m->n, id);
 }
 
+void ctrl_members_take_node(const struct ctrl *c, const struct ctrl_members *all, struct ctrl_member *m, const struct ctrl_command *k)
+{
+    struct ctrl_member *old = m->replaces ? ctrl_members_find(all, m->replaces) : NULL;
+    m->node = k->node;
+    if (old && k->shares_machine && c->view.format >= FORMAT_HEALTH)
+        m->shares_machine = old->shares_machine = true;
+}
+
 void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m)
 {
     if (m->group)
@@ -150,7 +158,7 @@ void ctrl_apply_bind(struct ctrl *c, const struct ctrl_command *k, struct ctrl_r
     bind_check(c, k, &all, m, r);
     if (r->err)
         return;
-    m->node = k->node;
+    ctrl_members_take_node(c, &all, m, k);
     machines_node_bound(c, k->node);
     if (all.group)
         all.group->founded = group_all_bound(all.group);

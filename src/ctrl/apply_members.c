@@ -140,8 +140,18 @@ void ctrl_apply_add_member(struct ctrl *c, const struct ctrl_command *k, struct 
         machines_group_edited(c, k->gid);
 }
 
+/* A group has one replacement at a time, and so at most one pair of members with `shares_machine`. */
+static void end_pair(const struct ctrl_members *all, const struct ctrl_member *m)
+{
+    if (!m->shares_machine)
+        return;
+    for (unsigned i = 0; i < *all->n; i++)
+        all->all[i].shares_machine = false;
+}
+
 static void member_drop(const struct ctrl_members *all, struct ctrl_member *m)
 {
+    end_pair(all, m);
     array_remove(all->all, all->n, sizeof(*all->all), (unsigned)(m - all->all));
     memset(&all->all[*all->n], 0, sizeof(*all->all));
 }
@@ -226,6 +236,7 @@ void ctrl_apply_keep_member(struct ctrl *c, const struct ctrl_command *k, struct
     if (r->err)
         return;
     m->state = CTRL_MEMBER_JOINING;
+    end_pair(&all, m); /* The administrator wants both members, so both get a vote. */
     machines_reactivate(c, m->node);
     machines_group_edited(c, k->gid);
     wish_recorded(c, &all, r);

@@ -63,6 +63,8 @@ struct ctrl_member {
     char addr[ADDR_BYTES_MAX];
     bool non_voter;                /* JOINING: it copies, and has no vote until this is cleared (P80). Since FORMAT_MACHINES */
     bool unsound;                  /* It is damaged, differs or is disputed (V14). Since FORMAT_PAGES */
+    bool shares_machine;           /* Set on a member and its successor on another node of its machine, until one of the two
+                                      is gone. Only one of them votes at a time (P93). Since FORMAT_HEALTH */
 };
 struct ctrl_group {
     uint64_t gid, incarnation;
@@ -201,8 +203,12 @@ struct ctrl_command {
     const struct ctrl_join_group *groups;
     unsigned n_gids;
     const uint64_t *gids;
-    uint64_t gid, member, node, cluster;
+    uint64_t gid, member, node;
     union { /* The operation selects one member of each union. */
+        uint64_t cluster;
+        uint64_t shares_machine; /* CTRL_BIND, MACHINES_ADD_MEMBER. 1: `node` is on the machine of the replaced member. */
+    };
+    union {
         uint64_t incarnation, next_epoch;
     };
     union {

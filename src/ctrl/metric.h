@@ -75,7 +75,8 @@ enum ctrl_metric_label {
     X(DISK_WAIT_READS, gauge,   PRIVATE, NULL, NULL) \
     X(DISK_WRITE_MIN,  gauge,   PRIVATE, NULL, NULL) \
     X(DISK_WRITE_MAX,  gauge,   PRIVATE, NULL, NULL) \
-    X(COPY_MUST_GO,    gauge,   NONE,    "rgkv_replica_copy_must_go", "1: the member ran full, and can only come back if its copy is deleted.")
+    X(COPY_MUST_GO,    gauge,   NONE,    "rgkv_replica_copy_must_go", "1: the member ran full, and can only come back if its copy is deleted.") \
+    X(MACHINE_ID,      gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -110,6 +110,8 @@ struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id)
 void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m); /* their row; the view has changed */
 /* A new member that joins, perhaps in the place of another; or NULL and a refusal. */
 struct ctrl_member *ctrl_members_add(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces, struct ctrl_result *r);
+/* Gives the member the node of `k`, a CTRL_BIND or MACHINES_ADD_MEMBER. The caller stores the members. */
+void ctrl_members_take_node(const struct ctrl *c, const struct ctrl_members *all, struct ctrl_member *m, const struct ctrl_command *k);
 void ctrl_members_remove(struct ctrl *c, const struct ctrl_members *all, uint64_t id, struct ctrl_result *r); /* it leaves; or refuses */
 void ctrl_bury_later(struct ctrl *c, const struct ctrl_tombstone *t);
 

@@ -7,6 +7,7 @@
 #include "server/disk.h"
 #include "server/key_list.h"
 #include "server/key_token.h"
+#include "server/machine_id.h"
 #include "server/memory_limit.h"
 #include "loop/lag.h"
 #include "loop/line_limit.h"
@@ -507,6 +508,7 @@ static enum rgkv_err start_node(struct server *s, const struct server_options *o
     memcpy(n.addr, s->advertise, sizeof(n.addr));
     memcpy(s->version, n.version, sizeof(s->version));
     (void)gethostname(n.host, sizeof(n.host));
+    n.machine_id = machine_id(n.host);
     n.seed = clock_random();
     n.boot = clock_random();
     n.now_us = clock_now_us();

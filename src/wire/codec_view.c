@@ -216,13 +216,19 @@ static unsigned recoveries_sent(const struct ctrl_view *v)
 /* So do the non-voters of a group, after the recoveries: the group, this mark, and a bit for each place in its list of members. */
 #define MARK_NON_VOTERS 0x6e6f6e766f746572ull
 #define MARK_UNSOUND 0x756e736f756e6420ull /* The unsound members follow in the same way. */
+#define MARK_SHARES_MACHINE 0x73686172696e6720ull /* These come after the founding format, where 0.13.0 expects no more marks. */
+
+static bool has_mark(const struct ctrl_member *m, uint64_t mark)
+{
+    return mark == MARK_SHARES_MACHINE ? m->shares_machine : mark == MARK_UNSOUND ? m->unsound : m->non_voter;
+}
 
 static struct ctrl_tombstone marked_at(const struct ctrl_view *v, uint64_t mark, unsigned at)
 {
     const struct ctrl_member *members = at ? v->groups[at - 1].members : v->controllers;
     struct ctrl_tombstone t = {.gid = at ? v->groups[at - 1].gid : 0, .incarnation = mark};
     for (unsigned i = 0; i < (at ? v->groups[at - 1].n : v->n_controllers); i++)
-        t.member |= (uint64_t)(mark == MARK_UNSOUND ? members[i].unsound : members[i].non_voter) << i;
+        t.member |= (uint64_t)has_mark(&members[i], mark) << i;
     return t;
 }
 
@@ -250,10 +256,18 @@ static unsigned non_voters_sent(const struct ctrl_view *v)
     return MIN(groups_marked(v, MARK_NON_VOTERS), room);
 }
 
-static unsigned marks_sent(const struct ctrl_view *v)
+static unsigned older_marks_sent(const struct ctrl_view *v)
 {
     return recoveries_sent(v) + non_voters_sent(v) + unsound_sent(v) + founding_sent(v);
 }
+
+/* A pair whose mark has no room votes together for a moment, which loses no data. */
+static unsigned sharers_sent(const struct ctrl_view *v)
+{
+    return MIN(groups_marked(v, MARK_SHARES_MACHINE), VIEW_TOMBSTONES_MAX - older_marks_sent(v));
+}
+
+static unsigned marks_sent(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v); }
 
 /* Tombstones over the limit wait until earlier ones were buried: nothing relies on seeing all. */
 static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - marks_sent(v)); }
@@ -338,6 +352,7 @@ static void put_view(struct body_out *o, const struct ctrl_view *v, const struct
     put_marked(o, v, MARK_UNSOUND, unsound_sent(v));
     if (founding_sent(v))
         put_tombstone(o, &(struct ctrl_tombstone){.incarnation = MARK_FOUNDING, .member = v->founding_format});
+    put_marked(o, v, MARK_SHARES_MACHINE, sharers_sent(v));
     for (unsigned i = 0, n = tombstones_sent(v); i < n; i++)
         put_tombstone(o, &v->tombstones[i]);
 }
@@ -441,7 +456,7 @@ static bool take_marked(struct body_in *in, struct ctrl_view *v, uint64_t mark, 
     in_refuse(in, !t->member || t->member >> n);
     for (unsigned i = 0; i < n; i++) {
         struct ctrl_member *m = &(g ? g->members : v->controllers)[i];
-        *(mark == MARK_UNSOUND ? &m->unsound : &m->non_voter) = t->member >> i & 1;
+        *(mark == MARK_SHARES_MACHINE ? &m->shares_machine : mark == MARK_UNSOUND ? &m->unsound : &m->non_voter) = t->member >> i & 1;
     }
     return true;
 }
@@ -476,6 +491,7 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
         v->tombstones++;
         v->n_tombstones--;
     }
+    take_all_marked(in, v, MARK_SHARES_MACHINE);
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

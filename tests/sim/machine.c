@@ -413,6 +413,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     memcpy(o.addr, m->addr, sizeof(o.addr));
     if (s->host_names)
         snprintf(o.host, sizeof(o.host), "host%u", m->index);
+    o.machine_id = m->host ? (uint64_t)m->host_boots << 32 | m->host : 0;
     o.avoid_leading = m->avoids_leading && format >= FORMAT_REPORTS;
     for (unsigned i = 0; i < s->n_controllers; i++)
         memcpy(o.controllers[i], s->machines[i].addr, ADDR_BYTES_MAX);

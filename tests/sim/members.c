@@ -343,6 +343,36 @@ static void check_in_force(struct sim *s, const struct node_replica_info *i, con
                  at);
 }
 
+static unsigned host_of(const struct sim *s, uint64_t node)
+{
+    for (unsigned i = 0; i < s->n_machines; i++)
+        if (s->machines[i].id == node)
+            return s->machines[i].host;
+    return 0;
+}
+
+static bool on_one_machine(const struct sim *s, const struct raft_member *a, const struct raft_member *b)
+{
+    if (a->node == b->node || (members_wiped(s, b->node) && !strcmp(a->addr, b->addr)))
+        return true;
+    return !s->members.hosts_may_double && host_of(s, a->node) && host_of(s, a->node) == host_of(s, b->node);
+}
+
+/* No member gets a vote beside another voter of its machine (P93). A group's only voter cannot lose its vote first. */
+static void check_new_votes(struct sim *s, const struct sim_config *before, const struct raft_config *now)
+{
+    if (!s->members.health_version || now->wish < s->members.health_version || raft_config_voters(&before->config) < 2)
+        return;
+    ARRAY_FOR_EACH(const struct raft_member, m, now->members, now->n) {
+        if (!m->voter || raft_config_has_voter(&before->config, m->id))
+            continue;
+        ARRAY_FOR_EACH(const struct raft_member, other, now->members, now->n)
+            if (other != m && other->voter && on_one_machine(s, m, other))
+                sim_fail(s, "group %" PRIu64 ": member %" PRIu64 " gets a vote beside member %" PRIu64 " on one machine", before->gid, m->id,
+                         other->id);
+    }
+}
+
 static void note_config(struct sim *s, const struct node_replica_info *i, const struct raft_status *st)
 {
     struct sim_config *c = config_of(&s->members, i->gid, i->incarnation);
@@ -351,6 +381,7 @@ static void note_config(struct sim *s, const struct node_replica_info *i, const 
         return;
     if (index > c->index && c->config.wish > raft_config(i->raft)->wish)
         sim_fail(s, "group %" PRIu64 ": the configuration at %" PRIu64 " follows an older wish than the one before", i->gid, index);
+    check_new_votes(s, c, raft_config(i->raft));
     c->index = index;
     c->config = *raft_config(i->raft);
 }
@@ -359,6 +390,8 @@ void members_check(struct sim *s, const struct node_replica_info *i, const struc
 {
     if (i->ctrl)
         s->members.version_seen = MAX(s->members.version_seen, ctrl_view(i->ctrl)->version);
+    if (i->ctrl && !s->members.health_version && ctrl_view(i->ctrl)->format >= FORMAT_HEALTH)
+        s->members.health_version = ctrl_view(i->ctrl)->version;
     check_in_force(s, i, st);
     note_config(s, i, st);
     if (st->role == RAFT_LEADER)

@@ -469,6 +469,203 @@ static void random_changes(struct sim *s)
     end(s);
 }
 
+/* ---- several nodes on one host (P93). `hosts` has a letter for each node ---- */
+
+static void place(struct sim *s, const char *hosts)
+{
+    for (unsigned i = 0; hosts[i]; i++) {
+        machine_down(s, i);
+        s->machines[i].host = (unsigned)hosts[i];
+        machine_up(s, i);
+    }
+}
+
+static void heals_by_hosts(struct sim *s)
+{
+    place(s, "abcbd");
+    begin(s, 4);
+    order(s, "heal 5s");
+    machine_down(s, 2);
+    stays(s, 15000, FIRST(3), 0, "a spare on the host of a member is not chosen");
+    expect(s, !says(s, "why="), "the spare does not say that it will become a member");
+    refused(s, "replace host2 host3");
+    refused(s, "remove host2");
+    machine_up(s, 4);
+    becomes(s, FIRST(2) | ON(4), 0, "a spare on another host is chosen");
+    end(s);
+}
+
+/* Node 1 does not start after a reboot of its host, so only node 3 reports the host's new id. */
+static void host_reboots(struct sim *s)
+{
+    place(s, "abcb");
+    begin(s, 4);
+    machine_down(s, 1);
+    machine_down(s, 3);
+    pass(s, 4000);
+    s->machines[3].host_boots++;
+    machine_up(s, 3);
+    pass(s, 4000);
+    lead(s, 0, leader_machine(s, 0) ? 0 : 2);
+    pass(s, 4000);
+    refused(s, "replace host2 host3");
+    order(s, "heal 5s");
+    becomes(s, FIRST(4) & ~ON(1), 0, "the host's other node replaces the silent one");
+    end(s);
+}
+
+static void admits_by_hosts(struct sim *s)
+{
+    place(s, "aabbc");
+    begin(s, 1);
+    machine_up(s, 1);
+    becomes(s, ON(0), ON(1), "a cluster on one host admits a second node there");
+    machine_up(s, 2);
+    becomes(s, ON(0), ON(2), "the second host takes the place of that node");
+    machine_up(s, 3);
+    stays(s, 8000, ON(0), ON(2), "four nodes on two hosts have one vote");
+    rests(s);
+    machine_up(s, 4);
+    becomes(s, ON(0) | ON(2) | ON(4), 0, "three hosts vote");
+    expect(s, says(s, "may_fail 1"), "one may fail");
+    end(s);
+}
+
+static void one_host_and_then_more(struct sim *s)
+{
+    s->members.hosts_may_double = true;
+    place(s, "aaaabc");
+    begin(s, 4);
+    order(s, "heal 5s");
+    machine_down(s, 2);
+    becomes(s, FIRST(2) | ON(3), 0, "a cluster on one host heals there");
+    expect(s, says(s, "may_fail 1") && !text_has(s, CTRL_READ_STATUS, "two votes"), "its nodes count as machines");
+    machine_up(s, 4);
+    machine_up(s, 5);
+    pass(s, 4000);
+    order(s, "replace host0 host4");
+    becomes(s, ON(1) | ON(3) | ON(4), 0, "one member moves to a second host");
+    expect(s, says(s, "may_fail 0"), "the first host must not fail");
+    expect(s, text_has(s, CTRL_READ_STATUS, "group 100 has two votes on one machine"), "the status says why");
+    order(s, "replace host1 host5");
+    becomes(s, FIRST(6) & ~FIRST(3), 0, "another member moves to a third host");
+    expect(s, says(s, "may_fail 1") && !text_has(s, CTRL_READ_STATUS, "two votes"), "any host may fail");
+    end(s);
+}
+
+/* The moment is too short for within(). */
+static void await_two_voters(struct sim *s)
+{
+    for (unsigned ms = 0; ms < WAIT_MS && !s->failed && count(voters_of(s, GROUP)) != 2; ms++)
+        pass(s, 1);
+    expect(s, count(voters_of(s, GROUP)) == 2, "the old member loses its vote first");
+}
+
+static void disturb_replacement(struct sim *s, unsigned old, unsigned successor)
+{
+    char text[40];
+    unsigned victim = (const unsigned[]){old, successor, 0, 2}[draw(s, 4)];
+    snprintf(text, sizeof(text), "keep n%u", old);
+    if (draw(s, 2))
+        machine_down(s, victim);
+    if (draw(s, 2))
+        command(s, text); /* It may come too late. */
+    pass(s, draw(s, 3000));
+    machine_up(s, victim);
+}
+
+static void replaced_on_its_host(struct sim *s)
+{
+    char text[40];
+    place(s, "abcb");
+    begin(s, 4);
+    for (unsigned round = 0; round < 6 && !s->failed; round++) {
+        unsigned old = voters_of(s, GROUP) & ON(1) ? 1 : 3, successor = 4 - old;
+        if (draw(s, 2))
+            lead(s, GROUP, old);
+        snprintf(text, sizeof(text), "replace n%u n%u", old, successor);
+        order(s, text);
+        await_two_voters(s);
+        disturb_replacement(s, old, successor);
+        pass(s, 8000);
+        rests(s);
+        expect(s, count(voters_of(s, GROUP)) == 3 && !learners_of(s, GROUP), "the group has three voters again");
+        expect(s, count(voters_of(s, 0)) == 3 && !learners_of(s, 0), "so has the controller");
+        if (voters_of(s, GROUP) & ON(successor)) /* A removed node needs a new identity. */
+            reinstall(s, old, 0);
+        pass(s, 5000);
+    }
+    end(s);
+}
+
+static void replacement_gives_way(struct sim *s)
+{
+    place(s, "abcbd");
+    begin(s, 5);
+    order(s, "heal 10s");
+    machine_down(s, 2);
+    pass(s, 4000);
+    order(s, "replace host1 host3");
+    within(s, WAIT_MS, has_learner, "the successor copies");
+    pass(s, 2000);
+    expect(s, voters_of(s, GROUP) == FIRST(3), "the old member keeps the vote that the group needs");
+    expect(s, text_has(s, CTRL_READ_STATUS, "on the same machine"), "the status says for what the successor waits");
+    becomes(s, ON(0) | ON(3) | ON(4), 0, "the lost host is healed, and then the replacement ends");
+    end(s);
+}
+
+static void only_voter_is_replaced(struct sim *s)
+{
+    place(s, "aba");
+    begin(s, 2);
+    becomes(s, ON(0), ON(1), "the second host has no vote");
+    machine_up(s, 2);
+    pass(s, 4000);
+    order(s, "replace host0 host2");
+    becomes(s, ON(2), ON(1), "the only vote moves to another node of its host");
+    end(s);
+}
+
+/* ---- sick members ---- */
+
+static void removal_beside_hanging_disk(struct sim *s)
+{
+    begin(s, 3);
+    lead(s, 0, 0);
+    lead(s, GROUP, 0);
+    sickness_delay_writes(s, &s->machines[2], SICKNESS_HANGS);
+    pass(s, 9000);
+    struct ctrl_command k = {.op = CTRL_REMOVE_MEMBER, .gid = GROUP, .member = member_on(s, GROUP, 1)};
+    expect(s, !bed_command(s, &k), "a sound member is to leave");
+    pass(s, 2000);
+    appenders_progress(s, 30);
+    expect(s, voters_of(s, GROUP) == FIRST(3), "it stays while the group cannot commit without it");
+    sickness_cure(s, &s->machines[2]);
+    pass(s, 5000);
+    expect(s, voters_of(s, GROUP) == (ON(0) | ON(2)), "it leaves when the disk works again");
+    end(s);
+}
+
+static bool fourth_votes(struct sim *s) { return voters_of(s, GROUP) & ON(3); }
+
+static void sick_learner(struct sim *s)
+{
+    begin(s, 4);
+    s->bed->late = (struct bed_late){.passes = passes_stall, .to = 3};
+    struct ctrl_command k = {.op = CTRL_ADD_MEMBER, .gid = GROUP};
+    memcpy(k.addr, s->machines[3].addr, ADDR_BYTES_MAX);
+    expect(s, !bed_command(s, &k), "a member is added");
+    pass(s, 2000);
+    sickness_fail_writes(s, &s->machines[3]);
+    s->bed->late.passes = NULL;
+    pass(s, 2000);
+    sickness_cure(s, &s->machines[3]);
+    pass(s, 20000);
+    expect(s, learners_of(s, GROUP) == ON(3), "a learner gets no vote soon after errors of its disk");
+    within(s, WAIT_MS, fourth_votes, "it gets the vote when the errors have ended");
+    end(s);
+}
+
 #define NAMED .host_names = true, .extra_s = 200
 const struct scenario scenarios_machines[] = {
     {"F1", "one machine becomes three, five and three", 5, 20000, grows_and_shrinks, NAMED, .one_founder = true},
@@ -483,5 +680,14 @@ const struct scenario scenarios_machines[] = {
     {"F10", "the non-voter survives alone", 2, 20000, non_voter_survives, NAMED, .one_founder = true},
     {"F11", "commands and healings meet faults", 6, 20000, random_changes, NAMED, .one_founder = true},
     {"F12", "a lost voter and a non-voter swap", 4, 20000, votes_are_swapped, NAMED, .one_founder = true},
+    {"F13", "healing chooses another host", 5, 20000, heals_by_hosts, NAMED, .one_founder = true},
+    {"F14", "a silent node's host reboots", 4, 20000, host_reboots, NAMED, .one_founder = true},
+    {"F15", "one node of each host is admitted", 5, 20000, admits_by_hosts, NAMED, .one_founder = true},
+    {"F16", "a cluster on one host spreads", 6, 20000, one_host_and_then_more, NAMED, .one_founder = true},
+    {"F17", "a member is replaced on its host", 4, 20000, replaced_on_its_host, NAMED, .one_founder = true},
+    {"F18", "such a replacement gives way to a healing", 5, 20000, replacement_gives_way, NAMED, .one_founder = true},
+    {"F19", "the only voter is replaced on its host", 3, 20000, only_voter_is_replaced, NAMED, .one_founder = true},
+    {"F20", "a removal waits beside a hanging disk", 3, 20000, removal_beside_hanging_disk, NAMED, .one_founder = true},
+    {"F21", "a sick learner gets no vote", 4, 20000, sick_learner, NAMED, .one_founder = true},
     {0},
 };

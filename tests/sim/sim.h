@@ -168,6 +168,7 @@ struct sim_machine {
     bool gave_up;              /* Its node has failed, and its process is about to end. */
     enum sim_duplicate duplicate; /* How its last process ended. */
     bool stays_off;            /* Nothing restarts a process that has ended by itself. */
+    unsigned host, host_boots; /* Nodes with one `host` report one machine, under a new id for each boot. 0: they report none. */
     bool avoids_leading;       /* The option of its next start. */
     struct sim_link {          /* The link that all frames to this machine share, in order. */
         uint64_t bytes_per_second; /* 0: it has no limit. */
@@ -510,6 +511,8 @@ struct sim_members {
     unsigned n_wiped;          /* machines that lost their disks, and these node ids with them */
     uint64_t wiped[SIM_WIPES_MAX];
     uint64_t wiped_us;         /* when the last one did */
+    uint64_t health_version;   /* The first version that was seen with FORMAT_HEALTH, or 0. */
+    bool hosts_may_double;     /* The scenario expects several votes on one `host`. */
     uint64_t version_seen;     /* the newest placement version that anybody applied */
     unsigned n_configs;
     struct sim_config configs[SIM_CONFIGS_MAX];

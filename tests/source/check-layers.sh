@@ -40,7 +40,7 @@ src/ctrl base ctrl/inventory ctrl/machines rows/table.h kv/request.h ctrl ctrl/s
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/backup base ctrl ctrl/inventory/presence.h ctrl/snapshot ctrl/backup
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
-src/ctrl/plan base kv/kv.h ctrl/machines/watch.h ctrl ctrl/plan
+src/ctrl/plan base kv/kv.h ctrl/inventory/inventory.h ctrl/machines/watch.h ctrl ctrl/plan
 src/ctrl/status ctrl/machines/roles.h kv/volume/rollback_mark.h base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot ctrl/backup
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan wire ctrl/snapshot/list.h

@@ -217,7 +217,7 @@ static bool members_eq(const struct ctrl_member *as, const struct ctrl_member *b
 {
     for (unsigned i = 0; i < n; i++) {
         const struct ctrl_member *a = &as[i], *b = &bs[i];
-        if (!(EQ(id) && EQ(node) && EQ(founding) && EQ(state) && EQ_TEXT(addr)))
+        if (!(EQ(id) && EQ(node) && EQ(founding) && EQ(state) && EQ(shares_machine) && EQ_TEXT(addr)))
             return false;
     }
     return true;

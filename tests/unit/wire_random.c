@@ -604,6 +604,8 @@ static void random_view(struct prng *p, struct arena *a, struct ctrl_view *v)
         v->shards[i] = (struct ctrl_shard){random_number(p), random_number(p), random_number(p), random_bool(p), random_number(p)};
     for (unsigned i = 0; i < v->n_controllers; i++)
         random_member(p, &v->controllers[i]);
+    if (v->format >= FORMAT_HEALTH && v->n_controllers > 1 && v->n_tombstones + 2 <= VIEW_TOMBSTONES_MAX)
+        v->controllers[0].shares_machine = v->controllers[v->n_controllers - 1].shares_machine = true;
     for (unsigned i = 0; i < v->n_groups; i++)
         random_group(p, (i ? v->groups[i - 1].gid : 0) + prng_between(p, 1, 1000), &v->groups[i]);
     for (unsigned i = 0; i < v->n_tombstones; i++)

@@ -37,6 +37,8 @@ void inventory_put_machine(struct buf *changes, const struct inventory_machine *
     buf_put_u8(&value, (uint8_t)m->standing);
     buf_put_le64(&value, m->successor);
     buf_put_le64(&value, m->silent_since_s);
+    if (m->machine_id)
+        buf_put_le64(&value, m->machine_id);
     put_change(changes, INVENTORY_MACHINE, m->node, &value);
 }
 
@@ -98,6 +100,10 @@ static void take_machine(struct reader *r, void *record)
     m->standing = read_at_most(r, 1, STANDING_COUNT - 1);
     m->successor = read_le64(r);
     m->silent_since_s = read_le64(r);
+    if (!r->rest.len)
+        return;
+    m->machine_id = read_le64(r);
+    r->ok &= m->machine_id != 0;
 }
 
 static void take_mount(struct reader *r, void *record)

@@ -1,7 +1,9 @@
 /* The inventory as rows of the controller's table, and as the changes that a CTRL_INVENTORY carries.
  *
  *     row      key: ROW_INVENTORY, u8 kind, be64 id     value: the other members of the struct, in their order
- *     change   the key without ROW_INVENTORY, le16 length, value. An empty value deletes the row */
+ *     change   the key without ROW_INVENTORY, le16 length, value. An empty value deletes the row
+ *
+ * A machine_id of 0 is left out. */
 #ifndef RGKV_CTRL_INVENTORY_RECORDS_H
 #define RGKV_CTRL_INVENTORY_RECORDS_H
 

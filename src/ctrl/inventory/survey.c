@@ -2,6 +2,7 @@
 
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/machines.h"
+#include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"
 
 #define STEP_BYTES_MAX 4096u /* More than the changes and events of one machine or mount. */
@@ -57,6 +58,12 @@ static void follow_name(struct round *r, struct inventory_machine *m)
         memcpy(m->name.addr, n->report.addr, sizeof(m->name.addr));
     if (old.addr[0] && strcmp(old.addr, m->name.addr) != 0)
         add_event(r, (struct inventory_event){.kind = INVENTORY_MOVED, .machine = old, .successor = m->name});
+}
+
+static void follow_machine_id(const struct round *r, struct inventory_machine *m)
+{
+    if (ctrl_view(r->s->ctrl)->format >= FORMAT_HEALTH)
+        m->machine_id = plan_machine_id(r->s->plan, m->node, r->s->now_us);
 }
 
 /* A replacement can be quicker than UNREACHABLE_US, and the loss must not follow it in the events. */
@@ -120,6 +127,7 @@ static void survey_machine(struct round *r, const struct inventory_machine *stor
     struct inventory_machine m = *stored;
     struct buf before = {0}, after = {0};
     follow_name(r, &m);
+    follow_machine_id(r, &m);
     follow_silence(r, &m);
     follow_standing(r, &m);
     if (is_older(r, m.silent_since_s, SILENT_MACHINE_KEPT_S) &&
@@ -135,6 +143,7 @@ static void add_machine(struct round *r, uint64_t node)
 {
     struct inventory_machine m = {.node = node};
     follow_name(r, &m);
+    follow_machine_id(r, &m);
     follow_standing(r, &m);
     inventory_put_machine(r->changes, &m);
     /* The members that the first surveys find are founders, or were there before the upgrade. */

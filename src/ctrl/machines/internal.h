@@ -35,11 +35,19 @@ uint64_t fleet_predecessor(const struct fleet *f, uint64_t node); /* The node th
 /* Returns the node that now runs at the address of the silent `node`, or 0. */
 uint64_t fleet_reinstalled_as(const struct fleet *f, uint64_t node);
 bool fleet_takes_address(const struct fleet *f, uint64_t node); /* A member on another node has this node's address. */
+/* Returns a member of the group that is on the machine of `node`, or whose planned successor is; else NULL. The member
+ * `replaced`, which may be NULL, and its successor do not count. */
+const struct ctrl_member *fleet_member_beside(const struct fleet *f, const struct ctrl_group *g, uint64_t node,
+                                              const struct ctrl_member *replaced);
+/* True if `node` as the successor of `old` would give its machine a second member in some group. */
+bool fleet_would_double(const struct fleet *f, uint64_t old, uint64_t node);
 /* True while the node has to delete an earlier replica of the group. */
 bool fleet_must_delete(const struct fleet *f, uint64_t node, const struct ctrl_group *g);
 bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g); /* True if the policy decides the group's size. */
 /* True if the member's node is silent, or its leader has missed it for seconds. One late heartbeat does not count. */
 bool fleet_member_is_down(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
+/* The fault of its disk or copy that keeps a learner from getting a vote (health_may_vote()), as a phrase; or NULL. */
+const char *fleet_member_fault(const struct fleet *f, const struct ctrl_group *g, uint64_t member);
 bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member);
 bool fleet_member_votes(const struct plan_leader *l, uint64_t member);
 

@@ -85,7 +85,7 @@ static void add_member(struct ctrl *c, const struct ctrl_members *all, const str
     struct ctrl_member *m = ctrl_members_add(c, all, k->addr, k->member, r);
     if (!m)
         return;
-    m->node = k->node;
+    ctrl_members_take_node(c, all, m, k);
     m->non_voter = !k->member;
     ctrl_members_store(c, all);
 }

@@ -1,5 +1,6 @@
 /* Chooses the machine that takes a place. The controller and the groups prefer each other's machines, so that the rest
- * are whole spares. Controllers that have machines of their own keep them to themselves. */
+ * are whole spares. Controllers that have machines of their own keep them to themselves. No machine gets a
+ * second member of a group (P93). */
 #include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
@@ -52,7 +53,7 @@ static struct candidate judge(const struct fleet *f, uint64_t node, uint64_t byt
 struct candidate fleet_judge_member(const struct fleet *f, const struct ctrl_group *g, uint64_t node)
 {
     struct plan_leader l = plan_leader(f->plan, g, f->now_us);
-    if (ctrl_group_has_node(g, node) || fleet_predecessor(f, node) || fleet_takes_address(f, node) ||
+    if (fleet_member_beside(f, g, node, NULL) || fleet_predecessor(f, node) || fleet_takes_address(f, node) ||
         is_dedicated_controller(f, node))
         return (struct candidate){0};
     if (!g->gid && !controllers_are_dedicated(f) && !fleet_seats(f, node).data) /* It follows the files. */
@@ -110,7 +111,7 @@ static bool is_free_for(const struct fleet *f, uint64_t old, uint64_t node)
     for (unsigned i = 0; i < f->offered.n; i++)
         if (f->offered.nodes[i] == node)
             return false;
-    return !fleet_predecessor(f, node) && !is_dedicated_controller(f, node);
+    return !fleet_predecessor(f, node) && !is_dedicated_controller(f, node) && !fleet_would_double(f, old, node);
 }
 
 struct candidate fleet_best_successor(const struct fleet *f, uint64_t old)

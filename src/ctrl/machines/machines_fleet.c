@@ -1,6 +1,8 @@
 #include "base/array.h"
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
+#include "ctrl/plan/plan_health.h"
+#include "ctrl/plan/plan_machines.h"
 
 #define CAUGHT_UP_BYTES (2 * INFLIGHT_BYTES_MAX) /* A follower of a busy group always lacks less than this. */
 
@@ -153,6 +155,33 @@ bool fleet_takes_address(const struct fleet *f, uint64_t node)
     return false;
 }
 
+bool fleet_share_machine(const struct fleet *f, uint64_t a, uint64_t b)
+{
+    return plan_share_machine(f->plan, f->view, a, b, f->now_us);
+}
+
+const struct ctrl_member *fleet_member_beside(const struct fleet *f, const struct ctrl_group *g, uint64_t node,
+                                              const struct ctrl_member *replaced)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        const struct machine_record *record = machines_record(f->stored, m->node);
+        if (replaced && (m == replaced || m->replaces == replaced->id))
+            continue;
+        if (fleet_share_machine(f, node, m->node) || (record && fleet_share_machine(f, node, record->successor)))
+            return m;
+    }
+    return NULL;
+}
+
+/* A reinstalled node takes its old place, even if an administrator has put that place beside another member. */
+bool fleet_would_double(const struct fleet *f, uint64_t old, uint64_t node)
+{
+    for (struct seat s = {0}; fleet_next_seat(f, old, &s);)
+        if (!ctrl_group_has_node(&s.group, node) && fleet_member_beside(f, &s.group, node, s.member))
+            return node != fleet_reinstalled_as(f, old) && !MUTANT(second_copy_on_machine);
+    return false;
+}
+
 bool fleet_must_delete(const struct fleet *f, uint64_t node, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_tombstone, t, f->view->tombstones, f->view->n_tombstones)
@@ -169,6 +198,12 @@ bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g)
 bool fleet_member_is_down(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     return !fleet_hears(f, m->node) || plan_member_pace(f->plan, g->gid, m->id).cut_off_us;
+}
+
+const char *fleet_member_fault(const struct fleet *f, const struct ctrl_group *g, uint64_t member)
+{
+    struct member_health h = plan_member_health(f->plan, g, member, f->now_us);
+    return health_may_vote(h) ? NULL : ailment_phrase(h.cause);
 }
 
 bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member)

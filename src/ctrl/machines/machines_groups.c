@@ -12,6 +12,7 @@ struct survey {
     unsigned voters;
     uint64_t ready[MEMBERS_MAX]; /* The non-voters that have caught up. */
     unsigned n_ready;
+    uint64_t surplus; /* A non-voter that gets no vote, because its machine has another member (P93); or 0. */
     bool copying; /* A non-voter is catching up. */
     bool overdue; /* The healing time of a voter has passed. */
     bool departs; /* The machine of a voter departs. */
@@ -49,20 +50,41 @@ bool fleet_majority_remains(const struct plan_leader *l, uint64_t without_member
     return 2 * (all.up - plan_member_commits(l, without_member)) > all.voters - fleet_member_votes(l, without_member);
 }
 
+/* Of the non-voters of one machine, only the first may get a vote. The only voter of a group can leave only if another
+ * member gets a vote, so its machine may have a second. */
+static bool is_surplus(const struct survey *s, const struct ctrl_member *m)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, other, s->g->members, s->g->n) {
+        bool comes_first = other->non_voter ? other < m : !(s->voters == 1 && s->departs);
+        if (comes_first && fleet_share_machine(s->f, m->node, other->node))
+            return true;
+    }
+    return false;
+}
+
+static void survey_non_voter(struct survey *s, const struct ctrl_member *m)
+{
+    if (is_surplus(s, m))
+        s->surplus = m->id;
+    else if (fleet_member_caught_up(&s->leader, m->id) && !fleet_member_fault(s->f, s->g, m->id))
+        s->ready[s->n_ready++] = m->id;
+    else
+        s->copying |= fleet_watch(s->f, m->node).stalled_us < STALLED_US;
+}
+
 static struct survey survey_of(const struct fleet *f, const struct ctrl_group *g)
 {
     struct survey s = {.f = f, .g = g, .leader = plan_leader(f->plan, g, f->now_us)};
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
-        if (m->state == CTRL_MEMBER_IN) {
-            s.voters++;
-            s.overdue |= fleet_is_overdue(f, m->node);
-            s.departs |= fleet_departs(f, m->node);
-        } else if (m->non_voter && fleet_member_caught_up(&s.leader, m->id)) {
-            s.ready[s.n_ready++] = m->id;
-        } else if (m->non_voter) {
-            s.copying |= fleet_watch(f, m->node).stalled_us < STALLED_US;
-        }
+        if (m->state != CTRL_MEMBER_IN)
+            continue;
+        s.voters++;
+        s.overdue |= fleet_is_overdue(f, m->node);
+        s.departs |= fleet_departs(f, m->node);
     }
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->non_voter)
+            survey_non_voter(&s, m);
     return s;
 }
 
@@ -90,7 +112,9 @@ static struct ctrl_command replace(const struct survey *s, const struct ctrl_mem
     if ((!s->g->gid && fleet_seats(s->f, m->node).data) || s->g->n == MEMBERS_MAX || (there && there != m) ||
         fleet_must_delete(s->f, successor, s->g) || !fleet_judge_successor(s->f, m->node, successor).node)
         return no_step;
-    return step(s, MACHINES_ADD_MEMBER, m->id, successor);
+    struct ctrl_command k = step(s, MACHINES_ADD_MEMBER, m->id, successor);
+    k.shares_machine = fleet_share_machine(s->f, m->node, successor);
+    return k;
 }
 
 static struct ctrl_command depart(const struct survey *s, const struct ctrl_member *m)
@@ -115,6 +139,18 @@ static struct ctrl_command next_departure(const struct survey *s)
             best = k;
     }
     return best;
+}
+
+/* A successor on its predecessor's machine gets no vote while the group needs the predecessor for a majority. That
+ * replacement gives way to the departure of a silent voter, and begins again afterwards. */
+static struct ctrl_command give_way(const struct survey *s, const struct ctrl_member *m)
+{
+    const struct ctrl_member *old = m->shares_machine ? ctrl_member_find(s->g->members, s->g->n, m->replaces) : NULL;
+    if (!old || !fleet_departs(s->f, old->node) || !fleet_member_votes(&s->leader, old->id) ||
+        fleet_majority_remains(&s->leader, old->id))
+        return no_step;
+    uint64_t next = next_departure(s).member;
+    return next && !plan_member_commits(&s->leader, next) ? step(s, MACHINES_DROP_MEMBER, m->id, 0) : no_step;
 }
 
 /* ---- the size ---- */
@@ -173,6 +209,8 @@ static struct ctrl_command follow_files(const struct survey *s)
 static struct ctrl_command resize(const struct survey *s)
 {
     unsigned copies = s->f->stored->policy.copies;
+    if (s->surplus && s->g->n > 2) /* Until a further member comes, it is the only second copy. */
+        return step(s, MACHINES_DROP_MEMBER, s->surplus, 0);
     if (s->g->n > copies)
         return reduce(s, MACHINES_DROP_MEMBER);
     struct ctrl_command k = give_votes(s);
@@ -195,6 +233,8 @@ struct ctrl_command fleet_group_step(const struct fleet *f, const struct ctrl_gr
         return no_step;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         struct ctrl_command k = m->state == CTRL_MEMBER_JOINING ? unblock(&s, m) : no_step;
+        if (!k.op)
+            k = give_way(&s, m);
         if (k.op)
             return k;
     }

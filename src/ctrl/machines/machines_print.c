@@ -96,7 +96,8 @@ static void say_admission(const struct fleet *f, uint64_t node, struct outlook *
         return;
     for (uint64_t old = fleet_next(f, 0); old && !is_said(o); old = fleet_next(f, old)) {
         bool same_addr = !strcmp(fleet_addr(f, old), fleet_addr(f, node));
-        if ((!same_addr && !fleet_is_overdue(f, old)) || fleet_departs(f, old) || !fleet_seats(f, old).all)
+        if ((!same_addr && !fleet_is_overdue(f, old)) || fleet_departs(f, old) || !fleet_seats(f, old).all ||
+            fleet_would_double(f, old, node))
             continue;
         if (fleet_has_majorities(f, old))
             say_unfit(fleet_judge_successor(f, old, node), o);
@@ -107,6 +108,18 @@ static void say_admission(const struct fleet *f, uint64_t node, struct outlook *
         buf_printf(&o->why, "waits for the test of its port");
 }
 
+static const char *cause_of_stall(const struct fleet *f, uint64_t node)
+{
+    if (!fleet_report(f, node))
+        return "it is silent";
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
+        const char *fault = fleet_member_fault(f, &s.group, s.member->id);
+        if (fault)
+            return fault;
+    }
+    return "its disk is full, or a group's leader does not reach it";
+}
+
 static void say(const struct fleet *f, uint64_t node, struct outlook *o)
 {
     uint64_t predecessor = fleet_predecessor(f, node);
@@ -115,8 +128,7 @@ static void say(const struct fleet *f, uint64_t node, struct outlook *o)
     else if (fleet_port_is_closed(f, node))
         buf_printf(&o->blocked, "runs, but its port is closed: open it in the firewall");
     else if (fleet_watch(f, node).stalled_us >= STALLED_US)
-        buf_printf(&o->blocked, "cannot copy: %s",
-                   fleet_report(f, node) ? "its disk is full, or a group's leader does not reach it" : "it is silent");
+        buf_printf(&o->blocked, "cannot copy: %s", cause_of_stall(f, node));
     for (struct seat s = {0}; !is_said(o) && fleet_next_seat(f, node, &s);)
         say_seat(f, &s, o);
     if (!is_said(o) && predecessor)
@@ -251,7 +263,7 @@ static void print_strength(const struct fleet *f, struct buf *out)
         struct plan_leader l = plan_leader(f->plan, &g, f->now_us);
         known = !is_in_flux(f, &g, &l);
         if (g.founded)
-            may_fail = MIN(may_fail, plan_strength(&l).spare);
+            may_fail = MIN(may_fail, plan_may_fail(f->plan, f->view, &g, f->now_us));
     }
     if (known)
         buf_printf(out, "may_fail %u\n", may_fail);

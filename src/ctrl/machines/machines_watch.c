@@ -103,7 +103,8 @@ static bool copy_stands_still(const struct fleet *f, const struct seat *s)
 static bool is_stalled(const struct fleet *f, uint64_t node)
 {
     for (struct seat s = {0}; fleet_next_seat(f, node, &s);)
-        if (s.member->state == CTRL_MEMBER_JOINING && copy_stands_still(f, &s))
+        if (s.member->state == CTRL_MEMBER_JOINING &&
+            (copy_stands_still(f, &s) || fleet_member_fault(f, &s.group, s.member->id)))
             return true;
     return fleet_predecessor(f, node) && (!fleet_report(f, node) || fleet_port_is_closed(f, node));
 }

@@ -23,6 +23,7 @@ struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint
 /* Returns the next higher node id among members, records and reports. Pass 0 for the first; 0 is the end. */
 uint64_t fleet_next(const struct fleet *f, uint64_t after_node);
 const char *fleet_addr(const struct fleet *f, uint64_t node); /* "" for an unknown node. */
+bool fleet_share_machine(const struct fleet *f, uint64_t a, uint64_t b); /* As plan_share_machine(). */
 
 enum machine_role {
     ROLE_VOTER,

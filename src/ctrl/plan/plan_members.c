@@ -4,6 +4,7 @@
  *
  * Only a report made with a view that had the wish counts: an older one may speak of a configuration from before it. */
 #include "base/mutant.h"
+#include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"
 
 /* ---- slots and addresses ---- */
@@ -42,6 +43,8 @@ static void bind_member(struct plan_round *r, const struct ctrl_group *g, const 
         return;
     struct ctrl_command k = {.op = CTRL_BIND, .gid = g->gid, .incarnation = g->incarnation, .member = m->id, .node = n->report.node,
                              .epoch = n->format};
+    const struct ctrl_member *old = ctrl_member_find(g->members, g->n, m->replaces);
+    k.shares_machine = old && old->node != k.node && plan_share_machine(r->p, r->v, old->node, k.node, r->now_us);
     memcpy(k.addr, m->addr, sizeof(k.addr));
     plan_ask(r, &k);
 }

@@ -7,6 +7,7 @@
  *   plan_format.c    the format that all nodes know
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
  *   plan_health.c    whether each member stores, reads and keeps up
+ *   plan_machines.c  which nodes run on one machine
  *   plan_pace.c      how well each member keeps up with its leader
  *   plan_probe.c     silent nodes that still reply
  *   plan_reports.c   what nodes said, and whom to believe
@@ -190,9 +191,10 @@ bool plan_member_is_dependable(const struct plan_leader *l, uint64_t member); /*
 struct plan_strength {
     bool led;
     unsigned voters, up;           /* up: those that help to commit */
-    unsigned spare;                /* so many more may fail, and the group goes on */
 };
 struct plan_strength plan_strength(const struct plan_leader *l);
+/* So many more machines may fail, and the group goes on. 0 without a leader. */
+unsigned plan_may_fail(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g, uint64_t now_us);
 
 void plan_tracks_follow(struct plan_round *r);
 void plan_moves_end(struct plan_round *r);    /* commit, abort, active */

@@ -1,5 +1,6 @@
 /* Unreachable nodes. The controller logs when a node falls silent and when it returns, so that every later leader knows
  * the length of the outage. */
+#include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"
 
 void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us) { p->time_ahead_us = time_us - now_us; }
@@ -65,13 +66,22 @@ void plan_unreachable(struct plan_round *r)
 struct plan_strength plan_strength(const struct plan_leader *l)
 {
     struct plan_strength s = {.led = l->replica != NULL};
-    unsigned dependable = 0;
     for (unsigned i = 0; s.led && i < l->replica->n_members; i++) {
         s.voters += l->replica->members[i].voter;
         s.up += plan_member_commits(l, l->replica->members[i].id);
-        dependable += plan_member_is_dependable(l, l->replica->members[i].id);
     }
-    unsigned needed = s.voters / 2 + 1;
-    s.spare = dependable > needed ? dependable - needed : 0;
     return s;
+}
+
+unsigned plan_may_fail(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
+                       uint64_t now_us)
+{
+    struct plan_leader l = plan_leader(p, g, now_us);
+    struct plan_votes votes = {.voters = plan_strength(&l).voters};
+    for (unsigned i = 0; l.replica && i < l.replica->n_members; i++) {
+        const struct ctrl_member *m = ctrl_member_find(g->members, g->n, l.replica->members[i].id);
+        if (plan_member_is_dependable(&l, l.replica->members[i].id))
+            votes.up[votes.n_up++] = m ? m->node : 0;
+    }
+    return plan_machines_may_fail(p, v, &votes, now_us);
 }

@@ -164,17 +164,33 @@ static uint64_t unused_gid(const struct ctrl_view *v)
     return gid;
 }
 
+static bool shares_machine_with_any(const struct fleet *f, uint64_t node, const uint64_t *others, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (fleet_share_machine(f, node, others[i]))
+            return true;
+    return false;
+}
+
 /* The new group must be as large as the others, or files would lose copies. */
 static void offer_group(struct status *s, const struct fleet *f)
 {
     unsigned size = f->stored->policy.copies ? f->stored->policy.copies : GROUP_SIZE_DEFAULT, spares = 0;
+    uint64_t chosen[MEMBERS_MAX];
+    unsigned n_chosen = 0;
     struct buf addrs = {0};
     ARRAY_FOR_EACH(const struct ctrl_group, g, s->view->groups, s->view->n_groups)
         size = MAX(size, g->n);
-    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
-        if (fleet_is_free_spare(f, m->node) && spares++ < size)
-            buf_printf(&addrs, " %s", m->addr);
-    if (spares >= size) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
+        if (!fleet_is_free_spare(f, m->node))
+            continue;
+        spares++;
+        if (n_chosen == size || shares_machine_with_any(f, m->node, chosen, n_chosen))
+            continue;
+        chosen[n_chosen++] = m->node;
+        buf_printf(&addrs, " %s", m->addr);
+    }
+    if (n_chosen == size) {
         struct problem *p = problem_add(&s->problems, PROBLEM_SPARES_IDLE, NULL, "%u spares hold no files", spares);
         buf_printf(&p->advice, "They can form another group, for more room and speed%s:",
                    spares == size ? ". No spare is then left for healing" : "");

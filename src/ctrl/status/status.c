@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "ctrl/machines/roles.h"
+#include "ctrl/plan/plan_machines.h"
 #include "ctrl/status/backups.h"
 #include "ctrl/status/copies.h"
 #include "ctrl/status/fleet_advice.h"
@@ -9,6 +10,7 @@
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
+#include "ctrl/status/shared_machines.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 
@@ -115,18 +117,19 @@ static void find_silent_leader(const struct status *s, struct status_group *g)
 {
     const struct ctrl_member *members = g->group.members, *end = members + g->group.n;
     for (const struct ctrl_member *leader = members; leader < end; leader++) {
-        unsigned voters = 0, up = 0;
+        struct plan_votes votes = {0};
         if (!plan_silent_us(s->plan, leader->node, s->now_us))
             continue;
         for (const struct ctrl_member *m = members; m < end; m++) {
-            voters += m->state != CTRL_MEMBER_JOINING;
-            up += m->state != CTRL_MEMBER_JOINING && (m == leader || follows_silent(s, &g->group, m, leader));
+            votes.voters += m->state != CTRL_MEMBER_JOINING;
+            if (m->state != CTRL_MEMBER_JOINING && (m == leader || follows_silent(s, &g->group, m, leader)))
+                votes.up[votes.n_up++] = m->node;
         }
-        if (up < 2 || 2 * up <= voters)
+        if (votes.n_up < 2 || 2 * votes.n_up <= votes.voters)
             continue;
         g->silent_leader = leader->id;
-        g->voters = voters;
-        g->spare = up - (voters / 2 + 1);
+        g->voters = votes.voters;
+        g->spare = plan_machines_may_fail(s->plan, s->view, &votes, s->now_us);
     }
 }
 
@@ -154,10 +157,9 @@ static void collect_groups(struct status *s)
         struct status_group *g = &s->groups[i];
         ctrl_view_group_at(s->view, i, &g->group);
         struct plan_leader l = status_leader(s, g);
-        struct plan_strength strength = plan_strength(&l);
         g->leader = l.replica ? l.replica->member : 0;
-        g->voters = strength.voters;
-        g->spare = strength.spare;
+        g->voters = plan_strength(&l).voters;
+        g->spare = s->plan ? plan_may_fail(s->plan, s->view, &g->group, s->now_us) : 0;
         g->silent = s->plan ? count_silent(s, &g->group) : 0;
         if (s->plan && !g->leader)
             find_silent_leader(s, g);
@@ -226,6 +228,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_addresses(s);
     judge_ports(s);
     judge_fleet(s);
+    judge_shared_machines(s);
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);

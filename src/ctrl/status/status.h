@@ -74,6 +74,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
     X(BACKUP_NEVER_SUCCEEDED, "backup_never_succeeded", SOUND)                                                         \
     X(ONE_DISK, "one_disk", SOUND)                                                                                     \
+    X(SHARED_MACHINE, "two_votes_on_one_machine", SOUND)                                                               \
     X(MACHINES_WANTED, "machines_wanted", SOUND)                                                                       \
     X(SPARE_LOST, "spare_lost", SOUND)                                                                                 \
     X(SMALL_GROUP, "small_group", SOUND)                                                                               \

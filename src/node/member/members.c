@@ -5,12 +5,15 @@
  *   in the wish      in the configuration   the leader proposes
  *   ---------------  ---------------------  ------------------------------------------------------------
  *   joining, bound   no                     a learner
- *   joining          learner                a voter, once it has caught up (4.2.1)
+ *   joining          learner                a voter, once it has caught up (4.2.1), unless it is sick
  *   in               no                     the same as joining: a leader that had not heard that it is to be kept took it out, when
  *                                           the one before had told the controller that it is in
- *   non-voter        voter                  a learner, if a majority of the others was heard of just now
- *   leaving          yes                    without it, if a majority of the others was heard of just now
+ *   non-voter        voter                  a learner, if a majority of the others answers just now and stores
+ *   leaving          yes                    without it, on the same condition
  *   no               yes                    the same: the controller knows that it never was to be one
+ *
+ * A machine gets no second vote (P93). If a successor has caught up on the machine of the member that it replaces, that member first
+ * becomes a learner. It gets its vote back if the successor falls silent or sick, or is given up.
  *
  * A configuration names the version of the wish that it follows, and raft takes none of an older one: a leader whose view is
  * old waits, instead of bringing back whom a newer one removed. */
@@ -23,6 +26,7 @@ struct wish {
     uint64_t version;
     unsigned n;
     const struct ctrl_member *members;
+    bool one_vote_per_machine;
 };
 
 static bool wish_of(const struct node *n, const struct replica *r, struct wish *ret_w)
@@ -35,7 +39,30 @@ static bool wish_of(const struct node *n, const struct replica *r, struct wish *
         *ret_w = (struct wish){v->version, g->n, g->members};
     else
         return false;
+    ret_w->one_vote_per_machine = v->format >= FORMAT_HEALTH && !MUTANT(successor_votes_beside);
     return ret_w->n > 0;
+}
+
+static bool wanted(const struct ctrl_member *m) { return m->node && m->state != CTRL_MEMBER_LEAVING; }
+
+/* A new leader takes all members for healthy until it could have heard them, so a change also needs a real answer. */
+static bool answers(const struct replica *r, uint64_t id)
+{
+    struct raft_peer_status p;
+    return raft_peer_status(r->raft, id, &p) && p.answers;
+}
+
+static bool can_do_without(const struct node *n, const struct replica *r, uint64_t id)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    unsigned voters = 0, able = 0;
+    for (unsigned i = 0; i < c->n; i++) {
+        if (!c->members[i].voter || c->members[i].id == id)
+            continue;
+        voters++;
+        able += answers(r, c->members[i].id) && member_health(n, r, c->members[i].id).stores;
+    }
+    return able * 2 > voters;
 }
 
 /* ---- who comes ---- */
@@ -74,24 +101,46 @@ static bool member_in(struct raft_config *c, const struct ctrl_member *m)
     return true;
 }
 
-static bool promote(const struct node *n, struct replica *r, struct raft_config *c, uint64_t id)
+static bool set_vote(struct raft_config *c, uint64_t id, bool votes)
 {
     for (unsigned i = 0; i < c->n; i++)
-        if (c->members[i].id == id && !c->members[i].voter && caught_up(n, r, id)) {
-            c->members[i].voter = true;
-            return true;
-        }
-    return false;
+        if (c->members[i].id == id)
+            c->members[i].voter = votes;
+    return true;
 }
 
-/* One after the other, but nobody waits for who is a learner and silent: it may never answer. */
-static bool is_silent(const struct replica *r, uint64_t id)
+/* Learners get their votes one after the other, but none waits for a silent or sick learner, which may never recover. */
+static bool is_unfit(const struct node *n, const struct replica *r, uint64_t id)
 {
-    struct raft_peer_status p;
-    return !raft_peer_status(r->raft, id, &p) || !p.answers;
+    return !answers(r, id) || !health_may_vote(member_health(n, r, id));
 }
 
-static bool wanted(const struct ctrl_member *m) { return m->node && m->state != CTRL_MEMBER_LEAVING; }
+/* The other side of a replacement on the machine of `m`, or NULL. A reinstalled machine has a new node at the old address. */
+static const struct ctrl_member *partner_of(const struct wish *w, const struct raft_config *c, const struct ctrl_member *m)
+{
+    for (unsigned i = 0; w->one_vote_per_machine && i < w->n; i++) {
+        const struct ctrl_member *other = &w->members[i];
+        bool replacement = other->state != m->state && raft_config_member(c, other->id);
+        if (replacement && (other->node == m->node || !strcmp(other->addr, m->addr) || (other->shares_machine && m->shares_machine)))
+            return other;
+    }
+    return NULL;
+}
+
+enum turn { TURN_NOW, TURN_AFTER_PARTNER, TURN_NOT_YET };
+
+/* When a fit learner may get its vote. A group's only voter cannot lose its vote first. */
+static enum turn turn_of(const struct node *n, const struct replica *r, const struct raft_config *c, const struct ctrl_member *partner)
+{
+    if (!partner)
+        return TURN_NOW;
+    bool is_successor = partner->state == CTRL_MEMBER_JOINING && !partner->non_voter;
+    if (!raft_config_has_voter(c, partner->id))
+        return is_successor && !is_unfit(n, r, partner->id) ? TURN_NOT_YET : TURN_NOW;
+    if (raft_config_voters(c) == 1)
+        return TURN_NOW;
+    return partner->state == CTRL_MEMBER_IN && can_do_without(n, r, partner->id) ? TURN_AFTER_PARTNER : TURN_NOT_YET;
+}
 
 static bool let_in(const struct node *n, struct replica *r, const struct wish *w, struct raft_config *c)
 {
@@ -101,27 +150,16 @@ static bool let_in(const struct node *n, struct replica *r, const struct wish *w
             continue;
         if (!raft_config_member(c, m->id))
             return member_in(c, m);
-        if (!m->non_voter && !is_silent(r, m->id))
-            return promote(n, r, c, m->id);
+        const struct ctrl_member *partner = partner_of(w, c, m);
+        enum turn turn = turn_of(n, r, c, partner);
+        if (m->non_voter || is_unfit(n, r, m->id) || turn == TURN_NOT_YET)
+            continue;
+        return caught_up(n, r, m->id) && (turn == TURN_NOW ? set_vote(c, m->id, true) : set_vote(c, partner->id, false));
     }
     return false;
 }
 
 /* ---- who goes ---- */
-
-static bool can_do_without(const struct replica *r, uint64_t id)
-{
-    const struct raft_config *c = raft_config(r->raft);
-    unsigned voters = 0, able = 0;
-    for (unsigned i = 0; i < c->n; i++) {
-        struct raft_peer_status p;
-        if (!c->members[i].voter || c->members[i].id == id)
-            continue;
-        voters++;
-        able += raft_peer_status(r->raft, c->members[i].id, &p) && p.answers && !p.needs_snapshot;
-    }
-    return able * 2 > voters;
-}
 
 static void member_out(struct raft_config *c, unsigned at)
 {
@@ -135,10 +173,10 @@ static bool goes(const struct wish *w, uint64_t id)
     return !m || m->state == CTRL_MEMBER_LEAVING;
 }
 
-static bool let_go(const struct replica *r, const struct wish *w, struct raft_config *c)
+static bool let_go(const struct node *n, const struct replica *r, const struct wish *w, struct raft_config *c)
 {
     for (unsigned i = 0; i < c->n; i++) {
-        if (!goes(w, c->members[i].id) || !can_do_without(r, c->members[i].id))
+        if (!goes(w, c->members[i].id) || !can_do_without(n, r, c->members[i].id))
             continue;
         member_out(c, i);
         return true;
@@ -146,11 +184,11 @@ static bool let_go(const struct replica *r, const struct wish *w, struct raft_co
     return false;
 }
 
-static bool demote(const struct replica *r, const struct wish *w, struct raft_config *c)
+static bool demote(const struct node *n, const struct replica *r, const struct wish *w, struct raft_config *c)
 {
     for (unsigned i = 0; i < c->n; i++) {
         const struct ctrl_member *m = ctrl_member_find(w->members, w->n, c->members[i].id);
-        if (!m || !m->non_voter || !c->members[i].voter || !can_do_without(r, m->id))
+        if (!m || !m->non_voter || !c->members[i].voter || !can_do_without(n, r, m->id))
             continue;
         c->members[i].voter = false;
         return true;
@@ -185,7 +223,7 @@ void members_tick(struct node *n, struct replica *r)
     r->members.next_us = n->now_us + CHECK_GAP_US;
     struct raft_config next = *now;
     next.wish = w.version;
-    if (!let_in(n, r, &w, &next) && !let_go(r, &w, &next) && !demote(r, &w, &next))
+    if (!let_in(n, r, &w, &next) && !let_go(n, r, &w, &next) && !demote(n, r, &w, &next))
         return;
     replica_try_step(n, r, &(struct raft_input){.kind = RAFT_CONFIG_PROPOSED, .config = &next}); /* one is under way, or nothing of this term is committed yet: again at the next look */
 }

@@ -19,7 +19,7 @@ static struct fixture {
     uint64_t now_us, file_bytes;
     struct {
         bool up, port_closed;
-        uint64_t free_bytes;
+        uint64_t free_bytes, machine_id;
         char addr[ADDR_BYTES_MAX];
     } nodes[NODES + 1];
     unsigned steps;
@@ -38,7 +38,8 @@ static const struct fleet *fleet(void)
 static void report(unsigned node)
 {
     struct ctrl_report_shard shard = {.state = KV_SERVING, .bytes = t.file_bytes};
-    struct ctrl_report_metric format = {.id = CTRL_METRIC_FORMAT, .value = FORMAT_MACHINES};
+    struct ctrl_report_metric metrics[] = {{.id = CTRL_METRIC_FORMAT, .value = ctrl_view(t.w.c)->format},
+                                           {.id = CTRL_METRIC_MACHINE_ID, .value = t.nodes[node].machine_id}};
     struct ctrl_report_replica leader = {101,           group()->incarnation, group()->members[0].id, .leader = true,
                                          .n_shards = 1, .shards = &shard};
     ARRAY_FOR_EACH(const struct ctrl_member, m, group()->members, group()->n)
@@ -49,8 +50,8 @@ static void report(unsigned node)
                             .disk_total = 1000 * GIB,
                             .n_replicas = node == 1,
                             .replicas = &leader,
-                            .n_metrics = 1,
-                            .metrics = &format};
+                            .n_metrics = ARRAY_LEN(metrics),
+                            .metrics = metrics};
     memcpy(r.addr, t.nodes[node].addr, sizeof(r.addr));
     ctrl_plan_report(t.plan, &r, t.now_us);
     if (!t.nodes[node].port_closed)
@@ -305,6 +306,47 @@ static void harmful_or_mistyped_commands_are_explained(void **state)
     refused("remove h2", "may be h2:1 or h2:2");
 }
 
+/* `machines` has a letter for each node. */
+static void place(const char *machines)
+{
+    world_do(&t.w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_HEALTH});
+    for (unsigned i = 0; machines[i]; i++)
+        t.nodes[i + 1].machine_id = (uint64_t)machines[i];
+    pass(1);
+}
+
+static void two_lost_members_get_no_two_spares_of_one_machine(void **state)
+{
+    begin(5, 7);
+    place("abcdeff");
+    t.nodes[4].up = t.nodes[5].up = false;
+    pass(1900);
+    assert_int_equal(fleet_healing(fleet(), 4).state, HEALING_RUNS);
+    assert_int_equal(fleet_healing(fleet(), 5).state, HEALING_NO_SPARE);
+}
+
+static void only_force_names_a_successor_beside_another_member(void **state)
+{
+    begin(3, 4);
+    place("abcb");
+    refused("replace h3 h4", "would give its machine two votes");
+    assert_int_equal(command("replace h3 h4 force"), RGKV_OK);
+    pass(2);
+    assert_int_equal(group()->members[3].node, 4);
+    assert_false(group()->members[3].shares_machine);
+}
+
+static void a_replacement_on_one_machine_stays_marked_over_a_restart(void **state)
+{
+    begin(3, 4);
+    place("abcb");
+    assert_int_equal(command("replace h2 h4"), RGKV_OK);
+    pass(2);
+    restart_leader();
+    for (unsigned i = 0; i < 4; i++)
+        assert_int_equal(group()->members[i].shares_machine, i == 1 || i == 3);
+}
+
 static void a_machine_has_several_names(void **state)
 {
     static const char *const names[] = {"[fd00::1]:7400", "[fd00::1]", "fd00::1", "PI.lan", "pi", "pi:7400"};
@@ -334,6 +376,9 @@ int main(void)
         TEST(a_non_voter_stays_one_and_the_only_voter_stays),
         TEST(a_step_for_an_older_view_changes_nothing),
         TEST(harmful_or_mistyped_commands_are_explained),
+        TEST(two_lost_members_get_no_two_spares_of_one_machine),
+        TEST(only_force_names_a_successor_beside_another_member),
+        TEST(a_replacement_on_one_machine_stays_marked_over_a_restart),
         cmocka_unit_test(a_machine_has_several_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
