@@ -49,7 +49,15 @@ static void track(const struct node *n, uint64_t *since_us, bool holds)
     *since_us = !holds ? 0 : *since_us ? *since_us : n->now_us;
 }
 
-/* A rebuild begins only after the log's last write, so a member whose write waits for space wants none. */
+/* A rebuild begins only after the log's last write, so a member whose write waits for space wants none. A marked member
+ * would ask in reply to entries, which it does not get. It judges each pass by itself (P67). */
+static bool wants_snapshot(const struct node *n, const struct replica *r)
+{
+    if (r->rebuild.phase == REBUILD_WAITING)
+        return rebuild_room_admits(n, &r->rebuild.room);
+    return has_lasted(n, r->shortage.since_us, SHORTAGE_WAIT_US) && !r->pipeline.disk_full && data_fits(n, r);
+}
+
 void shortage_receive(struct node *n, struct replica *r, const struct msg_room *m)
 {
     struct shortage *s = &r->shortage;
@@ -65,7 +73,7 @@ void shortage_receive(struct node *n, struct replica *r, const struct msg_room *
     if (r->kv)
         s->data_bytes = transfer_table_bytes(r);
     s->gain_bytes = gain_bytes(r, m->data_bytes);
-    if (!has_lasted(n, s->since_us, SHORTAGE_WAIT_US) || r->pipeline.disk_full || !data_fits(n, r))
+    if (!wants_snapshot(n, r))
         return;
     struct buf *to = replica_out_to(n, r, status.leader);
     struct msg reply = {.kind = MSG_ROOM, .cluster = n->manifest.cluster};

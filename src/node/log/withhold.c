@@ -59,7 +59,5 @@ void withhold_data_fits(struct node *n, struct replica *r, uint64_t member)
         return;
     if (!save_reaches(n, r, &r->withhold.save_target) || peer.match >= save_index(r))
         return;
-    node_event(n, "group %lu: the data fits on the full disk of member %lu again, so it gets a snapshot", r->desc.gid,
-               member);
     replica_step(n, r, &(struct raft_input){.kind = RAFT_SEND_SNAPSHOT, .peer = member});
 }

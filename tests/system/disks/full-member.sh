@@ -4,7 +4,10 @@
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 400
-small_disk_start 140m || exit 1
+for i in 1 2; do small_disk $i 320m; done # They end up so short of room that deleted files go after 10 s (P29).
+small_disk 3 140m
+nodes_start 3
+mount_start a && join_all 101 || exit 1
 volume_on host v v
 v=$work/v
 head -c 8M /dev/urandom >"$work/data"

@@ -164,6 +164,14 @@ static void a_follower_wants_a_snapshot_once_the_data_fits(void **state)
     assert_int_equal(must_go, 0);
 }
 
+static void a_marked_follower_wants_its_next_pass(void **state)
+{
+    fill(false);
+    replica()->rebuild.phase = REBUILD_WAITING;
+    leader_has(190 * MIB, 1000000);
+    assert_true(wishes > 0);
+}
+
 static void a_copy_without_a_free_byte_must_go_once_the_data_fits(void **state)
 {
     fill(true);
@@ -202,6 +210,7 @@ int main(void)
         TEST(a_member_that_has_room_again_gets_entries),
         TEST(a_member_whose_disk_fits_the_data_gets_a_snapshot),
         TEST(a_follower_wants_a_snapshot_once_the_data_fits),
+        TEST(a_marked_follower_wants_its_next_pass),
         TEST(a_copy_without_a_free_byte_must_go_once_the_data_fits),
         TEST(a_copy_is_deleted_although_its_write_waits_for_space),
     };
