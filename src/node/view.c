@@ -1,7 +1,7 @@
 #include "node/internal.h"
 #include "node/lifecycle.h"
 
-/* An address from which no node has reported may be a typing error, so it is left out. The view may still have this
+/* An address from which no node has reported may be a typing error, so it is left out. The view may still have a
  * node's old address, and a single controller must reach itself to change that. */
 static unsigned bound_controllers(const struct node *n, char addrs[MEMBERS_MAX][ADDR_BYTES_MAX])
 {
@@ -9,7 +9,7 @@ static unsigned bound_controllers(const struct node *n, char addrs[MEMBERS_MAX][
     for (unsigned i = 0; i < n->view.n_controllers; i++) {
         const struct ctrl_member *m = &n->view.controllers[i];
         if (m->node)
-            memcpy(addrs[count++], m->node == n->manifest.node ? n->manifest.addr : m->addr, ADDR_BYTES_MAX);
+            memcpy(addrs[count++], boot_epoch_present_addr(n, m), ADDR_BYTES_MAX);
     }
     return count;
 }

@@ -41,16 +41,20 @@ void roll_call_add_group(struct roll_call *s, const struct roll_call_group *g)
         find_or_add_machine(s, g->addrs[i]);
 }
 
+void roll_call_add_view_group(struct roll_call *s, const struct ctrl_group *from)
+{
+    struct roll_call_group g = {.gid = from->gid, .rank = ROLL_CALL_RANK_VIEW};
+    for (const struct ctrl_member *m = from->members; m < from->members + from->n; m++)
+        roll_call_group_add(&g, m->addr, m->state == CTRL_MEMBER_IN);
+    if (from->founded)
+        roll_call_add_group(s, &g);
+}
+
 void roll_call_add_view(struct roll_call *s, const struct ctrl_view *v)
 {
-    struct ctrl_group from;
-    for (unsigned i = 0; ctrl_view_group_at(v, i, &from); i++) {
-        struct roll_call_group g = {.gid = from.gid, .rank = ROLL_CALL_RANK_VIEW};
-        for (const struct ctrl_member *m = from.members; m < from.members + from.n; m++)
-            roll_call_group_add(&g, m->addr, m->state == CTRL_MEMBER_IN);
-        if (from.founded)
-            roll_call_add_group(s, &g);
-    }
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(v, i, &g); i++)
+        roll_call_add_view_group(s, &g);
 }
 
 void roll_call_init(struct roll_call *s, uint64_t rank, const char (*controllers)[ADDR_BYTES_MAX],

@@ -52,6 +52,7 @@ void roll_call_release(struct roll_call *s);
 void roll_call_group_add(struct roll_call_group *g, const char *addr,
                          bool votes); /* It ignores NULL, "" and an overflow. */
 void roll_call_add_group(struct roll_call *s, const struct roll_call_group *g);
+void roll_call_add_view_group(struct roll_call *s, const struct ctrl_group *from);
 void roll_call_add_view(struct roll_call *s, const struct ctrl_view *v);
 /* Records a reply. `account` may be any text. */
 void roll_call_add_reply(struct roll_call *s, const char *addr, struct bytes account, uint64_t now_us);

@@ -214,6 +214,19 @@ static unsigned allocate_index(struct node *n)
     return BOOT_EPOCHS_MAX;
 }
 
+/* Only a view names the controllers, and an outage brings none. So the list follows a controller that has moved. The
+ * list has no node ids, and an address that another node has may be that node's entry. */
+static void follow_controller(struct manifest *m, const struct boot_epoch *known, const char *addr)
+{
+    unsigned at = addr_index(m->controllers, m->n_controllers, known->addr);
+    if (at == m->n_controllers || !addr[0] || addr_listed(m->controllers, m->n_controllers, addr))
+        return;
+    for (const struct boot_epoch *e = m->epochs; e < m->epochs + m->n_epochs; e++)
+        if (e != known && strcmp(e->addr, known->addr) == 0)
+            return;
+    memcpy(m->controllers[at], addr, ADDR_BYTES_MAX);
+}
+
 static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
 {
     unsigned at = index_of(n, s->node);
@@ -232,6 +245,8 @@ static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
                                                   .addr_fresh = true};
         char addr[ADDR_BYTES_MAX];
         memcpy(addr, known && MUTANT(old_address_stays) ? k->addr : s->addr, sizeof(addr));
+        if (known)
+            follow_controller(&n->manifest, k, addr);
         *k = *s;
         memcpy(k->addr, addr, sizeof(addr));
         node_save_manifest(n);
@@ -379,4 +394,10 @@ const char *boot_epoch_addr(const struct node *n, uint64_t node)
 {
     unsigned at = index_of(n, node);
     return node && at < n->manifest.n_epochs && n->epochs.peers[at].addr_fresh ? n->manifest.epochs[at].addr : NULL;
+}
+
+const char *boot_epoch_present_addr(const struct node *n, const struct ctrl_member *m)
+{
+    const char *announced = m->node == n->manifest.node ? n->manifest.addr : boot_epoch_addr(n, m->node);
+    return announced && announced[0] ? announced : m->addr;
 }

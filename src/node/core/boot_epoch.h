@@ -39,5 +39,7 @@ const struct boot_epoch *boot_epoch_of(const struct node *n, uint64_t node); /* 
 bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag);
 bool boot_epoch_is_lost(const struct node *n, uint64_t node);     /* True if node_give_up() has named the node. */
 const char *boot_epoch_addr(const struct node *n, uint64_t node); /* NULL if none was learned in this run. */
+/* The address of a member of the view: the one that its node has announced in this run, or else the view's. */
+const char *boot_epoch_present_addr(const struct node *n, const struct ctrl_member *m);
 
 #endif

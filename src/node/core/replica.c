@@ -94,16 +94,21 @@ uint64_t replica_member_node(const struct node *n, const struct replica *r, uint
     return m ? m->node : v ? v->node : 0;
 }
 
-/* The node itself knows best where it listens; the view knows where it did a moment ago; the configuration, when it was written. */
+/* The sources, from the newest to the oldest: an announcement in this run, the view, an announcement in an earlier run,
+ * and the raft configuration, which keeps the address from the time when it was written. */
 const char *replica_member_addr(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_member *m = raft_config_member(raft_config(r->raft), member);
     const struct ctrl_member *v = replica_member_in_view(n, r, member);
-    const char *announced = boot_epoch_addr(n, m ? m->node : v ? v->node : 0);
+    uint64_t node = m ? m->node : v ? v->node : 0;
+    const char *announced = boot_epoch_addr(n, node);
     if (announced)
         return announced;
     if (v && v->addr[0])
         return v->addr;
+    const struct boot_epoch *stored = node ? boot_epoch_of(n, node) : NULL;
+    if (stored && stored->addr[0])
+        return stored->addr;
     return m && m->addr[0] ? m->addr : NULL;
 }
 

@@ -3,6 +3,8 @@
 #include "ctrl/status/roster.h"
 #include "node/internal.h"
 
+#define CACHED_US 10000u
+
 /* A node that has started without a majority has no view, but its logs name the members. */
 static void add_replica(const struct node *n, const struct replica *r, struct roll_call *s)
 {
@@ -14,10 +16,21 @@ static void add_replica(const struct node *n, const struct replica *r, struct ro
     roll_call_add_group(s, &g);
 }
 
+/* A node may have moved since the last view. */
+static void add_view(const struct node *n, struct roll_call *s)
+{
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(&n->view, i, &g); i++) {
+        for (struct ctrl_member *m = g.members; m < g.members + g.n; m++)
+            memmove(m->addr, boot_epoch_present_addr(n, m), sizeof(m->addr));
+        roll_call_add_view_group(s, &g);
+    }
+}
+
 void account_begin_roll_call(const struct node *n, struct roll_call *ret_s)
 {
     roll_call_init(ret_s, ROLL_CALL_RANK_MANIFEST, n->manifest.controllers, n->manifest.n_controllers);
-    roll_call_add_view(ret_s, &n->view);
+    add_view(n, ret_s);
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (replica_votes(n->replicas[i]))
             add_replica(n, n->replicas[i], ret_s);
@@ -79,17 +92,31 @@ static json_t *account_json(const struct node *n)
     return account;
 }
 
+/* In an outage each mount asks four times a second. A starved node that built an account for each request would fall
+ * further behind in each turn of its loop, and so keep the outage going. */
+static struct bytes account_text(struct node *n)
+{
+    struct account_cache *c = &n->account_cache;
+    if (n->now_us >= c->until_us || n->stopping) {
+        buf_clear(&c->text);
+        json_print(account_json(n), &c->text);
+        c->until_us = n->now_us + CACHED_US;
+    }
+    return c->text.len <= DATA_BYTES_MAX ? buf_bytes(&c->text) : BYTES_EMPTY;
+}
+
+void account_cache_release(struct account_cache *c) { buf_release(&c->text); }
+
 bool account_serve(struct node *n, uint64_t conn, const struct msg *m)
 {
     if (m->kind != MSG_CTRL_READ || m->ctrl_read.what != CTRL_READ_NODES)
         return false;
     if (m->ctrl_read.number != CTRL_READ_OWN_ACCOUNT && !shutdowns_receive(n, conn, m->id, m->ctrl_read.number))
         return false;
+    if (m->ctrl_read.number != CTRL_READ_OWN_ACCOUNT) /* Each later account must show a notice of a shutdown. */
+        n->account_cache.until_us = 0;
     if (out_must_wait(&n->out, conn)) /* A roll call repeats its request. */
         return true;
-    buf_clear(&n->scratch);
-    json_print(account_json(n), &n->scratch);
-    struct bytes text = n->scratch.len <= DATA_BYTES_MAX ? buf_bytes(&n->scratch) : BYTES_EMPTY;
-    node_reply(n, conn, m->id, &(struct msg){.kind = MSG_CTRL_TEXT, .ctrl_text.text = text});
+    node_reply(n, conn, m->id, &(struct msg){.kind = MSG_CTRL_TEXT, .ctrl_text.text = account_text(n)});
     return true;
 }
