@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 
 #define CONNECT_US 500000
+#define NEIGHBOURS 3
 
 bool own_addr_resolve(const char *addr, struct sockaddr_storage *ret_sa)
 {
@@ -118,4 +119,42 @@ bool own_addr_successor(const char *old, char ret_addr[ADDR_BYTES_MAX])
         return false;
     print_with_port(&own, old, ret_addr);
     return true;
+}
+
+static bool is_source_toward(const struct sockaddr_storage *own, const struct sockaddr_storage *peer)
+{
+    struct sockaddr_storage source = {0};
+    return source_toward(peer, SOCK_DGRAM, &source) && own_addr_same_host(&source, own);
+}
+
+/* Flips bits at the end of the address. */
+static struct sockaddr_storage neighbour_of(const struct sockaddr_storage *sa, uint8_t bits)
+{
+    struct sockaddr_storage neighbour = *sa;
+    if (sa->ss_family == AF_INET)
+        ((struct sockaddr_in *)&neighbour)->sin_addr.s_addr ^= htonl(bits);
+    else
+        ((struct sockaddr_in6 *)&neighbour)->sin6_addr.s6_addr[sizeof(struct in6_addr) - 1] ^= bits;
+    return neighbour;
+}
+
+/* The route to one of the machine's own addresses has that address as its source, and so says nothing. Several
+ * neighbours are tried, because one may be such an address, or the subnet's broadcast address. */
+bool own_addr_is_preferred(const char *addr, const char peers[][ADDR_BYTES_MAX], unsigned n)
+{
+    struct sockaddr_storage own, peer;
+    bool has_peer = false, preferred = false;
+    if (!own_addr_resolve(addr, &own))
+        return false;
+    for (unsigned i = 0; i < n && !preferred; i++) {
+        if (!own_addr_resolve(peers[i], &peer) || own_addr_is_assigned(&peer))
+            continue;
+        has_peer = true;
+        preferred = is_source_toward(&own, &peer);
+    }
+    for (uint8_t bits = 1; !has_peer && !preferred && bits <= NEIGHBOURS; bits++) {
+        peer = neighbour_of(&own, bits);
+        preferred = is_source_toward(&own, &peer);
+    }
+    return preferred;
 }

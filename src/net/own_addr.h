@@ -17,5 +17,8 @@ bool own_addr_is_local(const char *addr); /* The same for "host:port". False if 
 bool own_addr_toward(const char peers[][ADDR_BYTES_MAX], unsigned n, const char *like, char ret_addr[ADDR_BYTES_MAX]);
 /* The same for a machine without peers, which has lost the address `old`: the source of the route to that. */
 bool own_addr_successor(const char *old, char ret_addr[ADDR_BYTES_MAX]);
+/* True if this machine's address `addr` is the source of the route to a peer on another machine. Without such a peer,
+ * the route to a neighbouring address counts. Nothing is sent. */
+bool own_addr_is_preferred(const char *addr, const char peers[][ADDR_BYTES_MAX], unsigned n);
 
 #endif

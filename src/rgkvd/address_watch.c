@@ -4,30 +4,76 @@
 #include "rgkvd/self.h"
 #include "server/server.h"
 
-#define CHECK_MS 1000u
+#define CHECK_MS 1000u  /* So checks count seconds. */
+#define SETTLED_S 3600u /* The losses of an address are forgotten after the node has had it for so long. */
+#define TURN_S 7u       /* The peers accept a moved node within this time (node/core/identity.c). */
 
-/* The manifest on the disk has the present controllers. */
-static bool has_other_address(const struct address_watch *w)
+/* Finds the address that a new start would choose. False: that is the present one, or there is none. */
+static bool find_other_address(const struct address_watch *w, const struct manifest *m, struct options *ret_o)
 {
-    struct options o = w->given;
-    struct manifest *m = mem_zalloc(sizeof(*m));
     struct sockaddr_storage sa;
     struct buf ignored = {0};
-    bool found = !server_manifest_load(w->vfs, o.data, m, &ignored) && !self_find(&o, m, &ignored) &&
-                 own_addr_resolve(self_addr(&o), &sa) && own_addr_is_assigned(&sa) &&
-                 !own_addr_same_host(&sa, &w->addr);
+    *ret_o = w->given;
+    bool found = !self_find(ret_o, m, &w->lost, &ignored) && own_addr_resolve(self_addr(ret_o), &sa) &&
+                 own_addr_is_assigned(&sa) && !own_addr_same_host(&sa, &w->addr);
+    buf_release(&ignored);
+    return found;
+}
+
+/* A switch gives all machines their addresses back at once. The controllers return one after the other, so that a
+ * majority keeps serving, and tells each node where the others are. */
+static unsigned turn_s(const struct manifest *m)
+{
+    return TURN_S * addr_index(m->controllers, m->n_controllers, m->addr);
+}
+
+/* The manifest on the disk has the present controllers. */
+static enum address_state consider_move(struct address_watch *w, bool present)
+{
+    struct manifest *m = mem_zalloc(sizeof(*m));
+    struct options o;
+    struct buf ignored = {0};
+    bool found = !server_manifest_load(w->vfs, w->given.data, m, &ignored) && find_other_address(w, m, &o);
+    unsigned hold_s = found && present ? lost_addresses_hold_s(&w->lost, self_addr(&o)) : 0;
+    w->checks_back = hold_s ? w->checks_back + 1 : 0;
+    bool returns = hold_s && w->checks_back >= hold_s + turn_s(m);
     buf_release(&ignored);
     mem_free(m);
-    return found;
+    if (present)
+        return returns ? ADDRESS_RETURNED : ADDRESS_PRESENT;
+    return found ? ADDRESS_CHANGED : ADDRESS_GONE;
+}
+
+static bool is_lost_address_back(const struct address_watch *w)
+{
+    for (unsigned i = 0; i < w->lost.n; i++)
+        if (strcmp(w->lost.addrs[i], w->name) != 0 && own_addr_is_local(w->lost.addrs[i]))
+            return true;
+    return false;
+}
+
+/* A file that cannot be written only makes a later return wait longer. */
+static void forget_losses(struct address_watch *w)
+{
+    if (!lost_addresses_count(&w->lost, w->name))
+        return;
+    lost_addresses_forget(&w->lost, w->name);
+    enum rgkv_err ignored = lost_addresses_save(w->vfs, w->given.data, &w->lost, NULL);
+    (void)ignored;
 }
 
 static void check(uv_work_t *job)
 {
     struct address_watch *w = job->data;
-    if (own_addr_is_assigned(&w->addr))
-        w->job_result = ADDRESS_PRESENT;
-    else
-        w->job_result = has_other_address(w) ? ADDRESS_CHANGED : ADDRESS_GONE;
+    bool present = own_addr_is_assigned(&w->addr);
+    if (present && ++w->checks_present == SETTLED_S)
+        forget_losses(w);
+    if (!present || is_lost_address_back(w)) {
+        w->job_result = consider_move(w, present);
+        return;
+    }
+    w->checks_back = 0;
+    w->job_result = ADDRESS_PRESENT;
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -55,7 +101,8 @@ void address_watch_start(struct address_watch *w, uv_loop_t *loop, const struct 
 {
     uv_timer_init(loop, &w->timer);
     w->timer.data = w->job.data = w;
-    if (own_addr_resolve(self_addr(used), &w->addr) && !addr_is_loopback((struct sockaddr *)&w->addr) &&
+    w->name = self_addr(used);
+    if (own_addr_resolve(w->name, &w->addr) && !addr_is_loopback((struct sockaddr *)&w->addr) &&
         own_addr_is_assigned(&w->addr))
         uv_timer_start(&w->timer, on_timer, CHECK_MS, 0);
 }

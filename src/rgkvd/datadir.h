@@ -4,6 +4,7 @@
  *     manifest    who this node is and which replicas it has (a small file)
  *     headroom    space for a start on a full disk (store/headroom.h)
  *     cloned      the cluster has refused this directory as a copy: no node starts while this file exists
+ *     lost-addresses   the addresses to which the node may return (rgkvd/lost_addresses.h)
  *     replicas/   one directory each (server/replica_files.h)
  *     former-N/   the data of an earlier identity, which `rgkvfs connect --fresh` has put aside
  *     key         its keys; none: the node is open (rgkvd/keys.h)

@@ -3,7 +3,7 @@
  *     main.c      puts the parts together and ends the process (this file decides nothing)
  *     options.c   the command line; config.c adds the options in /etc/default/rgkvd
  *     process.c   what it asks of the system
- *     self.c      the node's address; address_watch.c notices when it changes
+ *     self.c      the node's address; address_watch.c notices when it changes; lost_addresses.c has those to return to
  *     datadir.c   the data directory: lock, manifest, whose it is; disk_wait.c waits for its disk
  *     keys.c      its key and its cluster's; dissent.c finds the machine that has the wrong one
  *     lost.c      it is told, while it is down, that others are lost for ever
@@ -150,10 +150,12 @@ static void on_address(void *arg, enum address_state state)
         buf_printf(&line, "this machine has the address %s again", addr);
     else if (state == ADDRESS_CHANGED)
         buf_printf(&line, "the address of this machine has changed: the node leaves %s, and starts again", addr);
+    else if (state == ADDRESS_RETURNED)
+        buf_printf(&line, "this machine has its former address again: the node leaves %s, and starts again", addr);
     else
         self_print_gone(&d->address.given, addr, &line);
     tell(d, &line);
-    if (state == ADDRESS_CHANGED && !d->stopping)
+    if ((state == ADDRESS_CHANGED || state == ADDRESS_RETURNED) && !d->stopping)
         on_again(d);
 }
 
@@ -318,13 +320,24 @@ static enum rgkv_err start_site(struct daemon *d, struct buf *why)
     return RGKV_OK;
 }
 
+/* A node that cannot store the list runs all the same. It may then stay at its new address. */
+static void note_lost_address(struct daemon *d)
+{
+    struct address_watch *w = &d->address;
+    struct buf why = {0};
+    if (self_note_start(&w->given, &d->options, &d->manifest, &w->lost) &&
+        lost_addresses_save(d->vfs, d->options.data, &w->lost, &why))
+        tell(d, &why);
+}
+
 static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
 {
     struct tls_identity *identity = NULL;
     enum rgkv_err err = datadir_open(d->vfs, d->options.data, &d->manifest, why);
     d->address = (struct address_watch){.given = d->options, .vfs = d->vfs, .changed = on_address, .arg = d};
+    lost_addresses_load(d->vfs, d->options.data, &d->address.lost);
     if (!err)
-        err = self_find(&d->options, &d->manifest, why);
+        err = self_find(&d->options, &d->manifest, &d->address.lost, why);
     if (!err)
         err = keys_open(&d->keys, &d->options, &d->manifest, &identity, why);
     if (err)
@@ -339,6 +352,8 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
     err = server_new(&s, &d->server, why);
     if (err)
         advise_on_address(d, why);
+    else
+        note_lost_address(d);
     return err || !d->options.http[0] ? err : start_site(d, why);
 }
 

@@ -58,15 +58,29 @@ static enum rgkv_err listen_toward_controllers(struct options *o, const struct m
     return RGKV_OK;
 }
 
-/* A node that is known by a name keeps it, and waits until the name leads here again. */
-static enum rgkv_err choose(struct options *o, const struct manifest *m, struct buf *why)
+/* The routes say which interface is the better one: a cable has a lower metric than Wi-Fi. */
+static const char *address_to_return_to(const struct options *o, const struct manifest *m,
+                                        const struct lost_addresses *lost)
 {
+    for (unsigned i = lost->n; m->cluster && i-- > 0;)
+        if (is_candidate(o, lost->addrs[i]) && own_addr_is_preferred(lost->addrs[i], m->controllers, m->n_controllers))
+            return lost->addrs[i];
+    return NULL;
+}
+
+/* A node that is known by a name keeps it, and waits until the name leads here again. */
+static enum rgkv_err choose(struct options *o, const struct manifest *m, const struct lost_addresses *lost,
+                            struct buf *why)
+{
+    const char *back = address_to_return_to(o, m, lost);
     struct addr_list local = {0};
     for (unsigned i = 0; i < o->n_controllers; i++)
         if (is_candidate(o, o->controllers[i]))
             addr_list_add(&local, o->controllers[i]);
     if (local.n == 1)
         listen_at(o, local.addrs[0]);
+    else if (back)
+        listen_at(o, back);
     else if (m->cluster && is_candidate(o, m->addr))
         listen_at(o, m->addr);
     else if (!local.n && (is_auto(o) || (m->cluster && !is_name(m->addr))))
@@ -93,12 +107,33 @@ static void advertise_as_listed(struct options *o)
         }
 }
 
-enum rgkv_err self_find(struct options *o, const struct manifest *m, struct buf *why)
+enum rgkv_err self_find(struct options *o, const struct manifest *m, const struct lost_addresses *lost, struct buf *why)
 {
-    enum rgkv_err err = is_pinned(o) ? RGKV_OK : choose(o, m, why);
+    enum rgkv_err err = is_pinned(o) ? RGKV_OK : choose(o, m, lost, why);
     if (!err && strcmp(m->addr, o->listen) != 0)
         advertise_as_listed(o);
     return err;
+}
+
+/* A return to an address in --controllers is no new choice, and keeps the count of its losses. */
+static bool is_users_choice(const struct options *given, const char *addr, const struct lost_addresses *lost)
+{
+    return is_pinned(given) || given->advertise[0] ||
+           (addr_listed(given->controllers, given->n_controllers, addr) && !lost_addresses_count(lost, addr));
+}
+
+bool self_note_start(const struct options *given, const struct options *used, const struct manifest *m,
+                     struct lost_addresses *lost)
+{
+    if (is_users_choice(given, self_addr(used), lost)) {
+        bool had_entries = lost->n;
+        lost->n = 0;
+        return had_entries;
+    }
+    if (!m->cluster || is_name(m->addr) || own_addr_is_local(m->addr))
+        return false;
+    lost_addresses_add(lost, m->addr);
+    return true;
 }
 
 void self_print_gone(const struct options *given, const char *addr, struct buf *why)
