@@ -32,7 +32,7 @@ void conns_free(struct conns *s)
 {
     if (!s)
         return;
-    ASSERT(s->by_id == NULL && s->dirty == NULL);
+    ASSERT(s->by_id == NULL && s->dirty == NULL && s->accept_queue == NULL);
     arena_release(&s->arena);
     handshake_release(s);
     mem_free(s);
@@ -134,6 +134,7 @@ void conn_abandon(struct conn *c)
 
 void conns_close_all(struct conns *s)
 {
+    accept_queue_close(s);
     for (struct conn *c = s->by_id; c; c = c->hh.next)
         conn_close(c, NULL);
 }
@@ -275,7 +276,8 @@ static void flush(struct conn *c)
 
 void conns_flush(struct conns *s)
 {
-    s->steps = 0;
+    s->begun = 0;
+    read_share_end_turn(&s->read_share);
     while (s->dirty) {
         struct conn *c = s->dirty;
         s->dirty = c->next_dirty;
@@ -480,6 +482,11 @@ static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
     struct conn *c = handle->data;
     size_t len;
+    bool is_client = !c->own && c->greeted && !c->node; /* Handshakes and nodes are always read. */
+    if (is_client && !read_share_allows(&c->set->read_share, &c->read_round, clock_now_us())) {
+        *ret_buf = uv_buf_init(NULL, 0);
+        return;
+    }
     uint8_t *to = c->stage == CONN_CLEAR ? conn_room(c, &len) : handshake_buffer(c, &len);
     *ret_buf = uv_buf_init((char *)to, (unsigned)len);
 }
@@ -487,7 +494,7 @@ static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = stream->data;
-    if (n < 0 && n != UV_ENOBUFS) /* that is handshake_buffer's "not now" */
+    if (n < 0 && n != UV_ENOBUFS) /* that is on_room's "not now" */
         conn_close(c, NULL);
     if (n <= 0 || c->closing)
         return;
@@ -555,11 +562,11 @@ void conn_ready(struct conn *c)
         c->events->ready(c->owner, c);
 }
 
-struct conn *conns_accept(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner)
+/* `taken` is false if the connection has got no socket. */
+static struct conn *start_accepted(struct conn *c, bool taken)
 {
-    struct conn *c = conn_new(s, listener->type, events, owner);
+    struct conns *s = c->set;
     bool full = conns_count(s) > s->max;
-    bool taken = uv_accept(listener, &c->stream) == 0;
     if (!taken || full) {
         s->counters.refused_full += full;
         conn_abandon(c);
@@ -568,6 +575,28 @@ struct conn *conns_accept(struct conns *s, uv_stream_t *listener, const struct c
     s->counters.accepted++;
     start(c);
     return c->closing ? NULL : c;
+}
+
+struct conn *conns_accept(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner)
+{
+    struct conn *c = conn_new(s, listener->type, events, owner);
+    return start_accepted(c, uv_accept(listener, &c->stream) == 0);
+}
+
+/* A socket that has waited usually has its first bytes. Reading them now saves the peer a turn of the loop. */
+void conns_adopt(struct conns *s, int fd, uv_handle_type type, const struct conn_events *events, void *owner)
+{
+    struct conn *c = conn_new(s, type, events, owner);
+    bool taken = (conn_is_local(c) ? uv_pipe_open(&c->pipe, fd) : uv_tcp_open(&c->tcp, fd)) == 0;
+    if (!taken)
+        close(fd);
+    if (!start_accepted(c, taken))
+        return;
+    uv_buf_t room;
+    on_room(&c->handle, 0, &room);
+    ssize_t n = recv(fd, room.base, room.len, MSG_DONTWAIT);
+    if (n > 0)
+        on_read(&c->stream, n, &room);
 }
 
 static void on_connected(uv_connect_t *request, int status)

@@ -1,4 +1,4 @@
-/* State shared by conn.c (queues and frames) and handshake.c (authentication and encryption). */
+/* State shared by conn.c (queues and frames), accept_queue.c and handshake.c (authentication and encryption). */
 #ifndef RGKV_NET_CONN_INTERNAL_H
 #define RGKV_NET_CONN_INTERNAL_H
 
@@ -7,6 +7,9 @@
 #include "net/frame_in.h"
 #include "net/owner.h"
 #include "net/pacer.h"
+#include "net/read_share.h"
+
+#define CONN_HANDSHAKES_MAX 4u /* that peers may begin in one turn of the loop */
 
 enum conn_stage {
     CONN_CLEAR,      /* frames in clear text */
@@ -24,6 +27,8 @@ struct conns {
     bool paces_own;
     uint64_t last_id;
     size_t out_bytes, in_bytes; /* out_bytes counts only accepted connections that are not closing */
+    struct read_share read_share;
+    struct accept_queue *accept_queue; /* NULL: no socket waits */
     struct conn_counters counters;
     struct line_limit log;
     struct arena arena; /* memory of the message being handled */
@@ -34,7 +39,7 @@ struct conns {
     struct owners owners;
     struct conn *unauthenticated; /* utlist of accepted connections, the oldest first */
     unsigned n_unauthenticated;
-    unsigned steps; /* handshake steps since the last flush */
+    unsigned begun; /* handshakes that peers have begun since the last flush */
     uint8_t *input; /* shared read buffer (INPUT_BYTES) for all stages but CONN_CLEAR */
 };
 
@@ -65,6 +70,7 @@ struct conn {
     size_t stuck_bytes;
     size_t in_held; /* its share of in_bytes */
     struct frame_in in;
+    uint64_t read_round;  /* see read_share_allows */
     struct pacer *pacer;  /* NULL until it has sent bulk data */
     size_t unpaced_bytes; /* sent since the pacer was last woken */
     uint64_t busy_us;     /* of the last `busy` event */
@@ -92,6 +98,8 @@ static inline bool conn_is_local(const struct conn *c) { return c->handle.type =
 
 /* ---- conn.c ---- */
 
+/* Makes a connection of the accepted socket `fd`, which is taken. `type` is that of its listener. */
+void conns_adopt(struct conns *s, int fd, uv_handle_type type, const struct conn_events *events, void *owner);
 /* Replaces an outgoing connection by one through the connected Unix socket `fd`, which is taken. */
 void conn_move(struct conn *c, int fd, enum conn_mode mode);
 void conn_refuse(struct conn *c, uint64_t *counter, const char *why); /* counts and closes */
@@ -100,6 +108,10 @@ void conn_dirty(struct conn *c);                                      /* marks i
 /* Clear-text input: conn_room returns the buffer, and conn_filled handles the `n` bytes that were put there. */
 uint8_t *conn_room(struct conn *c, size_t *ret_len);
 void conn_filled(struct conn *c, size_t n);
+
+/* ---- accept_queue.c ---- */
+
+void accept_queue_close(struct conns *s); /* closes the sockets that wait */
 
 /* ---- handshake.c ---- */
 

@@ -13,8 +13,8 @@
  * A set with a local socket (local.h) believes the user only there. Its refusal of a HELLO over TCP names that socket,
  * and a peer on the same machine moves to it.
  *
- * A handshake costs a third of a millisecond. So each turn of the loop advances only STEPS_MAX handshakes, and the
- * others wait for the next turn. */
+ * A handshake costs a third of a millisecond. So peers may begin only CONN_HANDSHAKES_MAX in each turn of the loop, and
+ * the others wait for the next turn. A handshake that has begun never waits, and neither does an outgoing one. */
 #include "net/conn_internal.h"
 
 #include <stdio.h>
@@ -24,7 +24,6 @@
 #include "net/local.h"
 
 #define INPUT_BYTES FRAME_SCRATCH_BYTES
-#define STEPS_MAX 4u
 #define LOCAL_SOCKET_RELEASE "0.12.0" /* the first whose mounts move to a local socket */
 
 void conns_guard(struct conns *s, const struct conns_handshake *handshake, void *arg)
@@ -223,7 +222,7 @@ static size_t read_bytes_max(const struct conn *c)
 
 uint8_t *handshake_buffer(struct conn *c, size_t *ret_len)
 {
-    bool later = c->stage != CONN_ENCRYPTED && c->set->steps >= STEPS_MAX;
+    bool later = c->stage == CONN_FIRST_BYTE && c->set->begun >= CONN_HANDSHAKES_MAX;
     *ret_len = later ? 0 : read_bytes_max(c);
     return c->set->input;
 }
@@ -297,7 +296,6 @@ static enum rgkv_err decrypt_frames(struct conn *c)
 static void take_records(struct conn *c, struct bytes in)
 {
     enum rgkv_err err = tls_take(c->tls, in);
-    c->set->steps += c->stage == CONN_HANDSHAKE;
     if (!err && c->stage == CONN_HANDSHAKE && tls_ready(c->tls))
         handshake_done(c);
     if (!err && c->stage == CONN_ENCRYPTED && !c->closing)
@@ -347,6 +345,7 @@ static void take_first(struct conn *c, struct bytes in)
         ASSERT(have && i);
         if (!c->unauthenticated)
             track_unauthenticated(c);
+        c->set->begun++;
         start_tls(c, i, TLS_ACCEPTS);
         take_records(c, in);
         return;

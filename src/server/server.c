@@ -233,7 +233,7 @@ static void on_connection(uv_stream_t *listener, int status)
         return;
     }
     if (status == 0)
-        (void)conns_accept(s->conns, listener, &conn_events, s);
+        conns_accept_all(s->conns, listener, &conn_events, s);
 }
 
 /* ---- the data directory ---- */
