@@ -46,7 +46,8 @@ release_tests = $(call in_source,tests/releases/*.sh)
 long_tests = $(call in_source,tests/long/*.sh) tests/vm.sh tests/arm64.sh
 
 daemon-programs: all $(check_DATA) key_shard $(filter tests/%,$(check_PROGRAMS))
-old_releases = releases/0.1.0/rgkvfs releases/0.4.1/rgkvfs releases/0.8.0/rgkvfs releases/0.12.0/rgkvfs
+old_releases = releases/0.1.0/rgkvfs releases/0.4.1/rgkvfs releases/0.8.0/rgkvfs releases/0.12.0/rgkvfs \
+	releases/0.13.0/rgkvfs
 $(old_releases):
 	@sh '$(top_srcdir)/tests/tools/build-release.sh' $(notdir $(@D)) $(@D)
 
@@ -80,7 +81,8 @@ longest_tests = $(call named,shardkv trees shardkv-net model crash-points tools 
 # These wait for the product's time-outs, use a tenth of a processor, and hold on a busy machine. They run one after the
 # other, beside the DAEMON_JOBS.
 idle_tests = $(call named,quickstart progress state away outage boot forwarder keys disasters lost-majority lock-loss lock-list \
-	proc clones lock-election lost-replica release-0.8.0 expiry lost-leave plugin-faults release-0.12.0)
+	proc clones lock-election lost-replica release-0.8.0 expiry lost-leave plugin-faults release-0.12.0 \
+	release-0.13.0)
 first_tests = $(deadline_tests) $(longest_tests)
 concurrent_tests = $(first_tests) $(filter-out $(first_tests) $(idle_tests),$(system_tests))
 # Targets that read no clock. They use the processor time that the daemons leave. check-suite adds those of MEANWHILE.

@@ -106,6 +106,7 @@ check_later_release() {
     check_release
 
     check_same "the list of snapshots" "$(ls "$m/.snapshots")" first
-    check "the snapshot is whole after all this" diff -r --no-dereference -x db "$work/snapshot" "$m/.snapshots/first"
+    check "the snapshot is whole after all this" diff -r --no-dereference -x db -x .volumes \
+        "$work/snapshot" "$m/.snapshots/first"
     check "and can be dropped" rmdir "$m/.snapshots/first"
 }

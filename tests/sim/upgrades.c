@@ -8,8 +8,9 @@
 #define RELEASE_NEWEST (SIM_RELEASES - 1)
 #define QUICK_RESTART_US 100000u
 
-/* The newest format of each release: 61cec24, 91b7544, 6760b08a, and this one. */
-static const uint32_t formats[SIM_RELEASES] = {FORMAT_FIRST, FORMAT_UNREAD, FORMAT_APPLICATIONS, FORMAT_NEWEST};
+/* The newest format of each release: 61cec24, 91b7544, 6760b08a, 07f1d2c1, and this one. */
+static const uint32_t formats[SIM_RELEASES] = {FORMAT_FIRST, FORMAT_UNREAD, FORMAT_APPLICATIONS, FORMAT_ROLLBACK,
+                                               FORMAT_NEWEST};
 
 static unsigned oldest_release_with(uint32_t format)
 {
@@ -25,6 +26,8 @@ void upgrades_init(struct sim *s)
     struct sim_upgrades *u = &s->upgrades;
     u->prng = sim_stream(s, "upgrades", 0);
     unsigned founder = founders[prng_below(&u->prng, ARRAY_LEN(founders))];
+    if (founder == 2) /* The later releases share this place, so a new release changes no other seed's founder. */
+        founder += (unsigned)prng_below(&u->prng, RELEASE_NEWEST - founder);
     u->on = founder != RELEASE_NEWEST;
     u->in_order = prng_chance(&u->prng, 1, 2);
     u->gap_us = UINT64_C(200000) << prng_below(&u->prng, 5);

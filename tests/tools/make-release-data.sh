@@ -2,14 +2,15 @@
 # Makes tests/data/release-VERSION.tar.gz: the data directory of one node, written by that release's own programs.
 # release-VERSION.sh checks the contents. Run it as root, after build-release.sh.
 #
-#     make-release-data.sh 0.1.0|0.4.1|0.8.0|0.12.0 DIRECTORY_OF_THAT_RELEASE
+#     make-release-data.sh 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0 DIRECTORY_OF_THAT_RELEASE
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
-[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1|0.8.0|0.12.0 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
+[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
 version=$1 RGKVD=$2/rgkvd RGKVFS=$2/rgkvfs
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 120
 "$rgkvd" --version | grep -qF "$version" || die "$rgkvd is not release $version"
-archive=$(realpath "$top_srcdir/tests/data")/release-$version.tar.gz
+top_srcdir=$(realpath "$top_srcdir") # The files are written from within the mount.
+archive=$top_srcdir/tests/data/release-$version.tar.gz
 
 set_xattr() { python3 -c 'import os, sys; os.setxattr(sys.argv[1], sys.argv[2], sys.argv[3].encode())' "$@"; }
 patch_at() { printf %s "$3" | dd of="$1" bs=1 seek="$2" conv=notrunc status=none; }
@@ -123,12 +124,42 @@ write_0.12.0() {
     umount -l "$work/db"
 }
 
+# All that 0.8.0 has, and a claim of Kubernetes with a reserved range, overwritten pages, and a snapshot by the driver
+# and one by the command. The node dies while the claim has an owner.
+write_0.13.0() {
+    write_0.4.1
+    csi_call "$csi" CreateVolume "$claim_request"
+    mkdir "$work/db"
+    "$rgkvfs" "$controllers" "$work/db" -o volume=db
+    yes 0123456789abcde | head -c 300000 >"$work/db/table"
+    fallocate -l 2M "$work/db/reserved"
+    echo by-driver >"$work/db/state"
+    sync "$work/db"
+    csi_call "$csi" CreateSnapshot "source_volume_id: 'db' name: 'by-driver'"
+    for page in 3 20 3; do
+        patch_at "$work/db/table" $((page * 4096)) "$(printf '%4096d' "$page")"
+        sync "$work/db"
+    done
+    echo by-command >"$work/db/state"
+    sync "$work/db"
+    "$rgkvfs" volume snapshot db@by-command "$work/a"
+    echo last >"$work/db/state"
+    sync "$work/db"
+    write_later_rows
+    kill -KILL "$(mount_pid db)"
+    umount -l "$work/db"
+}
+
 ip link set lo up
 nodes_as_another_user # A node asks its own user for no key.
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
 node_start 1 --snapshot-bytes 20000 # A small log, so that most of the data is in the tables.
 mount_start a || exit 1
 join_all 101 || exit 1
+if [ "$version" = 0.13.0 ]; then
+    . "$top_srcdir/tests/lib/claim-lib.sh"
+    driver_start "$2/rgkvfs-csi"
+fi
 (set -e; cd "$work/a"; "write_$version")
 [ $? = 0 ] || die "the files were not written" # Within a condition, set -e would have no effect.
 if ! node_gone 1; then
