@@ -1,6 +1,6 @@
 #!/bin/bash
-# Every copy is damaged (P86). A file that is whole on one machine can be read. One that is damaged everywhere gives EIO,
-# but only once every voter has said so. No copy is deleted, although healing is on.
+# Every copy is damaged (P86). A file that is whole on one machine can be read. A file that is damaged everywhere gives
+# EIO, but only once every voter has said so. No copy is deleted, although healing is on.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 180
 
@@ -48,7 +48,9 @@ damage a/d/nowhere 1 2 3
 damage v/nowhere 1 2 3
 mount_start v volume=v || exit 1
 
-for file in a/d/only1 a/d/only2 a/d/only3 v/only2; do check "$file is read from its one whole copy" is_whole "$file"; done
+for file in a/d/only1 a/d/only2 a/d/only3 v/only2; do
+    check "$file is read from its one whole copy" is_whole "$file"
+done
 before=$(term)
 check_errno EIO "a file that is damaged everywhere" timeout 60 md5sum "$work/a/d/nowhere"
 check_errno EIO "also in a volume" timeout 60 md5sum "$work/v/nowhere"
