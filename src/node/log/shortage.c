@@ -50,10 +50,11 @@ static void track(const struct node *n, uint64_t *since_us, bool holds)
 }
 
 /* A rebuild begins only after the log's last write, so a member whose write waits for space wants none. A marked member
- * would ask in reply to entries, which it does not get. It judges each pass by itself (P67). */
+ * would ask in reply to entries, which it does not get. So it asks here, also during a pass, whose leader may
+ * be gone. */
 static bool wants_snapshot(const struct node *n, const struct replica *r)
 {
-    if (r->rebuild.phase == REBUILD_WAITING)
+    if (r->rebuild.phase != REBUILD_NONE && r->rebuild.phase < REBUILD_UNMARKING)
         return rebuild_room_admits(n, &r->rebuild.room);
     return has_lasted(n, r->shortage.since_us, SHORTAGE_WAIT_US) && !r->pipeline.disk_full && data_fits(n, r);
 }

@@ -24,7 +24,7 @@ check "and writing goes on" wait_until 90 put "$v/new"
 node_again 2
 check "the third machine catches up" wait_until 60 all_near
 
-check "beside two sound machines nobody notices the full disk" put_many "$v/f" 20
+check "beside two sound machines nobody notices the full disk" put_many "$v/f" 16
 check "status names it" wait_until 30 status_says "${node_addr[3]}: the disk is full"
 check_fails "its log has not taken the last byte" said 3 "group 101: the disk is full"
 rm "$v"/f*

@@ -167,9 +167,12 @@ static void a_follower_wants_a_snapshot_once_the_data_fits(void **state)
 static void a_marked_follower_wants_its_next_pass(void **state)
 {
     fill(false);
-    replica()->rebuild.phase = REBUILD_WAITING;
-    leader_has(190 * MIB, 1000000);
-    assert_true(wishes > 0);
+    for (enum rebuild_phase phase = REBUILD_REPLACING; phase <= REBUILD_WAITING; phase++) {
+        replica()->rebuild.phase = phase;
+        wishes = 0;
+        leader_has(190 * MIB, 1000000);
+        assert_true(wishes > 0);
+    }
 }
 
 static void a_copy_without_a_free_byte_must_go_once_the_data_fits(void **state)
