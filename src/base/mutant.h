@@ -182,6 +182,9 @@
     X(txn_readold,           "a name that a participant is prepared to change is read")                          \
     X(txn_unclean,           "a snapshot is taken while a commit has not reached its participants")              \
     X(txn_unreserved,        "a reserved name is changed by another request")                                    \
+    X(sick_counted,          "P84: a member that is heard counts for \"can lose\", whatever its disk does")      \
+    X(read_hangs_unseen,     "P84: a read that the disk does not finish is no sign of sickness")                 \
+    X(damaged_by_silence,    "P86: a read gives EIO although a voter has not answered")                          \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(watch_skips_copy,      "a shard records no events while it is copied")                                     \
     X(watch_skips_crossing,  "a rename to another shard has no events")                                          \

@@ -34,6 +34,7 @@ struct table_mem {
     bool has_garbage; /* From a range deletion to the next flush, so that the simulator sees such trims. */
     unsigned cold, asked_now; /* every so many of these has to wait; 0: none */
     table_mem_read_hook *before_read;
+    enum rgkv_err read_err; /* Of the last failed read, until it is taken. */
 };
 
 struct table_iter {
@@ -240,7 +241,19 @@ static bool is_cold(struct table_mem *t) { return t->cold && ++t->asked_now % t-
 
 static enum rgkv_err read_error(struct table_mem *t, struct bytes key, bool may_wait)
 {
-    return t->before_read ? t->before_read(&t->table, key, may_wait) : RGKV_OK;
+    enum rgkv_err err = t->before_read ? t->before_read(&t->table, key, may_wait) : RGKV_OK;
+    if (err && err != RGKV_PENDING)
+        t->read_err = err;
+    return err;
+}
+
+static enum rgkv_err mem_take_read_error(struct table *t, struct buf *why)
+{
+    enum rgkv_err err = of(t)->read_err;
+    of(t)->read_err = RGKV_OK;
+    if (err)
+        buf_printf(why, "%s", rgkv_err_sentence(err));
+    return err;
 }
 
 static enum rgkv_err row_get(const struct node *root, struct bytes key, struct buf *out)
@@ -390,6 +403,7 @@ static const struct table_ops mem_ops = {
     .iter_now = mem_iter_now,
     .range_bytes = mem_range_bytes,
     .has_garbage = mem_has_garbage,
+    .take_read_error = mem_take_read_error,
 };
 
 struct table *table_mem_new(void)
@@ -425,6 +439,7 @@ void table_mem_crash(struct table *t)
     node_unref(m->root);
     m->root = node_ref(m->flushed);
     m->bytes = m->flushed_bytes;
+    m->read_err = RGKV_OK;
 }
 
 void table_mem_refuse(struct table *t, bool refuse) { of(t)->refuse = refuse; }

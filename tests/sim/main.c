@@ -141,6 +141,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"volume_refusals", c->volume_refusals}, {"volume_timed_changes", c->volume_timed_changes},
         {"local_reads", c->local_reads},
         {"foreign_refusals", c->foreign_refusals}, {"foreign_reads", c->foreign_reads},
+        {"sicknesses", c->sicknesses}, {"sick_named", c->sick_named}, {"promised_kills", c->promised_kills},
+        {"kills_beside_sick", c->kills_beside_sick}, {"new_addresses", c->new_addresses}, {"long_waits", c->long_waits},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

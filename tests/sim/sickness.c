@@ -16,6 +16,12 @@ static struct sickness *fall_sick(struct sim *s, struct sim_machine *m, const ch
     return &m->sickness;
 }
 
+void sickness_meet(const struct sim *s, struct sim_machine *m)
+{
+    if (!m->sickness.met_us)
+        m->sickness.met_us = s->now_us;
+}
+
 void sickness_delay_reads(struct sim *s, struct sim_machine *m, uint64_t us)
 {
     fall_sick(s, m, us == SICKNESS_HANGS ? "reads hang" : "reads are slow")->read_us = us;
@@ -46,6 +52,7 @@ void sickness_fill(struct sim *s, struct sim_machine *m)
 {
     fall_sick(s, m, "the disk is full")->full = true;
     sickness_keep_full(m);
+    sickness_meet(s, m); /* A node measures its free space. */
 }
 
 bool sickness_has_damaged(const struct sim *s, uint64_t member)
@@ -151,6 +158,7 @@ static enum rgkv_err read_slowly(struct sim *s, struct sim_machine *m, struct by
         return RGKV_OK;
     if (!may_wait)
         return RGKV_PENDING;
+    sickness_meet(s, m);
     if (!hangs && (*fetched_us <= s->now_us))
         *fetched_us = s->now_us + k->read_us;
     if (current.reader == READER_LOOP && hangs)
@@ -158,6 +166,12 @@ static enum rgkv_err read_slowly(struct sim *s, struct sim_machine *m, struct by
     else if (current.reader == READER_LOOP && m->paused_until_us < s->now_us + k->read_us)
         machine_pause(s, m, k->read_us);
     return RGKV_OK;
+}
+
+static enum rgkv_err read_in_vain(const struct sim *s, struct sim_machine *m)
+{
+    sickness_meet(s, m);
+    return m->sickness.reads_fail ? RGKV_IO : RGKV_DAMAGED;
 }
 
 /* As in RocksDB, a block that cannot be read is never cached. */
@@ -170,7 +184,7 @@ static enum rgkv_err row_read(const struct table *t, struct bytes key, bool may_
         if (st->table != t)
             continue;
         if (m->sickness.reads_fail || is_damaged_row(&st->damage, key))
-            return !may_wait ? RGKV_PENDING : m->sickness.reads_fail ? RGKV_IO : RGKV_DAMAGED;
+            return may_wait ? read_in_vain(current.sim, m) : RGKV_PENDING;
         if (m->sickness.read_us && st->gid)
             return read_slowly(current.sim, m, key, may_wait);
     }
@@ -208,6 +222,8 @@ static uint64_t delay_of(struct sim_machine *m, const struct sim_event *e)
 bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e)
 {
     uint64_t us = m->sickness.ever && !e->delayed ? delay_of(m, e) : 0;
+    if (us || (e->kind == SIM_DISK && m->sickness.writes_fail))
+        sickness_meet(s, m);
     if (!us)
         return false;
     struct sim_event later = *e;

@@ -43,6 +43,7 @@ struct sickness { /* Of one machine. */
     uint64_t read_us, write_us;
     bool reads_fail, writes_fail, full;
     bool loop_hangs;
+    uint64_t met_us; /* When the node first met the sickness. 0: it has not. */
     bool ever;                                 /* The disk has had a sickness, so the process may end with an error. */
     uint64_t fetched_us[SICKNESS_CACHE_SLOTS]; /* By the hash of a key: when a slow read of it ends. 0: never. */
 };
@@ -64,6 +65,7 @@ struct sickness_scope {
 };
 /* Says who reads tables from now on. Returns the scope before, which the caller restores with another call. */
 struct sickness_scope sickness_enter(struct sickness_scope scope);
+void sickness_meet(const struct sim *s, struct sim_machine *m); /* Sets met_us, unless it is set. */
 void sickness_watch(struct table *t); /* Called for each new table in memory. */
 
 bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e); /* True: it comes again later. */

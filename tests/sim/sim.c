@@ -3,6 +3,7 @@
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/files.h"
+#include "tests/sim/health/health.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/usage.h"
@@ -128,6 +129,7 @@ struct sim *sim_new(uint64_t seed, bool verbose)
     setup_draw(s);
     machines_and_callers(s);
     upgrades_init(s);
+    s->health = health_new();
     if (sim_one_in(seed, "has files", 2))
         s->files = files_new(s);
     s->caches = sim_one_in(seed, "has caches", 2);
@@ -188,6 +190,7 @@ void sim_free(struct sim *s)
     volumes_free(s->volumes);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
+    health_free(s->health);
     ghosts_end(s);
     bed_free(s->bed);
     sim_heap_release(&s->heap);
@@ -245,6 +248,8 @@ bool sim_until(struct sim *s, uint64_t until_us, bool (*over)(struct sim *s))
     while (!s->failed && s->heap.n && s->heap.events[0].at_us <= until_us) {
         sim_heap_pop(&s->heap, &e);
         s->now_us = e.at_us;
+        if (s->health)
+            health_observe(s);
         if (outage_intercept(s, &e) || machine_deferred(s, &e))
             continue;
         happen(s, &e);
@@ -491,5 +496,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         mounts_end(s);
     if (s->snapshots)
         snapshots_end(s);
-    return sim_end(s);
+    if (sim_end(s))
+        health_last_phase(s);
+    s->counts.virtual_us = s->now_us;
+    return !s->failed;
 }

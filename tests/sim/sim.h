@@ -15,6 +15,7 @@
  *   credentials/  mounts with credentials and quotas, behind the daemon's gate (credentials.h)
  *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
  *   watches/      a mount that watches the changes of all others (watches.h)
+ *   health/       the state of the cluster is a promise (health.h)
  *   volumes/      mounts that own a volume (volumes.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
@@ -570,6 +571,8 @@ struct sim_counts {
     uint64_t local_reads; /* That have succeeded at their first node. */
     uint64_t volume_refusals, volume_timed_changes; /* For lack of room; and those that were held to 100 ms. */
     uint64_t foreign_refusals, foreign_reads;       /* Of other clients, in a volume. */
+    uint64_t sicknesses, sick_named, new_addresses, promised_kills, kills_beside_sick;
+    uint64_t long_waits; /* Samples of the state, for each call that had waited for 15 s. */
     struct coverage coverage;
     uint64_t virtual_us;
 };
@@ -608,6 +611,7 @@ struct sim {
     struct sim_mover *mover;   /* NULL: nobody renames trees for the usage counters. */
     struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
     struct sim_volumes *volumes; /* NULL: no mount owns a volume. */
+    struct sim_health *health; /* NULL: nobody reads the state. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */

@@ -1,4 +1,5 @@
 #include "base/disk_marks.h"
+#include "base/mutant.h"
 #include "ctrl/plan/plan_state.h"
 
 #define US_PER_SECOND UINT64_C(1000000)
@@ -58,6 +59,8 @@ bool plan_member_commits(const struct plan_leader *l, uint64_t member)
 bool plan_member_is_dependable(const struct plan_leader *l, uint64_t member)
 {
     const struct ctrl_report_member *m = plan_member(l, member);
+    if (MUTANT(sick_counted))
+        return m && m->voter && m->recent;
     return m && m->voter && health_is_dependable(plan_member_health(l->plan, l->group, member, l->now_us));
 }
 

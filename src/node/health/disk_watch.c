@@ -1,3 +1,4 @@
+#include "base/mutant.h"
 #include "node/internal.h"
 
 #define PAUSE_US 1500000u /* The outside steps the node each second, so a longer gap is a pause of the process. */
@@ -112,7 +113,7 @@ static bool is_short(const struct node *n, const struct disk_job_in_flight *j)
     if (j->outcome == NODE_MANIFEST_SAVED)
         return !n->waits_for_space;
     if (j->outcome != NODE_COMMITTED || j->waits_for_space)
-        return j->outcome == NODE_PREFETCHED;
+        return j->outcome == NODE_PREFETCHED && !MUTANT(read_hangs_unseen);
     const struct replica *r = node_replica(n, j->replica);
     return r && r->state == REPLICA_RUNNING;
 }

@@ -84,7 +84,7 @@ enum rgkv_err trial_read_failed(struct node *n, struct replica *r, struct read_w
         leadership_pass_for_read(n, r, success->member);
         return RGKV_IO;
     }
-    if (count_answers(t, RGKV_DAMAGED) == t->n_answers)
+    if (count_answers(t, RGKV_DAMAGED) == t->n_answers || (MUTANT(damaged_by_silence) && n->now_us >= t->until_us))
         return verdict_of(r, err);
     if (!count_answers(t, RGKV_PENDING) || n->now_us >= t->until_us)
         return RGKV_IO;

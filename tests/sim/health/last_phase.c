@@ -1,0 +1,213 @@
+/* The last phase of a seed. It follows all other checks, so it changes nothing that those see.
+ *
+ *   1. In some seeds one machine falls sick, at times with a new address. If one could fail, the calls must go on.
+ *   2. If the state lets N machines fail, N are killed, and the calls must go on.
+ *   3. Otherwise some sick seeds lose another machine. Calls may then wait, and state.c expects the state to say so.
+ *   4. Unless data is damaged, the calls work again after the cure. */
+#include "tests/sim/health/model.h"
+
+#define SICK_ONE_IN 2u
+#define MOVES_ONE_IN 5u
+#define OUTAGE_ONE_IN 3u
+#define STEADY_US 3000000u /* "For some seconds". */
+#define SETTLE_US 6000000u
+#define ROUND_MAX_US (PROBE_STEPS * (uint64_t)PAUSE_MAX_US)
+#define STEP_US 500000u
+#define SLOW_US 300000u
+
+static void restart(struct sim *s, struct sim_machine *m)
+{
+    machine_kill(s, m);
+    machine_boot(s, m);
+    sickness_meet(s, m);
+}
+
+void trouble_begin(struct sim *s, struct sim_machine *m, enum trouble trouble, uint64_t gid)
+{
+    switch (trouble) {
+    case TROUBLE_DAMAGED_ROWS:
+        sickness_damage_rows(s, m, gid, "probe");
+        break;
+    case TROUBLE_DAMAGED_TABLE:
+        sickness_damage_table(s, m, gid);
+        restart(s, m);
+        break;
+    case TROUBLE_DAMAGED_LOG:
+        machine_kill(s, m);
+        sickness_damage_log(s, m, gid);
+        restart(s, m);
+        break;
+    case TROUBLE_READS_FAIL:
+        sickness_fail_reads(s, m);
+        break;
+    case TROUBLE_WRITES_FAIL:
+        sickness_fail_writes(s, m);
+        break;
+    case TROUBLE_READS_HANG:
+        sickness_delay_reads(s, m, SICKNESS_HANGS);
+        break;
+    case TROUBLE_WRITES_HANG:
+        sickness_delay_writes(s, m, SICKNESS_HANGS);
+        break;
+    case TROUBLE_SLOW_READS:
+        sickness_delay_reads(s, m, SLOW_US);
+        break;
+    case TROUBLE_SLOW_WRITES:
+        sickness_delay_writes(s, m, SLOW_US);
+        break;
+    case TROUBLE_FULL:
+        sickness_fill(s, m);
+        break;
+    case TROUBLE_DEAD:
+        machine_crash(s, m);
+        sickness_meet(s, m);
+        break;
+    case TROUBLES:
+        ASSERT(false);
+    }
+}
+
+/* ---- victims ---- */
+
+static bool is_member(const struct sim_machine *m, uint64_t gid)
+{
+    struct node_replica_info info;
+    for (unsigned k = 0; m->node && node_replica_info(m->node, k, &info); k++)
+        if (info.gid == gid)
+            return true;
+    return false;
+}
+
+/* A running machine other than `but`, or NULL. It is a member of the group if possible, and often the leader. */
+static struct sim_machine *draw_machine(struct sim *s, struct prng *p, uint64_t gid, const struct sim_machine *but)
+{
+    struct sim_machine *best = NULL;
+    unsigned first = (unsigned)prng_below(p, s->n_machines), best_rank = 0;
+    bool wants_leader = prng_chance(p, 1, 3);
+    for (unsigned i = 0; i < s->n_machines; i++) {
+        struct sim_machine *m = &s->machines[(first + i) % s->n_machines];
+        unsigned rank = 1u + is_member(m, gid) + (wants_leader && gid && machine_leads(m, gid));
+        if (m->node && m != but && rank > best_rank) {
+            best = m;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+/* The controller, or a group that a probe calls. */
+static uint64_t draw_group(struct sim *s, struct prng *p)
+{
+    const struct sim_health *h = s->health;
+    if (prng_chance(p, 1, 6))
+        return 0;
+    return caller_newest_view(s)->shards[h->probes[prng_below(p, h->n_probes)].shard].holder;
+}
+
+static void kill_machines(struct sim *s, struct prng *p, unsigned n, uint64_t gid, const struct sim_machine *but)
+{
+    for (struct sim_machine *m; n && (m = draw_machine(s, p, gid, but)); n--)
+        (prng_chance(p, 1, 2) ? machine_crash : machine_kill)(s, m);
+}
+
+/* ---- the steps ---- */
+
+static bool is_steady(const struct sim *s)
+{
+    const struct sim_state *now = health_state(s);
+    return now->state != CLUSTER_DOWN && s->now_us - MAX(now->state_since_us, now->may_fail_since_us) >= STEADY_US;
+}
+
+static void wait_until_steady(struct sim *s)
+{
+    for (uint64_t end_us = s->now_us + SETTLE_US; !s->failed && !is_steady(s) && s->now_us < end_us;)
+        probes_run(s, STEP_US);
+}
+
+static void run_round(struct sim *s, const char *why)
+{
+    probes_must_work(s, why);
+    if (!probes_run_round(s, ROUND_MAX_US))
+        sim_fail(s, "%s, but the calls do not end", why);
+}
+
+static void move_machine(struct sim *s, struct sim_machine *m)
+{
+    struct sim_health *h = s->health;
+    probes_must_work(s, "one machine has a new address, and one may fail");
+    machine_kill(s, m);
+    machine_move(m);
+    h->prober->wanted[m->index] = false; /* The client wanted the former address. */
+    machine_boot(s, m);
+    h->moved_us = s->now_us;
+    s->counts.new_addresses++;
+    probes_run(s, MOVE_NOTICED_US);
+    wait_until_steady(s);
+}
+
+static void fall_sick(struct sim *s, struct sim_machine *m, enum trouble trouble, uint64_t gid)
+{
+    const struct sim_state *now = health_state(s);
+    bool was_sound = is_steady(s) && now->state == CLUSTER_SOUND, tolerated = is_steady(s) && now->may_fail;
+    probes_must_work(s, tolerated ? "only one machine is sick, and one may fail" : NULL);
+    trouble_begin(s, m, trouble, gid);
+    probes_run(s, STEADY_US);
+    if (!m->sickness.met_us) { /* No promise covers this trouble. */
+        sickness_cure(s, m);
+        return;
+    }
+    s->counts.sicknesses++;
+    probes_run(s, m->sickness.met_us + NOTICED_US - s->now_us);
+    if (tolerated)
+        run_round(s, "only one machine is sick, and one may fail");
+    if (!was_sound || now->state != CLUSTER_DEGRADED || !is_steady(s))
+        return;
+    s->counts.sick_named++;
+    if (!health_line_names(s, m))
+        sim_fail(s, "only %s is sick, but the state is \"%s\"", m->addr, now->line);
+}
+
+static void recover(struct sim *s, struct sim_machine *sick)
+{
+    if (sickness_is_damaged(sick))
+        return;
+    sickness_cure(s, sick);
+    for (unsigned i = 0; i < s->n_machines; i++)
+        machine_boot(s, &s->machines[i]);
+    if (!probes_run_round(s, ROUND_MAX_US))
+        sim_fail(s, "all machines run and are cured, but calls do not work; the state is \"%s\"",
+                 health_state(s)->line);
+}
+
+void health_last_phase(struct sim *s)
+{
+    struct prng p = sim_stream(s, "last_phase", 0);
+    struct sim_machine *sick = NULL;
+    for (unsigned i = 0; i < s->n_callers; i++) /* The checks of mounts know no sickness. The gates' clients stay. */
+        s->callers[i].outage.dead |= !s->callers[i].on_done;
+    probes_begin(s);
+    if (!s->health->n_probes)
+        return;
+    uint64_t gid = draw_group(s, &p);
+    wait_until_steady(s);
+    if (sim_one_in(s->seed, "falls sick", SICK_ONE_IN)) {
+        sick = draw_machine(s, &p, gid, NULL);
+        if (is_steady(s) && health_state(s)->may_fail && sim_one_in(s->seed, "moves first", MOVES_ONE_IN))
+            move_machine(s, sick);
+        fall_sick(s, sick, (enum trouble)sim_below(s, "trouble", 0, TROUBLES), gid);
+    }
+    unsigned may_fail = is_steady(s) ? health_state(s)->may_fail : 0;
+    if (may_fail) {
+        sim_trace(s, "%u may fail, says the state \"%s\"", may_fail, health_state(s)->line);
+        s->counts.promised_kills += may_fail;
+        s->counts.kills_beside_sick += sick && sick->sickness.met_us;
+        kill_machines(s, &p, may_fail, gid, sick);
+        run_round(s, "only as many machines were killed as the state allowed");
+        probes_run(s, sick ? STEADY_US : 0); /* A leader counts on a silent member's room for a moment. */
+    } else if (sick && prng_chance(&p, 1, OUTAGE_ONE_IN)) {
+        probes_must_work(s, NULL);
+        kill_machines(s, &p, 1, gid, sick);
+        if (!probes_run_round(s, PAUSE_MAX_US + STEADY_US))
+            recover(s, sick);
+    }
+}
