@@ -102,6 +102,14 @@ groups:
         annotations:
           summary: A volume or directory holds more than 90% of its limit
           description: The output of `rgkvfs status` names it. Delete files there, or raise the limit.
+      - alert: RgkvfsDiskUnreliable
+        expr: max without (instance, job) (rgkv_problems{kind="disk_unreliable"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A disk has damaged its data three times in 30 days
+          description: The output of `rgkvfs status` names the machine. Give it a new disk.
       - alert: RgkvfsRollbackUnfinished
         expr: max without (instance, job) (rgkv_problems{kind="rollback_unfinished"}) > 0
         for: 5m

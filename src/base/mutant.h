@@ -185,6 +185,7 @@
     X(sick_counted,          "P84: a member that is heard counts for \"can lose\", whatever its disk does")      \
     X(read_hangs_unseen,     "P84: a read that the disk does not finish is no sign of sickness")                 \
     X(damaged_by_silence,    "P86: a read gives EIO although a voter has not answered")                          \
+    X(repair_unverified,     "P50: a damaged copy is deleted without a fresh verification of the others")        \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(watch_skips_copy,      "a shard records no events while it is copied")                                     \
     X(watch_skips_crossing,  "a rename to another shard has no events")                                          \

@@ -159,6 +159,7 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_MACHINES_STEP: return check_machines(c, why);
     case CTRL_BACKUP: return check_backup(c, why);
     case CTRL_BACKUP_EXPIRE:
+    case CTRL_REPAIR:
     case CTRL_SNAPSHOT_DUE:
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END:

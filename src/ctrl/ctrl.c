@@ -1,6 +1,7 @@
 #include "ctrl/backup/backup_apply.h"
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/record.h"
+#include "ctrl/repair/repair_apply.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
@@ -32,6 +33,7 @@ void ctrl_free(struct ctrl *c)
     mem_free(c->unreachable);
     mem_free(c->snapshots.complete);
     verify_record_release(&c->verification);
+    mem_free(c->damages.all);
     mem_free(c->results.ring);
     ctrl_batch_release(&c->batch);
     mem_free(c);
@@ -89,7 +91,7 @@ static void apply_format(struct ctrl *c, const struct ctrl_command *k, struct ct
         c->view.founding_format = (uint32_t)k->epoch;
     c->view.format = (uint32_t)k->epoch;
     c->view_changed = true;
-    ctrl_mark_unsound(c);
+    repair_follow_findings(c, c->verification.started_s);
 }
 
 static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
@@ -132,6 +134,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END: ctrl_apply_snapshot(c, k, r); break;
     case CTRL_VERIFY_STEP: ctrl_apply_verify(c, k, r); break;
+    case CTRL_REPAIR: ctrl_apply_repair(c, k, r); break;
     case CTRL_RECOVER:
     case CTRL_ADOPT:
     case CTRL_KEEP_SHARD:

@@ -24,6 +24,7 @@
 #include "ctrl/backup/backup.h"
 #include "ctrl/machines/command.h"
 #include "ctrl/recovery.h"
+#include "ctrl/repair/command.h"
 #include "ctrl/snapshot/snapshot.h"
 #include "ctrl/verify/verify.h"
 #include "rows/table.h"
@@ -112,6 +113,8 @@ bool ctrl_view_group_holds(const struct ctrl_view *v, uint64_t gid); /* It is th
 void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g);
 /* Copies the group at index `i`, where the controllers come first. False: `i` is past the last group. */
 bool ctrl_view_group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g);
+/* Copies the group with this id, or the controllers for 0. False: there is no such group. */
+bool ctrl_view_copy_group(const struct ctrl_view *v, uint64_t gid, struct ctrl_group *ret_g);
 const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, unsigned n, uint64_t id); /* or NULL */
 const struct ctrl_member *ctrl_member_on_node(const struct ctrl_member *members, unsigned n, uint64_t node);
 const struct ctrl_member *ctrl_member_at_addr(const struct ctrl_member *members, unsigned n, const char *addr);
@@ -173,7 +176,9 @@ enum ctrl_op {
     /* Since FORMAT_APPLICATIONS (backup/backup.h): */
     CTRL_BACKUP,        /* admin: backup */
     CTRL_BACKUP_EXPIRE, /* of the controller's leader: it ends a run whose lease has expired */
-    CTRL_OP_LAST = CTRL_BACKUP_EXPIRE
+    /* Since FORMAT_HEALTH: */
+    CTRL_REPAIR, /* of the controller's leader: repair (repair/command.h) */
+    CTRL_OP_LAST = CTRL_REPAIR
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
@@ -221,6 +226,7 @@ struct ctrl_command {
     struct verify_command verify;
     struct machines_command machines;
     struct backup_command backup;
+    struct repair_command repair;
 };
 /* What can be said without state. INVALID, RANGE; the sentence goes into `why` (may be NULL). */
 MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why);

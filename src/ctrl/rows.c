@@ -5,6 +5,7 @@
  *   "b"                                backups: backup/backup.c
  *   "c" num                            config: num, shards: n, gid…; groups: n, {gid, incarnation, addresses}…
  *   "d" gid shard                      pending drop: epoch
+ *   "e"                                damaged copies: repair/damages.c
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
  *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged
  *   "h" node, "k"                      machines and their policy: machines/record.h
@@ -24,6 +25,7 @@
 #include "ctrl/backup/backup_rows.h"
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/record.h"
+#include "ctrl/repair/repair_apply.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
 
@@ -572,6 +574,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_SNAPSHOT, 8, ctrl_rows_load_snapshot);
     if (!err)
         err = load_kind(c, ROW_VERIFY, 0, load_verification);
+    if (!err)
+        err = load_kind(c, ROW_DAMAGES, 0, repair_load_row);
     if (!err)
         err = load_kind(c, ROW_BACKUP, 0, ctrl_rows_load_backup);
     if (err)

@@ -11,6 +11,7 @@
  *   backup/         the run and the outcome of backups
  *   inventory/      host names, mounts and events
  *   machines/       copies, spares and healing
+ *   repair/         damaged copies, and the orders to replace them
  *   snapshot/       snapshots of the file system, and their schedule
  *   verify/         runs and findings of verification
  *   results.c       exactly once: what admin commands were answered
@@ -27,6 +28,7 @@
 #include "ctrl/ctrl.h"
 #include "ctrl/inventory/inventory.h"
 #include "ctrl/machines/machines.h"
+#include "ctrl/repair/damages.h"
 #include "ctrl/verify/record.h"
 
 #define RESULTS_MAX 4096u  /* admin results kept, in log order */
@@ -67,6 +69,7 @@ struct ctrl {
     struct machines machines;
     struct fs_snapshots snapshots;
     struct verify_record verification;
+    struct damages damages;
     struct backup_record backup;
     struct results results;
     struct batch batch;

@@ -78,6 +78,11 @@ bool ctrl_view_group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group
     return i <= v->n_groups;
 }
 
+bool ctrl_view_copy_group(const struct ctrl_view *v, uint64_t gid, struct ctrl_group *ret_g)
+{
+    return (!gid || ctrl_view_group(v, gid)) && ctrl_view_group_at(v, gid ? group_at(v, gid) + 1 : 0, ret_g);
+}
+
 const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, unsigned n, uint64_t id)
 {
     for (unsigned i = 0; i < n; i++)

@@ -72,6 +72,8 @@ static const struct part controller_parts[] = {
     PART(NULL, fs_snapshots_tick, fs_snapshots_tick, fs_snapshots_deadline_us, NULL, fs_snapshots_step_down, NULL),
     PART(NULL, fs_snapshot_sync_tick, fs_snapshot_sync_tick, fs_snapshot_sync_deadline_us, NULL,
          fs_snapshot_sync_step_down, NULL),
+    PART(NULL, reading_tick, reading_tick, reading_deadline_us, reading_conn_closed, NULL, reading_release),
+    PART(repairer_elected, repairer_tick, repairer_tick, NULL, NULL, repairer_step_down, NULL), /* After admin. */
     PART(NULL, verifier_tick, verifier_tick, NULL, NULL, verifier_step_down, NULL),
     DISK_PARTS,
 };

@@ -44,6 +44,7 @@
 #include "node/request/serve.h"
 #include "node/request/trial.h"
 #include "node/verify/reading.h"
+#include "node/verify/repairer.h"
 #include "node/verify/verifier.h"
 #include "node/watch/watch_polls.h"
 
@@ -139,6 +140,7 @@ struct replica {
     struct fs_snapshot_take take;
     struct fs_snapshot_sync sync;
     struct verifier verifier;
+    struct repairer repairer;
     struct ctrl_plan *plan; /* admin.c. NULL unless the replica leads group 0. */
 };
 

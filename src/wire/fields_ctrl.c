@@ -150,6 +150,37 @@ static void take_backup(struct body_in *in, struct backup_command *b)
 
 static_assert(BACKUP_FIXED_BYTES + HOST_BYTES_MAX <= sizeof(struct machines_command), "CTRL_COMMAND_BULK_MAX has room");
 
+/* ---- repair: u8 action, cause; le64 wall time, spare, check id; u8 number of witnesses; le64 each witness ---- */
+
+#define REPAIR_FIXED_BYTES 27u
+
+static void put_repair(struct body_out *o, const struct repair_command *r)
+{
+    put_le(o, r->action, 1);
+    put_le(o, r->cause, 1);
+    put_le(o, r->wall_s, sizeof(uint64_t));
+    put_le(o, r->spare, sizeof(uint64_t));
+    put_le(o, r->check_id, sizeof(uint64_t));
+    put_le(o, r->witnesses.n, 1);
+    for (unsigned i = 0; i < r->witnesses.n; i++)
+        put_le(o, r->witnesses.ids[i], sizeof(uint64_t));
+}
+
+static void take_repair(struct body_in *in, struct repair_command *r)
+{
+    r->action = in_range(in, read_u8(&in->bulk), 0, REPAIR_ACTION_COUNT - 1);
+    r->cause = in_range(in, read_u8(&in->bulk), 0, DAMAGE_CAUSE_COUNT - 1);
+    r->wall_s = read_le64(&in->bulk);
+    r->spare = read_le64(&in->bulk);
+    r->check_id = read_le64(&in->bulk);
+    r->witnesses.n = (unsigned)in_range(in, read_u8(&in->bulk), 0, MEMBERS_MAX);
+    for (unsigned i = 0; i < r->witnesses.n && in->ok; i++)
+        r->witnesses.ids[i] = read_le64(&in->bulk);
+    in_refuse(in, !in->bulk.ok);
+}
+
+static_assert(sizeof(struct repair_command) <= sizeof(struct machines_command), "CTRL_COMMAND_BULK_MAX has room");
+
 /* ---- commands ---- */
 
 size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
@@ -164,6 +195,8 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
         bytes += MACHINES_FIXED_BYTES + strlen(c->machines.name) + strlen(c->machines.successor_name);
     if (c->op == CTRL_BACKUP)
         bytes += BACKUP_FIXED_BYTES + strlen(c->backup.host);
+    if (c->op == CTRL_REPAIR)
+        bytes += REPAIR_FIXED_BYTES + c->repair.witnesses.n * sizeof(uint64_t);
     return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);
 }
 
@@ -216,6 +249,8 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
         put_machines(o, &c->machines);
     if (c->op == CTRL_BACKUP)
         put_backup(o, &c->backup);
+    if (c->op == CTRL_REPAIR)
+        put_repair(o, &c->repair);
 }
 
 static void take_join_group(struct body_in *in, struct ctrl_join_group *g)
@@ -279,6 +314,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
         take_machines(in, &c->machines);
     if (c->op == CTRL_BACKUP)
         take_backup(in, &c->backup);
+    if (c->op == CTRL_REPAIR)
+        take_repair(in, &c->repair);
 }
 
 /* ---- members ---- */

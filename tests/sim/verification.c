@@ -10,7 +10,7 @@
 #define GAP_US 400000u
 #define SMALL_STEP_BYTES 200u
 
-const struct verify_record *verification_record(const struct sim *s)
+const struct ctrl *verification_controller(const struct sim *s)
 {
     const struct ctrl *newest = NULL;
     uint64_t term = 0;
@@ -26,7 +26,13 @@ const struct verify_record *verification_record(const struct sim *s)
                 term = status.term;
             }
         }
-    return newest ? ctrl_verification(newest) : NULL;
+    return newest;
+}
+
+const struct verify_record *verification_record(const struct sim *s)
+{
+    const struct ctrl *c = verification_controller(s);
+    return c ? ctrl_verification(c) : NULL;
 }
 
 void verification_end(struct sim *s)

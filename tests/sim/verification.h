@@ -11,6 +11,7 @@ void verification_end(struct sim *s); /* Fails the run if a sound member has a f
 void verification_digest(struct sim *s, struct sim_machine *m, const struct node_effect *e, uint64_t delay_us);
 void verification_digested(struct sim *s, struct sim_machine *m, const struct sim_event *e);
 
+const struct ctrl *verification_controller(const struct sim *s);      /* The machine of its leader, or NULL. */
 const struct verify_record *verification_record(const struct sim *s); /* Of the controller's leader, or NULL. */
 
 #endif

@@ -36,12 +36,13 @@ src/kv/move base kv/pin kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/m
 src/kv base kv/pin kv/fs/fs.h kv/fs/forest.h kv/fs/file_rights.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage kv/volume
 src/ctrl/inventory base ctrl ctrl/plan ctrl/inventory ctrl/machines
 src/ctrl/machines base ctrl ctrl/plan ctrl/inventory ctrl/snapshot/schedule.h ctrl/machines
-src/ctrl base ctrl/inventory ctrl/machines rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify ctrl/backup
+src/ctrl base ctrl/inventory ctrl/machines rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify ctrl/backup ctrl/repair
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/backup base ctrl ctrl/inventory/presence.h ctrl/snapshot ctrl/backup
-src/ctrl/verify base ctrl ctrl/plan ctrl/verify
-src/ctrl/plan base kv/kv.h ctrl/inventory/inventory.h ctrl/machines/watch.h ctrl ctrl/plan
-src/ctrl/status ctrl/machines/roles.h kv/volume/rollback_mark.h base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot ctrl/backup
+src/ctrl/verify base ctrl ctrl/plan ctrl/verify ctrl/repair/repair_apply.h
+src/ctrl/repair base ctrl ctrl/plan ctrl/machines ctrl/verify ctrl/repair
+src/ctrl/plan base kv/kv.h ctrl/inventory/inventory.h ctrl/machines/watch.h ctrl ctrl/plan ctrl/repair/memory.h
+src/ctrl/status ctrl/machines/roles.h kv/volume/rollback_mark.h base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot ctrl/backup ctrl/repair
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan wire ctrl/snapshot/list.h
 src/store base raft rows store
@@ -53,8 +54,8 @@ src/node/lock $node kv kv/expiry/state.h kv/lock kv/volume/batch.h node/lock
 src/node/watch $node kv/watch node/watch
 src/node/cross $node kv/txn kv/move/size.h node/cross
 src/node/member $node node/member
-src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify node/verify
-src/node/ctrl $node wire/shutdown.h ctrl/machines ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl ctrl/backup kv/usage/limit_scan.h
+src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify ctrl/repair node/verify
+src/node/ctrl $node wire/shutdown.h ctrl/machines ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify ctrl/repair/repair_text.h node/ctrl ctrl/backup kv/usage/limit_scan.h
 src/node/request $node kv/lock/state.h node/ctrl/account.h node/disk/prefetch.h ctrl/snapshot/list.h kv/snapshot/fs_snapshot.h kv/snapshot/off.h kv/txn node/cache node/lock node/request kv/volume/batch.h kv/volume/growth.h
 src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders

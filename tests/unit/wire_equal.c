@@ -152,6 +152,8 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
          EQ_TEXT(machines.successor_name);
     eq = eq && EQ(backup.action) && EQ(backup.run) && EQ(backup.wall_s) && EQ(backup.period_s) &&
          EQ(backup.exit_status) && EQ_TEXT(backup.host);
+    eq = eq && EQ(repair.action) && EQ(repair.cause) && EQ(repair.wall_s) && EQ(repair.spare) && EQ(repair.check_id) &&
+         EQ(repair.witnesses.n) && memcmp(a->repair.witnesses.ids, b->repair.witnesses.ids, a->repair.witnesses.n * sizeof(uint64_t)) == 0;
     eq = eq && EQ(snapshot.scope.ino) && EQ(snapshot.scope.shard) && EQ_TEXT(snapshot.scope.directory);
     if (a->op == CTRL_SNAPSHOT_SCHEDULE)
         eq = eq && memcmp(&a->snapshot.schedule, &b->snapshot.schedule, sizeof(a->snapshot.schedule)) == 0;

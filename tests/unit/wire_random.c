@@ -450,6 +450,18 @@ static void random_backup_command(struct prng *p, struct ctrl_command *c)
     RANDOM_TEXT(p, c->backup.host);
 }
 
+static void random_repair_command(struct prng *p, struct ctrl_command *c)
+{
+    struct repair_command *r = &c->repair;
+    *r = (struct repair_command){0};
+    if (c->op != CTRL_REPAIR)
+        return;
+    *r = (struct repair_command){.action = prng_below(p, REPAIR_ACTION_COUNT), .cause = prng_below(p, DAMAGE_CAUSE_COUNT),
+                                 .wall_s = random_number(p), .spare = random_number(p), .check_id = random_number(p)};
+    for (unsigned n = random_count(p, MEMBERS_MAX); r->witnesses.n < n;)
+        r->witnesses.ids[r->witnesses.n++] = random_number(p);
+}
+
 void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *ret_c)
 {
     struct ctrl_command c = {
@@ -466,6 +478,7 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     random_verify_command(p, &c);
     random_machines_command(p, &c);
     random_backup_command(p, &c);
+    random_repair_command(p, &c);
     if (c.op == CTRL_INVENTORY)
         c.inventory = random_bytes(p, a, INVENTORY_CHANGES_BYTES_MAX);
     *ret_c = c;
@@ -486,6 +499,7 @@ static void random_admin_request(struct prng *p, struct arena *a, struct msg_adm
     random_verify_command(p, &q->command);
     random_machines_command(p, &q->command);
     random_backup_command(p, &q->command);
+    random_repair_command(p, &q->command);
 }
 
 static void random_admin_reply(struct prng *p, struct msg_admin_reply *r)

@@ -8,7 +8,8 @@
 #include "fuse/cli/command/table.h"
 
 #define FILE_NAME "verify"
-#define SILENT_POLLS 25u /* A repair that can begin has done so by then. */
+#define WAITS "its repair waits" /* A part of the sentence of each repair that waits. */
+#define SILENT_POLLS 25u         /* A repair that can begin has done so by then. */
 
 struct wait {
     struct buf text;
@@ -71,6 +72,10 @@ static int report_run(struct bytes state)
         puts("To rebuild the faulty members from the sound ones: rgkvfs repair");
     if (print_hopeless(state))
         return COMMAND_REFUSED;
+    if (reply_has(state, "result", "differ")) {
+        puts("faulty members were found, and have been replaced; rgkvfs status names their machines");
+        return COMMAND_REFUSED;
+    }
     if (reply_has(state, "result", "agree")) {
         printf("all replicas of %" PRIu64 " shards agree, and their checksums are right\n",
                reply_number(state, "total_shards"));
@@ -111,12 +116,14 @@ static bool repair_goes_on(void *arg, struct bytes state, int number)
     struct wait *w = arg;
     if (!has_repair(state, "running"))
         return false;
-    /* Only the sentence tells a repair that waits from one that copies. */
-    if (!memmem(state.data, state.len, VERIFY_REPAIR_WAITS, strlen(VERIFY_REPAIR_WAITS))) {
+    /* The line of a finding has no `step`, so only the sentence tells a repair that waits from one that copies. */
+    if (reply_line(state, "step", "verifies").len) {
+        progress_bar_draw(&w->bar, "the other members are verified first", NULL);
+    } else if (!memmem(state.data, state.len, WAITS, strlen(WAITS))) {
         progress_bar_draw(&w->bar, "a new member copies the data; rgkvfs status shows how far it is", NULL);
     } else if (++w->silent_polls == SILENT_POLLS) {
         progress_bar_clear(&w->bar);
-        print_findings(state, "repair", VERIFY_REPAIR_WAITS);
+        print_findings(state, "repair", WAITS);
         puts("rgkvfs status names the silent machines. The repair goes on without this command, too.");
         fflush(stdout);
     }
@@ -125,6 +132,7 @@ static bool repair_goes_on(void *arg, struct bytes state, int number)
 
 static int report_repair(struct bytes state)
 {
+    print_findings(state, "cause", "");
     if (print_hopeless(state))
         return COMMAND_REFUSED;
     puts("each faulty member has been replaced by a copy of the sound ones");

@@ -38,6 +38,12 @@ bool fleet_is_free_spare(const struct fleet *f, uint64_t node)
            !fleet_predecessor(f, node) && !fleet_takes_address(f, node);
 }
 
+uint64_t fleet_spare_for(const struct fleet *f, uint64_t node)
+{
+    struct candidate c = fleet_best_successor(f, node);
+    return c.fitness == FIT_NOW ? c.node : 0;
+}
+
 uint64_t fleet_spare_without_room(const struct fleet *f, const struct ctrl_group *g, uint64_t *ret_needed_bytes)
 {
     struct candidate c = fleet_best_member(f, g);

@@ -41,6 +41,7 @@ bool fleet_is_superseded(const struct fleet *f, uint64_t node);
 bool fleet_port_is_closed(const struct fleet *f, uint64_t node);
 /* True for a spare that runs, has an open port, and is not promised to another machine. */
 bool fleet_is_free_spare(const struct fleet *f, uint64_t node);
+uint64_t fleet_spare_for(const struct fleet *f, uint64_t node); /* The spare that can replace `node` now, or 0. */
 /* Returns the machine that would join the group if it had *ret_needed_bytes free, or 0. */
 uint64_t fleet_spare_without_room(const struct fleet *f, const struct ctrl_group *g, uint64_t *ret_needed_bytes);
 

@@ -123,6 +123,7 @@ void ctrl_plan_free(struct ctrl_plan *p)
     mem_free(p->nodes);
     mem_free(p->tracks);
     mem_free(p->machines.all);
+    mem_free(p->repairs.backoffs);
     plan_progress_release(&p->progress);
     mem_free(p->unreachable);
     plan_paces_release(&p->paces);

@@ -23,6 +23,7 @@
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_pace.h"
 #include "ctrl/plan/plan_probe.h"
+#include "ctrl/repair/memory.h"
 
 #define REPORT_FRESH_US 3000000u      /* a leader or node that said nothing for longer does not answer */
 #define SOURCE_SILENT_US 1500000u     /* a move whose source said nothing for longer takes no other's turn */
@@ -112,6 +113,7 @@ struct ctrl_plan {
     struct plan_paces paces;
     struct plan_probes probes;
     struct plan_verification verification;
+    struct plan_repairs repairs;
     struct plan_snapshots snapshots;
     struct plan_backup backup;
     const struct plan_duplicates *duplicates; /* Borrowed from the node, or NULL. */

@@ -7,6 +7,7 @@
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/judge_addresses.h"
+#include "ctrl/status/judge_repairs.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
@@ -232,6 +233,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);
+    judge_repairs(s);
     judge_damage(s);
     judge_recovery(s);
     judge_snapshots(s);

@@ -72,6 +72,8 @@ const char *cluster_state_word(enum cluster_state state);
     X(ROLLBACK_UNFINISHED, "rollback_unfinished", SOUND)                                                               \
     X(VOLUME_FULL, "volume_full", SOUND)                                                                               \
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
+    X(DISK_UNRELIABLE, "disk_unreliable", SOUND)                                                                       \
+    X(REPLICA_REPAIRED, "replica_repaired", SOUND)                                                                     \
     X(BACKUP_NEVER_SUCCEEDED, "backup_never_succeeded", SOUND)                                                         \
     X(ONE_DISK, "one_disk", SOUND)                                                                                     \
     X(SHARED_MACHINE, "two_votes_on_one_machine", SOUND)                                                               \

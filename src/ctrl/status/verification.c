@@ -2,6 +2,7 @@
 
 #include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/judge_repairs.h"
 #include "ctrl/verify/verify_text.h"
 
 static const struct verify_record *record_of(const struct status *s)
@@ -12,7 +13,7 @@ static const struct verify_record *record_of(const struct status *s)
 static void add_finding(struct status *s, const struct verify_record *r, const struct verify_finding *f)
 {
     const struct ctrl_member *m = verify_finding_member(s->view, f);
-    if (!m || f->fault == FAULT_UNCHECKED)
+    if (!verify_finding_is_shown(s->view, f) || f->fault == FAULT_UNCHECKED)
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr, "%s", "");
     verify_print_finding(f, s->view, &p->text);
@@ -39,7 +40,7 @@ bool verification_retired(const struct status *s, uint64_t member)
     for (unsigned i = 0; r && i < r->n_findings; i++)
         if (r->findings[i].member == member && r->findings[i].repair)
             return true;
-    return false;
+    return damage_retires(s, member);
 }
 
 static void print_result(const struct status *s, const struct verify_record *r, struct buf *out)

@@ -50,6 +50,8 @@ bool verify_is_due(const struct verify_record *r, uint64_t wall_s); /* True if a
 
 /* The finding's member, or NULL if it has left its group. */
 const struct ctrl_member *verify_finding_member(const struct ctrl_view *v, const struct verify_finding *f);
+/* False if the member has left, or if the texts show the finding as a damage (ctrl/repair/damages.h). */
+bool verify_finding_is_shown(const struct ctrl_view *v, const struct verify_finding *f);
 const struct verify_finding *verify_find(const struct verify_record *r, uint64_t member, enum verify_fault fault);
 bool verify_is_faulty(const struct verify_record *r, uint64_t member); /* It differs or is damaged. */
 bool verify_is_sound(const struct verify_record *r, uint64_t member);  /* It has no finding at all. */

@@ -8,7 +8,8 @@
  *     logs VERIFY_CHECKED with a verdict for each member that stands out
  *
  * The controller stores the record of runs and findings (record.h), so a new leader repeats at most one check. A repair
- * retires a faulty member, and the planner replaces it on the same node like a member with an older disk (P20). */
+ * retires a faulty member, and the planner replaces it on the same node like a member with an older disk (P20).
+ * Since FORMAT_HEALTH a damaged member is repaired as drawn in ctrl/repair/damages.h. */
 #ifndef RGKV_CTRL_VERIFY_VERIFY_H
 #define RGKV_CTRL_VERIFY_VERIFY_H
 

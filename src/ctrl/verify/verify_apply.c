@@ -1,5 +1,6 @@
 #include "ctrl/verify/verify_apply.h"
 
+#include "ctrl/repair/repair_apply.h"
 #include "ctrl/state.h"
 
 const struct verify_record *ctrl_verification(const struct ctrl *c) { return &c->verification; }
@@ -12,24 +13,18 @@ static void store(struct ctrl *c)
     buf_release(&row);
 }
 
-static void mark_members(struct ctrl *c, struct ctrl_group *g)
+/* A damage is repaired after an audit of its own, so it need not wait for a run. */
+static enum rgkv_err request_repairs(struct ctrl *c, enum rgkv_err of_findings, struct buf *why)
 {
-    bool changed = false;
-    for (struct ctrl_member *m = g->members; m < g->members + g->n; m++) {
-        bool unsound =
-            verify_is_faulty(&c->verification, m->id) || verify_find(&c->verification, m->id, FAULT_DISPUTED);
-        changed |= m->unsound != unsound;
-        m->unsound = unsound;
-    }
-    if (changed)
-        ctrl_rows_put_group(c, g);
-    c->view_changed |= changed;
-}
-
-void ctrl_mark_unsound(struct ctrl *c)
-{
-    for (unsigned i = 0; c->view.format >= FORMAT_PAGES && i < c->view.n_groups; i++)
-        mark_members(c, &c->view.groups[i]);
+    const struct copy_damage *hopeless;
+    char name[32];
+    if (repair_request(c, &hopeless))
+        return RGKV_OK;
+    if (!hopeless || of_findings != RGKV_NOT_FOUND)
+        return of_findings;
+    buf_clear(why);
+    return FAILURE(why, RGKV_CONFLICT, "%s has no majority of sound members to repair from",
+                   ctrl_group_name(hopeless->gid, name));
 }
 
 void ctrl_apply_verify(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
@@ -42,10 +37,12 @@ void ctrl_apply_verify(struct ctrl *c, const struct ctrl_command *k, struct ctrl
         err = FAILURE(&why, RGKV_INVALID, "there is no such command");
     else
         err = verify_record_apply(&c->verification, &c->view, &k->verify, &why);
+    if (k->op == CTRL_VERIFY && k->verify.action == VERIFY_REPAIR)
+        err = request_repairs(c, err, &why);
     if (err)
         ctrl_refuse(r, err, "%s", buf_string(&why));
     else
         store(c);
-    ctrl_mark_unsound(c);
+    repair_follow_findings(c, k->verify.wall_s);
     buf_release(&why);
 }

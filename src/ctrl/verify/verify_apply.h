@@ -7,6 +7,5 @@
 #define ROW_VERIFY 'v' /* The key of the record's row. */
 
 void ctrl_apply_verify(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
-void ctrl_mark_unsound(struct ctrl *c); /* Makes `unsound` of the view's members agree with the findings. */
 
 #endif

@@ -80,6 +80,11 @@ const struct ctrl_member *verify_finding_member(const struct ctrl_view *v, const
     return g ? ctrl_member_find(g->members, g->n, f->member) : NULL;
 }
 
+bool verify_finding_is_shown(const struct ctrl_view *v, const struct verify_finding *f)
+{
+    return verify_finding_member(v, f) && (f->fault != FAULT_DAMAGED || v->format < FORMAT_HEALTH);
+}
+
 static unsigned finding_index(const struct verify_record *r, uint64_t member, enum verify_fault fault)
 {
     unsigned i = 0;
@@ -110,7 +115,8 @@ bool verify_can_repair(const struct verify_record *r, const struct ctrl_group *g
     unsigned voters = 0, sound = 0;
     for (unsigned i = 0; i < g->n; i++) {
         voters += g->members[i].state != CTRL_MEMBER_JOINING;
-        sound += g->members[i].state == CTRL_MEMBER_IN && verify_is_sound(r, g->members[i].id);
+        sound +=
+            g->members[i].state == CTRL_MEMBER_IN && !g->members[i].unsound && verify_is_sound(r, g->members[i].id);
     }
     return 2 * sound > voters;
 }

@@ -138,6 +138,6 @@ void verify_print(const struct verify_record *r, const struct ctrl_view *v, cons
     }
     buf_printf(out, "\n");
     for (unsigned i = 0; i < r->n_findings; i++)
-        if (verify_finding_member(v, &r->findings[i]))
+        if (verify_finding_is_shown(v, &r->findings[i]))
             print_finding_line(r, v, &r->findings[i], out);
 }

@@ -10,6 +10,7 @@
 #include "ctrl/machines/watch.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/plan/plan_probe.h"
+#include "ctrl/repair/repair_text.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 #include "ctrl/verify/verify_text.h"
@@ -318,7 +319,10 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
         return print_group(n, r, q, out);
     case CTRL_READ_SNAPSHOTS: case CTRL_READ_ALL_SNAPSHOTS: fs_snapshot_sync_put_list(r, q, out); break;
     case CTRL_READ_SCHEDULE: fs_schedule_print(&ctrl_snapshots(r->ctrl)->schedule, out); break;
-    case CTRL_READ_VERIFY: verify_print(ctrl_verification(r->ctrl), v, &ctrl_plan_verification(r->plan)->progress, out); break;
+    case CTRL_READ_VERIFY:
+        verify_print(ctrl_verification(r->ctrl), v, &ctrl_plan_verification(r->plan)->progress, out);
+        repair_print(&fleet, out);
+        break;
     case CTRL_READ_MACHINES: machines_print(&fleet, ctrl_inventory(r->ctrl), out); break;
     case CTRL_READ_BACKUP: backup_print(ctrl_backup(r->ctrl), node_wall_us(n) / 1000000, out); break;
     case CTRL_READ_COUNT: return RGKV_INVALID;

@@ -218,6 +218,9 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
     err = ctrl_command_decode(blob_bytes(e->payload), &n->arena, &c);
     if (!err && c.op == CTRL_FORMAT && !format_known(n, r, c.epoch))
         return RGKV_DAMAGED;
+    *ret_long = !err && c.op == CTRL_REPAIR && c.repair.action == REPAIR_CHECK; /* It must end its run. */
+    if (*ret_long)
+        reading_applied(n, r, c.repair.check_id, e->index);
     return err ? err : ctrl_apply(r->ctrl, &c, &a->ctrl);
 }
 

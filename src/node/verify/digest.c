@@ -62,12 +62,29 @@ static enum rgkv_err read_shard(struct digest *d, uint64_t limit)
     return more || err ? err : finish_shard(d);
 }
 
+/* The controller's table is small, so one step reads all of it. */
+static enum rgkv_err read_controller(struct digest *d)
+{
+    const struct table_ops *ops = d->table->ops;
+    buf_set(&d->from, bytes_of(&(uint8_t){0}, 1));
+    buf_set(&d->to, bytes_str(TABLE_APPLIED_KEY));
+    struct table_iter *i = table_iter(d->table, d->snapshot, buf_bytes(&d->from), buf_bytes(&d->to));
+    while (ops->iter_next(i))
+        add_row(d, ops->iter_key(i), ops->iter_value(i));
+    enum rgkv_err err = ops->iter_error(i);
+    ops->iter_free(i);
+    d->done++;
+    return err;
+}
+
 enum rgkv_err digest_step(struct digest *d)
 {
     struct rowkey start = row_shard_range(d->first);
     uint64_t limit = d->bytes + d->step_bytes;
     enum rgkv_err err = RGKV_OK;
     ASSERT(d->done < d->count && d->count <= VERIFY_SHARDS_MAX && d->step_bytes);
+    if (d->of_controller)
+        return read_controller(d);
     if (!d->to.len)
         buf_set(&d->to, rowkey_bytes(&start));
     buf_set(&d->from, buf_bytes(&d->to));

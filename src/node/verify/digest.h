@@ -10,6 +10,7 @@
 struct digest {
     struct table *table;
     struct table_snapshot *snapshot;
+    bool of_controller;    /* The table is the controller's. All its rows count as one shard. */
     uint32_t first, count; /* The shards. */
     uint32_t done;         /* Shards whose digest is complete. */
     uint64_t digests[VERIFY_SHARDS_MAX];

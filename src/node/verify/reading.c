@@ -29,27 +29,41 @@ static void end(struct reading *g, enum reading_state state)
 
 /* ---- the entry ---- */
 
+/* Returns NULL if the group's format has no such entry. */
+static struct blob *entry_for(const struct node *n, const struct replica *r, uint64_t id)
+{
+    uint64_t time_us = replica_time_us(n, r);
+    if (r->kv && kv_format(r->kv) >= FORMAT_SNAPSHOTS)
+        return kv_command_encode(&(struct kv_command){.kind = KV_VERIFY, .time_us = time_us, .check_id = id});
+    if (r->ctrl && ctrl_view(r->ctrl)->format >= FORMAT_HEALTH)
+        return ctrl_command_encode(
+            &(struct ctrl_command){.op = CTRL_REPAIR, .time_us = time_us, .repair = {REPAIR_CHECK, .check_id = id}});
+    return NULL;
+}
+
 static void propose(struct node *n, struct replica *r)
 {
     struct reading *g = &r->reading;
-    struct kv_command c = {.kind = KV_VERIFY, .time_us = replica_time_us(n, r), .check_id = g->request.id};
-    if (g->id == c.check_id || (g->proposed_id == c.check_id && g->proposed_term == r->role_term))
+    uint64_t id = g->request.id;
+    if (g->id == id || (g->proposed_id == id && g->proposed_term == r->role_term))
         return;
-    if (replica_propose(n, r, kv_command_encode(&c), 0, 0))
+    struct blob *entry = entry_for(n, r, id);
+    if (!entry || replica_propose(n, r, entry, 0, 0))
         return;
-    g->proposed_id = c.check_id;
+    g->proposed_id = id;
     g->proposed_term = r->role_term;
 }
 
 void reading_request(struct node *n, struct replica *r, uint64_t conn, const struct verify_check *check)
 {
     struct reading *g = &r->reading;
-    if (check->first >= kv_nshards(r->kv) || check->count > kv_nshards(r->kv) - check->first)
+    uint32_t nshards = r->kv ? kv_nshards(r->kv) : 1;
+    if (check->first >= nshards || check->count > nshards - check->first)
         return;
     g->request = *check;
     g->conn = conn;
     g->expires_us = n->now_us + UNASKED_US;
-    if (replica_serves(n, r) && kv_format(r->kv) >= FORMAT_SNAPSHOTS)
+    if (replica_serves(n, r))
         propose(n, r);
     reading_tick(n, r);
     reply(n, r);
@@ -85,7 +99,8 @@ static void await_save(struct node *n, struct replica *r)
 
 static bool table_is_at_entry(const struct replica *r)
 {
-    return (!r->save.running && r->save.saved_index == r->reading.result.index) || MUTANT(verify_early);
+    uint64_t saved_index = r->ctrl ? save_index(r) : r->save.saved_index;
+    return (!r->save.running && saved_index == r->reading.result.index) || MUTANT(verify_early);
 }
 
 static void take_snapshot(struct node *n, struct replica *r)
@@ -93,6 +108,7 @@ static void take_snapshot(struct node *n, struct replica *r)
     struct reading *g = &r->reading;
     if ((g->phase == PHASE_AWAITS_SAVE || g->phase == PHASE_SAVING) && table_is_at_entry(r)) {
         g->digest = digest_new(r->table);
+        g->digest->of_controller = r->ctrl != NULL;
         g->phase = PHASE_READING;
     }
     if (g->phase == PHASE_AWAITS_SAVE)

@@ -22,11 +22,11 @@ struct reading {
     struct digest *digest;
     struct digest *stepping; /* In a NODE_DIGEST. It differs from `digest` if its check was dropped meanwhile. */
     uint64_t next_step_us;
-    uint64_t proposed_id, proposed_term; /* The leader's last KV_VERIFY. */
+    uint64_t proposed_id, proposed_term; /* The leader's last KV_VERIFY or REPAIR_CHECK. */
 };
 
 void reading_request(struct node *n, struct replica *r, uint64_t conn, const struct verify_check *check);
-void reading_applied(struct node *n, struct replica *r, uint64_t id, uint64_t index); /* A KV_VERIFY ends its run. */
+void reading_applied(struct node *n, struct replica *r, uint64_t id, uint64_t index); /* The entry ends its run. */
 static inline bool reading_holds_apply(const struct reading *g) { return g->phase == PHASE_AWAITS_SAVE; }
 void reading_tick(struct node *n, struct replica *r); /* Also after a run of entries, and after a save. */
 void reading_stepped(struct node *n, struct replica *r, const struct node_input *i);

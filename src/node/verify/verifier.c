@@ -1,10 +1,7 @@
+#include "ctrl/repair/repair_plan.h"
 #include "ctrl/verify/record.h"
 #include "ctrl/verify/sizes.h"
 #include "node/internal.h"
-
-#define ROUND_US 250000u
-#define STALLED_US 10000000u /* An attempt is abandoned after so long without progress. A restart takes less. */
-#define ATTEMPTS_MAX 3u
 
 void verifier_step_down(struct node *n, struct replica *r) { r->verifier = (struct verifier){0}; }
 
@@ -43,128 +40,99 @@ static bool is_awaited(const struct ctrl *c, const struct ctrl_member *m)
 
 static void begin_attempt(struct node *n, struct replica *r)
 {
+    static const struct ctrl_group no_holder;
     struct verifier *v = &r->verifier;
     const struct verify_record *record = ctrl_verification(r->ctrl);
     const struct ctrl_view *view = ctrl_view(r->ctrl);
     const struct ctrl_group *g = ctrl_view_group(view, view->shards[record->next_shard].holder);
-    bool repeats = v->run == record->run && v->check.first == record->next_shard && g && v->gid == g->gid;
-    v->attempts = repeats ? v->attempts + 1 : 1;
+    struct verify_check check = {.first = record->next_shard,
+                                 .count = verify_extent(r->plan, view, record->next_shard, n->now_us),
+                                 .rate = record->rate};
+    struct member_set voters = {0};
     if (v->run != record->run)
-        v->meter = (struct progress_meter){0};
-    v->run = record->run;
-    v->gid = g ? g->gid : 0;
-    v->incarnation = g ? g->incarnation : 0;
-    v->check = (struct verify_check){.id = prng_next(&n->prng) | 1,
-                                     .first = record->next_shard,
-                                     .count = verify_extent(r->plan, view, record->next_shard, n->now_us),
-                                     .rate = record->rate};
-    v->readings = (struct verify_readings){0};
+        *v = (struct verifier){record->run, .proposed_index = v->proposed_index};
     for (unsigned i = 0; g && i < g->n; i++)
         if (g->members[i].state != CTRL_MEMBER_JOINING)
-            v->readings.members[v->readings.n++] = g->members[i].id;
-    v->advanced_us = n->now_us;
+            voters.ids[voters.n++] = g->members[i].id;
+    checker_begin(n, &v->checker, g ? g : &no_holder, check, &voters);
     v->next_us = 0;
 }
 
-/* A shard that has moved away may have been checked after its rows were dropped. */
 static bool check_is_current(const struct verifier *v, const struct ctrl *c)
 {
     const struct verify_record *record = ctrl_verification(c);
-    const struct ctrl_view *view = ctrl_view(c);
-    const struct ctrl_group *g = ctrl_view_group(view, v->gid);
-    bool current = v->check.id && v->run == record->run && v->check.first == record->next_shard;
-    for (uint32_t i = 0; current && i < v->check.count; i++)
-        current = view->shards[v->check.first + i].holder == v->gid;
-    for (unsigned i = 0; current && i < v->readings.n; i++)
-        current = g && ctrl_member_find(g->members, g->n, v->readings.members[i]);
-    return current;
+    return v->run == record->run && v->checker.check.first == record->next_shard &&
+           checker_is_current(&v->checker, ctrl_view(c));
 }
 
-static const struct ctrl_member *checked_member(const struct verifier *v, const struct ctrl *c, unsigned i)
+/* Returns the damage of a member that cannot read because it has halted or retired, or NULL. */
+static const struct copy_damage *halting_damage(const struct node *n, const struct replica *r, uint64_t member)
 {
-    const struct ctrl_group *g = ctrl_view_group(ctrl_view(c), v->gid);
-    return ctrl_member_find(g->members, g->n, v->readings.members[i]);
+    const struct copy_damage *d = damages_find(ctrl_damages(r->ctrl), member);
+    struct fleet f = fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
+    return d && repair_member_has_halted(&f, d) ? d : NULL;
 }
 
-/* Finished members are asked too, because one of them may be the leader that must log the entry again. */
-static void send_requests(struct node *n, const struct replica *r)
+static struct member_set awaited(const struct node *n, const struct replica *r)
 {
-    const struct verifier *v = &r->verifier;
-    for (unsigned i = 0; i < v->readings.n; i++) {
-        const struct ctrl_member *member = checked_member(v, r->ctrl, i);
-        struct msg m = {.kind = MSG_VERIFY, .verify = {v->gid, v->incarnation, member->id, v->check}};
-        if (member->node)
-            node_send(n, member->addr, &m);
-    }
-}
-
-static unsigned count_awaited(const struct verifier *v, const struct ctrl *c, enum reading_state state)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < v->readings.n; i++)
-        count += v->readings.of[i].state == state && is_awaited(c, checked_member(v, c, i));
-    return count;
+    const struct ctrl_group *g = ctrl_view_group(ctrl_view(r->ctrl), r->verifier.checker.gid);
+    struct member_set set = {0};
+    for (unsigned i = 0; g && i < g->n; i++)
+        if (is_awaited(r->ctrl, &g->members[i]) && !halting_damage(n, r, g->members[i].id))
+            set.ids[set.n++] = g->members[i].id;
+    return set;
 }
 
 static void conclude(struct node *n, struct replica *r)
 {
-    const struct verifier *v = &r->verifier;
-    struct verify_command step = {
-        .action = VERIFY_CHECKED, .run = v->run, .gid = v->gid, .first = v->check.first, .count = v->check.count};
-    verify_compare(&v->readings, &step);
+    struct checker *c = &r->verifier.checker;
+    struct verify_command step = {VERIFY_CHECKED, .run = r->verifier.run, .gid = c->gid, .first = c->check.first,
+                                  .count = c->check.count};
+    for (unsigned i = 0; i < c->readings.n; i++) {
+        const struct copy_damage *d = halting_damage(n, r, c->readings.members[i]);
+        if (d && d->cause == DAMAGE_CORRUPT)
+            c->readings.of[i].state = READING_DAMAGED;
+    }
+    verify_compare(&c->readings, &step);
     propose(n, r, &step);
 }
 
-/* An interrupted reading is repeated only after the attempt has stalled, so that its cause has time to pass. */
 static void advance_check(struct node *n, struct replica *r)
 {
-    struct verifier *v = &r->verifier;
-    if (!check_is_current(v, r->ctrl))
+    if (!check_is_current(&r->verifier, r->ctrl))
         begin_attempt(n, r);
-    bool waits = count_awaited(v, r->ctrl, READING_ABSENT) || count_awaited(v, r->ctrl, READING_RUNS) ||
-                 count_awaited(v, r->ctrl, READING_INTERRUPTED);
-    if (waits && n->now_us < v->advanced_us + STALLED_US)
-        return;
-    if ((waits || !verify_comparable(&v->readings)) && v->attempts < ATTEMPTS_MAX)
+    struct member_set members = awaited(n, r);
+    enum checker_outcome outcome = checker_outcome(n, &r->verifier.checker, &members);
+    if (outcome == CHECKER_REPEATS)
         begin_attempt(n, r);
-    else
+    else if (outcome == CHECKER_ENDED)
         conclude(n, r);
 }
 
 void verifier_reply(struct node *n, const struct msg_verify_reply *m)
 {
     struct replica *r = node_group(n, 0);
-    struct verifier *v = r ? &r->verifier : NULL;
-    if (!v || !v->check.id || m->id != v->check.id)
-        return;
-    for (unsigned i = 0; i < v->readings.n; i++) {
-        struct verify_reading *known = &v->readings.of[i];
-        bool is_final = known->state == READING_DONE || known->state == READING_DAMAGED;
-        if (v->readings.members[i] != m->member || is_final)
-            continue;
-        if (m->reading.state > known->state || m->reading.bytes > known->bytes)
-            v->advanced_us = n->now_us;
-        *known = m->reading;
-    }
-    verifier_tick(n, r);
+    if (r && checker_take_reply(n, &r->verifier.checker, m))
+        verifier_tick(n, r);
 }
 
 /* The slowest member that is reading decides how far the check is. */
-static uint64_t check_bytes_done(const struct verifier *v, uint64_t check_bytes)
+static uint64_t check_bytes_done(const struct checker *c, uint64_t check_bytes)
 {
     uint64_t done = UINT64_MAX;
-    for (unsigned i = 0; i < v->readings.n; i++)
-        if (v->readings.of[i].state == READING_RUNS || v->readings.of[i].state == READING_DONE)
-            done = MIN(done, v->readings.of[i].bytes);
+    for (unsigned i = 0; i < c->readings.n; i++)
+        if (c->readings.of[i].state == READING_RUNS || c->readings.of[i].state == READING_DONE)
+            done = MIN(done, c->readings.of[i].bytes);
     return done == UINT64_MAX ? 0 : MIN(done, check_bytes);
 }
 
 static void measure(struct node *n, struct replica *r)
 {
     struct verifier *v = &r->verifier;
+    const struct checker *c = &v->checker;
     const struct ctrl_view *view = ctrl_view(r->ctrl);
-    uint64_t done = verify_bytes(r->plan, view, 0, v->check.first, n->now_us) +
-                    check_bytes_done(v, verify_bytes(r->plan, view, v->check.first, v->check.count, n->now_us));
+    uint64_t done = verify_bytes(r->plan, view, 0, c->check.first, n->now_us) +
+                    check_bytes_done(c, verify_bytes(r->plan, view, c->check.first, c->check.count, n->now_us));
     uint64_t total = verify_bytes(r->plan, view, 0, view->nshards, n->now_us);
     progress_meter_update(&v->meter, done, n->now_us);
     ctrl_plan_verification(r->plan)->progress = progress_of(done, total, v->meter.bytes_per_second);
@@ -183,13 +151,14 @@ static unsigned list_sound(const struct node *n, const struct replica *r, const 
 {
     unsigned count = 0;
     for (unsigned i = 0; i < g->n; i++)
-        if (verify_is_sound(ctrl_verification(r->ctrl), g->members[i].id) && is_up(n, r, g->gid, g->members[i].id))
+        if (verify_is_sound(ctrl_verification(r->ctrl), g->members[i].id) && !g->members[i].unsound &&
+            is_up(n, r, g->gid, g->members[i].id))
             ret_members[count++] = g->members[i].id;
     return count;
 }
 
 /* A faulty leader would serve its rows to clients and copy them to new members. A member retires only while the sound
- * ones can go on without it. */
+ * ones can go on without it. The repairer retires a member that has a damage. */
 static void handle_fault(struct node *n, const struct replica *r, const struct verify_finding *f)
 {
     const struct ctrl_view *view = ctrl_view(r->ctrl);
@@ -206,7 +175,8 @@ static void handle_fault(struct node *n, const struct replica *r, const struct v
             return;
         uint64_t heir = sound[prng_below(&n->prng, n_sound)];
         m = (struct msg){.kind = MSG_TRANSFER, .transfer = {g->gid, g->incarnation, heir}};
-    } else if (!f->repair || 2 * n_sound <= g->n - (ctrl_member_successor(g->members, g->n, member->id) != NULL)) {
+    } else if (!f->repair || damages_condemn(ctrl_damages(r->ctrl), member->id) ||
+               2 * n_sound <= g->n - (ctrl_member_successor(g->members, g->n, member->id) != NULL)) {
         return;
     }
     node_send(n, member->addr, &m);
@@ -230,17 +200,20 @@ void verifier_tick(struct node *n, struct replica *r)
         r->applied.index < v->proposed_index)
         return;
     const struct verify_record *record = ctrl_verification(r->ctrl);
-    if (record->running)
+    bool checks = record->running && !repairer_audits(&r->repairer);
+    if (checks)
         advance_check(n, r);
+    else
+        v->checker.check.id = 0; /* The check is repeated after the audit. */
     if (n->now_us < v->next_us)
         return;
-    v->next_us = n->now_us + ROUND_US;
+    v->next_us = n->now_us + CHECKER_ROUND_US;
     for (unsigned i = 0; i < record->n_findings; i++)
         handle_fault(n, r, &record->findings[i]);
-    if (!record->running) {
+    if (!record->running)
         schedule(n, r);
+    if (!checks)
         return;
-    }
-    send_requests(n, r);
+    checker_send(n, &v->checker, ctrl_view(r->ctrl));
     measure(n, r);
 }

@@ -3,15 +3,11 @@
 #define RGKV_NODE_VERIFIER_H
 
 #include "base/progress.h"
-#include "ctrl/verify/compare.h"
-#include "node/node.h"
+#include "node/verify/checker.h"
 
 struct verifier {
-    uint64_t run, gid, incarnation;
-    struct verify_check check; /* The one in progress. Its id is 0 if there is none. */
-    struct verify_readings readings;
-    unsigned attempts;       /* Of the check of these shards. */
-    uint64_t advanced_us;    /* Start of the attempt, or the last time that a reading changed. */
+    uint64_t run;
+    struct checker checker;
     uint64_t next_us;        /* Next round of requests. */
     uint64_t proposed_index; /* Of the last command. Nothing is decided until it is applied. */
     struct progress_meter meter;

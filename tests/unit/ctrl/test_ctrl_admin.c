@@ -450,6 +450,9 @@ static struct ctrl_command any_command(struct prng *p, const struct ctrl_view *v
     k.backup = (struct backup_command){.wall_s = k.snapshot.time_s, .period_s = rule.period_s, .host = "h"};
     k.backup.action = (enum backup_action)prng_between(p, 0, BACKUP_ACTION_COUNT);
     k.backup.run = prng_between(p, 0, 2);
+    k.repair = (struct repair_command){prng_below(p, REPAIR_ACTION_COUNT), prng_below(p, DAMAGE_CAUSE_COUNT), k.snapshot.time_s, k.node / 2};
+    for (unsigned i = 0; i < g.n; i++)
+        k.repair.witnesses.ids[k.repair.witnesses.n++] = g.members[i].id;
     return k;
 }
 

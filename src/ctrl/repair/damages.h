@@ -1,0 +1,66 @@
+/* The controller's record of damaged copies (FORMAT_HEALTH). A damaged copy may hold the only good version of another
+ * row. So it is deleted only after an *audit*, a fresh check of all shards of its group, has found *witnesses*: a
+ * majority of all voters that is whole and equal.
+ *
+ *     a node's report, or verify ──▶ NOTED ── rgkvfs repair ──▶ REQUESTED
+ *                                      │ healing is on             │
+ *                                      └────────▶ audit ◀──────────┘
+ *                                                   │ witnesses
+ *                                                ORDERED ──▶ MSG_RETIRE ──▶ a successor on the same node (P20)
+ *
+ * A damage is *open* while its member is in the group. Afterwards it stays for the warnings, and to count the damages
+ * of its disk. repair_plan.h decides, repair_audit.h compares, and node/verify/repairer.h carries both out. */
+#ifndef RGKV_CTRL_REPAIR_DAMAGES_H
+#define RGKV_CTRL_REPAIR_DAMAGES_H
+
+#include "ctrl/ctrl.h"
+
+#define DAMAGES_PERIOD_S (UINT64_C(30) * 86400)
+#define DAMAGES_FAILING 3u /* So many incidents within the period make a disk failing. */
+#define DAMAGES_CLOSED_MAX 256u
+
+enum damage_state { DAMAGE_NOTED, DAMAGE_REQUESTED, DAMAGE_ORDERED, DAMAGE_STATE_COUNT }; /* The numbers are stored. */
+
+struct copy_damage {
+    uint64_t node, gid, member;
+    enum damage_cause cause;
+    enum damage_state state;
+    uint64_t wall_s;   /* When the cause was noted, in seconds since 1970. */
+    uint64_t run;      /* The newest run of verification at that time. */
+    uint64_t incident; /* DAMAGE_CORRUPT: the member whose damage began the incident. Else 0. */
+    bool spare_called; /* The machine was told to leave after this damage. */
+    /* DAMAGE_ORDERED: */
+    uint64_t ordered_us; /* Logged time. */
+    struct member_set witnesses;
+};
+
+struct damages { /* At most one for each member, the oldest first. {0} is empty. */
+    struct copy_damage *all;
+    unsigned n;
+};
+
+const struct damages *ctrl_damages(const struct ctrl *c); /* The pointer lives as long as `c`. */
+void damages_encode(const struct damages *d, struct buf *out);
+void damages_decode(struct reader *in, struct damages *d); /* `d` is empty. Errors clear in->ok. */
+
+/* Adds the damage, or raises the cause of the member's damage. `noted` has the ids, `cause`, `wall_s` and `run`.
+ * Returns false if nothing has changed. Pointers to damages become invalid. */
+bool damages_note(struct damages *d, const struct ctrl_view *v, const struct copy_damage *noted);
+struct copy_damage *damages_find(const struct damages *d, uint64_t member); /* Or NULL. */
+bool damages_condemn(const struct damages *d, uint64_t member); /* True if the member's copy must be replaced. */
+/* The number of the node's incidents within the period. Damages of several groups at once are one incident. */
+unsigned damages_incidents(const struct damages *d, uint64_t node, uint64_t wall_s);
+
+/* Copies the damage's group, and returns its member in that copy. NULL: the damage is closed. */
+const struct ctrl_member *damage_member(const struct ctrl_view *v, const struct copy_damage *d,
+                                        struct ctrl_group *ret_g);
+uint64_t damage_age_s(const struct copy_damage *d, uint64_t wall_s); /* A clock that went back makes it older, too. */
+
+bool repair_is_majority(const struct ctrl_group *g, unsigned n); /* Of all voters. */
+/* Returns the members of `set` that vote, and against which nothing is known. */
+struct member_set repair_sound_among(const struct ctrl_group *g, const struct member_set *set);
+/* True if the member may prove whole: nothing is known against it but input/output errors. */
+bool repair_may_prove_whole(const struct damages *d, const struct ctrl_member *m);
+bool repair_is_possible(const struct damages *d, const struct ctrl_group *g); /* Such voters are a majority. */
+
+#endif

@@ -1,0 +1,25 @@
+/* What the controller's leader remembers about repairs. It is a part of the plan, so a new leader begins anew. */
+#ifndef RGKV_CTRL_REPAIR_MEMORY_H
+#define RGKV_CTRL_REPAIR_MEMORY_H
+
+#include "ctrl/repair/damages.h"
+
+/* The audits for one cause in one group on one node. Successors share the back-off, so that a disk that damages each
+ * new copy keeps nobody busy. */
+struct repair_backoff {
+    uint64_t node, gid;
+    enum damage_cause cause;
+    unsigned audits;
+    uint64_t retry_us;     /* Earliest start of the next audit. */
+    uint64_t whole_member; /* The damaged member, if it proved whole in the last audit. Else 0. */
+    bool differed;         /* The last audit failed because members differ. */
+};
+
+struct plan_repairs {
+    const struct damages *damages; /* Borrowed from the controller's machine. NULL: not known. */
+    uint64_t wall_s;               /* The leader's clock, in seconds since 1970. */
+    struct repair_backoff *backoffs;
+    unsigned n_backoffs;
+};
+
+#endif

@@ -1,0 +1,18 @@
+/* Damages within the controller's machine. */
+#ifndef RGKV_CTRL_REPAIR_APPLY_H
+#define RGKV_CTRL_REPAIR_APPLY_H
+
+#include "ctrl/repair/damages.h"
+
+#define ROW_DAMAGES 'e' /* The key of the record's row. */
+
+void ctrl_apply_repair(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
+/* Notes a damage for each member that verification calls damaged, and makes `unsound` of the view's members agree with
+ * the findings and the damages. */
+void repair_follow_findings(struct ctrl *c, uint64_t wall_s);
+/* Requests the repair of each open damage whose group has a majority to repair from. Returns false if there is none;
+ * *ret_hopeless is then another open damage, or NULL. */
+bool repair_request(struct ctrl *c, const struct copy_damage **ret_hopeless);
+void repair_load_row(struct ctrl *c, struct reader *key, struct reader *value); /* An error clears value->ok. */
+
+#endif

@@ -1,0 +1,239 @@
+#include "ctrl/repair/repair_plan.h"
+
+#include "base/array.h"
+#include "ctrl/plan/plan_health.h"
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/verify/record.h"
+
+#define BACKOFF_MIN_US UINT64_C(2000000)
+#define BACKOFF_MAX_US UINT64_C(3600000000)
+#define BACKOFF_DOUBLINGS_MAX 11u
+#define ORDER_FRESH_US UINT64_C(600000000) /* A member that has not retired by then needs another audit. */
+
+struct plan_repairs *ctrl_plan_repairs(struct ctrl_plan *p) { return &p->repairs; }
+
+static const struct damages *damages_of(const struct fleet *f) { return f->plan->repairs.damages; }
+
+/* ---- back-off ---- */
+
+static struct repair_backoff *backoff_of(const struct plan_repairs *all, const struct copy_damage *d)
+{
+    ARRAY_FOR_EACH(struct repair_backoff, b, all->backoffs, all->n_backoffs)
+        if (b->node == d->node && b->gid == d->gid && b->cause == d->cause)
+            return b;
+    return NULL;
+}
+
+void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const struct repair_audit *a, bool complete,
+                        uint64_t now_us)
+{
+    struct plan_repairs *all = &p->repairs;
+    for (unsigned i = all->n_backoffs; i-- > 0;)
+        if (now_us > all->backoffs[i].retry_us + 24 * BACKOFF_MAX_US)
+            array_remove(all->backoffs, &all->n_backoffs, sizeof(*all->backoffs), i);
+    struct repair_backoff *b = backoff_of(all, d);
+    if (!b) {
+        all->backoffs = array_insert(all->backoffs, &all->n_backoffs, sizeof(*b), 0);
+        b = all->backoffs;
+        *b = (struct repair_backoff){d->node, d->gid, d->cause};
+    }
+    b->retry_us = now_us + MIN(BACKOFF_MIN_US << MIN(b->audits, BACKOFF_DOUBLINGS_MAX), BACKOFF_MAX_US);
+    b->audits++;
+    b->whole_member = complete && member_set_has(&a->whole, d->member) ? d->member : 0;
+    b->differed = a->differed && !b->whole_member && (!complete || d->cause == DAMAGE_IO_ERRORS);
+}
+
+/* ---- what the nodes report ---- */
+
+static const struct ctrl_report_replica *reported(const struct fleet *f, const struct ctrl_group *g,
+                                                  const struct ctrl_member *m)
+{
+    const struct plan_node *n = plan_node_fresh(f->plan, m->node, f->now_us);
+    return n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+}
+
+static bool runs(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    return reported(f, g, m) && !reported(f, g, m)->lost;
+}
+
+/* Returns DAMAGE_CAUSE_COUNT if the member's node reports no damage. */
+static enum damage_cause reported_cause(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    const struct ctrl_report_replica *r = reported(f, g, m);
+    if (!r)
+        return DAMAGE_CAUSE_COUNT;
+    enum ailment ailment = plan_member_ailment(f->plan, g, m->id, f->now_us);
+    if (ailment == AILMENT_DAMAGED)
+        return DAMAGE_CORRUPT;
+    if (plan_replica_metric(plan_node(f->plan, m->node), r, CTRL_METRIC_COPY_MUST_GO))
+        return DAMAGE_NO_ROOM;
+    return ailment == AILMENT_FAILING ? DAMAGE_IO_ERRORS : DAMAGE_CAUSE_COUNT;
+}
+
+bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    const struct ctrl_member *m = damage_member(f->view, d, &g);
+    return m && reported(f, &g, m) && !runs(f, &g, m);
+}
+
+/* ---- the stage ---- */
+
+struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g)
+{
+    struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    struct member_set set = {0};
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        bool is_up = damages_find(damages_of(f), m->id) ? runs(f, g, m) : plan_member_commits(&leader, m->id);
+        if (is_up && repair_may_prove_whole(damages_of(f), m))
+            set.ids[set.n++] = m->id;
+    }
+    return set;
+}
+
+/* A damaged leader hands over by itself. Until then nobody would log the entries of the checks. */
+static bool can_audit(const struct fleet *f, const struct ctrl_group *g)
+{
+    struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    struct member_set candidates = repair_candidates(f, g);
+    unsigned voters = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        voters += m->state == CTRL_MEMBER_IN && member_set_has(&candidates, m->id);
+    return leader.replica && !damages_condemn(damages_of(f), leader.replica->member) && repair_is_majority(g, voters) &&
+           !ctrl_recovery_runs(f->view);
+}
+
+static bool has_retired(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    return plan_is_old(plan_node_fresh(f->plan, d->node, f->now_us), g, d->member);
+}
+
+static bool order_holds(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    bool is_fresh = f->now_us + f->plan->time_ahead_us < d->ordered_us + ORDER_FRESH_US;
+    return d->state == DAMAGE_ORDERED && repair_is_majority(g, repair_sound_among(g, &d->witnesses).n) &&
+           (is_fresh || has_retired(f, g, d));
+}
+
+/* The leader's configuration counts, too: it may have a voter that the view does not know yet. A witness whose node
+ * reports a damage is out even before that damage is logged. */
+bool repair_may_retire(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    if (!damage_member(f->view, d, &g) || !order_holds(f, &g, d) || ctrl_recovery_runs(f->view))
+        return false;
+    struct plan_leader leader = plan_leader(f->plan, &g, f->now_us);
+    struct member_set sound = repair_sound_among(&g, &d->witnesses);
+    unsigned up = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g.members, g.n)
+        up += member_set_has(&sound, m->id) && plan_member_commits(&leader, m->id) && runs(f, &g, m) &&
+              reported_cause(f, &g, m) == DAMAGE_CAUSE_COUNT;
+    return repair_is_majority(&g, up) && 2 * up > plan_strength(&leader).voters;
+}
+
+enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    const struct ctrl_member *m = damage_member(f->view, d, &g);
+    const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
+    bool may_pass = d->cause == DAMAGE_IO_ERRORS;
+    if (!m)
+        return REPAIR_CLOSED;
+    if (m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g.members, g.n, m->id) || has_retired(f, &g, d))
+        return REPAIR_REPLACES;
+    if (!repair_is_possible(damages_of(f), &g))
+        return REPAIR_IMPOSSIBLE;
+    if (!may_pass && d->state == DAMAGE_NOTED && !f->stored->policy.heal_s)
+        return REPAIR_NEEDS_REQUEST;
+    if (may_pass ? !runs(f, &g, m) : !reported(f, &g, m))
+        return REPAIR_AWAITS_MEMBER;
+    if (order_holds(f, &g, d))
+        return repair_may_retire(f, d) ? REPAIR_REPLACES : REPAIR_AWAITS_OTHERS;
+    if (!can_audit(f, &g))
+        return REPAIR_AWAITS_OTHERS;
+    if (b && f->now_us < b->retry_us)
+        return b->differed ? REPAIR_MEMBERS_DIFFER : REPAIR_AWAITS_RETRY;
+    return REPAIR_AUDITS;
+}
+
+/* ---- commands ---- */
+
+struct ctrl_command repair_command_for(enum repair_action action, const struct copy_damage *d)
+{
+    return (struct ctrl_command){.op = CTRL_REPAIR, .gid = d->gid, .member = d->member, .repair = {action, d->cause}};
+}
+
+static bool later_run_found_sound(const struct fleet *f, const struct copy_damage *d, const struct ctrl_member *m)
+{
+    const struct verify_record *r = f->plan->verification.record;
+    return r && !r->running && r->run > d->run && r->result != RESULT_STOPPED && verify_is_sound(r, d->member) &&
+           d->gid && m->state == CTRL_MEMBER_IN && ctrl_view_is_holder(f->view, d->gid);
+}
+
+bool repair_may_drop(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    const struct ctrl_member *m = damage_member(f->view, d, &g);
+    const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
+    if (!m || d->state == DAMAGE_ORDERED || !runs(f, &g, m) || reported_cause(f, &g, m) != DAMAGE_CAUSE_COUNT)
+        return false;
+    if (d->cause == DAMAGE_IO_ERRORS)
+        return b && b->whole_member == d->member;
+    return d->cause == DAMAGE_NO_ROOM || later_run_found_sound(f, d, m);
+}
+
+static struct ctrl_command next_note(const struct fleet *f, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        struct copy_damage noted = {.gid = g->gid, .member = m->id, .cause = reported_cause(f, g, m)};
+        const struct copy_damage *known = damages_find(damages_of(f), m->id);
+        if (noted.cause != DAMAGE_CAUSE_COUNT && (!known || known->cause < noted.cause))
+            return repair_command_for(REPAIR_NOTE, &noted);
+    }
+    return (struct ctrl_command){0};
+}
+
+/* A machine that leaves loses all its copies. So it leaves only when no damage in its groups awaits an audit. */
+static bool may_leave(const struct fleet *f, uint64_t node)
+{
+    struct ctrl_group g;
+    ARRAY_FOR_EACH(const struct copy_damage, d, damages_of(f)->all, damages_of(f)->n)
+        if (damage_member(f->view, d, &g) && ctrl_group_has_node(&g, node) && !order_holds(f, &g, d))
+            return false;
+    return fleet_role(f, node) != ROLE_SPARE && fleet_role(f, node) != ROLE_REMOVED &&
+           !machine_departs(machines_record(f->stored, node));
+}
+
+/* `spare_called` lets an administrator keep the machine until its next damage. */
+static struct ctrl_command next_spare(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_command k = {.op = CTRL_REPAIR, .node = d->node, .repair.action = REPAIR_CALL_SPARE};
+    if (!f->stored->policy.heal_s || d->incident != d->member || d->spare_called ||
+        damages_incidents(damages_of(f), d->node, f->plan->repairs.wall_s) < DAMAGES_FAILING || !may_leave(f, d->node))
+        return (struct ctrl_command){0};
+    const char *addr = fleet_addr(f, d->node);
+    memcpy(k.addr, addr, strlen(addr));
+    k.repair.spare = fleet_spare_for(f, d->node);
+    return k.repair.spare ? k : (struct ctrl_command){0};
+}
+
+struct ctrl_command repair_next_command(const struct fleet *f)
+{
+    const struct damages *all = damages_of(f);
+    struct ctrl_command k = {0};
+    struct ctrl_group g;
+    for (unsigned i = 0; !k.op && ctrl_view_group_at(f->view, i, &g); i++)
+        k = next_note(f, &g);
+    for (unsigned i = 0; !k.op && i < all->n; i++)
+        k = repair_may_drop(f, &all->all[i]) ? repair_command_for(REPAIR_DROP, &all->all[i])
+                                             : next_spare(f, &all->all[i]);
+    return k;
+}
+
+void repair_forget_proof(struct ctrl_plan *p, uint64_t member)
+{
+    ARRAY_FOR_EACH(struct repair_backoff, b, p->repairs.backoffs, p->repairs.n_backoffs)
+        if (b->whole_member == member)
+            b->whole_member = 0;
+}

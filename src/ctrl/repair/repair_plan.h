@@ -1,0 +1,37 @@
+/* What the controller's leader does about damages (damages.h). The repairer acts by these answers, and the texts show
+ * them. The fleet's plan must know the damages. */
+#ifndef RGKV_CTRL_REPAIR_PLAN_H
+#define RGKV_CTRL_REPAIR_PLAN_H
+
+#include "ctrl/machines/roles.h"
+#include "ctrl/repair/memory.h"
+#include "ctrl/repair/repair_audit.h"
+
+enum repair_stage {
+    REPAIR_CLOSED,
+    REPAIR_IMPOSSIBLE,     /* Too many voters are damaged or faulty. */
+    REPAIR_NEEDS_REQUEST,  /* Healing is off. */
+    REPAIR_AWAITS_MEMBER,  /* The damaged member's node is silent, or the member has halted on input/output errors. */
+    REPAIR_AWAITS_OTHERS,  /* Too few sound members are up. */
+    REPAIR_AWAITS_RETRY,   /* The next audit follows after a back-off. */
+    REPAIR_MEMBERS_DIFFER, /* The same, and the last audit found members that differ. */
+    REPAIR_AUDITS,         /* An audit runs, or is due. */
+    REPAIR_REPLACES,
+};
+
+struct plan_repairs *ctrl_plan_repairs(struct ctrl_plan *p);
+enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d);
+bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d); /* Its node reports it as lost. */
+/* The members that are up, and that may prove whole in an audit. */
+struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g);
+bool repair_may_retire(const struct fleet *f, const struct copy_damage *d); /* True if MSG_RETIRE may be sent now. */
+bool repair_may_drop(const struct fleet *f, const struct copy_damage *d);   /* True if REPAIR_DROP is due. */
+/* Returns the next REPAIR_NOTE, REPAIR_DROP or REPAIR_CALL_SPARE, or a command with op 0. */
+struct ctrl_command repair_next_command(const struct fleet *f);
+struct ctrl_command repair_command_for(enum repair_action action, const struct copy_damage *d);
+/* Starts the back-off of a damage that the audit was for. `complete`: it has checked all shards. */
+void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const struct repair_audit *a, bool complete,
+                        uint64_t now_us);
+void repair_forget_proof(struct ctrl_plan *p, uint64_t member); /* New errors of the member need a new audit. */
+
+#endif

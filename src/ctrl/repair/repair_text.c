@@ -1,0 +1,55 @@
+#include "ctrl/repair/repair_text.h"
+
+#include <inttypes.h>
+
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/verify/verify_text.h"
+
+static const struct {
+    const char *word, *says;
+} causes[DAMAGE_CAUSE_COUNT] = {
+    [DAMAGE_IO_ERRORS] = {"io_errors", "has met input/output errors on its disk"},
+    [DAMAGE_NO_ROOM] = {"no_room", "ran full, and can only come back with a new copy"},
+    [DAMAGE_CORRUPT] = {"corrupt", "has damaged files on its disk"},
+};
+
+static const struct {
+    const char *repair, *step, *says;
+} stages[] = {
+    [REPAIR_IMPOSSIBLE] = {"impossible", "none", "its copy is kept, because no majority of the members is sound"},
+    [REPAIR_NEEDS_REQUEST] = {"possible", "none", NULL},
+    [REPAIR_AWAITS_MEMBER] = {"running", "waits", "its repair waits until the member answers"},
+    [REPAIR_AWAITS_OTHERS] = {"running", "waits", VERIFY_REPAIR_WAITS},
+    [REPAIR_AWAITS_RETRY] = {"running", "waits", "its repair waits for the next verification of the group"},
+    [REPAIR_MEMBERS_DIFFER] = {"impossible", "none", "its copy is kept, because the members differ"},
+    [REPAIR_AUDITS] = {"running", "verifies", "the group is being verified for its repair"},
+    [REPAIR_REPLACES] = {"running", "copies", "it is being replaced"},
+};
+
+void repair_print_damage(const struct fleet *f, const struct copy_damage *d, struct buf *out)
+{
+    struct ctrl_group g;
+    char name[32];
+    const char *stage = stages[repair_stage(f, d)].says;
+    buf_printf(out, "member %" PRIu64 " of %s on %s %s", d->member, ctrl_group_name(d->gid, name),
+               damage_member(f->view, d, &g)->addr, causes[d->cause].says);
+    if (stage)
+        buf_printf(out, "; %s", stage);
+}
+
+void repair_print(const struct fleet *f, struct buf *out)
+{
+    const struct damages *all = f->plan->repairs.damages;
+    struct ctrl_group g;
+    for (unsigned i = 0; all && i < all->n; i++) {
+        const struct copy_damage *d = &all->all[i];
+        enum repair_stage stage = repair_stage(f, d);
+        if (stage == REPAIR_CLOSED)
+            continue;
+        buf_printf(out, "damaged group=%" PRIu64 " member=%" PRIu64 " addr=%s repair=%s cause=%s step=%s why=\"",
+                   d->gid, d->member, damage_member(f->view, d, &g)->addr, stages[stage].repair, causes[d->cause].word,
+                   stages[stage].step);
+        repair_print_damage(f, d, out);
+        buf_printf(out, "\"\n");
+    }
+}

@@ -1,0 +1,11 @@
+/* Open damages in the control file `verify` (rgkvfs-ctrl(5)), and the sentence that `status` shares with it. */
+#ifndef RGKV_CTRL_REPAIR_TEXT_H
+#define RGKV_CTRL_REPAIR_TEXT_H
+
+#include "ctrl/repair/repair_plan.h"
+
+void repair_print(const struct fleet *f, struct buf *out); /* A line for each open damage. */
+/* One sentence without a full stop: the member, the cause, and what the repair waits for. The damage is open. */
+void repair_print_damage(const struct fleet *f, const struct copy_damage *d, struct buf *out);
+
+#endif

@@ -1,0 +1,92 @@
+#include "ctrl/status/judge_repairs.h"
+
+#include "base/array.h"
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/repair/repair_text.h"
+#include "ctrl/verify/verify_text.h"
+
+#define REPAIRED_NOTICE_S (UINT64_C(7) * 86400)
+
+static void add_open(struct status *s, const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    enum repair_stage stage = repair_stage(f, d);
+    if (stage == REPAIR_CLOSED)
+        return;
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, damage_member(s->view, d, &g)->addr, "%s", "");
+    repair_print_damage(f, d, &p->text);
+    if (stage == REPAIR_NEEDS_REQUEST)
+        buf_printf(&p->commands, "rgkvfs repair\n");
+    if (stage == REPAIR_IMPOSSIBLE || stage == REPAIR_MEMBERS_DIFFER)
+        buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
+    if (stage == REPAIR_MEMBERS_DIFFER)
+        buf_printf(&p->commands, "rgkvfs verify\n");
+}
+
+static void add_failing(struct status *s, const struct fleet *f, uint64_t node, unsigned incidents)
+{
+    const char *addr = fleet_addr(f, node);
+    const struct machine_record *m = machines_record(f->stored, node);
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_DISK_UNRELIABLE, addr,
+                    "the disk of %s is failing: it has damaged its data %u times in 30 days", addr, incidents);
+    if (machine_departs(m) && m->successor)
+        buf_printf(&p->text, "; %s takes its place", fleet_addr(f, m->successor));
+    else if (m && m->phase == MACHINE_REMOVED)
+        buf_printf(&p->text, "; the machine has left the cluster");
+    buf_printf(&p->advice, "Give the machine a new disk: see rgkv-verify(7).");
+}
+
+static void add_repaired(struct status *s, const struct fleet *f, const struct copy_damage *d)
+{
+    char name[32];
+    const char *addr = fleet_addr(f, d->node);
+    struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_REPAIRED, addr,
+                                    "the copy of %s on %s was damaged at ", ctrl_group_name(d->gid, name), addr);
+    verify_print_time(d->wall_s, &p->text);
+    buf_printf(&p->text, ", and has been replaced");
+    buf_printf(&p->advice, "Check the disk and the memory of that machine. This notice ends after 7 days.");
+}
+
+static bool is_newest_of_disk(const struct damages *all, const struct copy_damage *d)
+{
+    for (const struct copy_damage *later = d + 1; later < all->all + all->n; later++)
+        if (later->node == d->node && later->cause == DAMAGE_CORRUPT)
+            return false;
+    return d->cause == DAMAGE_CORRUPT;
+}
+
+/* A machine that has left is named as long as a repair would be. A new disk makes the machine a new node. */
+static void add_notice(struct status *s, const struct fleet *f, const struct copy_damage *d)
+{
+    const struct plan_repairs *repairs = &s->plan->repairs;
+    unsigned incidents = damages_incidents(repairs->damages, d->node, repairs->wall_s);
+    bool is_recent = damage_age_s(d, repairs->wall_s) < REPAIRED_NOTICE_S;
+    if (!fleet_addr(f, d->node)[0] || fleet_is_superseded(f, d->node))
+        return;
+    if (incidents >= DAMAGES_FAILING && (is_recent || fleet_role(f, d->node) != ROLE_REMOVED))
+        add_failing(s, f, d->node, incidents);
+    else if (is_recent && repair_stage(f, d) == REPAIR_CLOSED)
+        add_repaired(s, f, d);
+}
+
+void judge_repairs(struct status *s)
+{
+    const struct damages *all = s->plan ? s->plan->repairs.damages : NULL;
+    if (!all)
+        return;
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
+        add_open(s, &f, d);
+        if (is_newest_of_disk(all, d))
+            add_notice(s, &f, d);
+    }
+}
+
+bool damage_retires(const struct status *s, uint64_t member)
+{
+    const struct damages *all = s->plan ? s->plan->repairs.damages : NULL;
+    const struct copy_damage *d = all ? damages_find(all, member) : NULL;
+    return d && d->state == DAMAGE_ORDERED;
+}

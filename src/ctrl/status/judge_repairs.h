@@ -1,0 +1,11 @@
+/* Damaged copies in the status (ctrl/repair/damages.h). */
+#ifndef RGKV_CTRL_STATUS_JUDGE_REPAIRS_H
+#define RGKV_CTRL_STATUS_JUDGE_REPAIRS_H
+
+#include "ctrl/status/status.h"
+
+/* Adds a problem for each open damage, and a notice for each machine whose disk has had damages lately. */
+void judge_repairs(struct status *s);
+bool damage_retires(const struct status *s, uint64_t member); /* True if the controller has ordered its replacement. */
+
+#endif

@@ -1,0 +1,31 @@
+/* One check (ctrl/verify/verify.h), as the controller's leader carries it out: it sends the requests, collects the
+ * readings, and notices a stall. A member reads for one check at a time, so only one checker may be at work. */
+#ifndef RGKV_NODE_CHECKER_H
+#define RGKV_NODE_CHECKER_H
+
+#include "ctrl/verify/compare.h"
+#include "node/node.h"
+
+#define CHECKER_ROUND_US 250000u /* Between two calls of checker_send(). */
+
+struct checker {
+    uint64_t gid, incarnation;
+    struct verify_check check; /* Its id is 0 if there is none. */
+    struct verify_readings readings;
+    unsigned attempts;    /* Of the check of these shards. */
+    uint64_t advanced_us; /* Start of the attempt, or the last time that a reading changed. */
+};
+
+enum checker_outcome { CHECKER_WAITS, CHECKER_REPEATS, CHECKER_ENDED };
+
+/* Begins an attempt with a new id, in which `members` of `g` read. The same shards again count as a further attempt. */
+void checker_begin(struct node *n, struct checker *c, const struct ctrl_group *g, struct verify_check check,
+                   const struct member_set *members);
+/* False if there is no check, or if a shard or a member has left the group. The next two need a current check. */
+bool checker_is_current(const struct checker *c, const struct ctrl_view *v);
+void checker_send(struct node *n, const struct checker *c, const struct ctrl_view *v);
+/* CHECKER_REPEATS asks for another checker_begin(). Only `awaited` members delay the end. */
+enum checker_outcome checker_outcome(const struct node *n, const struct checker *c, const struct member_set *awaited);
+bool checker_take_reply(const struct node *n, struct checker *c, const struct msg_verify_reply *m); /* If it is ours. */
+
+#endif

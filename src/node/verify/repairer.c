@@ -1,0 +1,213 @@
+#include <inttypes.h>
+
+#include "base/array.h"
+#include "ctrl/repair/repair_plan.h"
+#include "ctrl/verify/sizes.h"
+#include "node/internal.h"
+
+static struct fleet fleet(const struct node *n, const struct replica *r)
+{
+    return fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
+}
+
+static void propose(struct node *n, struct replica *r, struct ctrl_command k)
+{
+    struct raft_status s;
+    if (k.repair.action == REPAIR_DROP)
+        repair_forget_proof(r->plan, k.member);
+    k.repair.wall_s = ctrl_plan_repairs(r->plan)->wall_s;
+    replica_propose_ctrl(n, r, &k);
+    raft_status(r->raft, &s);
+    r->repairer.proposed_index = s.last_index;
+}
+
+/* ---- the audit ---- */
+
+static void forget_audit(struct repairer *p)
+{
+    repair_audit_release(&p->audit);
+    p->subjects = (struct member_set){0};
+    p->checker = (struct checker){0};
+}
+
+static void begin_audit(struct node *n, struct replica *r)
+{
+    struct repairer *p = &r->repairer;
+    const struct damages *all = ctrl_damages(r->ctrl);
+    struct fleet f = fleet(n, r);
+    struct ctrl_group g;
+    ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
+        if ((p->subjects.n && d->gid != p->audit.gid) || repair_stage(&f, d) != REPAIR_AUDITS)
+            continue;
+        if (!p->subjects.n && damage_member(f.view, d, &g))
+            repair_audit_begin(&p->audit, f.view, g.gid, repair_candidates(&f, &g));
+        p->subjects.ids[p->subjects.n++] = d->member;
+    }
+}
+
+/* The damages of members that have proved whole go first, so that these members count as witnesses. */
+static void end_audit(struct node *n, struct replica *r, bool complete)
+{
+    struct repairer *p = &r->repairer;
+    const struct damages *all = ctrl_damages(r->ctrl);
+    struct fleet f = fleet(n, r);
+    ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
+        if (!member_set_has(&p->subjects, d->member))
+            continue;
+        repair_audit_ended(r->plan, d, &p->audit, complete, n->now_us);
+        if (repair_may_drop(&f, d))
+            propose(n, r, repair_command_for(REPAIR_DROP, d));
+    }
+    ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
+        if (!complete || !member_set_has(&p->subjects, d->member) || !damages_condemn(all, d->member))
+            continue;
+        struct ctrl_command k = repair_command_for(REPAIR_ORDER, d);
+        char name[32];
+        k.repair.witnesses = p->audit.whole;
+        node_event(n, "%s: %u members are whole and equal, so member %" PRIu64 " can be repaired",
+                   ctrl_group_name(d->gid, name), p->audit.whole.n, d->member);
+        propose(n, r, k);
+    }
+    forget_audit(p);
+}
+
+/* The leader reads even if it has left `whole`, because only a request makes it log the check's entry. */
+static void begin_check(struct node *n, struct replica *r, const struct ctrl_group *g, uint32_t first)
+{
+    struct repairer *p = &r->repairer;
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    struct verify_check check = {.first = first, .count = g->gid ? verify_extent(r->plan, v, first, n->now_us) : 1};
+    struct member_set members = {0};
+    char leader_addr[ADDR_BYTES_MAX];
+    uint64_t leader = ctrl_plan_leader(r->plan, v, g->gid, n->now_us, leader_addr);
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (member_set_has(&p->audit.whole, m->id) || m->id == leader)
+            members.ids[members.n++] = m->id;
+    repair_audit_begin_check(&p->audit, v, check.first, check.count);
+    checker_begin(n, &p->checker, g, check, &members);
+    checker_send(n, &p->checker, v);
+}
+
+static void end_check(struct node *n, struct replica *r)
+{
+    struct repairer *p = &r->repairer;
+    const struct verify_readings *readings = &p->checker.readings;
+    for (unsigned i = 0; i < readings->n; i++) {
+        struct copy_damage found = {.gid = p->audit.gid, .member = readings->members[i], .cause = DAMAGE_CORRUPT};
+        if (readings->of[i].state == READING_DAMAGED)
+            propose(n, r, repair_command_for(REPAIR_NOTE, &found));
+    }
+    repair_audit_end_check(&p->audit, readings);
+    p->checker = (struct checker){0};
+}
+
+/* A member that has been condemned meanwhile may have halted, and cannot be a witness anyway. */
+static struct member_set awaited(const struct replica *r)
+{
+    struct member_set set = {0};
+    ARRAY_FOR_EACH(const uint64_t, id, r->repairer.audit.whole.ids, r->repairer.audit.whole.n)
+        if (!damages_condemn(ctrl_damages(r->ctrl), *id))
+            set.ids[set.n++] = *id;
+    return set;
+}
+
+static bool is_needed(const struct replica *r, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (member_set_has(&r->repairer.subjects, m->id) && damages_find(ctrl_damages(r->ctrl), m->id))
+            return true;
+    return false;
+}
+
+static void advance_audit(struct node *n, struct replica *r)
+{
+    struct repairer *p = &r->repairer;
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    struct ctrl_group g;
+    uint32_t shard;
+    if (!ctrl_view_copy_group(v, p->audit.gid, &g) || !is_needed(r, &g)) {
+        forget_audit(p);
+        return;
+    }
+    struct member_set members = awaited(r);
+    enum checker_outcome outcome =
+        checker_is_current(&p->checker, v) ? checker_outcome(n, &p->checker, &members) : CHECKER_REPEATS;
+    if (outcome == CHECKER_WAITS)
+        return;
+    if (outcome == CHECKER_ENDED)
+        end_check(n, r);
+    if (!repair_is_majority(&g, awaited(r).n))
+        end_audit(n, r, false);
+    else if (repair_audit_next(&p->audit, v, &shard))
+        begin_check(n, r, &g, shard);
+    else
+        end_audit(n, r, true);
+}
+
+/* ---- the rounds ---- */
+
+static void send_orders(struct node *n, const struct replica *r)
+{
+    const struct damages *all = ctrl_damages(r->ctrl);
+    struct fleet f = fleet(n, r);
+    struct ctrl_group g;
+    ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
+        const struct ctrl_member *member = repair_may_retire(&f, d) ? damage_member(f.view, d, &g) : NULL;
+        if (member)
+            node_send(n, member->addr, &(struct msg){.kind = MSG_RETIRE, .retire = {g.gid, g.incarnation, member->id}});
+    }
+}
+
+static void run_round(struct node *n, struct replica *r)
+{
+    struct repairer *p = &r->repairer;
+    struct fleet f = fleet(n, r);
+    struct ctrl_command k = repair_next_command(&f);
+    p->next_us = n->now_us + CHECKER_ROUND_US;
+    send_orders(n, r);
+    if (checker_is_current(&p->checker, f.view))
+        checker_send(n, &p->checker, f.view);
+    if (k.op)
+        propose(n, r, k);
+    else if (!repairer_audits(p))
+        begin_audit(n, r);
+}
+
+static bool may_decide(const struct node *n, const struct replica *r)
+{
+    return replica_leads(n, r) && replica_serves(n, r) && ctrl_view(r->ctrl)->format >= FORMAT_HEALTH &&
+           r->applied.index >= r->repairer.proposed_index;
+}
+
+void repairer_tick(struct node *n, struct replica *r)
+{
+    if (!r->plan)
+        return;
+    ctrl_plan_repairs(r->plan)->wall_s = node_wall_us(n) / 1000000u;
+    if (may_decide(n, r) && n->now_us >= r->repairer.next_us)
+        run_round(n, r);
+    if (may_decide(n, r) && repairer_audits(&r->repairer))
+        advance_audit(n, r);
+}
+
+/* A new leader first applies its predecessor's entries: they may have the damage of a witness. */
+void repairer_elected(struct node *n, struct replica *r)
+{
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    r->repairer.proposed_index = s.last_index;
+    *ctrl_plan_repairs(r->plan) = (struct plan_repairs){ctrl_damages(r->ctrl), node_wall_us(n) / 1000000u};
+}
+
+void repairer_reply(struct node *n, const struct msg_verify_reply *m)
+{
+    struct replica *r = node_group(n, 0);
+    if (r && checker_take_reply(n, &r->repairer.checker, m))
+        repairer_tick(n, r);
+}
+
+void repairer_step_down(struct node *n, struct replica *r)
+{
+    forget_audit(&r->repairer);
+    r->repairer = (struct repairer){0};
+}
