@@ -13,9 +13,9 @@ struct survey {
     uint64_t ready[MEMBERS_MAX]; /* The non-voters that have caught up. */
     unsigned n_ready;
     uint64_t surplus; /* A non-voter that gets no vote, because its machine has another member (P93); or 0. */
-    bool copying; /* A non-voter is catching up. */
-    bool overdue; /* The healing time of a voter has passed. */
-    bool departs; /* The machine of a voter departs. */
+    bool copying;     /* A non-voter is catching up. */
+    bool overdue;     /* The healing time of a voter has passed. */
+    bool departs;     /* The machine of a voter departs. */
 };
 
 struct ctrl_command fleet_step(const struct fleet *f, enum machines_action action, uint64_t node)
