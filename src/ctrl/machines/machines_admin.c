@@ -97,9 +97,6 @@ static enum rgkv_err check_successor(const struct fleet *f, const struct ctrl_co
         return FAILURE(why, RGKV_INVALID, "%s is %s", addr, fleet_report(f, node) ? "leaving" : "silent: start it");
     if (!c.node)
         return FAILURE(why, RGKV_INVALID, "%s has an older release, or would be in too many groups", addr);
-    if (!k->machines.force && fleet_would_double(f, k->node, node))
-        return FAILURE(why, RGKV_INVALID, "%s would give its machine two votes in a group: name another, or use force",
-                       addr);
     return check_fitness(f, c, &k->machines, why);
 }
 

@@ -325,12 +325,11 @@ static void two_lost_members_get_no_two_spares_of_one_machine(void **state)
     assert_int_equal(fleet_healing(fleet(), 5).state, HEALING_NO_SPARE);
 }
 
-static void only_force_names_a_successor_beside_another_member(void **state)
+static void an_administrator_may_name_a_successor_beside_another_member(void **state)
 {
     begin(3, 4);
     place("abcb");
-    refused("replace h3 h4", "would give its machine two votes");
-    assert_int_equal(command("replace h3 h4 force"), RGKV_OK);
+    assert_int_equal(command("replace h3 h4"), RGKV_OK);
     pass(2);
     assert_int_equal(group()->members[3].node, 4);
     assert_false(group()->members[3].shares_machine);
@@ -377,7 +376,7 @@ int main(void)
         TEST(a_step_for_an_older_view_changes_nothing),
         TEST(harmful_or_mistyped_commands_are_explained),
         TEST(two_lost_members_get_no_two_spares_of_one_machine),
-        TEST(only_force_names_a_successor_beside_another_member),
+        TEST(an_administrator_may_name_a_successor_beside_another_member),
         TEST(a_replacement_on_one_machine_stays_marked_over_a_restart),
         cmocka_unit_test(a_machine_has_several_names),
     };
