@@ -413,6 +413,7 @@ static void release(struct program *p)
     timeouts_free(&p->mount);
     inotify_free(&p->mount);
     inodes_release(&p->mount.inodes);
+    space_disks_release(&p->mount.disks);
     root_free(p->mount.root);
     virtual_trees_release(&p->mount);
     dir_offsets_release(&p->mount.dir_offsets);

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "fuse/core/call/statfs.h"
 #include "fuse/volume/caches.h"
 #include "fuse/volume/ops.h"
 #include "fuse/volume/setid.h"
@@ -133,6 +134,10 @@ void vol_lseek(fuse_req_t req, fuse_ino_t id, off_t off, int whence, struct fuse
     r->failed = seek_failed;
     request_run(r, &(struct volume_call){.op = op, .ino = id, .offset = (uint64_t)off}, reply_position);
 }
+
+static bool flush_deletions(struct mount *m) { return volume_flush_deletions(m->volume->volume, mount_boot_us()); }
+
+void vol_statfs(fuse_req_t req, fuse_ino_t id) { statfs_serve(volume_mount_of(req)->m, req, flush_deletions); }
 
 void vol_fsync(fuse_req_t req, fuse_ino_t id, int datasync, struct fuse_file_info *fi)
 {

@@ -31,6 +31,7 @@ void vol_write(fuse_req_t req, fuse_ino_t id, const char *data, size_t size, off
 void vol_fallocate(fuse_req_t req, fuse_ino_t id, int mode, off_t off, off_t len, struct fuse_file_info *fi);
 void vol_lseek(fuse_req_t req, fuse_ino_t id, off_t off, int whence, struct fuse_file_info *fi);
 void vol_fsync(fuse_req_t req, fuse_ino_t id, int datasync, struct fuse_file_info *fi); /* Also of a directory. */
+void vol_statfs(fuse_req_t req, fuse_ino_t id);
 
 /* listing.c */
 void vol_opendir(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi);

@@ -220,6 +220,7 @@ static bool next_done(struct client *c, struct client_effect *ret_e)
     DL_DELETE(c->done, r);
     c->handed = r;
     *ret_e = (struct client_effect){.kind = CLIENT_DONE, .id = r->id, .tag = r->tag, .err = r->err, .cached = r->cached, .op = r->kv.op, .shard = r->kv.shard};
+    ret_e->waited_for_space = r->space_deadline_us != 0;
     ret_e->request = &r->kv;
     ret_e->why = r->why ? r->why : rgkv_err_sentence(r->err);
     ret_e->text = r->kind == CLIENT_READ ? bytes_of(r->data, r->data_len) : BYTES_EMPTY;

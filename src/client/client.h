@@ -42,6 +42,8 @@ struct client_request {
     const struct ctrl_command *admin;
     enum ctrl_read read;          /* CLIENT_READ */
     uint64_t number;
+    bool waits_for_space;         /* A change that finds the disks full waits while space is on its way, up to
+                                     SPACE_WAIT_US. That wait moves `deadline_us` */
 };
 /* The id is for client_cancel. Never fails: a malformed request is answered by an effect with its errno (kv_request_check). */
 uint64_t client_submit(struct client *c, const struct client_request *q, uint64_t now_us);
@@ -81,6 +83,7 @@ struct client_effect {
     struct bytes text;            /* CLIENT_READ */
     struct bytes recalls;         /* RECALL, with `id`: what the user's own cache must drop (cache/caching.h, kv/cache/read_lease.h) */
     bool cached;                  /* CLIENT_KV: the cluster was not asked */
+    bool waited_for_space;        /* CLIENT_KV */
     struct bytes statuses;        /* NOTICE: of this client's claims (kv/lock/protocol.h) */
     const struct ctrl_view *view; /* CLIENT_VIEW: linearizable (fetched after the submit) */
 };
@@ -104,6 +107,9 @@ enum client_group_health { CLIENT_GROUP_UNKNOWN, CLIENT_GROUP_OK, CLIENT_GROUP_D
 enum client_group_health client_group_health(const struct client *c, uint64_t gid);
 bool client_group_heard(const struct client *c, uint64_t gid, uint64_t within_us); /* has it answered anything since? */
 uint64_t client_group_heard_us(const struct client *c, uint64_t gid); /* The time of that. 0: never. */
+/* Advances *gid to the next higher group in which this client has changed something lately, and gives one of that
+ * group's shards. False: there is none. */
+bool client_next_changed_group(const struct client *c, uint64_t within_us, uint64_t *gid, uint32_t *ret_shard);
 /* The address of the controller's leader if the others keep naming it and it does not reply; otherwise NULL. */
 const char *client_unreached_leader(const struct client *c);
 

@@ -65,6 +65,7 @@ struct request *request_new(struct client *c, const struct client_request *q)
     r->timer.owner = TIMER_REQUEST;
     r->read = q->read;
     r->number = q->number;
+    r->waits_for_space = q->waits_for_space;
     if (q->kind == CLIENT_KV)
         kv_copy(r, q->kv);
     if (request_is_watch_poll(r))

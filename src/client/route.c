@@ -160,6 +160,19 @@ uint64_t client_group_heard_us(const struct client *c, uint64_t gid)
     return g ? g->reached_us : 0;
 }
 
+bool client_next_changed_group(const struct client *c, uint64_t within_us, uint64_t *gid, uint32_t *ret_shard)
+{
+    const struct group *next = NULL;
+    for (const struct group *g = c->groups; g; g = g->hh.next)
+        if (g->gid > *gid && g->changed_us && c->now_us < g->changed_us + within_us && (!next || g->gid < next->gid))
+            next = g;
+    if (!next)
+        return false;
+    *gid = next->gid;
+    *ret_shard = next->changed_shard;
+    return true;
+}
+
 static void group_add(struct group *g, const char *addr)
 {
     if (addr[0] && g->n < ARRAY_LEN(g->addrs) && !group_has(g, addr))

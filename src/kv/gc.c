@@ -239,6 +239,7 @@ static struct bytes copy_value(struct bytes value, uint8_t room[QUEUE_LIST_BYTES
 
 static void collect(struct collector *c, const struct queue_item *i, struct bytes value)
 {
+    dead_ranges_collected(&c->k->dead, c->shard, i);
     switch (i->kind) {
     case QUEUE_CHUNK:
         if (value.len)

@@ -15,9 +15,16 @@ void gc_queue_row(struct kv *k, uint32_t shard, const struct queue_item *i, stru
     k->quiet_until_us = 0;
 }
 
+/* Not for an item that the collector queues again. */
+static void gc_queue_new(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
+{
+    gc_queue_row(k, shard, i, value);
+    dead_ranges_queued(&k->dead, shard, i, value, k->time_us);
+}
+
 static void gc_queue(struct kv *k, uint32_t shard, const struct queue_item *i)
 {
-    gc_queue_row(k, shard, i, BYTES_EMPTY);
+    gc_queue_new(k, shard, i, BYTES_EMPTY);
 }
 
 uint64_t gc_old_version_due(struct kv *k, uint32_t shard)
@@ -71,7 +78,11 @@ uint64_t gc_queue_removed(struct kv *k, uint32_t shard, uint64_t ino)
     return i.due_us;
 }
 
-static void gc_unqueue(struct kv *k, uint32_t shard, struct queue_item i) { row_delete(k, row_queue(shard, &i)); }
+static void gc_unqueue(struct kv *k, uint32_t shard, struct queue_item i)
+{
+    row_delete(k, row_queue(shard, &i));
+    dead_ranges_unqueued(&k->dead, shard, &i);
+}
 
 void gc_unqueue_removed(struct kv *k, uint32_t shard, const struct meta *m, uint64_t due_us)
 {
@@ -170,7 +181,7 @@ void gc_queue_range(struct kv *k, uint32_t shard, const struct meta *m, uint32_t
         return;
     i.due_us = gc_old_version_due(k, shard);
     le_write(value, MIN(to, m->high), sizeof(uint32_t));
-    gc_queue_row(k, shard, &i, bytes_of(value, sizeof(value)));
+    gc_queue_new(k, shard, &i, bytes_of(value, sizeof(value)));
 }
 
 void gc_queue_replaced(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t revision)
@@ -223,7 +234,7 @@ bool gc_has_backfill(struct kv *k, uint32_t shard)
 void gc_queue_with(struct kv *k, uint32_t shard, struct queue_item i, struct bytes value)
 {
     i.due_us = MAX(i.due_us, kv_shard_time(k, &k->shards[shard]));
-    gc_queue_row(k, shard, &i, value);
+    gc_queue_new(k, shard, &i, value);
 }
 
 void gc_queue_unpark(struct kv *k, uint32_t shard, uint64_t generation, struct bytes from)

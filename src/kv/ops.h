@@ -68,7 +68,9 @@ enum kv_op {
      * version or is STALE; if the value has only grown since, the bytes may go beyond that version's end. */
     KV_GET,
     KV_LIST,        /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
-    KV_TIME,        /* Only the shard's logged time: a client's first request (P5). */
+    /* Only the shard's logged time: a client's first request (P5). Since FORMAT_HEALTH `data` may have logged times of
+     * the group, le64 each. The reply then has only, for each, le64 the disk space that later deletions will free. */
+    KV_TIME,
     KV_XATTR_GET,   /* The value of `xattr_name`, or NO_DATA. */
     KV_XATTR_LIST,  /* The names in byte order, each with its NUL. */
     KV_LOCK_RENEW,  /* Renews the client's lease with the group of `shard`. */

@@ -62,6 +62,7 @@ enum kv_flag {
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
 #define KV_NUMBERS_MAX 65536u
+#define KV_STAMPS_MAX 16u /* The logged times in the data of a KV_TIME. */
 
 struct kv_range {
     uint64_t offset;

@@ -8,7 +8,7 @@
  * The node decides; the outside owns files, tables, sockets and time. For each replica (a small number, never used twice
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
- * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_PREFETCH, NODE_DIGEST, NODE_SNAPSHOT_READ and NODE_RANGE,
+ * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_MEASURE, NODE_PREFETCH, NODE_DIGEST, NODE_SNAPSHOT_READ and NODE_RANGE,
  * which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
@@ -84,6 +84,8 @@ enum node_input_kind {
     NODE_REPLICA_DELETED,     /* replica, err */
     NODE_DISK_SPACE,          /* disk_free, disk_total: now and then */
     NODE_SPACE_WAIT,          /* full: the manifest or a job of a replica waits for disk space. Now and then */
+    NODE_GARBAGE,             /* garbage, and disk_free of the same moment: now and then */
+    NODE_MEASURED,            /* replica, sizes (borrowed) */
     NODE_VITALS,              /* memory_bytes, stall_us: now and then; only told on */
     NODE_WALL_CLOCK,          /* wall_us: as in the options, now and then */
     NODE_METRICS,             /* metrics: what the outside counts (scope 0), for the report; copied. Now and then */
@@ -112,6 +114,11 @@ struct node_input {
     uint64_t number;
     bool took_more;
     uint64_t disk_bytes, disk_free, disk_total, memory_bytes, stall_us;
+    struct {
+        uint64_t dead_bytes, compaction_bytes; /* table_rocks_returning() */
+        uint64_t took_us;                      /* The moment lies at most so long ago. */
+    } garbage;
+    struct bytes sizes;
     const struct ctrl_report_metric *metrics;
     unsigned n_metrics;       /* at most NODE_METRICS_MAX */
 };
@@ -129,6 +136,7 @@ enum node_effect_kind {
                                  takes more than so many bytes. Without a range: table_rocks_trim_garbage, and `number`
                                  is its enum table_pressure */
     NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
+    NODE_MEASURE,             /* replica, from, to (taken): kv_prefetch of `from`, and forecast_measure of `to`. Only after a NODE_GARBAGE */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */
     NODE_RESET_LOG,           /* replica, index, term: wal_reset; answered by NODE_COMPACTED (P23, at start) */
@@ -166,7 +174,7 @@ struct node_effect {
     struct digest *digest;    /* until NODE_DIGESTED */
     uint64_t index, term;
     uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE, RANGE: comes back. TRIM */
-    struct buf from, to;      /* TRIM, PREFETCH: the outside's from here on */
+    struct buf from, to;      /* TRIM, PREFETCH, MEASURE: the outside's from here on */
     const char *why;
     bool is_copy;             /* DUPLICATE: the data directory came from another address. Later starts from it must be refused */
 };

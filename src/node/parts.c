@@ -61,6 +61,7 @@ static const struct part shard_group_parts[] = {
     PART(NULL, limit_survey_tick, NULL, NULL, NULL, limit_survey_step_down, NULL),
     DISK_PARTS,
     PART(NULL, trim_tick, NULL, NULL, NULL, NULL, NULL),
+    PART(NULL, returning_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, NULL, NULL, NULL, NULL, NULL, prefetch_release),
 };
 

@@ -16,6 +16,7 @@
 #include "node/disk/member_disks.h"
 #include "node/disk/pipeline.h"
 #include "node/disk/prefetch.h"
+#include "node/disk/returning.h"
 #include "node/disk/save.h"
 #include "node/disk/trim.h"
 #include "node/health/disk_watch.h"
@@ -107,6 +108,7 @@ struct replica {
     struct save save;
     struct compact compact;
     struct trim trim;
+    struct replica_returning returning;
     struct prefetch prefetch;
     struct reads reads;
     struct members members;

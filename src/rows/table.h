@@ -67,6 +67,8 @@ struct table_ops {
     bool (*has_garbage)(struct table *t); /* Deleted rows may take space that a trim would free. Never waits. */
     /* DAMAGED or IO, with a sentence, if the disk has failed any read since the last call. Never waits. May be NULL. */
     enum rgkv_err (*take_read_error)(struct table *t, struct buf *why);
+    /* As range_bytes, without the garbage that the table already expects to free. NULL: it expects none. */
+    uint64_t (*uncounted_bytes)(struct table *t, struct bytes from, struct bytes to);
 };
 
 struct table {
@@ -81,6 +83,10 @@ MUST_USE static inline enum rgkv_err table_get(struct table *t, const struct tab
 MUST_USE static inline enum rgkv_err table_write(struct table *t, const struct table_change *changes, size_t n)
 {
     return t->ops->write(t, changes, n);
+}
+static inline uint64_t table_uncounted_bytes(struct table *t, struct bytes from, struct bytes to)
+{
+    return (t->ops->uncounted_bytes ? t->ops->uncounted_bytes : t->ops->range_bytes)(t, from, to);
 }
 static inline struct table_snapshot *table_snapshot(struct table *t) { return t->ops->snapshot(t); }
 static inline void table_snapshot_free(struct table *t, struct table_snapshot *s) { t->ops->snapshot_free(t, s); }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/hash_table.h"
+#include "kv/gc_forecast.h"
 #include "kv/kv.h"
 #include "loop/clock.h"
 #include "server/disk.h"
@@ -43,6 +44,7 @@ struct job {
     struct raft_fetch fetch;
     struct wal_range range;
     struct buf from, to;
+    struct buf sizes;
     struct kv_saving saving;
     struct chunk_source *source;
     struct chunk_sink sink;
@@ -136,6 +138,12 @@ static enum rgkv_err warm_work(struct job *j)
     return RGKV_OK;
 }
 
+static enum rgkv_err measure_work(struct job *j)
+{
+    forecast_measure(j->store->files.table, buf_bytes(&j->to), &j->sizes);
+    return warm_work(j);
+}
+
 static enum rgkv_err chunk_read_work(struct job *j)
 {
     chunk_read(j->source);
@@ -205,6 +213,7 @@ static const struct row {
     {NODE_FLUSH, DISK_BESIDE, NODE_FLUSHED, flush_work},
     {NODE_TRIM, DISK_BESIDE, NODE_TRIMMED, trim_work},
     {NODE_PREFETCH, DISK_BESIDE, NODE_PREFETCHED, warm_work},
+    {NODE_MEASURE, DISK_BESIDE, NODE_MEASURED, measure_work},
     {NODE_COMPACT, DISK_ORDERED, NODE_COMPACTED, compact_work},
     {NODE_READ_LOG, DISK_ORDERED, NODE_LOG_READ, read_work},
     {NODE_RESET_LOG, DISK_ORDERED, NODE_COMPACTED, reset_work},
@@ -270,6 +279,7 @@ static void tell(struct job *j)
     struct node_input in = {.kind = j->row->outcome, .replica = j->store->replica, .err = j->err,
                             .why = j->why.len > 1 ? (const char *)j->why.data : rgkv_err_sentence(j->err),
                             .recovered = &j->recovered, .table = j->table, .kv = j->kv, .fetch = &j->fetch, .range = &j->range, .sink = &j->sink, .number = j->number, .took_more = j->took_more, .disk_bytes = j->disk_bytes};
+    in.sizes = buf_bytes(&j->sizes);
     j->kv = NULL;
     s->options.step(s->options.arg, &in);
 }
@@ -286,6 +296,7 @@ static void job_free(struct job *j)
     buf_release(&j->names);
     buf_release(&j->from);
     buf_release(&j->to);
+    buf_release(&j->sizes);
     buf_release(&j->sink.rows);
     mem_free(j);
 }
@@ -460,6 +471,7 @@ void replica_stores_sweep(struct replica_stores *s, uint64_t now_us)
 bool replica_stores_wait_for_space(const struct replica_stores *s) { return s->n_waiting; }
 
 void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m) { table_rocks_memory(s->shared, ret_m); }
+struct table_rocks_returning replica_stores_returning(const struct replica_stores *s) { return table_rocks_returning(s->shared); }
 
 static void trims_end_work(struct disk_job *d)
 {

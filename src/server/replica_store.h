@@ -37,6 +37,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e);
 void replica_stores_sweep(struct replica_stores *s, uint64_t now_us); /* now and then: what waits for space, what is gone */
 bool replica_stores_wait_for_space(const struct replica_stores *s); /* True if a job of any replica does. */
 void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m); /* blocks; on any thread */
+struct table_rocks_returning replica_stores_returning(const struct replica_stores *s); /* the same */
 /* Nothing is stepped any more; what runs is finished in the background (uv_run waits for it). */
 void replica_stores_close(struct replica_stores *s);
 void replica_stores_free(struct replica_stores *s); /* idle; closes logs and tables; after node_free */

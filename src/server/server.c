@@ -20,6 +20,8 @@
 #include "store/smallfile.h"
 
 #define SWEEP_MS 1000u
+#define SPACE_TRIES 4u
+#define SPACE_DRIFT_BYTES (1u << 20)
 #define DISK_THREADS 24u      /* long jobs (compact.c, prefetch.c) and installations take some of them, logs need the others */
 #define ROUND_US 2000u     /* then what came in meanwhile is read */
 #define STALL_TOLD_US 200000u /* a heartbeat or four that did not go out */
@@ -69,6 +71,8 @@ struct server {
     enum rgkv_err save_err, space_err;
     bool looking, save_waits, save_runs;
     uint64_t space_free, space_total;
+    struct table_rocks_returning returning;
+    uint64_t look_us; /* When the look began. */
     struct table_rocks_memory memory, memory_seen; /* told; the job's */
 };
 
@@ -297,13 +301,27 @@ static void save_manifest(struct server *s, const struct manifest *m)
     save_run(s);
 }
 
+/* A compaction moves space between the tables and the free space, so both must be of one moment. */
+static void measure_space(struct server *s)
+{
+    s->returning = replica_stores_returning(s->stores);
+    for (unsigned i = 0; i < SPACE_TRIES; i++) {
+        uint64_t before = s->returning.dead_bytes + s->returning.compaction_bytes;
+        s->space_err = ballast_measure(s->ballast, clock_now_us(), &s->space_free, &s->space_total);
+        s->returning = replica_stores_returning(s->stores);
+        uint64_t after = s->returning.dead_bytes + s->returning.compaction_bytes;
+        if (MAX(before, after) - MIN(before, after) < SPACE_DRIFT_BYTES)
+            break;
+    }
+}
+
 /* Tables tell their memory under locks that their own threads hold meanwhile: not for the loop to wait for. */
 static void look_work(struct disk_job *j)
 {
     struct server *s = CONTAINER_OF(j, server, look);
     replica_stores_memory(s->stores, &s->memory_seen);
     headroom_fill(s->headroom);
-    s->space_err = ballast_measure(s->ballast, clock_now_us(), &s->space_free, &s->space_total);
+    measure_space(s);
 }
 
 static void look_done(struct disk_job *j)
@@ -311,8 +329,11 @@ static void look_done(struct disk_job *j)
     struct server *s = CONTAINER_OF(j, server, look);
     s->looking = false;
     s->memory = s->memory_seen;
-    if (!s->space_err)
-        step(s, &(struct node_input){.kind = NODE_DISK_SPACE, .disk_free = s->space_free, .disk_total = s->space_total});
+    if (s->space_err)
+        return;
+    step(s, &(struct node_input){.kind = NODE_DISK_SPACE, .disk_free = s->space_free, .disk_total = s->space_total});
+    step(s, &(struct node_input){.kind = NODE_GARBAGE, .disk_free = s->space_free,
+                                 .garbage = {s->returning.dead_bytes, s->returning.compaction_bytes, clock_now_us() - s->look_us}});
 }
 
 static void look(struct server *s)
@@ -320,6 +341,7 @@ static void look(struct server *s)
     if (s->looking)
         return; /* the disk hangs: one question is enough */
     s->looking = true;
+    s->look_us = clock_now_us();
     disk_run(&s->lane, &s->look);
 }
 
@@ -361,7 +383,7 @@ static void carry_out(struct server *s, struct node_effect *e)
     case NODE_DUPLICATE: duplicate(s, e); break;
     case NODE_OPEN_REPLICA: case NODE_COMMIT: case NODE_SAVE: case NODE_FLUSH: case NODE_TRIM: case NODE_PREFETCH: case NODE_COMPACT: case NODE_READ_LOG: case NODE_RESET_LOG:
     case NODE_SNAPSHOT_READ: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_INSTALL: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA:
-    case NODE_DIGEST: case NODE_RANGE: {
+    case NODE_DIGEST: case NODE_RANGE: case NODE_MEASURE: {
         bool ours = replica_stores_effect(s->stores, e);
         ASSERT(ours);
         break;

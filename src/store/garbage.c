@@ -21,6 +21,7 @@
 #define LAST_RESORT_PARTS 128u  /* On a full disk. Overwrites of all its data leave about so much before ENOSPC. */
 #define SAMPLE_ONE_IN 8u        /* Of deleted rows. Measuring each would cost more than deleting it. */
 #define QUIET_BYTES (32u << 10) /* Less new garbage between two looks is none. */
+#define MEASURED_NOTES_MAX 256u   /* Of more notes, garbage_returning_bytes measures a sample. */
 /* The key of a data row (rows/rows.h) is the generation's prefix, the chunk and the revision. */
 #define GENERATION_KEY_BYTES 11u
 #define CHUNK_KEY_BYTES 15u
@@ -437,13 +438,17 @@ const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short
     return next_chosen(g);
 }
 
+static bool goes_on_full_disk(const struct garbage *g, const struct garbage_note *note)
+{
+    return dead(note) > MAX(note->bytes, note_bytes(g)) / LAST_RESORT_PARTS;
+}
+
 const struct garbage_note *garbage_last_resort(struct garbage *g)
 {
     for (;;) {
         struct garbage_note *best = NULL;
         ARRAY_FOR_EACH(struct garbage_note, note, g->notes, g->n)
-            if (dead(note) > MAX(note->bytes, note_bytes(g)) / LAST_RESORT_PARTS &&
-                (!best || density(note) > density(best)))
+            if (goes_on_full_disk(g, note) && (!best || density(note) > density(best)))
                 best = note;
         if (!best)
             return NULL;
@@ -483,6 +488,59 @@ void garbage_taken_ends(struct garbage *g, bool compacted)
     struct garbage_note again = *piece;
     *piece = (struct garbage_note){0};
     add(g, again);
+}
+
+/* ---- the space that will return ---- */
+
+/* This leaves the note as it is, so that asking changes no compaction. A note begins and ends at sampled rows, so some
+ * of its garbage lies beside its range. */
+static uint64_t dead_now(const struct garbage *g, const struct garbage_note *note)
+{
+    uint64_t bytes = measure(g, from_of(note), to_of(note)), lost = note->bytes - MIN(note->bytes, bytes);
+    uint64_t beside = MIN(bytes, (SAMPLE_ONE_IN - 1) * VALUE_CHUNK_BYTES);
+    return MIN(note->dead_bytes - MIN(note->dead_bytes, lost), bytes + beside);
+}
+
+uint64_t garbage_returning_bytes(const struct garbage *g)
+{
+    uint64_t ripe = 0, n_ripe = 0, sampled = 0, sampled_now = 0;
+    for (size_t i = 0; i < g->n; i++) {
+        const struct garbage_note *note = &g->notes[i];
+        if (!goes_on_full_disk(g, note))
+            continue;
+        ripe += dead(note);
+        if (n_ripe++ % (g->n / MEASURED_NOTES_MAX + 1))
+            continue;
+        sampled += dead(note);
+        sampled_now += dead_now(g, note);
+    }
+    uint64_t bytes = sampled_now;
+    if (sampled)
+        bytes += (uint64_t)((double)(ripe - sampled) / (double)sampled * (double)sampled_now);
+    bytes += g->taken.to.len ? dead_now(g, &g->taken) : 0;
+    return bytes < GARBAGE_BYTES_MIN ? 0 : bytes;
+}
+
+/* A note does not say where its garbage lies. What does not fit outside the range must be inside. */
+static uint64_t dead_inside(const struct garbage *g, const struct garbage_note *note, struct bytes from,
+                            struct bytes to)
+{
+    uint64_t outside = 0, now = dead_now(g, note), bytes = MIN(now, dead(note));
+    if (bytes_cmp(from_of(note), from) < 0)
+        outside += measure(g, from_of(note), from);
+    if (bytes_cmp(to, to_of(note)) < 0)
+        outside += measure(g, to, to_of(note));
+    return bytes - MIN(bytes, outside);
+}
+
+uint64_t garbage_uncounted_bytes(const struct garbage *g, struct bytes from, struct bytes to)
+{
+    uint64_t bytes = measure(g, from, to);
+    for (size_t at = find(g, from); bytes && at < g->n && bytes_cmp(from_of(&g->notes[at]), to) < 0; at++) {
+        uint64_t counted = goes_on_full_disk(g, &g->notes[at]) ? dead_inside(g, &g->notes[at], from, to) : 0;
+        bytes -= MIN(bytes, counted);
+    }
+    return bytes;
 }
 
 /* ---- as bytes ---- */

@@ -41,6 +41,10 @@ void garbage_release(struct garbage *g);
 /* Notes what the deletions of a batch hide in the table's files. Returns those bytes. */
 uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes, size_t n);
 uint64_t garbage_bytes(const struct garbage *g);
+/* The garbage that is still in the files, and that is compacted at the latest on a full disk. */
+uint64_t garbage_returning_bytes(const struct garbage *g);
+/* The size of a range, without the part of garbage_returning_bytes that must lie in the range. */
+uint64_t garbage_uncounted_bytes(const struct garbage *g, struct bytes from, struct bytes to);
 bool garbage_is_quiet(const struct garbage *g); /* The last looks saw hardly any new garbage. */
 
 /* Returns the note to compact next, or NULL. It is valid until the next call of this module. */

@@ -264,13 +264,13 @@ static enum rgkv_err rocks_write(struct table *table, const struct table_change 
 static void rocks_free(struct table *table)
 {
     struct table_rocks *t = table_rocks_of(table);
-    table_rocks_garbage_close(t);
     if (t->db && t->full)
         (void)!table_rocks_recover(t); /* Only a working database flushes when it is closed. */
-    if (t->db) {
+    if (t->db)
         table_rocks_shared_remove(t);
+    table_rocks_garbage_close(t);
+    if (t->db)
         rocksdb_close(t->db);
-    }
     rocksdb_writebatch_destroy(t->batch);
     rocksdb_writeoptions_destroy(t->write);
     rocksdb_readoptions_destroy(t->read);
@@ -311,6 +311,7 @@ static const struct table_ops rocks_ops = {
     .range_bytes = table_rocks_range_bytes,
     .has_garbage = table_rocks_has_garbage,
     .take_read_error = table_rocks_take_read_error,
+    .uncounted_bytes = table_rocks_uncounted_bytes,
 };
 
 enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)

@@ -27,6 +27,12 @@ MUST_USE enum rgkv_err table_rocks_trim(struct table *t, struct bytes from, stru
 /* Trims one piece of the ranges in which deleted rows are worth it (store/garbage.h). If *ret_compacted, the next call
  * may follow at once; otherwise some seconds later. One call at a time for each table. */
 MUST_USE enum rgkv_err table_rocks_trim_garbage(struct table *t, enum table_pressure pressure, bool *ret_compacted);
+/* The disk space that all open tables will give back by themselves, at the latest on a full disk. */
+struct table_rocks_returning {
+    uint64_t dead_bytes;       /* Of deleted rows. */
+    uint64_t compaction_bytes; /* Of the files that compactions are writing, or have replaced. */
+};
+struct table_rocks_returning table_rocks_returning(struct table_rocks_shared *s); /* Blocks. Idle tables cost no I/O. */
 /* Reads the files' blocks of [from, to) from the disk itself, and verifies their checksums. The first call with a
  * snapshot also reads those of the machine's own rows. DAMAGED: one is wrong, or the disk cannot read it. Other errors
  * say nothing about the files. Blocks; any thread, but one at a time for each snapshot. */

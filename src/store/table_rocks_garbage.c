@@ -4,7 +4,10 @@
  * and the log brings it again. Other releases ignore the file; notes that they have outdated are measured again. */
 #include "store/table_rocks_internal.h"
 
+#include <dirent.h>
 #include <stdatomic.h>
+#include <sys/stat.h>
+#include <utlist.h>
 
 #include "store/garbage.h"
 #include "store/smallfile.h"
@@ -13,6 +16,8 @@
 #define UNSAVED_BYTES_PER_NOTE 4096u /* … or this for each note, so that writing the file costs little beside it. */
 #define PIECE_FILES 4u               /* One call compacts about so many table files, … */
 #define BUSY_PIECE_UPPERS 2u         /* … or so many times the upper levels, if it may have to rewrite those. */
+#define LISTED_FILES_MAX 1024u /* In a larger table a compaction takes too small a part to list the directory for it. */
+#define PREALLOCATED_BYTES_MIN (1u << 20)
 
 struct table_rocks_garbage {
     pthread_mutex_t lock; /* Taken before `in_use`, and never together with `writing`. */
@@ -21,6 +26,8 @@ struct table_rocks_garbage {
     atomic_bool any;        /* The loop reads this without the lock. */
     struct vfs *vfs;
     struct buf path;
+    struct table_rocks_returning returning; /* As last measured, … */
+    uint64_t returning_version;             /* … with this version of the table's files. 0: the notes have changed. */
 };
 
 /* A failure costs no row. The next change tries again. */
@@ -37,6 +44,7 @@ static void changed(struct table_rocks_garbage *g, uint64_t bytes)
 {
     g->any = garbage_bytes(&g->notes) >= GARBAGE_BYTES_MIN;
     g->unsaved_bytes += bytes;
+    g->returning_version = bytes ? 0 : g->returning_version;
     if (bytes && g->unsaved_bytes >= MAX(UNSAVED_BYTES_MIN, g->notes.n * UNSAVED_BYTES_PER_NOTE))
         save(g);
 }
@@ -147,4 +155,71 @@ enum rgkv_err table_rocks_trim_garbage(struct table *table, enum table_pressure 
     changed(g, gone);
     pthread_mutex_unlock(&g->lock);
     return err;
+}
+
+/* ---- the space that will return ---- */
+
+uint64_t table_rocks_uncounted_bytes(struct table *t, struct bytes from, struct bytes to)
+{
+    struct table_rocks_garbage *g = table_rocks_of(t)->garbage;
+    pthread_mutex_lock(&g->lock);
+    uint64_t bytes = garbage_uncounted_bytes(&g->notes, from, to);
+    pthread_mutex_unlock(&g->lock);
+    return bytes;
+}
+
+/* RocksDB allocates the whole size of a file before it writes the file. */
+static uint64_t table_file_bytes(DIR *dir, const char *name)
+{
+    struct stat st;
+    size_t digits = strspn(name, "0123456789");
+    if (!digits || strcmp(name + digits, ".sst") != 0 || fstatat(dirfd(dir), name, &st, 0))
+        return 0;
+    uint64_t size = (uint64_t)st.st_size, allocated = (uint64_t)st.st_blocks * S_BLKSIZE;
+    return allocated > size + PREALLOCATED_BYTES_MIN ? allocated : size;
+}
+
+/* RocksDB reports neither the output of a running compaction nor the replaced files that it has yet to remove. */
+static uint64_t compaction_bytes(struct table_rocks *t)
+{
+    uint64_t live = table_rocks_property(t, "rocksdb.live-sst-files-size"), all = 0;
+    DIR *dir = live / t->garbage->notes.file_bytes < LISTED_FILES_MAX ? opendir(t->dir) : NULL;
+    if (!dir)
+        return 0;
+    for (const struct dirent *e; (e = readdir(dir));)
+        all += table_file_bytes(dir, e->d_name);
+    closedir(dir);
+    return all - MIN(all, live);
+}
+
+static void measure_returning(struct table_rocks *t)
+{
+    struct table_rocks_garbage *g = t->garbage;
+    uint64_t version = table_rocks_property(t, "rocksdb.current-super-version-number");
+    bool is_current = version == g->returning_version;
+    if (!is_current)
+        g->returning.dead_bytes = garbage_returning_bytes(&g->notes);
+    if (!is_current || g->returning.compaction_bytes || table_rocks_property(t, "rocksdb.num-running-compactions"))
+        g->returning.compaction_bytes = compaction_bytes(t);
+    g->returning_version = version;
+}
+
+/* A table that is being opened again holds `in_use` and waits for the list's lock, so it is left out. */
+struct table_rocks_returning table_rocks_returning(struct table_rocks_shared *s)
+{
+    struct table_rocks_returning sum = {0};
+    struct table_rocks *t;
+    pthread_mutex_lock(&s->lock);
+    DL_FOREACH(s->tables, t) {
+        if (pthread_rwlock_tryrdlock(&t->in_use))
+            continue;
+        pthread_mutex_lock(&t->garbage->lock);
+        measure_returning(t);
+        sum.dead_bytes += t->garbage->returning.dead_bytes;
+        sum.compaction_bytes += t->garbage->returning.compaction_bytes;
+        pthread_mutex_unlock(&t->garbage->lock);
+        pthread_rwlock_unlock(&t->in_use);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return sum;
 }

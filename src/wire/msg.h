@@ -211,6 +211,8 @@ enum ctrl_read {
 /* The number of a CTRL_READ_NODES that any node answers with its account (ctrl/status/roll_call.h). Older releases ignore
  * the number and reply as usual, so a client can send this without knowing the cluster's format. */
 #define CTRL_READ_OWN_ACCOUNT 0x6f776eu
+/* With this `number`, the lines of CTRL_READ_NODES have the stamps of node/disk/returning.h (FORMAT_HEALTH). */
+#define CTRL_READ_WITH_STAMPS 0x7374616du
 struct msg_ctrl_read {
     enum ctrl_read what;
     uint64_t number;

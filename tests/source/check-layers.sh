@@ -48,7 +48,7 @@ src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan 
 src/store base raft rows store
 src/node/core $node ctrl ctrl/plan kv kv/move/size.h kv/lock kv/txn
 src/node/health $node node/health
-src/node/disk $node kv/lock/state.h node/disk
+src/node/disk $node kv/gc_forecast.h kv/lock/state.h node/disk
 src/node/cache $node kv/cache node/cache
 src/node/lock $node kv kv/expiry/state.h kv/lock kv/volume/batch.h node/lock
 src/node/watch $node kv/watch node/watch

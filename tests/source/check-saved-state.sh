@@ -9,7 +9,7 @@ TABLE = """
 fuse/mount/handover/state.c
     fuse/core/state/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
         gid request_clears_suid calls last_call interrupts parked control_forgotten stopping snapshots watch_nodes
-        volume volume_loss lists_attributes notifier
+        volume volume_loss lists_attributes notifier disks space_waited_us
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
@@ -141,6 +141,7 @@ fuse/shared/open/held.c
     fuse/shared/open/held.h held checked prev next due_prev due_next check
 src/client/volume/volume.c
     src/client/volume/calls.h volume engine now_us clock_offset_ns commit_each reported cursor checked handed n_calls
+        space_is_coming space_retry_us
         woken for_rollback evicts_first write_back loads unsent last_load out
 src/client/volume/memory_archive.c
     src/client/volume/volume.h volume_stat

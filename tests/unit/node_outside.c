@@ -1,5 +1,7 @@
 #include "tests/unit/node_outside.h"
 
+#include "kv/gc_forecast.h"
+
 #include "kv/machine.h"
 
 static void open_replica(struct outside *w, uint32_t replica)
@@ -136,6 +138,16 @@ static void carry_out(struct outside *w, struct node_effect *e)
         buf_release(&e->from);
         buf_release(&e->to);
         break;
+    case NODE_MEASURE: {
+        struct buf sizes = {0};
+        kv_prefetch(w->tables[e->replica - 1], buf_bytes(&e->from));
+        forecast_measure(w->tables[e->replica - 1], buf_bytes(&e->to), &sizes);
+        buf_release(&e->from);
+        buf_release(&e->to);
+        step(w, (struct node_input){.kind = NODE_MEASURED, .replica = e->replica, .sizes = buf_bytes(&sizes)});
+        buf_release(&sizes);
+        break;
+    }
     case NODE_PREFETCH:
         kv_prefetch(w->tables[e->replica - 1], buf_bytes(&e->from));
         buf_release(&e->from);

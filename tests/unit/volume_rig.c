@@ -158,9 +158,15 @@ static struct kv_reply renewal_reply(struct world *w, const struct kv_request *q
 {
     const struct lock_session *s = kv_lock_session(w->rig->kv, q->shard, q->version);
     const struct batch_state batches = s ? volume_batches(s) : (struct batch_state){.number = UINT64_MAX};
-    struct kv_reply reply = batch_renewal_reply(q->version, &batches, BATCH_ROOM_BYTES_MAX);
+    struct kv_reply reply = batch_renewal_reply(q->version, &batches, w->disks_are_full ? 0 : BATCH_ROOM_BYTES_MAX);
     reply.err = w->renewals_fail;
     return reply;
+}
+
+static bool is_checked_write(const struct kv_request *q)
+{
+    struct change c;
+    return q->op == KV_VOLUME_BATCH && batch_checked_change(q->data, &c) && c.kind == CHANGE_WRITE;
 }
 
 void flight_execute(struct world *w, unsigned i)
@@ -180,10 +186,15 @@ void flight_execute(struct world *w, unsigned i)
         w->n_listed_bytes += f->request.op == KV_LIST ? w->rig->out.len : 0;
         f->reply = w->rig->reply;
         f->reply.data = keep(&f->out, buf_bytes(&w->rig->out));
+    } else if (w->disks_are_full && is_checked_write(&f->request)) {
+        f->reply = (struct kv_reply){.err = RGKV_NO_SPACE, .more = w->space_is_coming};
     } else {
+        static const uint8_t no_room[sizeof(uint64_t)];
         enum rgkv_err err = rig_do(w->rig, f->request);
         f->reply = w->rig->last.reply;
         f->reply.err = err;
+        if (w->disks_are_full && f->request.op == KV_VOLUME_BATCH)
+            f->reply.data = bytes_of(no_room, sizeof(no_room));
     }
 }
 

@@ -35,6 +35,7 @@ struct world {
     uint64_t n_listed_bytes; /* In the replies to KV_LIST. */
     uint64_t n_batch_bytes;  /* In the batches that were sent. */
     enum rgkv_err renewals_fail;
+    bool disks_are_full, space_is_coming; /* Full disks promise no room, and refuse checked writes. */
     /* If it is set, it gets all results of calls that have waited. Their tags need not be outcomes then. */
     void (*done)(void *tag, const struct volume_result *r);
     void (*ended)(struct world *w, struct outcome *o); /* It may be NULL. The result is still valid then. */

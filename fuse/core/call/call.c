@@ -92,6 +92,8 @@ static void answered(void *arg, const struct client_effect *e)
 {
     struct call *c = arg;
     c->ticket = 0;
+    if (e->waited_for_space)
+        c->m->space_waited_us = mount_now_us(c->m);
     if (c->fenced)
         locker_fenced_done(c->m->locker, e, mount_boot_us());
     c->fenced = false;
@@ -106,9 +108,11 @@ static void answered(void *arg, const struct client_effect *e)
         c->done(c, found_another(c, e) ? &file_gone : e);
 }
 
+/* A wait for disk space is no silence of the cluster, and other calls may have waited behind it. */
 static uint64_t time_left_us(const struct call *c)
 {
-    uint64_t timeout = c->patience_us ? c->patience_us : c->m->options->timeout_us, gone = mount_now_us(c->m) - c->since_us;
+    uint64_t since_us = c->patience_us ? c->since_us : MAX(c->since_us, c->m->space_waited_us);
+    uint64_t timeout = c->patience_us ? c->patience_us : c->m->options->timeout_us, gone = mount_now_us(c->m) - since_us;
     if (!timeout)
         return 0; /* for ever */
     return gone < timeout ? timeout - gone : 1;
@@ -166,7 +170,7 @@ static void ask(struct call *c, const struct kv_request *q, uint64_t ino, call_d
     }
     c->fenced = copy.fence.len > 0;
     c->root_changed_ns = changes_root(q) ? copy.now_ns : 0;
-    call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy}, done);
+    call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy, .waits_for_space = true}, done);
 }
 
 void call_ask(struct call *c, const struct kv_request *q, call_done *done) { ask(c, q, 0, done); }

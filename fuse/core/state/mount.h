@@ -43,6 +43,8 @@ struct mount {
     struct health *health;
     struct fail_fast fail_fast;
     struct space space;
+    struct space_disks disks;      /* as of space.heard_us */
+    uint64_t space_waited_us;      /* when the last wait for disk space ended */
     struct dir_offsets dir_offsets;
     uint32_t nshards;              /* of the cluster, known before anything is mounted */
     uint64_t started_us;

@@ -140,7 +140,7 @@ const struct fuse_lowlevel_ops volume_ops_table = {
     .link = route_link,
     .forget = route_forget,
     .forget_multi = route_forget_multi,
-    .statfs = fs_statfs,
+    .statfs = vol_statfs,
     .ioctl = refuse_ioctl,
 #define route_mkdir route_mkdir_or_snapshot /* For their ENTRY. */
 #define route_setxattr route_setxattr_or_mark

@@ -1,8 +1,7 @@
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "fuse/core/inode/moved.h"
-#include "fuse/core/state/copies.h"
+#include "fuse/core/call/statfs.h"
 #include "fuse/shared/kernel/timeouts.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/file.h"
@@ -151,57 +150,4 @@ void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
 
 /* ---- statfs ---- */
 
-#define STATFS_PATIENCE_US 1000000u /* then the last number that was heard is as good */
-
-/* Never zeros: installers take them for a full disk. */
-static void reply_space(struct call *c)
-{
-    uint64_t total_bytes, free_bytes;
-    space_seen(&c->m->space, &total_bytes, &free_bytes);
-    fsblkcnt_t total = total_bytes / 4096, free_blocks = free_bytes / 4096;
-    struct statvfs st = {
-        .f_bsize = 4096, .f_frsize = 4096, .f_blocks = MAX(total, 1), .f_bfree = free_blocks, .f_bavail = free_blocks,
-        .f_files = 1u << 30, .f_ffree = 1u << 30, .f_favail = 1u << 30, .f_namemax = KEY_COMPONENT_BYTES_MAX,
-    };
-    fuse_reply_statfs(c->req, &st);
-    call_end(c);
-}
-
-static void quota_done(struct call *c, const struct client_effect *e)
-{
-    struct reader r = reader_of(e->err ? BYTES_EMPTY : e->reply->data);
-    uint64_t max = read_le64(&r), used = read_le64(&r);
-    if (r.ok || e->err == RGKV_NO_DATA) {
-        c->m->space.max = max;
-        c->m->space.used = used;
-    }
-    reply_space(c);
-}
-
-/* A mount of one directory may have a size limit there. */
-static void read_quota(struct call *c)
-{
-    struct key dir;
-    if (!tree_key(c->m->inodes.root, &dir) && dir.len)
-        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = key_bytes_of(&dir), .xattr_name = bytes_str(USAGE_SPACE_XATTR)}, quota_done);
-    else
-        reply_space(c);
-}
-
-static void space_done(struct call *c, const struct client_effect *e)
-{
-    if (!e->err && space_parse(e->text, copies_of_view(client_view(net_client_engine(c->m->client))), &c->m->space))
-        c->m->space.heard_us = mount_now_us(c->m);
-    read_quota(c);
-}
-
-void fs_statfs(fuse_req_t req, fuse_ino_t ino)
-{
-    struct mount *m = mount_of(req);
-    struct call *c = call_begin(m, req, "statfs", sizeof *c);
-    c->patience_us = STATFS_PATIENCE_US;
-    if (m->space.total && mount_now_us(m) - m->space.heard_us < SPACE_FRESH_US)
-        read_quota(c);
-    else
-        call_ask_any(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, space_done);
-}
+void fs_statfs(fuse_req_t req, fuse_ino_t ino) { statfs_serve(mount_of(req), req, NULL); }

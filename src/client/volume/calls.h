@@ -38,6 +38,7 @@ struct call {
     bool waits;     /* The call has had to wait, so this is not its first run. */
     bool cancelled; /* The caller has cancelled the call, which stays until the store has decided. */
     bool accepted;  /* A write-back that has got its result early (write_back.h). Its tag is no longer valid. */
+    uint64_t space_deadline_us; /* The disks had no room for its change, which is repeated until then. Or 0. */
     struct buf copies;
     struct call *prev, *next;
 };
@@ -66,6 +67,8 @@ struct volume {
     unsigned n_calls;
     bool woken;                  /* Another pass is due. */
     bool evicts_first;           /* Eviction runs before the next call, because it pauses during each check. */
+    bool space_is_coming;        /* The last NO_SPACE of the store said so. */
+    uint64_t space_retry_us;     /* The calls that wait for space rest until then. Or 0. */
     struct load *loads, *unsent; /* The reads from the store, oldest first; and the first that is not sent yet. */
     uint64_t last_load;
     struct buf out; /* The bytes to which the last result points. */

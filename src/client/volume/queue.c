@@ -64,6 +64,7 @@ struct queue {
     struct queued_batch *batches;
     uint64_t last_number, stored_number; /* Of batches. */
     uint64_t newest, stored;             /* Serials. */
+    uint64_t newest_deletion;            /* The serial of the last change that may free space. */
     uint64_t last_request;
     uint64_t bytes, weight, charge_bytes; /* Sums over the batches. */
     uint64_t window;
@@ -292,6 +293,12 @@ static struct queued_batch *batch_for(struct queue *q, const struct change *c, b
     return b && !checked && fits(b, c) ? b : batch_add(q, (struct batch_head){.checked = checked}, now_us);
 }
 
+static bool may_free_space(const struct change *c)
+{
+    return c->kind == CHANGE_UNLINK || c->kind == CHANGE_RENAME || c->kind == CHANGE_RELEASE ||
+           c->kind == CHANGE_TRUNCATE || (c->kind == CHANGE_ALLOCATE && c->flags & CHANGE_PUNCHES);
+}
+
 static void append(struct queue *q, struct queued_batch *b, const struct change *c, uint64_t charge_bytes)
 {
     size_t before = b->data.len;
@@ -302,6 +309,7 @@ static void append(struct queue *q, struct queued_batch *b, const struct change 
         weight += CHANGE_WEIGHT;
     }
     b->last_serial = ++q->newest;
+    q->newest_deletion = may_free_space(c) ? q->newest : q->newest_deletion;
     b->weight += weight;
     b->charge_bytes += charge_bytes;
     q->bytes += b->data.len - before;
@@ -376,6 +384,7 @@ void queue_flush(struct queue *q, uint64_t serial)
 }
 
 uint64_t queue_newest(const struct queue *q) { return q->newest; }
+uint64_t queue_newest_deletion(const struct queue *q) { return q->newest_deletion; }
 uint64_t queue_stored(const struct queue *q) { return q->stored; }
 uint64_t queue_stored_batch(const struct queue *q) { return q->stored_number; }
 bool queue_is_ready(const struct queue *q) { return q->stored_number != 0; }

@@ -57,6 +57,7 @@ void queue_forget_room(struct queue *q, uint64_t batch);
 void queue_set_disk_room(struct queue *q, uint64_t bytes); /* Sets the disk room that a renewal has promised (V13). */
 
 uint64_t queue_newest(const struct queue *q); /* The last serial that was given out, or 0. */
+uint64_t queue_newest_deletion(const struct queue *q); /* The last change that may free space, or 0. */
 uint64_t queue_stored(const struct queue *q); /* Changes up to this serial are stored, unless they were refused. */
 void queue_flush(struct queue *q, uint64_t serial); /* Sends the changes up to `serial` without the usual delay. */
 /* A caller waits until this file is stored. Bulk writes to other files then get a shorter queue for a while. */

@@ -225,6 +225,16 @@ static bool next_eviction(struct volume *v, struct volume_effect *ret_e)
     return n != NULL;
 }
 
+bool volume_flush_deletions(struct volume *v, uint64_t now_us)
+{
+    v->now_us = now_us;
+    run_chores(v);
+    if (!is_sending(v) || queue_newest_deletion(v->queue) <= queue_stored(v->queue))
+        return true;
+    queue_flush(v->queue, queue_newest_deletion(v->queue));
+    return false;
+}
+
 static void drain(struct volume *v)
 {
     if (is_sending(v))
@@ -238,6 +248,10 @@ bool volume_next(struct volume *v, uint64_t now_us, struct volume_effect *ret_e)
     v->now_us = now_us;
     write_back_watch_queue(v, volume_lease_is_confirmed(v->lease, now_us));
     run_chores(v);
+    if (v->space_retry_us && now_us >= v->space_retry_us) {
+        v->space_retry_us = 0;
+        v->woken = true;
+    }
     if (v->evicts_first && next_eviction(v, ret_e))
         return true;
     v->evicts_first = false;
@@ -254,7 +268,8 @@ bool volume_next(struct volume *v, uint64_t now_us, struct volume_effect *ret_e)
 uint64_t volume_deadline_us(const struct volume *v)
 {
     uint64_t queue_us = is_sending(v) ? MIN(queue_deadline_us(v->queue), write_back_deadline_us(v)) : UINT64_MAX;
-    return MIN(volume_lease_deadline_us(v->lease), queue_us);
+    uint64_t retry_us = v->space_retry_us ? v->space_retry_us : UINT64_MAX;
+    return MIN(volume_lease_deadline_us(v->lease), MIN(queue_us, retry_us));
 }
 
 /* ---- replies ---- */
@@ -298,6 +313,8 @@ static void lease_replied(struct volume *v, uint64_t id, const struct client_eff
 static void batch_replied(struct volume *v, uint64_t id, const struct client_effect *done)
 {
     enum rgkv_err err;
+    if (done->reply && done->err == RGKV_NO_SPACE)
+        v->space_is_coming = done->reply->more;
     queue_replied(v->queue, id, done, v->now_us);
     volume_lease_note_stored(v->lease, queue_stored_batch(v->queue));
     if (queue_failure(v->queue))

@@ -177,6 +177,8 @@ enum volume_cancelled {
 };
 /* Ends a waiting call. No VOLUME_DONE follows. */
 enum volume_cancelled volume_cancel(struct volume *v, void *tag, struct volume_result *ret_r);
+/* True if the store has all changes that may free space, or never will. Otherwise they leave without delay. */
+bool volume_flush_deletions(struct volume *v, uint64_t now_us);
 
 /* These never wait, and ignore a file that is not in memory. */
 void volume_hold(struct volume *v, uint64_t ino); /* For an entry of the last listing, or a held file. */

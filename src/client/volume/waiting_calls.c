@@ -4,6 +4,8 @@
 #include "base/mutant.h"
 #include "client/volume/calls.h"
 
+#define SPACE_RETRY_US 200000u
+
 static const struct {
     call_function *run;
     bool changes, has_dir2;
@@ -141,7 +143,7 @@ static bool is_safe(const struct volume *v, const struct call *c)
 static bool may_run(const struct volume *v, const struct call *c, enum volume_state state)
 {
     return c->stage == CALL_OPEN && (state == VOLUME_OWNED || (MUTANT(unconfirmed_serves) && v->queue)) &&
-           !write_back_delays(v, c);
+           !write_back_delays(v, c) && !(c->space_deadline_us && v->space_retry_us);
 }
 
 /* True: the result may be given. */
@@ -276,12 +278,26 @@ bool calls_next(struct volume *v, struct volume_effect *ret_e)
     return false;
 }
 
+/* The call waits outside the queue, so deletions pass it (V13). False: it must not wait. */
+static bool wait_for_space(struct volume *v, struct call *c)
+{
+    if (!c->space_deadline_us)
+        c->space_deadline_us = v->now_us + SPACE_WAIT_US;
+    if (!v->space_is_coming || c->cancelled || v->now_us >= c->space_deadline_us)
+        return false;
+    c->stage = CALL_OPEN;
+    c->serial = 0;
+    if (!v->space_retry_us)
+        v->space_retry_us = v->now_us + SPACE_RETRY_US;
+    return true;
+}
+
 /* No change and no eviction has happened since the call's last run, so this one takes the same way. */
 void calls_checked(struct volume *v, enum rgkv_err err)
 {
     struct call *c = v->checked;
     v->checked = NULL;
-    if (!c || c->stage != CALL_CHECKING)
+    if (!c || c->stage != CALL_CHECKING || (err == RGKV_NO_SPACE && wait_for_space(v, c)))
         return;
     c->stage = CALL_ADMITTED;
     if (err)

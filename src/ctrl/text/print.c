@@ -102,9 +102,23 @@ static void print_report(const struct status_machine *m, struct buf *out)
                r->disk_free, r->disk_total, r->memory_bytes, r->stall_us, m->age_us);
     if (m->secret)
         buf_printf(out, " key=%s", m->secret);
+    uint64_t free_soon = ctrl_report_metric(r, 0, CTRL_METRIC_DISK_FREE_SOON);
+    if (free_soon)
+        buf_printf(out, " disk_free_soon=%lu", free_soon);
 }
 
-void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+static void print_stamps(const struct ctrl_report *r, struct buf *out)
+{
+    const char *separator = " stamps=";
+    ARRAY_FOR_EACH(const struct ctrl_report_metric, row, r->metrics, r->n_metrics) {
+        if (row->id != CTRL_METRIC_RETURNING_STAMP || !row->scope || row->scope > r->n_replicas)
+            continue;
+        buf_printf(out, "%s%lu:%lu", separator, r->replicas[row->scope - 1].gid, row->value);
+        separator = ",";
+    }
+}
+
+static void print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, bool with_stamps, struct buf *out)
 {
     struct status s;
     status_init(&s, v, p, now_us);
@@ -112,9 +126,21 @@ void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint
         buf_printf(out, "%s node=%016lx state=%s", m->addr, m->node, machine_word(m));
         if (m->report)
             print_report(m, out);
+        if (m->report && with_stamps)
+            print_stamps(m->report, out);
         buf_printf(out, "\n");
     }
     status_release(&s);
+}
+
+void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+{
+    print_nodes(v, p, now_us, false, out);
+}
+
+void ctrl_print_disks(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+{
+    print_nodes(v, p, now_us, v->format >= FORMAT_HEALTH, out);
 }
 
 /* ---- the last lines of `health` ---- */

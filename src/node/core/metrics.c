@@ -106,6 +106,8 @@ static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
     put(to, 0, CTRL_METRIC_AVOIDS_LEADING, 0, n->options.avoid_leading);
+    if (n->returning.bytes)
+        put(to, 0, CTRL_METRIC_DISK_FREE_SOON, 0, n->returning.free_soon_bytes);
     put(to, 0, CTRL_METRIC_DROPPED, 0, n->dropped);
     put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.epochs[0].number : 0);
     for (unsigned i = 0; i < m->n_outside; i++)
@@ -220,6 +222,9 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
     put_node(n, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         put_near_limits(&n->replicas[i]->limit_survey.result, i + 1, &rows);
+    for (uint32_t i = 0; i < n->n_replicas; i++)
+        if (n->replicas[i]->returning.stamp_us)
+            put(&rows, i + 1, CTRL_METRIC_RETURNING_STAMP, 0, n->replicas[i]->returning.stamp_us);
     to->metrics = rows.rows;
     to->n_metrics = rows.n;
 }

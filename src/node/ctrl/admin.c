@@ -312,7 +312,7 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
         if (v->format >= FORMAT_LOCKS) /* Until then all mounts lock locally, and an old node's own client looks like an old mount. */
             local_lockers_print(&n->local_lockers, out);
         break;
-    case CTRL_READ_NODES: ctrl_print_nodes(v, r->plan, n->now_us, out); break;
+    case CTRL_READ_NODES: (q->number == CTRL_READ_WITH_STAMPS ? ctrl_print_disks : ctrl_print_nodes)(v, r->plan, n->now_us, out); break;
     case CTRL_READ_METRICS: ctrl_print_metrics(v, r->plan, n->now_us, out); break;
     case CTRL_READ_LOSSES: ctrl_print_losses(v, r->plan, n->now_us, out); break;
     case CTRL_READ_MEMBERS: case CTRL_READ_LEADER: case CTRL_READ_GROUP_SHARDS: case CTRL_READ_GROUP_KEYS: case CTRL_READ_GROUP_BYTES:

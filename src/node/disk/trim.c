@@ -1,10 +1,12 @@
 /* Gives back the disk space of deleted rows, one range of a replica at a time. A round takes the shards that
  * kv/move/trim.c names, and then the pieces that the table chooses (store/garbage.h). */
 #include "base/disk_marks.h"
+#include "kv/gc_forecast.h"
 #include "node/internal.h"
 
 #define LONG_JOBS_WITH_A_TRIM_MAX 2u /* of these and flushes; those may be more, for the logs wait for them */
 #define TRIM_ROUND_US 3000000u       /* between two looks at all shards of a replica */
+#define TRIM_HURRIED_US 200000u      /* From the collection of a deleted file to the next round, if space is short. */
 #define TRIM_ROOM_BYTES (4ull << 30) /* Space is short below this, if that is also below a tenth of the disk. */
 
 static bool may_begin(const struct node *n, const struct replica *r)
@@ -35,13 +37,15 @@ static bool space_is_short(const struct node *n, const struct replica *r)
     return (n->disk_total && n->disk_free < 2 * disk_low_water_bytes(n->disk_total)) || leadership_majority_is_full(n, r);
 }
 
+void trim_hurry(const struct node *n, struct replica *r) { r->trim.reclaim_until_us = n->now_us + OLD_VERSION_TTL_US; }
+
 /* The first bit of free space does not end this: files that were deleted meanwhile would keep theirs, and the next write would fill the disks. */
 void trim_reclaim(struct node *n, struct replica *r)
 {
     if (r->state != REPLICA_RUNNING || !r->kv || !replica_is_leader(r) || n->stopping)
         return;
     if (space_is_short(n, r))
-        r->trim.reclaim_until_us = n->now_us + OLD_VERSION_TTL_US;
+        trim_hurry(n, r);
     if (n->now_us >= r->trim.reclaim_until_us || !kv_reclaim_due(r->kv, replica_time_us(n, r)))
         return;
     struct kv_command c = {.kind = KV_CLOCK, .time_us = replica_time_us(n, r), .reclaim = true};
@@ -75,6 +79,8 @@ void trim_tick(struct node *n, struct replica *r)
 {
     struct node_effect e;
     trim_reclaim(n, r);
+    if (r->kv && forecast_awaits_save(r->kv) && garbage_pressure(n, r) != TABLE_HAS_ROOM)
+        r->trim.next_us = MIN(r->trim.next_us, n->now_us + TRIM_HURRIED_US);
     if (!may_begin(n, r))
         return;
     if (r->trim.phase == TRIM_WAITING)

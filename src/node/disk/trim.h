@@ -16,6 +16,7 @@ struct trim {
 };
 
 void trim_reclaim(struct node *n, struct replica *r); /* A leader that is short of space collects old versions early. */
+void trim_hurry(const struct node *n, struct replica *r); /* The leader does so for a while, since a write waits. */
 void trim_tick(struct node *n, struct replica *r);
 void trim_done(struct node *n, struct replica *r, const struct node_input *i);
 

@@ -36,7 +36,7 @@ static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, u
     if (txns_would_stall(n, r, q))
         return RGKV_BUSY;
     if ((err = space_check(n, r, q)))
-        return err;
+        return space_refuse(n, r, conn, request_id, q, err);
     struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r), .request = *q};
     if (kv_format(r->kv) < FORMAT_DIR_PREFIXES)
         c.request.flags &= ~(uint32_t)KV_HERE; /* release 0.1.0 does not know it, and follows nothing */
@@ -61,6 +61,8 @@ static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn
     const struct kv_request *q = &m->kv_request.request;
     if ((kv_op_is_lock(q->op) || kv_op_does(q->op, KV_DOES_RENEW)) && kv_format(r->kv) < kv_op_info(q->op)->format)
         return RGKV_MOVING; /* The machine, which checks the format of other reads, never sees these. */
+    if (q->op == KV_TIME && q->data.len)
+        return returning_serve(n, r, conn, m->id, q);
     if (q->op == KV_CACHE_RENEW)
         return begin_cache_renewal(n, r, conn, m);
     if (q->op == KV_WATCH_POLL && !watch_poll_needs_round(r, q)) {

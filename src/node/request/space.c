@@ -56,3 +56,14 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
     enum rgkv_err err = leadership_room(n, r);
     return !err || may_use_reserve(r, q) ? RGKV_OK : err;
 }
+
+enum rgkv_err space_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
+                           const struct kv_request *q, enum rgkv_err err)
+{
+    uint64_t bytes = q->op == KV_VOLUME_BATCH ? r->volume_space.growth.added_bytes : 0;
+    if (err != RGKV_NO_SPACE || kv_format(r->kv) < FORMAT_HEALTH || !returning_is_expected(n, r, bytes))
+        return err;
+    trim_hurry(n, r);
+    node_reply(n, conn, request_id, &(struct msg){.kind = MSG_KV_REPLY, .kv_reply = {.err = err, .more = true}});
+    return RGKV_OK;
+}

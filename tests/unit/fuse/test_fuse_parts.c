@@ -423,11 +423,45 @@ static void room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies(voi
     assert_int_equal(s.total, 300);
 }
 
+static void room_includes_returning_space_and_the_deletions_after_each_stamp(void **state)
+{
+    const char *nodes = "a:1 state=up groups=101 disk_free=1 disk_total=900000000 disk_free_soon=300000000 stamps=101:7\n"
+                        "b:1 state=up groups=101 disk_free=200000000 disk_total=900000000 stamps=102:4,101:5\n"
+                        "c:1 state=up groups=101 disk_free=100000000 disk_total=900000000\n";
+    struct space_disks d = {0};
+    struct space s = {0};
+    struct buf stamps = {0}, reply = {0};
+    assert_true(space_disks_parse(bytes_str(nodes), &d));
+    space_disks_stamps(&d, 101, &stamps);
+    assert_int_equal(stamps.len, 16);
+    assert_true(le_read(stamps.data, 8) == 7 && le_read(stamps.data + 8, 8) == 5);
+    buf_put_le64(&reply, 10000000);
+    buf_put_le64(&reply, 150000000);
+    space_disks_add(&d, 101, buf_bytes(&reply));
+    space_count(&d, 3, &s);
+    assert_int_equal(s.free, 310000000 - DISK_LOW_WATER_BYTES);
+    buf_release(&stamps);
+    buf_release(&reply);
+    space_disks_release(&d);
+}
+
+static void room_rests_on_the_nodes_that_answer(void **state)
+{
+    struct space s = {0};
+    const char *nodes = "a:1 state=silent groups=101 disk_free=800000000 disk_total=900000000\n"
+                        "b:1 state=up groups=101 disk_free=700000000 disk_total=900000000\n"
+                        "c:1 state=up groups=101 disk_free=100000000 disk_total=900000000\n";
+    assert_true(space_parse(bytes_str(nodes), 3, &s));
+    assert_int_equal(s.free, 100000000 - DISK_LOW_WATER_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reader_with_unknown_groups_may_be_in_the_group_that_a_mode_shuts_out),
         cmocka_unit_test(room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies),
+        cmocka_unit_test(room_includes_returning_space_and_the_deletions_after_each_stamp),
+        cmocka_unit_test(room_rests_on_the_nodes_that_answer),
         cmocka_unit_test(a_failure_is_one_line_with_its_errno_by_name),
         cmocka_unit_test(the_ring_keeps_the_newest_failures_in_order),
         cmocka_unit_test(a_signal_kills_if_it_has_no_handler_and_means_to),

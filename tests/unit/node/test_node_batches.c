@@ -10,6 +10,7 @@ static struct outside node;
 static struct kv_reply reply;
 static struct batch_reply room;
 static uint64_t seq, dir, file, token, number;
+static uint64_t first_number; /* In the data of the reply. */
 
 static void note_reply(struct outside *w, uint64_t conn, const struct msg *m)
 {
@@ -17,13 +18,14 @@ static void note_reply(struct outside *w, uint64_t conn, const struct msg *m)
         return;
     reply = m->kv_reply;
     room = batch_reply_of(&reply);
+    first_number = read_le64((struct reader[]){reader_of(reply.data)});
 }
 
 static enum rgkv_err request(struct kv_request q)
 {
     q.client = 2;
     q.seq = q.floor = ++seq;
-    q.shard = kv_key_shard(q.key, 4);
+    q.shard = q.key.len ? kv_key_shard(q.key, 4) : 0;
     receive(&node, &(struct msg){.kind = MSG_KV_REQUEST, .cluster = CLUSTER, .kv_request = {.gid = 3, .request = q}});
     return reply.err;
 }
@@ -183,6 +185,87 @@ static void all_volumes_together_are_promised_the_room_for_accepted_changes(void
     }
 }
 
+/* ---- returning space ---- */
+
+static void sample(uint64_t dead_bytes, uint64_t took_us)
+{
+    step(&node, (struct node_input){NODE_GARBAGE, .disk_free = node.n->disk_free, .garbage = {dead_bytes, 0, took_us}});
+    collect(&node);
+}
+
+static void save_all(void)
+{
+    for (uint64_t target = 0; !save_reaches(node.n, node.n->replicas[0], &target);)
+        collect(&node);
+}
+
+/* Its megabyte is in the table, and the table in memory gives its whole size for any range. */
+static void remove_large_value(void)
+{
+    save_all();
+    tick(&node, 1000);
+    assert_int_equal(request((struct kv_request){.op = KV_DELETE, .key = bytes_str("k")}), RGKV_OK);
+}
+
+static void returning_space_admits_and_promises_nothing_but_lets_a_write_wait(void **state)
+{
+    disk_has(DISK_LOW_WATER_BYTES - 1);
+    sample(0, 0);
+    assert_int_equal(send_write(true), RGKV_NO_SPACE);
+    assert_false(reply.more);
+    sample(100 * MIB, 0);
+    assert_int_equal(node.n->returning.free_soon_bytes, DISK_LOW_WATER_BYTES - 1 + 100 * MIB);
+    assert_int_equal(send_write(true), RGKV_NO_SPACE);
+    assert_true(reply.more);
+    assert_int_equal(request((struct kv_request){.op = KV_MKDIR, .key = bytes_str("d")}), RGKV_NO_SPACE);
+    assert_true(reply.more);
+    assert_int_equal(reserve(0, 200 * MIB), RGKV_NO_SPACE);
+    assert_false(reply.more);
+    assert_int_equal(send_batch(NULL, false), RGKV_OK);
+    assert_int_equal(room.disk_bytes, 0);
+    ticks_for(&node, 4000000);
+    sample(0, 0);
+    assert_int_equal(request((struct kv_request){.op = KV_MKDIR, .key = bytes_str("d")}), RGKV_NO_SPACE);
+    assert_false(reply.more);
+}
+
+static uint64_t bytes_after_stamp(void)
+{
+    uint8_t stamp[sizeof(uint64_t)];
+    le_write(stamp, node.n->replicas[0]->returning.stamp_us, sizeof(stamp));
+    assert_int_equal(request((struct kv_request){.op = KV_TIME, .data = bytes_of(stamp, sizeof(stamp))}), RGKV_OK);
+    return first_number;
+}
+
+static void a_deletion_counts_in_the_sample_or_after_its_stamp(void **state)
+{
+    disk_has(500 * MIB);
+    sample(0, 0);
+    remove_large_value();
+    uint64_t bytes = bytes_after_stamp();
+    assert_in_range(bytes, MIB, 2 * MIB);
+    assert_int_equal(node.n->returning.bytes, 0);
+    sample(0, 0);
+    assert_int_equal(bytes_after_stamp(), 0);
+    assert_int_equal(node.n->returning.bytes, bytes);
+}
+
+static void a_sample_that_overlaps_the_save_of_a_deletion_is_skipped(void **state)
+{
+    disk_has(500 * MIB);
+    sample(0, 0);
+    remove_large_value();
+    uint64_t bytes = bytes_after_stamp();
+    sample(0, 0);
+    ticks_for(&node, OLD_VERSION_TTL_US + 10000000);
+    save_all();
+    ticks_for(&node, 100000);
+    sample(0, 2000000);
+    assert_int_equal(node.n->returning.bytes, bytes);
+    sample(3 * MIB, 0);
+    assert_int_equal(node.n->returning.bytes, 3 * MIB);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -194,6 +277,9 @@ int main(void)
         TEST(a_full_disk_admits_a_few_small_files),
         TEST(fallocate_needs_room_or_what_the_volume_has_freed),
         TEST(all_volumes_together_are_promised_the_room_for_accepted_changes),
+        TEST(returning_space_admits_and_promises_nothing_but_lets_a_write_wait),
+        TEST(a_deletion_counts_in_the_sample_or_after_its_stamp),
+        TEST(a_sample_that_overlaps_the_save_of_a_deletion_is_skipped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -235,6 +235,39 @@ static void a_piece_stays_noted_until_it_is_compacted(void **state)
     buf_release(&saved);
 }
 
+static void garbage_returns_until_any_compaction_has_taken_it(void **state)
+{
+    table_of(1000);
+    delete (100, 40);
+    assert_int_equal(garbage_returning_bytes(&g), 40 * MIB);
+    memset(cell_mib + 100, 0, 10);
+    assert_int_equal(garbage_returning_bytes(&g), 30 * MIB);
+    const struct garbage_note *note = garbage_choose(&g, true);
+    garbage_take(&g, note, buf_bytes(&note->to));
+    assert_in_range(garbage_returning_bytes(&g), 30 * MIB - 1, 30 * MIB);
+    memset(cell_mib + 100, 0, 40);
+    assert_int_equal(garbage_returning_bytes(&g), 0);
+}
+
+static void garbage_that_is_never_compacted_does_not_return(void **state)
+{
+    table_of(2000);
+    g.file_bytes = 200 * MIB;
+    delete_one_in(500, 0, 2000);
+    assert_int_equal(garbage_bytes(&g), 4 * MIB);
+    assert_int_equal(garbage_returning_bytes(&g), 0);
+    assert_null(garbage_last_resort(&g));
+}
+
+static void returning_garbage_is_not_counted_again_with_its_file(void **state)
+{
+    uint16_t from = htobe16(100), to = htobe16(200);
+    table_of(1000);
+    delete (120, 30);
+    delete (300, 30);
+    assert_int_equal(garbage_uncounted_bytes(&g, bytes_of(&from, 2), bytes_of(&to, 2)), 70 * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +285,9 @@ int main(void)
         cmocka_unit_test_teardown(garbage_that_other_compactions_took_is_forgotten, teardown),
         cmocka_unit_test_teardown(a_note_whose_range_has_grown_swallows_no_garbage, teardown),
         cmocka_unit_test_teardown(a_piece_stays_noted_until_it_is_compacted, teardown),
+        cmocka_unit_test_teardown(garbage_returns_until_any_compaction_has_taken_it, teardown),
+        cmocka_unit_test_teardown(garbage_that_is_never_compacted_does_not_return, teardown),
+        cmocka_unit_test_teardown(returning_garbage_is_not_counted_again_with_its_file, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

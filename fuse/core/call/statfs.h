@@ -1,0 +1,14 @@
+/* statfs(2) of any mount: the nodes' reports, plus what this mount has deleted since (node/disk/returning.h), within
+ * the limit of the mounted directory. */
+#ifndef RGKV_FUSE_STATFS_H
+#define RGKV_FUSE_STATFS_H
+
+#include "fuse/core/call/call.h"
+
+/* True if the store has all deletions that the mount has accepted. Otherwise the function hurries them. */
+typedef bool deletions_flush(struct mount *m);
+
+/* Replies, after two seconds at most. `flush` is NULL for a mount whose calls wait for the store. */
+void statfs_serve(struct mount *m, fuse_req_t req, deletions_flush *flush);
+
+#endif
