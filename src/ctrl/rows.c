@@ -441,6 +441,8 @@ static void load_verification(struct ctrl *c, struct reader *key, struct reader 
     value->ok &= !c->verification.running || c->verification.next_shard < c->view.nshards;
 }
 
+static void load_damages(struct ctrl *c, struct reader *key, struct reader *value) { damages_decode(value, &c->damages); }
+
 /* ---- meta ---- */
 
 void ctrl_rows_put_meta(struct ctrl *c)
@@ -575,7 +577,7 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
     if (!err)
         err = load_kind(c, ROW_VERIFY, 0, load_verification);
     if (!err)
-        err = load_kind(c, ROW_DAMAGES, 0, repair_load_row);
+        err = load_kind(c, ROW_DAMAGES, 0, load_damages);
     if (!err)
         err = load_kind(c, ROW_BACKUP, 0, ctrl_rows_load_backup);
     if (err)

@@ -8,8 +8,6 @@
 
 const struct damages *ctrl_damages(const struct ctrl *c) { return &c->damages; }
 
-void repair_load_row(struct ctrl *c, struct reader *key, struct reader *value) { damages_decode(value, &c->damages); }
-
 static void store(struct ctrl *c)
 {
     struct buf row = {0};

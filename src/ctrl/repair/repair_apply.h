@@ -13,6 +13,5 @@ void repair_follow_findings(struct ctrl *c, uint64_t wall_s);
 /* Requests the repair of each open damage whose group has a majority to repair from. Returns false if there is none;
  * *ret_hopeless is then another open damage, or NULL. */
 bool repair_request(struct ctrl *c, const struct copy_damage **ret_hopeless);
-void repair_load_row(struct ctrl *c, struct reader *key, struct reader *value); /* An error clears value->ok. */
 
 #endif
