@@ -34,7 +34,7 @@ static void inspect_next(struct sim *s)
     struct kv_request q = {.op = KV_LIST, .shard = in->step, .fs_snapshot = in->snapshot.id};
     if (in->step == s->nshards + CHAIN_FILES + MOVER_NAMES) {
         if (!in->snapshot.incomplete)
-            writers_check(s, in->snapshot.name, &in->seen, name < SNAPSHOT_NAMES ? z->names[name].acknowledged : 0);
+            writers_check(s, &in->snapshot, &in->seen, name < SNAPSHOT_NAMES ? z->names[name].acknowledged : 0);
         if (!in->snapshot.incomplete && s->bank)
             bank_check_snapshot(s, in->snapshot.id);
         s->counts.snapshots_read++;

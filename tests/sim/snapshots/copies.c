@@ -153,7 +153,7 @@ const struct shard_copy *copies_find(const struct sim *s, uint64_t id, uint32_t 
 static void copy_shard(struct sim *s, struct kv *k, const struct kv_command *barrier, uint32_t shard)
 {
     struct sim_snapshots *z = s->snapshots;
-    struct shard_copy copy = {.id = barrier->fs_snapshot, .shard = shard};
+    struct shard_copy copy = {.id = barrier->fs_snapshot, .shard = shard, .mover_existed = z->writers.mover_exists};
     struct walk w = {.kv = k, .shard = shard, .directory = &copy.directory};
     w.tenant = z->tenant && z->tenant->shard == shard ? z->tenant : NULL;
     walk_shard(&w);

@@ -46,7 +46,7 @@ struct script {           /* The state of a scenario's filter of frames. */
     enum fs_snapshot_step recorded_step;
 };
 
-struct tenant_directory { /* The tenant's directory at a barrier (tenant.h). */
+struct tenant_directory {       /* The tenant's directory at a barrier (tenant.h). */
     char name[FILE_NAME_BYTES]; /* "": it did not exist. */
     bool is_marked;
     struct buf tree; /* A line for each file, with all that a rollback restores. */
@@ -55,7 +55,8 @@ struct tenant_directory { /* The tenant's directory at a barrier (tenant.h). */
 struct shard_copy {
     uint64_t id;
     uint32_t shard;
-    bool is_left_out; /* The snapshot must have nothing of the shard. */
+    bool is_left_out;   /* The snapshot must have nothing of the shard. */
+    bool mover_existed; /* The creation of the mover's file was acknowledged before this shard's barrier. */
     struct buf text;
     struct tenant_directory directory;
 };
@@ -102,7 +103,8 @@ void writers_hurry(struct sim *s, unsigned changes);
 void writers_step(struct sim *s, enum actor actor);
 void writers_done(struct sim *s, enum actor actor, const struct client_effect *e);
 /* `acknowledged`: the chain had come so far when the take began. */
-void writers_check(struct sim *s, const char *snapshot, const struct writers_seen *seen, uint64_t acknowledged);
+void writers_check(struct sim *s, const struct fs_snapshot *snapshot, const struct writers_seen *seen,
+                   uint64_t acknowledged);
 
 /* ---- copies.c ---- */
 

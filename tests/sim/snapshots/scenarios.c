@@ -409,6 +409,29 @@ static void schedule(struct sim *s)
     snapshots_end(s);
 }
 
+static bool all_but_puts_pass(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return p->msg.kind != MSG_KV_REQUEST || p->msg.kv_request.request.op != KV_PUT;
+}
+
+/* A tenant may set a schedule before the writers have made their files. */
+static void older_than_the_files(struct sim *s)
+{
+    join(s, GIDS(FIRST_GROUP, SECOND_GROUP));
+    settled(s);
+    s->bed->late.passes = all_but_puts_pass;
+    snapshots_new(s, true);
+    snapshots_schedule(s, "every 1s keep 9");
+    expect(s, RGKV_OK, "");
+    pass(s, 2000);
+    check(s, !mover_exists(s) && s->snapshots->n_copies, "a snapshot is taken before the mover's file is made");
+    s->bed->late.passes = NULL;
+    within(s, 20000, mover_exists, "the writers begin");
+    writers_hurry(s, WITHOUT_END);
+    pass(s, 2000);
+    snapshots_end(s);
+}
+
 /* ---- a tenant ---- */
 
 static bool has_seen_all(const struct sim_counts *c)
@@ -461,5 +484,6 @@ const struct scenario scenarios_snapshots[] = {
     {"N12", "A schedule goes on under a new leader, and keeps what it should", 9, -1, schedule, true},
     {"N13", "A snapshot outlives the collection of old data, and the drop of a newer one", 9, -1, old_data, true},
     {"N14", "A moving directory is left out and rolled back", 9, 4000, tenant_on_the_move, .extra_s = 200},
+    {"N15", "A snapshot that is older than a file lacks it, and newer ones have it", 9, -1, older_than_the_files, true},
     {0},
 };

@@ -76,7 +76,16 @@ void writers_done(struct sim *s, enum actor actor, const struct client_effect *e
     snapshots_later(s, actor, hurried ? 1 : 1 + prng_below(&s->streams.snapshots, PAUSE_US));
 }
 
-void writers_check(struct sim *s, const char *snapshot, const struct writers_seen *seen, uint64_t acknowledged)
+/* A schedule may begin before the mover's file is made. The barrier of the file's first shard decides that. */
+static bool is_older_than_mover(const struct sim *s, uint64_t id)
+{
+    uint32_t shard = kv_key_shard(bytes_str(s->snapshots->writers.mover[0]), s->nshards);
+    const struct shard_copy *copy = copies_find(s, id, shard);
+    return copy && !copy->mover_existed;
+}
+
+void writers_check(struct sim *s, const struct fs_snapshot *snapshot, const struct writers_seen *seen,
+                   uint64_t acknowledged)
 {
     unsigned long long newest = 0;
     if (s->snapshots->writers.in_doubt)
@@ -86,10 +95,10 @@ void writers_check(struct sim *s, const char *snapshot, const struct writers_see
     for (unsigned long long n = newest; n && n + CHAIN_FILES > newest; n--)
         if (seen->chain[n % CHAIN_FILES] != n)
             sim_fail(s, "snapshot %s has write %llu, and lacks write %llu, which was acknowledged before that began",
-                     snapshot, newest, n);
+                     snapshot->name, newest, n);
     if (newest < acknowledged)
-        sim_fail(s, "snapshot %s lacks write %llu, which was acknowledged before the take began", snapshot,
+        sim_fail(s, "snapshot %s lacks write %llu, which was acknowledged before the take began", snapshot->name,
                  (unsigned long long)acknowledged);
-    if (!seen->mover_names)
-        sim_fail(s, "snapshot %s has neither name of a file that is renamed between shards", snapshot);
+    if (!seen->mover_names && !is_older_than_mover(s, snapshot->id))
+        sim_fail(s, "snapshot %s has neither name of a file that is renamed between shards", snapshot->name);
 }

@@ -247,6 +247,59 @@ static void a_top_level_name_is_found_in_whichever_shard_had_it(void **state)
     rig_free(r);
 }
 
+static unsigned shards_with(struct rig *r, uint64_t id, const char *key)
+{
+    unsigned n = 0;
+    for (uint32_t shard = 0; shard < SHARDS; shard++)
+        n += read_in(r, id, shard, ask(KV_STAT, key)) == RGKV_OK;
+    return n;
+}
+
+/* Snapshot 1 follows the intent, snapshot 2 the target's entry, and snapshot 3 the end of the rename. */
+static void take_at_each_step(struct rig *r, const char *from, const char *to)
+{
+    struct buf data = {0};
+    struct kv_range range;
+    struct kv_request q;
+    assert_int_equal(begin_rename(r, from, to, 0), RGKV_PENDING);
+    take(r, 1);
+    rig_finish(r);
+    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 0), 0, LARGE, &data, &range, &q), RGKV_OK);
+    assert_int_equal(between(r, q), RGKV_OK);
+    take(r, 2);
+    carry_out(r);
+    take(r, 3);
+    collect_all(r);
+    buf_release(&data);
+}
+
+static void a_file_is_whole_in_a_snapshot_at_each_step_of_a_rename_to_another_shard(void **state)
+{
+    struct rig *r = rig_with_names();
+    write_large(r, A, 0);
+    uint64_t contents = entry_of(r, 0, A).contents;
+    take_at_each_step(r, A, B);
+    for (uint64_t id = 1; id <= 3; id++) {
+        assert_int_equal(shards_with(r, id, A), id <= 2);
+        assert_int_equal(shards_with(r, id, B), id >= 2);
+        assert_true(entry_of(r, id, id == 1 ? A : B).contents == contents);
+    }
+    assert_true(entry_of(r, 2, A).contents == contents);
+    rig_free(r);
+}
+
+static void a_directory_has_one_name_in_a_snapshot_at_each_step_of_a_rename_to_another_shard(void **state)
+{
+    struct rig *r = with_dir();
+    write_to(r, path(A, "f"), "inside");
+    take_at_each_step(r, A, B);
+    for (uint64_t id = 1; id <= 3; id++) {
+        assert_int_equal(shards_with(r, id, path(A, "f")), id <= 2);
+        assert_int_equal(shards_with(r, id, path(B, "f")), id == 3);
+    }
+    rig_free(r);
+}
+
 /* Its bytes would select the old rows of the name before the NUL, past the node's guard of the list of credentials. */
 static void a_name_with_a_nul_finds_nothing(void **state)
 {
@@ -418,6 +471,8 @@ int main(void)
         cmocka_unit_test(names_of_other_snapshots_end_a_page),
         cmocka_unit_test(each_of_many_snapshots_has_its_own_version),
         cmocka_unit_test(a_top_level_name_is_found_in_whichever_shard_had_it),
+        cmocka_unit_test(a_file_is_whole_in_a_snapshot_at_each_step_of_a_rename_to_another_shard),
+        cmocka_unit_test(a_directory_has_one_name_in_a_snapshot_at_each_step_of_a_rename_to_another_shard),
         cmocka_unit_test(a_name_with_a_nul_finds_nothing),
         cmocka_unit_test(a_path_continues_in_the_data_and_may_begin_with_a_number),
         cmocka_unit_test(a_confined_read_sees_only_the_directory_that_has_the_number_today),
