@@ -219,10 +219,12 @@ static void backfill_indexes(struct collector *c, const struct queue_item *i)
     bool more;
     while ((more = scan_next(&s)) && spend(c, s.value)) {
         buf_clear(&dentry);
-        if (row_meta_key(s.key, &dentry))
+        if (row_meta_key(s.key, &dentry)) {
             index_backfill_row(c->k, c->shard, buf_bytes(&dentry), s.value);
-        else
+            usage_name_indexed((struct ledger){c->k, c->shard}, buf_bytes(&dentry), s.value);
+        } else {
             c->k->rows.err = RGKV_DAMAGED; /* A sound table has only dentries in this range. */
+        }
     }
     scan_close(&s);
     if (more)

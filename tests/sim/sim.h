@@ -535,6 +535,8 @@ struct sim_upgrades {
     bool in_order;             /* All machines get one release before any gets the next. */
     uint64_t gap_us;           /* Longest time between two installations. */
     uint32_t format_seen;      /* Newest format of the cluster so far. */
+    uint32_t founding_format;
+    bool may_have_stray_files; /* The cluster has filled its alias index under a format that leaves some (usage.c). */
 };
 void upgrades_init(struct sim *s);  /* Chooses the release that founds the cluster. */
 void upgrades_begin(struct sim *s);

@@ -29,6 +29,7 @@ void upgrades_init(struct sim *s)
     if (founder == 2) /* The later releases share this place, so a new release changes no other seed's founder. */
         founder += (unsigned)prng_below(&u->prng, RELEASE_NEWEST - founder);
     u->on = founder != RELEASE_NEWEST;
+    u->founding_format = formats[founder];
     u->in_order = prng_chance(&u->prng, 1, 2);
     u->gap_us = UINT64_C(200000) << prng_below(&u->prng, 5);
     for (unsigned i = 0; i < s->n_machines; i++)

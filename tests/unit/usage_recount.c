@@ -96,6 +96,32 @@ static bool pass_is_running(struct kv *k, uint32_t shard)
     return running;
 }
 
+static bool has_name_in(struct ledger l, uint64_t ino, uint64_t top)
+{
+    struct rowkey from = row_alias(l.shard, ino, BYTES_EMPTY);
+    struct scan s;
+    bool found = false;
+    for (scan_prefix(&s, l.k, from); !found && scan_next(&s);)
+        found = owner_of(l, bytes_from(s.key, from.len)) == top;
+    scan_close(&s);
+    return found;
+}
+
+bool usage_has_stray_file(struct kv *k, uint32_t shard)
+{
+    struct usage_tag t;
+    struct bytes below;
+    struct scan s;
+    uint64_t ino;
+    bool found = false;
+    for (scan_prefix(&s, k, row_usage_kind(shard, USAGE_TAG)); !found && scan_next(&s);)
+        found = usage_tag_decode(s.value, &t) && t.spread &&
+                key_number(bytes_from(s.key, USAGE_KEY_HEAD_BYTES), &ino, &below) &&
+                !has_name_in((struct ledger){k, shard}, ino, t.owner);
+    scan_close(&s);
+    return found;
+}
+
 /* True if the counters sum to `all`, and have no passes but the bytes of the uploads that are charged. */
 static bool nothing_else_counts(struct kv *k, uint32_t shard, struct amount all)
 {
@@ -139,5 +165,7 @@ enum recount_result usage_recount(struct kv *k, uint32_t shard)
     }
     scan_close(&s);
     buf_release(&r.counted);
-    return equal && nothing_else_counts(k, shard, all) ? RECOUNT_EQUAL : RECOUNT_DIFFERS;
+    if (equal && nothing_else_counts(k, shard, all))
+        return RECOUNT_EQUAL;
+    return gc_has_backfill(k, shard) && usage_has_stray_file(k, shard) ? RECOUNT_POSTPONED : RECOUNT_DIFFERS;
 }

@@ -179,6 +179,18 @@ void usage_adopt(struct op *o, uint64_t ino, uint64_t top)
     tag_create(ledger_of(o), key_for_ino(ino, room), top);
 }
 
+/* A spread file may have lost the name that it followed while other_name_find could not see this one yet. */
+void usage_name_indexed(struct ledger l, struct bytes dentry, struct bytes meta_row)
+{
+    uint8_t room[KEY_NUMBER_BYTES];
+    struct kv_attr a;
+    struct usage_tag t;
+    if (l.k->format < FORMAT_HEALTH || !attr_decode(meta_row, &a) || !a.alias)
+        return;
+    if (tag_read(l, key_for_ino(a.ino, room), &t) && t.spread)
+        file_follow(l, a.ino, owner_of(l, dentry));
+}
+
 void usage_probe_top(struct ledger l, uint64_t top)
 {
     counter_read(l, top);

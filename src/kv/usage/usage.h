@@ -71,6 +71,8 @@ void spread_probe(struct op *o, struct bytes dentry, const struct meta *dir); /*
 void usage_note(struct op *o, struct bytes dentry, const struct meta *m);
 void usage_forget_dir(struct op *o, struct bytes dentry, const struct meta *dir); /* For one that is removed. */
 void usage_adopt(struct op *o, uint64_t ino, uint64_t top); /* Must precede op_store of a file that becomes nameless. */
+/* For each meta row that the filling of the alias index has passed. Nothing happens before FORMAT_HEALTH. */
+void usage_name_indexed(struct ledger l, struct bytes dentry, struct bytes meta_row);
 void usage_probe_top(struct ledger l, uint64_t top);
 void usage_probe(struct op *o, struct bytes dentry);  /* Reads the rows for a change of that meta row. */
 void usage_count_begin(struct kv *k, uint32_t shard); /* For a serving shard. It does nothing the second time. */

@@ -261,6 +261,48 @@ static void the_directories_of_each_older_format_are_counted(void **state)
     }
 }
 
+/* A file has names in b and c, and counts for c. Both directories are counted, while the filling of the alias index
+ * is still busy with the many files of a. */
+static void spread_file_before_its_names_are_indexed(void **state)
+{
+    teardown(state);
+    start(FORMAT_UNREAD);
+    mkdir_at("c");
+    mkdir_at("d");
+    for (unsigned i = 0; i < 4 * MANY; i++)
+        write_bytes(numbered("a", i), 0);
+    write_bytes("d/f", 100);
+    link_to(r, "d/f", "d/g");
+    mv("d/f", "b/f");
+    mv("d/g", "c/g");
+    clock_to(r, r->time_us + 2 * SECOND); /* Passes are overdue from then on, and so come first. */
+    rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_HEALTH});
+    while (number("b", USAGE_COUNTING_XATTR) || number("c", USAGE_COUNTING_XATTR))
+        one_step();
+    assert_int_equal(rows_of_kind(r, ROW_ALIAS), 0);
+    assert_int_equal(number("c", USAGE_BYTES_XATTR), 100);
+}
+
+static void a_file_follows_its_other_name_although_that_name_is_indexed_later(void **state)
+{
+    spread_file_before_its_names_are_indexed(state);
+    assert_int_equal(on(r, KV_DELETE, "c/g"), RGKV_OK);
+    assert_usage("c", 0, 0);
+    assert_usage("b", 1, 100);
+
+    spread_file_before_its_names_are_indexed(state);
+    write_bytes("c/new", 1);
+    mv("c/new", "c/g");
+    assert_usage("c", 1, 1);
+    assert_usage("b", 1, 100);
+
+    spread_file_before_its_names_are_indexed(state);
+    assert_int_equal(on(r, KV_DELETE, "c/g"), RGKV_OK);
+    assert_int_equal(on(r, KV_RMDIR, "c"), RGKV_OK);
+    mv("b", "d/b");
+    assert_usage("d", 2, 100);
+}
+
 static void the_audit_finds_a_wrong_counter_and_a_new_count_mends_it(void **state)
 {
     write_bytes("a/f", 10);
@@ -534,6 +576,7 @@ int main(void)
         TEST(a_pass_reads_only_the_renamed_tree),
         TEST(a_pass_goes_on_in_the_group_that_gets_its_shard),
         TEST(the_directories_of_each_older_format_are_counted),
+        TEST(a_file_follows_its_other_name_although_that_name_is_indexed_later),
         TEST(the_audit_finds_a_wrong_counter_and_a_new_count_mends_it),
         TEST(the_audit_finds_a_directory_with_the_wrong_owner),
         TEST(a_limit_is_a_size_of_a_top_level_directory),
