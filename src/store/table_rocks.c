@@ -37,6 +37,7 @@
 #define DELETIONS_MAX 16384u   /* in a write buffer, if they are a third of it */
 #define DELETION_PARTS 8u      /* A deletion that scans seldom meet counts as one of so many parts. */
 #define DELETIONS_DENSE 15360u /* of as many neighbours in a file. Writes in place reach three quarters, and must not rewrite level 1 at each flush */
+#define UNUSED_KEY "\xff" "unused" /* No table has this row. It sorts behind TABLE_APPLIED_KEY. */
 #define CHECKSUM_XXH3 4 /* ChecksumType::kXXH3 of rocksdb/table.h; the C API has no name for it */
 
 /* ---- errors ---- */
@@ -314,6 +315,14 @@ static const struct table_ops rocks_ops = {
     .uncounted_bytes = table_rocks_uncounted_bytes,
 };
 
+/* Files that are ingested into a new database leave its sequence number at 0. While a snapshot with that number lives,
+ * a compaction drops all their rows (RocksDB 7.8, CompactionIterator::NextFromInput). Any other write raises the number. */
+static enum rgkv_err raise_first_sequence_number(struct table_rocks *t)
+{
+    const struct table_change nothing = {TABLE_DELETE, bytes_str(UNUSED_KEY)};
+    return rocksdb_get_latest_sequence_number(t->db) ? RGKV_OK : table_rocks_write_buffered(t, &nothing, 1);
+}
+
 enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
 {
     struct table_rocks *t = mem_zalloc(sizeof(*t));
@@ -342,6 +351,13 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
     }
     table_rocks_garbage_open(t);
     table_rocks_shared_add(t);
+    err = raise_first_sequence_number(t);
+    if (err) {
+        if (why)
+            buf_printf(why, "the new table in %s takes no write: %s", dir, rgkv_err_name(err));
+        rocks_free(&t->table);
+        return err;
+    }
     *ret_t = &t->table;
     return RGKV_OK;
 }

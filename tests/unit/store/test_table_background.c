@@ -219,8 +219,9 @@ static void delete_queue_rows(uint64_t first, uint64_t end)
 /* A file that is full of deletions makes RocksDB rewrite level 1. */
 static void collected_queue_rows_are_flushed_seldom(void **state)
 {
+    uint64_t before = property("rocksdb.num-entries-active-mem-table");
     delete_queue_rows(0, 100000);
-    assert_int_equal(property("rocksdb.num-entries-active-mem-table"), 100000);
+    assert_int_equal(property("rocksdb.num-entries-active-mem-table"), before + 100000);
     delete_queue_rows(100000, 140000);
     assert_in_range(property("rocksdb.num-entries-active-mem-table"), 0, 40000);
 }

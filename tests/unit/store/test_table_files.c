@@ -128,6 +128,21 @@ static void large_and_small_batches_agree_with_the_table_in_memory(void **state)
     table_free(mem);
 }
 
+static void a_snapshot_after_a_large_first_batch_loses_no_row_in_a_compaction(void **state)
+{
+    struct table *mem = table_mem_new(), *rocks = table_at(in_store_dir("first"));
+    static struct batch b;
+    batch_make(&b, 1, 1, LARGE_ROWS);
+    assert_int_equal(write_to(mem, &b), RGKV_OK);
+    assert_int_equal(write_to(rocks, &b), RGKV_OK);
+    struct table_snapshot *s = table_snapshot(rocks);
+    assert_int_equal(table_rocks_trim(rocks, bytes_str("a"), bytes_str("z")), RGKV_OK);
+    table_snapshot_free(rocks, s);
+    assert_same(mem, NULL, rocks, NULL);
+    table_free(rocks);
+    table_free(mem);
+}
+
 /* Runs in a process of its own (RocksDB's threads do not survive a fork), started by the next test. */
 static int write_and_die(const char *path, unsigned batches)
 {
@@ -217,6 +232,7 @@ int main(int argc, char **argv)
         return write_and_die(argv[1], (unsigned)atoi(argv[2]));
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_and_small_batches_agree_with_the_table_in_memory),
+        cmocka_unit_test(a_snapshot_after_a_large_first_batch_loses_no_row_in_a_compaction),
         cmocka_unit_test(a_killed_process_leaves_all_batches_up_to_one_of_them),
         cmocka_unit_test(a_leftover_of_a_crash_is_not_overwritten),
     };
