@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "store/table_rocks_witness.h"
+
 #define READ_ONCE_BYTES (1u << 20)
 #define FIRST_KEY_SKIPS_MAX 64u
 
@@ -17,10 +19,11 @@ struct table_iter {
     struct table_snapshot *snapshot; /* or NULL */
     struct table_iter *prev, *next;  /* Iterators of the same snapshot. */
     rocksdb_iterator_t *iter;        /* NULL: its database was closed. */
+    struct witness witness;
     rocksdb_readoptions_t *read;
     struct buf from, to;       /* RocksDB keeps pointers to the bounds */
     struct buf key, value;     /* The current row, with a snapshot. */
-    bool started;
+    bool started, has_row;
 };
 
 /* ---- errors ---- */
@@ -31,20 +34,27 @@ struct table_rocks_error {
 };
 
 /* As table_rocks_failed(). Many readers only give up or try again, so the table remembers the error for the node. */
+static enum rgkv_err keep_error(struct table_rocks *t, const struct table_rocks_error *e)
+{
+    struct table_rocks_error *none = NULL;
+    if (e->err != RGKV_DAMAGED && e->err != RGKV_IO)
+        return e->err;
+    struct table_rocks_error *copy = mem_alloc(sizeof(*copy));
+    *copy = *e;
+    if (!atomic_compare_exchange_strong(&t->read_error, &none, copy))
+        mem_free(copy);
+    return e->err;
+}
+
+/* Takes RocksDB's `text`. */
 static enum rgkv_err read_failed(struct table_rocks *t, char *text)
 {
     if (!text)
         return RGKV_OK;
-    struct table_rocks_error *none = NULL, noted;
+    struct table_rocks_error noted;
     snprintf(noted.text, sizeof(noted.text), "%s", text);
     noted.err = table_rocks_failed(text, NULL);
-    if (noted.err != RGKV_DAMAGED && noted.err != RGKV_IO)
-        return noted.err;
-    struct table_rocks_error *copy = mem_alloc(sizeof(*copy));
-    *copy = noted;
-    if (!atomic_compare_exchange_strong(&t->read_error, &none, copy))
-        mem_free(copy);
-    return noted.err;
+    return keep_error(t, &noted);
 }
 
 enum rgkv_err table_rocks_take_read_error(struct table *t, struct buf *why)
@@ -79,6 +89,7 @@ static void snapshot_end(struct table_rocks *t, struct table_snapshot *s)
         if (i->iter)
             rocksdb_iter_destroy(i->iter);
         i->iter = NULL;
+        witness_close(&i->witness);
     }
     if (s->snapshot)
         rocksdb_release_snapshot(t->db, s->snapshot);
@@ -185,6 +196,8 @@ static struct table_iter *iter_new(struct table *table, const struct table_snaps
     pthread_rwlock_rdlock(&t->in_use);
     rocksdb_readoptions_set_snapshot(read, s ? s->snapshot : NULL);
     i->iter = is_readable(t, s) ? rocksdb_create_iterator(t->db, read) : NULL;
+    if (i->iter && !rocksdb_readoptions_get_ignore_range_deletions(read))
+        witness_open(&i->witness, t->db, read, s ? s->snapshot : NULL, buf_bytes(&i->to));
     if (!s)
         return i;
     pthread_mutex_lock(&t->snapshots_lock);
@@ -218,8 +231,8 @@ struct table_iter *table_rocks_iter_cached(struct table *t, struct bytes from, s
     return iter_new(t, NULL, options_without_readahead(), from, to);
 }
 
-/* In RocksDB 7.8 an iterator over the cache skips the rest of a level at a file that it would have to read, and reports no error (mended in 8.5.2).
- * One that ignores range deletions does report it. */
+/* A block that is not cached is a read error here. RocksDB 7.8 keeps all such errors only in an iterator that ignores range deletions
+ * (table_rocks_witness.c). */
 struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, struct bytes to)
 {
     rocksdb_readoptions_t *read = options_without_readahead();
@@ -229,29 +242,42 @@ struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, stru
 }
 
 /* Seeking is left to the first step, so that making an iterator reads nothing. */
-static bool step(struct table_iter *i)
+static void advance(struct table_iter *i)
 {
-    if (!i->iter)
-        return false;
-    if (!i->started)
-        rocksdb_iter_seek(i->iter, (const char *)i->from.data, i->from.len);
-    else if (rocksdb_iter_valid(i->iter))
+    if (i->started)
         rocksdb_iter_next(i->iter);
-    i->started = true;
-    return rocksdb_iter_valid(i->iter);
+    else
+        rocksdb_iter_seek(i->iter, (const char *)i->from.data, i->from.len);
 }
 
 /* RocksDB counts for each thread. */
-static bool step_counted(struct table_iter *i)
+static void advance_counted(struct table_iter *i)
 {
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
     uint64_t before = rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count);
     rocksdb_set_perf_level(rocksdb_enable_count);
-    bool found = step(i);
+    advance(i);
     table_rocks_count_nothing();
     i->skips.count = rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count) - before;
     rocksdb_perfcontext_destroy(counters);
-    return found;
+}
+
+static bool step(struct table_iter *i)
+{
+    i->skips.count = 0;
+    if (!i->iter || (i->started && !i->has_row))
+        return false;
+    if (i->started)
+        witness_next(&i->witness);
+    else
+        witness_seek(&i->witness, buf_bytes(&i->from));
+    if (i->skips.wanted && !i->snapshot)
+        advance_counted(i);
+    else
+        advance(i);
+    i->started = true;
+    i->has_row = witness_confirms(&i->witness, i->iter) && rocksdb_iter_valid(i->iter);
+    return i->has_row;
 }
 
 static struct bytes field(const struct table_iter *i, const char *(*of)(const rocksdb_iterator_t *, size_t *))
@@ -264,7 +290,7 @@ static struct bytes field(const struct table_iter *i, const char *(*of)(const ro
 bool table_rocks_iter_next(struct table_iter *i)
 {
     if (!i->snapshot)
-        return i->skips.wanted ? step_counted(i) : step(i);
+        return step(i);
     buf_clear(&i->key);
     buf_clear(&i->value);
     pthread_rwlock_rdlock(&i->table->in_use);
@@ -293,8 +319,12 @@ enum rgkv_err table_rocks_iter_error(const struct table_iter *i)
     bool ended = !i->iter;
     if (!ended)
         rocksdb_iter_get_error(i->iter, &text);
+    if (!text && i->witness.iter)
+        rocksdb_iter_get_error(i->witness.iter, &text);
     pthread_rwlock_unlock(&i->table->in_use);
-    return ended ? RGKV_IO : read_failed(i->table, text);
+    if (ended)
+        return RGKV_IO;
+    return text || !i->witness.error.err ? read_failed(i->table, text) : keep_error(i->table, &i->witness.error);
 }
 
 void table_rocks_iter_free(struct table_iter *i)
@@ -310,6 +340,7 @@ void table_rocks_iter_free(struct table_iter *i)
     }
     if (i->iter)
         rocksdb_iter_destroy(i->iter);
+    witness_close(&i->witness);
     pthread_rwlock_unlock(&t->in_use);
     rocksdb_readoptions_destroy(i->read);
     buf_release(&i->from);

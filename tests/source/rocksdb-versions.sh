@@ -1,5 +1,5 @@
 #!/bin/sh
-# configure refuses a RocksDB that is too old or can delete live files. Headers with only a version stand in for each.
+# configure refuses a RocksDB that is too old or can lose data. Headers with only a version stand in for each.
 set -eu
 source=$(cd "${top_srcdir:-.}" && pwd)
 work=$(mktemp -d)
@@ -26,5 +26,6 @@ expect 11.1.2 ""
 expect 11.10.0 ""
 expect 11.1.1 "can delete live files"
 expect 11.4.2 "can delete live files"
+expect 8.3.2 "can lose rows after a read error"
 expect 7.7.3 "is too old"
 exit $bad

@@ -1,0 +1,211 @@
+/* In RocksDB 7.8.3 the code that applies range deletions to an iterator (table/merging_iterator.cc) loses read errors:
+ *
+ *     SkipNextDeleted   when a level goes on to its next file, and that file or its first block is unreadable
+ *     SkipNextDeleted   in any block, while it steps over rows that a range deletion of the same file hides
+ *     SeekImpl          in any block, if a range deletion then makes a lower level seek
+ *
+ * The iterator goes on without that level, so it lacks rows and shows older ones. Release 8.5.2 has mended that.
+ * Lookups, compactions, and iterators that ignore range deletions do not run that code. The witness is such an
+ * iterator: it reads the same blocks, and keeps their errors. It steps first, so it is the one that meets the disk.
+ *
+ * The witness also sees the rows that range deletions hide, and these can be gigabytes. So it jumps over a long run of
+ * hidden rows, if it can show that no read error has made the run look empty. In doubt it reads on. */
+#include "store/table_rocks_witness.h"
+
+#include <stdio.h>
+
+#define RUN_ROWS_BEFORE_JUMP 64u /* A jump costs about as much as so many rows. */
+#define RUN_ROW_BYTES 4096u      /* So many bytes of a value count as another row. */
+
+static struct bytes key_of(const rocksdb_iterator_t *i)
+{
+    size_t len;
+    const char *data = rocksdb_iter_key(i, &len);
+    return bytes_of(data, len);
+}
+
+static struct bytes value_of(const rocksdb_iterator_t *i)
+{
+    size_t len;
+    const char *data = rocksdb_iter_value(i, &len);
+    return bytes_of(data, len);
+}
+
+static void seek(rocksdb_iterator_t *i, struct bytes key) { rocksdb_iter_seek(i, (const char *)key.data, key.len); }
+
+static bool has_failed(const rocksdb_iterator_t *i)
+{
+    char *text = NULL;
+    rocksdb_iter_get_error(i, &text);
+    return table_rocks_failed(text, NULL) != RGKV_OK;
+}
+
+/* An iterator that has ended is behind all rows. */
+static bool is_before(const rocksdb_iterator_t *a, const rocksdb_iterator_t *b)
+{
+    return rocksdb_iter_valid(a) && (!rocksdb_iter_valid(b) || bytes_cmp(key_of(a), key_of(b)) < 0);
+}
+
+/* The caller destroys the result. It fills the cache, and has RocksDB's default readahead. */
+static rocksdb_readoptions_t *options_new(const struct witness *w)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_snapshot(read, w->snapshot);
+    if (w->to.len)
+        rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)w->to.data, w->to.len);
+    return read;
+}
+
+static const struct table_rocks_error lost_error = {.err = RGKV_IO, .text = "IO error: a read failed during a scan"};
+
+/* True if a lookup proves that the witness's row is deleted. Otherwise *ret_why is set. */
+static bool row_is_hidden(const struct witness *w, struct table_rocks_error *ret_why)
+{
+    char *text = NULL;
+    struct bytes key = key_of(w->iter);
+    rocksdb_readoptions_t *read = options_new(w);
+    rocksdb_pinnableslice_t *value = rocksdb_get_pinned(w->db, read, (const char *)key.data, key.len, &text);
+    bool hidden = !value && !text;
+    if (value)
+        *ret_why = lost_error;
+    if (text) {
+        snprintf(ret_why->text, sizeof(ret_why->text), "%s", text);
+        ret_why->err = table_rocks_failed(text, NULL);
+    }
+    rocksdb_pinnableslice_destroy(value);
+    rocksdb_readoptions_destroy(read);
+    return hidden;
+}
+
+/* ---- jumps ---- */
+
+/* True if a new iterator finds no row from `from` up to the main one, and reads no block from a file for that. An
+ * unreadable block never gets into the cache, so the new iterator has then met none. */
+static bool cache_shows_no_row(const struct witness *w, struct bytes from, const rocksdb_iterator_t *main_iter)
+{
+    rocksdb_readoptions_t *read = options_new(w);
+    rocksdb_iterator_t *i = rocksdb_create_iterator(w->db, read);
+    rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
+    uint64_t reads = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count);
+
+    rocksdb_set_perf_level(rocksdb_enable_count);
+    seek(i, from);
+    table_rocks_count_nothing();
+    bool none = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count) == reads && !has_failed(i) &&
+                !is_before(i, main_iter);
+
+    rocksdb_perfcontext_destroy(counters);
+    rocksdb_iter_destroy(i);
+    rocksdb_readoptions_destroy(read);
+    return none;
+}
+
+/* A file whose footer is unreadable fails without the read of a block. The rows that its level then lacks reach up to
+ * the next range deletion, so this check finds them unless the run ends with such a deletion. Moves the witness. */
+static bool run_ends_hidden(struct witness *w, const rocksdb_iterator_t *main_iter)
+{
+    if (rocksdb_iter_valid(main_iter)) {
+        struct bytes end = key_of(main_iter);
+        rocksdb_iter_seek_for_prev(w->iter, (const char *)end.data, end.len);
+        if (rocksdb_iter_valid(w->iter) && !is_before(w->iter, main_iter))
+            rocksdb_iter_prev(w->iter);
+    } else {
+        rocksdb_iter_seek_to_last(w->iter);
+    }
+    return rocksdb_iter_valid(w->iter) && row_is_hidden(w, &(struct table_rocks_error){0});
+}
+
+/* True: the witness is on the last row of the run. Otherwise it stays where it is. */
+static bool jump(struct witness *w, const rocksdb_iterator_t *main_iter)
+{
+    struct buf from = {0};
+    buf_put(&from, key_of(w->iter));
+    bool empty = false;
+    for (unsigned attempt = 0; attempt < 2 && !empty; attempt++) /* The first attempt may have to fill the cache. */
+        empty = cache_shows_no_row(w, buf_bytes(&from), main_iter);
+    bool jumped = empty && run_ends_hidden(w, main_iter);
+    if (empty && !jumped)
+        seek(w->iter, buf_bytes(&from));
+    buf_release(&from);
+    return jumped;
+}
+
+/* The main iterator may have lost a level in the blocks that the witness has jumped over. A seek restores the level.
+ * False: the seek has failed. */
+static bool seek_again(rocksdb_iterator_t *main_iter)
+{
+    if (!rocksdb_iter_valid(main_iter))
+        return true;
+    struct buf key = {0};
+    buf_put(&key, key_of(main_iter));
+    seek(main_iter, buf_bytes(&key));
+    buf_release(&key);
+    return !has_failed(main_iter);
+}
+
+/* ---- following ---- */
+
+/* Only with a snapshot do both iterators have the same rows. Scans of snapshots do not fill the cache, so each iterator
+ * reads for itself, and the disk may fail for the main one alone. */
+static void catch_up(struct witness *w, rocksdb_iterator_t *main_iter)
+{
+    for (uint64_t rows = 0, jump_at = RUN_ROWS_BEFORE_JUMP; is_before(w->iter, main_iter);) {
+        if (w->snapshot && !row_is_hidden(w, &w->error))
+            return;
+        rows += 1 + value_of(w->iter).len / RUN_ROW_BYTES;
+        if (rows >= jump_at) {
+            jump_at = 2 * rows;
+            if (jump(w, main_iter) && !seek_again(main_iter))
+                return;
+        }
+        if (rocksdb_iter_valid(w->iter))
+            rocksdb_iter_next(w->iter);
+    }
+    if (!w->snapshot || !rocksdb_iter_valid(main_iter))
+        return;
+    if (is_before(main_iter, w->iter) || !bytes_eq(value_of(w->iter), value_of(main_iter)))
+        w->error = lost_error;
+}
+
+bool witness_confirms(struct witness *w, rocksdb_iterator_t *main_iter)
+{
+    if (!w->iter)
+        return true;
+    if (!rocksdb_iter_valid(main_iter) && has_failed(main_iter))
+        return false;
+    catch_up(w, main_iter);
+    return !w->error.err && (rocksdb_iter_valid(w->iter) || !has_failed(w->iter));
+}
+
+void witness_seek(struct witness *w, struct bytes from)
+{
+    w->error.err = RGKV_OK;
+    if (w->iter)
+        seek(w->iter, from);
+}
+
+void witness_next(struct witness *w)
+{
+    if (w->iter && rocksdb_iter_valid(w->iter))
+        rocksdb_iter_next(w->iter);
+}
+
+/* A compaction may end between the creation of the two iterators. It has then just read the files that only the main
+ * iterator has. An iterator copies its options, so `read` can serve both. */
+void witness_open(struct witness *w, rocksdb_t *db, rocksdb_readoptions_t *read, const rocksdb_snapshot_t *snapshot,
+                  struct bytes to)
+{
+    *w = (struct witness){.db = db, .snapshot = snapshot, .to = to};
+#ifndef ROCKSDB_KEEPS_READ_ERRORS
+    rocksdb_readoptions_set_ignore_range_deletions(read, 1);
+    w->iter = rocksdb_create_iterator(db, read);
+    rocksdb_readoptions_set_ignore_range_deletions(read, 0);
+#endif
+}
+
+void witness_close(struct witness *w)
+{
+    if (w->iter)
+        rocksdb_iter_destroy(w->iter);
+    w->iter = NULL;
+}
