@@ -39,6 +39,11 @@ struct table_rocks_readers {
     uint64_t looks_left; /* Until it is measured again. */
 };
 
+struct table_rocks_error {
+    enum rgkv_err err;
+    char text[320];
+};
+
 /* `db` is replaced under both `writing` and `in_use`, which are taken in this order. A thread that holds either may use it. */
 struct table_rocks {
     struct table table;

@@ -28,12 +28,7 @@ struct table_iter {
 
 /* ---- errors ---- */
 
-struct table_rocks_error {
-    enum rgkv_err err;
-    char text[320];
-};
-
-/* As table_rocks_failed(). Many readers only give up or try again, so the table remembers the error for the node. */
+/* Returns its code. Many readers only give up or try again, so the table remembers the error for the node. */
 static enum rgkv_err keep_error(struct table_rocks *t, const struct table_rocks_error *e)
 {
     struct table_rocks_error *none = NULL;
@@ -46,7 +41,7 @@ static enum rgkv_err keep_error(struct table_rocks *t, const struct table_rocks_
     return e->err;
 }
 
-/* Takes RocksDB's `text`. */
+/* As table_rocks_failed(), with keep_error(). */
 static enum rgkv_err read_failed(struct table_rocks *t, char *text)
 {
     if (!text)
