@@ -54,7 +54,8 @@ static const struct ctrl_report_replica *reported(const struct fleet *f, const s
 
 static bool runs(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
-    return reported(f, g, m) && !reported(f, g, m)->lost;
+    const struct ctrl_report_replica *r = reported(f, g, m);
+    return r && !r->lost;
 }
 
 /* Returns DAMAGE_CAUSE_COUNT if the member's node reports no damage. */
