@@ -36,6 +36,13 @@ static struct member_health health_of(const struct status *s, const struct statu
     return plan_member_health(s->plan, &g->group, m->id, s->now_us);
 }
 
+static bool is_full_voter(const struct status *s, const struct plan_leader *l, const struct ctrl_member *m)
+{
+    const struct ctrl_report_member *reported = plan_member(l, m->id);
+    const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
+    return reported && reported->voter && n && plan_node_signs(n).full;
+}
+
 /* The rule is that of leadership_room() in the group's leader. */
 static void judge_room(struct status *s, const struct status_group *g)
 {
@@ -43,8 +50,7 @@ static void judge_room(struct status *s, const struct status_group *g)
     unsigned full = 0, with_room = 0;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
         const struct ctrl_report_member *reported = plan_member(&l, m->id);
-        const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
-        full += reported && reported->voter && n && plan_node_signs(n).full;
+        full += is_full_voter(s, &l, m);
         with_room += reported && reported->voter && health_of(s, g, m).has_room;
     }
     if (!(s->view->format < FORMAT_BOOT_EPOCHS ? plan_disk_full(&l) : health_lacks_room(g->voters, with_room, full)))
@@ -52,6 +58,12 @@ static void judge_room(struct status *s, const struct status_group *g)
     struct problem *p = problem_add(&s->problems, PROBLEM_WRITES_REFUSED, NULL,
                                     "group %lu refuses writes (ENOSPC): the disk is full on %u of its %u machines",
                                     g->group.gid, full, g->voters);
+    const char *separator = ":";
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
+        if (is_full_voter(s, &l, m)) {
+            buf_printf(&p->text, "%s %s", separator, m->addr);
+            separator = "";
+        }
     buf_printf(&p->advice, "Reads and deletions still work.");
 }
 

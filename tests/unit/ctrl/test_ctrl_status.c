@@ -574,7 +574,8 @@ static void writes_are_refused_when_a_majority_of_the_disks_is_full(void **state
     assert_true(serves(c));
     c->machines[2].disk_free = 0;
     assert_stays(c, 1,
-                 "degraded: group 101 refuses writes (ENOSPC): the disk is full on 2 of its 3 machines (and 2 more");
+                 "degraded: group 101 refuses writes (ENOSPC): the disk is full on 2 of its 3 machines: b:7401 "
+                 "c:7402 (and 2 more");
     assert_false(serves(c));
 }
 
