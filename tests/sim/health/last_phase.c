@@ -118,6 +118,8 @@ static bool is_steady(const struct sim *s)
     return now->state != CLUSTER_DOWN && s->now_us - MAX(now->state_since_us, now->may_fail_since_us) >= STEADY_US;
 }
 
+static bool is_sound(const struct sim *s) { return is_steady(s) && health_state(s)->state == CLUSTER_SOUND; }
+
 static void wait_until_steady(struct sim *s)
 {
     for (uint64_t end_us = s->now_us + SETTLE_US; !s->failed && !is_steady(s) && s->now_us < end_us;)
@@ -142,13 +144,15 @@ static void move_machine(struct sim *s, struct sim_machine *m)
     h->moved_us = s->now_us;
     s->counts.new_addresses++;
     probes_run(s, MOVE_NOTICED_US);
+    while (!s->failed && h->now.first_problem == PROBLEM_NEW_ADDRESS && s->now_us < h->moved_us + ROUND_MAX_US)
+        probes_run(s, STEP_US);
     wait_until_steady(s);
 }
 
 static void fall_sick(struct sim *s, struct sim_machine *m, enum trouble trouble, uint64_t gid)
 {
     const struct sim_state *now = health_state(s);
-    bool was_sound = is_steady(s) && now->state == CLUSTER_SOUND, tolerated = is_steady(s) && now->may_fail;
+    bool was_sound = is_sound(s), tolerated = is_steady(s) && now->may_fail;
     probes_must_work(s, tolerated ? "only one machine is sick, and one may fail" : NULL);
     trouble_begin(s, m, trouble, gid);
     probes_run(s, STEADY_US);
@@ -189,10 +193,12 @@ void health_last_phase(struct sim *s)
     if (!s->health->n_probes)
         return;
     uint64_t gid = draw_group(s, &p);
+    probes_run(s, STEP_US);
     wait_until_steady(s);
-    if (sim_one_in(s->seed, "falls sick", SICK_ONE_IN)) {
+    /* A member whose disk was lost can keep the cluster in an old format, which promises less. */
+    if (sim_one_in(s->seed, "falls sick", SICK_ONE_IN) && call_has_format(s->health->prober, FORMAT_HEALTH)) {
         sick = draw_machine(s, &p, gid, NULL);
-        if (is_steady(s) && health_state(s)->may_fail && sim_one_in(s->seed, "moves first", MOVES_ONE_IN))
+        if (is_sound(s) && health_state(s)->may_fail && sim_one_in(s->seed, "moves first", MOVES_ONE_IN))
             move_machine(s, sick);
         fall_sick(s, sick, (enum trouble)sim_below(s, "trouble", 0, TROUBLES), gid);
     }

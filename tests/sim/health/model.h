@@ -6,7 +6,7 @@
 #include "tests/sim/health/health.h"
 
 #define PROBES_MAX 4u
-#define MOVE_NOTICED_US 6000000u /* The controller knows a new address after so long. */
+#define MOVE_NOTICED_US 6000000u /* The state announces a new address within this time. */
 
 enum probe_step { PROBE_PUT, PROBE_GET, PROBE_GET_ABSENT, PROBE_DELETE, PROBE_STEPS };
 struct probe {
