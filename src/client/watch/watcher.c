@@ -130,7 +130,9 @@ static void start_failed(struct watcher *w, struct watch *t, const struct client
     if (done->err == RGKV_NO_DATA && !t->must_log) {
         t->must_log = true;
         watch_start_anew(w, t);
-    } else if (done->err == RGKV_STALE)
+    } else if (done->err == RGKV_UNKNOWN && !t->spec.timeout_us) /* The request session has expired. */
+        watch_start_anew(w, t);
+    else if (done->err == RGKV_STALE)
         watch_end(w, t, WATCH_END_NOT_RESUMABLE, RGKV_STALE, NOT_RESUMABLE);
     else if (done->err == RGKV_UNKNOWN)
         watch_end(w, t, WATCH_END_FAILED, RGKV_UNREACHABLE, "the cluster did not reply in time");

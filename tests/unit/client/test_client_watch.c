@@ -30,6 +30,7 @@ struct world {
     unsigned n_polls, n_watches;
     size_t page_bytes;
     bool replies_promptly;
+    unsigned unknown_starts; /* The next so many starts are applied, and end with UNKNOWN. */
     struct seen watches[WATCHES];
 };
 
@@ -104,6 +105,10 @@ static void submit(struct world *w, const struct watcher_effect *e)
         enum rgkv_err err = q.op == KV_WATCH ? rig_do(w->rig, q) : rig_read(w->rig, q);
         const struct kv_reply *reply = q.op == KV_WATCH ? &w->rig->last.reply : &w->rig->reply;
         uint32_t shard = q.key.len ? kv_key_shard(q.key, FAKE_SHARDS) : q.shard;
+        if (q.op == KV_WATCH && w->unknown_starts) {
+            w->unknown_starts--;
+            err = RGKV_UNKNOWN;
+        }
         watcher_replied(w->watcher, e->id,
                         &(struct client_effect){.err = err, .why = "", .reply = reply, .shard = shard});
         return;
@@ -636,6 +641,16 @@ static void a_page_that_was_too_long_loses_the_watch(void **state)
     expect(w, s, "LOST;");
 }
 
+static void a_start_without_a_timeout_is_repeated_if_its_outcome_is_unknown(void **state)
+{
+    struct world *w = *state;
+    w->unknown_starts = 1;
+    struct seen *s = watch(w, WATCH_TREE, "d");
+    assert_int_equal(w->unknown_starts, 0);
+    assert_int_equal(on(w->rig, KV_MKDIR, "d/new"), RGKV_OK);
+    expect(w, s, "mkdir d/new;");
+}
+
 static void an_older_cluster_is_not_asked(void **state)
 {
     struct world *w = *state;
@@ -673,6 +688,7 @@ int main(void)
         TEST(steady_writes_come_in_batches_unless_the_writer_waits_for_its_events),
         TEST(a_malformed_page_ends_the_watch),
         TEST(a_page_that_was_too_long_loses_the_watch),
+        TEST(a_start_without_a_timeout_is_repeated_if_its_outcome_is_unknown),
         TEST(an_older_cluster_is_not_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
