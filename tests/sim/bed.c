@@ -487,7 +487,6 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
     s->host_names = what->host_names;
-    s->few_rows_cached = what->few_rows_cached;
     s->upgrades.on = what->old_release;
     for (unsigned i = 0; what->old_release && i < s->n_machines; i++)
         s->machines[i].installed = SIM_RELEASES - 2;

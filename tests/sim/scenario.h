@@ -26,7 +26,6 @@ struct scenario {
     unsigned extra_s;          /* It may take so much longer than others. */
     bool one_founder;          /* Machine 0 alone founds the controller. */
     bool host_names;           /* The machines are host0, host1, …, so the inventory runs. */
-    bool few_rows_cached;      /* Nodes keep no saved rows in memory, so reads meet a sick table (sickness.h). */
     bool old_release;          /* The release before this one founds the cluster. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */

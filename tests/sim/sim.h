@@ -626,7 +626,6 @@ struct sim {
     bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
     uint64_t damaged_member;   /* Verification finds wrong checksums on its disk. 0: there is none. */
     struct damaged_members damaged;
-    bool few_rows_cached;      /* scenario.h */
     uint64_t hash;             /* of everything that happened */
     char ring[SIM_RING][192];  /* the last lines of the trace */
     unsigned ring_at;
