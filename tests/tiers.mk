@@ -75,7 +75,7 @@ named = $(foreach name,$1,$(filter %/$(name).sh,$(system_tests)))
 DAEMON_JOBS = 3
 # These check a deadline of the product and use little processor time. They come first, so they run beside each other.
 deadline_tests = $(call named,never-hangs interrupted errors-reach stuck control unseen-exit thin-line \
-	full-recorder)
+	full-recorder sick-machine)
 # These come next, so that none of them runs alone at the end.
 longest_tests = $(call named,shardkv trees shardkv-net model crash-points tools failover orders volume-failover \
 	volume-hazards plugin-podman volume-troubles volume-rollback rebuild cliffs)
