@@ -5,6 +5,7 @@
  *     {"shards": their number in the cluster, or 0, "serves": [the shards that the node serves as a leader],
  *      "full": true if it refuses writes to some of them, "replicas": [the gids of its working replicas],
  *      "follows": true if it is a controller and knows their leader,
+ *      "writes_wait": true, only if it serves a shard whose group has no majority that stores,
  *      "sick": an ailment_phrase(), only if its disk keeps a replica from storing,
  *      "hosts": {address: host name}, only from a controller,
  *      "groups": [{"gid", "rank", "voters": [address], "others": [address]}]} */

@@ -205,6 +205,14 @@ static void name_voters(struct problems *list, const struct roll_call_group *con
     problems_add_no_controller(list, &v, controller->addrs, controller->n);
 }
 
+static bool writes_wait(const struct unreached *u)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
+        if (answers(m, u->now_us) && json_is_true(json_object_get(m->account, "writes_wait")))
+            return true;
+    return false;
+}
+
 static void note_service(struct status *s, const struct unreached *u)
 {
     struct problem *p = &s->problems.all[0];
@@ -251,7 +259,7 @@ void status_init_roll_call(struct status *s, const struct unreached *u)
         if (u->is_complete && is_member(u->roll_call, m))
             add_machine(s, m, u->now_us);
     roster_name_machines(s, u->roll_call);
-    if (u->serves)
+    if (u->serves && !writes_wait(u))
         note_service(s, u);
     else
         note_full_disks(s, u);

@@ -48,6 +48,16 @@ static bool add_served(const struct node *n, const struct replica *r, json_t *sh
     return json_array_size(shards) > before;
 }
 
+/* A leader goes on serving reads while hanging disks leave it no majority for writes. */
+static bool majority_stores(const struct node *n, const struct replica *r)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    unsigned storing = 0;
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
+        storing += m->voter && member_health(n, r, m->id).stores;
+    return 2 * storing > raft_config_voters(c);
+}
+
 /* Returns the ailment that keeps a replica of this node from storing, or NULL. */
 static const char *why_stopped(const struct node *n)
 {
@@ -66,7 +76,7 @@ static json_t *account_json(const struct node *n)
 {
     json_t *served = json_array(), *replicas = json_array();
     uint32_t nshards = 0;
-    bool full = n->waits_for_space, follows = false;
+    bool full = n->waits_for_space, follows = false, writes_wait = false;
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct replica *r = n->replicas[i];
         nshards = r->desc.nshards;
@@ -74,14 +84,18 @@ static json_t *account_json(const struct node *n)
             json_add(replicas, json_count(r->desc.gid));
         if (!r->desc.gid && r->state == REPLICA_RUNNING)
             follows = replica_leader_addr(n, r, NULL)[0];
-        if (add_served(n, r, served))
+        if (add_served(n, r, served)) {
             full |= replica_disk_full(n, r);
+            writes_wait |= !majority_stores(n, r);
+        }
     }
     struct roll_call s;
     account_begin_roll_call(n, &s);
     json_t *account = json_pack("{s:o, s:o, s:b, s:o, s:o}", "shards", json_count(nshards), "serves", served, "full",
                                 full, "replicas", replicas, "groups", roll_call_groups_json(&s));
     json_put(account, "follows", json_boolean(follows));
+    if (writes_wait)
+        json_put(account, "writes_wait", json_true());
     if (why_stopped(n))
         json_put(account, "sick", json_string(why_stopped(n)));
     for (unsigned i = 0; i < n->n_replicas; i++)

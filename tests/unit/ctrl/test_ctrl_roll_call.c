@@ -84,6 +84,24 @@ static void each_shard_needs_a_leader_that_answers(void **state)
     assert_false(roll_call_finds_all_served(*state, NOW_US + ROLL_CALL_FRESH_US));
 }
 
+static enum problem_kind kind_while_reads_work(const struct roll_call *r)
+{
+    struct status s;
+    status_init_roll_call(&s,
+                          &(struct unreached){.roll_call = r, .is_complete = true, .serves = true, .now_us = NOW_US});
+    enum problem_kind kind = s.problems.all[0].kind;
+    status_release(&s);
+    return kind;
+}
+
+static void files_whose_writes_wait_are_not_served(void **state)
+{
+    reply(*state, "a:1", "{" THREE "}");
+    assert_int_equal(kind_while_reads_work(*state), PROBLEM_CONTROLLER_UNREACHED);
+    reply(*state, "b:1", "{\"writes_wait\": true}");
+    assert_int_equal(kind_while_reads_work(*state), PROBLEM_NO_CONTROLLER);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -94,6 +112,7 @@ int main(void)
         TEST(a_majority_without_a_leader_is_not_told_to_start),
         TEST(two_reinstalled_machines_need_a_recovery),
         TEST(each_shard_needs_a_leader_that_answers),
+        TEST(files_whose_writes_wait_are_not_served),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
