@@ -27,6 +27,14 @@ void raft_election_timer_reset(struct raft *r)
     r->election_deadline_us = r->now_us + us + prng_below(&r->prng, us);
 }
 
+/* The candidate and then the voter store their votes, each perhaps behind another write. If the timeout were shorter than
+ * that, a group that needs the vote of a slow disk would begin new terms for ever. */
+static void ballot_timer_reset(struct raft *r)
+{
+    raft_election_timer_reset(r);
+    r->election_deadline_us += 4 * r->slow_write_us;
+}
+
 static void term_set(struct raft *r, uint64_t term, uint64_t vote)
 {
     ASSERT(term > r->hard.term);
@@ -158,7 +166,7 @@ void raft_campaign(struct raft *r, bool transfer)
     term_set(r, r->hard.term + 1, r->options.id);
     if (!MUTANT(pre_vote_counts))
         votes_forget(r);
-    raft_election_timer_reset(r);
+    ballot_timer_reset(r);
     if (raft_is_only_voter(r)) {
         raft_append_own(r, RAFT_NOOP, NULL);
         return;
@@ -278,7 +286,7 @@ void raft_receive_vote(struct raft *r, const struct raft_message *m)
     reply.rejected = !free || log_is_behind(r, m);
     if (!reply.rejected) {
         r->hard.vote = m->from;
-        raft_election_timer_reset(r);
+        ballot_timer_reset(r);
     }
     if (MUTANT(vote_unsynced))
         raft_send(r, &reply);

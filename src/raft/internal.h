@@ -156,6 +156,7 @@ struct raft {
     uint64_t leader, leader_given;
     uint64_t leader_contact_us;
     uint64_t election_deadline_us;
+    uint64_t slow_write_us;    /* As the last RAFT_RECEIVED has said. */
     uint64_t ask_again_us;     /* a candidate asks for missing votes once more */
     bool campaign_transfer;
     uint64_t ended, ended_us;  /* this peer's process seems to have ended, as was told then; 0: nobody's */

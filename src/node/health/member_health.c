@@ -27,6 +27,15 @@ bool member_health_any_full(const struct node *n, const struct replica *r)
     return replica_disk_full(n, r);
 }
 
+uint64_t member_health_slow_write_us(const struct node *n, const struct replica *r)
+{
+    uint64_t us = n->disk_watch.signs.write_min_us;
+    ARRAY_FOR_EACH(const struct member_heard, heard, r->healths.of, MEMBERS_MAX)
+        if (n->now_us < heard->at_us + DISK_SIGN_LASTS_US)
+            us = MAX(us, heard->disk.write_min_us);
+    return us < HEALTH_SLOW_US ? 0 : MIN(us, HEALTH_STALL_US);
+}
+
 static struct member_signs signs_of(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct ctrl_member *in_view = replica_member_in_view(n, r, member);

@@ -18,5 +18,7 @@ void member_health_heard(const struct node *n, struct replica *r, const struct m
 struct member_health member_health(const struct node *n, const struct replica *r, uint64_t member);
 const struct member_heard *member_last_heard(const struct replica *r, uint64_t member); /* All zeros if it never was. */
 bool member_health_any_full(const struct node *n, const struct replica *r);             /* Quicker than judging all. */
+/* The time of each log write on the slowest disk of the group, up to HEALTH_STALL_US. 0 below HEALTH_SLOW_US. */
+uint64_t member_health_slow_write_us(const struct node *n, const struct replica *r);
 
 #endif

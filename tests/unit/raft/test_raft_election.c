@@ -45,6 +45,36 @@ TEST(vote_requests_wait_until_the_own_term_and_vote_are_durable)
     raft_free(o.r);
 }
 
+static void hear_beside_a_slow_disk(struct one *o, struct raft_message m)
+{
+    m.to = 1;
+    struct raft_input input = {.kind = RAFT_RECEIVED, .message = &m, .slow_write_us = 2 * ELECTION_US};
+    assert_int_equal(one_step(o, input), RGKV_OK);
+    one_collect(o);
+}
+
+TEST(a_candidate_waits_for_the_vote_of_a_slow_disk)
+{
+    struct one o = one_new(3, 0);
+    one_time_out(&o);
+    hear_beside_a_slow_disk(&o, (struct raft_message){.kind = RAFT_PRE_VOTE_REPLY, .from = 2, .term = 1});
+    one_tick(&o, 4 * ELECTION_US);
+    one_hear(&o, (struct raft_message){.kind = RAFT_VOTE_REPLY, .from = 2, .term = 1});
+    assert_int_equal(one_status(&o).role, RAFT_LEADER);
+    raft_free(o.r);
+}
+
+TEST(a_voter_with_a_slow_disk_does_not_campaign_while_it_stores_its_vote)
+{
+    struct one o = one_new(3, 0);
+    hear_beside_a_slow_disk(&o, (struct raft_message){.kind = RAFT_VOTE, .from = 2, .term = 1});
+    one_tick(&o, 4 * ELECTION_US);
+    assert_int_equal(one_status(&o).role, RAFT_FOLLOWER);
+    one_time_out(&o);
+    assert_int_equal(one_status(&o).role, RAFT_PRE_CANDIDATE);
+    raft_free(o.r);
+}
+
 TEST(a_candidate_asks_again_who_has_not_answered_and_nobody_else)
 {
     struct one o = one_new(5, 0);
@@ -540,6 +570,8 @@ int main(void)
         T(a_follower_that_hears_nothing_asks_for_pre_votes_and_keeps_its_term),
         T(timeouts_lie_between_one_and_two_election_times_and_differ),
         T(vote_requests_wait_until_the_own_term_and_vote_are_durable),
+        T(a_candidate_waits_for_the_vote_of_a_slow_disk),
+        T(a_voter_with_a_slow_disk_does_not_campaign_while_it_stores_its_vote),
         T(a_candidate_asks_again_who_has_not_answered_and_nobody_else),
         T(one_vote_of_three_makes_no_leader_and_a_doubled_one_counts_once),
         T(B14_a_vote_is_given_once_a_term_and_answered_after_the_sync),
