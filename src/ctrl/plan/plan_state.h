@@ -95,6 +95,14 @@ struct plan_inventory {
     bool shows_directories;           /* Its reader may see the names of top-level directories. */
 };
 
+/* How the controller's leader hears the other voters, at the time of the current read. These are member ids. */
+struct plan_contacts {
+    uint64_t own;
+    uint64_t stutterer;               /* The majority needs this voter, whose messages keep pausing. 0: there is none. */
+    uint64_t silent[MEMBERS_MAX];
+    unsigned n_silent;
+};
+
 struct ctrl_plan {
     struct plan_node *nodes;          /* sorted by id */
     unsigned n_nodes;
@@ -111,6 +119,7 @@ struct ctrl_plan {
     struct plan_inventory inventory;
     struct machine_watches machines;
     struct plan_paces paces;
+    struct plan_contacts contacts;
     struct plan_probes probes;
     struct plan_verification verification;
     struct plan_repairs repairs;

@@ -99,6 +99,24 @@ static void judge_new_leader(struct status *s)
         }
 }
 
+/* Such a leader is replaced again and again, so it may never get old enough to call a machine lost or slow. */
+static void judge_unsteady(struct status *s)
+{
+    const struct ctrl_group *g = &s->groups[0].group;
+    const struct plan_contacts *c = &s->plan->contacts;
+    const struct ctrl_member *own = ctrl_member_find(g->members, g->n, c->own);
+    const struct ctrl_member *stutterer = ctrl_member_find(g->members, g->n, c->stutterer);
+    if (!own || !stutterer)
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_UNSTEADY, NULL, "the controller's majority is unsteady: ");
+    problem_explain_stutter(p, own->addr, stutterer->addr);
+    for (unsigned i = 0, named = 0; i < c->n_silent; i++) {
+        const struct ctrl_member *m = ctrl_member_find(g->members, g->n, c->silent[i]);
+        if (m)
+            buf_printf(&p->text, "%s %s", named++ ? "" : "; silent:", m->addr);
+    }
+}
+
 /* ---- members whose node reports ---- */
 
 struct suspect {
@@ -267,6 +285,7 @@ static void judge_duplicate(struct status *s, const struct plan_duplicate *d)
 void judge_machines(struct status *s)
 {
     judge_new_leader(s);
+    judge_unsteady(s);
     for (unsigned i = 0; s->plan->duplicates && i < s->plan->duplicates->n; i++)
         judge_duplicate(s, &s->plan->duplicates->all[i]);
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)

@@ -108,3 +108,11 @@ void problems_release(struct problems *list)
     mem_free(list->all);
     *list = (struct problems){0};
 }
+
+/* Two machines alone cannot tell which of them is at fault. */
+void problem_explain_stutter(struct problem *p, const char *addr, const char *other)
+{
+    buf_printf(&p->text, "%s and %s often miss each other's replies, so one of them or their network is slow", addr,
+               other);
+    buf_printf(&p->advice, "Check the load, swap and network of both machines, or bring a silent machine back.");
+}

@@ -7,6 +7,7 @@
  *      "follows": true if it is a controller and knows their leader,
  *      "writes_wait": true, only if it serves a shard whose group has no majority that stores,
  *      "sick": an ailment_phrase(), only if its disk keeps a replica from storing,
+ *      "stutterer": the address of a controller whose messages keep pausing, only if a majority needs that one,
  *      "hosts": {address: host name}, only from a controller,
  *      "groups": [{"gid", "rank", "voters": [address], "others": [address]}]} */
 #ifndef RGKV_CTRL_STATUS_ROLL_CALL_H

@@ -157,6 +157,22 @@ void roll_call_print(const struct roll_call *s, uint64_t now_us, struct buf *out
 
 /* ---- the judgement ---- */
 
+/* Returns false if no machine that answers names another one as a stutterer. */
+static bool explain_by_stutter(const struct unreached *u, struct problem *p)
+{
+    const struct roll_call *s = u->roll_call;
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
+        const char *said = json_string_value(json_object_get(m->account, "stutterer"));
+        ARRAY_FOR_EACH(const struct roll_call_machine, other, s->machines, s->n_machines)
+            if (said && answers(m, u->now_us) && !strcmp(said, other->addr)) {
+                buf_printf(&p->text, "; ");
+                problem_explain_stutter(p, m->addr, other->addr);
+                return true;
+            }
+    }
+    return false;
+}
+
 static void advise(const struct unreached *u, struct problem *p)
 {
     const struct roll_call_group *controller = &u->roll_call->groups[0];
@@ -174,7 +190,7 @@ static void advise(const struct unreached *u, struct problem *p)
     else if (x.missing)
         buf_printf(&p->advice, "Too few machines have their data. Start rgkvd with the old data directories. If those "
                                "are lost for ever, see rgkv-recovery(7).");
-    else
+    else if (!explain_by_stutter(u, p))
         buf_printf(&p->advice,
                    "Enough machines run, but have elected no leader. Open TCP port %s between them. If it is open, "
                    "their logs say what they wait for.",

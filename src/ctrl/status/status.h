@@ -56,6 +56,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(REPLICA_LOST, "replica_lost", DEGRADED)                                                                          \
     X(DISK_SLOW, "disk_slow", DEGRADED)                                                                                \
     X(SLOW, "machine_slow", DEGRADED)                                                                                  \
+    X(UNSTEADY, "majority_unsteady", DEGRADED)                                                                         \
     X(LAGGING, "machine_lagging", DEGRADED)                                                                            \
     X(PORT_CLOSED, "port_closed", DEGRADED)                                                                            \
     X(DISK_LOW, "disk_nearly_full", DEGRADED)                                                                          \
@@ -135,6 +136,8 @@ enum cluster_state problems_state(const struct problems *list);
 bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
 /* Appends the state, a colon and the worst problem, without a newline. Of the notices only a full volume counts. */
 void problems_print_summary(const struct problems *list, struct buf *out);
+/* Appends the text and the advice for two machines whose messages keep pausing. */
+void problem_explain_stutter(struct problem *p, const char *addr, const char *other);
 void problems_release(struct problems *list);
 
 enum attendance { ATTENDANCE_UNKNOWN, ATTENDANCE_ANSWERING, ATTENDANCE_SILENT }; /* See roll_call.h. */

@@ -72,6 +72,18 @@ static const char *why_stopped(const struct node *n)
     return NULL;
 }
 
+/* Returns the address of a controller that stutters, although a majority needs it. Else NULL. */
+static const char *needed_stutterer(const struct node *n)
+{
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct replica *r = n->replicas[i];
+        uint64_t member = !r->desc.gid && replica_votes(r) ? member_needed_stutterer(n, r) : 0;
+        if (member)
+            return replica_member_addr(n, r, member);
+    }
+    return NULL;
+}
+
 static json_t *account_json(const struct node *n)
 {
     json_t *served = json_array(), *replicas = json_array();
@@ -96,6 +108,8 @@ static json_t *account_json(const struct node *n)
     json_put(account, "follows", json_boolean(follows));
     if (writes_wait)
         json_put(account, "writes_wait", json_true());
+    if (needed_stutterer(n))
+        json_put(account, "stutterer", json_string(needed_stutterer(n)));
     if (why_stopped(n))
         json_put(account, "sick", json_string(why_stopped(n)));
     for (unsigned i = 0; i < n->n_replicas; i++)

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "ctrl/plan/plan_state.h"
 #include "ctrl/backup/backup_text.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/watch.h"
@@ -340,6 +341,17 @@ static struct bytes whole_lines(struct bytes text, size_t max)
     return bytes_first(text, max);
 }
 
+/* A leader that soon loses its majority again has no reports yet, not even its own. */
+static struct plan_contacts contacts_of(const struct node *n, const struct replica *r)
+{
+    struct plan_contacts contacts = {.own = r->desc.member, .stutterer = member_needed_stutterer(n, r)};
+    const struct raft_config *c = raft_config(r->raft);
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
+        if (m->voter && member_contact(n, r, m->id) == CONTACT_SILENT)
+            contacts.silent[contacts.n_silent++] = m->id;
+    return contacts;
+}
+
 void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *request)
 {
     if (request->kind == MSG_POLL) {
@@ -349,6 +361,8 @@ void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const st
     struct msg m = {.kind = MSG_CTRL_TEXT};
     buf_clear(&n->scratch);
     struct msg_ctrl_read q = census_prepare_read(n, r, request->ctrl_read);
+    if (r->plan)
+        r->plan->contacts = contacts_of(n, r);
     m.ctrl_text.err = r->plan ? print(n, r, &q, &n->scratch) : RGKV_NOT_LEADER;
     m.ctrl_text.text = buf_bytes(&n->scratch);
     m.ctrl_text.text = whole_lines(m.ctrl_text.text, DATA_BYTES_MAX);

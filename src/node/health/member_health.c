@@ -1,5 +1,8 @@
 #include "node/internal.h"
 
+#define STUTTER_WINDOW_US 15000000u /* A member with PAUSES_KEPT pauses within this time stutters. */
+#define SILENT_US 3000000u
+
 /* A member that has left the configuration is not heard any more, so the oldest entry can be reused. */
 void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m)
 {
@@ -7,7 +10,15 @@ void member_health_heard(const struct node *n, struct replica *r, const struct m
     for (unsigned i = 1; i < MEMBERS_MAX && to->member != m->envelope.from; i++)
         if (r->healths.of[i].member == m->envelope.from || r->healths.of[i].at_us < to->at_us)
             to = &r->healths.of[i];
-    *to = (struct member_heard){m->envelope.from, n->now_us, m->signs, m->full};
+    if (to->member != m->envelope.from)
+        *to = (struct member_heard){.member = m->envelope.from, .at_us = n->now_us};
+    if (n->now_us > to->at_us + n->options.election_us) {
+        memmove(to->pause_ended_us + 1, to->pause_ended_us, sizeof(to->pause_ended_us) - sizeof(uint64_t));
+        to->pause_ended_us[0] = n->now_us;
+    }
+    to->at_us = n->now_us;
+    to->disk = m->signs;
+    to->full = m->full;
 }
 
 const struct member_heard *member_last_heard(const struct replica *r, uint64_t member)
@@ -17,6 +28,31 @@ const struct member_heard *member_last_heard(const struct replica *r, uint64_t m
         if (r->healths.of[i].member == member)
             return &r->healths.of[i];
     return &never;
+}
+
+enum member_contact member_contact(const struct node *n, const struct replica *r, uint64_t member)
+{
+    const struct member_heard *heard = member_last_heard(r, member);
+    const uint64_t oldest_us = heard->pause_ended_us[PAUSES_KEPT - 1];
+    if (member == r->desc.member)
+        return CONTACT_STEADY;
+    if (!heard->member || n->now_us >= heard->at_us + SILENT_US)
+        return CONTACT_SILENT;
+    return oldest_us && n->now_us < oldest_us + STUTTER_WINDOW_US ? CONTACT_STUTTERS : CONTACT_STEADY;
+}
+
+uint64_t member_needed_stutterer(const struct node *n, const struct replica *r)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    uint64_t stutterer = 0;
+    unsigned steady = 0;
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n) {
+        enum member_contact contact = m->voter ? member_contact(n, r, m->id) : CONTACT_SILENT;
+        steady += contact == CONTACT_STEADY;
+        if (contact == CONTACT_STUTTERS)
+            stutterer = m->id;
+    }
+    return 2 * steady > raft_config_voters(c) ? 0 : stutterer;
 }
 
 bool member_health_any_full(const struct node *n, const struct replica *r)

@@ -4,12 +4,21 @@
 
 #include "node/node.h"
 
+#define PAUSES_KEPT 5u
+
+enum member_contact { /* How a replica hears another member. */
+                      CONTACT_STEADY,
+                      CONTACT_STUTTERS, /* The member's messages have lately paused again and again, for more than an election timeout. */
+                      CONTACT_SILENT,
+};
+
 struct member_healths {
     struct member_heard {
         uint64_t member, at_us;
         struct disk_signs disk;
         bool full;
-    } of[MEMBERS_MAX]; /* The last message of each member. */
+        uint64_t pause_ended_us[PAUSES_KEPT]; /* Ends of the last pauses between its messages, the newest first. */
+    } of[MEMBERS_MAX];                        /* The last message of each member. */
 };
 
 void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m);
@@ -20,5 +29,10 @@ const struct member_heard *member_last_heard(const struct replica *r, uint64_t m
 bool member_health_any_full(const struct node *n, const struct replica *r);             /* Quicker than judging all. */
 /* The time of each log write on the slowest disk of the group, up to HEALTH_STALL_US. 0 below HEALTH_SLOW_US. */
 uint64_t member_health_slow_write_us(const struct node *n, const struct replica *r);
+
+/* These two work in any role and outlast elections, so they can explain why no leader lasts. */
+enum member_contact member_contact(const struct node *n, const struct replica *r, uint64_t member);
+/* Returns a voter that stutters, if the steady voters are no majority. Else 0. */
+uint64_t member_needed_stutterer(const struct node *n, const struct replica *r);
 
 #endif

@@ -65,6 +65,15 @@ static void a_majority_without_a_leader_is_not_told_to_start(void **state)
     assert_advises(*state, "Open TCP port 1 between them");
 }
 
+static void a_majority_that_stutters_is_not_sent_to_its_firewall(void **state)
+{
+    reply(*state, "a:1", "{\"stutterer\": \"no machine\", " THREE "}");
+    reply(*state, "b:1", "{}");
+    assert_advises(*state, "Open TCP port 1 between them");
+    reply(*state, "b:1", "{\"stutterer\": \"a:1\"}");
+    assert_advises(*state, "Check the load, swap and network of both machines");
+}
+
 static void two_reinstalled_machines_need_a_recovery(void **state)
 {
     reply(*state, "a:1", "{\"replicas\": [0], " THREE "}");
@@ -110,6 +119,7 @@ int main(void)
         TEST(an_account_replaces_the_configured_names_and_grows_stale),
         TEST(the_newest_members_count_and_only_voters_make_a_majority),
         TEST(a_majority_without_a_leader_is_not_told_to_start),
+        TEST(a_majority_that_stutters_is_not_sent_to_its_firewall),
         TEST(two_reinstalled_machines_need_a_recovery),
         TEST(each_shard_needs_a_leader_that_answers),
         TEST(files_whose_writes_wait_are_not_served),
