@@ -25,7 +25,7 @@ static bool holds_against_any(bool (*compare)(const struct disk_signs *own, cons
     return false;
 }
 
-/* A disk that hangs or has no free byte can silence its member, so the disk's ailments come first. */
+/* A disk that hangs or has no free byte can make its member silent, so disk faults take precedence as the cause. */
 static enum ailment cause_of(const struct member_signs *m, bool writes_slowly)
 {
     const bool applies[] = {
@@ -64,7 +64,8 @@ struct member_health health_judge(const struct member_signs *member, const struc
 /* Room counts for more than an undamaged copy: a full leader refuses all growth, and a damaged one fails few reads. */
 unsigned health_rank(struct member_health h) { return 8u * h.stores + 4u * h.has_room + 2u * h.reads + h.keeps_up; }
 
-/* Only the leader has the clients' reads, so the time in its queue must not count against its disk. */
+/* Only the leader serves clients, so only its reads queue up. Dividing by the queue depth keeps that wait from counting
+ * against its disk. */
 bool health_read_is_far_slower(uint64_t own_us, unsigned own_depth, uint64_t other_us)
 {
     return own_us >= HEALTH_SLOW_US && own_us / MAX(own_depth, 1) / READ_FACTOR >= other_us;

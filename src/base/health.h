@@ -11,17 +11,18 @@
 #include "base/base.h"
 
 #define HEALTH_STALL_US 2000000u /* A member that waits so long for its disk gives up the lead. */
-#define HEALTH_HANG_US 5000000u  /* After so long the disk hangs. */
+#define HEALTH_HANG_US 5000000u  /* A disk counts as hung after a wait of this length. */
 #define HEALTH_SLOW_US 100000u   /* A read or write that takes less is never slow. */
 
-enum disk_flag {                           /* The values are the protocol's. */
-                 DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or errors that do not end. */
-                 DISK_FAILS = 1 << 1,      /* The disk has lately reported an input/output error. */
-                 DISK_READS_SLOW = 1 << 2, /* Other members have lately done the same reads far faster. */
-                 DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
+/* The values are the protocol's. */
+enum disk_flag {
+    DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or errors that do not end. */
+    DISK_FAILS = 1 << 1,      /* The disk has lately reported an input/output error. */
+    DISK_READS_SLOW = 1 << 2, /* Other members have lately done the same reads far faster. */
+    DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
 };
 
-/* What a node has seen of its disk during the work that it did anyway. {0}: nothing. */
+/* What a node has observed of its disk during ordinary I/O, without probes. {0}: nothing. */
 struct disk_signs {
     uint64_t flags;                      /* Of enum disk_flag. */
     uint64_t wait_us;                    /* Age of the oldest read or write that the disk has not finished. */
@@ -37,17 +38,18 @@ struct member_signs {
     bool unsound;  /* The controller has marked the member's copy as damaged, different or disputed. */
 };
 
-enum ailment { /* If several apply, the first one is the cause. */
-               AILMENT_NONE,
-               AILMENT_DAMAGED,
-               AILMENT_FAILING,
-               AILMENT_HANGS,
-               AILMENT_FULL,
-               AILMENT_SILENT,
-               AILMENT_REBUILDS,
-               AILMENT_UNSOUND,
-               AILMENT_SLOW_READS,
-               AILMENT_SLOW_WRITES,
+/* If several apply, the first one is the cause. */
+enum ailment {
+    AILMENT_NONE,
+    AILMENT_DAMAGED,
+    AILMENT_FAILING,
+    AILMENT_HANGS,
+    AILMENT_FULL,
+    AILMENT_SILENT,
+    AILMENT_REBUILDS,
+    AILMENT_UNSOUND,
+    AILMENT_SLOW_READS,
+    AILMENT_SLOW_WRITES,
 };
 
 struct member_health {

@@ -107,8 +107,8 @@ enum client_group_health { CLIENT_GROUP_UNKNOWN, CLIENT_GROUP_OK, CLIENT_GROUP_D
 enum client_group_health client_group_health(const struct client *c, uint64_t gid);
 bool client_group_heard(const struct client *c, uint64_t gid, uint64_t within_us); /* has it answered anything since? */
 uint64_t client_group_heard_us(const struct client *c, uint64_t gid); /* The time of that. 0: never. */
-/* Advances *gid to the next higher group in which this client has changed something lately, and gives one of that
- * group's shards. False: there is none. */
+/* Advances *gid to the next higher group in which this client has changed something within `within_us`, and returns one
+ * shard of that group. False: there is no such group. */
 bool client_next_changed_group(const struct client *c, uint64_t within_us, uint64_t *gid, uint32_t *ret_shard);
 /* The address of the controller's leader if the others keep naming it and it does not reply; otherwise NULL. */
 const char *client_unreached_leader(const struct client *c);

@@ -87,7 +87,8 @@ void dead_ranges_remove(struct dead_ranges *d, struct dead_range *r)
     mem_free(g);
 }
 
-/* A file that returns needs the rows that it shares, whichever sharer was the last to leave. */
+/* A restored file needs its shared rows again. So no sharer's range frees those rows any more, whichever sharer was the
+ * last to leave. */
 void dead_ranges_unqueued(struct dead_ranges *d, uint32_t shard, const struct queue_item *i)
 {
     struct dead_range *returned = find_range(d, shard, i);
@@ -129,7 +130,8 @@ void dead_ranges_saved(struct dead_ranges *d)
     }
 }
 
-/* A file that is truncated and then removed must count once. With a partial overlap too little counts. */
+/* Subtracts the generation's earlier ranges if they overlap this one, so that a file that is truncated and then removed
+ * counts once. A partial overlap gives an underestimate. */
 void dead_ranges_measured(struct dead_ranges *d, uint64_t bytes)
 {
     struct dead_range *r = d->unmeasured;

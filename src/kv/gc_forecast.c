@@ -10,7 +10,7 @@
 static uint32_t shard_of(const struct dead_range *r) { return (uint32_t)r->generation->key.shard; }
 static uint64_t generation_of(const struct dead_range *r) { return r->generation->key.generation; }
 
-/* The rows go with the last sharer, unless a snapshot holds them then (hold_sharer_leaves). */
+/* Shared rows are freed with their last sharer, unless a snapshot holds them at that time (hold_sharer_leaves). */
 static bool frees_shared_rows(struct kv *k, const struct dead_range *last)
 {
     if (last->next_of_generation)

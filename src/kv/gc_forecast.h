@@ -17,14 +17,15 @@ bool forecast_plan(struct kv *k, struct buf *plan, struct buf *misses);
 void forecast_measure(struct table *t, struct bytes plan, struct buf *sizes); /* Blocks. */
 void forecast_learn(struct kv *k, struct bytes sizes);
 
-/* All deletions up to this logged time are measured. It is kv_time_us() if none waits. */
+/* All deletions up to the returned logged time are measured. Equals kv_time_us() if no deletion is unmeasured. */
 uint64_t forecast_measured_us(const struct kv *k);
 /* The space of the measured deletions that were logged after `after_us`, up to `until_us`. */
 uint64_t forecast_bytes(const struct kv *k, uint64_t after_us, uint64_t until_us);
 void forecast_sweep(struct kv *k); /* Forgets the ranges whose queue rows were undone, parked or moved away. */
 bool forecast_awaits_save(const struct kv *k); /* Ranges are collected, and their save has not begun. */
-/* Changes whenever a save with collected ranges begins or ends, and is odd while such a save is under way. Those ranges
- * may then count in the forecast and in the table, or in neither. */
+/* Counts the *handovers* of ranges from the forecast to the table's garbage. The count changes whenever a save with
+ * collected ranges begins or ends, and is odd while such a save is under way. Those ranges may then count both in the
+ * forecast and in the table, or in neither. */
 uint64_t forecast_handovers(const struct kv *k);
 
 #endif

@@ -15,7 +15,7 @@ void gc_queue_row(struct kv *k, uint32_t shard, const struct queue_item *i, stru
     k->quiet_until_us = 0;
 }
 
-/* Not for an item that the collector queues again. */
+/* Queues a new item. Do not use this for an item that the collector queues again. */
 static void gc_queue_new(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
 {
     gc_queue_row(k, shard, i, value);

@@ -67,9 +67,10 @@ enum kv_op {
     /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
      * version or is STALE; if the value has only grown since, the bytes may go beyond that version's end. */
     KV_GET,
-    KV_LIST,        /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
-    /* Only the shard's logged time: a client's first request (P5). Since FORMAT_HEALTH `data` may have logged times of
-     * the group, le64 each. The reply then has only, for each, le64 the disk space that later deletions will free. */
+    KV_LIST, /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
+    /* Returns only the shard's logged time: a client's first request (P5). Since FORMAT_HEALTH `data` may hold logged
+     * times of the group, le64 each. The reply then holds only one le64 for each of these times: the disk space that
+     * the deletions after that time will free. */
     KV_TIME,
     KV_XATTR_GET,   /* The value of `xattr_name`, or NO_DATA. */
     KV_XATTR_LIST,  /* The names in byte order, each with its NUL. */

@@ -102,7 +102,8 @@ static void add(struct conns *s, struct waiting_socket socket)
     close_oldest(q);
 }
 
-/* libuv has accepted the first socket itself. It also meets an error of accept4() again, and reports it. */
+/* libuv has already accepted the first socket. Errors of accept4() are ignored here, because libuv meets the same error
+ * at its next accept and reports it. */
 void conns_accept_all(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner)
 {
     int listening = -1;

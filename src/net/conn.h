@@ -111,7 +111,8 @@ void conns_sweep(struct conns *s, uint64_t now_us);
 
 /* Takes the next connection of a listening stream; NULL: refused (too many) or gone already. */
 struct conn *conns_accept(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner);
-/* The same for a server. The connections behind that one are taken, too: a few in each turn of the loop, the newest first. */
+/* As conns_accept(), for a server: also accepts the rest of the backlog. Those connections are started a few in each
+ * turn of the loop, the newest first. */
 void conns_accept_all(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner);
 void conn_admit(struct conn *c, bool admitted);
 /* The public half of the connected mount's own key; NULL: the cluster's key has signed the peer's, or it needs none. */

@@ -9,7 +9,7 @@
 #include "net/pacer.h"
 #include "net/read_share.h"
 
-#define CONN_HANDSHAKES_MAX 4u /* that peers may begin in one turn of the loop */
+#define CONN_HANDSHAKES_MAX 4u /* handshakes that peers may begin in one turn of the loop */
 
 enum conn_stage {
     CONN_CLEAR,      /* frames in clear text */

@@ -8,8 +8,8 @@
  * The node decides; the outside owns files, tables, sockets and time. For each replica (a small number, never used twice
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
- * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_MEASURE, NODE_PREFETCH, NODE_DIGEST, NODE_SNAPSHOT_READ and NODE_RANGE,
- * which may run beside the others.
+ * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_MEASURE, NODE_PREFETCH, NODE_DIGEST,
+ * NODE_SNAPSHOT_READ and NODE_RANGE, which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's

@@ -27,8 +27,8 @@ void raft_election_timer_reset(struct raft *r)
     r->election_deadline_us = r->now_us + us + prng_below(&r->prng, us);
 }
 
-/* The candidate and then the voter store their votes, each perhaps behind another write. If the timeout were shorter than
- * that, a group that needs the vote of a slow disk would begin new terms for ever. */
+/* The candidate and then the voter store their votes, each perhaps behind another write. The timeout must cover these
+ * writes, or a group that needs the vote of a slow disk would begin new terms for ever. */
 static void ballot_timer_reset(struct raft *r)
 {
     raft_election_timer_reset(r);

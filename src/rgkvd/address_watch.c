@@ -4,7 +4,7 @@
 #include "rgkvd/self.h"
 #include "server/server.h"
 
-#define CHECK_MS 1000u  /* So checks count seconds. */
+#define CHECK_MS 1000u  /* One second, so a count of checks is a time in seconds. */
 #define SETTLED_S 3600u /* The losses of an address are forgotten after the node has had it for so long. */
 #define TURN_S 7u       /* The peers accept a moved node within this time (node/core/identity.c). */
 
@@ -20,8 +20,9 @@ static bool find_other_address(const struct address_watch *w, const struct manif
     return found;
 }
 
-/* A switch gives all machines their addresses back at once. The controllers return one after the other, so that a
- * majority keeps serving, and tells each node where the others are. */
+/* This node's extra delay before it returns to an address. When a network switch comes back, all machines regain their
+ * addresses at once. The controllers then restart one after the other, so that a majority keeps serving and tells each
+ * node where the others are. */
 static unsigned turn_s(const struct manifest *m)
 {
     return TURN_S * addr_index(m->controllers, m->n_controllers, m->addr);
@@ -52,7 +53,7 @@ static bool is_lost_address_back(const struct address_watch *w)
     return false;
 }
 
-/* A file that cannot be written only makes a later return wait longer. */
+/* A failure to write the file is ignored: it only makes a later return wait longer. */
 static void forget_losses(struct address_watch *w)
 {
     if (!lost_addresses_count(&w->lost, w->name))

@@ -433,7 +433,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     if (!row)
         return false;
     struct store *t = find(s, e->replica);
-    if (e->kind == NODE_OPEN_REPLICA && t) /* No job of a halted replica reads this. */
+    if (e->kind == NODE_OPEN_REPLICA && t) /* A reopening after a halt. No job reads `blank` meanwhile. */
         t->files.blank = e->descriptor->blank;
     else if (e->kind == NODE_OPEN_REPLICA)
         t = store_new(s, e);

@@ -21,7 +21,7 @@
 #define LAST_RESORT_PARTS 128u  /* On a full disk. Overwrites of all its data leave about so much before ENOSPC. */
 #define SAMPLE_ONE_IN 8u        /* Of deleted rows. Measuring each would cost more than deleting it. */
 #define QUIET_BYTES (32u << 10) /* Less new garbage between two looks is none. */
-#define MEASURED_NOTES_MAX 256u   /* Of more notes, garbage_returning_bytes measures a sample. */
+#define MEASURED_NOTES_MAX 256u /* Of more notes, garbage_returning_bytes measures a sample. */
 /* The key of a data row (rows/rows.h) is the generation's prefix, the chunk and the revision. */
 #define GENERATION_KEY_BYTES 11u
 #define CHUNK_KEY_BYTES 15u
@@ -492,8 +492,8 @@ void garbage_taken_ends(struct garbage *g, bool compacted)
 
 /* ---- the space that will return ---- */
 
-/* This leaves the note as it is, so that asking changes no compaction. A note begins and ends at sampled rows, so some
- * of its garbage lies beside its range. */
+/* Estimates the note's remaining garbage. The note is not updated, so that the estimate affects no compaction. A note
+ * begins and ends at sampled rows, so some of its garbage may lie outside its range. */
 static uint64_t dead_now(const struct garbage *g, const struct garbage_note *note)
 {
     uint64_t bytes = measure(g, from_of(note), to_of(note)), lost = note->bytes - MIN(note->bytes, bytes);
@@ -521,7 +521,8 @@ uint64_t garbage_returning_bytes(const struct garbage *g)
     return bytes < GARBAGE_BYTES_MIN ? 0 : bytes;
 }
 
-/* A note does not say where its garbage lies. What does not fit outside the range must be inside. */
+/* A lower bound for the note's garbage within the range. A note does not say where its garbage lies, so only the amount
+ * that cannot fit into the rest of the note counts. */
 static uint64_t dead_inside(const struct garbage *g, const struct garbage_note *note, struct bytes from,
                             struct bytes to)
 {

@@ -1,4 +1,5 @@
-/* Other writers may take space in the moment in which it is lent. So a loan begins small, and doubles. */
+/* A *loan* frees a part of the headroom for one write. Other writers may take that space meanwhile, so a loan begins
+ * small, and doubles. */
 #include "store/headroom.h"
 
 #include <pthread.h>
@@ -56,8 +57,9 @@ static void grow(struct headroom *h)
             step /= 2;
 }
 
-/* A copy of the data directory has a hole in place of the file's space, so each process allocates the file anew. Some
- * file systems free a loan only after a while, and the write that waits for it must get it: hence the margin. */
+/* In a copied data directory the file may be sparse, so each process allocates it anew. The file grows only if twice
+ * its size is free: some file systems release a loan's space late, and the write that waits for that space must get
+ * it. */
 void headroom_fill(struct headroom *h)
 {
     pthread_mutex_lock(&h->lock);

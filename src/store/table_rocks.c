@@ -316,7 +316,8 @@ static const struct table_ops rocks_ops = {
 };
 
 /* Files that are ingested into a new database leave its sequence number at 0. While a snapshot with that number lives,
- * a compaction drops all their rows (RocksDB 7.8, CompactionIterator::NextFromInput). Any other write raises the number. */
+ * a compaction drops all their rows (RocksDB 7.8, CompactionIterator::NextFromInput). Any other write raises the
+ * number. */
 static enum rgkv_err raise_first_sequence_number(struct table_rocks *t)
 {
     const struct table_change nothing = {TABLE_DELETE, bytes_str(UNUSED_KEY)};

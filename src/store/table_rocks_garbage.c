@@ -16,7 +16,7 @@
 #define UNSAVED_BYTES_PER_NOTE 4096u /* … or this for each note, so that writing the file costs little beside it. */
 #define PIECE_FILES 4u               /* One call compacts about so many table files, … */
 #define BUSY_PIECE_UPPERS 2u         /* … or so many times the upper levels, if it may have to rewrite those. */
-#define LISTED_FILES_MAX 1024u /* In a larger table a compaction takes too small a part to list the directory for it. */
+#define LISTED_FILES_MAX 1024u       /* With more files, compactions take too small a share to be measured. */
 #define PREALLOCATED_BYTES_MIN (1u << 20)
 
 struct table_rocks_garbage {
@@ -179,7 +179,8 @@ static uint64_t table_file_bytes(DIR *dir, const char *name)
     return allocated > size + PREALLOCATED_BYTES_MIN ? allocated : size;
 }
 
-/* RocksDB reports neither the output of a running compaction nor the replaced files that it has yet to remove. */
+/* RocksDB reports neither the output of a running compaction nor the replaced files that it has yet to remove. So this
+ * lists the directory, and subtracts the live files. */
 static uint64_t compaction_bytes(struct table_rocks *t)
 {
     uint64_t live = table_rocks_property(t, "rocksdb.live-sst-files-size"), all = 0;

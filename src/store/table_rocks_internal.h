@@ -30,7 +30,7 @@ struct unflushed {
 
 struct table_rocks_levels {
     unsigned halvings; /* Of the size of level 1 in the table's options. */
-    uint64_t reopens;  /* The table's, at the last write. */
+    uint64_t reopens;  /* The table's count of reopenings at the last write. */
 };
 
 /* The memory of the open files, as last measured. The lock of table_rocks_shared protects it. */
@@ -117,7 +117,7 @@ MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);        /* Ope
 /* ---- table_rocks_levels.c ---- */
 
 void table_rocks_levels_configure(rocksdb_options_t *o, const char *dir); /* For the disk that will hold `dir`. */
-/* Adapts the upper levels to the free space, and returns it, or UINT64_MAX. The caller holds `writing`. */
+/* Adapts the upper levels to the free space. Returns the free space, or UINT64_MAX. The caller holds `writing`. */
 uint64_t table_rocks_levels_follow(struct table_rocks *t);
 /* The same before a write. False: a write must wait for a compaction. The caller holds `writing`. */
 MUST_USE bool table_rocks_levels_admit(struct table_rocks *t);

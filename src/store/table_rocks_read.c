@@ -28,7 +28,8 @@ struct table_iter {
 
 /* ---- errors ---- */
 
-/* Returns its code. Many readers only give up or try again, so the table remembers the error for the node. */
+/* Stores the error for take_read_error(), and returns its code. Many readers only give up or try again, so the node
+ * would otherwise never learn of the error. */
 static enum rgkv_err keep_error(struct table_rocks *t, const struct table_rocks_error *e)
 {
     struct table_rocks_error *none = NULL;
@@ -226,8 +227,8 @@ struct table_iter *table_rocks_iter_cached(struct table *t, struct bytes from, s
     return iter_new(t, NULL, options_without_readahead(), from, to);
 }
 
-/* A block that is not cached is a read error here. RocksDB 7.8 keeps all such errors only in an iterator that ignores range deletions
- * (table_rocks_witness.c). */
+/* A block that is not cached is a read error here. The iterator ignores range deletions, because RocksDB 7.8 may
+ * otherwise lose such errors (table_rocks_witness.c). */
 struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, struct bytes to)
 {
     rocksdb_readoptions_t *read = options_without_readahead();

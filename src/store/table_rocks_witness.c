@@ -9,7 +9,7 @@
  * iterator: it reads the same blocks, and keeps their errors. It steps first, so it is the one that meets the disk.
  *
  * The witness also sees the rows that range deletions hide, and these can be gigabytes. So it jumps over a long run of
- * hidden rows, if it can show that no read error has made the run look empty. In doubt it reads on. */
+ * hidden rows, if it can show that no read error has made the run look empty. If in doubt, it reads each row. */
 #include "store/table_rocks_witness.h"
 
 #include <stdio.h>

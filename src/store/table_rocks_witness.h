@@ -1,6 +1,7 @@
 /* A second iterator that finds the read errors which an ordinary iterator of RocksDB 7.8 loses.
  *
- * The witness follows the ordinary iterator, the *main* one, row by row. All calls need the table's `in_use`. */
+ * This *witness iterator* follows the ordinary iterator, the *main* one, row by row. It has nothing to do with the
+ * witnesses of a repair (ctrl/repair/damages.h). All calls need the table's `in_use`. */
 #ifndef RGKV_STORE_TABLE_ROCKS_WITNESS_H
 #define RGKV_STORE_TABLE_ROCKS_WITNESS_H
 

@@ -1,7 +1,8 @@
 /* Replica to replica: raft's messages with their entries, and the chunks of snapshots.
  *
  * An entry is a row {term, kind and payload length}: its index follows from its place (log_index + 1 + row), so entries
- * are consecutive by construction. Payloads are the bulk, in order, behind the sender's disk and its signs if they are reported. */
+ * are consecutive by construction. Payloads are the bulk, in order, after the sender's disk space and disk signs if
+ * those are reported. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 

@@ -261,7 +261,8 @@ static unsigned older_marks_sent(const struct ctrl_view *v)
     return recoveries_sent(v) + non_voters_sent(v) + unsound_sent(v) + founding_sent(v);
 }
 
-/* A pair whose mark has no room votes together for a moment, which loses no data. */
+/* Marks that do not fit into the view are left out. Both members of such a pair then vote for a moment, which loses no
+ * data. */
 static unsigned sharers_sent(const struct ctrl_view *v)
 {
     return MIN(groups_marked(v, MARK_SHARES_MACHINE), VIEW_TOMBSTONES_MAX - older_marks_sent(v));

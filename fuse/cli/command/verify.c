@@ -8,8 +8,8 @@
 #include "fuse/cli/command/table.h"
 
 #define FILE_NAME "verify"
-#define WAITS "its repair waits" /* A part of the sentence of each repair that waits. */
-#define SILENT_POLLS 25u         /* A repair that can begin has done so by then. */
+#define WAITS "its repair waits" /* Occurs in the text of each repair that waits. */
+#define SILENT_POLLS 25u         /* A repair that can begin has begun after this many polls. */
 
 struct wait {
     struct buf text;

@@ -108,7 +108,8 @@ static void answered(void *arg, const struct client_effect *e)
         c->done(c, found_another(c, e) ? &file_gone : e);
 }
 
-/* A wait for disk space is no silence of the cluster, and other calls may have waited behind it. */
+/* The mount's timeout restarts when a wait for disk space ends: the cluster was answering during that wait, and this
+ * call may have been queued behind it. */
 static uint64_t time_left_us(const struct call *c)
 {
     uint64_t since_us = c->patience_us ? c->since_us : MAX(c->since_us, c->m->space_waited_us);

@@ -6,9 +6,10 @@
 #include "fuse/core/state/copies.h"
 #include "kv/usage/names.h"
 
-#define PATIENCE_US 1000000u /* For the queue, and again for the cluster. Then the last numbers are as good. */
+/* Limits the wait for the queue, and again for the cluster. After a timeout the reply has the last known figures. */
+#define PATIENCE_US 1000000u
 #define FLUSH_POLL_MS 1u
-#define CHANGED_LATELY_US 10000000u /* The reports count a deletion long before this. */
+#define CHANGED_LATELY_US 10000000u /* The nodes' reports include all deletions older than this. */
 #define BLOCK_BYTES 4096u
 
 struct statfs_call {
@@ -29,7 +30,7 @@ static void release(struct call *c)
     space_disks_release(&statfs_of(c)->disks);
 }
 
-/* Never zeros: installers take them for a full disk. */
+/* Never reports a size of zero or zero free inodes, which installers take for a full disk. */
 static void reply_space(struct call *c)
 {
     uint64_t total_bytes, free_bytes;

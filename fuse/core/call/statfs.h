@@ -1,11 +1,11 @@
-/* statfs(2) of any mount: the nodes' reports, plus what this mount has deleted since (node/disk/returning.h), within
- * the limit of the mounted directory. */
+/* statfs(2) of any mount. The free space is what the nodes report, plus what this mount has deleted since those reports
+ * (node/disk/returning.h). The size limit of the mounted directory caps the result. */
 #ifndef RGKV_FUSE_STATFS_H
 #define RGKV_FUSE_STATFS_H
 
 #include "fuse/core/call/call.h"
 
-/* True if the store has all deletions that the mount has accepted. Otherwise the function hurries them. */
+/* True if the store has all deletions that the mount has accepted. Otherwise starts sending them at once. */
 typedef bool deletions_flush(struct mount *m);
 
 /* Replies, after two seconds at most. `flush` is NULL for a mount whose calls wait for the store. */

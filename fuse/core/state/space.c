@@ -132,7 +132,8 @@ static int by_room_descending(const void *a, const void *b)
     return (room_of(a) < room_of(b)) - (room_of(a) > room_of(b));
 }
 
-/* If all nodes are silent, their last reports are the best that is known. */
+/* True if `disk` counts towards the space. A silent node's disk counts only if all nodes are silent, because their last
+ * reports are then the best information. */
 static bool counts(const struct space_disks *d, const struct space_disk *disk)
 {
     for (unsigned i = 0; disk->is_silent && i < d->n; i++)

@@ -8,7 +8,7 @@
 #define SPACE_FRESH_US 1000000u /* An older report is asked for again. */
 
 struct space {
-    uint64_t total, free; /* The bytes of values that fit. 0: never heard of. */
+    uint64_t total, free; /* In bytes of values. 0: no report has arrived yet. */
     uint64_t max, used;   /* Of the directory that is mounted, if it has a limit; else 0. */
     uint64_t heard_us;
 };

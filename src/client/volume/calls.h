@@ -67,8 +67,8 @@ struct volume {
     unsigned n_calls;
     bool woken;                  /* Another pass is due. */
     bool evicts_first;           /* Eviction runs before the next call, because it pauses during each check. */
-    bool space_is_coming;        /* The last NO_SPACE of the store said so. */
-    uint64_t space_retry_us;     /* The calls that wait for space rest until then. Or 0. */
+    bool space_is_coming;        /* The store's last NO_SPACE said that space is being freed. */
+    uint64_t space_retry_us;     /* Next retry of the calls that wait for space, or 0. */
     struct load *loads, *unsent; /* The reads from the store, oldest first; and the first that is not sent yet. */
     uint64_t last_load;
     struct buf out; /* The bytes to which the last result points. */

@@ -177,7 +177,8 @@ enum volume_cancelled {
 };
 /* Ends a waiting call. No VOLUME_DONE follows. */
 enum volume_cancelled volume_cancel(struct volume *v, void *tag, struct volume_result *ret_r);
-/* True if the store has all changes that may free space, or never will. Otherwise they leave without delay. */
+/* True if all changes that may free space have reached the store, or never will. Otherwise the queue sends those
+ * changes without delay. */
 bool volume_flush_deletions(struct volume *v, uint64_t now_us);
 
 /* These never wait, and ignore a file that is not in memory. */

@@ -278,7 +278,8 @@ bool calls_next(struct volume *v, struct volume_effect *ret_e)
     return false;
 }
 
-/* The call waits outside the queue, so deletions pass it (V13). False: it must not wait. */
+/* Lets the call wait for space outside the queue, so that deletions can overtake it (V13). False: the call must not
+ * wait. */
 static bool wait_for_space(struct volume *v, struct call *c)
 {
     if (!c->space_deadline_us)

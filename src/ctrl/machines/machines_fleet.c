@@ -173,7 +173,8 @@ const struct ctrl_member *fleet_member_beside(const struct fleet *f, const struc
     return NULL;
 }
 
-/* A reinstalled node takes its old place, even if an administrator has put that place beside another member. */
+/* A reinstalled node is exempt: it replaces its former self even if an administrator has put another member of the
+ * group on that machine. */
 bool fleet_would_double(const struct fleet *f, uint64_t old, uint64_t node)
 {
     for (struct seat s = {0}; fleet_next_seat(f, old, &s);)

@@ -50,8 +50,8 @@ bool fleet_majority_remains(const struct plan_leader *l, uint64_t without_member
     return 2 * (all.up - plan_member_commits(l, without_member)) > all.voters - fleet_member_votes(l, without_member);
 }
 
-/* Of the non-voters of one machine, only the first may get a vote. The only voter of a group can leave only if another
- * member gets a vote, so its machine may have a second. */
+/* Of the non-voters on one machine, only the first may get a vote. Exception: a group's only voter can leave only after
+ * another member has got a vote, so that voter's machine may have a second voter. */
 static bool is_surplus(const struct survey *s, const struct ctrl_member *m)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, other, s->g->members, s->g->n) {
@@ -209,7 +209,7 @@ static struct ctrl_command follow_files(const struct survey *s)
 static struct ctrl_command resize(const struct survey *s)
 {
     unsigned copies = s->f->stored->policy.copies;
-    if (s->surplus && s->g->n > 2) /* Until a further member comes, it is the only second copy. */
+    if (s->surplus && s->g->n > 2) /* In a group of two, the surplus member is the only spare copy. */
         return step(s, MACHINES_DROP_MEMBER, s->surplus, 0);
     if (s->g->n > copies)
         return reduce(s, MACHINES_DROP_MEMBER);

@@ -4,9 +4,10 @@
 
 #define US_PER_SECOND UINT64_C(1000000)
 
-/* A quota or a lack of inodes shows only in the metric, which releases before 0.7.0 do not report. Releases before
- * 0.14.0 count the time in which the process stood still against the disk. A node with --avoid-leading is known to be
- * slow, so the times of its writes are left out. */
+/* `full` uses both the metric and the free bytes: only the metric shows a quota or a lack of inodes, but releases
+ * before 0.7.0 do not report it. Releases before 0.14.0 include pauses of the process in the disk's wait, so a wait
+ * that such a pause explains is ignored. A node with --avoid-leading is known to be slow, so it is never judged slow by
+ * its writes. */
 struct member_signs plan_node_signs(const struct plan_node *n)
 {
     const struct ctrl_report *r = &n->report;

@@ -9,7 +9,8 @@ static uint64_t stored_id(const struct ctrl_plan *p, uint64_t node)
     return m ? m->machine_id : 0;
 }
 
-/* A silent node cannot report that its machine has rebooted, so it takes the new id from another node there. */
+/* A silent node cannot report that its machine has rebooted, so the new id is taken from another node of that
+ * machine. */
 static uint64_t id_after_reboot(const struct ctrl_plan *p, uint64_t stored, uint64_t now_us)
 {
     uint64_t id = stored;
@@ -43,7 +44,8 @@ static bool has_member_elsewhere(const struct ctrl_plan *p, const struct ctrl_gr
     return false;
 }
 
-/* A silent node of which nothing is known proves no second machine. */
+/* True if some node is known to run on a machine other than `id`. A silent node with an unknown machine does not
+ * count. */
 static bool has_other_machine(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t id, uint64_t now_us)
 {
     struct ctrl_group g;

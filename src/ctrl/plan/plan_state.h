@@ -204,7 +204,7 @@ struct plan_strength {
     unsigned voters, up;           /* up: those that help to commit */
 };
 struct plan_strength plan_strength(const struct plan_leader *l);
-/* So many more machines may fail, and the group goes on. 0 without a leader. */
+/* The number of further machines that may fail without stopping the group. 0 if the group has no leader. */
 unsigned plan_may_fail(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g, uint64_t now_us);
 
 void plan_tracks_follow(struct plan_round *r);

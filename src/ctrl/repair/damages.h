@@ -1,6 +1,7 @@
 /* The controller's record of damaged copies (FORMAT_HEALTH). A damaged copy may hold the only good version of another
  * row. So it is deleted only after an *audit*, a fresh check of all shards of its group, has found *witnesses*: a
- * majority of all voters that is whole and equal.
+ * majority of all voters whose copies are whole and equal. Witnesses are ordinary members with data, not the
+ * vote-only members that other raft systems call so.
  *
  *     a node's report, or verify ──▶ NOTED ── rgkvfs repair ──▶ REQUESTED
  *                                      │ healing is on             │
@@ -16,7 +17,7 @@
 #include "ctrl/ctrl.h"
 
 #define DAMAGES_PERIOD_S (UINT64_C(30) * 86400)
-#define DAMAGES_FAILING 3u /* So many incidents within the period make a disk failing. */
+#define DAMAGES_FAILING 3u /* This many incidents within the period mark a disk as failing. */
 #define DAMAGES_CLOSED_MAX 256u
 
 enum damage_state { DAMAGE_NOTED, DAMAGE_REQUESTED, DAMAGE_ORDERED, DAMAGE_STATE_COUNT }; /* The numbers are stored. */
@@ -54,13 +55,14 @@ unsigned damages_incidents(const struct damages *d, uint64_t node, uint64_t wall
 /* Copies the damage's group, and returns its member in that copy. NULL: the damage is closed. */
 const struct ctrl_member *damage_member(const struct ctrl_view *v, const struct copy_damage *d,
                                         struct ctrl_group *ret_g);
-uint64_t damage_age_s(const struct copy_damage *d, uint64_t wall_s); /* A clock that went back makes it older, too. */
+uint64_t damage_age_s(const struct copy_damage *d, uint64_t wall_s); /* Also grows if the clock is set back. */
 
-bool repair_is_majority(const struct ctrl_group *g, unsigned n); /* Of all voters. */
-/* Returns the members of `set` that vote, and against which nothing is known. */
+bool repair_is_majority(const struct ctrl_group *g, unsigned n); /* True if `n` is a majority of all voters. */
+/* Returns the voters in `set` that have no known fault. */
 struct member_set repair_sound_among(const struct ctrl_group *g, const struct member_set *set);
-/* True if the member may prove whole: nothing is known against it but input/output errors. */
+/* True if an audit may still find the member's copy whole: it has no known fault, or only input/output errors. */
 bool repair_may_prove_whole(const struct damages *d, const struct ctrl_member *m);
-bool repair_is_possible(const struct damages *d, const struct ctrl_group *g); /* Such voters are a majority. */
+/* True if a majority of the voters may prove whole. */
+bool repair_is_possible(const struct damages *d, const struct ctrl_group *g);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "ctrl/repair/damages.h"
 
-/* The audits for one cause in one group on one node. Successors share the back-off, so that a disk that damages each
- * new copy keeps nobody busy. */
+/* The back-off between audits for one cause, group and node. A successor inherits the back-off, so a disk that damages
+ * each new copy does not cause constant audits. */
 struct repair_backoff {
     uint64_t node, gid;
     enum damage_cause cause;
@@ -16,7 +16,7 @@ struct repair_backoff {
 };
 
 struct plan_repairs {
-    const struct damages *damages; /* Borrowed from the controller's machine. NULL: not known. */
+    const struct damages *damages; /* Borrowed from the controller's state machine. NULL: not known. */
     uint64_t wall_s;               /* The leader's clock, in seconds since 1970. */
     struct repair_backoff *backoffs;
     unsigned n_backoffs;

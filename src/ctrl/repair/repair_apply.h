@@ -1,4 +1,4 @@
-/* Damages within the controller's machine. */
+/* The part of the controller's state machine that records damages (damages.h). */
 #ifndef RGKV_CTRL_REPAIR_APPLY_H
 #define RGKV_CTRL_REPAIR_APPLY_H
 

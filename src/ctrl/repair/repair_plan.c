@@ -93,7 +93,8 @@ struct member_set repair_candidates(const struct fleet *f, const struct ctrl_gro
     return set;
 }
 
-/* A damaged leader hands over by itself. Until then nobody would log the entries of the checks. */
+/* A damaged leader hands over by itself. The audit waits for that, because its checks need a leader that logs their
+ * entries. */
 static bool can_audit(const struct fleet *f, const struct ctrl_group *g)
 {
     struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
@@ -117,8 +118,8 @@ static bool order_holds(const struct fleet *f, const struct ctrl_group *g, const
            (is_fresh || has_retired(f, g, d));
 }
 
-/* The leader's configuration counts, too: it may have a voter that the view does not know yet. A witness whose node
- * reports a damage is out even before that damage is logged. */
+/* The witnesses must also be a majority in the leader's configuration, which may have a voter that the view lacks. A
+ * witness whose node reports a damage does not count, even before that damage is logged. */
 bool repair_may_retire(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
@@ -206,7 +207,8 @@ static bool may_leave(const struct fleet *f, uint64_t node)
            !machine_departs(machines_record(f->stored, node));
 }
 
-/* `spare_called` lets an administrator keep the machine until its next damage. */
+/* A spare is called only once for each damage (`spare_called`). So an administrator who keeps the machine is not
+ * overruled until its next damage. */
 static struct ctrl_command next_spare(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_command k = {.op = CTRL_REPAIR, .node = d->node, .repair.action = REPAIR_CALL_SPARE};

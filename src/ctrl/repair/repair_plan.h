@@ -1,5 +1,5 @@
-/* What the controller's leader does about damages (damages.h). The repairer acts by these answers, and the texts show
- * them. The fleet's plan must know the damages. */
+/* What the controller's leader does about damages (damages.h). The repairer acts on these functions' results, and the
+ * status texts show the same results. The fleet's plan must know the damages. */
 #ifndef RGKV_CTRL_REPAIR_PLAN_H
 #define RGKV_CTRL_REPAIR_PLAN_H
 

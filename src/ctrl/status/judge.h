@@ -10,7 +10,7 @@ void judge_groups(struct status *s); /* The plan may be NULL; the others need it
 void judge_machines(struct status *s);
 void judge_ports(struct status *s); /* It runs after all that can explain a missed probe. */
 void judge_disks(struct status *s);
-void judge_damage(struct status *s); /* It runs after all that can name a damaged copy better. */
+void judge_damage(struct status *s); /* Call after all judges that describe a damaged copy in more detail. */
 void judge_limits(struct status *s);
 void judge_moves(struct status *s);
 void judge_releases(struct status *s);

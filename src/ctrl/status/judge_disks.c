@@ -124,7 +124,8 @@ static void judge_members(struct status *s, const struct status_group *g)
     }
 }
 
-/* The controller logs a damage within moments, but only from FORMAT_HEALTH on. */
+/* Reports damaged copies that no other problem names. From FORMAT_HEALTH on these are rare, because the controller logs
+ * a damage within moments. */
 void judge_damage(struct status *s)
 {
     char name[32];

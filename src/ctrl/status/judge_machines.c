@@ -99,7 +99,8 @@ static void judge_new_leader(struct status *s)
         }
 }
 
-/* Such a leader is replaced again and again, so it may never get old enough to call a machine lost or slow. */
+/* Reports a controller majority that depends on a voter whose messages keep pausing. The leader then changes so often
+ * that none may last long enough to declare a machine lost or slow. */
 static void judge_unsteady(struct status *s)
 {
     const struct ctrl_group *g = &s->groups[0].group;

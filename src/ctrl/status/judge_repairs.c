@@ -57,7 +57,8 @@ static bool is_newest_of_disk(const struct damages *all, const struct copy_damag
     return d->cause == DAMAGE_CORRUPT;
 }
 
-/* A machine that has left is named as long as a repair would be. A new disk makes the machine a new node. */
+/* The notice about a removed machine lasts only as long as that about a repair. A machine with a new disk is a new
+ * node, so the old node gets no notice. */
 static void add_notice(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
     const struct plan_repairs *repairs = &s->plan->repairs;

@@ -241,7 +241,8 @@ static void note_service(struct status *s, const struct unreached *u)
                         m->addr);
 }
 
-/* Such a node runs, but may be unable to open its replicas. */
+/* Reports the nodes whose own account says that the disk is full. Such a node runs, but may be unable to open its
+ * replicas. */
 static void note_full_disks(struct status *s, const struct unreached *u)
 {
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines) {

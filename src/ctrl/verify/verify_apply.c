@@ -13,7 +13,7 @@ static void store(struct ctrl *c)
     buf_release(&row);
 }
 
-/* A damage is repaired after an audit of its own, so it need not wait for a run. */
+/* A damage is repaired after an audit of its own, so its repair need not wait for a verification run. */
 static enum rgkv_err request_repairs(struct ctrl *c, enum rgkv_err of_findings, struct buf *why)
 {
     const struct copy_damage *hopeless;

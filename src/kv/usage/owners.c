@@ -179,7 +179,8 @@ void usage_adopt(struct op *o, uint64_t ino, uint64_t top)
     tag_create(ledger_of(o), key_for_ino(ino, room), top);
 }
 
-/* A spread file may have lost the name that it followed while other_name_find could not see this one yet. */
+/* Makes a spread file follow this name. The file may have lost the name that it followed at a time when this name was
+ * not indexed yet, and so invisible to other_name_find. */
 void usage_name_indexed(struct ledger l, struct bytes dentry, struct bytes meta_row)
 {
     uint8_t room[KEY_NUMBER_BYTES];

@@ -214,8 +214,9 @@ static unsigned allocate_index(struct node *n)
     return BOOT_EPOCHS_MAX;
 }
 
-/* Only a view names the controllers, and an outage brings none. So the list follows a controller that has moved. The
- * list has no node ids, and an address that another node has may be that node's entry. */
+/* Updates the manifest's list of controllers when a controller has moved, because no view with the new address arrives
+ * during an outage. The list has no node ids. So an entry stays if another node has the same old address: the entry may
+ * be that node's. */
 static void follow_controller(struct manifest *m, const struct boot_epoch *known, const char *addr)
 {
     unsigned at = addr_index(m->controllers, m->n_controllers, known->addr);

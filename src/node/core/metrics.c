@@ -191,7 +191,7 @@ static void put_near_limits(const struct near_limits *list, uint32_t scope, stru
         to->n += near_limit_to_rows(&list->all[i], scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
 }
 
-/* A replica that has halted reports, too. */
+/* Also reports the flags of replicas that have halted. */
 static void put_disk_signs(const struct node *n, const struct disk_signs *of_replicas, struct rows *to)
 {
     const struct disk_signs *s = &n->disk_watch.signs;

@@ -120,8 +120,8 @@ static json_t *account_json(const struct node *n)
     return account;
 }
 
-/* In an outage each mount asks four times a second. A starved node that built an account for each request would fall
- * further behind in each turn of its loop, and so keep the outage going. */
+/* Caches the account. In an outage each mount asks four times a second. A starved node that built an account for each
+ * request would fall further behind in each turn of its loop, and so keep the outage going. */
 static struct bytes account_text(struct node *n)
 {
     struct account_cache *c = &n->account_cache;

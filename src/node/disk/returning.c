@@ -3,11 +3,11 @@
 #include "kv/gc_forecast.h"
 #include "node/internal.h"
 
-#define NOTICEABLE_BYTES (1u << 20) /* A table leaves less garbage alone. */
+#define NOTICEABLE_BYTES (1u << 20) /* A table does not compact less garbage than this. */
 #define SKIPPED_SAMPLES_MAX 3u
-#define OTHERS_LAG_US 3000000u /* Other members may give the same space back so much later. */
+#define OTHERS_LAG_US 3000000u /* Other members may free the same space this much later. */
 #define MEASURE_RETRY_US 5000u
-#define QUESTION_WAIT_US 500000u /* A question then gets the sizes that are known. */
+#define QUESTION_WAIT_US 500000u /* After this wait a mount gets the sizes measured so far. */
 #define QUESTIONS_MAX 4096u
 
 struct question {
@@ -42,7 +42,8 @@ void returning_tick(struct node *n, struct replica *r)
     out_effect(&n->out, &e);
 }
 
-/* A job without sizes has only read rows. If the disk cannot read them, the jobs must not follow without pause. */
+/* A job that returns no sizes has only prefetched rows. The next job is then delayed, so that unreadable rows cause no
+ * busy loop. */
 void returning_measured(struct node *n, struct replica *r, struct bytes sizes)
 {
     r->returning.is_measuring = false;

@@ -19,17 +19,17 @@ struct node_returning {
     bool is_sampled;          /* Nothing is measured before the first sample. */
     uint64_t bytes;           /* At the last sample. */
     uint64_t free_soon_bytes; /* The free space of that moment, plus `bytes`. */
-    uint64_t deleted_bytes;   /* The most of deleted data in `bytes`, lately. */
+    uint64_t deleted_bytes;   /* Recent maximum of the deleted data's share of `bytes`. */
     uint64_t deleted_until_us;
     unsigned skipped_samples;
 };
 
 struct replica_returning {
-    bool is_measuring;            /* A NODE_MEASURE is in flight. */
-    uint64_t next_measure_us;     /* After a job that measured nothing. */
-    uint64_t stamp_us;            /* Of the last sample. 0: the sample lacks this replica. */
-    uint64_t handovers;           /* forecast_handovers() when it was last seen, … */
-    uint64_t handover_us;         /* … and the time at which it had changed. */
+    bool is_measuring;             /* A NODE_MEASURE is in flight. */
+    uint64_t next_measure_us;      /* After a job that measured nothing. */
+    uint64_t stamp_us;             /* Of the last sample. 0: the sample lacks this replica. */
+    uint64_t handovers;            /* forecast_handovers() when it was last seen, … */
+    uint64_t handover_us;          /* … and the time at which it had changed. */
     struct pending_list questions; /* Of mounts. They wait for the measurements. */
 };
 

@@ -7,7 +7,7 @@
 enum trim_phase { TRIM_WAITING, TRIM_SHARDS, TRIM_GARBAGE }; /* Of a round. It waits for its time and for a save. */
 
 struct trim {
-    bool running; /* A NODE_TRIM is in flight. */
+    bool running;   /* A NODE_TRIM is in flight. */
     uint32_t shard; /* Of that NODE_TRIM, during TRIM_SHARDS. */
     enum trim_phase phase;
     uint64_t next_us;          /* Earliest time for the next round. */
@@ -16,7 +16,8 @@ struct trim {
 };
 
 void trim_reclaim(struct node *n, struct replica *r); /* A leader that is short of space collects old versions early. */
-void trim_hurry(const struct node *n, struct replica *r); /* The leader does so for a while, since a write waits. */
+/* Makes the leader collect early for a while: a write waits for space. */
+void trim_hurry(const struct node *n, struct replica *r);
 void trim_tick(struct node *n, struct replica *r);
 void trim_done(struct node *n, struct replica *r, const struct node_input *i);
 

@@ -52,7 +52,8 @@ void disk_watch_begun(struct node *n, const struct node_effect *e)
     w->jobs[w->n_jobs++] = (struct disk_job_in_flight){e->replica, outcome_of(e->kind), e->number, n->now_us};
 }
 
-/* Only prefetches are timed and can overtake each other. */
+/* Finds the job that the input ends. Of the timed jobs only prefetches can finish out of order, so only they are
+ * matched by number. */
 static struct disk_job_in_flight *job_of(const struct disk_watch *w, const struct node_input *i)
 {
     ARRAY_FOR_EACH(struct disk_job_in_flight, j, w->jobs, w->n_jobs)
@@ -108,7 +109,8 @@ void disk_watch_release(struct disk_watch *w) { mem_free(w->jobs); }
 
 /* ---- times ---- */
 
-/* Other jobs may rightly take minutes. A log write can wait behind such a job unless its replica runs. */
+/* True if the job should be quick, so that its age is a sign of the disk's health. Other jobs may take minutes on a
+ * sound disk. A log write counts only while its replica runs, because at other times it can wait behind such a job. */
 static bool is_short(const struct node *n, const struct disk_job_in_flight *j)
 {
     if (j->outcome == NODE_MANIFEST_SAVED)

@@ -2,7 +2,8 @@
 
 #include "node/internal.h"
 
-/* The list of boot epochs has this node, and each node that it has met. */
+/* A repair needs another node. The list of boot epochs holds this node and each node that it has met, so a second entry
+ * shows that there is one. */
 bool halt_is_possible(const struct node *n) { return n->manifest.format >= FORMAT_HEALTH && n->manifest.n_epochs > 1; }
 
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...)

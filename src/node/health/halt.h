@@ -9,15 +9,16 @@
 #include "node/node.h"
 
 struct halt {           /* It outlasts the replica's other state. */
-    bool may_pass;      /* The error was no wrong checksum. */
+    bool may_pass;      /* The error may be transient: IO, not DAMAGED. */
     bool stepped_down;  /* In REPLICA_HALTING: the replica's clients have been sent away. */
     uint64_t reopen_us; /* In REPLICA_REFUSED: the time to open the files again. 0: never. */
     uint64_t pause_us;  /* The last pause. It doubles while the errors go on. */
 };
 
-/* False if nobody could repair this node's copies, so that a disk error ends the process. */
+/* False if no other node could repair this node's copies. A disk error then ends the process. */
 bool halt_is_possible(const struct node *n);
-/* Halts the replica after DAMAGED or IO, or else ends the process. The sentence follows "group N: " in the log. */
+/* Halts the replica after DAMAGED or IO if that is possible; otherwise ends the process. The formatted message follows
+ * "group N: " in the log. */
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...) PRINTF(4, 5);
 
 #endif

@@ -8,8 +8,8 @@
 #define GAP_US 1000000u        /* Between other attempts, and before the first one. */
 #define BLIND_GAP_US 30000000u /* Between attempts in a format whose members do not report full disks. */
 #define LOG_GAP_US 10000000u
-#define HEIR_WAIT_US 2000000u    /* Writes wait so long for a leader with room. Then they are refused. */
-#define SILENCE_WAIT_US 3000000u /* Writes wait so long for a member with room, which may only be restarting. */
+#define HEIR_WAIT_US 2000000u    /* Longest wait of a write for a leader with room. */
+#define SILENCE_WAIT_US 3000000u /* Longest wait of a write for a member that has room and may be restarting. */
 
 static bool members_report_space(const struct node *n) { return n->epochs.tag != 0; }
 
@@ -58,7 +58,7 @@ static struct heir best_heir(const struct node *n, const struct replica *r)
                             .ready = peer.could_lead,
                             .wait_us = member_last_heard(r, m->id)->disk.wait_us,
                             .match = peer.match};
-        storing += health.stores || health.cause == AILMENT_REBUILDS; /* A marked member votes (P65). */
+        storing += health.stores || health.cause == AILMENT_REBUILDS; /* A rebuilding member still votes (P65). */
         if (health.stores && (!best.member || is_better(&heir, &best)))
             best = heir;
     }

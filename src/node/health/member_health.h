@@ -6,10 +6,11 @@
 
 #define PAUSES_KEPT 5u
 
-enum member_contact { /* How a replica hears another member. */
-                      CONTACT_STEADY,
-                      CONTACT_STUTTERS, /* The member's messages have lately paused again and again, for more than an election timeout. */
-                      CONTACT_SILENT,
+/* How a replica hears another member. */
+enum member_contact {
+    CONTACT_STEADY,
+    CONTACT_STUTTERS, /* Its messages have lately paused repeatedly, for more than an election timeout. */
+    CONTACT_SILENT,
 };
 
 struct member_healths {
@@ -25,8 +26,9 @@ void member_health_heard(const struct node *n, struct replica *r, const struct m
 /* The member may be the replica itself, or a learner. A new leader takes all members for present during its first
  * election timeout. */
 struct member_health member_health(const struct node *n, const struct replica *r, uint64_t member);
-const struct member_heard *member_last_heard(const struct replica *r, uint64_t member); /* All zeros if it never was. */
-bool member_health_any_full(const struct node *n, const struct replica *r);             /* Quicker than judging all. */
+const struct member_heard *member_last_heard(const struct replica *r, uint64_t member); /* Zeros if never heard. */
+/* Cheaper than a call of member_health() for each member. */
+bool member_health_any_full(const struct node *n, const struct replica *r);
 /* The time of each log write on the slowest disk of the group, up to HEALTH_STALL_US. 0 below HEALTH_SLOW_US. */
 uint64_t member_health_slow_write_us(const struct node *n, const struct replica *r);
 

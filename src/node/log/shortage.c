@@ -1,9 +1,9 @@
 #include "node/internal.h"
 
 #define FRESH_US 5000000u
-#define SHORT_DISK_PARTS 16u /* On a tiny disk these parts of its size replace the marks. */
+#define SHORT_DISK_PARTS 16u /* On a tiny disk, these fractions of its size replace the thresholds. */
 #define FITS_DISK_PARTS 8u
-#define ESTIMATE_PARTS 8u /* A table's size may exceed the estimate of its data by one of so many parts. */
+#define ESTIMATE_PARTS 8u /* A table may be 1/8 larger than the estimate of its data. */
 
 static uint64_t kept_bytes(uint64_t total_bytes)
 {
@@ -17,8 +17,9 @@ static bool is_fresh(const struct node *n, const struct replica *r)
     return replica_votes(r) && r->shortage.heard_us && n->now_us < r->shortage.heard_us + FRESH_US;
 }
 
-/* The leader's data is taken to compress like this copy's. The first figure counts the files that the group has
- * deleted. The second one also counts old versions and unfinished uploads, which no estimate includes. */
+/* Estimates the disk space that replacing this copy by the leader's data would free, assuming that both compress alike.
+ * The result is the larger of two figures. The first counts only the files that the group has deleted. The second also
+ * counts old versions and unfinished uploads, which `data_bytes` leaves out. */
 static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
 {
     double held =
@@ -28,8 +29,8 @@ static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
     return (int64_t)MAX(own * ratio - needed, held - needed - needed / ESTIMATE_PARTS);
 }
 
-/* All groups share the disk. Free space beyond the mark does not count: a disk that is short in spite of it has a
- * quota, and only deletions are evidence that the data fits. */
+/* All groups share the disk, so their gains are added up. Free space beyond kept_bytes() does not count: a disk that is
+ * short of room despite such space has a quota, and only deletions show that the data fits. */
 static bool data_fits(const struct node *n, const struct replica *r)
 {
     int64_t room = (int64_t)MIN(n->disk_free, kept_bytes(n->disk_total));
@@ -49,9 +50,9 @@ static void track(const struct node *n, uint64_t *since_us, bool holds)
     *since_us = !holds ? 0 : *since_us ? *since_us : n->now_us;
 }
 
-/* A rebuild begins only after the log's last write, so a member whose write waits for space wants none. A marked member
- * would ask in reply to entries, which it does not get. So it asks here, also during a pass, whose leader may
- * be gone. */
+/* A rebuild begins only after the log's last write, so a member whose write waits for space asks for no snapshot. A
+ * member that is marked for a rebuild normally asks in its reply to entries, but the leader withholds those. So the
+ * member asks here, even during a pass of the rebuild, because the leader of that pass may be gone. */
 static bool wants_snapshot(const struct node *n, const struct replica *r)
 {
     if (r->rebuild.phase != REBUILD_NONE && r->rebuild.phase < REBUILD_UNMARKING)

@@ -3,13 +3,14 @@
  *     short of room ──the groups' data fits again──▶ wants a raft snapshot ──▶ rebuilt in place (P67)
  *     no free byte  ──the groups' data fits again──▶ its copy must go      ──▶ replaced by the controller (P68)
  *
- * Deletions lie behind the entries that the follower has no room for, so the log cannot bring it back. */
+ * The log cannot bring such a follower back: the deletions that would make room come after entries for which it has no
+ * room. */
 #ifndef RGKV_NODE_SHORTAGE_H
 #define RGKV_NODE_SHORTAGE_H
 
 #include "node/node.h"
 
-#define SHORTAGE_WAIT_US 10000000u /* A compaction borrows the room for less time. */
+#define SHORTAGE_WAIT_US 10000000u /* Outlasts a shortage that only a compaction causes. */
 #define SHORTAGE_STUCK_US 30000000u
 
 struct shortage {

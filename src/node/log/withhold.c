@@ -51,7 +51,8 @@ void withhold_tick(struct node *n, struct replica *r)
             send_data_bytes(n, r, m->id);
 }
 
-/* The snapshot must include the deletions. The member repeats its message, so nothing waits for the save. */
+/* The snapshot must include the deletions, so a save may be needed first. The request is dropped until that save is
+ * done, because the member repeats it. */
 void withhold_data_fits(struct node *n, struct replica *r, uint64_t member)
 {
     struct raft_peer_status peer;

@@ -23,7 +23,7 @@ void avoid_leading_heard(struct replica *r, uint64_t member, bool avoids)
             a->unwilling[a->n_unwilling++] = c->members[i].id;
 }
 
-/* A sicker member would hand leadership back (P85). */
+/* Never chooses a less healthy member, which would hand leadership back (P85). */
 static uint64_t successor_with(const struct node *n, const struct replica *r, uint64_t applied)
 {
     const unsigned own_rank = health_rank(member_health(n, r, r->desc.member));

@@ -12,8 +12,8 @@
  *   leaving          yes                    without it, on the same condition
  *   no               yes                    the same: the controller knows that it never was to be one
  *
- * A machine gets no second vote (P93). If a successor has caught up on the machine of the member that it replaces, that member first
- * becomes a learner. It gets its vote back if the successor falls silent or sick, or is given up.
+ * A machine gets no second vote (P93). If a successor has caught up on the machine of the member that it replaces,
+ * that member first becomes a learner. It gets its vote back if the successor falls silent or sick, or is given up.
  *
  * A configuration names the version of the wish that it follows, and raft takes none of an older one: a leader whose view is
  * old waits, instead of bringing back whom a newer one removed. */
@@ -109,13 +109,14 @@ static bool set_vote(struct raft_config *c, uint64_t id, bool votes)
     return true;
 }
 
-/* Learners get their votes one after the other, but none waits for a silent or sick learner, which may never recover. */
+/* Learners get their votes one after the other. A silent or sick learner is skipped, because it may never recover. */
 static bool is_unfit(const struct node *n, const struct replica *r, uint64_t id)
 {
     return !answers(r, id) || !health_may_vote(member_health(n, r, id));
 }
 
-/* The other side of a replacement on the machine of `m`, or NULL. A reinstalled machine has a new node at the old address. */
+/* If a member is being replaced on the machine of `m`, returns the predecessor or successor of `m`; else NULL.
+ * Addresses are compared too, because a reinstalled machine has a new node at the old address. */
 static const struct ctrl_member *partner_of(const struct wish *w, const struct raft_config *c, const struct ctrl_member *m)
 {
     for (unsigned i = 0; w->one_vote_per_machine && i < w->n; i++) {
@@ -129,7 +130,8 @@ static const struct ctrl_member *partner_of(const struct wish *w, const struct r
 
 enum turn { TURN_NOW, TURN_AFTER_PARTNER, TURN_NOT_YET };
 
-/* When a fit learner may get its vote. A group's only voter cannot lose its vote first. */
+/* Decides when a fit learner may get its vote. Its partner normally loses its vote first, unless that partner is the
+ * group's only voter. */
 static enum turn turn_of(const struct node *n, const struct replica *r, const struct raft_config *c, const struct ctrl_member *partner)
 {
     if (!partner)

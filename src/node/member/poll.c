@@ -65,7 +65,7 @@ static bool is_disk_full(const struct node *n)
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (replica_votes(n->replicas[i]) && replica_disk_full(n, n->replicas[i]))
             return true;
-    return n->waits_for_space; /* A replica that cannot be opened is silent, and that must not pass for a firewall. */
+    return n->waits_for_space; /* Else a replica that cannot open for lack of space would suggest a firewall. */
 }
 
 static void make_report(struct node *n, struct arena *a, struct ctrl_report *to)

@@ -8,8 +8,9 @@
 
 /* OK if the leader may log the request, which has passed kv_may_propose(). Other results: see pipeline_room(). */
 MUST_USE enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_request *q);
-/* Returns space_check()'s error for the caller to send. But if space is on its way, the function hurries it, sends a
- * NO_SPACE that says so, and returns OK. The mount then repeats the change for a while, so no queue holds it. */
+/* Returns space_check()'s error for the caller to send. But if deleted data is about to free space, the function speeds
+ * up its collection, sends a NO_SPACE that says so, and returns OK. The mount then retries the change for a while, so
+ * the node need not queue it. */
 MUST_USE enum rgkv_err space_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
                                     const struct kv_request *q, enum rgkv_err err);
 

@@ -2,8 +2,8 @@
 #include "node/internal.h"
 
 #define ANSWER_WAIT_US 2000000u
-#define LOST_US 2000000u /* The slow reads must add up to this, so that a few late threads make no disk slow. */
-#define REST_US 2000000u /* After a trial that found no difference. A loaded group then has few extra reads. */
+#define LOST_US 2000000u /* A disk is slow once its slow reads add up to this, not after a few delays. */
+#define REST_US 2000000u /* Pause after a trial that found no difference. It limits the extra reads. */
 
 /* An input/output error may pass, so it means damage only once the replica counts as damaged. */
 static enum rgkv_err verdict_of(const struct replica *r, enum rgkv_err err)
@@ -39,7 +39,7 @@ static void begin(struct node *n, struct replica *r, struct read_wait *read, con
 
 static bool runs_for(const struct replica *r, const struct pending *read) { return r->trial.read == read; }
 
-/* The list of locks comes from the leader's memory, too, so no other member can try it. */
+/* KV_LOCK_LIST also reads the leader's memory, so no other member can try it. */
 static bool can_be_tried(const struct node *n, const struct kv_request *q)
 {
     return n->manifest.format >= FORMAT_HEALTH && kv_op_reads(q->op) && !kv_op_does(q->op, KV_DOES_RENEW) &&

@@ -13,7 +13,8 @@ void checker_begin(struct node *n, struct checker *c, const struct ctrl_group *g
     memcpy(c->readings.members, members->ids, sizeof(members->ids));
 }
 
-/* A shard that has moved away may have been checked after its rows were dropped. */
+/* A check is void once one of its shards has moved away, because the members may have read that shard after its rows
+ * were dropped. */
 bool checker_is_current(const struct checker *c, const struct ctrl_view *v)
 {
     struct ctrl_group g = {0};

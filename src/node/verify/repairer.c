@@ -45,7 +45,8 @@ static void begin_audit(struct node *n, struct replica *r)
     }
 }
 
-/* The damages of members that have proved whole go first, so that these members count as witnesses. */
+/* First drops the damages of members that have proved whole, so that these members count as witnesses in the orders
+ * that follow. */
 static void end_audit(struct node *n, struct replica *r, bool complete)
 {
     struct repairer *p = &r->repairer;
@@ -190,7 +191,8 @@ void repairer_tick(struct node *n, struct replica *r)
         advance_audit(n, r);
 }
 
-/* A new leader first applies its predecessor's entries: they may have the damage of a witness. */
+/* A new leader decides nothing until it has applied its predecessor's entries, which may record that a witness is
+ * damaged. */
 void repairer_elected(struct node *n, struct replica *r)
 {
     struct raft_status s;
