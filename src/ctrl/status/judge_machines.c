@@ -1,5 +1,6 @@
 /* Machines that are lost, cut off, slow, behind or cloned, and replicas that take no part. */
 #include "ctrl/status/phrase.h"
+#include "ctrl/plan/plan_addresses.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
@@ -91,9 +92,11 @@ static void judge_new_leader(struct status *s)
 {
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if (!m->report && !m->silent_us) {
+            const struct address_change *change = plan_address_change(s->plan, m->node);
+            const char *addr = change && !strcmp(change->from, m->addr) ? change->to : m->addr;
             struct problem *p =
-                problem_add(&s->problems, PROBLEM_NEW_LEADER, m->addr,
-                            "the controller has just got a new leader, which has not heard of %s yet", m->addr);
+                problem_add(&s->problems, PROBLEM_NEW_LEADER, addr,
+                            "the controller has just got a new leader, which has not heard of %s yet", addr);
             buf_printf(&p->advice, "Ask again in a few seconds.");
             return;
         }

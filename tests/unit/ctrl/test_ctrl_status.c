@@ -564,6 +564,18 @@ static void a_new_leader_of_the_controller_does_not_guess(void **state)
     assert_stays(c, 2, "sound: ");
 }
 
+static void a_new_leader_of_the_controller_names_the_address_that_a_machine_has_announced(void **state)
+{
+    struct cluster *c = *state;
+    struct plan_addresses changes = {0};
+    ctrl_plan_free(c->plan);
+    c->plan = ctrl_plan_new(c->now_us);
+    ctrl_plan_borrow_addresses(c->plan, &changes);
+    plan_addresses_add(&changes, FIRST_NODE + 1, "b:7401", "d:7401", c->now_us);
+    c->machines[1].silent = true;
+    assert_stays(c, 2, "degraded: the controller has just got a new leader, which has not heard of d:7401 yet");
+}
+
 static void writes_are_refused_when_a_majority_of_the_disks_is_full(void **state)
 {
     struct cluster *c = *state;
@@ -644,6 +656,7 @@ int main(void)
         ON_SOUND(a_member_that_returns_lags_at_once),
         ON_SOUND(an_election_is_no_outage_unless_it_lasts),
         ON_SOUND(a_new_leader_of_the_controller_does_not_guess),
+        ON_SOUND(a_new_leader_of_the_controller_names_the_address_that_a_machine_has_announced),
         ON_SOUND(writes_are_refused_when_a_majority_of_the_disks_is_full),
         cmocka_unit_test(without_a_controller_the_state_is_down),
         ON_EMPTY(a_problem_of_a_newer_release_keeps_its_state_and_texts),
