@@ -157,7 +157,7 @@ full_begin() {
     fallocate -l $(($(df -k --output=avail "$work/store" | tail -n 1) - 4096))K "$work/store/filler"
     ! cat /dev/zero 2>/dev/null >>"$work/store/filler"
 }
-full_is_met() { grep -q "disk is full\|No space" "$work/node$sick.log"; }
+full_is_met() { grep "^${node_addr[$sick]} .* disk_free=0 " "$work/a/.ctrl/nodes"; }
 full_end() { rm "$work/store/filler"; }
 
 damage_is_met() { grep -qi "damaged\|checksum" "$work/node$sick.log"; }
