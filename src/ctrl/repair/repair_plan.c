@@ -134,6 +134,13 @@ bool repair_may_retire(const struct fleet *f, const struct copy_damage *d)
     return repair_is_majority(&g, up) && 2 * up > plan_strength(&leader).voters;
 }
 
+/* After `rgkvd --lost` the view still lists the lost members as voters, although they never come back. */
+static bool is_only_voter(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    return leader.replica && leader.replica->member == d->member && plan_strength(&leader).voters == 1;
+}
+
 enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
@@ -144,7 +151,7 @@ enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *
         return REPAIR_CLOSED;
     if (m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g.members, g.n, m->id) || has_retired(f, &g, d))
         return REPAIR_REPLACES;
-    if (!repair_is_possible(damages_of(f), &g))
+    if (!repair_is_possible(damages_of(f), &g) || (!may_pass && is_only_voter(f, &g, d)))
         return REPAIR_IMPOSSIBLE;
     if (!may_pass && d->state == DAMAGE_NOTED && !f->stored->policy.heal_s)
         return REPAIR_NEEDS_REQUEST;

@@ -21,6 +21,7 @@ struct fixture {
     struct ctrl_plan *plan;
     uint64_t now_us;
     uint64_t silent, without_room; /* Members, or 0. */
+    bool c_is_alone;               /* The others are lost, and have left the raft configuration. */
     struct buf text;
 };
 
@@ -38,7 +39,7 @@ static void report(struct fixture *f)
         struct ctrl_report_replica r = {GID, ctrl_view_group(view(f), GID)->incarnation, member, member == C,
                                         .term = 1};
         struct ctrl_report_metric must_go = {1, CTRL_METRIC_COPY_MUST_GO, .value = member == f->without_room};
-        for (uint64_t id = A; r.leader && id <= C; id++)
+        for (uint64_t id = f->c_is_alone ? C : A; r.leader && id <= C; id++)
             r.members[r.n_members++] = (struct ctrl_report_member){id, true, id != f->silent};
         struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 1, &must_go};
         snprintf(all.addr, sizeof(all.addr), "%c:1", (int)('a' + member - A));
@@ -317,6 +318,17 @@ static void a_shard_that_has_moved_is_checked_again(void **state)
     repair_audit_release(&a);
 }
 
+static void the_repair_of_a_lone_survivor_awaits_no_lost_member(void **state)
+{
+    struct fixture *f = *state;
+    heal(f);
+    assert_int_equal(note(f, GID, C, DAMAGE_CORRUPT, NOW_S), RGKV_OK);
+    assert_int_equal(stage(f, C), REPAIR_AWAITS_OTHERS);
+    f->c_is_alone = true;
+    report(f);
+    assert_int_equal(stage(f, C), REPAIR_IMPOSSIBLE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -330,6 +342,7 @@ int main(void)
         TEST(incidents_count_once_and_for_30_days),
         TEST(witnesses_are_equal_in_every_shard),
         TEST(a_shard_that_has_moved_is_checked_again),
+        TEST(the_repair_of_a_lone_survivor_awaits_no_lost_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
