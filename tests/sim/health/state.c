@@ -5,7 +5,9 @@
 #include "tests/sim/health/model.h"
 
 #define SAMPLE_US 500000u
-#define RETRY_US 3000000u /* After an outage the state may be sound before a waiting call is sent again. */
+/* After an outage the state may be sound before a waiting call is sent again. A client repeats a lost request after 5 s
+ * at most (patience_us() in client/retry.c), and then has to find the leader. */
+#define RETRY_US 6000000u
 
 struct sim_health *health_new(void)
 {
