@@ -70,7 +70,11 @@ void shortage_receive(struct node *n, struct replica *r, const struct msg_room *
     if (!is_fresh(n, r))
         s->since_us = s->stuck_since_us = 0;
     s->heard_us = n->now_us;
-    track(n, &s->since_us, r->rebuild.phase == REBUILD_NONE && shortage_on(member_disks_report(n, r)));
+    bool is_short = r->rebuild.phase == REBUILD_NONE && shortage_on(member_disks_report(n, r));
+    if (is_short && !s->since_us)
+        node_event(n, "group %lu: the disk is full: member %lu has no room for new entries", r->desc.gid,
+                   r->desc.member);
+    track(n, &s->since_us, is_short);
     track(n, &s->stuck_since_us, r->pipeline.disk_full || r->rebuild.room.refuses);
     if (r->kv)
         s->data_bytes = transfer_table_bytes(r);

@@ -55,9 +55,9 @@ before=$(no_space)
 # The node writes meanwhile, so the free space is not known beforehand.
 check_errno ENOSPC "the filler takes the rest" dd if=/dev/zero of="$work/node3/filler" bs=1M
 for i in $(seq 17 60); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
-# Its log as a rule; on a busy machine it may have been so far behind that it was sent a snapshot.
+# The member lacks room for a commit or a snapshot, or its leader withholds entries (P95).
 finds_no_space() { [ "$(no_space)" -gt "$before" ]; }
-check "its commit waits" wait_until 30 finds_no_space
+check "it says that it has no room" wait_until 30 finds_no_space
 check "it is taken out a third time" bash -c "echo remove $(member_3) >'$members'"
 check "its files go, and it gives space" wait_until 30 no_files
 check "in the same process, too" kill -0 "$pid"
