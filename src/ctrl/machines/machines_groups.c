@@ -141,6 +141,15 @@ static struct ctrl_command next_departure(const struct survey *s)
     return best;
 }
 
+static bool silent_voter_can_depart(const struct survey *s)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, s->g->members, s->g->n)
+        if (m->state == CTRL_MEMBER_IN && fleet_departs(s->f, m->node) && !plan_member_commits(&s->leader, m->id) &&
+            depart(s, m).op)
+            return true;
+    return false;
+}
+
 /* A successor on its predecessor's machine gets no vote while the group needs the predecessor for a majority. That
  * replacement gives way to the departure of a silent voter, and begins again afterwards. */
 static struct ctrl_command give_way(const struct survey *s, const struct ctrl_member *m)
@@ -149,8 +158,7 @@ static struct ctrl_command give_way(const struct survey *s, const struct ctrl_me
     if (!old || !fleet_departs(s->f, old->node) || !fleet_member_votes(&s->leader, old->id) ||
         fleet_majority_remains(&s->leader, old->id))
         return no_step;
-    uint64_t next = next_departure(s).member;
-    return next && !plan_member_commits(&s->leader, next) ? step(s, MACHINES_DROP_MEMBER, m->id, 0) : no_step;
+    return silent_voter_can_depart(s) ? step(s, MACHINES_DROP_MEMBER, m->id, 0) : no_step;
 }
 
 /* ---- the size ---- */
