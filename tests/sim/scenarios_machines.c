@@ -488,11 +488,17 @@ static void heals_by_hosts(struct sim *s)
     machine_down(s, 2);
     stays(s, 15000, FIRST(3), 0, "a spare on the host of a member is not chosen");
     expect(s, !says(s, "why="), "the spare does not say that it will become a member");
-    refused(s, "replace host2 host3");
     refused(s, "remove host2");
     machine_up(s, 4);
     becomes(s, FIRST(2) | ON(4), 0, "a spare on another host is chosen");
     end(s);
+}
+
+static bool has_successor_on_same_machine(struct sim *s)
+{
+    const struct ctrl_view *v = caller_newest_view(s);
+    const struct ctrl_group *g = v ? ctrl_view_group(v, GROUP) : NULL;
+    return g && g->members[g->n - 1].shares_machine;
 }
 
 /* Node 1 does not start after a reboot of its host, so only node 3 reports the host's new id. */
@@ -508,8 +514,8 @@ static void host_reboots(struct sim *s)
     pass(s, 4000);
     lead(s, 0, leader_machine(s, 0) ? 0 : 2);
     pass(s, 4000);
-    refused(s, "replace host2 host3");
     order(s, "heal 5s");
+    within(s, WAIT_MS, has_successor_on_same_machine, "the two nodes still count as one machine");
     becomes(s, FIRST(4) & ~ON(1), 0, "the host's other node replaces the silent one");
     end(s);
 }

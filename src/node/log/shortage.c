@@ -72,7 +72,7 @@ void shortage_receive(struct node *n, struct replica *r, const struct msg_room *
     s->heard_us = n->now_us;
     bool is_short = r->rebuild.phase == REBUILD_NONE && shortage_on(member_disks_report(n, r));
     if (is_short && !s->since_us)
-        node_event(n, "group %lu: the disk is full: member %lu has no room for new entries", r->desc.gid,
+        node_event(n, "group %lu: member %lu has no room for new entries: its disk is full", r->desc.gid,
                    r->desc.member);
     track(n, &s->since_us, is_short);
     track(n, &s->stuck_since_us, r->pipeline.disk_full || r->rebuild.room.refuses);

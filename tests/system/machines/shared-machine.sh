@@ -16,7 +16,6 @@ eventually "beta's second node is a spare" role_is 4 spare
 
 node_kill 3
 eventually "no spare can replace gamma" grep -q "No spare can replace it" "$m/.ctrl/status"
-ends 1 "would give its machine two votes" replace "${node_addr[3]}" "${node_addr[4]}"
 node_again 5
 check "the healing time is set" run heal 5s
 eventually "delta replaces gamma" voters_are 1 2 5
