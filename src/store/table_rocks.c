@@ -215,10 +215,8 @@ enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct tab
 static enum rgkv_err write_batch(struct table_rocks *t, const struct table_change *changes, size_t n)
 {
     enum rgkv_err err;
-    if (!table_rocks_levels_admit(t))
-        return RGKV_PENDING;
     /* A refused batch comes again every few milliseconds, so it is not copied before RocksDB would take it. */
-    bool stopped = table_rocks_property(t, "rocksdb.is-write-stopped");
+    bool stopped = !table_rocks_levels_admit(t) || table_rocks_property(t, "rocksdb.is-write-stopped");
     if (!stopped && table_rocks_write_files(t, changes, n, &err))
         return err;
     err = stopped ? RGKV_PENDING : table_rocks_write_buffered(t, changes, n);
