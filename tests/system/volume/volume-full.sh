@@ -17,15 +17,18 @@ neighbours=$(seq 9)
 
 # leave MIB: another program takes the rest of both small disks.
 leave() {
-    local i file
+    local i file kib
     for i in 2 3; do
         file=$(mktemp -p "$work/node$i" filler.XXX)
-        fallocate -l $(($(df --output=avail -k "$file" | tail -n 1) - $1 * 1024))K "$file" || die "no filler"
+        kib=$(($(df --output=avail -k "$file" | tail -n 1) - $1 * 1024))
+        [ "$kib" -le 0 ] || fallocate -l "${kib}K" "$file" || die "no filler"
     done
 }
 overwrite() { dd if=/dev/urandom of="$1" bs=4k count=1 conv=notrunc,fsync status=none; }
 append() { dd if=/dev/urandom of="$1" bs=4k count=1 oflag=append conv=notrunc,fsync status=none; }
 lacks_space() { "$@" 2>&1 | grep -q 'No space left'; }
+# lacks_space_at MIB COMMAND…: the other program also takes what the nodes' logs and compactions give back.
+lacks_space_at() { leave "$1" && lacks_space "${@:2}"; }
 store_mapped() { python3 -c 'import mmap, os, sys; mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 3)[:] = b"new"' "$1"; }
 
 for i in 0 $neighbours; do
@@ -53,14 +56,12 @@ for i in $neighbours; do
 done
 
 rm "$work"/node?/filler.*
-leave 50
-check "growth is refused first" wait_until 20 lacks_space append "$v/old"
+check "growth is refused first" wait_until 20 lacks_space_at 50 append "$v/old"
 check "an overwrite goes on" overwrite "$v/old"
 check "so does a write into a reserved range" overwrite "$v/range"
 check "and a small file" append "$v/pid"
 
-leave 20
-check "overwrites end before the room for write-back" wait_until 20 lacks_space overwrite "$v/old"
+check "overwrites end before the room for write-back" wait_until 20 lacks_space_at 20 overwrite "$v/old"
 store_mapped "$v/old"
 check "which is stored" timeout 50 sync "$v/old"
 check_same "for all to see" "$(head -c 3 "$m/v0/old")" new
