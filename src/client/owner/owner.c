@@ -61,13 +61,14 @@ static struct owned_shard *shard_of(struct owner *o, uint32_t shard)
 void owner_arm(struct owner *o) { o->armed = true; }
 bool owner_is_armed(const struct owner *o) { return o->armed; }
 
-/* The request opened the session at the latest. An older bound stays, because it reveals the loss of older files. */
+/* The request opened the session at the latest. The lowest bound stays, because it reveals the loss of the oldest
+ * file. Replies may come in any order. */
 void owner_note_file(struct owner *o, uint32_t shard, uint64_t version)
 {
     struct owned_shard *s = shard_of(o, shard);
     if (!s)
         return;
-    s->token_max = s->has_files ? s->token_max : version;
+    s->token_max = s->has_files ? MIN(s->token_max, version) : version;
     s->has_files = true;
     s->last_id = o->last_id;
 }
