@@ -56,11 +56,28 @@ static void check_refusal(const struct write *w)
                  (unsigned long long)w->serial, w->mount->index, rgkv_err_name(w->refusal));
 }
 
+/* A change of one name of a file concerns the directories of all its names. */
+static unsigned dirs_of_links(const struct sim_locks *l, struct name name)
+{
+    const struct file *f = l->names[name.dir][name.number];
+    unsigned dirs = 0;
+    for (unsigned dir = 0; f && dir < DIRS; dir++)
+        for (unsigned number = 0; number < FILE_NAMES; number++)
+            dirs |= (unsigned)(l->names[dir][number] == f) << dir;
+    return dirs;
+}
+
 static unsigned dirs_of(const struct write *w)
 {
+    const struct sim_locks *l = w->mount->sim->locks;
     const struct change *c = &w->change;
     bool has_source = c->kind == WRITE_PUBLISH || c->kind == WRITE_RENAME || c->kind == WRITE_LINK;
-    return 1u << c->to.dir | (has_source ? 1u << c->from.dir : 0) | (c->kind == WRITE_SLOT ? 1u << w->file->dir : 0);
+    unsigned dirs = 1u << c->to.dir | (has_source ? 1u << c->from.dir : 0);
+    if (c->kind == WRITE_RENAME || c->kind == WRITE_LINK)
+        dirs |= dirs_of_links(l, c->from);
+    if (c->kind == WRITE_RENAME || c->kind == WRITE_REMOVE)
+        dirs |= dirs_of_links(l, c->to);
+    return dirs | (c->kind == WRITE_SLOT ? 1u << w->file->dir : 0);
 }
 
 void writes_ended(struct write *w, enum rgkv_err err)
