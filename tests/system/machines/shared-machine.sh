@@ -25,6 +25,7 @@ eventually "that node votes" voters_are 1 4 5
 eventually "one machine may fail" lists "^may_fail 1"
 
 reinstall 2
+eventually "beta's first node is a spare now" role_is 2 spare
 echo "add ${node_addr[2]}" >"$m/.ctrl/groups/101/members" || fail "a second member on beta is refused"
 eventually "both nodes of beta vote" members_are 101 1 2 4 5
 eventually "the status says so" grep -q "group 101 has two votes on one machine" "$m/.ctrl/status"
