@@ -101,6 +101,8 @@ void leadership_tick(struct node *n, struct replica *r)
     struct leadership *l = &r->leadership;
     bool full = replica_is_leader(r) && replica_disk_full(n, r);
     l->full_since_us = !full ? 0 : l->full_since_us ? l->full_since_us : n->now_us;
+    if (members_report_space(n)) /* The long gap of an older format ends with the upgrade. */
+        l->next_us = MIN(l->next_us, n->now_us + FAILED_GAP_US);
     if (!replica_is_leader(r) || n->now_us < l->next_us)
         return;
     if (full && !members_report_space(n)) {
