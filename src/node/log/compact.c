@@ -59,9 +59,18 @@ static bool flush_would_free(const struct replica *r, const struct raft_status *
     return s->first_index <= r->compact.flush_index && needed_after(r, s, r->compact.flush_index) == r->compact.flush_index;
 }
 
+/* A leader counts its log against the room of the majority (member_disks.c). So its log also gets shorter as a smaller
+ * disk fills up, or accepted changes would wait for a flush that never comes. */
+static uint64_t flush_bound(const struct node *n, const struct replica *r, const struct raft_status *s)
+{
+    if (s->role != RAFT_LEADER || s->log_bytes <= LOGS_ON_FULL_DISK_BYTES)
+        return log_bound(n);
+    return MIN(log_bound(n), MAX(member_disks_room(n, r, MARK_LOW_WATER) / 2, LOGS_ON_FULL_DISK_BYTES));
+}
+
 static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
-    uint64_t bound = log_bound(n);
+    uint64_t bound = flush_bound(n, r, s);
     if (s->log_bytes <= bound || n->now_us < r->compact.flush_not_before_us)
         return false;
     if (node_long_jobs(n) && s->log_bytes < n->logs_bytes / n->n_replicas)

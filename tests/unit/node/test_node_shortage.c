@@ -87,6 +87,23 @@ static void beside_a_dead_machine_the_smaller_disk_decides(void **state)
     assert_true(member_disks_room(node.n, replica(), MARK_LOW_WATER) > 400 * MIB);
 }
 
+static void a_leader_flushes_its_log_when_the_smaller_disk_fills(void **state)
+{
+    node.n->options.snapshot_bytes = 64 * MIB;
+    if (node.asked[NODE_FLUSH])
+        step(&node, (struct node_input){.kind = NODE_FLUSHED, .replica = 1});
+    unsigned flushes = node.asked[NODE_FLUSH];
+    lead_after(&node, TERM - 1);
+    beat(3000000, AMPLE_BYTES, false);
+    static const uint8_t zeros[MIB]; /* These entries are never committed. */
+    for (uint64_t bytes = 0; bytes <= LOGS_ON_FULL_DISK_BYTES; bytes += MIB)
+        assert_int_equal(replica_propose(node.n, replica(), blob_new(bytes_of(zeros, MIB)), 0, 0), RGKV_OK);
+    beat(1000000, AMPLE_BYTES, false);
+    assert_int_equal(node.asked[NODE_FLUSH], flushes);
+    beat(1000000, DISK_LOW_WATER_BYTES + MIB, false);
+    assert_int_equal(node.asked[NODE_FLUSH], flushes + 1);
+}
+
 static void a_new_leader_neither_refuses_nor_admits_growth_before_it_has_heard_the_third(void **state)
 {
     lead_after(&node, TERM - 1);
@@ -208,6 +225,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(beside_a_dead_machine_the_smaller_disk_decides),
+        TEST(a_leader_flushes_its_log_when_the_smaller_disk_fills),
         TEST(a_new_leader_neither_refuses_nor_admits_growth_before_it_has_heard_the_third),
         TEST(a_member_without_room_gets_entries_only_while_it_is_needed),
         TEST(a_member_that_has_room_again_gets_entries),
