@@ -23,6 +23,7 @@ done
 # start I OPTION…
 start() {
     [ -z "${node_pid[$1]:-}" ] || node_kill "$1"
+    : >"$work/node$1.log" # The former log says "ready on", too.
     nsenter --net="/run/netns/n$1" "$rgkvd" --data "$work/node$1" --shards 4 --memory-bytes 64M "${@:2}" \
         >"$work/node$1.log" 2>&1 </dev/null &
     node_pid[$1]=$!
