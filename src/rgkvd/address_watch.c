@@ -21,8 +21,8 @@ static bool find_other_address(const struct address_watch *w, const struct manif
 }
 
 /* This node's extra delay before it returns to an address. When a network switch comes back, all machines regain their
- * addresses at once. The controllers then restart one after the other, so that a majority keeps serving and tells each
- * node where the others are. */
+ * addresses at once. The controllers then restart one after the other, so that a majority stays available to
+ * distribute the new addresses. */
 static unsigned turn_s(const struct manifest *m)
 {
     return TURN_S * addr_index(m->controllers, m->n_controllers, m->addr);

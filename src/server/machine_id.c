@@ -1,5 +1,5 @@
-/* Clones of a machine share the host name and /etc/machine-id, so only the kernel's boot id tells them apart. The host
- * name tells containers apart, which share the boot id. */
+/* Clones of a machine share the host name and /etc/machine-id, but differ in the kernel's boot id. Containers share
+ * the boot id, but differ in the host name. So the id of a machine combines the boot id and the host name. */
 #include "server/machine_id.h"
 
 #include <fcntl.h>

@@ -29,7 +29,7 @@ struct copy_damage {
     uint64_t wall_s;   /* When the cause was noted, in seconds since 1970. */
     uint64_t run;      /* The newest run of verification at that time. */
     uint64_t incident; /* DAMAGE_CORRUPT: the member whose damage began the incident. Else 0. */
-    bool spare_called; /* The machine was told to leave after this damage. */
+    bool spare_called; /* This damage has started the replacement of the machine. */
     /* DAMAGE_ORDERED: */
     uint64_t ordered_us; /* Logged time. */
     struct member_set witnesses;
