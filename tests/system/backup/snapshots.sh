@@ -109,7 +109,8 @@ is_stored() {
 check "the file reaches the table" wait_until 60 is_stored
 touch "$work/b/ephemeral" && setfattr -n user.rgkv.owner -v mount "$work/b/ephemeral"
 for i in 1 2 3; do mount -o remount,size=100m "$work/node$i"; done
-check "the disks are full" wait_until 20 status_says "refuses writes"
+# Each node measures its disk once a second, so the status may know of two full disks before the leader does.
+check "the disks are full" wait_until 20 status_says "refuses writes.* full on 3 of its 3 machines"
 check_errno ENOSPC "a new snapshot is refused" mkdir "$snapshots/more"
 check "with the cause" error_says "nearly full"
 check "status says how much snapshots hold" status_says "napshots hold 40(\.[0-9])? MiB"
