@@ -48,7 +48,7 @@ static enum rgkv_err error_of(const char *text)
         return RGKV_NO_SPACE;
     if (text_starts(text, "Result incomplete"))
         return RGKV_PENDING;
-    if (text_starts(text, "Corruption"))
+    if (text_starts(text, TABLE_ROCKS_CORRUPTION))
         return RGKV_DAMAGED;
     if (text_starts(text, "IO error: While lock file") || text_starts(text, "IO error: lock "))
         return RGKV_CONFLICT;
@@ -188,7 +188,7 @@ static void flush_deletions(struct table_rocks *t)
     rocksdb_flushoptions_set_wait(o, 0);
     rocksdb_flush(t->db, o, &text);
     rocksdb_flushoptions_destroy(o);
-    table_rocks_note(t, table_rocks_failed(text, NULL));
+    table_rocks_change_failed(t, text);
 }
 
 enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct table_change *changes, size_t n)
@@ -200,7 +200,7 @@ enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct tab
             batch_add(t->batch, &changes[i]);
     rocksdb_write(t->db, t->write, t->batch, &text);
     if (text)
-        return table_rocks_failed(text, NULL);
+        return table_rocks_change_failed(t, text);
     for (size_t i = 0; i < n; i++) {
         if (is_empty_range(&changes[i]))
             continue;
@@ -217,7 +217,8 @@ static enum rgkv_err write_batch(struct table_rocks *t, const struct table_chang
     enum rgkv_err err;
     /* A refused batch comes again every few milliseconds, so it is not copied before RocksDB would take it. */
     bool stopped = !table_rocks_levels_admit(t) || table_rocks_property(t, "rocksdb.is-write-stopped");
-    if (!stopped && table_rocks_write_files(t, changes, n, &err))
+    /* An ingestion reads the files that it overlaps, and one of them may be the damaged one. */
+    if (!stopped && !t->damaged && table_rocks_write_files(t, changes, n, &err))
         return err;
     err = stopped ? RGKV_PENDING : table_rocks_write_buffered(t, changes, n);
     if (err == RGKV_PENDING) { /* The flush or compaction that it waits for may have failed. */
@@ -263,7 +264,7 @@ static enum rgkv_err rocks_write(struct table *table, const struct table_change 
 static void rocks_free(struct table *table)
 {
     struct table_rocks *t = table_rocks_of(table);
-    if (t->db && t->full)
+    if (t->db && t->stopped)
         (void)!table_rocks_recover(t); /* Only a working database flushes when it is closed. */
     if (t->db)
         table_rocks_shared_remove(t);
@@ -368,13 +369,15 @@ struct long_job {
     uint64_t reopens, written; /* The table's, when the job began. */
 };
 
-/* After OK the database stays open until job_end. */
-static enum rgkv_err job_begin(struct table_rocks *t, struct long_job *ret_j)
+/* After OK the database stays open until job_end. `compacts`: the job serves only a compaction. */
+static enum rgkv_err job_begin(struct table_rocks *t, bool compacts, struct long_job *ret_j)
 {
     pthread_mutex_lock(&t->writing);
     enum rgkv_err err = t->db ? table_rocks_check(t) : RGKV_IO;
-    if (err == RGKV_NO_SPACE)
+    if (t->stopped)
         err = table_rocks_recover(t);
+    if (!err && compacts && t->damaged)
+        err = RGKV_DAMAGED;
     *ret_j = (struct long_job){.reopens = t->reopens, .written = t->unflushed.written};
     if (!err) {
         table_rocks_levels_follow(t);
@@ -387,12 +390,13 @@ static enum rgkv_err job_begin(struct table_rocks *t, struct long_job *ret_j)
 /* Takes RocksDB's `text`. Returns OK only if the first `durable` changes are in files. */
 static enum rgkv_err job_end(struct table_rocks *t, const struct long_job *j, char *text, uint64_t durable)
 {
-    enum rgkv_err err = table_rocks_failed(text, NULL);
+    enum rgkv_err err;
     pthread_rwlock_unlock(&t->in_use);
     pthread_mutex_lock(&t->writing);
-    if (t->reopens != j->reopens || t->full) {
-        err = RGKV_NO_SPACE;
-    } else if (!table_rocks_note(t, err)) {
+    if (t->reopens != j->reopens || t->stopped) {
+        rocksdb_free(text);
+        err = t->damaged && t->stopped != RGKV_NO_SPACE ? RGKV_PENDING : RGKV_NO_SPACE;
+    } else if (!(err = table_rocks_change_failed(t, text))) {
         err = table_rocks_check(t);
         table_rocks_unflushed_prune(t);
         if (t->unflushed.durable < durable) /* A buffer that filled up during the first count was counted twice. */
@@ -404,12 +408,11 @@ static enum rgkv_err job_end(struct table_rocks *t, const struct long_job *j, ch
     return err;
 }
 
-enum rgkv_err table_rocks_flush(struct table *table)
+static enum rgkv_err flush(struct table_rocks *t, bool compacts)
 {
-    struct table_rocks *t = table_rocks_of(table);
     struct long_job j;
     char *text = NULL;
-    enum rgkv_err err = job_begin(t, &j);
+    enum rgkv_err err = job_begin(t, compacts, &j);
     if (err)
         return err;
     rocksdb_flushoptions_t *o = rocksdb_flushoptions_create();
@@ -419,19 +422,26 @@ enum rgkv_err table_rocks_flush(struct table *table)
     return job_end(t, &j, text, j.written);
 }
 
+enum rgkv_err table_rocks_flush(struct table *table)
+{
+    enum rgkv_err err = flush(table_rocks_of(table), false);
+    return err == RGKV_PENDING ? flush(table_rocks_of(table), false) : err; /* A compaction has just met damage. */
+}
+
 /* Files wholly inside the range are not simply deleted: one of them may hold what hides older rows in a file that stays. */
 enum rgkv_err table_rocks_rewrite(struct table_rocks *t, struct bytes from, struct bytes to)
 {
     struct long_job j;
-    enum rgkv_err err = job_begin(t, &j);
+    enum rgkv_err err = job_begin(t, true, &j);
     if (err)
         return err;
     table_rocks_compact(t, from, to);
-    return job_end(t, &j, NULL, 0);
+    err = job_end(t, &j, NULL, 0);
+    return err == RGKV_PENDING ? RGKV_DAMAGED : err;
 }
 
 enum rgkv_err table_rocks_trim(struct table *table, struct bytes from, struct bytes to)
 {
-    enum rgkv_err err = table_rocks_flush(table);
-    return err ? err : table_rocks_rewrite(table_rocks_of(table), from, to);
+    enum rgkv_err err = flush(table_rocks_of(table), true);
+    return err && err != RGKV_PENDING ? err : table_rocks_rewrite(table_rocks_of(table), from, to);
 }

@@ -5,7 +5,11 @@
  * Reads, snapshots, iterators and flushes may run on any threads; table_write on one at a time. A full disk makes writes
  * and flushes fail with NO_SPACE, without waiting, and reads go on. The first write or flush that finds space opens the
  * database again: no row is lost, readers wait meanwhile, and older snapshots fail with IO from then on. If the space is gone again
- * before the database is open, and stays so for 15 seconds, every call fails with IO. Freeing keeps everything that was written, if the disk lets it. */
+ * before the database is open, and stays so for 15 seconds, every call fails with IO. Freeing keeps everything that was written, if the disk lets it.
+ *
+ * A compaction or write that meets a wrong checksum has the database opened again, too. take_read_error() reports the
+ * damage, and one write may fail with PENDING. Writes and flushes then work without compactions, and trims fail with
+ * DAMAGED. */
 #ifndef RGKV_STORE_TABLE_ROCKS_H
 #define RGKV_STORE_TABLE_ROCKS_H
 

@@ -185,7 +185,7 @@ static enum rgkv_err take_files(struct table_rocks *t, const char *const *paths,
     if (!text)
         table_rocks_file_remove(t, INGESTING);
     table_rocks_unflushed_prune(t); /* A deleted range that is older than these files must not be replayed over them. */
-    return table_rocks_failed(text, NULL);
+    return table_rocks_change_failed(t, text);
 }
 
 bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n,

@@ -8,6 +8,7 @@
 #include <rocksdb/c.h>
 
 #define BACKGROUND_JOBS 2
+#define TABLE_ROCKS_CORRUPTION "Corruption" /* The first word of an error's text. */
 #define FIRST_FILES_WAITING 40 /* on level 0, to be compacted: then no write is taken */
 #define TABLE_ROCKS_FROM_CACHE 1 /* ReadTier::kBlockCacheTier of rocksdb/options.h; the C API has no name for it */
 
@@ -53,8 +54,9 @@ struct table_rocks {
     pthread_rwlock_t in_use;     /* Shared by readers. A thread may take it repeatedly, so a waiting writer must not have priority. */
     pthread_mutex_t snapshots_lock;
     struct table_snapshot *snapshots;
-    pthread_mutex_t writing;     /* Protects `full`, `reopens`, `unflushed`, `levels`, `batch` and `deletion_parts`. */
-    bool full;                   /* The database has met a full disk and must be opened again. */
+    pthread_mutex_t writing;     /* Protects the next five fields, `batch` and `deletion_parts`. */
+    enum rgkv_err stopped;       /* Not OK: the database must be opened again, and writes return this error till then. */
+    bool damaged;                /* A write, flush or compaction has met a wrong checksum, so compactions are off. */
     uint64_t reopens;
     struct unflushed unflushed;
     struct table_rocks_levels levels;
@@ -110,9 +112,13 @@ void table_rocks_replay_release(struct replay *r);
 
 /* Sets t->db. `settings` changes t->options, in RocksDB's syntax; `why` may be NULL. */
 MUST_USE enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *settings, struct buf *why);
-enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err); /* Returns err. NO_SPACE makes the table full. */
+/* As table_rocks_failed(), for a call that changes the database. NO_SPACE stops the table. So does the first DAMAGED,
+ * which is returned as PENDING, because the call can succeed after table_rocks_recover(). */
+enum rgkv_err table_rocks_change_failed(struct table_rocks *t, char *text);
+enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err); /* Returns err. NO_SPACE stops the table. */
 MUST_USE enum rgkv_err table_rocks_check(struct table_rocks *t);          /* Also finds errors of background threads. */
-MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);        /* Opens a full table again; NO_SPACE: not yet. */
+/* Opens a stopped table again. NO_SPACE, PENDING: not yet. */
+MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);
 
 /* ---- table_rocks_levels.c ---- */
 
@@ -141,6 +147,7 @@ struct bytes table_rocks_iter_key(const struct table_iter *i);
 struct bytes table_rocks_iter_value(const struct table_iter *i);
 enum rgkv_err table_rocks_iter_error(const struct table_iter *i);
 void table_rocks_iter_free(struct table_iter *i);
+enum rgkv_err table_rocks_read_failed(struct table_rocks *t, char *text); /* As table_rocks_failed(), and keeps the error. */
 enum rgkv_err table_rocks_take_read_error(struct table *t, struct buf *why);
 
 /* ---- table_rocks_compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */

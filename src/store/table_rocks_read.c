@@ -42,8 +42,7 @@ static enum rgkv_err keep_error(struct table_rocks *t, const struct table_rocks_
     return e->err;
 }
 
-/* As table_rocks_failed(), with keep_error(). */
-static enum rgkv_err read_failed(struct table_rocks *t, char *text)
+enum rgkv_err table_rocks_read_failed(struct table_rocks *t, char *text)
 {
     if (!text)
         return RGKV_OK;
@@ -137,7 +136,7 @@ static enum rgkv_err get_pinned(struct table_rocks *t, const rocksdb_readoptions
     table_rocks_count_nothing();
     rocksdb_pinnableslice_t *slice = rocksdb_get_pinned(t->db, read, (const char *)key.data, key.len, &text);
     if (text)
-        return read_failed(t, text);
+        return table_rocks_read_failed(t, text);
     if (!slice)
         return RGKV_NOT_FOUND;
     size_t len;
@@ -320,7 +319,7 @@ enum rgkv_err table_rocks_iter_error(const struct table_iter *i)
     pthread_rwlock_unlock(&i->table->in_use);
     if (ended)
         return RGKV_IO;
-    return text || !i->witness.error.err ? read_failed(i->table, text) : keep_error(i->table, &i->witness.error);
+    return text || !i->witness.error.err ? table_rocks_read_failed(i->table, text) : keep_error(i->table, &i->witness.error);
 }
 
 void table_rocks_iter_free(struct table_iter *i)

@@ -1,15 +1,18 @@
-/* A database that has met a full disk is closed and opened again.
+/* A database that has met a full disk or a damaged file is closed and opened again.
  *
  * RocksDB's own recovery is not reliable. After EDQUOT it has none. After ENOSPC, releases before 8.11 keep an internal
  * "stopped" flag: a flush then returns OK without waiting, and an ingestion aborts the process.
  *
- *     working ──ENOSPC, EDQUOT──▶ full: reads work, writes and flushes fail
+ *     working ──ENOSPC, EDQUOT──▶ stopped: reads work, writes and flushes fail
  *        ▲                          │ the next write or flush finds space
  *        └── write the unflushed ◀──┴── read the unflushed rows, wait for the readers, close, open
  *            rows again
  *
  * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that
- * space is reserved, and an empty database could be opened beside it. */
+ * space is reserved, and an empty database could be opened beside it.
+ *
+ * A compaction that meets a wrong checksum also makes RocksDB refuse all writes. But the member's vote may be needed
+ * until its copy is repaired (P99). So the database is opened again, and runs without compactions from then on. */
 #include "store/table_rocks_internal.h"
 
 #include <stdio.h>
@@ -29,8 +32,19 @@
 
 enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err)
 {
-    t->full |= err == RGKV_NO_SPACE;
+    t->stopped = err == RGKV_NO_SPACE ? err : t->stopped;
     return err;
+}
+
+enum rgkv_err table_rocks_change_failed(struct table_rocks *t, char *text)
+{
+    if (!text || !text_starts(text, TABLE_ROCKS_CORRUPTION))
+        return table_rocks_note(t, table_rocks_failed(text, NULL));
+    enum rgkv_err err = table_rocks_read_failed(t, text);
+    if (!t->damaged && !t->stopped)
+        t->stopped = RGKV_PENDING;
+    t->damaged = true;
+    return t->stopped ? t->stopped : err;
 }
 
 /* RocksDB may recover before any call has returned the error, but its error count stays. An empty write shows whether
@@ -38,15 +52,15 @@ enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err)
 enum rgkv_err table_rocks_check(struct table_rocks *t)
 {
     char *text = NULL;
-    if (!t->full && table_rocks_property(t, "rocksdb.background-errors")) {
+    if (!t->stopped && table_rocks_property(t, "rocksdb.background-errors")) {
         rocksdb_writebatch_clear(t->batch);
         rocksdb_write(t->db, t->write, t->batch, &text);
-        enum rgkv_err err = table_rocks_failed(text, NULL);
-        if (err && err != RGKV_NO_SPACE && err != RGKV_PENDING)
+        enum rgkv_err err = table_rocks_change_failed(t, text);
+        if (t->stopped || (err && err != RGKV_PENDING))
             return err;
-        t->full = true;
+        t->stopped = RGKV_NO_SPACE;
     }
-    return t->full ? RGKV_NO_SPACE : RGKV_OK;
+    return t->stopped;
 }
 
 /* ---- opening ---- */
@@ -176,7 +190,7 @@ static enum rgkv_err open_and_replay(struct table_rocks *t, const struct replay 
         close_database(t);
         return err;
     }
-    t->full = start_compactions(t) != RGKV_OK;
+    t->stopped = !t->damaged && start_compactions(t) ? RGKV_NO_SPACE : RGKV_OK;
     return RGKV_OK;
 }
 
@@ -199,7 +213,7 @@ static enum rgkv_err replace_database(struct table_rocks *t, const struct replay
     if (err)
         return RGKV_IO;
     table_rocks_shared_add(t);
-    return t->full ? RGKV_NO_SPACE : RGKV_OK;
+    return t->stopped;
 }
 
 static enum rgkv_err reopen(struct table_rocks *t)
@@ -213,7 +227,7 @@ static enum rgkv_err reopen(struct table_rocks *t)
         return err;
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += READERS_WAIT_S;
-    err = RGKV_NO_SPACE;
+    err = t->stopped;
     if (pthread_rwlock_timedwrlock(&t->in_use, &until) == 0) {
         err = replace_database(t, &r);
         pthread_rwlock_unlock(&t->in_use);
@@ -226,7 +240,7 @@ enum rgkv_err table_rocks_recover(struct table_rocks *t)
 {
     if (!t->db)
         return RGKV_IO;
-    if (!t->full)
+    if (!t->stopped)
         return RGKV_OK;
     enum rgkv_err err = reserve(t);
     if (!err)

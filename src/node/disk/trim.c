@@ -98,7 +98,7 @@ void trim_tick(struct node *n, struct replica *r)
 void trim_done(struct node *n, struct replica *r, const struct node_input *i)
 {
     r->trim.running = false;
-    if (i->err)
+    if (i->err && i->err != RGKV_DAMAGED) /* The table reports its damage once. */
         node_event(n, "group %llu: disk space could not be given back: %s", (unsigned long long)r->desc.gid, i->why ? i->why : rgkv_err_sentence(i->err));
     if (r->trim.phase == TRIM_GARBAGE && !i->took_more)
         next_round(n, r);

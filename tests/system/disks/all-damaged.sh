@@ -1,8 +1,9 @@
 #!/bin/bash
 # Every copy is damaged (P86). A file that is whole on one machine can be read. A file that is damaged everywhere gives
-# EIO, but only once every voter has said so. No copy is deleted, although healing is on.
+# EIO, but only once every voter has said so. No copy is deleted, although healing is on. Compactions that meet the
+# damage halt no member (P99).
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
-limit 180
+limit 240
 
 node_options=(--snapshot-bytes 2M)
 nodes_start 3
@@ -70,5 +71,19 @@ check "the read waits while a voter is silent" kill -0 "$waiter"
 node_continue "$silent"
 check "and ends when that voter answers" wait_until 60 process_gone "$waiter"
 check "with EIO" grep -q "Input/output error" "$work/waiter.err"
+
+# Each round makes every node flush, and all flushes overlap. So the rounds start compactions of the damaged files.
+rewrite_log() {
+    local round
+    for round in $(seq 50); do
+        head -c 2M /dev/urandom >"$work/a/d/new$round" && echo "$round" >>"$work/a/d/log" || return 1
+    done
+}
+export -f rewrite_log
+check "other files can be written" timeout 100 env work="$work" bash -c rewrite_log
+check_fails "no member halts" grep "halts" "$work"/node?.log
+mount_start b || exit 1
+cp "$work/originals/a-d-only1" "$work/originals/b-d-only1"
+check "a new mount still finds the whole copy" is_whole b/d/only1
 check_same "no copy was deleted" "$(echo "$work"/node?/replicas/101-*)" "$copies"
 done_testing

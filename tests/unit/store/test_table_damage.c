@@ -1,5 +1,5 @@
 /* A scan over a damaged table file gives the right rows, or fails. store/table_rocks_witness.c names the cases in which
- * RocksDB 7.8 by itself goes on without the file. */
+ * RocksDB 7.8 by itself goes on without the file. Writes go on beside the damage. */
 #include "tests/unit/unit.h"
 
 #include <errno.h>
@@ -384,6 +384,96 @@ static void a_scan_does_not_read_a_long_deleted_range(void **state)
     assert_in_range(reads - before, 1, blocks / 2);
 }
 
+/* ---- writes beside damage (P99) ---- */
+
+/* The node repeats a write that is PENDING. */
+static void write_patiently(const struct table_change *changes, size_t n)
+{
+    enum rgkv_err err;
+    while ((err = table_write(t, changes, n)) == RGKV_PENDING)
+        usleep(1000);
+    assert_int_equal(err, RGKV_OK);
+}
+
+static void put_row(unsigned number, uint8_t version)
+{
+    struct row r = row_of(number, versions[number] = version);
+    write_patiently(&(struct table_change){TABLE_PUT, bytes_str(r.key), bytes_of(r.value, VALUE_BYTES)}, 1);
+}
+
+static void expect_damage_report(void)
+{
+    struct buf why = {0};
+    assert_int_equal(t->ops->take_read_error(t, &why), RGKV_DAMAGED);
+    assert_non_null(strstr(buf_string(&why), ".sst"));
+    buf_release(&why);
+}
+
+static void mend_and_expect_all_rows(const struct file *f)
+{
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    flip_bit(f, 100);
+    assert_int_equal(reopen(), RGKV_OK);
+    assert_int_equal(scan_in_each_way(), 0);
+}
+
+static struct file damaged_file_on_level_0(void)
+{
+    struct file f;
+    for (unsigned i = 0; i < ROWS; i++)
+        put_row(i, 1);
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    file_find(0, &f);
+    damage_first_block(0);
+    return f;
+}
+
+static void writes_go_on_after_a_trim_has_met_damage(void **state)
+{
+    struct file f = damaged_file_on_level_0();
+    put_row(0, 2);
+    assert_int_equal(table_rocks_trim(t, bytes_str("k"), bytes_str("l")), RGKV_DAMAGED);
+    expect_damage_report();
+    put_row(1, 2);
+    delete_range(300, 500);
+    assert_int_equal(table_rocks_trim(t, bytes_str("k"), bytes_str("l")), RGKV_DAMAGED);
+    mend_and_expect_all_rows(&f);
+}
+
+/* So many files on level 0 would stop the writes of a table that waits for their compaction. The row that is written
+ * after each flush is only in memory when the compaction fails. */
+static void writes_go_on_after_an_automatic_compaction_has_met_damage(void **state)
+{
+    struct file f = damaged_file_on_level_0();
+    for (uint8_t i = 0; i < 3 * FIRST_FILES_WAITING; i++) {
+        put_row(0, i + 2);
+        put_row(ROWS - 1, i + 2);
+        assert_int_equal(table_rocks_flush(t), RGKV_OK);
+        put_row(i + 1u, 2);
+    }
+    expect_damage_report();
+    mend_and_expect_all_rows(&f);
+}
+
+/* The keys of the batch lie between two rows of the damaged block, which the ingestion of its file has to read. */
+static void a_large_batch_is_written_over_a_damaged_block(void **state)
+{
+    static uint8_t value[1u << 20];
+    struct table_change changes[10];
+    char keys[ARRAY_LEN(changes)][16];
+    struct buf found = {0};
+    damaged_file_on_level_0();
+    for (unsigned i = 0; i < ARRAY_LEN(changes); i++) {
+        snprintf(keys[i], sizeof(keys[i]), "k00001-%u", i);
+        changes[i] = (struct table_change){TABLE_PUT, bytes_str(keys[i]), bytes_of(value, sizeof(value))};
+    }
+    write_patiently(changes, ARRAY_LEN(changes));
+    expect_damage_report();
+    assert_int_equal(table_get(t, NULL, changes[3].key, &found), RGKV_OK);
+    assert_int_equal(found.len, sizeof(value));
+    buf_release(&found);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -399,6 +489,9 @@ int main(void)
         TEST(a_range_is_deleted_although_its_first_live_row_is_unreadable),
         TEST(a_compaction_fails_at_a_damaged_first_block_and_drops_no_row),
         TEST(a_scan_does_not_read_a_long_deleted_range),
+        TEST(writes_go_on_after_a_trim_has_met_damage),
+        TEST(writes_go_on_after_an_automatic_compaction_has_met_damage),
+        TEST(a_large_batch_is_written_over_a_damaged_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
