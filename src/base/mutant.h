@@ -67,6 +67,7 @@
     X(wal_unsynced,          "B8: the log is written but not synced")                                            \
     X(wal_sync_failure,      "B19: a failed sync of the log is no failure")                                      \
     X(wal_torn_taken,        "B16: a torn batch is taken for whole")                                             \
+    X(wal_unsealed,          "P22: damage to the last write of an idle log is cut off like a torn end")          \
     X(wal_middle_cut,        "B17: damage in the middle of the log is cut off like a torn end")                  \
     X(wal_segment_no_vote,   "B14: a new segment of the log does not begin with the vote")                       \
     X(log_read_truncated,    "what was truncated is read from the log's files, and sent")                        \

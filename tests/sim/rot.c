@@ -34,27 +34,33 @@ static uint64_t file_bytes(struct vfs *v, const char *path)
     return bytes;
 }
 
-/* Where the last whole batch begins: what is before it has a whole batch behind it. (There may be pieces of others behind: of those that a full
- * disk refused.) */
-static uint64_t settled_bytes(struct vfs *v, const char *path)
+struct segment_places {
+    /* Where the last whole batch begins: what is before it has a whole batch behind it. (There may be pieces of others
+     * behind: of those that a full disk refused.) */
+    uint64_t settled;
+    uint64_t last_entries; /* Where the last batch with entries begins, or 0. */
+};
+
+static struct segment_places places_in(struct vfs *v, const char *path)
 {
     struct wal_segment_header header;
     struct wal_scan scan;
     struct wal_found found;
     struct buf file = {0};
     struct vfs_file *f;
-    uint64_t seed, settled = MIN(file_bytes(v, path), WAL_SEGMENT_HEADER_BYTES);
+    uint64_t seed;
+    struct segment_places places = {.settled = MIN(file_bytes(v, path), WAL_SEGMENT_HEADER_BYTES)};
     if (v->ops->open(v, path, false, &f))
-        return settled;
+        return places;
     enum rgkv_err err = v->ops->read(f, 0, v->ops->size(f), &file);
     v->ops->close(f);
     if (!err && wal_segment_header_decode(buf_bytes(&file), &header, &seed) == RGKV_OK) {
         wal_scan_init(&scan, buf_bytes(&file), seed, header.first_sequence);
         for (uint64_t at = scan.next.offset; wal_scan_next(&scan, &found) == WAL_BATCH; at = scan.next.offset)
-            settled = at;
+            places = (struct segment_places){at, found.n_records ? at : places.last_entries};
     }
     buf_release(&file);
-    return settled;
+    return places;
 }
 
 static void turn_over(struct sim *s, struct sim_machine *m, const char *dir, struct bytes names)
@@ -66,7 +72,7 @@ static void turn_over(struct sim *s, struct sim_machine *m, const char *dir, str
         return;
     snprintf(r->path, sizeof(r->path), "%s/%s", dir, name);
     bool newest = which + 2 >= n; /* or the one after it was begun only */
-    uint64_t bytes = file_bytes(m->disk, r->path), room = newest ? settled_bytes(m->disk, r->path) : bytes;
+    uint64_t bytes = file_bytes(m->disk, r->path), room = newest ? places_in(m->disk, r->path).settled : bytes;
     if (room == 0)
         return;
     r->offset = prng_below(&s->streams.rot, room);
@@ -102,7 +108,16 @@ void rot_begin(struct sim *s, struct sim_machine *m)
     buf_release(&names);
 }
 
-bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st)
+/* Returns 0 if the segment has no such batch. */
+static uint64_t batch_offset(struct vfs *v, const char *path, enum damaged_batch which)
+{
+    struct segment_places places = places_in(v, path);
+    if (which == BATCH_OF_LAST_ENTRY)
+        return places.last_entries;
+    return places.settled > WAL_SEGMENT_HEADER_BYTES ? WAL_SEGMENT_HEADER_BYTES : 0;
+}
+
+bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st, enum damaged_batch which)
 {
     struct buf names = {0};
     char dir[96], path[128];
@@ -111,8 +126,8 @@ bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st)
     unsigned n = m->disk->ops->list(m->disk, dir, &names) ? 0 : names_count(buf_bytes(&names));
     while (n-- && !flipped) {
         snprintf(path, sizeof(path), "%s/%s", dir, name_at(buf_bytes(&names), n));
-        uint64_t settled = strstr(path, ".wal") ? settled_bytes(m->disk, path) : 0;
-        flipped = settled > WAL_SEGMENT_HEADER_BYTES && vfs_mem_corrupt(m->disk, path, WAL_SEGMENT_HEADER_BYTES + 1, 0);
+        uint64_t offset = strstr(path, ".wal") ? batch_offset(m->disk, path, which) : 0;
+        flipped = offset && vfs_mem_corrupt(m->disk, path, offset + 1, 0);
     }
     buf_release(&names);
     return flipped;

@@ -99,11 +99,11 @@ bool sickness_damage_table(struct sim *s, struct sim_machine *m, uint64_t gid)
     return st != NULL;
 }
 
-bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid)
+bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid, enum damaged_batch which)
 {
     struct sim_stored *st = replica_to_damage(s, m, gid, "a log is damaged");
     if (st && !st->damage.log)
-        st->damage.log = rot_newest_segment(m, st);
+        st->damage.log = rot_newest_segment(m, st, which);
     return st && st->damage.log;
 }
 

@@ -31,8 +31,9 @@ void sickness_fill(struct sim *s, struct sim_machine *m);        /* Others take 
 /* Reading a row whose key contains `text` gives DAMAGED, whether the row exists or not. "": all rows. */
 bool sickness_damage_rows(struct sim *s, struct sim_machine *m, uint64_t gid, const char *text);
 bool sickness_damage_table(struct sim *s, struct sim_machine *m, uint64_t gid); /* Its next opening gives DAMAGED. */
-/* Flips a bit that the next opening reads. Also false if the log has fewer than two batches. */
-bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid);
+/* Flips a bit that the next opening reads. Also false if the log has no such batch. */
+enum damaged_batch { BATCH_BEFORE_OTHERS, BATCH_OF_LAST_ENTRY };
+bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid, enum damaged_batch which);
 
 void sickness_cure(struct sim *s, struct sim_machine *m); /* Of all but a damaged log. */
 bool sickness_is_damaged(const struct sim_machine *m);    /* One of its tables or logs still is. */
@@ -43,7 +44,7 @@ struct sickness { /* Of one machine. */
     uint64_t read_us, write_us;
     bool reads_fail, writes_fail, full;
     bool loop_hangs;
-    uint64_t met_us; /* When the node first met the sickness. 0: it has not. */
+    uint64_t met_us;                           /* When the node first met the sickness. 0: it has not. */
     bool ever;                                 /* The disk has had a sickness, so the process may end with an error. */
     uint64_t fetched_us[SICKNESS_CACHE_SLOTS]; /* By the hash of a key: when a slow read of it ends. 0: never. */
 };
@@ -66,7 +67,7 @@ struct sickness_scope {
 /* Says who reads tables from now on. Returns the scope before, which the caller restores with another call. */
 struct sickness_scope sickness_enter(struct sickness_scope scope);
 void sickness_meet(const struct sim *s, struct sim_machine *m); /* Sets met_us, unless it is set. */
-void sickness_watch(struct table *t); /* Called for each new table in memory. */
+void sickness_watch(struct table *t);                           /* Called for each new table in memory. */
 
 bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e); /* True: it comes again later. */
 enum rgkv_err sickness_open_error(const struct sim_machine *m, const struct sim_stored *st);

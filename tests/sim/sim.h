@@ -237,7 +237,7 @@ void cache_loop_end(void);
 
 void rot_begin(struct sim *s, struct sim_machine *m);   /* it is down */
 bool rot_read_failed(struct sim *s, struct sim_machine *m, const char *why); /* True: the bit was why, and is back. */
-bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st); /* Flips a bit for good. False: there is none. */
+bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st, enum damaged_batch which); /* Flips a bit for good. False: there is none. */
 void rot_opened(struct sim *s, struct sim_machine *m, const char *dir, enum rgkv_err err);
 
 /* ---- promises.c ---- */

@@ -3,6 +3,8 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
+#define SEAL_AFTER_US 1000000u
+
 struct held_frame { /* A message in batch.frames. */
     uint64_t member;
     enum raft_message_kind kind;
@@ -73,6 +75,29 @@ bool pipeline_is_idle(const struct replica *r)
     return !r->pipeline.committing && !b->wal.must_sync && b->n_held == 0; /* a moved commit index alone waits, maybe for ever */
 }
 
+/* ---- the seal (P22) ---- */
+
+uint64_t pipeline_seal_deadline_us(const struct node *n, const struct replica *r)
+{
+    return r->pipeline.seal_us && pipeline_is_idle(r) ? r->pipeline.seal_us : UINT64_MAX;
+}
+
+void pipeline_seal_tick(struct node *n, struct replica *r) { r->dirty |= n->now_us >= pipeline_seal_deadline_us(n, r); }
+
+/* A start takes an invalid last batch for an unfinished write, and removes it. With an empty batch behind it, damage to
+ * acknowledged entries is known as damage. A busy log needs no seal, because its next batch does the same. */
+static void seal(struct node *n, struct replica *r, const struct raft_ready *ready)
+{
+    if (ready->n_append || (ready->hard_state_changed && ready->must_sync)) {
+        r->pipeline.seal_us = MUTANT(wal_unsealed) ? 0 : n->now_us + SEAL_AFTER_US;
+    } else if (n->now_us >= pipeline_seal_deadline_us(n, r)) {
+        r->pipeline.seal_us = 0;
+        wal_batch_add(&filling(r)->wal, NULL, 0, &ready->hard_state, true);
+    }
+}
+
+/* ---- writing ---- */
+
 void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *ready)
 {
     for (unsigned i = 0; i < ready->n_messages; i++) {
@@ -82,6 +107,7 @@ void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *r
     }
     if (ready->n_append || ready->hard_state_changed)
         wal_batch_add(&filling(r)->wal, ready->append, ready->n_append, ready->hard_state_changed ? &ready->hard_state : NULL, ready->must_sync);
+    seal(n, r, ready);
     for (unsigned i = 0; i < ready->n_messages_after_sync; i++)
         hold(n, r, filling(r), &ready->messages_after_sync[i]);
 }

@@ -16,6 +16,7 @@ struct pipeline {
     bool committing;  /* The other batch is being written, since committing_us. */
     bool disk_full;   /* That write waits for space. */
     uint64_t committing_us;
+    uint64_t seal_us; /* Time to write an empty batch behind the last entry or vote. 0: that is done. */
     uint64_t stalled_us, stalled_index; /* Time (0: none) since which the table blocks the entry after this index. */
 };
 
@@ -25,6 +26,8 @@ void pipeline_commit(struct node *n, struct replica *r); /* Writes the filling b
 void pipeline_committed(struct node *n, struct replica *r, const struct node_input *i);
 bool pipeline_is_idle(const struct replica *r); /* True if no write is in flight or due. */
 void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled);
+void pipeline_seal_tick(struct node *n, struct replica *r);
+uint64_t pipeline_seal_deadline_us(const struct node *n, const struct replica *r);
 void pipeline_release(struct replica *r);
 
 #endif

@@ -34,7 +34,7 @@ void trouble_begin(struct sim *s, struct sim_machine *m, enum trouble trouble, u
         break;
     case TROUBLE_DAMAGED_LOG:
         machine_kill(s, m);
-        sickness_damage_log(s, m, gid);
+        sickness_damage_log(s, m, gid, BATCH_BEFORE_OTHERS);
         restart(s, m);
         break;
     case TROUBLE_READS_FAIL:

@@ -127,6 +127,26 @@ static void damaged_rows(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_ROWS
 static void damaged_table(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_TABLE); }
 static void damaged_log(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_LOG); }
 
+/* Two machines have the last write. One returns with a flipped bit in it, beside the machine that has missed it. */
+static void damaged_last_write(struct sim *s)
+{
+    group_with_keys(s);
+    struct sim_machine *damaged = after_leader(s, hits_leader(s) ? 0 : 1);
+    struct sim_machine *whole = after_leader(s, hits_leader(s) ? 1 : 0), *ignorant = after_leader(s, 2);
+    machine_down(s, ignorant->index);
+    key_put(s, 0, 200);
+    pass(s, 1500);
+    machine_down(s, damaged->index);
+    machine_down(s, whole->index);
+    check(s, sickness_damage_log(s, damaged, GROUP, BATCH_OF_LAST_ENTRY), "the log has entries");
+    machine_up(s, damaged->index);
+    machine_up(s, ignorant->index);
+    pass(s, 10000);
+    check(s, leader_machine(s, GROUP) == UINT_MAX, "nobody leads without the write");
+    machine_up(s, whole->index);
+    keys_check(s);
+}
+
 /* ---- reads ---- */
 
 static void reads_wait_for_hanging_disks(struct sim *s)
@@ -260,5 +280,6 @@ const struct scenario scenarios_sick[] = {
     {"I9", "A read waits for the silent member that may have the row", 6, 2000, silent_member_may_have_the_row},
     {"I10", "Equally slow disks make nobody sick", 6, 2000, equally_slow_disks},
     {"I11", "An idle cluster leaves its disks alone", 6, 2000, idle_disks},
+    {"I12", "A bit that flips in a log's last write loses no acknowledged write", 6, 2000, damaged_last_write},
     {0},
 };
