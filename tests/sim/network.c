@@ -1,4 +1,5 @@
 /* Frames between machines and callers: each frame is delayed, lost, doubled and so reordered on its own. */
+#include "tests/sim/health/health.h"
 #include "tests/sim/txns/bank.h"
 #include "tests/sim/volumes/volumes.h"
 
@@ -141,6 +142,8 @@ static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes fra
         bed_lie(s, from, to, &p->msg);
     if (s->bed && !bed_passes(s, from, to, p))
         copies = 0;
+    if (!copies && (p->msg.kind == MSG_KV_REQUEST || p->msg.kind == MSG_KV_REPLY))
+        health_call_lost(s, MAX(from, to));
     watch_message(s, &p->msg);
     if (s->bank)
         bank_frame_sent(s, from, to, p);

@@ -30,6 +30,8 @@ struct sim_state {
 };
 struct sim_health *health_new(void);
 void health_free(struct sim_health *h);                    /* NULL is fine. */
+/* The network has dropped a request or its reply. `party` is the caller's number in the network. */
+void health_call_lost(struct sim *s, unsigned party);
 void health_observe(struct sim *s);                        /* Called before each event of a run that has s->health. */
 const struct sim_state *health_state(const struct sim *s); /* At most half a second old. */
 bool health_line_names(const struct sim *s, const struct sim_machine *m);

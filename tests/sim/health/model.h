@@ -28,6 +28,7 @@ struct sim_health {
     uint64_t next_sample_us;
     uint64_t moved_us; /* When a machine last got a new address. 0: never. */
     struct observed_op ops[SIM_WORKERS_MAX][SIM_OPS_MAX];
+    uint64_t lost_us[SIM_MACHINES_MAX + SIM_CALLERS_MAX]; /* When a request or reply of the caller was last lost. */
 
     struct sim_caller *prober;
     struct probe probes[PROBES_MAX];

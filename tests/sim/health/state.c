@@ -112,13 +112,21 @@ static void check_addresses(struct sim *s)
     }
 }
 
-static void check_wait(struct sim *s, uint64_t since_us, const char *key)
+void health_call_lost(struct sim *s, unsigned party)
+{
+    if (s->health)
+        s->health->lost_us[party] = s->now_us;
+}
+
+/* No node notices that a client's request or reply is lost, so each loss gives the client time for another retry. */
+static void check_wait(struct sim *s, const struct sim_caller *c, uint64_t since_us, const char *key)
 {
     const struct sim_state *now = &s->health->now;
+    const uint64_t lost_us = s->health->lost_us[SIM_MACHINES_MAX + c->index];
     if (s->now_us - since_us <= PAUSE_MAX_US)
         return;
     s->counts.long_waits++;
-    if (now->state == CLUSTER_SOUND && s->now_us - now->state_since_us >= RETRY_US)
+    if (now->state == CLUSTER_SOUND && s->now_us - MAX(now->state_since_us, lost_us) >= RETRY_US)
         sim_fail(s, "a call for %s has waited for %.1f s, and the state has been \"%s\" for %.1f s", key,
                  (double)(s->now_us - since_us) / 1e6, now->line, (double)(s->now_us - now->state_since_us) / 1e6);
 }
@@ -141,7 +149,7 @@ static void check_workers(struct sim *s)
         for (unsigned k = 0; !c->admin && !c->of_files && k < c->parallel; k++) {
             struct observed_op *seen = &s->health->ops[i][k];
             if (c->ops[k].busy && c->ops[k].id == seen->id && has_sound_links(s, c))
-                check_wait(s, seen->since_us, c->ops[k].key);
+                check_wait(s, c, seen->since_us, c->ops[k].key);
             else
                 *seen = (struct observed_op){c->ops[k].id, s->now_us};
         }
@@ -153,7 +161,7 @@ static void check_probes(struct sim *s)
     struct sim_health *h = s->health;
     for (const struct probe *p = h->probes; p < h->probes + h->n_probes; p++)
         if (p->call.busy)
-            check_wait(s, p->began_us, p->name);
+            check_wait(s, h->prober, p->began_us, p->name);
     if (h->now.state != CLUSTER_SOUND)
         h->failed_us = 0;
     else if (h->failed_us && s->now_us - h->failed_us > NOTICED_US)
