@@ -171,6 +171,7 @@ enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *
         replica_files_close(f);
         return err;
     }
+    wal_seal(f->wal);
     *ret_recovered = recovered;
     return RGKV_OK;
 }
@@ -178,7 +179,8 @@ enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *
 void replica_files_close(struct replica_files *f)
 {
     if (f->wal)
-        wal_close(f->wal);
+        wal_seal(f->wal);
+    wal_close(f->wal);
     table_free(f->table);
     table_free(f->incoming);
     table_free(f->old);

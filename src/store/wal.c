@@ -226,9 +226,17 @@ enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
             return err;
         take_terms(w, b);
         w->next_sequence++;
+        w->unsealed = lowest || promise;
     }
     w->hard_state = after;
     return RGKV_OK;
+}
+
+void wal_seal(struct wal *w)
+{
+    const struct wal_batch empty = {.hard_state = w->hard_state, .has_hard_state = true, .must_sync = true};
+    if (w->unsealed)
+        (void)!wal_commit(w, &empty);
 }
 
 /* How many of the oldest segments hold nothing after `index` that counts, if a new one is started now. Looked for from the

@@ -70,6 +70,9 @@ void wal_batch_release(struct wal_batch *b);
  * NO_SPACE: nothing was written, the log stays usable. Each segment keeps a reserve for hard state (P29): a batch
  * without entries still succeeds for a while. IO: final. */
 MUST_USE enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b);
+/* Writes an empty batch if the last one has entries or a vote (P22). Blocks. A full disk leaves the log as it is, and
+ * another failure shows at the next wal_commit. */
+void wal_seal(struct wal *w);
 /* Consecutive entries of the log, and the term of the one before them. */
 struct wal_range {
     uint64_t before_term;

@@ -40,6 +40,7 @@ struct wal {
     struct buf encoded;           /* the batch that is being written: a header, records */
     struct wal_reading reading;
     bool broken;                  /* a sync or a write failed: for ever */
+    bool unsealed;                /* the last batch has entries or a vote */
     bool uncut;                   /* half a batch may be behind the last one: there was no space to cut it off */
     struct buf why;
 };

@@ -199,6 +199,8 @@ static enum rgkv_err apply_batch(struct recovery *r, const struct wal_found *fou
     }
     if (!ok || n != found->n_records)
         return damaged(r, offset, "a batch is malformed");
+    const struct raft_hard_state *before = &r->w->hard_state;
+    r->w->unsealed = n || found->hard_state.term != before->term || found->hard_state.vote != before->vote;
     r->w->hard_state = found->hard_state;
     return RGKV_OK;
 }

@@ -359,6 +359,42 @@ static void a_lost_pointer_is_told_and_the_table_that_it_named_is_not_removed(vo
     assert_true(exists(d, "replicas/2-3-4/table.2"));
 }
 
+/* Ends the log as a killed process does. */
+static void kill_log(struct disk *d)
+{
+    wal_close(d->files.wal);
+    d->files.wal = NULL;
+}
+
+/* The first record of the first batch begins at byte 192 (store/wal_format.h). */
+static void expect_damage_in_the_only_write(struct disk *d)
+{
+    struct wal_recovered unused;
+    replica_files_close(&d->files);
+    FILE *segment = fopen(in_store_dir("replicas/2-3-4/wal/0000000000000001.wal"), "r+");
+    assert_non_null(segment);
+    assert_true(!fseek(segment, 200, SEEK_SET) && fputc(0xff, segment) != EOF && !fclose(segment));
+    files_init(d);
+    assert_int_equal(replica_files_open(&d->files, &unused, &d->why), RGKV_DAMAGED);
+}
+
+static void P22_a_stop_seals_the_log(void **state)
+{
+    open_again(*state, NULL);
+    log_entries(*state, 1, 5);
+    expect_damage_in_the_only_write(*state);
+}
+
+static void P22_a_start_seals_the_log(void **state)
+{
+    open_again(*state, NULL);
+    log_entries(*state, 1, 5);
+    kill_log(*state);
+    open_again(*state, NULL);
+    kill_log(*state);
+    expect_damage_in_the_only_write(*state);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -375,6 +411,8 @@ int main(void)
         T(a_deleted_replica_is_gone_and_may_be_deleted_again),
         T(half_of_a_deleted_replica_is_cleared_away_at_the_next_start),
         T(P1_a_log_that_was_lost_is_lost_at_every_start),
+        T(P22_a_stop_seals_the_log),
+        T(P22_a_start_seals_the_log),
         T(a_log_of_another_member_is_refused_with_a_sentence),
         T(a_damaged_pointer_is_told_and_nothing_is_opened),
     };
