@@ -408,7 +408,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .n_controllers = s->n_controllers, .nshards = s->nshards, .snapshot_bytes = s->snapshot_bytes,
                              .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
-    o.wall_us = SIM_WALL_START_US + s->now_us;
+    o.wall_us = SIM_WALL_START_US + s->now_us - s->wall_behind_us;
     memcpy(o.addr, m->addr, sizeof(o.addr));
     if (s->host_names)
         snprintf(o.host, sizeof(o.host), "host%u", m->index);

@@ -129,10 +129,33 @@ static void repair_waits_for_a_majority(struct sim *s)
     appenders_stop(s);
 }
 
+static void boot_controllers(struct sim *s, uint64_t wall_behind_us)
+{
+    s->wall_behind_us = wall_behind_us;
+    for (unsigned i = 0; i < s->n_controllers; i++)
+        machine_down(s, i);
+    for (unsigned i = 0; i < s->n_controllers; i++)
+        machine_up(s, i);
+    pass(s, 10000);
+}
+
+static bool has_run(struct sim *s) { return verification_record(s) && verification_record(s)->run; }
+
+static void old_date_at_a_boot(struct sim *s)
+{
+    join(s, GIDS(GROUP));
+    settled(s);
+    pass(s, 5000);
+    boot_controllers(s, 3 * VERIFY_PERIOD_S * 1000000);
+    check(s, verification_record(s) && verification_record(s)->due_s && !has_run(s), "an old date starts no run");
+    within(s, 630000, has_run, "a date that has stayed for ten minutes is believed");
+}
+
 const struct scenario scenarios_verify[] = {
     {"V1", "Equal replicas agree during moves and restarts", 9, 2000, equal_replicas},
     {"V2", "A silent member makes a run incomplete", 6, -1, silent_member},
     {"V3", "A damaged leader steps down and is replaced", 6, 2000, damaged_leader},
     {"V4", "A repair waits until the sound members are a majority", 6, -1, repair_waits_for_a_majority},
+    {"V5", "A boot with an old date starts no run", 6, -1, old_date_at_a_boot, .extra_s = 640},
     {0},
 };

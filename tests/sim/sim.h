@@ -613,6 +613,7 @@ struct sim {
     struct sim_mover *mover;   /* NULL: nobody renames trees for the usage counters. */
     struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
     struct sim_volumes *volumes; /* NULL: no mount owns a volume. */
+    uint64_t wall_behind_us; /* Machines that boot get a date that is so much too early. */
     struct sim_health *health; /* NULL: nobody reads the state. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;

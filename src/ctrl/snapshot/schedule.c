@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/duration.h"
+#include "base/format.h"
 
 #define EXAMPLE "write a line such as \"every 1h keep 24, every 1d keep 30\", or \"off\""
 #define BLANKS " \t\r"
@@ -168,30 +169,43 @@ uint64_t fs_schedule_due_s(const struct fs_snapshots *all, uint64_t now_s)
     return due_s;
 }
 
-/* Walks from the newest snapshot to the oldest. The last one that it meets in a period is that period's first. */
-static void retain_by_rule(const struct fs_snapshots *all, const struct fs_schedule_rule *rule, bool *kept)
+/* A wrong clock adds two snapshots without any time passing: one when it goes wrong, and one when it is corrected. One
+ * of the two steps leads backwards. The newest step forwards may yet turn out to be such a step, or may be an outage. */
+static unsigned periods_added_by_jump(uint64_t older_s, uint64_t newer_s, uint32_t period_s, bool is_newest)
 {
-    unsigned periods = 0, first = all->n;
-    for (unsigned i = all->n; i-- > 0 && periods < rule->keep;) {
+    if (newer_s < older_s)
+        return 2;
+    return is_newest && newer_s - older_s > 2 * (uint64_t)period_s + CLOCK_SET_BACK_S;
+}
+
+/* Walks from the newest snapshot to the oldest. The last one that it meets in a period is that period's first. */
+static void retain_by_rule(const struct fs_snapshots *all, const struct fs_schedule_rule *rule, bool spares_jumps,
+                           bool *kept)
+{
+    unsigned periods = 0, keep = rule->keep, first = all->n;
+    for (unsigned i = all->n; i-- > 0 && periods < keep;) {
         const struct fs_snapshot *s = &all->complete[i];
         if (!s->scheduled)
             continue;
         if (first < all->n && all->complete[first].time_s / rule->period_s != s->time_s / rule->period_s) {
             kept[first] = true;
+            if (spares_jumps)
+                keep += periods_added_by_jump(s->time_s, all->complete[first].time_s, rule->period_s, periods == 0);
             periods++;
         }
         first = i;
     }
-    if (first < all->n && periods < rule->keep)
+    if (first < all->n && periods < keep)
         kept[first] = true;
 }
 
-void fs_schedule_retain(const struct fs_snapshots *all, bool ret_kept[static FS_SNAPSHOT_COUNT_MAX])
+void fs_schedule_retain(const struct fs_snapshots *all, uint32_t format, bool ret_kept[static FS_SNAPSHOT_COUNT_MAX])
 {
+    const bool spares_jumps = format >= FORMAT_HEALTH && all->n < FS_SNAPSHOT_COUNT_MAX; /* The next one needs room. */
     for (unsigned i = 0; i < all->n; i++)
         ret_kept[i] = !all->complete[i].scheduled || all->schedule.n == 0;
     for (unsigned i = 0; i < all->schedule.n; i++)
-        retain_by_rule(all, &all->schedule.rules[i], ret_kept);
+        retain_by_rule(all, &all->schedule.rules[i], spares_jumps, ret_kept);
 }
 
 void fs_schedule_name(uint64_t time_s, char ret_name[static FS_SNAPSHOT_NAME_BYTES_MAX + 1])

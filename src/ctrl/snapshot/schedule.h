@@ -2,7 +2,7 @@
  *
  * A rule divides time since 1970 into periods, and keeps the first scheduled snapshot of each of the newest `keep`
  * periods that have one. One snapshot may serve several rules. Retention counts snapshots and ignores their age, so
- * neither an outage nor a wrong clock drops them all. */
+ * an outage drops nothing. From format HEALTH on, the periods that a jump of the clock adds do not count. */
 #ifndef RGKV_CTRL_SNAPSHOT_SCHEDULE_H
 #define RGKV_CTRL_SNAPSHOT_SCHEDULE_H
 
@@ -16,7 +16,7 @@ void fs_schedule_print(const struct fs_schedule *s, struct buf *out); /* One lin
 /* The time at which the next scheduled snapshot is due. It may have passed. UINT64_MAX: there is no schedule. */
 uint64_t fs_schedule_due_s(const struct fs_snapshots *all, uint64_t now_s);
 /* Fills in one flag for each complete snapshot. Snapshots that were taken by hand are always kept. */
-void fs_schedule_retain(const struct fs_snapshots *all, bool ret_kept[static FS_SNAPSHOT_COUNT_MAX]);
+void fs_schedule_retain(const struct fs_snapshots *all, uint32_t format, bool ret_kept[static FS_SNAPSHOT_COUNT_MAX]);
 /* "@GMT-2027.01.31-14.00.00", the default of Samba's shadow_copy2. */
 void fs_schedule_name(uint64_t time_s, char ret_name[static FS_SNAPSHOT_NAME_BYTES_MAX + 1]);
 

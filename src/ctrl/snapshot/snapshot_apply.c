@@ -18,7 +18,7 @@ static void drop_at(struct ctrl *c, unsigned at)
 static void drop_expired(struct ctrl *c)
 {
     bool kept[FS_SNAPSHOT_COUNT_MAX];
-    fs_schedule_retain(&c->snapshots, kept);
+    fs_schedule_retain(&c->snapshots, c->view.format, kept);
     for (unsigned i = c->snapshots.n; i-- > 0;)
         if (!kept[i])
             drop_at(c, i);

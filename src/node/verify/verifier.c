@@ -3,6 +3,8 @@
 #include "ctrl/verify/sizes.h"
 #include "node/internal.h"
 
+#define OLD_DATE_US (UINT64_C(600) * 1000000)
+
 void verifier_step_down(struct node *n, struct replica *r) { r->verifier = (struct verifier){0}; }
 
 static uint64_t wall_s(const struct node *n) { return node_wall_us(n) / 1000000u; }
@@ -184,12 +186,23 @@ static void handle_fault(struct node *n, const struct replica *r, const struct v
 
 /* ---- the rounds ---- */
 
+/* A machine without a clock chip boots with an old date. That date looks like a due time which a wrong clock has put
+ * far into the future, but it is corrected within minutes. */
+static bool waits_for_clock(const struct node *n, struct verifier *v, const struct verify_record *record)
+{
+    if (wall_s(n) >= record->due_s || !verify_is_due(record, wall_s(n)))
+        v->trust_clock_us = 0;
+    else if (!v->trust_clock_us)
+        v->trust_clock_us = n->now_us + OLD_DATE_US;
+    return n->now_us < v->trust_clock_us;
+}
+
 static void schedule(struct node *n, struct replica *r)
 {
     const struct verify_record *record = ctrl_verification(r->ctrl);
     if (!record->due_s)
         propose(n, r, &(struct verify_command){.action = VERIFY_SCHEDULE});
-    else if (verify_is_due(record, wall_s(n)))
+    else if (!waits_for_clock(n, &r->verifier, record) && verify_is_due(record, wall_s(n)))
         propose(n, r, &(struct verify_command){.action = VERIFY_DUE});
 }
 

@@ -10,6 +10,7 @@ struct verifier {
     struct checker checker;
     uint64_t next_us;        /* Next round of requests. */
     uint64_t proposed_index; /* Of the last command. Nothing is decided until it is applied. */
+    uint64_t trust_clock_us; /* Till then a wall clock that is far behind starts no run. 0: it is not behind. */
     struct progress_meter meter;
 };
 

@@ -286,7 +286,7 @@ static void each_rule_keeps_the_first_snapshot_of_its_newest_periods(void **stat
     world_release(&w);
 }
 
-static void a_wrong_clock_costs_one_snapshot_for_each_jump(void **state)
+static void in_older_formats_each_jump_of_the_clock_costs_a_snapshot(void **state)
 {
     struct world w;
     world_begin(&w);
@@ -298,6 +298,69 @@ static void a_wrong_clock_costs_one_snapshot_for_each_jump(void **state)
     assert_true(clock_says(&w, MIDNIGHT + 4 * HOUR));
     names_are(&w, "@GMT-2027.01.31-02.00.00 @GMT-2027.01.31-03.00.00 @GMT-2037.01.28-00.00.00 "
                   "@GMT-2027.01.31-04.00.00");
+    world_release(&w);
+}
+
+static void world_with_three_days(struct world *w)
+{
+    world_begin(w);
+    assert_int_equal(world_do(w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_HEALTH}).err, RGKV_OK);
+    set_schedule(w, "every 1d keep 3");
+    for (unsigned day = 0; day < 3; day++)
+        assert_true(clock_says(w, MIDNIGHT + day * DAY));
+}
+
+/* Returns the days after MIDNIGHT, up to the tenth, that have a snapshot: bit N stands for day N. */
+static unsigned days_kept(const struct world *w)
+{
+    unsigned days = 0;
+    for (unsigned i = 0; i < all(w)->n; i++)
+        if (all(w)->complete[i].time_s - MIDNIGHT < 10 * (uint64_t)DAY)
+            days |= 1u << (all(w)->complete[i].time_s - MIDNIGHT) / DAY;
+    return days;
+}
+
+static void a_jump_of_the_clock_costs_no_snapshot(void **state)
+{
+    const uint64_t wrong_s[] = {DAY, MIDNIGHT - 300 * DAY, MIDNIGHT + 300 * DAY, MIDNIGHT + 3650 * (uint64_t)DAY};
+    struct world w;
+    world_with_three_days(&w);
+    for (unsigned boot = 1; boot <= 2 * ARRAY_LEN(wrong_s); boot++) {
+        assert_true(clock_says(&w, wrong_s[boot % ARRAY_LEN(wrong_s)] + boot));
+        assert_int_equal(days_kept(&w), 0x7);
+        assert_true(clock_says(&w, MIDNIGHT + 2 * DAY + boot * 60));
+        assert_int_equal(days_kept(&w), 0x7);
+    }
+    for (unsigned day = 3; day < 7; day++) {
+        assert_true(clock_says(&w, MIDNIGHT + day * DAY));
+        assert_int_equal(days_kept(&w), 0x7u << (day - 2));
+    }
+    assert_int_equal(all(&w)->n, 3);
+    world_release(&w);
+}
+
+static void outages_and_lasting_wrong_dates_do_not_pile_snapshots_up(void **state)
+{
+    struct world w;
+    world_with_three_days(&w);
+    for (unsigned week = 1; week < 10; week++) {
+        assert_true(clock_says(&w, MIDNIGHT + week * 7 * DAY));
+        assert_int_equal(all(&w)->n, 4);
+    }
+    for (unsigned day = 1; day < 10; day++)
+        assert_true(clock_says(&w, (uint64_t)day * DAY));
+    names_are(&w, "@GMT-1970.01.08-00.00.00 @GMT-1970.01.09-00.00.00 @GMT-1970.01.10-00.00.00");
+    world_release(&w);
+}
+
+static void jumps_of_the_clock_never_fill_the_list(void **state)
+{
+    struct world w;
+    world_with_three_days(&w);
+    for (unsigned boot = 1; boot < FS_SNAPSHOT_COUNT_MAX; boot++) {
+        assert_true(clock_says(&w, DAY + boot));
+        assert_true(clock_says(&w, MIDNIGHT + 2 * DAY + boot));
+    }
     world_release(&w);
 }
 
@@ -363,7 +426,10 @@ int main(void)
         cmocka_unit_test(neither_the_schedule_nor_a_backup_drops_one_with_a_scope),
         cmocka_unit_test(only_the_loss_of_its_own_shard_makes_one_with_a_scope_incomplete),
         cmocka_unit_test(each_rule_keeps_the_first_snapshot_of_its_newest_periods),
-        cmocka_unit_test(a_wrong_clock_costs_one_snapshot_for_each_jump),
+        cmocka_unit_test(in_older_formats_each_jump_of_the_clock_costs_a_snapshot),
+        cmocka_unit_test(a_jump_of_the_clock_costs_no_snapshot),
+        cmocka_unit_test(outages_and_lasting_wrong_dates_do_not_pile_snapshots_up),
+        cmocka_unit_test(jumps_of_the_clock_never_fill_the_list),
         cmocka_unit_test(a_change_of_the_schedule_drops_nothing_before_its_next_snapshot),
         cmocka_unit_test(a_schedule_is_printed_or_its_mistake_is_named),
     };
