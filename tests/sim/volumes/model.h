@@ -93,6 +93,7 @@ struct sim_volumes {
     bool paused;         /* The programs and the other clients begin nothing. */
     bool syncs;          /* The programs may sync. */
     bool limited;        /* The directory has a limit. */
+    bool limit_is_late;  /* A batch was applied without that limit. */
     uint64_t used_bytes; /* Of that limit, after the last command. */
     int64_t clock_ns;    /* Each change has a time of its own, so no state comes twice. */
     uint64_t roomy_us;   /* No disk has been full since then. */

@@ -175,14 +175,17 @@ static uint64_t bytes_of_write_back(const struct kv_request *q)
     return bytes;
 }
 
-/* The limit is never lowered, so no promise of room excuses more. */
+/* The limit is never lowered, so no promise of room excuses more. But a request that has timed out may set the limit
+ * after a mount has begun to write. That lowers the limit, from none. */
 static void check_limit(struct sim *s, struct reading *r, const struct kv_request *applied)
 {
     struct kv_request q = {.op = KV_XATTR_GET, .key = bytes_str(VOLUME_NAME)};
     q.xattr_name = bytes_str(USAGE_SPACE_XATTR);
     struct reader space = reader_of(read_one(r, q).data);
     uint64_t limit = read_le64(&space), used = read_le64(&space);
-    if (used > MAX(limit, s->volumes->used_bytes + bytes_of_cut(applied)) + bytes_of_write_back(applied))
+    s->volumes->limit_is_late |= !limit && applied->op == KV_VOLUME_BATCH;
+    if (!s->volumes->limit_is_late &&
+        used > MAX(limit, s->volumes->used_bytes + bytes_of_cut(applied)) + bytes_of_write_back(applied))
         sim_fail(s, "volume: it uses %lu bytes, and its limit is %lu", used, limit);
     s->volumes->used_bytes = used;
 }
