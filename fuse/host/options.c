@@ -361,6 +361,15 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
     return RGKV_OK;
 }
 
+bool options_is_valid(const char *word)
+{
+    struct options unused = {0};
+    struct buf why = {0};
+    enum rgkv_err err = parse_option(&unused, word, &why);
+    buf_release(&why);
+    return !err;
+}
+
 MUST_USE static enum rgkv_err parse_options(struct options *o, const char *list, struct buf *why)
 {
     size_t before = strlen(o->given);

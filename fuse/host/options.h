@@ -60,6 +60,7 @@ struct options {
 
 /* INVALID with a sentence in `why`; *ret_o is then undefined. */
 MUST_USE enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, struct buf *why);
+bool options_is_valid(const char *word); /* True for one option, like "hard" or "timeout=5". */
 /* Which of two words was given last: 1, -1 (`no`, which may be NULL), 0: neither. */
 int options_choice(const struct options *o, const char *yes, const char *no);
 /* "rw", "ro" or "none". */

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/size.h"
+#include "fuse/host/option_slips.h"
 
 static bool is_given(const struct config_value *v) { return v->text && v->text[0]; }
 
@@ -59,6 +60,8 @@ enum rgkv_err config_parse_options(struct config *c, int argc, char **argv, stru
         err = options_parse(c->argc, c->argv, ret_o, why);
     if (!err && size_warn(&c->notes, "cache_size", ret_o->cache_bytes))
         buf_put_u8(&c->notes, '\n');
+    if (!err)
+        option_slips_print(ret_o, &c->notes);
     config_print_notes(c, "rgkvfs");
     return err;
 }

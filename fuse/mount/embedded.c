@@ -12,6 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fuse/host/option_slips.h"
+
 #ifndef SBINDIR
 #define SBINDIR "/usr/local/sbin"
 #endif
@@ -176,6 +178,8 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
     char dir[PATH_BYTES];
     struct embedded e = {0};
     data_dir(o, dir);
+    if (option_slip_hides_option(o->data_dir) && access(dir, F_OK))
+        return FAILURE(why, RGKV_NOT_FOUND, "%s does not exist", dir);
     if (make_dirs(dir))
         return FAILURE(why, RGKV_IO, "%s cannot be made: %s", dir, strerror(errno));
     enum rgkv_err err = lock_dir(dir, &e.lock, why);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/host/option_slips.h"
 #include "fuse/virtual/control/events.h"
 #include "fuse/volume/caches.h"
 #include "fuse/volume/request.h"
@@ -14,7 +15,7 @@
 
 #define DIRECTORY_MODE 0755u
 #define WAKEUP_MS 10u
-#define HEAP_KEPT_BYTES (12 << 20)    /* The blocks that one reader prefetches, and their replies. */
+#define HEAP_KEPT_BYTES (12 << 20)     /* The blocks that one reader prefetches, and their replies. */
 #define HEAP_BLOCK_BYTES_MAX (2 << 20) /* A larger one gets a mapping of its own. */
 
 static struct volume_status status_of(const struct mount *m)
@@ -129,7 +130,8 @@ void volume_driver_start(struct mount *m, bool evict)
                                      .now_ns = mount_wall_ns(),
                                      .wait_us = m->options->wait_us,
                                      .evict = evict,
-                                     .must_exist = options_choice(m->options, "nocreate", NULL) > 0,
+                                     .must_exist = options_choice(m->options, "nocreate", NULL) > 0 ||
+                                                   option_slip_hides_option(m->options->volume),
                                      .cache_bytes = m->options->cache_bytes};
     keep_heap();
     struct volume_mount *vm = m->volume = mem_alloc(sizeof *vm);

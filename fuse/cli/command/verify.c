@@ -116,7 +116,7 @@ static bool repair_goes_on(void *arg, struct bytes state, int number)
     struct wait *w = arg;
     if (!has_repair(state, "running"))
         return false;
-    /* A finding's line has no `step` field, so a waiting repair is recognized by its message text. */
+    /* Controllers before 0.14.0 print no `step` field, so a waiting repair is recognized by its message text. */
     if (reply_line(state, "step", "verifies").len) {
         progress_bar_draw(&w->bar, "the other members are verified first", NULL);
     } else if (!memmem(state.data, state.len, WAITS, strlen(WAITS))) {

@@ -1,5 +1,6 @@
 #include "fuse/cli/frame/find_mount.h"
 
+#include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -46,6 +47,19 @@ static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_m
     mount_table_close(&table);
 }
 
+static void explain_no_mount(struct buf *why)
+{
+    glob_t links = {0};
+    buf_printf(why, "there is no rgkvfs mount: ");
+    if (glob("/etc/systemd/system/*.wants/rgkvfs@*.service", 0, NULL, &links) == 0)
+        buf_printf(why, "its service is stopped, or still waits for the cluster: see systemctl status '%s'",
+                   strrchr(links.gl_pathv[0], '/') + 1);
+    else
+        buf_printf(why, "rgkvfs init founds a cluster, rgkvfs connect joins one, and rgkvfs HOST:PORT,... MOUNTPOINT "
+                        "only mounts one");
+    globfree(&links);
+}
+
 bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *why)
 {
     struct found_mounts all = {0}, usable = {0};
@@ -60,7 +74,7 @@ bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *wh
                        all.inside ? "the mount of the working directory has" : "the rgkvfs mounts here have");
     }
     if (!all.n)
-        buf_printf(why, "there is no rgkvfs mount: make one with rgkvfs HOST:PORT,... MOUNTPOINT");
+        explain_no_mount(why);
     else if (!found && !why->len)
         buf_printf(why, "there are several mounts: write the mount point behind the command (%s)",
                    buf_string(usable.n ? &usable.names : &all.names));

@@ -77,6 +77,31 @@ check "a word between addresses" joins 1 "'and' is not a host" 101 127.0.0.1 and
 check "a letter for a digit" joins 1 "a character that is no digit" 101 127.0.0.l
 check "two machines are a warning" joins 0 "warning: group 101 has 2 machines" 101 "${node_addr[@]}"
 settled a
+
+# A space separates no options. The mount warns, and creates nothing under such a name.
+mounted_says() { mounts 0 "$1" "$2" && "$rgkvfs" umount "$work/m"; }
+for slip in allow_other "timeout=5" "-o hard" nofail; do
+    check "a space before $slip" mounts 32 "write only a comma" "volume=db $slip"
+    check "makes no volume" test ! -e "$work/a/db $slip"
+done
+check "nor a private store" says 32 "write only a comma" "$rgkvfs" "$work/m" -o "data=$work/store hard"
+check "whose directory stays away" test ! -e "$work/store hard"
+check "a swallowed ro is named" mounted_says "If ro is meant as an option" "fsname=kv ro"
+mkdir "$work/a/old hard"
+check "a volume with such a name still mounts" mounted_says "write only a comma" "volume=old hard"
+check_same "other names with a space get no warning" "$(mounted_says "" "volume=app users" &&
+    "$rgkvfs" "$controllers" "$work/m" -o "volume=app users" 2>&1 && "$rgkvfs" umount "$work/m" && echo done)" "done"
+check "suid says that it has no effect" mounted_says "suid has no effect" suid
+check "dev too" mounted_says "dev has no effect" dev,volume=devices
+
+without_mount() { # COMMAND TEXT: the command runs before the status, with an empty /etc/systemd.
+    says 3 "$2" unshare -m sh -ec "umount -il -a -t fuse.rgkvfs; mount -t tmpfs none /etc/systemd; $1; '$rgkvfs' status"
+}
+check "status without a cluster names init" without_mount : "rgkvfs init founds a cluster"
+check "and names a service that has no mount yet" without_mount \
+    "cd /etc/systemd; mkdir -p system/a.wants; touch system/a.wants/rgkvfs@mnt-kv.service" \
+    "see systemctl status 'rgkvfs@mnt-kv.service'"
+
 comments() { echo "# the second group" && echo && echo "102 ${node_addr[1]}"; }
 check "comments and empty lines may be written one by one" eval 'comments >"$c/join"'
 printf '103 %s\r104 %s\r' "${node_addr[@]}" >"$c/join"
