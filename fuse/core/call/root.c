@@ -54,8 +54,8 @@ struct root {
     struct source *sources;
     uint64_t view_version; /* of the view that `sources` follows */
     struct waiter *waiters;
-    bool was_read; /* a call has waited for the attributes before */
-    bool missing;  /* the last read of a prefix found no directory */
+    bool was_read;  /* a call has waited for the attributes before */
+    bool missing;   /* the last read of a prefix found no directory */
     bool in_kernel; /* the kernel may have a timeout for the attributes of the cluster's root */
     struct kv_attr defaults;
     struct kv_root stored;
@@ -78,12 +78,17 @@ static bool cluster_stores_root(const struct root *r)
 
 /* Own changes are counted as the groups will count them, so that the times stay the same when the groups report
  * them. */
-static void show_top(struct root *r)
+struct kv_attr root_attr_after(const struct root *r, unsigned n, int64_t now_ns)
 {
     struct kv_root expected = r->stored;
-    expected.changes = MAX(expected.changes, r->own.total);
-    expected.changed_ns = MAX(expected.changed_ns, r->own.newest_ns);
-    r->m->inodes.root->last = kv_root_attr(&expected, &r->defaults);
+    expected.changes = MAX(expected.changes, r->own.total) + n;
+    expected.changed_ns = MAX(expected.changed_ns, MAX(r->own.newest_ns, now_ns));
+    return kv_root_attr(&expected, &r->defaults);
+}
+
+static void show_top(struct root *r)
+{
+    r->m->inodes.root->last = root_attr_after(r, 0, 0);
     if (r->in_kernel && r->m->fuse)
         (void)fuse_lowlevel_notify_inval_inode(r->m->fuse, INODE_ROOT, -1, 0); /* this form never blocks */
     r->in_kernel = false;

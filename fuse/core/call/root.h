@@ -30,6 +30,8 @@ void root_set(struct call *c, const struct kv_request *setattr, call_then *then)
 /* This mount has changed a name in the cluster's root by a request with this time. The times change at once, without a
  * request. */
 void root_names_changed(struct root *r, int64_t now_ns);
+/* The attributes that the cluster's root will have after `n` more such changes, the last one with the time `now_ns`. */
+struct kv_attr root_attr_after(const struct root *r, unsigned n, int64_t now_ns);
 /* A request in the root found nothing. A prefix may have been removed, and a background read finds that out. */
 void root_name_missed(struct root *r);
 bool root_is_missing(const struct root *r); /* The last read found no directory at the prefix. NULL is fine. */

@@ -1,6 +1,8 @@
 #include "fuse/shared/open/attr.h"
 
+#include "fuse/core/call/root.h"
 #include "fuse/shared/open/handle.h"
+#include "fuse/shared/open/state.h"
 #include "kv/mode.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/lineage.h"
@@ -84,6 +86,24 @@ static struct kv_attr created_attr(const struct handle *h)
     };
 }
 
+/* A listing stores the buffered creations that it must show, and each of them gives the directory its time. tar(1)
+ * fails if the times change while it lists, so they are shown beforehand. */
+static void add_buffered_creations(const struct mount *m, const struct inode *dir, int tid, struct kv_attr *shown)
+{
+    unsigned n = 0;
+    int64_t newest_ns = 0;
+    for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
+        if (h->dirty.created && !h->commit.failed && inode_parent(h->node) == dir &&
+            (!h->pending.buffer.written || handle_used_by(h, tid))) {
+            newest_ns = MAX(newest_ns, h->dirty.mtime_ns);
+            n++;
+        }
+    if (n && inode_is_top(dir))
+        *shown = root_attr_after(m->root, n, newest_ns);
+    else if (newest_ns > shown->ctime_ns)
+        shown->mtime_ns = shown->ctime_ns = newest_ns;
+}
+
 bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st)
 {
     const struct handle *h = a ? writer_of(n, tid) : lost_creation(n) ? NULL : handle_creating(n);
@@ -103,6 +123,8 @@ bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *
         if (!a && attr_passes_acl_on(inode_parent(n))) /* Only the store knows what the list will allow. */
             shown.mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
     }
+    if (shown.type == KV_DIR)
+        add_buffered_creations(m, n, tid, &shown);
     shown.hole_bytes = shown.size - MIN(shown.size, allocated);
     attr_stat(m, &shown, n, ret_st);
     return true;

@@ -65,7 +65,7 @@ static void writer_getattr_done(struct call *c, const struct client_effect *e) {
 void ops_reply_root(struct call *c)
 {
     struct stat st;
-    attr_stat(c->m, &c->node->last, c->node, &st);
+    attr_seen_by(c->m, c->node, &c->node->last, call_user(c), &st);
     timeouts_for_root(c);
     call_reply_attr(c, &st);
 }

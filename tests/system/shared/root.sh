@@ -58,6 +58,8 @@ def python_imports_a_module_that_was_made_after_it_listed_the_root(a, b):
         wait_until(0 if top == top_a else lag, lambda: found(name), f"the import of {top}/{name}.py")
 PY
 check "the mtime of the cluster's root" cases "$a" "$b" 3 <"$work/mtime.py"
+check "tar can write its archive into the root that it reads" tar -C "$a" -cf "$a/root.tar" --exclude=.ctrl .
+rm "$a/root.tar"
 
 # ---- the root of a mount of one directory: no lag ----
 

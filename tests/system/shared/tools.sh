@@ -112,6 +112,7 @@ tool_tar() {
     a_tree t
     tar -cf t.tar --sort=name --mtime=@0 t && tar -tf t.tar && mkdir out && tar -xpf t.tar -C out && diff -r --no-dereference t out/t
     tar -czf t.tgz t && mkdir out2 && tar -xzpf t.tgz -C out2 && stat -c '%n %y %a' out2/t/one out2/t/sub
+    (cd t && tar -cf self.tar . && tar -cf sub/self.tar . && rm self.tar sub/self.tar; echo "into itself: $?")
     tar -rf t.tar t/one && tar -df t.tar t/link && tar -xf t.tar --overwrite -C out && tree out && sums out2
 }
 tool_rsync() {
