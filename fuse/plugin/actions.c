@@ -23,6 +23,15 @@ json_t *json_time(uint64_t seconds)
     return json_string(text);
 }
 
+static bool is_plain_directory(struct cluster *c, const char *name)
+{
+    struct registry_entry unused;
+    struct buf why = {0};
+    enum rgkv_err err = registry_find(c, name, &unused, &why);
+    buf_release(&why);
+    return err == RGKV_NO_DATA;
+}
+
 enum rgkv_err action_create(const char *name, json_t *options, enum registry_existing existing, struct buf *why)
 {
     struct cluster c = {0};
@@ -30,8 +39,11 @@ enum rgkv_err action_create(const char *name, json_t *options, enum registry_exi
     enum rgkv_err err = spec_parse(options, &spec, why);
     if (!err)
         err = settings_connect(&c, SETTINGS_REQUEST_US, why);
+    const bool adopts = !err && is_plain_directory(&c, name);
     if (!err)
         err = manage_create(&c, name, &spec, existing, why);
+    if (!err && adopts)
+        (void)fprintf(stderr, "rgkvfs: the directory %s existed, and is a volume now, with its files\n", name);
     if (!err)
         known_note(name, true);
     struct buf warning = {0};

@@ -47,6 +47,8 @@ static void put_status(const struct registry_entry *e, json_t *volume)
     if (size_warn(&warning, "size", e->dir.max_bytes))
         json_put(status, "warning", json_text(buf_bytes(&warning)));
     buf_release(&warning);
+    if (e->adopted)
+        json_put(status, "adopted", json_string("the directory existed before the volume, and keeps its files"));
     if (e->dir.owner.token)
         json_put(status, "owner", json_text(bytes_str(e->dir.owner.host)));
     json_put(volume, "Status", status);

@@ -130,6 +130,7 @@ on 1 sh -c 'mkdir /mnt/kv/photos && echo picture >/mnt/kv/photos/1.jpg && echo t
 check "Docker does not find one by accident" refuses "no such volume" 1 Get "$(named photos)"
 check "it is not removed" refuses "did not make" 1 Remove "$(named photos)"
 check "Create adopts it" succeeds 1 Create "$(with_options photos '{"shared":""}')"
+check "Get says so" eval 'succeeds 1 Get "$(named photos)" && [[ $reply == *"existed before the volume"* ]]'
 check "with its files" eval 'container_start 2 photos viewer && inside viewer "test -s 1.jpg" && container_stop viewer'
 check "and it is still not removed" refuses "did not make" 1 Remove "$(named photos)"
 says 1 "did not make" 1 plugin remove --force photos
