@@ -79,8 +79,10 @@ const snapshotsFigure = ({ count, held_bytes }) =>
     figure("Snapshots", format.count(count), count > 0 && `hold ${format.bytes(held_bytes)}`);
 
 function backupFigure({ age_s, overdue, failure, running }) {
-    const notes = [age_s != null && "old", overdue && "overdue", failure && "last run failed", running && "running"];
-    return figure("Backup", age_s == null ? "none" : format.duration(age_s * 1e6), notes.filter(Boolean).join(", "));
+    const first = age_s == null;
+    const notes = [!first && "old", overdue && "overdue", failure && "last run failed", !first && running && "running"];
+    const value = !first ? format.duration(age_s * 1e6) : running ? "running" : "none";
+    return figure("Backup", value, notes.filter(Boolean).join(", "));
 }
 
 export function figures(status) {

@@ -11,7 +11,7 @@ const TONES = { machine_lost: "down", machine_back: "sound", machine_added: "sou
 const files = ({ scope, directory, volume_lost, credential }) => [
     { all: "all", prefix: "in ", volume: "volume " }[scope] ?? NONE,
     directory && address(directory),
-    volume_lost && [" ", badge("down", "lost")],
+    volume_lost && [" ", badge("degraded", "former owner")],
     credential && html("small", {}, " by a credential"),
 ];
 

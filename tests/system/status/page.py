@@ -92,6 +92,23 @@ def the_age_of_the_backup_is_shown(browser):
     browser.wait_until(f"/Backup[0-9]+ [a-z]+ old/.test({text('#figures')})")
 
 
+def rendered(browser, module, function, change):
+    """Returns the text that a function of the page makes of the present status, after a change to it."""
+    return browser.evaluate(f"""(async () => {{
+        const status = await (await fetch("status.json")).json();
+        {change};
+        const nodes = (await import("./{module}.js")).{function}(status).filter(Boolean);
+        return nodes.map(node => node.textContent + (node.querySelector(".badge.down") ? " RED" : "")).join(" ");
+    }})()""")
+
+
+def a_first_backup_and_a_former_owner_are_no_alarm(browser):
+    shown = rendered(browser, "cluster", "figures", "Object.assign(status.backup, {age_s: null, running: true})")
+    assert "Backuprunning" in shown and "none" not in shown, shown
+    shown = rendered(browser, "inventory", "mounts", "status.mounts.forEach(mount => mount.volume_lost = true)")
+    assert "volume db former owner" in shown and "RED" not in shown, shown
+
+
 def hosts_spares_and_mounts_are_shown(browser):
     browser.wait_until(f"/delta [0-9.:]*upspare/.test({text('#machines')}) && {text('#figures')}.includes('Spares1')")
     browser.wait_until(f"{count('#mounts tbody tr')} === 2 && /bravo [0-9.]*upvolume db/.test({text('#mounts')})")
@@ -164,6 +181,7 @@ with Browser(f"{work}/chromium") as tab:
     a_full_directory_is_marked_while_it_is_full(tab)
     the_age_of_the_backup_is_shown(tab)
     hosts_spares_and_mounts_are_shown(tab)
+    a_first_backup_and_a_former_owner_are_no_alarm(tab)
     fewer_copies_are_shown_while_they_last(tab)
     a_dead_machine_is_named_with_a_command(tab)
     hostile_text_stays_text(tab)
