@@ -11,26 +11,19 @@ old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.12.0}")
 limit 400
 old_format=23
 . "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/busy-volumes-lib.sh" || exit 1
 busy=(old new early late)
 
-# own old|new VOLUME: mounts it at $work/VOLUME.
-own() { rgkvfs=${mount_program[$1]} volume_on "$1" "$2" "$2"; }
-rounds() { wc -l <"$work/a/$1/log"; }
-has_rounds() { [ "$(rounds "$1")" -ge "$2" ]; }
 fill() { dd if=/dev/zero of="$1" bs=64K count="$2" conv=fsync status=none; }
 
 # check_service NAME
 check_service() {
     local name
-    for name in "${busy[@]}"; do
-        check "$1: the volume $name goes on" wait_until 60 has_rounds "$name" $(($(rounds "$name") + 10))
-    done
+    check_work "$1"
     for name in small-old small-new; do
         check_errno EDQUOT "$1: the limit of $name holds" fill "$work/$name/f" 32
         check "$1: and $name can free space" fill "$work/$name/f" 4
     done
-    check "$1: both shared mounts write" bash -ec "echo a >>'$work/a/$1'; echo b >>'$work/b/$1'"
-    check_same "$1: to one file" "$(xargs <"$work/a/$1")" "a b"
 }
 
 upgrade_in_place() {
@@ -68,35 +61,19 @@ done
 for name in "${busy[@]}"; do
     mkdir "$work/twin-$name" "$work/a/$name" && setfattr -n user.rgkv.max -v 16M "$work/a/$name" || die "no limit"
     if [ "$name" = new ]; then own new "$name"; else own old "$name"; fi
-    python3 "$top_srcdir/tests/releases/busy_volume.py" "$work/$name" "$work/twin-$name" "$work/stop" &
-    load_pid[$name]=$!
-    mount_pids+=($!)
-    wait_until 60 has_rounds "$name" 1 || die "the program on $name does not begin"
+    busy_begin "$name"
 done
 check_service all-old
 upgrade_in_place early
 upgrade_with_unsent before
 
-replace_node 1 new one-new
-replace_node 1 old rolled-back
-replace_node 1 new one-new-again
-replace_node 2 new two-new
-check "old and new replicas agree" "$rgkvfs" verify "$work/b"
-for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
-replace_node 3 new all-new
-for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
-check_service new-format
+upgrade_nodes
 upgrade_in_place late
 upgrade_with_unsent after
 check_service all-upgraded
 
-: >"$work/stop"
-for name in "${busy[@]}"; do check "no call on $name has failed" wait "${load_pid[$name]}"; done
-echo 102 >"$work/b/.ctrl/leave"
-check "shards with old rows move" settled b
+busy_end
 for name in "${busy[@]}"; do
-    check "$name is released" "$rgkvfs" umount "$work/$name"
-    check "$name has all changes" diff -r "$work/twin-$name" "$work/b/$name"
     if [ "$name" = old ]; then own new "$name"; else own old "$name"; fi
     check "also for an owner of the other release" diff -r "$work/twin-$name" "$work/$name"
     check "which overwrites an allocated file" \
