@@ -170,7 +170,7 @@ uint64_t fs_schedule_due_s(const struct fs_snapshots *all, uint64_t now_s)
 }
 
 /* A wrong clock adds two snapshots without any time passing: one when it goes wrong, and one when it is corrected. One
- * of the two steps leads backwards. The newest step forwards may yet turn out to be such a step, or may be an outage. */
+ * of the two steps leads backwards. A long step forwards to the newest snapshot may be the other one. */
 static unsigned periods_added_by_jump(uint64_t older_s, uint64_t newer_s, uint32_t period_s, bool is_newest)
 {
     if (newer_s < older_s)

@@ -90,7 +90,7 @@ check "a swallowed ro is named" mounted_says "If ro is meant as an option" "fsna
 mkdir "$work/a/old hard"
 check "a volume with such a name still mounts" mounted_says "write only a comma" "volume=old hard"
 check_same "other names with a space get no warning" "$(mounted_says "" "volume=app users" &&
-    "$rgkvfs" "$controllers" "$work/m" -o "volume=app users" 2>&1 && "$rgkvfs" umount "$work/m" && echo done)" "done"
+    "$rgkvfs" "$controllers" "$work/m" -o "volume=app users" 2>&1 && "$rgkvfs" umount "$work/m" && echo silent)" silent
 check "suid says that it has no effect" mounted_says "suid has no effect" suid
 check "dev too" mounted_says "dev has no effect" dev,volume=devices
 
