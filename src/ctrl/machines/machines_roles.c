@@ -38,6 +38,14 @@ bool fleet_is_free_spare(const struct fleet *f, uint64_t node)
            !fleet_predecessor(f, node) && !fleet_takes_address(f, node);
 }
 
+uint64_t fleet_spare_beside_member(const struct fleet *f, uint64_t old)
+{
+    for (uint64_t node = 0; (node = fleet_next(f, node));)
+        if (fleet_is_free_spare(f, node) && fleet_would_double(f, old, node))
+            return node;
+    return 0;
+}
+
 uint64_t fleet_spare_for(const struct fleet *f, uint64_t node)
 {
     struct candidate c = fleet_best_successor(f, node);

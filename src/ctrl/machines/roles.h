@@ -34,6 +34,8 @@ enum machine_role {
     ROLE_REMOVED, /* It may still run. */
 };
 enum machine_role fleet_role(const struct fleet *f, uint64_t node);
+/* Returns a spare that cannot replace `old` because its machine would get two votes in a group (P93), or 0. */
+uint64_t fleet_spare_beside_member(const struct fleet *f, uint64_t old);
 const char *machine_role_word(enum machine_role role);
 /* True for a silent node that is in no group, and at whose address another node has run since. Lists leave it out. */
 bool fleet_is_superseded(const struct fleet *f, uint64_t node);

@@ -24,8 +24,8 @@ static void judge_group(struct status *s, const struct ctrl_group *g)
         struct problem *p =
             problem_add(&s->problems, PROBLEM_SHARED_MACHINE, m->addr, "%s has two votes on one machine, at %s and %s",
                         ctrl_group_name(g->gid, name), first->addr, m->addr);
-        buf_printf(&p->advice, "Both members fail if that machine fails. Start rgkvd on a machine without a member of "
-                               "the group, and type, with its HOST:PORT:");
+        buf_printf(&p->advice, "Both members fail if that machine fails. Choose or start a node on a machine without a "
+                               "member of the group, and type, with its HOST:PORT:");
         member_print_replacement(g->gid, m->id, "HOST:PORT", &p->commands);
     }
 }
