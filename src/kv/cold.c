@@ -314,7 +314,7 @@ static void probe_second_key(struct op *o, struct meta *m)
     if (q->op == KV_RENAME && m->attr.type == KV_DIR)
         op_dir_empty(o, dentry, m);
     for (uint32_t i = 0; q->flags & KV_CLONE && i < m->n_shared; i++)
-        row_get(o->k, row_shared(q->shard, m->shared[i].generation));
+        hold_sharer_probe(o->k, q->shard, m->shared[i].generation);
     probe_prefix(o, m);
 }
 
@@ -338,7 +338,7 @@ static void probe_restore(const struct op *o, struct meta *source)
     if (restore_find(&copy, NULL, source))
         return;
     for (uint32_t i = 0; i < source->n_shared; i++)
-        row_get(o->k, row_shared(o->q->shard, source->shared[i].generation));
+        hold_sharer_probe(o->k, o->q->shard, source->shared[i].generation);
     probe_prefix(o, source);
 }
 
@@ -405,6 +405,7 @@ static struct meta *probe_file(struct op *o)
         return NULL;
     if (o->q->flags & KV_IF_INO)
         probe_old_rows(o, &o->at);
+    sharers_include_writer(o->k, o->q->shard, m);
     return m;
 }
 

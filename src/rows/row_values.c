@@ -11,7 +11,8 @@
 #define LINKS_BYTES 4u
 #define HIGH_SHARED_SHIFT 24u
 #define HIGH_MAX ((1u << HIGH_SHARED_SHIFT) - 1)
-#define HIGH_IS_LONG 0x80000000u /* of the value's own: it follows, with the revision of the hole map */
+#define HIGH_IS_LONG 0x80000000u    /* of the value's own: it follows, with the revision of the hole map */
+#define HIGH_COUNTS_OWN 0x40000000u /* of the value's own: the bytes of all generations follow the shared ones */
 #define LONG_HIGH_BYTES 12u
 #define LONG_HIGH_RESERVES 1u /* beside HIGH_IS_LONG: the reservation follows, too */
 #define RESERVATION_BYTES 16u
@@ -109,11 +110,16 @@ static bool has_long_high(const struct meta *m) { return m->attr.hole_bytes || m
 
 bool meta_is_large(const struct meta *m) { return has_long_high(m) || m->attr.size > OLD_VALUE_BYTES_MAX; }
 
+static size_t layers_bytes(const struct meta *m)
+{
+    return (size_t)m->n_shared * SHARED_BYTES + (meta_counts_own(m) ? (m->n_shared + 1) * sizeof(uint64_t) : 0);
+}
+
 static size_t head_bytes(const struct meta *m)
 {
     size_t large = attr_size(&m->attr) - ATTR_BYTES + (has_long_high(m) ? LONG_HIGH_BYTES : 0);
     large += m->reserved.end ? RESERVATION_BYTES : 0;
-    return META_HEAD_BYTES + large + m->n_shared * SHARED_BYTES + (m->attr.links > 1 ? LINKS_BYTES : 0);
+    return META_HEAD_BYTES + large + layers_bytes(m) + (m->attr.links > 1 ? LINKS_BYTES : 0);
 }
 size_t meta_size(const struct meta *m) { return head_bytes(m) + m->tail_len; }
 
@@ -123,7 +129,8 @@ void meta_encode(const struct meta *m, uint8_t *to)
     to = put64(to + attr_size(&m->attr), m->generation);
     to = put64(to, m->attr.base);
     uint32_t long_high = HIGH_IS_LONG | (m->reserved.end ? LONG_HIGH_RESERVES : 0);
-    to = put32(to, (has_long_high(m) ? long_high : m->high) | m->n_shared << HIGH_SHARED_SHIFT);
+    uint32_t layers = m->n_shared << HIGH_SHARED_SHIFT | (meta_counts_own(m) ? HIGH_COUNTS_OWN : 0);
+    to = put32(to, (has_long_high(m) ? long_high : m->high) | layers);
     if (has_long_high(m))
         to = put64(put32(to, m->high), meta_hole_bytes(m) ? m->map_revision : 0);
     if (m->reserved.end)
@@ -131,6 +138,8 @@ void meta_encode(const struct meta *m, uint8_t *to)
     for (uint32_t i = 0; i < m->n_shared; i++)
         to =
             put32(put64(to, m->shared[i].generation), m->shared[i].high | (m->shared[i].one_put ? HIGH_IS_ONE_PUT : 0));
+    for (uint32_t i = 0; meta_counts_own(m) && i <= m->n_shared; i++)
+        to = put64(to, i ? m->shared[i - 1].bytes : m->own_bytes);
     if (m->attr.links > 1)
         to = put32(to, m->attr.links);
     if (m->tail_len)
@@ -144,7 +153,8 @@ static bool high_decode(const uint8_t **from, const uint8_t *end, struct meta *m
     bool is_long = word & HIGH_IS_LONG, reserves = is_long && word & LONG_HIGH_RESERVES;
     if (is_long && (size_t)(end - *from) < LONG_HIGH_BYTES + (reserves ? RESERVATION_BYTES : 0))
         return false;
-    m->n_shared = (word & ~HIGH_IS_LONG) >> HIGH_SHARED_SHIFT;
+    m->n_shared = (word & ~(HIGH_IS_LONG | HIGH_COUNTS_OWN)) >> HIGH_SHARED_SHIFT;
+    m->counts_own = word & HIGH_COUNTS_OWN;
     m->high = is_long ? get32(from) : word & HIGH_MAX;
     m->map_revision = is_long ? get64(from) : 0;
     m->reserved.hole_bytes = reserves ? get64(from) : 0;
@@ -155,13 +165,16 @@ static bool high_decode(const uint8_t **from, const uint8_t *end, struct meta *m
 
 static bool shared_decode(const uint8_t **from, const uint8_t *end, struct meta *m)
 {
-    if (m->n_shared > SHARED_MAX || (size_t)(end - *from) < (size_t)m->n_shared * SHARED_BYTES)
+    if (m->n_shared > SHARED_MAX || m->counts_own != meta_counts_own(m) || (size_t)(end - *from) < layers_bytes(m))
         return false;
     for (uint32_t i = 0; i < m->n_shared; i++) {
         uint64_t generation = get64(from);
         uint32_t high = get32(from);
         m->shared[i] = (struct shared){generation, high & ~HIGH_IS_ONE_PUT, high & HIGH_IS_ONE_PUT};
     }
+    m->own_bytes = m->counts_own ? get64(from) : 0;
+    for (uint32_t i = 0; m->counts_own && i < m->n_shared; i++)
+        m->shared[i].bytes = get64(from);
     return true;
 }
 

@@ -80,6 +80,8 @@
  *                  Since FORMAT_LARGE: with type | 0x10, le64 hole bytes follow the ctime. With holes or a `high`
  *                  beyond 24 bits, that field has only bit 31 and the count; le32 high, le64 revision of the map follow
  *                  Since FORMAT_RESERVES: with bit 0 of that field, le64 reserved hole bytes and le64 reserved end follow those
+ *                  Since FORMAT_RESTORES: with bit 30 of that field, le64 bytes of the own generation and of
+ *                  each shared one follow the shared ones
  *                  Since FORMAT_APPLICATIONS: with mode | 0x8000, le16 security follows the ctime and the hole bytes
  *                  Of a directory `high` is 1 if its prefix is its number, and the tail is its prefix if that is another dentry key than its own
  *                  Since FORMAT_INODES a history row may begin with a zero and le64: the number of the directory that the file was in
@@ -267,6 +269,7 @@ struct shared {
     uint64_t generation;
     uint32_t high;
     bool one_put;              /* value_is_one_put was true of it */
+    uint64_t bytes;            /* Of its data rows. 0: not known, as always before FORMAT_RESTORES. */
 };
 /* What the owner of a volume has reserved by fallocate (V11; FORMAT_RESERVES). */
 struct reserved_room {
@@ -281,6 +284,8 @@ struct meta {
     struct reserved_room reserved;
     uint32_t n_shared;
     struct shared shared[SHARED_MAX]; /* the newest first */
+    bool counts_own;           /* `own_bytes` is kept (FORMAT_RESTORES). Both are valid only if n_shared is not 0. */
+    uint64_t own_bytes;        /* Of the own generation's live rows. A truncation or a hole does not lower it. */
     uint32_t tail_len;
     uint8_t tail[VALUE_INLINE_BYTES];
 };
@@ -290,6 +295,17 @@ static inline uint64_t meta_hole_bytes(const struct meta *m) { return m->attr.ho
 static inline uint64_t meta_allocated(const struct meta *m) { return kv_attr_allocated(&m->attr); }
 /* The same with those that are reserved beyond its end. Limits count these. */
 static inline uint64_t meta_charged(const struct meta *m) { return meta_allocated(m) + MAX(m->reserved.end, m->attr.size) - m->attr.size; }
+static inline bool meta_counts_own(const struct meta *m) { return m->n_shared && m->counts_own; }
+/* An upper bound for the bytes in a generation of the value that has no rows from the chunk `high` on. */
+static inline uint64_t meta_bytes_below(const struct meta *m, uint32_t high)
+{
+    return MIN(meta_allocated(m), (uint64_t)high * VALUE_CHUNK_BYTES);
+}
+/* The bytes in the value's own generation, or an upper bound. */
+static inline uint64_t meta_own_bytes(const struct meta *m)
+{
+    return MIN(meta_bytes_below(m, m->high), meta_counts_own(m) ? m->own_bytes : UINT64_MAX);
+}
 bool meta_is_large(const struct meta *m); /* It needs FORMAT_LARGE. */
 static inline uint64_t meta_rows_end(const struct meta *m) { return m->attr.size - m->tail_len; }
 /* No change followed the put that wrote the value, so each chunk has one row, of that revision. */

@@ -9,6 +9,9 @@
  * more shared generation, and each removed copy would leave one behind. The client copies the bytes instead.
  * Before FORMAT_PAGES a file could get up to SHARED_MAX generations that way. Restores still add them (restore.c).
  *
+ * Since FORMAT_RESTORES the meta row of such a file has the bytes of each generation, because `high` says little about
+ * a few pages that were written over shared rows. A snapshot that holds a generation is charged with these bytes.
+ *
  * A row counts the references to a shared generation (sharers.c). The garbage collector drops a value's reference with
  * its old versions (gc.c), and deletes the generation's rows with the last one. */
 #include "kv/fs/fs.h"
@@ -29,20 +32,28 @@ enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_so
     return itself || full ? RGKV_STALE : RGKV_OK;
 }
 
-void clone_share_own_rows(struct meta *m)
+static void own_rows_begin(const struct kv *k, struct meta *m)
+{
+    m->high = 0;
+    m->own_bytes = 0;
+    m->counts_own = k->format >= FORMAT_RESTORES;
+}
+
+void clone_share_own_rows(const struct kv *k, struct meta *m)
 {
     struct shared own = {.generation = m->generation, .high = m->high, .one_put = value_is_one_put(m)};
+    own.bytes = k->format >= FORMAT_RESTORES ? meta_own_bytes(m) : 0;
     memmove(m->shared + 1, m->shared, m->n_shared * sizeof(own));
     m->shared[0] = own;
     m->n_shared++;
-    m->high = 0;
+    own_rows_begin(k, m);
 }
 
 /* Turns the source's own rows into a shared generation. */
 static void freeze(struct op *o, struct meta *source)
 {
     sharers_begin(o->k, o->q->shard, source);
-    clone_share_own_rows(source);
+    clone_share_own_rows(o->k, source);
     source->generation = ++o->revision;
     op_store(o, o->at2.key, source);
 }
@@ -51,17 +62,14 @@ void clone_become(struct op *o, struct meta *source, struct meta *m)
 {
     struct value v = op_value(o, m);
     m->generation = m->attr.base = o->revision;
-    m->high = 0;
+    own_rows_begin(o->k, m);
     value_take(m, source);
     if (source->high)
         freeze(o, source);
     m->n_shared = source->n_shared;
     memcpy(m->shared, source->shared, source->n_shared * sizeof(m->shared[0]));
-    for (uint32_t i = 0; i < m->n_shared; i++) {
-        struct sharers s = sharers_read(o->k, o->q->shard, m->shared[i].generation);
-        s.count++;
-        sharers_store(o->k, o->q->shard, m->shared[i].generation, &s);
-    }
+    for (uint32_t i = 0; i < m->n_shared; i++)
+        hold_sharer_joins(o->k, o->q->shard, m->shared[i].generation);
     if (kv_clones_prefix(o->q) && o->q->new_size < m->attr.size)
         value_shrink(&v, o->q->new_size);
     m->reserved.end = MIN(m->reserved.end, m->attr.size);

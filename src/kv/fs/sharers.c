@@ -41,3 +41,8 @@ void sharers_begin(struct kv *k, uint32_t shard, const struct meta *m)
     }
     sharers_store(k, shard, m->generation, &s);
 }
+
+bool sharers_include_writer(struct kv *k, uint32_t shard, const struct meta *m)
+{
+    return m->n_shared == SHARED_MAX && m->high && sharers_read(k, shard, m->generation).count;
+}

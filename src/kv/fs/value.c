@@ -51,6 +51,8 @@ static void data_put(struct value *v, uint32_t chunk, uint8_t slice, uint32_t he
         chunk_count_add_row(&v->k->rows, v->shard, v->meta, chunk, data_is_whole(head));
     else if (chunk < v->meta->high)
         tally_add(v->k, v->shard, &id, data_is_whole(head));
+    if (meta_counts_own(v->meta))
+        v->meta->own_bytes += bytes.len;
     uint8_t *to = row_put(v->k, row_data_of(v->shard, &id), DATA_HEAD_BYTES + bytes.len);
     le_write(to, head, DATA_HEAD_BYTES);
     if (bytes.len)
@@ -64,6 +66,8 @@ static void hidden_rows_drop(struct value *v, uint32_t chunk, const struct row_l
     struct buf older = {.data = room, .cap = sizeof(room)};
     struct data_id id = {v->meta->generation, v->revision, chunk};
     for (const struct listed_row *row = hidden->rows; row < hidden->rows + hidden->n; row++) {
+        if (meta_counts_own(v->meta))
+            v->meta->own_bytes -= MIN(row->len, v->meta->own_bytes);
         if (row->revision == v->revision)
             row_delete(v->k, row_data_of(v->shard, &(struct data_id){id.generation, id.revision, chunk, row->slice}));
         else
@@ -408,7 +412,8 @@ void value_patch(struct value *v, struct bytes key, const struct kv_request *q)
 void value_keep_old(struct value *v, struct bytes key, bool gone)
 {
     const struct meta *m = v->meta;
-    if (gone && rows_high(m) && m->attr.type == KV_FILE && shard_has_snapshots(v->k, v->shard))
+    if (gone && rows_high(m) && m->attr.type == KV_FILE &&
+        (shard_has_snapshots(v->k, v->shard) || sharers_include_writer(v->k, v->shard, m)))
         hold_value(v->k, v->shard, m, v->revision);
     else if (gone && rows_high(m))
         gc_queue_value(v->k, v->shard, m);

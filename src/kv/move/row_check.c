@@ -45,7 +45,8 @@ static bool security_fits(uint32_t format, uint16_t security)
 static bool meta_fits(uint32_t format, const struct meta *m)
 {
     return (format >= FORMAT_CLONES || !m->n_shared) && (format >= FORMAT_LARGE || !meta_is_large(m)) &&
-           security_fits(format, m->attr.security) && (format >= FORMAT_RESERVES || !m->reserved.end);
+           security_fits(format, m->attr.security) && (format >= FORMAT_RESERVES || !m->reserved.end) &&
+           (format >= FORMAT_RESTORES || !meta_counts_own(m));
 }
 
 static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,

@@ -10,12 +10,14 @@
 
 /* ---- a removed file becomes nameless, and back ---- */
 
-/* Snapshots may have made the file's own generation a shared one. The file then writes into a new one, as a clone. */
+/* Snapshots may have made the file's own generation a shared one. */
 static bool rows_are_shared(struct op *o, const struct meta *m)
 {
     return m->high && sharers_read(o->k, o->q->shard, m->generation).count;
 }
 
+/* The file writes into a new generation then, as a clone does. With SHARED_MAX shared generations it goes on writing
+ * into its own. That is safe because restore_find() gives such a generation to no other file. */
 static void rows_take_back(struct op *o, struct meta *m, uint64_t due_us)
 {
     bool shared = rows_are_shared(o, m);
@@ -23,10 +25,10 @@ static void rows_take_back(struct op *o, struct meta *m, uint64_t due_us)
         gc_unqueue_removed(o->k, o->q->shard, m, due_us);
     if (!shared)
         return;
-    struct sharers s = sharers_read(o->k, o->q->shard, m->generation);
-    s.count++;
-    sharers_store(o->k, o->q->shard, m->generation, &s);
-    clone_share_own_rows(m);
+    hold_sharer_joins(o->k, o->q->shard, m->generation);
+    if (m->n_shared == SHARED_MAX)
+        return;
+    clone_share_own_rows(o->k, m);
     m->generation = o->revision;
 }
 
@@ -38,7 +40,7 @@ static enum rgkv_err revive(struct op *o, struct meta *m)
     struct op copy = *o;                                                /* The lookup may set `moved`. */
     if (index_has(&copy, m->attr.ino) || op_find(o, o->at.key, &other)) /* Another file has taken the number. */
         return RGKV_NOT_FOUND;
-    if (rows_are_shared(o, m) && m->n_shared == SHARED_MAX)
+    if (o->k->format < FORMAT_RESTORES && rows_are_shared(o, m) && m->n_shared == SHARED_MAX)
         return RGKV_STALE;
     if (!removed_read(o->k, shard, m->attr.ino, &r))
         return RGKV_NOT_FOUND;
@@ -281,8 +283,11 @@ static void probe_nameless(struct op *o, uint64_t ino)
     if (removed_read(o->k, o->q->shard, ino, &r))
         usage_probe_top(ledger_of(o), r.origin.top);
     usage_probe(o, dentry);
-    if (op_find(o, dentry, &m) && m.attr.xattrs)
+    bool found = op_find(o, dentry, &m);
+    if (found && m.attr.xattrs)
         row_get(o->k, row_xattr(o->q->shard, ino));
+    if (found)
+        sharers_include_writer(o->k, o->q->shard, &m);
     watch_probe(o, dentry);
 }
 
@@ -298,7 +303,8 @@ void probe_pin(struct op *o)
     if (!(o->q->flags & KV_NAMELESS))
         return;
     if (op_find_file(o, m) && o->nameless) {
-        rows_are_shared(o, m);
+        if (m->high)
+            hold_sharer_probe(o->k, o->q->shard, m->generation);
         probe_nameless(o, o->q->ino);
     }
     if (o->q->op == KV_PIN && o->q->flags & KV_IF_VERSION)

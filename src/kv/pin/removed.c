@@ -114,6 +114,7 @@ void removed_keep_probe(struct op *o, struct bytes dentry)
     if (o->k->format < FORMAT_LARGE || !op_find(o, dentry, &m) || m.attr.type != KV_FILE)
         return;
     origin_of(o, dentry);
+    sharers_include_writer(o->k, o->q->shard, &m);
     if (link_attr(o, &m).xattrs)
         row_get(o->k, row_xattr(o->q->shard, m.attr.ino));
 }

@@ -110,15 +110,15 @@ void hold_data_probe(struct kv *k, uint32_t shard, const struct data_id *row, ui
 /* ---- generations ---- */
 
 /* The item of a value that ends and shared the generation. */
-static struct hold sharer_of(const struct meta *m, uint64_t generation, uint32_t high, uint64_t died, uint64_t due_us)
+static struct hold sharer_of(const struct meta *m, const struct shared *s, uint64_t died, uint64_t due_us)
 {
-    return (struct hold){.born = generation,
+    return (struct hold){.born = s->generation,
                          .died = died,
-                         .bytes = MIN(meta_allocated(m), (uint64_t)high * VALUE_CHUNK_BYTES),
+                         .bytes = s->bytes ? s->bytes : meta_bytes_below(m, s->high),
                          .sharer = {.due_us = due_us,
                                     .kind = QUEUE_SHARED,
-                                    .generation = generation,
-                                    .chunk = high,
+                                    .generation = s->generation,
+                                    .chunk = s->high,
                                     .revision = m->generation}};
 }
 
@@ -137,18 +137,68 @@ static bool sharer_hold(struct kv *k, uint32_t shard, const struct hold *h)
     return hold_add(k, shard, rowkey_bytes(&key), h);
 }
 
+/* A value that joins later finds the held item by that revision. */
+static void sharers_note_held(struct kv *k, uint32_t shard, const struct hold *h)
+{
+    if (k->format < FORMAT_RESTORES)
+        return;
+    struct sharers s = sharers_read(k, shard, h->born);
+    s.died = h->died;
+    sharers_store(k, shard, h->born, &s);
+}
+
 void hold_value(struct kv *k, uint32_t shard, const struct meta *m, uint64_t died)
 {
     uint64_t due_us = gc_old_version_due(k, shard);
     for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++) {
-        struct hold h = sharer_of(m, s->generation, s->high, died, due_us);
+        struct hold h = sharer_of(m, s, died, due_us);
         sharer_queue(k, shard, &h);
     }
-    struct hold own = sharer_of(m, m->generation, m->high, died, due_us);
-    if (m->high && sharer_hold(k, shard, &own))
+    const struct shared rows = {.generation = m->generation, .high = m->high, .bytes = meta_own_bytes(m)};
+    struct hold own = sharer_of(m, &rows, died, due_us);
+    if (sharers_include_writer(k, shard, m)) {
+        own.sharer.revision = died; /* The file may be pinned and dropped again, and each drop needs its own key. */
+        sharer_queue(k, shard, &own);
+    } else if (m->high && sharer_hold(k, shard, &own)) {
         sharers_begin(k, shard, m);
-    else
+        sharers_note_held(k, shard, &own);
+    } else {
         gc_queue_own_rows(k, shard, m);
+    }
+}
+
+/* The snapshot whose list has the generation's item, which is then in k->row. NULL: there is none. An item that is
+ * still on the list of a dropped snapshot is not found. */
+static struct shard_snapshot *sharer_holder(struct kv *k, uint32_t shard, uint64_t generation, struct rowkey *ret_item)
+{
+    const struct rowkey held = row_shared(shard, generation);
+    struct shard_snapshot *s = catalog_holder(k, shard, generation, sharers_read(k, shard, generation).died);
+    if (!s || k->format < FORMAT_RESTORES)
+        return NULL;
+    *ret_item = row_hold(shard, s->id, bytes_from(rowkey_bytes(&held), SHARD_BYTES));
+    return row_get(k, *ret_item) ? s : NULL;
+}
+
+void hold_sharer_joins(struct kv *k, uint32_t shard, uint64_t generation)
+{
+    struct rowkey item;
+    struct bytes held;
+    struct hold h;
+    struct shard_snapshot *holder = sharer_holder(k, shard, generation, &item);
+    if (holder && hold_decode(rowkey_bytes(&item), buf_bytes(&k->row), &held, &h)) {
+        catalog_charge(k, shard, holder, -(held.len + h.bytes)); /* Modulo 2^64. */
+        row_delete(k, item);
+        return;
+    }
+    struct sharers s = sharers_read(k, shard, generation);
+    s.count++;
+    sharers_store(k, shard, generation, &s);
+}
+
+void hold_sharer_probe(struct kv *k, uint32_t shard, uint64_t generation)
+{
+    struct rowkey item;
+    sharer_holder(k, shard, generation, &item);
 }
 
 /* A held item keeps its reference, so the rows can be cloned again. */
@@ -166,8 +216,10 @@ bool hold_sharer_leaves(struct kv *k, uint32_t shard, const struct queue_item *i
         h.bytes = read_le64(&r);
     }
     h.died = s.died = MUTANT(sharedearly) ? h.died : MAX(h.died, s.died);
-    if (s.count == 1 && sharer_hold(k, shard, &h))
+    if (s.count == 1 && sharer_hold(k, shard, &h)) {
+        sharers_note_held(k, shard, &h);
         return false;
+    }
     s.count--;
     sharers_store(k, shard, i->generation, &s);
     return s.count == 0;

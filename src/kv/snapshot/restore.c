@@ -46,7 +46,7 @@ enum rgkv_err restore_find(struct op *o, const struct meta *m, struct meta *ret_
         /* If the clone replaces the owner, hold_value makes the generation a shared one. */
         if (!s.count && !(m && m->generation == f.meta.generation))
             return clone_may_freeze(o->k, ret_source) ? RGKV_OK : RGKV_STALE;
-        clone_share_own_rows(&f.meta);
+        clone_share_own_rows(o->k, &f.meta);
     }
     *ret_source = f.meta;
     return RGKV_OK;

@@ -6,7 +6,9 @@
  * room has once been, so an owner gets beyond a limit only if that was lowered, or by write-back.
  *
  * The overdraft counts what write-back has added, and not all that exceeds the limit, so a lowered limit leaves it
- * whole. It is stored with the directory's counter, so a new mount gets no new one. */
+ * whole. It is stored with the directory's counter, so a new mount gets no new one.
+ *
+ * A rollback must be able to end, so the directory's limit does not apply to it (V15). */
 #include "kv/volume/batch_apply.h"
 
 #include "base/mutant.h"
@@ -44,11 +46,20 @@ static uint64_t limit_of(const struct run *r)
 
 static struct usage_counter counter_of(const struct run *r) { return counter_read(ledger_of(r->o), r->volume); }
 
+/* The command has compared the snapshot with the limit before it set the mark. But the usage also has the removed files
+ * that other mounts keep open, and it grows whenever they pin one. A confined owner could abuse the exemption. */
+static bool is_rolling_back(const struct run *r)
+{
+    const struct op *o = r->o;
+    return o->k->format >= FORMAT_RESTORES && !o->q->within && !o->q->max_bytes &&
+           volume_mark_read(o->k, o->q->shard, r->volume).len;
+}
+
 /* Nothing is promised while a count changes the counter. */
 static uint64_t room_left(const struct run *r)
 {
     uint64_t limit = limit_of(r);
-    if (!limit)
+    if (!limit || is_rolling_back(r))
         return BATCH_ROOM_BYTES_MAX;
     struct usage_counter counter = counter_of(r);
     return counter.passes ? 0 : MIN(limit - MIN(amount_charge(counter.amount), limit), BATCH_ROOM_BYTES_MAX);
@@ -82,7 +93,8 @@ static enum rgkv_err run_change(struct run *r, const struct change *c)
     bool creates = change_creates(c);
     if (creates && !batch_numbers_have(&r->state.numbers, c->ino))
         return RGKV_INVALID;
-    enum rgkv_err err = change_execute(r->o, r->volume, c, r->batch.head.checked ? NULL : &r->state.credit_bytes);
+    uint64_t unlimited_bytes = UINT64_MAX, *credit_bytes = r->batch.head.checked ? NULL : &r->state.credit_bytes;
+    enum rgkv_err err = change_execute(r->o, r->volume, c, is_rolling_back(r) ? &unlimited_bytes : credit_bytes);
     if (!err && creates)
         r->state.numbers.next = c->ino + 1;
     return err;
@@ -175,6 +187,7 @@ void batch_probe(struct op *o, void (*probe)(struct kv *, const struct kv_reques
     if (!run_begin(o, &r) || !batch_request_valid(o->q))
         return;
     usage_probe_top(ledger_of(o), r.volume);
+    is_rolling_back(&r);
     for (struct change c; change_next(&r.batch.changes, &c);) {
         probe_new_name(&r, c.dir, c.name);
         probe_new_name(&r, c.to_dir, c.to_name);

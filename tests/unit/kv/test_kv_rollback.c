@@ -1,6 +1,7 @@
 /* What rollbacks and clones of volumes need in the state machine: the mark, and CHANGE_CLONE. */
 #include "base/removed_volume.h"
 #include "kv/expiry/state.h"
+#include "kv/pin/protocol.h"
 #include "kv/usage/limit_scan.h"
 #include "kv/usage/names.h"
 #include "kv/volume/protocol.h"
@@ -450,6 +451,224 @@ static void thirty_removed_clones_leave_one_further_copy(void **state)
     assert_in_range(data_bytes(r), LARGE, 2 * LARGE + LARGE / 100); /* Each row has a head. */
 }
 
+/* ---- the limit ---- */
+
+static enum rgkv_err on_removed(struct rig *r, struct kv_request q, uint64_t client, uint64_t ino)
+{
+    uint8_t key[KEY_NUMBER_BYTES];
+    uint64_t usual = r->client;
+    q.key = key_for_ino(ino, key);
+    q.flags = KV_IF_INO | KV_MUST_EXIST | KV_NAMELESS;
+    q.ino = ino;
+    r->client = client;
+    enum rgkv_err err = rig_do(r, q);
+    r->client = usual;
+    return err;
+}
+
+#define READER 100u
+
+static void pin(struct rig *r, uint64_t ino)
+{
+    assert_int_equal(on_removed(r, (struct kv_request){.op = KV_PIN}, READER, ino), RGKV_OK);
+}
+
+static void unpin(struct rig *r, uint64_t ino)
+{
+    uint8_t data[PIN_TARGET_BYTES] = {0};
+    uint64_t usual = r->client;
+    le_write(data, ino, sizeof ino);
+    r->client = READER;
+    assert_int_equal(rig_do(r, (struct kv_request){.op = KV_UNPIN, .data = bytes_of(data, sizeof data)}), RGKV_OK);
+    r->client = usual;
+}
+
+static void the_limit_does_not_stop_a_rollback_whose_removed_files_are_pinned(void **state)
+{
+    struct rig *r = *state;
+    uint64_t old = attr_in(r, 0, "w/large").ino;
+    assert_int_equal(set(r, "w", USAGE_MAX_XATTR, "300K"), RGKV_OK);
+    assert_int_equal(take(r, 1), RGKV_OK);
+    struct owner o = take_any(r, "w");
+    assert_int_equal(SEND(&o, marking(o.dir), named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
+    pin(r, old);
+    assert_int_equal(send_checked(&o, cloning(r, create(&o, "large"), 1, "w/large")), RGKV_OK);
+    assert_int_equal(send_checked(&o, written(create(&o, "checked"), 0, filled('b'))), RGKV_OK);
+    assert_int_equal(set(r, "w", USAGE_MAX_XATTR, "1K"), RGKV_OK);
+    uint64_t ino = create(&o, "promised");
+    assert_int_equal(o.reply.room_bytes, BATCH_ROOM_BYTES_MAX);
+    assert_int_equal(SEND(&o, written(ino, 0, filled('c')), {.kind = CHANGE_MARK, .ino = o.dir}), RGKV_OK);
+    assert_int_equal(o.reply.room_bytes, 0);
+    assert_int_equal(send_checked(&o, written(ino, LARGE, filled('d'))), RGKV_QUOTA);
+}
+
+static void a_mark_lifts_no_limit_for_a_confined_owner(void **state)
+{
+    struct rig *r = *state;
+    assert_int_equal(set(r, "v", USAGE_MAX_XATTR, "100K"), RGKV_OK);
+    struct owner o = take_any(r, "v");
+    o.within = o.dir;
+    assert_int_equal(SEND(&o, marking(o.dir)), RGKV_OK);
+    assert_int_equal(send_checked(&o, written(create(&o, "new"), 0, filled('b'))), RGKV_QUOTA);
+}
+
+/* ---- what snapshots hold ---- */
+
+enum { PAGE = 8192, ROWS_SLACK_BYTES = 2000 };
+
+static void write_page(struct owner *o, uint64_t ino, uint64_t offset, uint8_t byte)
+{
+    assert_int_equal(send_checked(o, written(ino, offset, bytes_first(filled(byte), PAGE))), RGKV_OK);
+}
+
+static void assert_holds_about(struct rig *r, uint64_t snapshot, uint64_t bytes)
+{
+    collect_all(r);
+    assert_in_range(held_bytes(r, snapshot), bytes, bytes + ROWS_SLACK_BYTES);
+}
+
+static void assert_no_data_stays(struct rig *r)
+{
+    collect_all(r);
+    assert_int_equal(rows_of_kind(r, ROW_DATA) + rows_of_kind(r, ROW_SHARED) + rows_of_kind(r, ROW_HOLD), 0);
+}
+
+/* Returns the new number of w/large. */
+static uint64_t remove_and_restore(struct owner *o, uint64_t snapshot)
+{
+    assert_int_equal(SEND(o, named(CHANGE_UNLINK, o->dir, "large", 0)), RGKV_OK);
+    uint64_t ino = create(o, "large");
+    assert_int_equal(send_checked(o, cloning(o->rig, ino, snapshot, "w/large")), RGKV_OK);
+    return ino;
+}
+
+static void an_undo_holds_only_the_pages_that_were_written_over_shared_rows(void **state)
+{
+    struct rig *r = *state;
+    assert_int_equal(take(r, 1), RGKV_OK);
+    struct owner o = take_any(r, "w");
+    uint64_t ino = attr_in(r, 0, "w/large").ino;
+    assert_int_equal(send_checked(&o, cloning(r, create(&o, "copy"), 1, "w/large")), RGKV_OK);
+    assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "copy", 0)), RGKV_OK);
+    for (uint8_t round = 0; round < 3; round++) {
+        write_page(&o, ino, 0, round);
+        write_page(&o, ino, LARGE - PAGE, round);
+    }
+    rig_reopen(r);
+    assert_int_equal(take(r, 2), RGKV_OK);
+    assert_int_equal(send_checked(&o, cloning(r, ino, 1, "w/large")), RGKV_OK);
+    assert_holds_about(r, 1, 0);
+    assert_holds_about(r, 2, 2 * PAGE);
+}
+
+static void a_removed_file_is_held_with_the_size_of_each_generation(void **state)
+{
+    struct rig *r = *state;
+    struct owner o = take_any(r, "w");
+    for (uint8_t id = 1; id <= 3; id++) {
+        assert_int_equal(take(r, id), RGKV_OK);
+        write_page(&o, remove_and_restore(&o, id), LARGE - PAGE, id);
+    }
+    assert_int_equal(take(r, 4), RGKV_OK);
+    assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
+    assert_holds_about(r, 4, LARGE + 3 * PAGE);
+    for (uint64_t id = 4; id > 1; id--) {
+        drop(r, id);
+        assert_holds_about(r, id - 1, LARGE + (id - 2) * PAGE);
+    }
+    drop(r, 1);
+    assert_no_data_stays(r);
+}
+
+static void a_file_that_is_restored_or_pinned_is_no_longer_held(void **state)
+{
+    struct rig *r = *state;
+    assert_int_equal(take(r, 1), RGKV_OK);
+    struct owner o = take_any(r, "w");
+    for (unsigned round = 0; round < 2; round++) {
+        assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
+        assert_holds_about(r, 1, LARGE);
+        assert_int_equal(send_checked(&o, cloning(r, create(&o, "large"), 1, "w/large")), RGKV_OK);
+        assert_holds_about(r, 1, 0);
+    }
+    uint64_t ino = attr_in(r, 0, "w/large").ino;
+    assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
+    pin(r, ino);
+    assert_holds_about(r, 1, 0);
+    unpin(r, ino);
+    assert_holds_about(r, 1, LARGE);
+    drop(r, 1);
+    assert_no_data_stays(r);
+}
+
+/* ---- open files ---- */
+
+static void assert_pages(struct rig *r, const char *pages)
+{
+    assert_int_equal(r->reply.data.len, LARGE);
+    for (size_t i = 0; pages[i]; i++)
+        assert_true(bytes_eq(bytes_of(r->reply.data.data + i * PAGE, PAGE), bytes_first(filled(pages[i]), PAGE)));
+}
+
+static void assert_snapshot_pages(struct rig *r, uint64_t snapshot, const char *pages)
+{
+    const struct kv_request q = {.op = KV_GET, .key = bytes_str("w/large"), .length = LARGE};
+    assert_int_equal(read_in(r, snapshot, 0, q), RGKV_OK);
+    assert_pages(r, pages);
+}
+
+/* Each bit of `ways` is one thing that happens to the removed file. */
+static void pin_with_all_generations(struct rig *r, unsigned ways)
+{
+    enum { LAST = SHARED_MAX + 1, NEWER_IS_DROPPED = 1, PINNED_AGAIN = 2, SNAPSHOT_GOES_FIRST = 4 };
+    const struct kv_request write = {.op = KV_PATCH, .ranges = &(struct kv_range){0, PAGE}, .n_ranges = 1};
+    struct owner o = take_any(r, "w");
+    uint64_t ino = 0;
+    for (uint8_t id = 1; id < LAST; id++) {
+        assert_int_equal(take(r, id), RGKV_OK);
+        ino = remove_and_restore(&o, id);
+        write_page(&o, ino, (id - 1ull) * PAGE, '0' + id);
+        drop(r, id);
+    }
+    assert_int_equal(take(r, LAST) || take(r, LAST + 1), RGKV_OK);
+    assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
+    assert_int_equal(on(r, KV_VOLUME_RELEASE, "w"), RGKV_OK);
+    if (ways & NEWER_IS_DROPPED)
+        drop(r, LAST + 1);
+    pin(r, ino);
+    drop(r, LAST + 1);
+    for (unsigned round = 0; round < (ways & PINNED_AGAIN ? 3 : 1); round++) {
+        struct kv_request q = write;
+        q.data = bytes_first(filled('x'), PAGE);
+        assert_int_equal(on_removed(r, q, READER, ino), RGKV_OK);
+        if (ways & PINNED_AGAIN)
+            unpin(r, ino);
+        pin(r, ino);
+    }
+    collect_all(r);
+    assert_snapshot_pages(r, LAST, "12345678a");
+    if (ways & SNAPSHOT_GOES_FIRST)
+        drop(r, LAST);
+    collect_all(r);
+    assert_int_equal(get_by_number(r, ino), RGKV_OK);
+    assert_pages(r, "x2345678a");
+    unpin(r, ino);
+    collect_all(r);
+    if (!(ways & SNAPSHOT_GOES_FIRST))
+        assert_snapshot_pages(r, LAST, "12345678a");
+    drop(r, LAST);
+    assert_no_data_stays(r);
+}
+
+static void a_removed_file_with_all_its_generations_is_pinned(void **state)
+{
+    for (unsigned ways = 0; ways < 8; ways++) {
+        one_shard(state);
+        pin_with_all_generations(*state, ways);
+        teardown(state);
+    }
+}
+
 #define ONE(test) cmocka_unit_test_setup_teardown(test, one_shard, teardown)
 
 int main(void)
@@ -471,6 +690,12 @@ int main(void)
         ONE(a_refused_clone_changes_nothing_and_keeps_the_token),
         ONE(a_credential_clones_a_removed_file_of_its_own_volume),
         ONE(thirty_removed_clones_leave_one_further_copy),
+        ONE(the_limit_does_not_stop_a_rollback_whose_removed_files_are_pinned),
+        ONE(a_mark_lifts_no_limit_for_a_confined_owner),
+        ONE(an_undo_holds_only_the_pages_that_were_written_over_shared_rows),
+        ONE(a_removed_file_is_held_with_the_size_of_each_generation),
+        ONE(a_file_that_is_restored_or_pinned_is_no_longer_held),
+        cmocka_unit_test(a_removed_file_with_all_its_generations_is_pinned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
