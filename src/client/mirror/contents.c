@@ -102,7 +102,7 @@ static void check_allocation(struct task *t)
     if (kv_attr_allocated(&t->reply.attr) > kv_attr_allocated(&t->source))
         next_hole(t);
     else
-        task_end(t);
+        t->contents.cleared(t);
 }
 
 static void ask_allocation(struct task *t)
@@ -117,21 +117,25 @@ static void next_hole(struct task *t)
     else if (t->source.hole_bytes && !t->contents.punches_all)
         task_must(t, (struct volume_call){.op = VOLUME_SYNC}, ask_allocation);
     else
-        task_end(t);
+        t->contents.cleared(t);
 }
 
-/* The cut changes the base, so the fill could no longer see that a log needs nothing else. */
+/* The cut changes the base, so the fill could no longer see that a log needs nothing else.
+ * A truncation to the present size frees a range beyond the end. fallocate changes the base, too, so a file that has
+ * kept its base had that range in the snapshot. */
 static void cut(struct task *t)
 {
+    uint64_t size = task_stat(t).size;
+    t->contents.cleared = task_end;
     if (has_only_grown(t))
         pair_get(t)->same_data = true;
-    if (task_stat(t).size > t->source.size)
-        resize(t, t->source.size, next_hole);
+    if (size > t->source.size || (t->contents.reserves && !has_only_grown(t)))
+        resize(t, MIN(size, t->source.size), next_hole);
     else
         next_hole(t);
 }
 
-void contents_shrink(struct task *t) { ask_bases(t, t->source.size >= LARGE_FILE_BYTES, cut); }
+void contents_shrink(struct task *t) { ask_bases(t, t->source.size >= LARGE_FILE_BYTES || t->contents.reserves, cut); }
 
 /* ---- copying ---- */
 
@@ -143,6 +147,16 @@ static void finish(struct task *t)
         resize(t, t->source.size, attrs_restore);
     else
         attrs_restore(t);
+}
+
+/* The prune's check of the allocation misses a reserved hole if the target lacked as much data elsewhere. */
+static void copied(struct task *t)
+{
+    t->contents.cleared = finish;
+    if (t->source.hole_bytes && t->contents.old_size)
+        task_must(t, (struct volume_call){.op = VOLUME_SYNC}, ask_allocation);
+    else
+        finish(t);
 }
 
 /* The end of the run of blocks from `from` on that are equal, or that differ. */
@@ -238,7 +252,7 @@ static void next_piece(struct task *t)
         c->compares = false;
     }
     if (c->at >= t->source.size)
-        finish(t);
+        copied(t);
     else if (c->at >= c->source.to)
         ask_extent(t, found_source_data);
     else if (c->at >= c->target_to)

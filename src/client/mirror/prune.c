@@ -1,6 +1,7 @@
 /* The pass that frees space. Afterwards each name of the target is also in the source, with the same type. Names share
  * a file only if they do in the source, symbolic links are right, and files have data only where the source has. */
 #include "client/mirror/tasks.h"
+#include "kv/usage/names.h"
 
 /* A held file would keep its data. */
 static void remove_name(struct task *t)
@@ -12,17 +13,35 @@ static void remove_name(struct task *t)
 
 static void descend(struct task *t) { task_descend(t, is_dir(&t->source) ? task_end : remove_name); }
 
-static void keep_file(struct task *t)
+static void got_reservation(struct task *t)
 {
-    bool has_links = has_several_names(&t->source) || has_several_names(&t->target);
-    bool may_shrink = t->source.type == KV_FILE && !is_unchanged(&t->source, &t->target) &&
-                      (t->target.size > t->source.size || t->source.hole_bytes);
-    if (has_links && !pair_claim(t, t->target.ino))
-        remove_name(t);
-    else if (may_shrink)
+    t->contents.reserves = !t->reply.err;
+    if (t->reply.err && t->reply.err != RGKV_NO_DATA)
+        task_fail(t, t->reply.err);
+    else if (t->contents.reserves || t->source.hole_bytes)
         task_hold(t, contents_shrink);
     else
         task_end(t);
+}
+
+static void ask_reservation(struct task *t)
+{
+    const struct kv_request q = {.op = KV_XATTR_GET, .xattr_name = bytes_str(USAGE_RESERVED_XATTR)};
+    task_read_target(t, q, got_reservation);
+    t->may_fail = true;
+}
+
+static void keep_file(struct task *t)
+{
+    bool has_links = has_several_names(&t->source) || has_several_names(&t->target);
+    if (has_links && !pair_claim(t, t->target.ino))
+        remove_name(t);
+    else if (t->source.type != KV_FILE || is_unchanged(&t->source, &t->target))
+        task_end(t);
+    else if (t->target.size > t->source.size)
+        task_hold(t, contents_shrink);
+    else
+        ask_reservation(t);
 }
 
 /* ---- symbolic links, which cannot be changed in place ---- */

@@ -36,11 +36,13 @@ struct contents {
     struct kv_span source; /* The source's present run of data. */
     uint64_t target_to;    /* From `at` up to here the target has data if `compares` is set, and otherwise none. */
     bool compares;
+    bool reserves;         /* The target has a reserved range beyond its end. */
     bool punches_all;      /* Also where the target seems to have a hole. */
     uint64_t old_size;     /* Of the target. */
     struct buf piece, old; /* The bytes of the source and of the target from `at` on. */
     size_t piece_done;
-    step *then; /* It follows ask_bases(). */
+    step *then;    /* It follows ask_bases(). */
+    step *cleared; /* It follows once the target has nothing in the source's holes. */
 };
 
 struct xattr_work {

@@ -203,6 +203,8 @@ enum rgkv_err read_xattr(struct op *o, struct buf *out, struct kv_reply *r)
         return lifetime_xattr_read(o, &m, out);
     if (op_is_about_usage(o))
         return usage_xattr_read(o, &m, out);
+    if (o->q->op == KV_XATTR_GET && bytes_eq(o->q->xattr_name, bytes_str(USAGE_RESERVED_XATTR)))
+        return m.reserved.end > m.attr.size ? RGKV_OK : RGKV_NO_DATA;
     if (is_about_privacy(o) && attr_is_private(&m.attr)) {
         buf_put(out, bytes_str(PRIVATE_VALUE));
         return RGKV_OK;

@@ -476,7 +476,7 @@ static void unchanged_files_cost_no_request_and_keep_their_numbers(void **state)
     remount(w, "v");
     for (unsigned round = 0; round < 2; round++) {
         const struct run run = roll_to(w, 1);
-        assert_in_range(run.n_requests, 1, 24); /* Two ask for the lifetime of each changed file. */
+        assert_in_range(run.n_requests, 1, 26); /* Three ask for the lifetime and reservation of each changed file. */
         assert_int_equal(run.status.cost.files, 3301);
         assert_int_equal(run.status.cost.write_bytes, 30);
         assert_in_range(w->n_sent[KV_STAT] + w->n_sent[KV_GET] + w->n_sent[KV_XATTR_LIST], 1, 10);
@@ -624,6 +624,62 @@ static void a_reserved_range_is_freed_and_allocated_again(void **state)
     world_free(w);
 }
 
+static void allocate(struct world *w, uint64_t ino, uint32_t flags, uint64_t from, uint64_t to)
+{
+    must(w, (struct volume_call){.op = VOLUME_FALLOCATE,
+                                 .flags = flags | VOLUME_KEEP_SIZE,
+                                 .ino = ino,
+                                 .offset = from,
+                                 .length = to - from});
+}
+
+/* roll_to() compares the usage with that of the snapshot. */
+static void a_range_beyond_the_end_is_freed_before_any_file_needs_its_room(void **state)
+{
+    static const size_t sizes[] = {0, 100, 2 * CHUNK};
+    for (unsigned i = 0; i < 2 * ARRAY_LEN(sizes); i++) {
+        struct world *w = owned_world();
+        uint64_t lost = make_file(w, w->root, "lost", 4 * CHUNK);
+        uint64_t file = make_file(w, w->root, "reserves", sizes[i / 2]);
+        snapshot(w, 1);
+        must(w, (struct volume_call){.op = VOLUME_SETATTR, .ino = lost, .set = VOLUME_SET_SIZE});
+        if (i % 2)
+            must(w, (struct volume_call){.op = VOLUME_SETATTR, .ino = file, .set = VOLUME_SET_SIZE, .size = i / 2});
+        allocate(w, file, VOLUME_RESERVE, 0, 6 * CHUNK);
+        world_unmount(w);
+        world_set_limit(w, "400K");
+        world_mount(w, LARGE_CACHE);
+        roll_to(w, 1);
+        assert_equals_snapshot(w, 1);
+        world_free(w);
+    }
+}
+
+static void a_range_that_the_snapshot_has_reserved_stays(void **state)
+{
+    struct world *w = owned_world();
+    uint64_t file = make_file(w, w->root, "f", 100);
+    allocate(w, file, VOLUME_RESERVE, 0, 6 * CHUNK);
+    snapshot(w, 1);
+    must(w, (struct volume_call){.op = VOLUME_SETATTR, .ino = file, .set = KV_SET_UID, .uid = 5});
+    assert_reaches(w, 1);
+    assert_int_equal(usage_of(w, USAGE_BYTES_XATTR), 6 * CHUNK);
+    world_free(w);
+}
+
+static void a_reserved_hole_is_freed_although_the_file_has_lost_more_data(void **state)
+{
+    struct world *w = owned_world();
+    uint64_t file = make_file(w, w->root, "f", 0);
+    write_at(w, file, 2 * CHUNK, 4 * CHUNK);
+    snapshot(w, 1);
+    allocate(w, file, VOLUME_PUNCH, 2 * CHUNK, 5 * CHUNK);
+    allocate(w, file, VOLUME_RESERVE, 0, 2 * CHUNK);
+    roll_to(w, 1);
+    assert_equals_snapshot(w, 1);
+    world_free(w);
+}
+
 static enum rgkv_err on_lifetime(struct world *w, enum kv_op op, const char *path, bool is_ttl)
 {
     struct kv_request q = ask(op, path);
@@ -753,6 +809,9 @@ int main(void)
         cmocka_unit_test(a_file_is_cloned_onto_itself_or_else_compared),
         cmocka_unit_test(a_full_volume_is_rolled_back_and_keeps_its_limit),
         cmocka_unit_test(a_reserved_range_is_freed_and_allocated_again),
+        cmocka_unit_test(a_range_beyond_the_end_is_freed_before_any_file_needs_its_room),
+        cmocka_unit_test(a_range_that_the_snapshot_has_reserved_stays),
+        cmocka_unit_test(a_reserved_hole_is_freed_although_the_file_has_lost_more_data),
         cmocka_unit_test(only_a_lifetime_that_is_older_than_the_snapshot_stays),
         cmocka_unit_test(a_snapshot_that_is_dropped_meanwhile_never_looks_empty),
         cmocka_unit_test(another_directory_of_that_name_is_no_source),
