@@ -30,13 +30,14 @@ static struct claim_range range_of(const Csi__V1__CapacityRange *r)
     return r ? (struct claim_range){r->required_bytes, r->limit_bytes} : (struct claim_range){0};
 }
 
-static enum rgkv_err parse_access(Csi__V1__VolumeCapability *const *all, size_t n, bool *ret_shared, struct buf *why)
+static enum rgkv_err parse_access(Csi__V1__VolumeCapability *const *all, size_t n, struct claim_modes *ret_modes,
+                                  struct buf *why)
 {
     enum rgkv_err err = n ? RGKV_OK : FAILURE(why, RGKV_INVALID, "the request lacks volume_capabilities");
-    *ret_shared = false;
+    *ret_modes = (struct claim_modes){0};
     for (size_t i = 0; i < n && !err; i++)
         err = claim_add_access(all[i]->block, all[i]->mount, all[i]->access_mode ? (int)all[i]->access_mode->mode : 0,
-                               ret_shared, why);
+                               ret_modes, why);
     return err;
 }
 
@@ -102,17 +103,16 @@ static enum rgkv_err parse_source(const Csi__V1__VolumeContentSource *s, struct 
 static enum rgkv_err parse_creation(const Csi__V1__CreateVolumeRequest *q, struct creation *n, struct buf *why)
 {
     json_t *parameters = CSI_MAP(q, parameters);
-    bool shared;
     enum rgkv_err err = claim_parse(parameters, &n->spec, why);
     json_decref(parameters);
     n->range = range_of(q->capacity_range);
     if (err || (err = claim_id_for(q->name, n->id, why)) ||
-        (err = parse_access(q->volume_capabilities, q->n_volume_capabilities, &shared, why)) ||
+        (err = parse_access(q->volume_capabilities, q->n_volume_capabilities, &n->spec.claim.modes, why)) ||
         (err = claim_size(n->range, 0, &n->spec.max_bytes, why)))
         return err;
     if (q->n_mutable_parameters)
         return FAILURE(why, RGKV_INVALID, "rgkvfs has no mutable parameters: leave the VolumeAttributesClass out");
-    n->spec.sharing = shared ? SPEC_SHARED : SPEC_OWNED;
+    n->spec.sharing = claim_is_shared(n->spec.claim.modes) ? SPEC_SHARED : SPEC_OWNED;
     return parse_source(q->volume_content_source, &n->spec.claim, why);
 }
 
@@ -193,7 +193,7 @@ enum rgkv_err controller_delete_volume(struct controller *k)
     if (err)
         return err == RGKV_NOT_FOUND ? RGKV_OK : err;
     release_settle(id);
-    bool force = e.shared && shares_are_abandoned(&k->cluster, id);
+    bool force = e.shared && !e.dir.owner.is_alive && shares_are_abandoned(&k->cluster, id);
     err = e.claim.is_discarded && !force ? removal_discard(&k->cluster, id, k->why)
                                          : removal_remove(&k->cluster, id, force, k->why);
     if (err == RGKV_OWNED) /* A mount has just taken it. */
@@ -210,11 +210,11 @@ enum rgkv_err controller_expand_volume(struct controller *k)
     const struct claim_range range = range_of(q->capacity_range);
     struct registry_entry e;
     struct spec s = {0};
-    bool shared;
+    struct claim_modes modes;
     enum rgkv_err err;
     if ((err = controller_require(k, q->volume_id, "volume_id")) ||
         (err = claim_grow(range, 0, &s.max_bytes, k->why)) ||
-        (q->volume_capability && (err = parse_access(&q->volume_capability, 1, &shared, k->why))) ||
+        (q->volume_capability && (err = parse_access(&q->volume_capability, 1, &modes, k->why))) ||
         (err = controller_lock(k, "volume", q->volume_id)) || (err = controller_connect(k)) ||
         (err = controller_find_volume(k, q->volume_id, &e)) ||
         (err = claim_grow(range, e.dir.max_bytes, &s.max_bytes, k->why)))
@@ -234,12 +234,12 @@ static bool fits(const Csi__V1__ValidateVolumeCapabilitiesRequest *q, const stru
 {
     json_t *parameters = CSI_MAP(q, parameters);
     struct spec s;
-    bool shared;
+    struct claim_modes modes;
     enum rgkv_err err = claim_parse(parameters, &s, why);
     json_decref(parameters);
-    if (err || parse_access(q->volume_capabilities, q->n_volume_capabilities, &shared, why))
+    if (err || parse_access(q->volume_capabilities, q->n_volume_capabilities, &modes, why))
         return false;
-    if (shared && !e->shared)
+    if (claim_is_shared(modes) && !e->shared)
         return FAILURE(why, false, "the volume has one owner, so only one node can use it at a time");
     if (q->n_parameters && !claim_has_same_class(&s.claim, &e->claim))
         return FAILURE(why, false, "the volume was made with other parameters");

@@ -49,8 +49,6 @@ static enum rgkv_err parse_capability(const Csi__V1__VolumeCapability *c, struct
     int mode = c && c->mount && c->access_mode ? (int)c->access_mode->mode : MODE(UNKNOWN);
     if (mode <= MODE(UNKNOWN) || mode > MODE(SINGLE_NODE_MULTI_WRITER))
         return FAILURE(why, RGKV_INVALID, "the call needs a volume_capability with `mount` and a known access mode");
-    if (mode == MODE(SINGLE_NODE_READER_ONLY) || mode == MODE(MULTI_NODE_READER_ONLY))
-        b->attributes |= MOUNT_ATTR_RDONLY;
     if (mode >= MODE(MULTI_NODE_READER_ONLY) && mode <= MODE(MULTI_NODE_MULTI_WRITER))
         b->access = POD_ACCESS_CLUSTER;
     if (mode == MODE(SINGLE_NODE_SINGLE_WRITER))
@@ -59,6 +57,10 @@ static enum rgkv_err parse_capability(const Csi__V1__VolumeCapability *c, struct
         for (struct bytes rest = bytes_str(c->mount->mount_flags[i]), flag; (flag = bytes_take_word(&rest, ",")).len;)
             if (parse_flag(flag, b, why))
                 return RGKV_INVALID;
+    if (!(b->attributes & MOUNT_ATTR_RDONLY))
+        b->mode = (enum claim_mode)mode;
+    if (mode == MODE(SINGLE_NODE_READER_ONLY) || mode == MODE(MULTI_NODE_READER_ONLY))
+        b->attributes |= MOUNT_ATTR_RDONLY;
     return RGKV_OK;
 }
 
@@ -83,15 +85,16 @@ static enum grpc_status status_of(enum rgkv_err err)
 static bool has_other_owner(const char *name)
 {
     struct cluster c;
-    struct top_dir d;
+    struct registry_entry e;
     struct buf unused = {0};
     struct slot s;
-    slot_init(&s, name);
-    bool owned = !settings_connect(&c, SETTINGS_REQUEST_US, &unused) && !registry_stat(&c, name, &d, &unused) &&
-                 d.owner.token && !slot_is_mounted(&s);
+    bool is_owned = !settings_connect(&c, SETTINGS_REQUEST_US, &unused) && !registry_find(&c, name, &e, &unused) &&
+                    e.dir.owner.token;
+    const struct slot_name owning = slot_name_of(name, is_owned && e.shared);
+    slot_init(&s, owning.text);
     cluster_close(&c);
     buf_release(&unused);
-    return owned;
+    return is_owned && !slot_is_mounted(&s);
 }
 
 static enum grpc_status publish(struct csi_call *call)

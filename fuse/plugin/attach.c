@@ -28,11 +28,13 @@ struct attach {
     struct registry_entry volume;
 };
 
+static bool mounts_shared(const struct attach *a) { return a->volume.shared && !slot_is_writer(&a->slot); }
+
 static enum rgkv_err check_wanted(const struct attach *a, struct buf *why)
 {
     if (poll(&(struct pollfd){.fd = a->user->connection}, 1, 0) <= 0)
         return RGKV_OK;
-    return FAILURE(why, RGKV_CANCELLED, "the engine has stopped waiting for the volume %s", a->slot.name);
+    return FAILURE(why, RGKV_CANCELLED, "the engine has stopped waiting for the volume %s", a->slot.volume);
 }
 
 /* The wait for an owner counts from the request's arrival, so that several requests do not wait one after the other. */
@@ -47,7 +49,7 @@ static enum rgkv_err write_order(const struct attach *a, struct buf *why)
         return err;
     uint64_t left_us = OWNER_WAIT_US - MIN(clock_now_us() - a->since_us, OWNER_WAIT_US);
     addr_list_print(&settings.controllers, &controllers);
-    settings_print_options(settings.options, a->slot.name, a->volume.shared, (left_us + 999999) / 1000000, &options);
+    settings_print_options(settings.options, a->slot.volume, mounts_shared(a), (left_us + 999999) / 1000000, &options);
     json_t *order = json_pack("{so so so}", "controllers", json_text(buf_bytes(&controllers)), "options",
                               json_text(buf_bytes(&options)), "key", json_text(bytes_str(settings.key)));
     buf_release(&controllers);
@@ -61,7 +63,7 @@ static enum rgkv_err explain_failure(const struct slot *s, struct buf *why)
     if (failure)
         buf_printf(why, "%s", json_get_string(failure, "why"));
     else
-        buf_printf(why, "the mount of the volume %s has ended at its start", s->name);
+        buf_printf(why, "the mount of the volume %s has ended at its start", s->volume);
     json_decref(failure);
     return RGKV_IO;
 }
@@ -91,8 +93,8 @@ static bool should_give_way(struct attach *a)
     char host[HOST_NAME_MAX + 1] = "";
     struct buf unused = {0};
     struct top_dir now;
-    bool gives_way = !a->volume.shared && !gethostname(host, sizeof host) && holds_unused_volume(a) &&
-                     !registry_stat(&a->cluster, a->slot.name, &now, &unused) && now.owner.is_alive &&
+    bool gives_way = !mounts_shared(a) && !gethostname(host, sizeof host) && holds_unused_volume(a) &&
+                     !registry_stat(&a->cluster, a->slot.volume, &now, &unused) && now.owner.is_alive &&
                      strcmp(host, now.owner.host) > 0;
     if (gives_way)
         a->volume.dir.owner = now.owner;
@@ -112,13 +114,13 @@ static enum rgkv_err await_mount(struct attach *a, struct buf *why)
         }
         if (n_checks == DEADLOCK_CHECKS)
             return FAILURE(why, RGKV_OWNED, "the volume %s is owned by a mount on %s, which may wait for another one",
-                           s->name, a->volume.dir.owner.host);
+                           s->volume, a->volume.dir.owner.host);
         if (!slot_supervisor(s))
             return explain_failure(s, why);
         if (check_wanted(a, why))
             return RGKV_CANCELLED;
         if (clock_now_us() > a->since_us + ATTACH_US)
-            return FAILURE(why, RGKV_UNREACHABLE, "the cluster does not answer for the volume %s", s->name);
+            return FAILURE(why, RGKV_UNREACHABLE, "the cluster does not answer for the volume %s", s->volume);
         (void)usleep(SLOT_POLL_US);
     }
     return RGKV_OK;
@@ -128,15 +130,15 @@ static enum rgkv_err await_mount(struct attach *a, struct buf *why)
 static enum rgkv_err check_same_volume(struct attach *a, struct buf *why)
 {
     struct registry_entry now;
-    enum rgkv_err err = known_find(&a->cluster, a->slot.name, &now, why);
+    enum rgkv_err err = known_find(&a->cluster, a->slot.volume, &now, why);
     if (!err && now.dir.ino == a->volume.dir.ino && now.shared != a->volume.shared)
-        return FAILURE(why, RGKV_BUSY, "the volume %s got another shared= while it was being mounted", a->slot.name);
+        return FAILURE(why, RGKV_BUSY, "the volume %s got another shared= while it was being mounted", a->slot.volume);
     if (!err && now.dir.ino == a->volume.dir.ino) /* A rollback sets its mark, and then looks for shares. */
-        return registry_check_unmarked(a->slot.name, &now.dir, why);
+        return registry_check_unmarked(a->slot.volume, &now.dir, why);
     if (err && !registry_is_absent(err))
         return err;
     buf_clear(why);
-    return FAILURE(why, RGKV_NOT_FOUND, "the volume %s was removed while it was being mounted", a->slot.name);
+    return FAILURE(why, RGKV_NOT_FOUND, "the volume %s was removed while it was being mounted", a->slot.volume);
 }
 
 static enum rgkv_err check_sharing(const struct attach *a, bool is_shared, struct buf *why)
@@ -144,7 +146,7 @@ static enum rgkv_err check_sharing(const struct attach *a, bool is_shared, struc
     if (is_shared || !a->user->needs_shared)
         return RGKV_OK;
     return FAILURE(why, RGKV_CONFLICT, "the volume %s has shared=false, so it serves one machine at a time",
-                   a->slot.name);
+                   a->slot.volume);
 }
 
 static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
@@ -154,17 +156,17 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
         return FAILURE(why, RGKV_BUSY,
                        "the last mount of the volume %s has not ended yet: it is still in use, or "
                        "waits for the cluster to store its changes",
-                       s->name);
+                       s->volume);
     shared_end(s); /* The volume of that name may have one owner by now. */
     enum rgkv_err err = settings_connect(&a->cluster, SETTINGS_REQUEST_US, why);
-    if (!err && (err = known_find(&a->cluster, s->name, &a->volume, why)) == RGKV_NOT_FOUND)
-        removal_suggest_restore(&a->cluster, s->name, why);
+    if (!err && (err = known_find(&a->cluster, s->volume, &a->volume, why)) == RGKV_NOT_FOUND)
+        removal_suggest_restore(&a->cluster, s->volume, why);
     if (!err)
-        err = registry_check_unmarked(s->name, &a->volume.dir, why);
+        err = registry_check_unmarked(s->volume, &a->volume.dir, why);
     if (!err)
         err = check_sharing(a, a->volume.shared, why);
-    if (!err && a->volume.shared)
-        err = shared_begin(&a->cluster, s->name, why);
+    if (!err && mounts_shared(a))
+        err = shared_begin(&a->cluster, s->volume, why);
     if (!err)
         err = users_reset(s, a->volume.dir.ino, why);
     if (!err)

@@ -11,7 +11,7 @@ struct attach_user {
     bool needs_shared;
 };
 
-/* Returns within about a minute. The volume is then at the mount point of its slot. NOT_FOUND, NO_DATA: as for
+/* Returns within about a minute. The volume is then at the mount point of the slot `name`. NOT_FOUND, NO_DATA: as for
  * registry_find(). CONFLICT: the user needs a shared volume, and this is none; or the mount of that name is of another
  * cluster. CANCELLED: no user was added. */
 MUST_USE enum rgkv_err attach_volume(const char *name, const struct attach_user *user, struct buf *why);

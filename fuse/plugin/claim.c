@@ -45,15 +45,65 @@ enum rgkv_err claim_id_for(const char *name, char ret_id[static CLAIM_ID_MAX + 1
 
 /* ---- access ---- */
 
-enum rgkv_err claim_add_access(bool is_block, bool is_mount, int mode, bool *shared, struct buf *why)
+#define READER_MODES (1u << CLAIM_SINGLE_NODE_READER_ONLY | 1u << CLAIM_MULTI_NODE_READER_ONLY)
+
+static bool has_mode(struct claim_modes modes, enum claim_mode mode) { return modes.all >> mode & 1; }
+
+static void add_mode(struct claim_modes *modes, enum claim_mode mode)
 {
-    enum { MODE_FIRST = 1, MULTI_NODE_FIRST = 3, MULTI_NODE_LAST = 5, MODE_LAST = 7 };
+    modes->first = modes->all ? modes->first : mode;
+    modes->all |= 1u << mode;
+}
+
+enum rgkv_err claim_add_access(bool is_block, bool is_mount, int mode, struct claim_modes *modes, struct buf *why)
+{
     if (is_block)
         return FAILURE(why, RGKV_INVALID, "rgkvfs has no block volumes: write volumeMode: Filesystem");
-    if (!is_mount || mode < MODE_FIRST || mode > MODE_LAST)
+    if (!is_mount || mode <= CLAIM_MODE_NONE || mode >= CLAIM_MODES)
         return FAILURE(why, RGKV_INVALID, "a volume capability needs the type mount and a known access mode");
-    *shared |= mode >= MULTI_NODE_FIRST && mode <= MULTI_NODE_LAST;
+    add_mode(modes, (enum claim_mode)mode);
     return RGKV_OK;
+}
+
+bool claim_is_shared(struct claim_modes modes)
+{
+    return has_mode(modes, CLAIM_MULTI_NODE_READER_ONLY) || has_mode(modes, CLAIM_MULTI_NODE_SINGLE_WRITER) ||
+           has_mode(modes, CLAIM_MULTI_NODE_MULTI_WRITER);
+}
+
+struct claim_modes claim_modes_of(const json_t *persistent_volume, const char *volume)
+{
+    static const char *const names[CLAIM_MODES] = {[CLAIM_MULTI_NODE_READER_ONLY] = "ReadOnlyMany",
+                                                   [CLAIM_MULTI_NODE_MULTI_WRITER] = "ReadWriteMany",
+                                                   [CLAIM_SINGLE_NODE_SINGLE_WRITER] = "ReadWriteOncePod",
+                                                   [CLAIM_SINGLE_NODE_MULTI_WRITER] = "ReadWriteOnce"};
+    const json_t *spec = json_object_get(persistent_volume, "spec"), *name;
+    const char *handle = json_string_value(json_object_get(json_object_get(spec, "csi"), "volumeHandle"));
+    struct claim_modes modes = {0};
+    size_t i;
+    if (!handle || strcmp(handle, volume) != 0)
+        return modes;
+    json_array_foreach(json_object_get(spec, "accessModes"), i, name)
+        for (enum claim_mode mode = 0; mode < CLAIM_MODES; mode++)
+            if (names[mode] && json_is_string(name) && !strcmp(json_string_value(name), names[mode]))
+                add_mode(&modes, mode);
+    return modes;
+}
+
+/* The kubelet sends the first mode for every pod, so ReadOnlyMany in that place can stand for a writer. Release 0.13.0
+ * made all pods of such a claim readers, and its claims keep that rule: those pods need not call themselves readers.
+ * The PersistentVolume outranks the record, because an administrator can change or replace it. */
+enum claim_role claim_role_of(enum claim_mode sent, struct claim_modes recorded, struct claim_modes present)
+{
+    const struct claim_modes modes = present.all ? present : recorded;
+    bool may_stand_for_writer = sent == CLAIM_MULTI_NODE_READER_ONLY && recorded.first == sent;
+    if (1u << sent & READER_MODES && !(may_stand_for_writer && modes.all & ~READER_MODES))
+        return CLAIM_READER;
+    if (sent == CLAIM_MULTI_NODE_SINGLE_WRITER)
+        return CLAIM_ONLY_WRITER;
+    if (sent == CLAIM_MULTI_NODE_MULTI_WRITER || has_mode(modes, CLAIM_MULTI_NODE_MULTI_WRITER))
+        return CLAIM_SHARING_WRITER;
+    return modes.all ? CLAIM_ONLY_WRITER : CLAIM_UNKNOWN_WRITER;
 }
 
 /* ---- parameters ---- */

@@ -13,8 +13,22 @@
  * for equal names. A short and plain name stays as it is. INVALID. */
 MUST_USE enum rgkv_err claim_id_for(const char *name, char ret_id[static CLAIM_ID_MAX + 1], struct buf *why);
 
-/* Adds one capability of a request to `*shared`, which begins as false. `mode` is the interface's number. INVALID. */
-MUST_USE enum rgkv_err claim_add_access(bool is_block, bool is_mount, int mode, bool *shared, struct buf *why);
+/* Adds one capability of a request to `*modes`, which begins as zeros. `mode` is the interface's number. INVALID. */
+MUST_USE enum rgkv_err claim_add_access(bool is_block, bool is_mount, int mode, struct claim_modes *modes,
+                                        struct buf *why);
+bool claim_is_shared(struct claim_modes modes); /* True if several machines may use the volume at once. */
+/* The modes of a PersistentVolume of Kubernetes. They are unknown if the object is NULL, or is not that of `volume`. */
+struct claim_modes claim_modes_of(const json_t *persistent_volume, const char *volume);
+
+enum claim_role {
+    CLAIM_READER,
+    CLAIM_ONLY_WRITER,    /* No other machine may write meanwhile. */
+    CLAIM_SHARING_WRITER, /* Other machines may write, too. */
+    CLAIM_UNKNOWN_WRITER,
+};
+/* The role of a publication of a shared volume that is not asked to be read-only. `sent` is the request's mode.
+ * `recorded` are the modes at the volume's creation, and `present` those of its PersistentVolume. */
+enum claim_role claim_role_of(enum claim_mode sent, struct claim_modes recorded, struct claim_modes present);
 
 /* Parses the object of a StorageClass's parameters. The result has its `claim`, but no size and no sharing. INVALID. */
 MUST_USE enum rgkv_err claim_parse(json_t *parameters, struct spec *ret_s, struct buf *why);

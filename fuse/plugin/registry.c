@@ -26,6 +26,9 @@ json_t *registry_record(const struct registry_entry *e)
                  json_pack("{so sb sb so so}", "name", json_text(bytes_str(e->claim.name)), "discard",
                            e->claim.is_discarded, "failover", !e->claim.lacks_failover, "options",
                            json_text(bytes_str(e->claim.options)), "source", json_text(bytes_str(e->claim.source))));
+    if (e->claim.modes.all)
+        json_put(json_object_get(record, "claim"), "modes",
+                 json_pack("{si si}", "first", (int)e->claim.modes.first, "all", (int)e->claim.modes.all));
     return record;
 }
 
@@ -36,9 +39,12 @@ const char *registry_claim_name(const json_t *record)
 
 static void parse_claim(const json_t *claim, struct volume_claim *ret_c)
 {
+    const json_t *modes = json_object_get(claim, "modes");
     *ret_c = (struct volume_claim){.is_set = json_is_object(claim),
                                    .is_discarded = json_is_true(json_object_get(claim, "discard")),
-                                   .lacks_failover = json_is_false(json_object_get(claim, "failover"))};
+                                   .lacks_failover = json_is_false(json_object_get(claim, "failover")),
+                                   .modes = {(enum claim_mode)(json_get_count(modes, "first") % CLAIM_MODES),
+                                             (unsigned)json_get_count(modes, "all")}};
     (void)snprintf(ret_c->name, sizeof ret_c->name, "%s", json_get_string(claim, "name"));
     (void)snprintf(ret_c->options, sizeof ret_c->options, "%s", json_get_string(claim, "options"));
     (void)snprintf(ret_c->source, sizeof ret_c->source, "%s", json_get_string(claim, "source"));

@@ -5,7 +5,6 @@
 #include "fuse/plugin/binds.h"
 #include "fuse/plugin/containers.h"
 #include "fuse/plugin/shared.h"
-#include "fuse/plugin/spec.h"
 #include "fuse/plugin/supervisor.h"
 #include "fuse/plugin/users.h"
 #include "fuse/host/files.h"
@@ -99,7 +98,7 @@ void release_unused(void)
     add_others(names, LOCAL_MOUNTS_DIR);
     json_array_foreach(names, i, name) {
         struct slot s;
-        if (!spec_name_is_valid(json_string_value(name)) || !slot_try_lock(&s, json_string_value(name), 0))
+        if (!slot_name_is_valid(json_string_value(name)) || !slot_try_lock(&s, json_string_value(name), 0))
             continue;
         if (slot_supervisor(&s))
             release_if_idle(&s, used);

@@ -2,6 +2,7 @@
 
 #include <sys/mount.h>
 
+#include "fuse/plugin/kubernetes/pods.h"
 #include "fuse/plugin/readdress.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/settings.h"
@@ -13,7 +14,7 @@
 /* On full disks a volume must still be mounted, so that its files can be deleted. Nobody can remove it then. */
 enum rgkv_err shared_begin(struct cluster *c, const char *name, struct buf *why)
 {
-    enum rgkv_err err = shares_add(c, name, why);
+    enum rgkv_err err = shares_add(c, name, pods_have_writer(name), why);
     return err == RGKV_NO_SPACE ? RGKV_OK : err;
 }
 

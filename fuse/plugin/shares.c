@@ -15,30 +15,36 @@
 
 bool shares_is_noted(const char *name) { return file_exists(LOCAL_SHARES_DIR, name); }
 
+static void make_plain(char *host)
+{
+    for (char *at = host; *at; at++)
+        *at = isalnum((uint8_t)*at) || *at == '.' || *at == '-' ? *at : '_';
+}
+
 static json_t *new_note(const char *name)
 {
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1);
-    for (char *at = host; *at; at++)
-        *at = isalnum((uint8_t)*at) || *at == '.' || *at == '-' ? *at : '_';
+    make_plain(host);
     return json_pack("{so}", "record", json_sprintf("%s@%s@%08x", name, host, arc4random()));
 }
 
 /* NOT_FOUND also for a share that a restore has brought back: no machine would ever withdraw it. */
-static enum rgkv_err find(struct cluster *c, const char *share, struct buf *why)
+static enum rgkv_err find(struct cluster *c, const char *share, bool *ret_has_writing_pod, struct buf *why)
 {
     json_t *record = NULL;
     bool is_foreign = false;
     enum rgkv_err err = records_get(c, share, &record, why);
     if (!err)
         err = restored_is_foreign(c, record, &is_foreign, why);
+    *ret_has_writing_pod = json_is_true(json_object_get(record, "writing_pod"));
     json_decref(record);
     return is_foreign ? RGKV_NOT_FOUND : err;
 }
 
-static enum rgkv_err put(struct cluster *c, const char *share, struct buf *why)
+static enum rgkv_err put(struct cluster *c, const char *share, bool has_writing_pod, struct buf *why)
 {
-    json_t *record = json_object();
+    json_t *record = json_pack("{sb}", "writing_pod", has_writing_pod);
     enum rgkv_err err = restored_put_place(c, record, why);
     if (!err)
         err = records_put(c, share, record, why);
@@ -46,16 +52,17 @@ static enum rgkv_err put(struct cluster *c, const char *share, struct buf *why)
     return err;
 }
 
-enum rgkv_err shares_add(struct cluster *c, const char *name, struct buf *why)
+enum rgkv_err shares_add(struct cluster *c, const char *name, bool has_writing_pod, struct buf *why)
 {
+    bool had_writing_pod = false;
     json_t *note = local_read(LOCAL_SHARES_DIR, name);
     enum rgkv_err err = RGKV_OK;
     if (!note)
         err = local_write(LOCAL_SHARES_DIR, name, json_incref(note = new_note(name)), why);
     if (!err)
-        err = find(c, json_get_string(note, "record"), why);
-    if (err == RGKV_NOT_FOUND || err == RGKV_DAMAGED)
-        err = put(c, json_get_string(note, "record"), why);
+        err = find(c, json_get_string(note, "record"), &had_writing_pod, why);
+    if (err == RGKV_NOT_FOUND || err == RGKV_DAMAGED || (!err && had_writing_pod != has_writing_pod))
+        err = put(c, json_get_string(note, "record"), has_writing_pod, why);
     json_decref(note);
     return err;
 }
@@ -81,7 +88,7 @@ static enum rgkv_err list(struct cluster *c, const char *name, json_t **ret_shar
 static enum rgkv_err drop_foreign(struct cluster *c, json_t *shares, struct buf *why)
 {
     for (size_t i = json_array_size(shares); i--;) {
-        enum rgkv_err err = find(c, json_string_value(json_array_get(shares, i)), why);
+        enum rgkv_err err = find(c, json_string_value(json_array_get(shares, i)), &(bool){false}, why);
         if (err == RGKV_NOT_FOUND)
             json_array_remove(shares, i);
         else if (err && err != RGKV_DAMAGED)
@@ -121,20 +128,70 @@ enum rgkv_err shares_delete_all(struct cluster *c, const char *name, struct buf 
     return err;
 }
 
-static bool may_have_live_mount(struct cluster *c, const char *name, struct buf *why)
+static json_t *read_status(struct cluster *c, struct buf *why)
 {
     const struct client_request q = {.kind = CLIENT_READ,
                                      .read = CTRL_READ_JSON,
                                      .number = STATUS_JSON_ALL | CTRL_READ_DIRECTORIES};
-    json_t *status = cluster_ask(c, &q, why) ? NULL : json_parse(buf_bytes(&c->reply.data));
+    return cluster_ask(c, &q, why) ? NULL : json_parse(buf_bytes(&c->reply.data));
+}
+
+/* The controller may hide a mount's directory. */
+static bool is_live_mount_of(const json_t *mount, const char *name)
+{
+    const char *directory = json_get_string(mount, "directory");
+    return !strcmp(json_get_string(mount, "state"), "up") && !strcmp(json_get_string(mount, "scope"), "prefix") &&
+           (!*directory || !strcmp(directory, name));
+}
+
+static bool has_live_mount_on(struct cluster *c, const char *name, struct bytes host)
+{
+    struct buf unused = {0};
+    json_t *status = read_status(c, &unused), *m;
+    bool has = false;
+    size_t i;
+    json_array_foreach(json_object_get(status, "mounts"), i, m) {
+        char plain[HOST_NAME_MAX + 1];
+        (void)snprintf(plain, sizeof plain, "%s", json_get_string(m, "host"));
+        make_plain(plain);
+        has |= is_live_mount_of(m, name) && bytes_eq(bytes_str(plain), host);
+    }
+    json_decref(status);
+    buf_release(&unused);
+    return has;
+}
+
+enum rgkv_err shares_check_no_writer(struct cluster *c, const char *name, struct buf *why)
+{
+    json_t *shares = NULL, *note = local_read(LOCAL_SHARES_DIR, name);
+    enum rgkv_err err = list(c, name, &shares, why);
+    for (size_t i = 0; i < json_array_size(shares) && !err; i++) {
+        const char *share = json_string_value(json_array_get(shares, i)), *rest = share + strlen(name) + 1;
+        const struct bytes host = bytes_of(rest, strcspn(rest, "@"));
+        bool has_writing_pod;
+        if (!strcmp(share, json_get_string(note, "record")))
+            continue;
+        err = find(c, share, &has_writing_pod, why);
+        if (err == RGKV_NOT_FOUND || err == RGKV_DAMAGED) {
+            buf_clear(why);
+            err = RGKV_OK;
+        } else if (!err && has_writing_pod && has_live_mount_on(c, name, host)) {
+            err = FAILURE(why, RGKV_OWNED, "a pod on %.*s can write to the volume %s", (int)host.len, rest, name);
+        }
+    }
+    json_decref(shares);
+    json_decref(note);
+    return err;
+}
+
+static bool may_have_live_mount(struct cluster *c, const char *name, struct buf *why)
+{
+    json_t *status = read_status(c, why);
     const json_t *mounts = json_object_get(status, "mounts"), *m;
     bool may = !json_is_array(mounts) || json_get_count(status, "mounts_omitted");
     size_t i;
-    json_array_foreach(mounts, i, m) {
-        const char *directory = json_get_string(m, "directory");
-        may |= !strcmp(json_get_string(m, "state"), "up") && !strcmp(json_get_string(m, "scope"), "prefix") &&
-               (!*directory || !strcmp(directory, name));
-    }
+    json_array_foreach(mounts, i, m)
+        may |= is_live_mount_of(m, name);
     json_decref(status);
     return may;
 }

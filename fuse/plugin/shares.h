@@ -10,12 +10,14 @@
 #include "fuse/plugin/records.h"
 
 bool shares_is_noted(const char *name); /* True if the local disk notes a share, so the cluster may have it. */
-/* The caller of these two holds the slot's lock. shares_add() writes nothing if the cluster has the share. */
-MUST_USE enum rgkv_err shares_add(struct cluster *c, const char *name, struct buf *why);
+/* The caller of these two holds the slot's lock. shares_add() writes nothing if the cluster has such a share. */
+MUST_USE enum rgkv_err shares_add(struct cluster *c, const char *name, bool has_writing_pod, struct buf *why);
 MUST_USE enum rgkv_err shares_withdraw(struct cluster *c, const char *name, struct buf *why);
 
 /* BUSY: the volume has shares, and `why` names their hosts. */
 MUST_USE enum rgkv_err shares_check_none(struct cluster *c, const char *name, struct buf *why);
+/* OWNED: a pod of another machine can write, and the controller knows that its mount is alive. */
+MUST_USE enum rgkv_err shares_check_no_writer(struct cluster *c, const char *name, struct buf *why);
 MUST_USE enum rgkv_err shares_delete_all(struct cluster *c, const char *name, struct buf *why);
 /* True if the volume has shares, but the controller knows that no mount of it is alive. A machine that is only cut off
  * counts as dead, so the volume must stay restorable. False in doubt. */

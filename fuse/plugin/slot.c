@@ -8,12 +8,37 @@
 #include <unistd.h>
 
 #include "fuse/plugin/binds.h"
+#include "fuse/plugin/spec.h"
 #include "fuse/host/files.h"
 #include "loop/clock.h"
+
+struct slot_name slot_name_of(const char *volume, bool is_writer)
+{
+    struct slot_name name;
+    (void)snprintf(name.text, sizeof name.text, "%s%s", volume, is_writer ? SLOT_WRITER : "");
+    return name;
+}
+
+static void copy_volume(const char *name, char ret_volume[static NAME_MAX + 1])
+{
+    const char *colon = strchr(name, *SLOT_WRITER);
+    size_t len = colon && !strcmp(colon, SLOT_WRITER) ? (size_t)(colon - name) : strlen(name);
+    (void)snprintf(ret_volume, NAME_MAX + 1, "%.*s", (int)len, name);
+}
+
+bool slot_is_writer(const struct slot *s) { return strcmp(s->name, s->volume) != 0; }
+
+bool slot_name_is_valid(const char *name)
+{
+    char volume[NAME_MAX + 1];
+    copy_volume(name, volume);
+    return spec_name_is_valid(volume);
+}
 
 void slot_init(struct slot *s, const char *name)
 {
     s->name = name;
+    copy_volume(name, s->volume);
     s->dir = local_path(LOCAL_SLOTS_DIR, name);
     s->mountpoint = local_path(LOCAL_MOUNTS_DIR, name);
     s->lock = -1;

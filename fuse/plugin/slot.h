@@ -10,6 +10,9 @@
  *     failure    Why the mount has failed.
  *     log        The supervisor's standard error, on a machine without systemd.
  *
+ * A slot has the name of its volume. A shared volume can have a second one, the *writer's slot* VOLUME:writer, whose
+ * mount owns the volume (kubernetes/writer.h).
+ *
  * A supervisor outlives upgrades of the plug-in, so all releases must understand each other here. */
 #ifndef RGKV_FUSE_PLUGIN_SLOT_H
 #define RGKV_FUSE_PLUGIN_SLOT_H
@@ -19,12 +22,21 @@
 #include "fuse/plugin/local.h"
 
 #define SLOT_POLL_US 10000u /* Between two checks of a slot. */
+#define SLOT_WRITER ":writer"
 
 struct slot {
-    const char *name; /* Valid (spec.h), and borrowed. */
+    const char *name;          /* Valid, and borrowed. */
+    char volume[NAME_MAX + 1]; /* The name without SLOT_WRITER. */
     struct local_path dir, mountpoint;
     int lock; /* The descriptor of the file `lock`. -1: this process does not hold the lock. */
 };
+
+struct slot_name {
+    char text[NAME_MAX + 1];
+};
+struct slot_name slot_name_of(const char *volume, bool is_writer);
+bool slot_is_writer(const struct slot *s);
+bool slot_name_is_valid(const char *name); /* True for a valid name of a volume (spec.h), also with SLOT_WRITER. */
 
 void slot_init(struct slot *s, const char *name);
 /* Makes the directory, and waits for the lock until that time of clock_now_us(). BUSY, IO. */

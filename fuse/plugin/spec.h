@@ -8,6 +8,25 @@
 
 #define SPEC_NAME_MAX 180u /* A volume's name must fit into the names of its systemd unit and its records. */
 
+/* The access modes of the Container Storage Interface, with its numbers. */
+enum claim_mode {
+    CLAIM_MODE_NONE,
+    CLAIM_SINGLE_NODE_WRITER, /* ReadWriteOnce of older kubelets */
+    CLAIM_SINGLE_NODE_READER_ONLY,
+    CLAIM_MULTI_NODE_READER_ONLY, /* ReadOnlyMany */
+    CLAIM_MULTI_NODE_SINGLE_WRITER,
+    CLAIM_MULTI_NODE_MULTI_WRITER,   /* ReadWriteMany */
+    CLAIM_SINGLE_NODE_SINGLE_WRITER, /* ReadWriteOncePod */
+    CLAIM_SINGLE_NODE_MULTI_WRITER,  /* ReadWriteOnce */
+    CLAIM_MODES,
+};
+
+/* A list of access modes. It is zeros if the list is unknown, as in the records of release 0.13.0. */
+struct claim_modes {
+    enum claim_mode first; /* The kubelet sends only this one. */
+    unsigned all;          /* Bit number `mode` for each mode. */
+};
+
 /* What the CSI driver has made a volume for (claim.h). It stays in the volume's record, also through a removal. */
 struct volume_claim {
     bool is_set;         /* False: the driver did not make the volume, and the rest is zeros. */
@@ -16,6 +35,7 @@ struct volume_claim {
     char name[320];      /* NAMESPACE/CLAIM, or "". */
     char options[64];    /* The class's other parameters in a fixed form, for comparisons. */
     char source[448];    /* The id of the volume or the snapshot that it was copied from, or "". */
+    struct claim_modes modes;
 };
 
 struct spec {

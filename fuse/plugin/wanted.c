@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "fuse/plugin/spec.h"
 #include "loop/clock.h"
 
 #define EARLIER_US 5000000u /* The engine may have reacted to the end of a container before the note. */
@@ -28,7 +29,7 @@ static int lock_directory(void)
 void wanted_note(const char *name, bool by_podman_restart)
 {
     struct buf why = {0};
-    int dir = lock_directory();
+    int dir = spec_name_is_valid(name) ? lock_directory() : -1; /* No engine's container has a writer's slot. */
     if (dir < 0)
         return;
     const struct wanted old = wanted_of(name);

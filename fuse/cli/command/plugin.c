@@ -88,14 +88,14 @@ static enum rgkv_err restore(const struct invocation *in, struct buf *why)
 
 static enum rgkv_err supervise(const struct invocation *in, struct buf *why)
 {
-    enum rgkv_err err = spec_check_name(in->words[0], why);
+    enum rgkv_err err = slot_name_is_valid(in->words[0]) ? RGKV_OK : spec_check_name(in->words[0], why);
     return err ? err : supervisor_run(in->words[0], why);
 }
 
 static enum rgkv_err clear_up(const struct invocation *in, struct buf *why)
 {
     struct slot s;
-    if (spec_check_name(in->words[0], why))
+    if (!slot_name_is_valid(in->words[0]) && spec_check_name(in->words[0], why))
         return RGKV_INVALID;
     slot_init(&s, in->words[0]);
     supervisor_clear_up_after(&s);

@@ -237,6 +237,19 @@ static bool needs_fence(const json_t *pod, json_t *volume)
     return false;
 }
 
+bool kube_only_reads(const json_t *pod, const char *claim)
+{
+    bool has_claim = false, writes = false;
+    json_t *volume;
+    size_t i;
+    json_array_foreach(KUBE_AT(pod, "spec", "volumes"), i, volume)
+        if (*claim && has_text(KUBE_AT(volume, "persistentVolumeClaim"), "claimName", claim)) {
+            has_claim = true;
+            writes |= needs_fence(pod, volume);
+        }
+    return has_claim && !writes;
+}
+
 /* ---- verdicts ---- */
 
 /* The first reason counts. */

@@ -13,6 +13,9 @@ const char *kube_text(const json_t *object, const char *const *keys);
 #define KUBE_AT(object, ...) kube_at(object, (const char *const[]){__VA_ARGS__, NULL})
 #define KUBE_TEXT(object, ...) kube_text(object, (const char *const[]){__VA_ARGS__, NULL})
 
+/* True if the pod has the claim of that name, and none of its containers can write to it. */
+bool kube_only_reads(const json_t *pod, const char *claim);
+
 enum failover_owner {
     OWNER_UNKNOWN, /* The volume's group does not answer. */
     OWNER_NONE,    /* No mount of this machine owns the volume. */

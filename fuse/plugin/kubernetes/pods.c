@@ -1,5 +1,6 @@
-/* A target's file is {"dir", "volume", "source", "namespace", "pod", "uid", "attributes", "access"}. It gets `source`
- * just before the bind. Release 0.12.0 wrote only the first five. */
+/* A target's file is {"dir", "volume", "source", "namespace", "pod", "uid", "attributes", "access", "writes"}.
+ * "volume" is the name of the slot, and "attributes" are those of the request. The file gets `source` just before the
+ * bind. Release 0.12.0 wrote only the first five, and 0.13.0 no "writes". */
 #include "fuse/plugin/kubernetes/pods.h"
 
 #include <fcntl.h>
@@ -14,9 +15,9 @@
 #include "fuse/plugin/attach.h"
 #include "fuse/plugin/binds.h"
 #include "fuse/plugin/kubernetes/kubectl.h"
+#include "fuse/plugin/kubernetes/writer.h"
 #include "fuse/plugin/readdress.h"
 #include "fuse/plugin/release.h"
-#include "fuse/plugin/spec.h"
 #include "loop/clock.h"
 
 #define LOCK_FILE LOCAL_PODS_DIR "/.lock"
@@ -37,11 +38,11 @@ static struct pod_file pod_file_of(const char *target)
 
 static json_t *read_pod(const char *target) { return local_read(LOCAL_PODS_DIR, pod_file_of(target).name); }
 
-static enum rgkv_err write_pod(const struct pod_bind *b, const char *source, struct buf *why)
+static enum rgkv_err write_pod(const struct pod_bind *b, const struct pod_grant *g, const char *source, struct buf *why)
 {
-    json_t *pod = json_pack("{ss ss ss ss ss ss so si}", "dir", b->target, "volume", b->volume, "source", source,
+    json_t *pod = json_pack("{ss ss ss ss ss ss so si sb}", "dir", b->target, "volume", g->slot.text, "source", source,
                             "namespace", b->namespace, "pod", b->pod, "uid", b->uid, "attributes",
-                            json_count(b->attributes), "access", (int)b->access);
+                            json_count(b->attributes), "access", (int)b->access, "writes", g->writes);
     if (!pod)
         return FAILURE(why, RGKV_INVALID, "the target and the pod's names must be UTF-8");
     return local_write(LOCAL_PODS_DIR, pod_file_of(b->target).name, pod, why);
@@ -96,7 +97,12 @@ static struct mounted mounted_at(const char *target, const char *source)
     return m;
 }
 
-static bool is_of(const json_t *pod, const char *volume) { return !strcmp(json_get_string(pod, "volume"), volume); }
+static bool has_slot(const json_t *pod, const char *slot) { return !strcmp(json_get_string(pod, "volume"), slot); }
+
+static bool is_of(const json_t *pod, const char *volume)
+{
+    return has_slot(pod, volume) || has_slot(pod, slot_name_of(volume, true).text);
+}
 
 static bool is_bound(const json_t *pod)
 {
@@ -145,7 +151,28 @@ bool pods_have_bind(const char *source)
     return found;
 }
 
+bool pods_have_writer(const char *slot)
+{
+    json_t *pods = read_all_pods(), *pod;
+    bool found = false;
+    size_t i;
+    json_array_foreach(pods, i, pod) {
+        const json_t *writes = json_object_get(pod, "writes");
+        found |= has_slot(pod, slot) &&
+                 (writes ? json_is_true(writes) : !(json_get_count(pod, "attributes") & MOUNT_ATTR_RDONLY));
+    }
+    json_decref(pods);
+    return found;
+}
+
 /* ---- unbinding ---- */
+
+/* The volume may have been busy at the first call. */
+static void release_again(const char *slot, const char *target)
+{
+    if (file_exists(LOCAL_SLOTS_DIR, slot))
+        release_user(slot, target);
+}
 
 /* rmdir(2) comes before the release, because it detaches the bind's copies in other namespaces, which would keep the
  * mount alive. It fails for a directory that has files or a mount. `pod` may be NULL. */
@@ -161,8 +188,9 @@ static enum rgkv_err undo(const struct pod_bind *b, const json_t *pod, struct bu
     if (pod) {
         release_user(json_get_string(pod, "volume"), b->target);
         (void)unlink(local_path(LOCAL_PODS_DIR, pod_file_of(b->target).name).text);
-    } else if (b->volume && spec_name_is_valid(b->volume) && file_exists(LOCAL_SLOTS_DIR, b->volume)) {
-        release_user(b->volume, b->target); /* The volume may have been busy at the first call. */
+    } else if (b->volume && spec_name_is_valid(b->volume)) {
+        release_again(b->volume, b->target);
+        release_again(slot_name_of(b->volume, true).text, b->target);
     }
     return RGKV_OK;
 }
@@ -199,9 +227,10 @@ static enum rgkv_err check_alone(const struct pod_bind *b, struct buf *why)
 
 /* The attributes are set on a detached copy. A remount would come too late, and would not reach the bind's copies in
  * other namespaces. The mount is checked before and after, because the copy could be of the bare directory. */
-static enum rgkv_err mount_bind(const struct pod_bind *b, const struct slot *s, struct buf *why)
+static enum rgkv_err mount_bind(const struct pod_bind *b, const struct slot *s, bool writes, struct buf *why)
 {
-    struct mount_attr attr = {.attr_set = b->attributes,
+    struct mount_attr attr = {.attr_set = writes ? b->attributes & ~(uint64_t)MOUNT_ATTR_RDONLY
+                                                 : b->attributes | MOUNT_ATTR_RDONLY,
                               .attr_clr = b->attributes & MOUNT_ATTR__ATIME ? MOUNT_ATTR__ATIME : 0};
     enum rgkv_err err = RGKV_OK;
     bool was_mounted = slot_is_mounted(s);
@@ -210,7 +239,7 @@ static enum rgkv_err mount_bind(const struct pod_bind *b, const struct slot *s, 
         return file_failure(b->target, "mounted", why);
     if (!was_mounted || !slot_is_mounted(s))
         err = FAILURE(why, RGKV_IO, "the mount of the volume %s has just ended", b->volume);
-    else if ((b->attributes && mount_setattr(tree, "", AT_EMPTY_PATH, &attr, sizeof attr)) ||
+    else if ((attr.attr_set && mount_setattr(tree, "", AT_EMPTY_PATH, &attr, sizeof attr)) ||
              move_mount(tree, "", AT_FDCWD, b->target, MOVE_MOUNT_F_EMPTY_PATH))
         err = file_failure(b->target, "mounted", why);
     close(tree);
@@ -218,40 +247,45 @@ static enum rgkv_err mount_bind(const struct pod_bind *b, const struct slot *s, 
 }
 
 /* The slot's lock keeps a second target and a new mount away. */
-static enum rgkv_err bind_attached(const struct pod_bind *b, struct buf *why)
+static enum rgkv_err bind_attached(const struct pod_bind *b, const struct pod_grant *g, struct buf *why)
 {
     char source[NAME_MAX + 1];
     struct slot s;
-    slot_init(&s, b->volume);
+    slot_init(&s, g->slot.text);
     enum rgkv_err err = slot_lock(&s, clock_now_us() + LOCK_US, why);
     (void)slot_source(&s, source);
     if (!err)
         err = check_alone(b, why);
     if (!err)
-        err = write_pod(b, source, why);
+        err = write_pod(b, g, source, why);
     if (!err)
         err = file_make_dirs(b->target, 0750, why);
     if (!err)
-        err = mount_bind(b, &s, why);
+        err = mount_bind(b, &s, g->writes, why);
     slot_unlock(&s);
     return err;
 }
 
 static enum rgkv_err bind_anew(const struct pod_bind *b, struct buf *why)
 {
-    const struct attach_user user = {.id = b->target,
-                                     .connection = b->connection,
-                                     .needs_shared = b->access == POD_ACCESS_CLUSTER};
+    struct pod_grant g;
     struct stat st;
     if (mounted_at(b->target, "").is_foreign)
         return FAILURE(why, RGKV_CONFLICT, "%s has another mount", b->target);
     if (!lstat(b->target, &st) && !S_ISDIR(st.st_mode))
         return FAILURE(why, RGKV_INVALID, "%s is a link or a file, and no directory", b->target);
-    enum rgkv_err err = write_pod(b, "", why);
+    enum rgkv_err err = writer_grant(b, &g, why);
+    if (err)
+        return err;
+    const struct attach_user user = {.id = b->target,
+                                     .connection = b->connection,
+                                     .needs_shared =
+                                         b->access == POD_ACCESS_CLUSTER && !strcmp(g.slot.text, b->volume)};
+    err = write_pod(b, &g, "", why);
     if (!err)
-        err = attach_volume(b->volume, &user, why);
+        err = attach_volume(g.slot.text, &user, why);
     if (!err)
-        err = bind_attached(b, why);
+        err = bind_attached(b, &g, why);
     if (err) {
         struct buf unused = {0};
         json_t *pod = read_pod(b->target);
@@ -270,7 +304,7 @@ static enum rgkv_err check_repetition(const struct pod_bind *b, const json_t *po
                        json_get_string(pod, "volume"));
     if (has_dead_mount(pod))
         return FAILURE(why, RGKV_DISOWNED, "the mount of the volume %s has died: delete the pod", b->volume);
-    return readdress_check_cluster(b->volume, why);
+    return readdress_check_cluster(json_get_string(pod, "volume"), why);
 }
 
 enum rgkv_err pods_bind(const struct pod_bind *b, struct buf *why)

@@ -7,7 +7,7 @@
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_PODS_H
 #define RGKV_FUSE_PLUGIN_KUBERNETES_PODS_H
 
-#include "base/bytes.h"
+#include "fuse/plugin/spec.h"
 
 /* The files have these numbers. */
 enum pod_access {
@@ -21,6 +21,8 @@ struct pod_bind {
     const char *namespace, *pod, *uid; /* "": unknown. */
     uint64_t attributes;               /* MOUNT_ATTR_RDONLY and the like. The bind has them before it appears. */
     enum pod_access access;
+    /* The request's mode, if its claim decides who writes (writer.h). CLAIM_MODE_NONE: `attributes` alone decide. */
+    enum claim_mode mode;
     int connection;    /* As in struct attach_user. */
     bool keeps_target; /* The directory is the kubelet's, which removes it. */
 };
@@ -31,6 +33,7 @@ struct pod_bind {
  *     EXISTS     The target has another volume, other attributes or another access.
  *     CONFLICT   `access` cannot be granted, or the target has a foreign mount.
  *     DISOWNED   The target has the volume, but that mount has died.
+ *     OWNED      The claim allows one writing machine, and that is another one.
  *     BUSY       Another call for the target is still running.
  *
  * The other errors are those of attach_volume(). */
@@ -40,6 +43,7 @@ MUST_USE enum rgkv_err pods_bind(const struct pod_bind *b, struct buf *why);
 MUST_USE enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why);
 bool pods_is_bound(const char *target, const char *volume);
 bool pods_have_bind(const char *source); /* True if any target has the mount with this source. */
+bool pods_have_writer(const char *slot); /* True if a writable target has the slot's mount, or is about to get it. */
 
 /* Deletes the pods whose volume has died or was lost. The kubelet mounts only once for a pod, so it would restart the
  * containers on the dead mount for ever. */

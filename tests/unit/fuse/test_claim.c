@@ -55,19 +55,67 @@ static void empty_long_and_control_names_are_refused(void **state)
         assert_int_equal(checked(claim_id_for(names[i], id, &why)), RGKV_INVALID);
 }
 
+static struct claim_modes modes_of(const char *digits)
+{
+    struct claim_modes modes = {0};
+    for (; *digits; digits++)
+        assert_int_equal(checked(claim_add_access(false, true, *digits - '0', &modes, &why)), RGKV_OK);
+    return modes;
+}
+
 static void only_modes_for_several_nodes_share(void **state)
 {
     for (int mode = -1; mode <= 8; mode++) {
-        bool shared = false;
-        assert_int_equal(checked(claim_add_access(false, true, mode, &shared, &why)),
+        struct claim_modes modes = {0};
+        assert_int_equal(checked(claim_add_access(false, true, mode, &modes, &why)),
                          mode >= 1 && mode <= 7 ? RGKV_OK : RGKV_INVALID);
-        assert_int_equal(shared, mode == 3 || mode == 4 || mode == 5);
+        assert_int_equal(claim_is_shared(modes), mode == 3 || mode == 4 || mode == 5);
     }
-    bool shared = true;
-    assert_int_equal(checked(claim_add_access(false, true, 1, &shared, &why)), RGKV_OK);
-    assert_true(shared);
-    assert_int_equal(checked(claim_add_access(true, true, 1, &shared, &why)), RGKV_INVALID);
-    assert_int_equal(checked(claim_add_access(false, false, 1, &shared, &why)), RGKV_INVALID);
+    struct claim_modes modes = modes_of("51");
+    assert_true(claim_is_shared(modes));
+    assert_int_equal(checked(claim_add_access(true, true, 1, &modes, &why)), RGKV_INVALID);
+    assert_int_equal(checked(claim_add_access(false, false, 1, &modes, &why)), RGKV_INVALID);
+}
+
+static void only_read_write_many_lets_several_machines_write(void **state)
+{
+    static const struct {
+        const char *recorded, *present;
+        int sent;
+        enum claim_role role;
+    } cases[] = {
+        {"73", "", 7, CLAIM_ONLY_WRITER},
+        {"37", "", 3, CLAIM_ONLY_WRITER},
+        {"13", "", 1, CLAIM_ONLY_WRITER},
+        {"73", "", 3, CLAIM_READER},
+        {"3", "", 3, CLAIM_READER},
+        {"27", "", 2, CLAIM_READER},
+        {"75", "", 7, CLAIM_SHARING_WRITER},
+        {"375", "", 3, CLAIM_SHARING_WRITER},
+        {"", "", 4, CLAIM_ONLY_WRITER},
+        {"", "", 5, CLAIM_SHARING_WRITER},
+        {"", "", 7, CLAIM_UNKNOWN_WRITER},
+        {"", "73", 7, CLAIM_ONLY_WRITER},
+        {"", "75", 7, CLAIM_SHARING_WRITER},
+        {"", "37", 3, CLAIM_READER},
+        {"5", "7", 7, CLAIM_ONLY_WRITER},
+        {"37", "3", 3, CLAIM_READER},
+        {"73", "735", 7, CLAIM_SHARING_WRITER},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_int_equal(claim_role_of(cases[i].sent, modes_of(cases[i].recorded), modes_of(cases[i].present)),
+                         cases[i].role);
+}
+
+static void a_persistent_volume_gives_the_modes_of_its_own_volume(void **state)
+{
+    json_t *object = json_pack("{s{s[sis] s{ss}}}", "spec", "accessModes", "ReadOnlyMany", 5, "ReadWriteOnce", "csi",
+                               "volumeHandle", "db");
+    assert_int_equal(claim_modes_of(object, "db").first, CLAIM_MULTI_NODE_READER_ONLY);
+    assert_int_equal(claim_modes_of(object, "db").all, modes_of("37").all);
+    assert_int_equal(claim_modes_of(object, "web").all, 0);
+    assert_int_equal(claim_modes_of(NULL, "db").all, 0);
+    json_decref(object);
 }
 
 static void parameters_give_the_options_and_the_claim(void **state)
@@ -193,6 +241,8 @@ int main(void)
         cmocka_unit_test(other_names_get_valid_and_different_ids),
         cmocka_unit_test(empty_long_and_control_names_are_refused),
         cmocka_unit_test(only_modes_for_several_nodes_share),
+        cmocka_unit_test(only_read_write_many_lets_several_machines_write),
+        cmocka_unit_test(a_persistent_volume_gives_the_modes_of_its_own_volume),
         cmocka_unit_test(parameters_give_the_options_and_the_claim),
         cmocka_unit_test(wrong_parameters_are_refused),
         cmocka_unit_test(a_new_size_is_in_the_range_and_holds_the_source),
