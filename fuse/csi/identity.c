@@ -63,7 +63,7 @@ static enum grpc_status get_info(struct csi_call *call)
     return csi_reply(call, &info.base);
 }
 
-/* The kubelet repeats a failed registration by itself. */
+/* After a failure the server makes the socket anew (server.c). */
 static enum grpc_status notify_registration_status(struct csi_call *call)
 {
     const Pluginregistration__RegistrationStatus *status = call->request;

@@ -14,11 +14,14 @@
 #include "fuse/host/files.h"
 #include "fuse/host/program.h"
 #include "fuse/plugin/local.h"
+#include "loop/clock.h"
 #include "loop/notify.h"
 
 #define CONNECTIONS_MAX 128u /* The kubelet opens one for each call. Further ones wait in the socket's queue. */
 #define WORKERS_MAX 128u
 #define TICK_MS 2000
+#define RENEWAL_MIN_US 2000000u /* The pause after a failed registration. It doubles up to the maximum. */
+#define RENEWAL_MAX_US 16000000u
 
 /* ---- the table of calls ---- */
 
@@ -55,6 +58,7 @@ struct connection {
 struct server {
     int signals, listeners[SOCKETS];
     bool stopping;
+    uint64_t renewal_due_us, renewal_pause_us; /* 0: the last registration has not failed. */
     struct connection connections[CONNECTIONS_MAX];
     struct worker workers[WORKERS_MAX];
 };
@@ -81,11 +85,25 @@ static void refuse(struct grpc_stream *stream, const char *method, enum grpc_sta
     grpc_reply(stream, status, bytes_str(sentence));
 }
 
+/* The kubelet does not repeat a failed registration until it sees a new socket. A registration fails if the API server
+ * is silent at that moment, as it often is at a boot. */
+static void note_registration(struct server *s, const Pluginregistration__RegistrationStatus *status)
+{
+    if (status->plugin_registered) {
+        s->renewal_due_us = s->renewal_pause_us = 0;
+        return;
+    }
+    s->renewal_pause_us = MIN(MAX(2 * s->renewal_pause_us, RENEWAL_MIN_US), RENEWAL_MAX_US);
+    s->renewal_due_us = clock_now_us() + s->renewal_pause_us;
+}
+
 static void on_called(void *user, struct grpc_stream *stream, const struct grpc_request *request)
 {
     const char *name = request->method->name;
     const struct csi_method *method = methods[request->service];
     struct worker *w = find_worker(user, 0);
+    if (request->method->input == &pluginregistration__registration_status__descriptor)
+        note_registration(user, (const void *)request->message);
     while (method->name && strcmp(method->name, name) != 0)
         method++;
     if (!method->name)
@@ -203,6 +221,16 @@ static void step(struct server *s)
     }
 }
 
+/* Open connections and their calls go on. */
+static enum rgkv_err renew_endpoint(struct server *s, const char *endpoint, struct buf *why)
+{
+    plugin_log("the driver makes %s anew, so that the kubelet repeats the registration", endpoint);
+    s->renewal_due_us = 0;
+    (void)unlink(endpoint);
+    close(s->listeners[ENDPOINT]);
+    return listener_open(endpoint, &s->listeners[ENDPOINT], why);
+}
+
 /* The sockets stay after the end. The kubelet would otherwise take the driver off its node's CSINode object. */
 enum rgkv_err csi_serve(const char *endpoint, const char *sidecars, struct buf *why)
 {
@@ -219,12 +247,15 @@ enum rgkv_err csi_serve(const char *endpoint, const char *sidecars, struct buf *
     unsetenv("NOTIFY_SOCKET");
     plugin_log("the driver serves %s", endpoint);
     /* The removal of Kubernetes takes the socket away. rgkvfs-csi.path starts a new driver for the next kubelet. */
-    while (!s.stopping && !access(endpoint, F_OK))
-        step(&s);
-    if (!s.stopping)
+    while (!err && !s.stopping && !access(endpoint, F_OK))
+        if (s.renewal_due_us && clock_now_us() >= s.renewal_due_us)
+            err = renew_endpoint(&s, endpoint, why);
+        else
+            step(&s);
+    if (!err && !s.stopping)
         plugin_log("the driver ends, because %s was removed", endpoint);
     ARRAY_FOR_EACH(struct connection, c, s.connections, CONNECTIONS_MAX)
         if (c->session)
             close_connection(c);
-    return RGKV_OK;
+    return err;
 }

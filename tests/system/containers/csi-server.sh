@@ -19,8 +19,11 @@ check_same "its abilities" "$csi_reply" \
 csi_expect OK "$endpoint" GetInfo
 check_same "what the kubelet learns" "$csi_reply" 'type: "CSIPlugin" name: "rgkvfs" supported_versions: "1.0.0"'
 check "the driver is ready" wait_until 60 csi_is_ready "$sidecars"
+ln "$endpoint" "$work/first.sock"
 csi_expect OK "$endpoint" NotifyRegistrationStatus 'error: "no\nnode"'
 check "the kubelet's refusal is logged" grep -qxF 'rgkvfs: the kubelet has not registered the driver: no\nnode' "$log"
+check "and the kubelet gets a new socket" wait_until 30 test -S "$endpoint" -a ! "$endpoint" -ef "$work/first.sock"
+check "which serves" wait_until 30 csi_call "$endpoint" GetInfo
 csi_expect UNIMPLEMENTED "$sidecars" NodeGetInfo
 csi_expect UNIMPLEMENTED "$sidecars" GetInfo
 for method in $(sed -n 's/^ *rpc \([A-Za-z]*\).*/\1/p' "$top_srcdir/fuse/csi/csi.proto"); do
