@@ -74,6 +74,7 @@ static void refuse(struct grpc_stream *stream, enum grpc_status status, struct b
     const struct grpc_owner *owner = &stream->session->owner;
     owner->refused(owner->user, buf_bytes(&stream->path), sentence);
     stream->state = STREAM_CALLED;
+    buf_release(&stream->body);
     grpc_reply(stream, status, sentence);
 }
 
@@ -110,7 +111,20 @@ static enum grpc_status call_owner(struct grpc_stream *stream, struct buf *why)
     stream->state = STREAM_CALLED;
     owner->called(owner->user, stream, &request);
     protobuf_c_message_free_unpacked(message, NULL);
+    buf_release(&stream->body);
     return GRPC_OK;
+}
+
+/* A later call may succeed, so the status is UNAVAILABLE. */
+static enum grpc_status check_unfinished(const struct grpc_stream *stream, struct buf *why)
+{
+    size_t bytes = 0;
+    ARRAY_FOR_EACH(const struct grpc_stream, each, stream->session->streams, GRPC_STREAMS_MAX)
+        bytes += each->body.len;
+    enum grpc_status status = grpc_check_start(buf_bytes(&stream->body), why);
+    if (!status && bytes > GRPC_UNFINISHED_BYTES_MAX)
+        return FAILURE(why, GRPC_UNAVAILABLE, "the connection has too many unfinished requests");
+    return status;
 }
 
 static struct grpc_stream *find_stream(struct grpc_session *s, int32_t id)
@@ -193,7 +207,7 @@ static int on_frame(nghttp2_session *http, const nghttp2_frame *frame, void *use
         return 0;
     enum grpc_status status = stream->request.method ? GRPC_OK : find_method(stream, &why);
     if (!status)
-        status = is_last ? call_owner(stream, &why) : grpc_check_start(buf_bytes(&stream->body), &why);
+        status = is_last ? call_owner(stream, &why) : check_unfinished(stream, &why);
     if (status)
         refuse(stream, status, buf_bytes(&why));
     buf_release(&why);

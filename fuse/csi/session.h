@@ -6,6 +6,8 @@
 #include "fuse/csi/message.h"
 
 #define GRPC_STREAMS_MAX 32u /* A client holds further calls back. */
+/* The unfinished requests of one connection may have so many bytes together. A further one is refused. */
+#define GRPC_UNFINISHED_BYTES_MAX (128u << 10)
 
 struct grpc_session;
 struct grpc_stream;

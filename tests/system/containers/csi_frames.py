@@ -228,6 +228,18 @@ def streams_and_processes_are_bounded(c: Connection) -> None:
     await_logged("goes on", before + WORKERS_MAX)
 
 
+def unfinished_requests_are_bounded(c: Connection) -> None:
+    body = framed(text(1, b"db") + text(2, bytes(60000)))
+    streams = []
+    for _ in range(STREAMS_MAX - 1):
+        streams.append(c.start(body[:-1], ends=False))
+        assert c.delete(b"db").status() == NOT_FOUND  # The server has widened the window before this reply.
+    for stream in streams[:2]:
+        c.send(DATA, END_STREAM, stream, body[-1:])
+        assert c.finish(stream).status() == NOT_FOUND
+    assert all(c.replies[stream].headers.get("grpc-status") == str(UNAVAILABLE) for stream in streams[2:])
+
+
 def a_connection_over_the_limit_waits_for_its_turn(c: Connection) -> None:
     idle = [Connection() for _ in range(CONNECTIONS_MAX - 1)]
     for other in idle:
@@ -245,5 +257,6 @@ if __name__ == "__main__":
                  unusual_requests_are_served, sentences_arrive_intact_and_are_logged_safely,
                  a_reply_may_be_larger_than_a_pipe, a_killed_call_has_an_unknown_outcome,
                  another_protocol_loses_only_its_connection, a_call_blocks_no_other_and_sees_its_cancellation,
-                 streams_and_processes_are_bounded, a_connection_over_the_limit_waits_for_its_turn]:
+                 streams_and_processes_are_bounded, unfinished_requests_are_bounded,
+                 a_connection_over_the_limit_waits_for_its_turn]:
         case(Connection())
