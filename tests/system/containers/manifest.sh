@@ -22,6 +22,8 @@ check_same "nothing needs the snapshot CRDs" "$(grep -ci snapshot "$work/plain")
 check_same "--snapshots adds a class" "$(kinds --snapshots)" "$basic VolumeSnapshotClass"
 check_same "--default adds one line" "$(manifest --default | diff "$work/plain" - | grep '^[<>]')" \
     '>   annotations: {storageclass.kubernetes.io/is-default-class: "true"}'
+check "and tells of the other default class of k3s" grep -q local-path <(manifest --default 2>&1 >/dev/null)
+check_same "without it nothing is said" "$(manifest 2>&1 >/dev/null)" ""
 # shellcheck disable=SC2016 # The file has a dollar sign.
 check_same "all options print the whole file" "$(manifest --default --snapshots --registry m)" \
     "$(sed '/^#if /d; /^#endif$/d; s/\$REGISTRY/m/' "${top_srcdir:-.}/fuse/plugin/kubernetes/manifest.yaml")"
