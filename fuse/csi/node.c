@@ -6,6 +6,7 @@
 #include "fuse/core/state/copies.h"
 #include "fuse/core/state/space.h"
 #include "fuse/csi/call.h"
+#include "fuse/plugin/kubernetes/node_ids.h"
 #include "fuse/plugin/kubernetes/pods.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/settings.h"
@@ -203,6 +204,8 @@ static enum grpc_status get_info(struct csi_call *call)
     char host[LOCK_HOST_BYTES_MAX + 1] = "";
     if (gethostname(host, sizeof host) || !*host)
         return FAILURE(&call->why, GRPC_FAILED_PRECONDITION, "this machine has no host name");
+    if (node_ids_add(host, &call->why))
+        return GRPC_UNAVAILABLE;
     Csi__V1__NodeGetInfoResponse reply = CSI__V1__NODE_GET_INFO_RESPONSE__INIT;
     reply.node_id = host;
     return csi_reply(call, &reply.base);

@@ -94,7 +94,8 @@ node_start() {
  readOnlyPort: 10255, volumeStatsAggPeriod: 10s}" >"$root$pki/kubelet.yaml"
     echo 'L /dev/kmsg - - - - /dev/null' >"$root/etc/tmpfiles.d/kmsg.conf"
     on "$1" systemd-tmpfiles --create kmsg.conf
-    service "$1" k3s-agent $kube_bin/kubelet --config $pki/kubelet.yaml --kubeconfig $own --node-ip "10.0.0.$1"
+    service "$1" k3s-agent $kube_bin/kubelet --config $pki/kubelet.yaml --kubeconfig $own --node-ip "10.0.0.$1" \
+        --hostname-override "kv$1"
 }
 is_ready() { kubectl wait --timeout=0 --for condition=Ready "$@"; }
 
@@ -165,14 +166,15 @@ csi_bind() {
  accessModes: [$3], resources: {requests: {storage: 1Gi}}}}
 END
 }
-# csi_claim CLAIM MODE [PARAMETERS [FIELDS]]: plays the provisioner. The volume is pvc-CLAIM. PARAMETERS are those of
-# the class, such as '"failover": "false"', and FIELDS are further ones of the request.
+# csi_claim CLAIM MODES [PARAMETERS [FIELDS]]: plays the provisioner. The volume is pvc-CLAIM. PARAMETERS are those of
+# the class, such as '"failover": "false"', and FIELDS are further ones of the request. Commas join the modes.
 csi_claim() {
     local -A modes=([ReadWriteOnce]=SINGLE_NODE_MULTI_WRITER [ReadWriteOncePod]=SINGLE_NODE_SINGLE_WRITER
         [ReadWriteMany]=MULTI_NODE_MULTI_WRITER [ReadOnlyMany]=MULTI_NODE_READER_ONLY)
-    local reply
+    local reply mode capabilities=''
+    for mode in ${2//,/ }; do capabilities+=', {"mount": {}, "access_mode": {"mode": "'${modes[$mode]}'"}}'; done
     reply=$(csi_control CreateVolume '{"name": "pvc-'"$1"'", "capacity_range": {"required_bytes": 1073741824},
-        "volume_capabilities": [{"mount": {}, "access_mode": {"mode": "'"${modes[$2]}"'"}}], '"${4:+$4,}"'
+        "volume_capabilities": ['"${capabilities#,}"'], '"${4:+$4,}"'
         "parameters": {'"${3:+$3,}"' "csi.storage.k8s.io/pv/name": "pvc-'"$1"'",
         "csi.storage.k8s.io/pvc/namespace": "default", "csi.storage.k8s.io/pvc/name": "'"$1"'"}}') || return 1
     csi_bind "$1" "pvc-$1" "$2" "$(tr -d '\n' <<<"$reply" | sed -n 's/.*"volumeContext": {\([^}]*\)}.*/\1/p')"

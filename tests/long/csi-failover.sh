@@ -2,7 +2,7 @@
 # Pods leave a dead machine, with the programs of Kubernetes itself and their default timers. PostgreSQL in a
 # StatefulSet must keep each commit that its client saw confirmed. RGKVFS_KUBERNETES is as for csi-kubelet.sh.
 #
-#     ONLY="others moves"     runs these of the parts quiet, others and moves
+#     ONLY="others moves"     runs these of the parts quiet, renamed, others and moves
 #     FAULTS="power port"     the fail-overs of the part moves: power, link, freeze, port or shutdown; eleven by default
 #     LIMIT_S=20              fails if a new pod has its volume later. It suits only a quiet machine.
 set -euo pipefail
@@ -156,6 +156,28 @@ part_quiet() {
     step "a new client commits" client_start
 }
 
+# ---- a machine that is renamed while it runs ----
+
+part_renamed() {
+    local uid taints
+    taints=$(n_taints)
+    step "a further claim is made" csi_claim job ReadWriteOnce
+    pod job job busybox "mountPath: /data" "nodeName: kv$active"
+    step "its pod runs beside the database" wait_until 120 is_ready pod/job
+    on "$active" hostname attic
+    kubectl cordon "kv$standby" >/dev/null
+    kubectl delete --timeout=120s pod/db-0 >/dev/null
+    step "the database starts again" wait_until 180 sql "$active" "select 1"
+    kubectl uncordon "kv$standby" >/dev/null
+    step "its owner has the new name" eval 'on 3 rgkvfs volume list | grep "^pvc-db  *attic "'
+    step "a new client commits" client_start
+    uid=$(uid_of db)
+    kubectl delete --timeout=120s pod/job >/dev/null
+    sleep 12 # The release starts a ping, which has a lease for its reply.
+    step "the end of the older pod moves nothing" moves_nothing "$uid" "$taints"
+    fail_over power
+}
+
 # ---- other pods of the dead machine ----
 
 # with_claims NAME CLAIM CLAIM: a Deployment with two claims.
@@ -206,6 +228,6 @@ part_moves() {
     done
 }
 
-for part in ${ONLY:-quiet others moves}; do "part_$part"; done
+for part in ${ONLY:-quiet renamed others moves}; do "part_$part"; done
 [ ${#times[@]} = 0 ] || printf 'csi-failover: until the new pod has its volume: %s s\n' "${times[@]}"
 echo "csi-failover: all done, with $(grep -c . "$work/confirmed") confirmed commits"

@@ -82,6 +82,50 @@ step "one writes" inside 1 web1 'echo page >/data/index; grep -q " /data .*noexe
 step "and the other reads" inside 2 web2 'grep -qx page /data/index'
 remove pod/web1 pod/web2
 
+# ---- one writing machine, with readers ----
+
+step "a claim has one writer and many readers" csi_claim front ReadWriteOnce,ReadOnlyMany
+step "another one has these modes in the other order" csi_claim back ReadOnlyMany,ReadWriteOnce
+step "a third volume has no modes in its record, as in release 0.13.0" on 1 rgkvfs volume create old shared=true
+csi_bind old old ReadWriteOnce,ReadOnlyMany
+for name in front back old; do
+    step "$name: a writer starts" starts "$name-first" $name 1
+    step "and writes" inside 1 "$name-first" 'echo first >>/data/log; sync /data/log /data'
+    step "a reader starts on the other node" starts "$name-far" $name 2 "readOnly: true" "securityContext: {fsGroup: 2000}"
+    step "and reads" inside 2 "$name-far" 'grep -qx first /data/log'
+    step "another one starts beside the writer" starts "$name-near" "$name, readOnly: true" 1
+done
+# The kubelet has one back-off for all pods of a volume, so these pods would delay the readers of their node.
+for name in front back old; do pod "$name-second" $name busybox "mountPath: /data" "nodeName: kv2"; done
+for name in front back old; do
+    step "$name: a second writer learns the owner" wait_until 120 has_event "$name-second" "owned by a mount on kv1"
+done
+remove pod/{front,back}-first
+step "the mount of the third writer is killed" on 1 systemctl kill -s KILL rgkvfs-volume@old:writer
+for name in front back old; do
+    step "$name: the second writer starts now" wait_until 240 is_ready "pod/$name-second"
+    step "and writes" inside 2 "$name-second" 'echo second >>/data/log; sync /data/log'
+    step "for the reader that stayed" wait_until 30 inside 1 "$name-near" '[ "$(xargs </data/log)" = "first second" ]'
+done
+remove pod/{front,back,old}-{second,far,near}
+
+# ---- a late API server, and a new host name ----
+
+n_said() { on 1 journalctl -u rgkvfs-csi | grep -c "the kubelet has $1 the driver" || true; }
+before=$(n_said registered)
+on 3 systemctl stop kube-apiserver
+on 1 systemctl restart rgkvfs-csi
+step "a registration fails without the API server" wait_until 180 eval '[ "$(n_said "not registered")" -gt 1 ]'
+on 3 systemctl start kube-apiserver
+step "and succeeds after its start" wait_until 180 eval '[ "$(n_said registered)" -gt $before ]'
+step "a pod starts there" wait_until 60 starts late web 1
+remove pod/late
+has_id() { [ "$(kubectl get csinode kv1 -o 'jsonpath={.spec.drivers[*].nodeID}')" = "$1" ]; }
+for name in attic kv1; do
+    on 1 sh -c "hostname $name && systemctl restart rgkvfs-csi"
+    step "the driver is registered with the new host name $name" wait_until 120 has_id $name
+done
+
 # ---- restarts under a writing pod ----
 
 container=$(container_of one)

@@ -4,7 +4,10 @@
 
 #include "client/volume_list/volume_list.h"
 #include "ctrl/verify/verify_text.h"
+#include "fuse/core/state/copies.h"
+#include "fuse/core/state/space.h"
 #include "fuse/plugin/kubernetes/failover_engine.h"
+#include "fuse/plugin/kubernetes/node_ids.h"
 #include "fuse/plugin/local.h"
 #include "fuse/plugin/records.h"
 #include "fuse/plugin/settings.h"
@@ -13,6 +16,7 @@
 
 #define OUTAGE_US 5000000u /* The timeout of a request. A change of leader is shorter. */
 #define REPLY_EVERY_US 1000000u
+#define SPACE_EVERY_US 10000000u
 
 static json_t *own_host(void)
 {
@@ -130,16 +134,42 @@ static enum rgkv_err perform(struct cluster *c, const char *config, const struct
     return RGKV_INVALID;
 }
 
+struct space_watch {
+    uint64_t due_us;
+    bool is_full;
+};
+
+/* Full disks do not record an owner's silence, so the engine cannot notice that it misses a dead machine. */
+static void watch_space(struct cluster *c, struct space_watch *w)
+{
+    struct buf unused = {0};
+    struct space space = {0};
+    if (!c->client || clock_now_us() < w->due_us)
+        return;
+    w->due_us = clock_now_us() + SPACE_EVERY_US;
+    if (!cluster_ask(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, &unused) &&
+        space_parse(buf_bytes(&c->reply.data), copies_of_view(&c->view), &space) && w->is_full != !space.free) {
+        w->is_full = !space.free;
+        plugin_log("%s", w->is_full ? "the fail-over of pods must wait: the cluster's disks are full"
+                                    : "the cluster's disks have room again for the fail-over of pods");
+    }
+    buf_release(&unused);
+}
+
 bool failover_can_watch(void) { return kubectl_admin_config(); }
 
 void failover_watch(void)
 {
     struct failover *f = failover_new();
     struct cluster c = {0};
+    struct space_watch space = {0};
     struct buf why = {0};
     for (const char *config; (config = kubectl_admin_config()); buf_clear(&why)) {
         json_t *reply = NULL;
-        enum rgkv_err err = perform(&c, config, failover_next(f, clock_now_us()), &reply, &why);
+        const struct failover_effect *e = failover_next(f, clock_now_us());
+        if (e->action == FAILOVER_SLEEP && e->is_idle)
+            watch_space(&c, &space);
+        enum rgkv_err err = perform(&c, config, e, &reply, &why);
         failover_reply(f, clock_now_us(), err, reply, buf_string(&why));
         json_t *lines = failover_take_log(f);
         for (size_t i = 0; i < json_array_size(lines); i++)
@@ -153,29 +183,51 @@ void failover_watch(void)
 
 /* ---- replies to pings ---- */
 
-enum rgkv_err failover_reply_to_ping(struct cluster *c, struct buf *why)
+static enum rgkv_err reply_as(struct cluster *c, const char *host, struct buf *why)
 {
-    json_t *host = own_host(), *record = NULL;
+    json_t *record = NULL;
     struct buf name = {0};
-    failover_print_ping_name(json_string_value(host), &name);
+    failover_print_ping_name(host, &name);
     enum rgkv_err err = records_get(c, buf_string(&name), &record, why);
     if (!err || err == RGKV_DAMAGED)
         err = records_delete(c, (const char *)name.data, why);
-    json_decref(host);
     json_decref(record);
     buf_release(&name);
     return err == RGKV_NOT_FOUND ? RGKV_OK : err;
 }
 
-bool failover_is_node(void) { return !access(kubectl_node_config(), F_OK); }
+enum rgkv_err failover_reply_to_ping(struct cluster *c, struct buf *why)
+{
+    json_t *names = node_ids_read(), *host = own_host(), *value;
+    enum rgkv_err err = RGKV_OK;
+    const char *name;
+    json_put(names, json_string_value(host), json_true());
+    json_object_foreach(names, name, value)
+        if (!err)
+            err = reply_as(c, name, why);
+    json_decref(host);
+    json_decref(names);
+    return err;
+}
+
+bool failover_is_node(void)
+{
+    json_t *ids = node_ids_read();
+    bool has_id = json_object_size(ids);
+    json_decref(ids);
+    return has_id || !access(kubectl_node_config(), F_OK);
+}
 
 void failover_keep_replying(void)
 {
     struct cluster c;
     struct buf why = {0};
-    if (!settings_connect(&c, OUTAGE_US, &why))
-        while (failover_is_node() && !failover_reply_to_ping(&c, &why))
-            sleep_for(&c, REPLY_EVERY_US);
+    bool goes_on = !settings_connect(&c, OUTAGE_US, &why) && !failover_reply_to_ping(&c, &why);
+    if (goes_on && !failover_can_watch())
+        plugin_log("this machine has no administrator's kubeconfig, so only other machines can move pods away from a "
+                   "dead one");
+    for (; goes_on; goes_on = failover_is_node() && !failover_reply_to_ping(&c, &why))
+        sleep_for(&c, REPLY_EVERY_US);
     cluster_close(&c);
     buf_release(&why);
 }

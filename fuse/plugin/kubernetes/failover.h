@@ -7,9 +7,9 @@
 bool failover_can_watch(void); /* True if this machine has the kubeconfig of an administrator. */
 void failover_watch(void);     /* It runs for as long as that holds. */
 
-/* Answers the ping for this machine, if there is one. */
+/* Answers the pings for this machine: for its host name, and for its ids (node_ids.h). */
 MUST_USE enum rgkv_err failover_reply_to_ping(struct cluster *c, struct buf *why);
-bool failover_is_node(void);       /* True if this machine has any kubeconfig, so that it may run pods. */
+bool failover_is_node(void);       /* True if this machine has a kubeconfig or an id, so it may run pods. */
 void failover_keep_replying(void); /* It runs for as long as that holds, and the cluster answers. */
 
 #endif

@@ -122,14 +122,29 @@ static bool has_owner(const struct failover *f, const struct machine *m, enum fa
 }
 
 /* Takes the line. It is logged once for each key, which is the line itself by default. */
-static void log_once(struct failover *f, const char *key, json_t *line)
+static void log_once_for(struct failover *f, const struct machine *m, const char *key, json_t *line)
 {
     key = key ? key : json_string_value(line);
-    if (!KUBE_AT(current(f)->logged, key)) {
-        json_put(current(f)->logged, key, json_true());
+    if (!KUBE_AT(m->logged, key)) {
+        json_put(m->logged, key, json_true());
         json_add(f->log, json_incref(line));
     }
     json_decref(line);
+}
+
+static void log_once(struct failover *f, const char *key, json_t *line) { log_once_for(f, current(f), key, line); }
+
+/* Logs the first of a series of failures. `what` names the step, and is the key. */
+static void log_outcome(struct failover *f, const struct machine *m, const char *what, enum rgkv_err err,
+                        const char *why)
+{
+    json_t *text = json_text(bytes_str(why));
+    if (err)
+        log_once_for(f, m, what,
+                     json_sprintf("the fail-over of pods cannot %s%s: %s", what, host_of(m), json_string_value(text)));
+    else
+        (void)json_object_del(m->logged, what);
+    json_decref(text);
 }
 
 /* An outage may have cut the owner off, too, so it gets a full lease after the volume's return to the listing. */
@@ -267,6 +282,16 @@ static void fail_round(struct failover *f, uint64_t now_us, const char *why)
     f->at++;
 }
 
+/* The machines may move in memory. */
+static void suspect_all_nodes(struct failover *f, uint64_t now_us)
+{
+    json_t *node;
+    size_t i;
+    json_array_foreach(f->round.view.nodes, i, node)
+        if (*failover_host_of(&f->round.view, node))
+            suspect(f, now_us, failover_host_of(&f->round.view, node));
+}
+
 static bool finish_round(struct failover *f, uint64_t now_us)
 {
     struct machine *m = current(f);
@@ -277,8 +302,13 @@ static bool finish_round(struct failover *f, uint64_t now_us)
     (void)json_object_del(m->logged, "failure");
     if (!f->round.has_node || !f->at)
         m->due_us = now_us + (f->at ? REVISIT_US : SWEEP_US);
-    if (!f->round.has_node && has_owner(f, m, OWNER_DEAD))
-        log_once(f, NULL, json_sprintf("no pod leaves the machine %s: no node has the CSI driver there", host_of(m)));
+    if (!f->round.has_node && has_owner(f, m, OWNER_DEAD)) {
+        log_once(f, NULL,
+                 json_sprintf("the machine %s is silent, but no node has the CSI driver there: pods move only from a "
+                              "node that is silent, too",
+                              host_of(m)));
+        suspect_all_nodes(f, now_us);
+    }
     release_round(&f->round);
     f->at++;
     return false;
@@ -329,7 +359,7 @@ static bool visit_dead_node(struct failover *f, uint64_t now_us)
             return emit(f, STEP_RECORD, FAILOVER_READ, KUBE_TEXT(verdict, "unread"));
     json_array_foreach(r->verdicts, i, verdict) {
         const json_t *names = KUBE_AT(verdict, "pod", "metadata");
-        if (KUBE_AT(verdict, "stays") && KUBE_AT(verdict, "stranded"))
+        if (KUBE_AT(verdict, "stays") && (KUBE_AT(verdict, "stranded") || r->view.is_gone))
             log_once(f, NULL,
                      json_sprintf("the pod %s/%s stays on the machine %s: %s", KUBE_TEXT(names, "namespace"),
                                   KUBE_TEXT(names, "name"), r->view.host, KUBE_TEXT(verdict, "stays")));
@@ -450,6 +480,7 @@ static bool end_pass(struct failover *f)
         else if (!m->may_be_tainted && !m->suspect_until_us && !has_owner(f, m, OWNER_DEAD))
             forget(f, i);
     }
+    f->effect.is_idle = f->effect.sleep_us == LIST_US;
     f->at = 0;
     return emit(f, STEP_SLEEP, FAILOVER_SLEEP, "");
 }
@@ -585,6 +616,12 @@ static enum rgkv_err take_reply(struct failover *f, uint64_t now_us, enum rgkv_e
 /* A new listing precedes each fence and each deletion. */
 void failover_reply(struct failover *f, uint64_t now_us, enum rgkv_err err, json_t *reply, const char *why)
 {
+    why = *why || !err ? why : rgkv_err_sentence(err);
+    if (f->step == STEP_LIST)
+        log_outcome(f, f->machines, "list the volumes", err, why);
+    if (f->step == STEP_PING) /* NOT_FOUND is a reply, and EXISTS is the ping of another engine. */
+        log_outcome(f, current(f), "ping the machine ", err == RGKV_NOT_FOUND || err == RGKV_EXISTS ? RGKV_OK : err,
+                    why);
     f->is_listed &= f->step == STEP_PING || f->step == STEP_RECORD || f->step == STEP_GET;
     err = take_reply(f, now_us, err, err ? NULL : reply);
     if (err)

@@ -10,6 +10,9 @@
  * A *sweep* lists the nodes at the start and every minute. It does the same for a node that has become tainted or not
  * Ready, and every ten minutes for one that stays so.
  *
+ * A node is known by the host name at its registration, and an owner by the host name at its mount. These differ after
+ * a rename, so an owner whose name no node has may be on any node. Its death starts pings for all nodes.
+ *
  * The taint is the only lasting state. A pod on a tainted node moves even if its volumes have no owner any more, so any
  * engine can finish the work of another. Each change has a precondition, so several engines can run at once. */
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_FAILOVER_ENGINE_H
@@ -34,6 +37,7 @@ struct failover_effect {
     json_t *body;
     struct kubectl_pod pod;
     uint64_t sleep_us;
+    bool is_idle; /* Of a sleep: no lease is running out, so other work delays nothing. */
 };
 
 struct failover *failover_new(void);

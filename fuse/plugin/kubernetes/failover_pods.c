@@ -192,6 +192,24 @@ enum failover_owner failover_owner_of(const struct failover_view *v, const char 
     return has_text(entry, "host", v->host) ? (enum failover_owner)json_get_count(entry, "owner") : OWNER_NONE;
 }
 
+static bool is_node_id(const struct failover_view *v, const char *host)
+{
+    for (size_t i = 0; i < json_array_size(v->nodes); i++)
+        if (!strcmp(failover_host_of(v, json_array_get(v->nodes, i)), host))
+            return true;
+    return false;
+}
+
+/* The machine may have had another host name when it mounted the volume. So an owner counts as the node's own, unless
+ * it has the name of another node. */
+static enum failover_owner possible_owner_of(const struct failover_view *v, const char *volume)
+{
+    const json_t *entry = json_object_get(v->volumes, volume);
+    if (*KUBE_TEXT(entry, "host") && !is_node_id(v, KUBE_TEXT(entry, "host")))
+        return (enum failover_owner)json_get_count(entry, "owner");
+    return failover_owner_of(v, volume);
+}
+
 /* Returns the "csi" of the PersistentVolume behind a pod's volume, or NULL. */
 static const json_t *csi_source_of(const struct failover_view *v, const json_t *pod, const json_t *volume)
 {
@@ -264,7 +282,7 @@ static bool is_left_behind(const struct failover_view *v, const json_t *pod)
 
 static void judge_owner(const struct failover_view *v, const char *name, json_t *verdict)
 {
-    enum failover_owner owner = failover_owner_of(v, name);
+    enum failover_owner owner = possible_owner_of(v, name);
     json_add(KUBE_AT(verdict, "volumes"), json_string(name));
     if (owner == OWNER_DEAD || (owner == OWNER_NONE && is_left_behind(v, KUBE_AT(verdict, "pod"))))
         json_put(verdict, "stranded", json_true());
@@ -273,7 +291,8 @@ static void judge_owner(const struct failover_view *v, const char *name, json_t 
     else if (owner == OWNER_UNKNOWN)
         STAY(verdict, "the cluster does not list its volume %s", name);
     else if (owner != OWNER_NONE)
-        STAY(verdict, "the owner of its volume %s still has its lease", name);
+        STAY(verdict, "the owner of its volume %s still has its lease, on %s", name,
+             KUBE_TEXT(v->volumes, name, "host"));
 }
 
 /* Returns true for an owned volume that outlives the pod. */
@@ -286,6 +305,8 @@ static bool judge_volume(const struct failover_view *v, const json_t *pod, json_
     bool is_owned = json_is_object(record) && !json_is_true(KUBE_AT(record, "shared"));
     if (is_ours && has_text(KUBE_AT(source, "volumeAttributes"), "failover", "false"))
         STAY(verdict, "its volume %s has failover=false", name);
+    if (json_is_object(record) && !is_owned && possible_owner_of(v, name) == OWNER_DEAD && needs_fence(pod, volume))
+        judge_owner(v, name, verdict); /* The writer of a shared volume (writer.h) stays, and the log says so. */
     if (!record)
         json_put(verdict, "unread", json_string(name));
     else if (is_owned)
@@ -363,7 +384,7 @@ static const char *kept_volume_of(const struct failover_view *v, const json_t *v
     json_t *name;
     size_t i;
     json_array_foreach(KUBE_AT(verdict, "volumes"), i, name)
-        if (KUBE_AT(kept, json_string_value(name)) && failover_owner_of(v, json_string_value(name)) != OWNER_NONE)
+        if (KUBE_AT(kept, json_string_value(name)) && possible_owner_of(v, json_string_value(name)) != OWNER_NONE)
             return json_string_value(name);
     return NULL;
 }

@@ -47,6 +47,14 @@ aside() { csi_files=$work/csi-$1 "${@:2}" & }
 
 check "the node has an id" answers OK 2 NodeGetInfo
 check_same "its host name" "$csi_reply" 'node_id: "kv2"'
+# The fail-over names a ping by a hash of the id.
+ping=.volumes/.ping-5341aba436c11a47
+on 2 hostname attic
+check "a renamed machine is pinged by its id" put 1 $ping '{}'
+check "and answers" wait_until 60 on 1 test ! -e /mnt/kv/$ping
+on 2 hostname kv2
+check "the node says that it moves no pods" \
+    wait_until 20 grep -q "no administrator's kubeconfig" "$work/node-plugin2.log"
 check "and capabilities" answers OK 2 NodeGetCapabilities
 check_same "without staging" "$(grep -o '[A-Z_]\{4,\}' <<<"$csi_reply" | xargs)" \
     "GET_VOLUME_STATS SINGLE_NODE_MULTI_WRITER"

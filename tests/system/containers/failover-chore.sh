@@ -58,6 +58,7 @@ if [ -n "${RGKVFS_FULL:-}" ]; then
     check "the plug-in watches" wait_until 60 test -s "$api/requests"
     sleep 20 # Two leases.
     check_same "full disks move nothing" "$(grep -cv '^get' "$api/requests")" 0
+    check "and the log says so" wait_until 30 grep -q "must wait: the cluster's disks are full" "$work/node-plugin1.log"
     on 1 mount -o remount,size=50% /var/lib/rgkv
 fi
 

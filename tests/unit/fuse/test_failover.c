@@ -22,6 +22,7 @@ static struct world {
         bool is_cut, has_kubelet, has_plugin;
         unsigned reply_every_s; /* 0: each second. */
         uint64_t renewed_s;
+        const char *new_name; /* The host name of its mounts, if that is not the id of its node. */
     } machines[N_MACHINES];
     struct volume {
         const char *name;
@@ -241,12 +242,17 @@ static enum rgkv_err fence(struct volume *v)
     return RGKV_OK;
 }
 
+static const char *mount_host_of(int machine)
+{
+    return w.machines[machine].new_name ? w.machines[machine].new_name : hosts[machine];
+}
+
 static json_t *list_volumes(void)
 {
     json_t *all = json_object();
     ARRAY_FOR_EACH(const struct volume, v, w.volumes, w.n_volumes)
         json_put(all, v->name,
-                 json_pack("{ss si}", "host", v->owner == NOBODY ? "" : hosts[v->owner], "silence_us",
+                 json_pack("{ss si}", "host", v->owner == NOBODY ? "" : mount_host_of(v->owner), "silence_us",
                            (int)v->silence_us));
     return all;
 }
@@ -948,6 +954,7 @@ static void an_owner_gets_a_full_lease_after_an_outage(void **state)
     run(8);
     w.has_outage = true;
     run(100);
+    assert_int_equal(n_lines("cannot list the volumes: "), 1);
     w.has_outage = false;
     run(9);
     assert_untouched();
@@ -963,6 +970,7 @@ static void full_disks_move_nothing_until_they_have_room(void **state)
     w.is_full = true;
     run(200);
     assert_untouched();
+    assert_int_equal(n_lines("cannot ping the machine kv1.example: "), 1);
     w.is_full = false;
     run(10);
     assert_true(has_moved("db"));
@@ -1007,6 +1015,50 @@ static void a_dead_machine_without_a_node_costs_next_to_nothing(void **state)
     (void)json_object_del(w.nodes, "n1");
     assert_stays("no node has the CSI driver there");
     assert_int_equal(w.n_requests, 2 + SWEEPS(200));
+}
+
+/* ---- machines with another host name ---- */
+
+static void a_renamed_machine_keeps_its_pods_even_without_a_plugin(void **state)
+{
+    begin(1);
+    w.machines[0].new_name = "attic";
+    w.machines[0].has_plugin = false;
+    edit(node(0), parse("{'status': {'conditions': []}}"));
+    run(200);
+    assert_untouched();
+    assert_int_equal(n_lines("shop/db stays on the machine kv1.example: the owner of its volume data still has its "
+                             "lease, on attic"),
+                     1);
+}
+
+static void a_pod_leaves_a_renamed_machine_after_its_fence(void **state)
+{
+    begin(1);
+    w.machines[0].new_name = "attic";
+    cut_power();
+    run(26);
+    assert_true(has_moved("db"));
+    assert_int_equal(w.n_fences, 1);
+    assert_taint_goes();
+}
+
+static void a_killed_mount_on_a_renamed_machine_moves_nothing(void **state)
+{
+    begin(1);
+    w.machines[0].new_name = "attic";
+    run(10);
+    volume("data")->is_killed = true;
+    run(700);
+    assert_untouched();
+}
+
+static void the_writer_of_a_shared_volume_stays_with_a_word(void **state)
+{
+    begin(1);
+    run(1);
+    json_put(w.records, "data", json_pack("{sb}", "shared", true));
+    assert_stays("shop/db stays on the machine kv1.example: it can write to");
 }
 
 /* ---- taints ---- */
@@ -1119,6 +1171,10 @@ int main(void)
         cmocka_unit_test(a_fence_that_full_disks_refuse_keeps_the_pod),
         cmocka_unit_test(a_killed_mount_on_a_healthy_machine_gives_no_taint),
         cmocka_unit_test(a_dead_machine_without_a_node_costs_next_to_nothing),
+        cmocka_unit_test(a_renamed_machine_keeps_its_pods_even_without_a_plugin),
+        cmocka_unit_test(a_pod_leaves_a_renamed_machine_after_its_fence),
+        cmocka_unit_test(a_killed_mount_on_a_renamed_machine_moves_nothing),
+        cmocka_unit_test(the_writer_of_a_shared_volume_stays_with_a_word),
         cmocka_unit_test(a_taint_needs_both_the_plugin_and_the_kubelet_to_go),
         cmocka_unit_test(a_taint_goes_from_a_machine_that_answers_slowly),
         cmocka_unit_test(a_machine_that_never_returns_costs_a_round_a_minute),
