@@ -304,7 +304,8 @@ static inline uint64_t meta_bytes_below(const struct meta *m, uint32_t high)
 /* The bytes in the value's own generation, or an upper bound. */
 static inline uint64_t meta_own_bytes(const struct meta *m)
 {
-    return MIN(meta_bytes_below(m, m->high), meta_counts_own(m) ? m->own_bytes : UINT64_MAX);
+    uint64_t written = MIN(meta_bytes_below(m, m->high), meta_allocated(m) - m->reserved.hole_bytes);
+    return meta_counts_own(m) ? MIN(m->own_bytes, written) : written;
 }
 bool meta_is_large(const struct meta *m); /* It needs FORMAT_LARGE. */
 static inline uint64_t meta_rows_end(const struct meta *m) { return m->attr.size - m->tail_len; }

@@ -191,6 +191,7 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
 enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source);
 void clone_become(struct op *o, struct meta *source, struct meta *m); /* The old value of `m` must have been kept. */
 bool clone_may_freeze(const struct kv *k, const struct meta *m); /* A copy may share the own rows of this live file. */
+struct shared clone_own_rows(const struct kv *k, const struct meta *m); /* Describes the value's own generation. */
 /* The value's own generation becomes its newest shared one. Stores nothing. */
 void clone_share_own_rows(const struct kv *k, struct meta *m);
 

@@ -580,6 +580,21 @@ static void a_removed_file_is_held_with_the_size_of_each_generation(void **state
     assert_no_data_stays(r);
 }
 
+static void the_reserved_holes_of_a_removed_file_are_not_held(void **state)
+{
+    struct rig *r = *state;
+    struct owner o = take_any(r, "w");
+    const struct change reserve = {.kind = CHANGE_ALLOCATE,
+                                   .flags = CHANGE_GROWS | CHANGE_RESERVES,
+                                   .ino = create(&o, "reserved"),
+                                   .length = 100ull * LARGE};
+    assert_int_equal(send_checked(&o, reserve), RGKV_OK);
+    assert_int_equal(send_checked(&o, written(reserve.ino, reserve.length - LARGE, filled('b'))), RGKV_OK);
+    assert_int_equal(take(r, 1), RGKV_OK);
+    assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "reserved", 0)), RGKV_OK);
+    assert_holds_about(r, 1, LARGE);
+}
+
 static void a_file_that_is_restored_or_pinned_is_no_longer_held(void **state)
 {
     struct rig *r = *state;
@@ -694,6 +709,7 @@ int main(void)
         ONE(a_mark_lifts_no_limit_for_a_confined_owner),
         ONE(an_undo_holds_only_the_pages_that_were_written_over_shared_rows),
         ONE(a_removed_file_is_held_with_the_size_of_each_generation),
+        ONE(the_reserved_holes_of_a_removed_file_are_not_held),
         ONE(a_file_that_is_restored_or_pinned_is_no_longer_held),
         cmocka_unit_test(a_removed_file_with_all_its_generations_is_pinned),
     };
