@@ -132,24 +132,36 @@ bool containers_use(const char *source)
 
 struct round {
     const char *source;
-    unsigned n_killed;
+    containers_visitor *each;
+    void *arg;
 };
 
-static void kill_if_user(void *arg, pid_t pid, json_t *sources)
+static void visit_if_user(void *arg, pid_t pid, json_t *sources)
 {
-    struct round *r = arg;
+    const struct round *r = arg;
+    ino_t number = 0;
     int process = json_object_get(sources, r->source) ? pidfd_open(pid, 0) : -1;
     if (process < 0)
         return;
     /* The numbers of the process and of its namespace may have passed to others, so the check is repeated. */
-    int ns = open_namespace(pid, &(ino_t){0});
+    int ns = open_namespace(pid, &number);
     json_t *again = ns >= 0 ? sources_of(ns) : NULL;
-    if (json_object_get(again, r->source) && !pidfd_send_signal(process, SIGKILL, NULL, 0))
-        r->n_killed++;
+    if (json_object_get(again, r->source))
+        r->each(r->arg, pid, process, number);
     json_decref(again);
     if (ns >= 0)
         close(ns);
     close(process);
+}
+
+void containers_for_each(const char *source, containers_visitor *each, void *arg)
+{
+    for_each_process(visit_if_user, &(struct round){source, each, arg});
+}
+
+static void kill_process(void *n_killed, pid_t pid, int process, ino_t ns)
+{
+    *(unsigned *)n_killed += !pidfd_send_signal(process, SIGKILL, NULL, 0);
 }
 
 /* A further round finds the children that were forked meanwhile. */
@@ -157,11 +169,11 @@ unsigned containers_kill(const char *source)
 {
     unsigned most = 0;
     for (unsigned i = 0; i < KILL_ROUNDS_MAX; i++) {
-        struct round r = {.source = source};
-        for_each_process(kill_if_user, &r);
-        if (!r.n_killed)
+        unsigned n_killed = 0;
+        containers_for_each(source, kill_process, &n_killed);
+        if (!n_killed)
             break;
-        most = MAX(most, r.n_killed);
+        most = MAX(most, n_killed);
         (void)usleep(KILL_PAUSE_US);
     }
     return most;

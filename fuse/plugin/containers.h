@@ -10,6 +10,10 @@
 /* Returns a new JSON object whose keys are the sources in use. Containers that /proc hides are not seen. */
 json_t *containers_sources(void);
 bool containers_use(const char *source);
+/* Calls `each` for all processes of the containers that use the source. `process` is a borrowed pidfd, and `ns` the
+ * number of the process's mount namespace. */
+typedef void containers_visitor(void *arg, pid_t pid, int process, ino_t ns);
+void containers_for_each(const char *source, containers_visitor *each, void *arg);
 /* Kills all processes of the containers that use the source, and waits some seconds for their end. Returns how many
  * there were. */
 unsigned containers_kill(const char *source);

@@ -17,6 +17,7 @@
 #include "fuse/plugin/kubernetes/pods.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/settings.h"
+#include "fuse/plugin/terminate.h"
 #include "fuse/plugin/unused.h"
 #include "fuse/plugin/wanted.h"
 #include "fuse/host/files.h"
@@ -25,6 +26,7 @@
 #include "loop/notify.h"
 
 #define CONTAINERS_STOP_US 60000000u
+#define TERMINATE_EVERY_US 1000000u
 #define OWN_END_US 3000000u
 #define STORE_US 60000000u
 #define PROBE_US 5000000u
@@ -216,15 +218,27 @@ static bool is_needed(struct supervisor *sv)
     return containers_use(sv->source) || !(end_if_unused(sv, false) || pods_have_bind(sv->source));
 }
 
-/* At a shutdown the containers are stopped at the same time, and a database must still be able to write. */
+/* A database must still be able to write while it ends. */
+static void await_containers(struct supervisor *sv)
+{
+    for (uint64_t due_us = 0; serves(sv) && clock_now_us() < sv->stop_by_us && is_needed(sv);) {
+        if (clock_now_us() >= due_us) {
+            unsigned n = terminate_containers(sv->source);
+            if (n)
+                plugin_log("the volume %s is stopping, so %u of its containers got SIGTERM", sv->slot.name, n);
+            due_us = clock_now_us() + TERMINATE_EVERY_US;
+        }
+        take_events(sv, STOP_POLL_MS);
+    }
+}
+
 static void watch(struct supervisor *sv)
 {
     struct buf unused = {0};
     while (serves(sv) && !sv->stop_by_us && !is_released(sv))
         take_events(sv, -1);
     (void)write_mount_file(sv, &unused);
-    while (serves(sv) && clock_now_us() < sv->stop_by_us && is_needed(sv))
-        take_events(sv, STOP_POLL_MS);
+    await_containers(sv);
     buf_release(&unused);
 }
 

@@ -1,7 +1,7 @@
 /* A *supervisor* is the parent process of one volume's mount. It runs in the unit rgkvfs-volume@NAME, or detached
  * without systemd. It mounts only once, and ends with that mount.
  *
- *     starting ──READY──▶ serving ──SIGTERM──▶ waiting for the last use to end, for a minute at most
+ *     starting ──READY──▶ serving ──SIGTERM──▶ ending the containers (terminate.h), for a minute at most
  *         │                  │                     │
  *         └──────────────────┴── the mount ends, is released, unmounted or lost ──────▶ clearing up
  *
