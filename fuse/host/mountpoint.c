@@ -50,10 +50,11 @@ bool mountpoint_probe(const char *path, struct mounted *ret_mounted)
     return found;
 }
 
+/* The kernel would answer stat(2) from its cache, which keeps the attributes of a volume for ever. */
 bool mountpoint_dead(const char *path)
 {
-    struct stat st;
-    return stat(path, &st) && errno == ENOTCONN;
+    struct statx st;
+    return statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC | AT_NO_AUTOMOUNT, STATX_BASIC_STATS, &st) && errno == ENOTCONN;
 }
 
 /* ---- taking it down ---- */
