@@ -20,6 +20,7 @@
 #include "fuse/mount/contact.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/mount/daemon.h"
+#include "fuse/mount/embedded_watch.h"
 #include "fuse/virtual/control/events.h"
 #include "fuse/virtual/control/health.h"
 #include "fuse/core/call/interrupt.h"
@@ -58,6 +59,7 @@ struct program {
     struct config config;
     struct daemon daemon;
     struct embedded embedded;
+    struct embedded_watch embedded_watch;
     struct invited invited;
     struct reinvited reinvited;
     struct remembered *remembered; /* It lives as long as the mount's client. */
@@ -607,6 +609,7 @@ static bool take_over(struct program *p, int argc, char **argv)
 static int serve(struct program *p)
 {
     io_flusher_become();
+    embedded_watch_start(&p->embedded_watch, &p->loop, &p->embedded);
     uv_run(&p->loop, UV_RUN_DEFAULT);
     release(p);
     embedded_stop(&p->embedded);

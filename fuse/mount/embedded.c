@@ -151,6 +151,7 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     dup2(null, 0);
     dup2(out, 1);
     dup2(out, 2);
+    closefrom(3); /* A mount that was upgraded has descriptors without FD_CLOEXEC. */
     execlp(program, "rgkvd", "--listen", e->addr, "--data", node_dir, "--controllers", e->addr, "--shards", shards, "--key", e->key, die,
            (char *)NULL);
     dprintf(2, "%s cannot be run (%s): install the package rgkvd, or name the controllers of a cluster\n", program, strerror(errno));
@@ -193,6 +194,16 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
     else
         *ret_e = e;
     return err;
+}
+
+/* The mount has left its first working directory, and may have been upgraded, so the lock names the data. */
+enum rgkv_err embedded_start_again(struct embedded *e, struct buf *why)
+{
+    char link[32], dir[PATH_BYTES] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", e->lock);
+    if (readlink(link, dir, sizeof dir - 1) < 0)
+        return FAILURE(why, RGKV_IO, "the directory of the embedded node cannot be found: %s", strerror(errno));
+    return start_child(e, dir, why);
 }
 
 bool embedded_borrow(struct options *o)

@@ -18,6 +18,14 @@ check_fails "and its node with it" node "$work/home/rgkvfs"
 
 check "again" start
 check_same "what was written is there" "$(cat "$work/m/f")" kept
+exec 8>>"$work/m/f"
+for round in first second; do
+    node_pid[1]=$(node "$work/home/rgkvfs")
+    kill -KILL "${node_pid[1]}"
+    check "its node is killed a $round time" wait_until 10 node_gone 1
+    check "an open file goes on with a new node" eval 'echo more >&8'
+done
+exec 8>&-
 node_pid[1]=$(node "$work/home/rgkvfs")
 kill -KILL "$pid"
 check "a killed mount takes its node along" wait_until 10 node_gone 1
