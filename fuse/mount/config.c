@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/size.h"
+#include "fuse/host/instance.h"
 #include "fuse/host/option_slips.h"
 
 static bool is_given(const struct config_value *v) { return v->text && v->text[0]; }
@@ -54,6 +55,8 @@ void config_note_private_store(struct config *c)
 enum rgkv_err config_parse_options(struct config *c, int argc, char **argv, struct options *ret_o, struct buf *why)
 {
     enum rgkv_err err = config_read(c, argc, argv, CONFIG_CONTROLLERS, why);
+    if (!err)
+        err = instance_check_file(c, argc, argv, why);
     if (!err)
         err = insert_values(c, why);
     if (!err)
