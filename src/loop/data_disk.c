@@ -149,6 +149,19 @@ void data_disk_probe(struct data_disk *ret_d)
     ret_d->has_node = has_manifest(ret_d->dir);
 }
 
+bool data_disk_is_unmounted(const char *dir, char ret_mount_point[static PATH_MAX])
+{
+    struct data_disk d = {0};
+    FILE *fstab = setmntent(DATA_DISK_FSTAB, "re");
+    copy_path(d.dir, dir);
+    if (fstab) {
+        find_unmounted(fstab, &d);
+        endmntent(fstab);
+    }
+    copy_path(ret_mount_point, d.unmounted);
+    return d.unmounted[0];
+}
+
 const char *data_disk_missing(const struct data_disk *d)
 {
     if (d->unmounted[0])

@@ -27,6 +27,8 @@ struct data_disk {
 };
 
 void data_disk_probe(struct data_disk *ret_d); /* Changes nothing. */
+/* True if a node with its data in `dir` would need a mount point of /etc/fstab that is not mounted. */
+bool data_disk_is_unmounted(const char *dir, char ret_mount_point[static PATH_MAX]);
 /* Returns the mount point of the disk that the node must wait for, or NULL. Pure. */
 const char *data_disk_missing(const struct data_disk *d);
 void data_disk_explain(const struct data_disk *d, struct buf *out); /* Appends two sentences on a missing disk. */

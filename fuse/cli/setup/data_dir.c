@@ -86,6 +86,7 @@ static bool is_in_rgkvfs(const char *dir)
 static enum rgkv_err check_usable(const char *dir, const char *mountpoint, struct buf *why)
 {
     struct data_disk d;
+    char disk[PATH_MAX];
     data_disk_probe(&d);
     if (d.is_bound || path_is_mount_point(d.dir) || !is_empty(d.dir))
         return FAILURE(why, RGKV_EXISTS, "this machine keeps its data in %s already. To move it, see " RECIPE,
@@ -94,6 +95,8 @@ static enum rgkv_err check_usable(const char *dir, const char *mountpoint, struc
         return FAILURE(why, RGKV_INVALID, "--data needs a directory of a disk, and %s is in the rgkvfs mount", dir);
     if (path_is_within(dir, DATA_PARENT) || path_is_within(dir, DATA_LINK))
         return FAILURE(why, RGKV_INVALID, "--data cannot be %s, which belongs to systemd", dir);
+    if (data_disk_is_unmounted(dir, disk))
+        return FAILURE(why, RGKV_NOT_FOUND, "--data: the disk of %s is not mounted. Type: mount %s", dir, disk);
     if (file_exists(dir, "manifest"))
         return FAILURE(why, RGKV_NOT_EMPTY, "%s has the data of a node: choose another directory, or see " RECIPE, dir);
     if (!is_empty(dir))

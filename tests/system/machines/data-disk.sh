@@ -59,6 +59,9 @@ step "a missing parent" refuses 1 "no directory /srv/disk" --data /srv/disk/rgkv
 step "the mount point" refuses 3 "in the rgkvfs mount" --data /mnt/kv/data
 step "and a client" refuses 3 "needs no --data" --client --data /srv/rgkv
 step "the refusals wrote nothing" on 2 test ! -s /etc/fstab
+sh_on 2 'mkdir /late; echo "disk /late tmpfs noauto 0 0" >/etc/fstab'
+step "--data refuses a disk that is not mounted" refuses 1 "not mounted. Type: mount /late" --data /late/rgkv
+sh_on 2 ': >/etc/fstab'
 for what in "connect takes a relative --data" "it can be repeated"; do
     step "$what" says 0 "goes to /srv/my data, on the file system /srv, which has" \
         2 env -C /srv rgkvfs connect --data "my data/" "$token" /mnt/kv
@@ -97,7 +100,14 @@ interrupted() {
 nothing_is_beneath() { [ -z "$(on "$1" unshare -m sh -ec "while umount -q $data; do :; done; ls -A $data")" ]; }
 
 node=$(identity 3)
-new_disk 3 a /srv && declare_disk 3 a /srv && on 3 mount /srv
+new_disk 3 a /srv && declare_disk 3 a /srv && on 3 ln -s srv /link
+for dir in /srv/rgkv /link/rgkv /srv; do
+    step "the recipe refuses $dir without its disk" says 1 "not mounted. Type: mount /srv$" 3 bash -ec "$(recipe $dir)"
+done
+sh_on 3 'mkdir /unit; printf "[Mount]\nWhat=disk\nWhere=/unit\nType=tmpfs\n" >/etc/systemd/system/unit.mount'
+step "also the disk of a mount unit" says 1 "not mounted" 3 bash -ec "$(recipe /unit/rgkv)"
+step "and writes nothing there" is_empty 3 /srv
+on 3 mount /srv
 step "the recipe spares other files" says 1 "not empty" 3 bash -ec "$(recipe /usr/share/misc)"
 on 3 mount --mkdir -t tmpfs -o nr_inodes=4 tmpfs /small
 step "a disk is too small" says 1 "goes on with the old directory" 3 bash -ec "$(recipe /small/rgkv)"
