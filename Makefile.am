@@ -17,7 +17,8 @@ EXTRA_PROGRAMS =
 systemdsystemunit_DATA =
 dist_bashcomp_DATA =
 bashcompdir = $(datadir)/bash-completion/completions
-UNIT_FROM_IN = $(AM_V_GEN)$(MKDIR_P) $(@D) && sed 's|[@]sbindir[@]|$(sbindir)|g' '$(srcdir)/$@.in' >$@
+UNIT_FROM_IN = $(AM_V_GEN)$(MKDIR_P) $(@D) && \
+	sed 's|[@]sbindir[@]|$(sbindir)|g; s|[@]pkglibexecdir[@]|$(pkglibexecdir)|g' '$(srcdir)/$@.in' >$@
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-systemdsystemunitdir='$${prefix}/lib/systemd/system'
 EXTRA_DIST = LICENSE src/README.md src/RULES.md fuse/README.md
 CLEANFILES =
