@@ -2,6 +2,8 @@
 # What the maintainer scripts share. The script sets $package, and $units to the names of that package's unit files.
 # shellcheck disable=SC2154
 
+stopped=/var/lib/$package.stopped # The units that ran when the package was removed.
+
 has_systemd() { [ -d /run/systemd/system ]; }
 reload_systemd() { ! has_systemd || systemctl --system daemon-reload || true; }
 say() { printf '%s: %s\n' "$package" "$*"; }
@@ -15,7 +17,24 @@ stop_units() {
         *) set -- "$@" "$unit" ;;
         esac
     done
-    ! has_systemd || deb-systemd-invoke stop "$@" || true
+    has_systemd || return 0
+    for unit; do
+        if systemctl -q is-active "$unit" && [ "$(systemctl is-enabled "$unit")" != static ]; then echo "$unit"; fi
+    done >>"$stopped"
+    deb-systemd-invoke stop "$@" || true
+}
+
+# Starts what the removal of the package has stopped, and names the enabled units that still do not run.
+resume_units() {
+    has_systemd || return 0
+    if [ -e "$stopped" ]; then
+        xargs -r deb-systemd-invoke start <"$stopped" || true
+        rm -f "$stopped"
+    fi
+    find_links -printf '%f\n' | sort -u | while read -r unit; do
+        [ "$(systemctl is-active "$unit")" != inactive ] || [ -n "$(systemctl show -P Job "$unit")" ] ||
+            say "$unit is enabled, but does not run. To start it: systemctl start '$unit'"
+    done
 }
 
 # find_links ACTION…: for the links that enable the units and their instances. A mask is the administrator's, and stays.
@@ -26,14 +45,22 @@ find_links() {
     done
 }
 
+remove_settings() {
+    for path; do
+        if [ -e "$path" ] || [ -L "$path" ]; then rm -f "$path" && say "$path is deleted"; fi
+    done
+}
+
 # systemctl cannot disable a unit whose file is gone. The settings of NAME.service are in /etc/default/NAME.
 purge_units() {
     find_links -delete
+    rm -f "$stopped"
     for unit in $units; do
         case $unit in
-        *@.*) rm -f "/etc/default/${unit%@*}" "/etc/default/${unit%@*}"@* ;;
+        *@.*) remove_settings "/etc/default/${unit%@*}" "/etc/default/${unit%@*}"@* ;;
         *.timer) ! has_systemd || systemctl --system stop "$unit" 2>/dev/null || true ;;
-        *) rm -f "/etc/default/${unit%.*}" ;;
+        rgkvfs-backup.service) ;; # See report_backup.
+        *) remove_settings "/etc/default/${unit%.*}" ;;
         esac
     done
 }

@@ -103,6 +103,20 @@ step "and so does the driver" wait_until 60 serves $k0s
 step "the mounts are back" runs systemctl start rgkvfs@mnt-kv /mnt/fstab
 step "the pod could write until its end" test "$(on 1 cat /mnt/kv/db/log)" = ended
 
+# ---- a removal, and a new installation ----
+
+on 1 systemctl stop rgkvfs-csi
+step "a stop of the driver by hand ends its path unit" wait_until 30 fails systemctl is-active rgkvfs-csi.path
+step "so the driver stays stopped" rests
+step "the packages are removed" runs dpkg --remove rgkvfs rgkvd
+step "and installed again" install_packages
+step "that names the unit which stays stopped" said "rgkvfs-csi.path is enabled, but does not run"
+step "and no other" test "$(grep -c "does not run" "$work/said")" = 1
+for unit in rgkvd rgkvfs-plugin.{socket,service}; do step "that starts $unit" runs systemctl is-active $unit; done
+step "a unit that was stopped by hand stays stopped" fails systemctl is-active rgkvfs-csi.path
+step "the driver starts by hand" runs systemctl start rgkvfs-csi
+step "with its path unit" runs systemctl is-active rgkvfs-csi.path
+
 # ---- a purge ----
 
 echo RGKVFS_OPTIONS=ro >"$root/etc/default/rgkvfs@mnt-by\\x2dhand"
@@ -110,13 +124,16 @@ step "a mount point is set up by hand" runs sh -ec 'mkdir /mnt/by-hand; systemct
     systemctl enable "rgkvfs@mnt-by\\x2dhand" rgkvfs-backup.timer; umount /mnt/by-hand'
 on 1 sh -ec 'mkdir "/mnt/a b"; chattr +i "/mnt/a b"; systemctl -q enable "rgkvfs@mnt-a\\x20b"'
 echo "/srv/rgkv /var/lib/private/rgkv none bind,noauto 0 0" >>"$root/etc/fstab"
+echo RESTIC_PASSWORD=secret >"$root/etc/default/rgkvfs-backup"
 step "the packages are purged" runs dpkg --purge rgkvfs rgkvd
 for text in "rm -rf /etc/rgkvfs" "the data of this node is kept" "/mnt/kv stays mounted" "/mnt/kv stays immutable" \
-    "/mnt/a b stays immutable" "/mnt/fstab is kept in /etc/fstab" "private/rgkv is kept in /etc/fstab"; do
+    "/mnt/a b stays immutable" "/mnt/fstab is kept in /etc/fstab" "private/rgkv is kept in /etc/fstab" \
+    "/etc/default/rgkvfs-backup is kept" "/etc/default/rgkvd is deleted"; do
     step "that says '$text'" said "$text"
 done
 step "and calls no other directory immutable" said_not "/mnt/fstab stays immutable"
-step "no unit is enabled, and no setting is left" \
+step "the password of the backups is left" rm "$root/etc/default/rgkvfs-backup"
+step "no unit is enabled, and no other setting is left" \
     test -z "$(find "$root"/etc/{systemd,default,apt,needrestart} -name '*rgkv*' 2>/dev/null)"
 step "the driver has ended" rests
 step "and leaves no socket" on 1 test ! -e $k0s/plugins_registry/rgkvfs.sock -a ! -e /run/rgkvfs-csi
