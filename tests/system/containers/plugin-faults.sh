@@ -119,20 +119,21 @@ check "a dead owner does not stand in the way" wait_until 30 call 1 Remove "$(na
 
 succeeds 1 Create "$(with_options db {})"
 # The container has two volumes, a child, and a process of `exec`. Each process logs its signals, and goes on.
-for name in db other; do succeeds 1 Mount "$(named $name stopping)"; done
+succeeds 1 Create "$(with_options more {})"
+for name in db more; do succeeds 1 Mount "$(named $name stopping)"; done
 echo 'trap "echo $1 >>/mnt/data/signals" TERM; : >"/mnt/data/$1"; while :; do sleep 0.1; done' >"$work/logs-signals"
 namespace_start 1 stopping "mkdir -p /mnt/data /mnt/more; mount --bind $volumes/db /mnt/data
-    mount --bind $volumes/other /mnt/more" "sh -c 'unshare --mount sh $work/logs-signals child &
+    mount --bind $volumes/more /mnt/more" "sh -c 'unshare --mount sh $work/logs-signals child &
     exec sh $work/logs-signals first'"
 inside stopping "sh $work/logs-signals exec >/dev/null 2>&1 &"
 check "its processes are ready" wait_until 20 inside stopping 'ls first child exec'
-kill -TERM "$(supervisor_of 1 db)" "$(supervisor_of 1 other)"
+kill -TERM "$(supervisor_of 1 db)" "$(supervisor_of 1 more)"
 check "the container is asked to end" wait_until 20 inside stopping 'test -s signals'
 check "the container can still write" inside stopping 'echo goodbye >log'
 check "a further one does not get that mount" refuses "has not ended yet" 1 Mount "$(named db further)"
 mapfile -t processes < <(pgrep -f "^sh $work/logs-signals")
 kill -KILL "${processes[@]}"
-check "the mounts end after it" wait_until 20 eval '! supervisor_of 1 db && ! supervisor_of 1 other'
+check "the mounts end after it" wait_until 20 eval '! supervisor_of 1 db && ! supervisor_of 1 more'
 check_same "only its first process got SIGTERM, and only once" "$(get 1 db/signals)" first
 check_same "and has stored everything" "$(get 1 db/log)" goodbye
 

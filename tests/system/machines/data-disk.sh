@@ -136,6 +136,7 @@ step "the node writes to the second" stores_in 3 /big/rgkv
 
 step "the machine boots while the disk is locked" reboots 3
 step "the node waits" waits_for 3 /big
+step "the process that awaits the disk is killed" on 3 systemctl kill --kill-who=main --signal=KILL rgkvd-disk
 step "the machine's mount works" wait_until 60 on 3 grep -q mark /mnt/kv/mark
 plug 3
 step "with the disk it is the same node" runs_as 3 "$node"
