@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fuse/core/caller/procfs.h"
+#include "fuse/host/files.h"
 #include "fuse/plugin/binds.h"
 
 #define KILL_ROUNDS_MAX 100u
@@ -111,6 +112,17 @@ static void for_each_process(visitor *visit, void *arg)
     }
     json_decref(tables);
     closedir(all);
+}
+
+char *containers_read_proc(pid_t pid, const char *file, struct buf *out)
+{
+    char path[48];
+    struct buf unused = {0};
+    (void)snprintf(path, sizeof path, "/proc/%d/%s", pid, file);
+    if (file_read(path, out, &unused))
+        buf_clear(out);
+    buf_release(&unused);
+    return buf_string(out);
 }
 
 static void collect(void *all, pid_t pid, json_t *sources) { json_object_update(all, sources); }

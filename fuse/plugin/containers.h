@@ -14,6 +14,8 @@ bool containers_use(const char *source);
  * number of the process's mount namespace. */
 typedef void containers_visitor(void *arg, pid_t pid, int process, ino_t ns);
 void containers_for_each(const char *source, containers_visitor *each, void *arg);
+/* Reads a file of the process in /proc into an empty buffer, and returns that text. It is "" if the process is gone. */
+char *containers_read_proc(pid_t pid, const char *file, struct buf *out);
 /* Kills all processes of the containers that use the source, and waits some seconds for their end. Returns how many
  * there were. */
 unsigned containers_kill(const char *source);

@@ -7,7 +7,6 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
-#include "fuse/host/files.h"
 #include "fuse/host/output.h"
 #include "fuse/plugin/containers.h"
 #include "fuse/plugin/local.h"
@@ -26,23 +25,11 @@ struct processes {
     size_t n, cap;
 };
 
-/* The text is empty if the process has ended. */
-static char *read_proc(pid_t pid, const char *file, struct buf *out)
-{
-    char path[48];
-    struct buf unused = {0};
-    (void)snprintf(path, sizeof path, "/proc/%d/%s", pid, file);
-    if (file_read(path, out, &unused))
-        buf_clear(out);
-    buf_release(&unused);
-    return buf_string(out);
-}
-
 /* The second field is the program's name in parentheses, which may contain any character. */
 static bool read_stat(struct process *p)
 {
     struct buf text = {0};
-    const char *space = strrchr(read_proc(p->pid, "stat", &text), ')');
+    const char *space = strrchr(containers_read_proc(p->pid, "stat", &text), ')');
     for (unsigned field = 3; space && field <= STAT_START; field++) {
         space = strchr(space + 1, ' ');
         if (space && field == STAT_PARENT)
@@ -101,7 +88,7 @@ static const char *unit_in(char *cgroups)
 static bool unit_is_stopping(pid_t pid)
 {
     struct buf cgroups = {0}, jobs = {0};
-    const char *unit = program_has_systemd() ? unit_in(read_proc(pid, "cgroup", &cgroups)) : NULL;
+    const char *unit = program_has_systemd() ? unit_in(containers_read_proc(pid, "cgroup", &cgroups)) : NULL;
     bool is_stopping = unit && !output_read(PROGRAM_ARGV("systemctl", "list-jobs", "--no-legend", "--", unit), &jobs) &&
                        strstr(buf_string(&jobs), " stop ");
     buf_release(&cgroups);
