@@ -28,7 +28,6 @@
 #define COPY "/run/rgkvfs/import"
 #define OWN "rgkvfs: " /* Begins the line of a child that cannot run cp. */
 #define POLL_MS 20
-#define REPORT_US 500000u
 
 struct run {
     struct cluster *c;
@@ -234,7 +233,7 @@ static int run_cp(struct run *r, int errors)
             _exit(PROGRAM_NOT_RUN);
         program_exec(PROGRAM_ARGV("cp", "-axT", r->source, "."));
     }
-    for (uint64_t due_us = clock_now_us() + REPORT_US; !program_has_ended(child); (void)poll(NULL, 0, POLL_MS)) {
+    for (uint64_t due_us = clock_now_us() + IMPORT_REPORT_US; !program_has_ended(child); (void)poll(NULL, 0, POLL_MS)) {
         if (*r->job->stop) {
             (void)kill(r->mount, SIGKILL); /* In an outage, cp may wait for the mount. */
             end_child(child);
@@ -242,7 +241,7 @@ static int run_cp(struct run *r, int errors)
         }
         if (clock_now_us() >= due_us) {
             report(r, &meter);
-            due_us = clock_now_us() + REPORT_US;
+            due_us = clock_now_us() + IMPORT_REPORT_US;
         }
     }
     return program_wait(child);

@@ -9,12 +9,15 @@
 #include "fuse/host/cluster.h"
 #include "fuse/plugin/spec.h"
 
+#define IMPORT_REPORT_US 500000u /* Between two reports of progress, and before the first one. */
+
 struct import {
     const char *directory, *name;
-    struct spec spec; /* A `uid` or `gid` that is not 0 replaces that of the top directory. */
-    bool force;       /* Devices and other file systems are left out. Else they prevent the import. */
+    struct spec spec;                  /* A `uid` or `gid` that is not 0 replaces that of the top directory. */
+    bool force;                        /* Devices and other file systems are left out. Else they prevent the import. */
     const volatile sig_atomic_t *stop; /* The import ends once this is not 0. */
     void (*report)(void *arg, const struct progress *p);
+    void (*report_comparison)(void *arg, const struct progress *p); /* The comparison follows the copy. */
     void (*note)(void *arg, const char *line); /* Names a thing that is not copied. The line is safe to print. */
     void *arg;
 };

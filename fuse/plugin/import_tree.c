@@ -7,9 +7,12 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "base/hash_table.h"
 #include "base/quote.h"
+#include "fuse/plugin/same_bytes.h"
 #include "kv/lifetime.h"
 #include "kv/private.h"
+#include "loop/clock.h"
 
 #define NOTES_MAX 20u
 #define TIME_S_MAX (INT64_MAX / 1000000000)
@@ -39,8 +42,7 @@ static bool is_mount(const FTSENT *e)
     return e->fts_level && S_ISDIR(e->fts_statp->st_mode) && e->fts_statp->st_dev != e->fts_parent->fts_statp->st_dev;
 }
 
-static void walk(struct import_tree *t, const char *copy,
-                 void (*visit)(struct import_tree *t, const FTSENT *e, const char *copy))
+static void walk(struct import_tree *t, void (*visit)(struct import_tree *t, const FTSENT *e, void *arg), void *arg)
 {
     FTS *tree = fts_open((char *[]){(char *)t->source, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
     for (const FTSENT *e; tree && !*t->job->stop && (e = (errno = 0, fts_read(tree)));) {
@@ -48,7 +50,7 @@ static void walk(struct import_tree *t, const char *copy,
             import_tree_note(t, &t->failures, e->fts_path, " cannot be read: %s",
                              strerror(e->fts_info == FTS_DC ? ELOOP : e->fts_errno));
         else if (e->fts_info != FTS_DP)
-            visit(t, e, copy);
+            visit(t, e, arg);
     }
     if (errno && !*t->job->stop)
         import_tree_note(t, &t->failures, t->source, " cannot be read: %s", strerror(errno));
@@ -58,7 +60,7 @@ static void walk(struct import_tree *t, const char *copy,
 
 /* ---- before the copy ---- */
 
-static void count(struct import_tree *t, const FTSENT *e, const char *unused)
+static void count(struct import_tree *t, const FTSENT *e, void *unused)
 {
     const struct stat *st = e->fts_statp;
     t->names += e->fts_level > 0;
@@ -72,7 +74,7 @@ static void count(struct import_tree *t, const FTSENT *e, const char *unused)
         t->bytes += MIN((uint64_t)st->st_size, (uint64_t)st->st_blocks * 512) / MAX(st->st_nlink, 1u);
 }
 
-void import_tree_survey(struct import_tree *t) { walk(t, NULL, count); }
+void import_tree_survey(struct import_tree *t) { walk(t, count, NULL); }
 
 /* ---- after the copy ---- */
 
@@ -148,23 +150,95 @@ static const char *difference(const struct stat *a, const struct stat *b)
     return a->st_mtim.tv_sec != b->st_mtim.tv_sec || a->st_mtim.tv_nsec != b->st_mtim.tv_nsec ? "time" : NULL;
 }
 
-static void compare(struct import_tree *t, const FTSENT *e, const char *copy)
+struct linked_file {
+    struct linked_key {
+        uint64_t dev, ino;
+    } key;
+    UT_hash_handle hh;
+};
+
+struct comparison {
+    struct import_tree *tree;
+    const char *copy;
+    struct linked_file *linked; /* The files with several names whose bytes have been compared. */
+    struct progress_meter meter;
+    uint64_t done_bytes, report_us;
+};
+
+static bool is_first_name(struct comparison *c, const struct stat *st)
 {
+    const struct linked_key key = {st->st_dev, st->st_ino};
+    struct linked_file *f;
+    if (st->st_nlink < 2)
+        return true;
+    HASH_FIND(hh, c->linked, &key, sizeof key, f);
+    if (f)
+        return false;
+    f = mem_zalloc(sizeof *f);
+    f->key = key;
+    HASH_ADD(hh, c->linked, key, sizeof key, f);
+    return true;
+}
+
+static bool piece_compared(void *arg, uint64_t piece_bytes)
+{
+    struct comparison *c = arg;
+    const struct import *job = c->tree->job;
+    uint64_t now_us = clock_now_us();
+    c->done_bytes += piece_bytes;
+    if (now_us >= c->report_us) {
+        progress_meter_update(&c->meter, c->done_bytes, now_us);
+        const struct progress p = progress_of(c->done_bytes, c->tree->bytes, c->meter.bytes_per_second);
+        job->report_comparison(job->arg, &p);
+        c->report_us = now_us + IMPORT_REPORT_US;
+    }
+    return !*job->stop;
+}
+
+/* Equal times prove nothing: a write through a mapping may leave them alone, and a program may set them back. If each
+ * file still has the bytes that cp has read, the copy is the source as it was when cp ended. */
+static void compare_bytes(struct comparison *c, const FTSENT *e, const char *to)
+{
+    if (!S_ISREG(e->fts_statp->st_mode) || !is_first_name(c, e->fts_statp))
+        return;
+    enum same_bytes result = same_bytes(e->fts_path, to, piece_compared, c);
+    if (result == BYTES_DIFFER)
+        import_tree_note(c->tree, &c->tree->failures, e->fts_path, " has other bytes than its copy");
+    else if (result == BYTES_UNREADABLE && !*c->tree->job->stop)
+        import_tree_note(c->tree, &c->tree->failures, e->fts_path, " cannot be compared with its copy: %s",
+                         strerror(errno));
+}
+
+static void compare(struct import_tree *t, const FTSENT *e, void *arg)
+{
+    struct comparison *c = arg;
     struct buf path = {0};
     struct stat st;
     const char *what;
     if (is_device(e->fts_statp) || is_mount(e))
         return;
-    buf_printf(&path, "%s/%s", copy, e->fts_path + strlen(t->source));
-    if (lstat(buf_string(&path), &st))
+    buf_printf(&path, "%s/%s", c->copy, e->fts_path + strlen(t->source));
+    if (lstat(buf_string(&path), &st)) {
         import_tree_note(t, &t->failures, e->fts_path, " is not in the copy: %s", strerror(errno));
-    else if ((what = difference(e->fts_statp, &st)))
+    } else if ((what = difference(e->fts_statp, &st))) {
         import_tree_note(t, &t->failures, e->fts_path, " has another %s than its copy", what);
-    else
+    } else {
+        compare_bytes(c, e, buf_string(&path));
         compare_attributes(t, e->fts_path, buf_string(&path));
+    }
     find_unlisted_mark(t, e);
     note_losses(t, e);
     buf_release(&path);
 }
 
-void import_tree_compare(struct import_tree *t, const char *copy) { walk(t, copy, compare); }
+void import_tree_compare(struct import_tree *t, const char *copy)
+{
+    struct comparison c = {.tree = t, .copy = copy, .report_us = clock_now_us() + IMPORT_REPORT_US};
+    walk(t, compare, &c);
+    struct linked_file *first = c.linked;
+    HASH_CLEAR(hh, c.linked);
+    for (struct linked_file *f = first, *next; f; f = next) {
+        next = f->hh.next;
+        mem_free(f);
+    }
+}

@@ -7,19 +7,19 @@
 
 struct import_tree {
     const struct import *job;
-    const char *source;   /* An absolute path without symbolic links. Borrowed. */
+    const char *source;    /* An absolute path without symbolic links. Borrowed. */
     uint64_t bytes, names; /* The bytes are the allocated ones. */
     uint64_t devices, mounts;
-    uint64_t failures; /* Files that are lost or wrong in the copy. */
-    uint64_t dropped;  /* Extended attributes and times that volumes cannot hold. */
-    bool is_on_rgkvfs; /* The source may have lifetimes, which no list of attributes shows. */
+    uint64_t failures;       /* Files that are lost or wrong in the copy. */
+    uint64_t dropped;        /* Extended attributes and times that volumes cannot hold. */
+    bool is_on_rgkvfs;       /* The source may have lifetimes, which no list of attributes shows. */
     struct buf private_dirs; /* The paths of the private directories below the source, each with its NUL. */
 };
 
 /* Counts all but `dropped` and `private_dirs`. The job hears of the first few of each kind. */
 void import_tree_survey(struct import_tree *t);
-/* Counts `failures` and `dropped` in the same way. It sets the extended attributes that the copy lacks, and fills
- * `private_dirs`, which the caller releases. */
+/* Counts `failures` and `dropped` in the same way, and reads all data of both trees for that. It sets the extended
+ * attributes that the copy lacks, and fills `private_dirs`, which the caller releases. */
 void import_tree_compare(struct import_tree *t, const char *copy);
 /* Counts one more of a kind, and reports it to the job if it is among the first few. `path` may be NULL. */
 void import_tree_note(struct import_tree *t, uint64_t *count, const char *path, const char *format, ...) PRINTF(4, 5);

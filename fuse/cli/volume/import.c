@@ -13,12 +13,19 @@ static void print_note(void *arg, const char *line)
     (void)fprintf(stderr, "rgkvfs: %s\n", line);
 }
 
+static void report_comparison(void *arg, const struct progress *p)
+{
+    struct verb_call *call = arg;
+    progress_bar_draw(&call->bar, "comparing the copy", p);
+}
+
 static enum rgkv_err import(struct verb_call *call, struct buf *why)
 {
     struct import job = {.directory = call->in.words[0],
                          .name = call->in.words[1],
                          .force = call->in.given & ARG_FORCE,
                          .report = verb_report,
+                         .report_comparison = report_comparison,
                          .note = print_note,
                          .arg = call};
     json_t *options = verb_options(call->in.words + 2);

@@ -117,10 +117,25 @@ check_fails "users cannot enter the hidden directory" as_user ls "$m"/.staging-*
 check_same "the mount is not on the host" "$(grep -c /run/rgkvfs/import /proc/self/mountinfo)" 0
 echo more >>small/f
 check "a source that changes fails the import" ends changing 1 "small/f has another size"
+# A write through a mapping may change no time. Here the writer sets the time back.
+head -c 600K /dev/urandom >small/table && truncate -s 1T small/sparse && echo end >>small/sparse
+ln small/table small/table2 && cp small/f small/punched && truncate -s 9M small/punched
+echo middle | dd of=small/punched bs=1M seek=4 conv=notrunc status=none
+touch -d 2001-02-03 small/*
+start silent no
+printf 12345678 | dd of=small/table bs=1 seek=$((600 * 1024 - 8)) conv=notrunc status=none
+echo new | dd of=small/sparse bs=1G seek=500 conv=notrunc status=none
+fallocate --punch-hole -o 4M -l 1M small/punched
+touch -d 2001-02-03 small/*
+check "a change that leaves size and time alone fails it, too" ends silent 1 "small/table2\? has other bytes"
+check "also in a hole" grep -q "small/sparse has other bytes" "$work/silent.said"
+check "and also a new hole" grep -q "small/punched has other bytes" "$work/silent.said"
+check "no other file is named" grep -q "in 3 places" "$work/silent.said"
+rm small/{table,table2,sparse,punched}
 start stopped no
 kill -TERM "$importer"
 check "a signal ends it" ends stopped 1 interrupted
-check "neither leaves anything" left_nothing no
+check "none of them leaves anything" left_nothing no
 
 start loser race shared=true
 let_a_minute_pass
