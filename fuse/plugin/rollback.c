@@ -9,6 +9,7 @@
 #include "ctrl/status/status_json.h"
 #include "fuse/plugin/local.h"
 #include "fuse/plugin/registry.h"
+#include "fuse/plugin/removal.h"
 #include "fuse/plugin/shares.h"
 #include "kv/usage/names.h"
 #include "loop/clock.h"
@@ -16,6 +17,13 @@
 #define UNDO_NAMES_MAX 100u /* For the rollbacks of one second. */
 
 /* ---- room ---- */
+
+static void advise_higher_limit(const char *name, struct buf *why)
+{
+    buf_printf(why, ": raise it with rgkvfs volume set ");
+    quote_shell(why, bytes_str(name));
+    buf_printf(why, " size=SIZE");
+}
 
 /* The attribute gives the lower one of the directory's limit and the credential's quota. */
 static enum rgkv_err check_limit(struct cluster *c, const char *name, uint64_t usage_bytes, struct buf *why)
@@ -34,9 +42,8 @@ static enum rgkv_err check_limit(struct cluster *c, const char *name, uint64_t u
     size_print(why, usage_bytes);
     buf_printf(why, ", and the limit is ");
     size_print(why, max_bytes);
-    buf_printf(why, ": raise it with rgkvfs volume set ");
-    quote_shell(why, bytes_str(name));
-    return FAILURE(why, RGKV_QUOTA, " size=SIZE");
+    advise_higher_limit(name, why);
+    return RGKV_QUOTA;
 }
 
 /* UINT64_MAX: the node has not reported its disk. */
@@ -142,6 +149,24 @@ static enum rgkv_err check_unshared(struct cluster *c, const char *name, struct 
     return err;
 }
 
+/* Only the mark tells a rollback from a mount, and a rollback sets the mark after it has read the snapshot. */
+static void explain_owner(struct cluster *c, const char *name, const char *cause, struct buf *why)
+{
+    struct buf unused = {0};
+    struct top_dir d;
+    if (!registry_stat(c, name, &d, &unused) && d.mark.source.id && d.owner.token) {
+        buf_printf(why, " is in use: another command on ");
+        quote_name(why, bytes_str(d.owner.host));
+        buf_printf(why, " is rolling it back to ");
+        quote_name(why, bytes_str(d.mark.source.name));
+        buf_printf(why, ". Wait for that command, or stop it");
+    } else {
+        buf_printf(why, " is in use: %s, or by a rollback that is just beginning. Stop its programs, and try again",
+                   cause);
+    }
+    buf_release(&unused);
+}
+
 /* The sentences of a take say only "it". */
 static enum rgkv_err own(struct cluster *c, struct rollback *r, struct buf *why)
 {
@@ -151,9 +176,11 @@ static enum rgkv_err own(struct cluster *c, struct rollback *r, struct buf *why)
     if (err) {
         buf_printf(why, "the volume ");
         quote_name(why, bytes_str(r->name));
-        buf_printf(why, err == RGKV_OWNED ? " is in use: %s. Stop its programs, and try again" : ": %s",
-                   buf_string(&cause));
     }
+    if (err == RGKV_OWNED)
+        explain_owner(c, r->name, buf_string(&cause), why);
+    else if (err)
+        buf_printf(why, ": %s", buf_string(&cause));
     buf_release(&cause);
     return err;
 }
@@ -210,6 +237,8 @@ enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *sn
     if (c->view.format < FORMAT_ROLLBACK)
         return FAILURE(why, RGKV_NOT_PERMITTED, "rollbacks need an upgrade of the nodes that rgkvfs status names");
     enum rgkv_err err = registry_stat(c, name, &d, why);
+    if (err == RGKV_NOT_FOUND)
+        removal_suggest_restore(c, name, why);
     if (err)
         return err;
     uint32_t shard = c->reply.shard;
@@ -252,6 +281,10 @@ enum rgkv_err rollback_finish(struct rollback *r, struct buf *why)
     enum rgkv_err err = mirror_walk(r->target, &source, r->observer.report, r->observer.arg, why);
     if (!err)
         err = store_mark(r, NULL, why);
+    if (err == RGKV_QUOTA) { /* Only before FORMAT_RESTORES. A repetition alone would fail in the same way. */
+        buf_printf(why, "\nremoved files that are still open, and reserved ranges, count against the limit");
+        advise_higher_limit(r->name, why);
+    }
     if (err)
         explain_failure(r, err, why);
     return err;

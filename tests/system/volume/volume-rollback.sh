@@ -90,6 +90,7 @@ if part "options and refusals"; then
     check "and the source's shard" exits 0 live "$rgkvfs" volume snapshot db@beside "$m"
     check "a name in use is refused" refused "with the name live already" clone db@old live
     check "a clone is removed like any volume" volume remove live
+    check "its rollback names the way back" refused "rgkvfs volume restore live" rollback live@old
     exec 3<"$m/db/$(cd "$m/db" && find . -maxdepth 1 -type f -name '[a-f]' -print -quit)" && flock 3
     check "a lock prevents a rollback" refused "the volume db: another mount holds a lock" rollback db@old
     exec 3<&-
@@ -233,6 +234,24 @@ if part "a stopped rollback"; then
     check "and the command says so" wakes_saying "removed or renamed"
 fi
 
+# A stopped command would lose the volume to its rival. This one is only slow: it compares a file extent by extent.
+if part "a rival"; then
+    volume create slow && own slow
+    python3 -c 'import os, sys
+fd = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY)
+for i in range(1000): os.pwrite(fd, b"x", i << 17)' "$v/extents" && sync "$v" && volume snapshot slow@old
+    echo new | dd of="$v/extents" conv=notrunc status=none
+    disown_volume
+    ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 strace -o /dev/null -e trace=write -e inject=write:delay_exit=30000 \
+        "$rgkvfs" volume rollback slow@old "$m" >"$work/slow" 2>&1 &
+    tracer=$!
+    wait_until 30 is_marked slow || die "the rollback does not begin: $(cat "$work/slow")"
+    check "a rival rollback is named" refused "is rolling it back to old" rollback slow@old
+    signal_rollback TERM
+    wait $tracer
+    check "and the volume can be removed after it" volume remove slow
+fi
+
 leave() { truncate -s "$1M" "$work/free"; } # The nodes see so much room from now on. Growth ends at 64 MiB.
 has_less_than() { [ "$(df --output=avail -m "$m" | tail -n 1)" -lt "$1" ]; }
 is_full() { ! head -c 100K /dev/zero >"$m/probe"; }
@@ -293,6 +312,18 @@ if part "the limit"; then
         check "with the snapshot" equals tight $state
     done
     check "and so does a clone" volume clone tight@a tight2
+
+    uses() { [ "$(option tight user.rgkv.bytes)" = "$1" ]; }
+    mount_start b && exec 3<"$work/b/tight/z/data" && rm "$m/tight/z/data"
+    check "a removed file that another mount has open counts" wait_until 30 uses 2097152
+    check "but does not stop a rollback" volume rollback tight@a
+    check "which gives the snapshot" equals tight a
+    check_same "and the reader keeps its file" "$(wc -c <&3)" 2097152
+    exec 3<&-
+    mount_stop b
+    volume set tight size=9M && owning tight fallocate --keep-size -l 4M "$v/a/data"
+    check "a rollback after a reservation" volume rollback tight@a
+    check "frees the reserved range" wait_until 30 uses 2097152
 fi
 
 if part "traffic"; then

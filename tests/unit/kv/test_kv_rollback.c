@@ -639,10 +639,10 @@ static void pin_with_all_generations(struct rig *r, unsigned ways)
     const struct kv_request write = {.op = KV_PATCH, .ranges = &(struct kv_range){0, PAGE}, .n_ranges = 1};
     struct owner o = take_any(r, "w");
     uint64_t ino = 0;
-    for (uint8_t id = 1; id < LAST; id++) {
+    for (unsigned id = 1; id < LAST; id++) {
         assert_int_equal(take(r, id), RGKV_OK);
         ino = remove_and_restore(&o, id);
-        write_page(&o, ino, (id - 1ull) * PAGE, '0' + id);
+        write_page(&o, ino, (id - 1ull) * PAGE, (uint8_t)('0' + id));
         drop(r, id);
     }
     assert_int_equal(take(r, LAST) || take(r, LAST + 1), RGKV_OK);
