@@ -8,6 +8,7 @@
 #include "auth/key_dir.h"
 #include "server/key_gate.h"
 
+#define EXCHANGE_ROUNDS_MAX 8u
 #define REQUEST_TIMEOUT_US 3000000u /* a later sweep or request retries */
 #define POLL_MS 250u                /* It limits how long a removed credential keeps its access. */
 #define LOCAL_READS_US 1000000u     /* An older list admits no local read (V14). */
@@ -36,6 +37,7 @@ struct exchange {
     uint8_t old_key[ED25519_BYTES], new_key[ED25519_BYTES];
     uint64_t conn, request, cluster;
     uint64_t now_s;
+    unsigned rounds;  /* Reads of the list. */
     struct buf text;  /* The new list. */
     uint64_t version; /* Version of the list that it replaces. */
     struct key_dir dir;
@@ -228,13 +230,24 @@ static void exchange_end(struct exchange *x, enum rgkv_err err, const char *why)
     mem_free(x);
 }
 
-static void exchange_begin(struct exchange *x);
+static void on_get(void *arg, const struct client_effect *e);
+
+/* A round changes the list's version only for a purpose, so that rival exchanges and revocations get through. Rivals
+ * with different new keys can still overwrite each other's directory. Their mounts then try again after random pauses. */
+static void exchange_read(struct exchange *x)
+{
+    struct kv_request q = access_get();
+    if (x->rounds++ == EXCHANGE_ROUNDS_MAX)
+        exchange_end(x, RGKV_BUSY, "the list of keys keeps changing");
+    else
+        submit(x->k, &q, on_get, x);
+}
 
 static void on_put(void *arg, const struct client_effect *e)
 {
     struct exchange *x = arg;
     if (e->err == RGKV_VERSION)
-        exchange_begin(x);
+        exchange_read(x);
     else
         exchange_end(x, e->err, e->why);
 }
@@ -284,19 +297,12 @@ static void on_get(void *arg, const struct client_effect *e)
 static void on_touched(void *arg, const struct client_effect *e)
 {
     struct exchange *x = arg;
-    struct kv_request q = access_get();
     if (e->err || !e->reply) {
         exchange_end(x, e->err, e->why);
         return;
     }
     x->now_s = e->reply->shard_time_us / 1000000;
-    submit(x->k, &q, on_get, x);
-}
-
-static void exchange_begin(struct exchange *x)
-{
-    struct kv_request q = access_touch();
-    submit(x->k, &q, on_touched, x);
+    exchange_read(x);
 }
 
 static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint64_t cluster)
@@ -305,7 +311,8 @@ static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint
     *x = (struct exchange){.k = k, .conn = conn_id(c), .request = m->id, .cluster = cluster};
     memcpy(x->old_key, conn_key(c), ED25519_BYTES);
     memcpy(x->new_key, m->kv_request.request.data.data, ED25519_BYTES);
-    exchange_begin(x);
+    struct kv_request q = access_touch();
+    submit(k, &q, on_touched, x);
 }
 
 /* Mounts before 0.8.0 show no key to a node of their own user. */
