@@ -320,6 +320,7 @@ static void admin_something(struct sim *s)
 const struct ctrl_view *caller_newest_view(const struct sim *s)
 {
     const struct ctrl_view *v = client_view(s->callers[0].client);
+    uint64_t term = 0; /* A paused machine may still believe that it leads. */
     for (unsigned i = 0; i < s->n_machines; i++) {
         struct node_replica_info info;
         for (unsigned k = 0; s->machines[i].node && node_replica_info(s->machines[i].node, k, &info); k++) {
@@ -327,8 +328,10 @@ const struct ctrl_view *caller_newest_view(const struct sim *s)
             if (!info.ctrl)
                 continue;
             raft_status(info.raft, &status);
-            if (status.role == RAFT_LEADER)
+            if (status.role == RAFT_LEADER && status.term > term) {
                 v = ctrl_view(info.ctrl);
+                term = status.term;
+            }
         }
     }
     return v;

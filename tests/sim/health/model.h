@@ -6,7 +6,9 @@
 #include "tests/sim/health/health.h"
 
 #define PROBES_MAX 4u
-#define MOVE_NOTICED_US 6000000u /* The state announces a new address within this time. */
+/* The state announces a new address within this time. The peers probe the former address for 5 s (P60), and the node's
+ * next poll of the controller may be 1.6 s away. */
+#define MOVE_NOTICED_US 8000000u
 
 enum probe_step { PROBE_PUT, PROBE_GET, PROBE_GET_ABSENT, PROBE_DELETE, PROBE_STEPS };
 struct probe {
