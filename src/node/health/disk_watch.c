@@ -3,6 +3,7 @@
 
 #define PAUSE_US 1500000u /* The outside steps the node each second, so a longer gap is a pause of the process. */
 #define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
+#define FOLLOWER_HANGS_US 60000000u /* The same while no call waits for the table. Load can starve compactions. */
 #define FAILS_AT_MOST_US 120000000u /* Input/output errors that go on for so long count as damage. */
 
 struct disk_job_in_flight {
@@ -126,7 +127,8 @@ static uint64_t table_wait_us(const struct node *n, const struct replica *r)
     if (r->state != REPLICA_RUNNING || !r->pipeline.stalled_us || r->save.table_full)
         return 0;
     uint64_t wait_us = n->now_us - r->pipeline.stalled_us;
-    return wait_us < TABLE_HANGS_US ? MIN(wait_us, HEALTH_STALL_US) : wait_us;
+    bool others_wait = replica_is_leader(r) || apply_overflows(r); /* A follower writes its log meanwhile. */
+    return wait_us < (others_wait ? TABLE_HANGS_US : FOLLOWER_HANGS_US) ? MIN(wait_us, HEALTH_STALL_US) : wait_us;
 }
 
 void disk_watch_update(struct node *n)

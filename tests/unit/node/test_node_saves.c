@@ -116,6 +116,27 @@ static void no_more_entries_are_taken_when_too_many_wait_for_a_table_that_hangs(
     stop(&w);
 }
 
+static bool stores_after(struct outside *w, uint64_t us)
+{
+    ticks_for(w, us);
+    return member_health(w->n, replica(w), replica(w)->desc.member).stores;
+}
+
+/* On a loaded machine all tables wait for their compactions at times, while the logs take every entry. */
+static void P84_a_follower_whose_table_waits_stores_until_it_takes_no_entries(void **state)
+{
+    for (unsigned overflows = 0; overflows < 2; overflows++) {
+        struct outside w = member_whose_table_hangs();
+        save_is_due(&w);
+        for (uint64_t i = 1; i <= (overflows ? 3 * APPLY_QUEUE_BYTES_MAX >> 20 : 3); i++)
+            append_of(&w, i, 1u << 20);
+        assert_true(stores_after(&w, 8000000));
+        assert_int_equal(stores_after(&w, 12000000), !overflows);
+        assert_false(stores_after(&w, 45000000));
+        stop(&w);
+    }
+}
+
 /* Leads, and what it has applied is to be saved before the entry that it has committed. */
 static struct outside leader_that_waits_for(void (*hold_up)(struct outside *w))
 {
@@ -216,6 +237,7 @@ int main(void)
         cmocka_unit_test(P16_a_freeze_waits_until_the_save_of_its_shards_rows_has_begun),
         cmocka_unit_test(a_flush_waits_for_the_save_of_what_the_log_may_forget_then),
         cmocka_unit_test(no_more_entries_are_taken_when_too_many_wait_for_a_table_that_hangs),
+        cmocka_unit_test(P84_a_follower_whose_table_waits_stores_until_it_takes_no_entries),
         cmocka_unit_test(B39_a_leader_whose_table_hangs_hands_over),
         cmocka_unit_test(a_table_that_was_full_is_written_again),
         cmocka_unit_test(a_save_that_fails_ends_the_node),
