@@ -201,7 +201,7 @@ static void retain_by_rule(const struct fs_snapshots *all, const struct fs_sched
 
 void fs_schedule_retain(const struct fs_snapshots *all, uint32_t format, bool ret_kept[static FS_SNAPSHOT_COUNT_MAX])
 {
-    const bool spares_jumps = format >= FORMAT_HEALTH && all->n < FS_SNAPSHOT_COUNT_MAX; /* The next one needs room. */
+    const bool spares_jumps = format >= FORMAT_RESTORES && all->n < FS_SNAPSHOT_COUNT_MAX; /* The next needs room. */
     for (unsigned i = 0; i < all->n; i++)
         ret_kept[i] = !all->complete[i].scheduled || all->schedule.n == 0;
     for (unsigned i = 0; i < all->schedule.n; i++)

@@ -2,7 +2,7 @@
  *
  * A rule divides time since 1970 into periods, and keeps the first scheduled snapshot of each of the newest `keep`
  * periods that have one. One snapshot may serve several rules. Retention counts snapshots and ignores their age, so
- * an outage drops nothing. From format HEALTH on, the periods that a jump of the clock adds do not count. */
+ * an outage drops nothing. From format RESTORES on, the periods that a jump of the clock adds do not count. */
 #ifndef RGKV_CTRL_SNAPSHOT_SCHEDULE_H
 #define RGKV_CTRL_SNAPSHOT_SCHEDULE_H
 

@@ -304,7 +304,7 @@ static void in_older_formats_each_jump_of_the_clock_costs_a_snapshot(void **stat
 static void world_with_three_days(struct world *w)
 {
     world_begin(w);
-    assert_int_equal(world_do(w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_HEALTH}).err, RGKV_OK);
+    assert_int_equal(world_do(w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_RESTORES}).err, RGKV_OK);
     set_schedule(w, "every 1d keep 3");
     for (unsigned day = 0; day < 3; day++)
         assert_true(clock_says(w, MIDNIGHT + day * DAY));
