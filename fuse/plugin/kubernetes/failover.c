@@ -17,6 +17,7 @@
 #define OUTAGE_US 5000000u /* The timeout of a request. A change of leader is shorter. */
 #define REPLY_EVERY_US 1000000u
 #define SPACE_EVERY_US 10000000u
+#define SPACE_ASK_US 1000000u /* The controller may have died with a machine, and the fail-over must not wait for it. */
 
 static json_t *own_host(void)
 {
@@ -147,12 +148,14 @@ static void watch_space(struct cluster *c, struct space_watch *w)
     if (!c->client || clock_now_us() < w->due_us)
         return;
     w->due_us = clock_now_us() + SPACE_EVERY_US;
+    c->timeout_us = SPACE_ASK_US;
     if (!cluster_ask(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, &unused) &&
         space_parse(buf_bytes(&c->reply.data), copies_of_view(&c->view), &space) && w->is_full != !space.free) {
         w->is_full = !space.free;
         plugin_log("%s", w->is_full ? "the fail-over of pods must wait: the cluster's disks are full"
                                     : "the cluster's disks have room again for the fail-over of pods");
     }
+    c->timeout_us = OUTAGE_US;
     buf_release(&unused);
 }
 
