@@ -173,7 +173,7 @@ static struct shard_snapshot *sharer_holder(struct kv *k, uint32_t shard, uint64
 {
     const struct rowkey held = row_shared(shard, generation);
     struct shard_snapshot *s = catalog_holder(k, shard, generation, sharers_read(k, shard, generation).died);
-    if (!s || k->format < FORMAT_RESTORES)
+    if (!s || k->format < FORMAT_RESTORES || MUTANT(sharedearly)) /* That bug needs an item that is not found. */
         return NULL;
     *ret_item = row_hold(shard, s->id, bytes_from(rowkey_bytes(&held), SHARD_BYTES));
     return row_get(k, *ret_item) ? s : NULL;
