@@ -265,7 +265,7 @@ static void kill_if_stuck(struct supervisor *sv)
 {
     await_end(sv, PROBE_US);
     for (uint64_t answered_us = 0; sv->mount && answered_us < STORE_US; await_end(sv, PROBE_US))
-        answered_us = cluster_answers(sv->slot.name) ? answered_us + PROBE_US : 0;
+        answered_us = cluster_answers(sv->slot.volume) ? answered_us + PROBE_US : 0;
     if (!sv->mount)
         return;
     plugin_log("the mount of the volume %s does not end although the cluster answers, so it is killed: changes that "
