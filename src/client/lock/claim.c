@@ -109,11 +109,20 @@ static void refuse_rename(struct locker *l, struct own_file *f)
     submit_update(l, f, (struct range_set){.ranges = all, .n = n}, BYTES_EMPTY);
 }
 
-/* A new lock is a change like any other: it fails where programs still hold lost locks. */
+static bool has_any_want(const struct own_file *f)
+{
+    for (const struct waiter *w = f->waiters; w; w = w->next)
+        if (has_want(w))
+            return true;
+    return false;
+}
+
+/* A new lock is a change like any other: it fails where programs still hold lost locks. An update without wants takes
+ * no lock. It repeats an opening whose outcome is unknown, and must be sent all the same. */
 static void open_claim(struct locker *l, struct own_file *f)
 {
     struct kv_request q = {.op = KV_LOCK};
-    if (locker_fence(l, locker_stamp(l), 0, &q))
+    if (locker_fence(l, locker_stamp(l), 0, &q) && has_any_want(f))
         refuse_wants(l, f, EIO, false);
     else
         send_update(l, f, q.fence);
