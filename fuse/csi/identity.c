@@ -63,7 +63,7 @@ static enum grpc_status get_info(struct csi_call *call)
     return csi_reply(call, &info.base);
 }
 
-/* After a failure the server makes the socket anew (server.c). */
+/* After a failed registration, server.c recreates the socket, so that the kubelet tries again. */
 static enum grpc_status notify_registration_status(struct csi_call *call)
 {
     const Pluginregistration__RegistrationStatus *status = call->request;

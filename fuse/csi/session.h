@@ -6,7 +6,7 @@
 #include "fuse/csi/message.h"
 
 #define GRPC_STREAMS_MAX 32u /* A client holds further calls back. */
-/* The unfinished requests of one connection may have so many bytes together. A further one is refused. */
+/* Limit for the total size of one connection's unfinished requests. A request that exceeds it is refused. */
 #define GRPC_UNFINISHED_BYTES_MAX (128u << 10)
 
 struct grpc_session;

@@ -37,8 +37,8 @@ static size_t length_without_suffix(const char *name)
     return dot && (!strcmp(dot, ".service") || !strcmp(dot, ".conf")) ? (size_t)(dot - name) : strlen(name);
 }
 
-/* True if `name` is `instance` with some of these slips: a byte is not escaped, or the shell has taken its backslash;
- * a dash stands for the first or a last slash of the path; the name has the suffix of a unit or a drop-in. */
+/* True if `name` differs from `instance` only by these mistakes: a byte is not escaped, or the shell has removed its
+ * backslash; a dash stands for the path's leading or trailing slash; the name has the suffix of a unit or a drop-in. */
 static bool is_misspelt(const char *name, const char *instance)
 {
     const char *end = name + length_without_suffix(name);
@@ -55,7 +55,8 @@ static bool is_misspelt(const char *name, const char *instance)
     return !*instance && (!*name || name + (*name == '-') == end);
 }
 
-/* rgkvfs@srv-my-db is the right name for /srv/my/db. A mount that is there may hang, so it gets no request. */
+/* True if `name` is the correct instance name of another path that exists, as srv-my-db is for /srv/my/db. A mount at
+ * that path may hang, so the check sends it no request. */
 static bool has_own_mountpoint(const char *name)
 {
     struct buf path = {0};
@@ -67,8 +68,9 @@ static bool has_own_mountpoint(const char *name)
     return has;
 }
 
-/* The name does no harm if the settings are in effect anyway. A drop-in may name the file or override it, and systemd
- * takes the path for a pattern, which matches the name without its backslashes. */
+/* True if reading the file `path` would change a setting. Otherwise its misspelt name is harmless: a drop-in may name
+ * the file or override its settings. systemd may also have read the file, because it treats the correct path as a glob
+ * pattern, which matches the name without backslashes. */
 static bool would_change(const struct config *c, const char *path)
 {
     struct config with;

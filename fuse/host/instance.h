@@ -5,8 +5,9 @@
 
 #include "loop/config_file.h"
 
-/* `argv` is the command line that `c` was read from. INVALID, with the command that mends it: the command line names
- * an instance's file that is missing, and a misspelt file beside it has settings that the mount would lack. */
+/* `argv` is the command line that `c` was read from. INVALID: it names an instance's file that is missing, and a
+ * misspelt file in the same directory has settings that the mount would lack. `why` then has the command that renames
+ * that file. */
 MUST_USE enum rgkv_err instance_check_file(const struct config *c, int argc, char **argv, struct buf *why);
 
 #endif

@@ -50,7 +50,8 @@ bool mountpoint_probe(const char *path, struct mounted *ret_mounted)
     return found;
 }
 
-/* The kernel would answer stat(2) from its cache, which keeps the attributes of a volume for ever. */
+/* Forces a request to the mount. The kernel would answer stat(2) from its cache, which keeps the attributes of a volume
+ * for ever. */
 bool mountpoint_dead(const char *path)
 {
     struct statx st;

@@ -4,8 +4,8 @@
 
 #include "fuse/host/options.h"
 
-/* True if the value of an option ends with a blank and another option, like "db allow_other". Such a value may name
- * something that exists, but the mount creates nothing under it. */
+/* True if the value of an option ends with a blank and another option, like "db allow_other". The mount uses an
+ * existing volume or data directory of such a name, but does not create one. */
 bool option_slip_hides_option(const char *value);
 /* Appends a line for each such value, and for `suid` and `dev`, which have no effect. */
 void option_slips_print(const struct options *o, struct buf *out);

@@ -196,7 +196,8 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
     return err;
 }
 
-/* The mount has left its first working directory, and may have been upgraded, so the lock names the data. */
+/* Finds the data directory through the lock's descriptor, because the mount has changed its working directory since the
+ * first start, and may have been upgraded. */
 enum rgkv_err embedded_start_again(struct embedded *e, struct buf *why)
 {
     char link[32], dir[PATH_BYTES] = "";

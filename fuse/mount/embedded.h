@@ -20,7 +20,8 @@ struct embedded {
 /* Starts the node (its directory is made if needed, its port chosen at the first start and kept). With a sentence: IO; CONFLICT:
  * another mount uses the directory. */
 MUST_USE enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, struct buf *why);
-MUST_USE enum rgkv_err embedded_start_again(struct embedded *e, struct buf *why); /* After its end. IO. */
+/* Restarts a node that has ended. IO. */
+MUST_USE enum rgkv_err embedded_start_again(struct embedded *e, struct buf *why);
 /* After CONFLICT: aims the options at the other mount's node, which ends with that mount. */
 bool embedded_borrow(struct options *o);
 void embedded_stop(struct embedded *e); /* waits for it to end */

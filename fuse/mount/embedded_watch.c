@@ -34,7 +34,7 @@ static void on_end(uv_poll_t *end, int error, int events)
     watch(w);
 }
 
-/* A handler for SIGCHLD would interrupt the mount's system calls at the end of each helper. */
+/* Polls a pidfd, because a handler for SIGCHLD would interrupt the mount's system calls whenever a helper exits. */
 static void watch(struct embedded_watch *w)
 {
     if (!w->node->child) {

@@ -90,9 +90,10 @@ struct claim_modes claim_modes_of(const json_t *persistent_volume, const char *v
     return modes;
 }
 
-/* The kubelet sends the first mode for every pod, so ReadOnlyMany in that place can stand for a writer. Release 0.13.0
- * made all pods of such a claim readers, and its claims keep that rule: those pods need not call themselves readers.
- * The PersistentVolume outranks the record, because an administrator can change or replace it. */
+/* The kubelet sends only the claim's first mode, for every pod, so a request with ReadOnlyMany can come from a writer.
+ * Release 0.13.0 made all pods of such a claim readers. Volumes of that release keep this rule, because their pods may
+ * lack readOnly. The PersistentVolume's modes override the recorded ones, because an administrator can change or
+ * replace that object. */
 enum claim_role claim_role_of(enum claim_mode sent, struct claim_modes recorded, struct claim_modes present)
 {
     const struct claim_modes modes = present.all ? present : recorded;

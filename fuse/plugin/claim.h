@@ -26,7 +26,7 @@ enum claim_role {
     CLAIM_SHARING_WRITER, /* Other machines may write, too. */
     CLAIM_UNKNOWN_WRITER,
 };
-/* The role of a publication of a shared volume that is not asked to be read-only. `sent` is the request's mode.
+/* The role of a pod that mounts a shared volume without asking for a read-only mount. `sent` is the request's mode.
  * `recorded` are the modes at the volume's creation, and `present` those of its PersistentVolume. */
 enum claim_role claim_role_of(enum claim_mode sent, struct claim_modes recorded, struct claim_modes present);
 

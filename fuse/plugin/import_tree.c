@@ -195,8 +195,9 @@ static bool piece_compared(void *arg, uint64_t piece_bytes)
     return !*job->stop;
 }
 
-/* Equal times prove nothing: a write through a mapping may leave them alone, and a program may set them back. If each
- * file still has the bytes that cp has read, the copy is the source as it was when cp ended. */
+/* Equal times prove nothing: a write through mmap(2) may not update them, and a program may set them back. So the bytes
+ * are compared. If each file still has the bytes that cp has read, the copy equals the source as it was when cp
+ * ended. */
 static void compare_bytes(struct comparison *c, const FTSENT *e, const char *to)
 {
     if (!S_ISREG(e->fts_statp->st_mode) || !is_first_name(c, e->fts_statp))

@@ -149,7 +149,8 @@ static enum rgkv_err check_unshared(struct cluster *c, const char *name, struct 
     return err;
 }
 
-/* Only the mark tells a rollback from a mount, and a rollback sets the mark after it has read the snapshot. */
+/* Appends who owns the volume. Only the mark distinguishes a rollback from a mount, and a rollback sets the mark only
+ * after it has read the snapshot. So without a mark the owner may be either. */
 static void explain_owner(struct cluster *c, const char *name, const char *cause, struct buf *why)
 {
     struct buf unused = {0};

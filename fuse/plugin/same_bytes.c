@@ -22,7 +22,7 @@ static void read_piece(struct side *s, off_t at)
         n = pread(s->fd, s->piece + s->len, PIECE_BYTES - (size_t)s->len, at + s->len);
 }
 
-/* Returns `at` if the file system does not tell. */
+/* Returns the offset of the next data, or `at` if the file system does not report holes. */
 static off_t next_data(const struct side *s, off_t at, off_t size)
 {
     off_t data = lseek(s->fd, at, SEEK_DATA);
@@ -52,7 +52,7 @@ static enum same_bytes compare(struct side *a, struct side *b, bool (*goes_on)(v
     }
 }
 
-/* A name may lead to a pipe by now, so the open must not wait. */
+/* The file may have been replaced by a FIFO, so the open must not block. */
 static struct side side_open(const char *path)
 {
     uint8_t *piece = mem_alloc(PIECE_BYTES);

@@ -136,7 +136,7 @@ static json_t *read_status(struct cluster *c, struct buf *why)
     return cluster_ask(c, &q, why) ? NULL : json_parse(buf_bytes(&c->reply.data));
 }
 
-/* The controller may hide a mount's directory. */
+/* The controller may hide a mount's directory. Such a mount counts for every volume. */
 static bool is_live_mount_of(const json_t *mount, const char *name)
 {
     const char *directory = json_get_string(mount, "directory");

@@ -218,7 +218,7 @@ static bool is_needed(struct supervisor *sv)
     return containers_use(sv->source) || !(end_if_unused(sv, false) || pods_have_bind(sv->source));
 }
 
-/* A database must still be able to write while it ends. */
+/* Keeps the mount while its containers end, because a database must still be able to write then. */
 static void await_containers(struct supervisor *sv)
 {
     for (uint64_t due_us = 0; serves(sv) && clock_now_us() < sv->stop_by_us && is_needed(sv);) {

@@ -59,8 +59,9 @@ static bool is_older(const struct process *a, const struct process *b)
     return a->start < b->start || (a->start == b->start && a->pid < b->pid);
 }
 
-/* The parent is outside of the container for `exec` and for an orphan, too, but these processes are younger. A child
- * may have made a namespace of its own. The process number 1 is no criterion, because containers can share those. */
+/* True for a container's first process: its parent is outside the container, and it is the oldest process of its mount
+ * namespace. The age excludes orphans and the processes of `exec`, whose parents are outside, too. The parent excludes
+ * a child that has made a namespace of its own. PID 1 is no criterion, because containers can share a PID namespace. */
 static bool is_first(const struct processes *users, const struct process *p)
 {
     ARRAY_FOR_EACH(const struct process, other, users->all, users->n)
@@ -98,7 +99,8 @@ static bool unit_is_stopping(pid_t pid)
 
 /* ---- the signal ---- */
 
-/* The supervisors of all volumes share these files. The start time makes the name unique until the next boot. */
+/* The file that records that a process has got its signal. The supervisors of all volumes share these files. The start
+ * time makes the name unique until the next boot. */
 static struct local_path note_of(const struct process *p)
 {
     char name[64];
@@ -106,7 +108,8 @@ static struct local_path note_of(const struct process *p)
     return local_path(LOCAL_RUN_DIR, name);
 }
 
-/* With a full /run, several signals are better than none. */
+/* Creates that file. False: it exists already. Other failures return true, because with a full /run several signals are
+ * better than none. */
 static bool claim(const struct process *p)
 {
     int fd = open(note_of(p).text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -3,10 +3,10 @@
 #ifndef RGKV_FUSE_PLUGIN_TERMINATE_H
 #define RGKV_FUSE_PLUGIN_TERMINATE_H
 
-/* Sends SIGTERM to the first process of each container that uses the source (containers.h). Many programs give up
- * saving at a second signal, so a process gets only one, however often and for however many volumes this is called.
- * It gets none while systemd is stopping its unit or its parent's, so the caller repeats the call. Returns the number
- * of signals sent. */
+/* Sends SIGTERM to the first process of each container that uses the source (containers.h). Many programs stop saving
+ * their data at a second signal, so a process gets only one, however often and for however many volumes this is called.
+ * A process is skipped while systemd is stopping its unit or its parent's unit, so the caller repeats the call. Returns
+ * the number of signals sent. */
 unsigned terminate_containers(const char *source);
 
 #endif

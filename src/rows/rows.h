@@ -269,7 +269,7 @@ struct shared {
     uint64_t generation;
     uint32_t high;
     bool one_put;              /* value_is_one_put was true of it */
-    uint64_t bytes;            /* Of its data rows. 0: not known, as always before FORMAT_RESTORES. */
+    uint64_t bytes;            /* Size of its data rows. 0: unknown, as always before FORMAT_RESTORES. */
 };
 /* What the owner of a volume has reserved by fallocate (V11; FORMAT_RESERVES). */
 struct reserved_room {
@@ -284,8 +284,8 @@ struct meta {
     struct reserved_room reserved;
     uint32_t n_shared;
     struct shared shared[SHARED_MAX]; /* the newest first */
-    bool counts_own;           /* `own_bytes` is kept (FORMAT_RESTORES). Both are valid only if n_shared is not 0. */
-    uint64_t own_bytes;        /* Of the own generation's live rows. A truncation or a hole does not lower it. */
+    bool counts_own;           /* `own_bytes` is maintained (FORMAT_RESTORES). Both fields need n_shared > 0. */
+    uint64_t own_bytes;        /* Size of the own generation's live rows. Truncations and holes do not lower it. */
     uint32_t tail_len;
     uint8_t tail[VALUE_INLINE_BYTES];
 };

@@ -232,8 +232,9 @@ static void exchange_end(struct exchange *x, enum rgkv_err err, const char *why)
 
 static void on_get(void *arg, const struct client_effect *e);
 
-/* A round changes the list's version only for a purpose, so that rival exchanges and revocations get through. Rivals
- * with different new keys can still overwrite each other's directory. Their mounts then try again after random pauses. */
+/* Begins a round by reading the list. A retry does not repeat access_touch(), because the new version of the list would
+ * make concurrent exchanges and revocations fail. Concurrent exchanges with different new keys can still overwrite each
+ * other's directory. So the rounds are limited, and the mounts then try again after random pauses. */
 static void exchange_read(struct exchange *x)
 {
     struct kv_request q = access_get();

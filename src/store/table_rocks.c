@@ -217,7 +217,7 @@ static enum rgkv_err write_batch(struct table_rocks *t, const struct table_chang
     enum rgkv_err err;
     /* A refused batch comes again every few milliseconds, so it is not copied before RocksDB would take it. */
     bool stopped = !table_rocks_levels_admit(t) || table_rocks_property(t, "rocksdb.is-write-stopped");
-    /* An ingestion reads the files that it overlaps, and one of them may be the damaged one. */
+    /* A damaged table ingests no files: an ingestion reads the files that it overlaps, and one may be damaged. */
     if (!stopped && !t->damaged && table_rocks_write_files(t, changes, n, &err))
         return err;
     err = stopped ? RGKV_PENDING : table_rocks_write_buffered(t, changes, n);
@@ -425,7 +425,8 @@ static enum rgkv_err flush(struct table_rocks *t, bool compacts)
 enum rgkv_err table_rocks_flush(struct table *table)
 {
     enum rgkv_err err = flush(table_rocks_of(table), false);
-    return err == RGKV_PENDING ? flush(table_rocks_of(table), false) : err; /* A compaction has just met damage. */
+    /* PENDING: a compaction has just met damage, and the second flush reopens the database. */
+    return err == RGKV_PENDING ? flush(table_rocks_of(table), false) : err;
 }
 
 /* Files wholly inside the range are not simply deleted: one of them may hold what hides older rows in a file that stays. */

@@ -7,7 +7,7 @@
  * database again: no row is lost, readers wait meanwhile, and older snapshots fail with IO from then on. If the space is gone again
  * before the database is open, and stays so for 15 seconds, every call fails with IO. Freeing keeps everything that was written, if the disk lets it.
  *
- * A compaction or write that meets a wrong checksum has the database opened again, too. take_read_error() reports the
+ * The database is also reopened after a compaction or write has met a wrong checksum. take_read_error() reports the
  * damage, and one write may fail with PENDING. Writes and flushes then work without compactions, and trims fail with
  * DAMAGED. */
 #ifndef RGKV_STORE_TABLE_ROCKS_H

@@ -140,7 +140,8 @@ struct space_watch {
     bool is_full;
 };
 
-/* Full disks do not record an owner's silence, so the engine cannot notice that it misses a dead machine. */
+/* Logs when the disks become full, and when they have room again. With full disks the cluster cannot record an owner's
+ * silence, so the engine would miss a dead machine without noticing. */
 static void watch_space(struct cluster *c, struct space_watch *w)
 {
     struct buf unused = {0};

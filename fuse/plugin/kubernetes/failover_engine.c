@@ -282,7 +282,7 @@ static void fail_round(struct failover *f, uint64_t now_us, const char *why)
     f->at++;
 }
 
-/* The machines may move in memory. */
+/* May reallocate f->machines, which invalidates pointers to machines. */
 static void suspect_all_nodes(struct failover *f, uint64_t now_us)
 {
     json_t *node;

@@ -11,7 +11,8 @@
  * Ready, and every ten minutes for one that stays so.
  *
  * A node is known by the host name at its registration, and an owner by the host name at its mount. These differ after
- * a rename, so an owner whose name no node has may be on any node. Its death starts pings for all nodes.
+ * the machine is renamed, so an owner whose name matches no node may be on any node. When such an owner dies, all nodes
+ * are pinged.
  *
  * The taint is the only lasting state. A pod on a tainted node moves even if its volumes have no owner any more, so any
  * engine can finish the work of another. Each change has a precondition, so several engines can run at once. */

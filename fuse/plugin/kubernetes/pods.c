@@ -167,7 +167,7 @@ bool pods_have_writer(const char *slot)
 
 /* ---- unbinding ---- */
 
-/* The volume may have been busy at the first call. */
+/* Repeats the release for a target whose file is gone, because the volume may have been busy at the first call. */
 static void release_again(const char *slot, const char *target)
 {
     if (file_exists(LOCAL_SLOTS_DIR, slot))

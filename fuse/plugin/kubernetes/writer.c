@@ -27,7 +27,8 @@ static json_t *get_object(const char *collection, const char *name, struct buf *
     return object;
 }
 
-/* The kubelet's target ends with PERSISTENT_VOLUME/mount. The provisioner names that object as the volume. */
+/* Takes the object's name from the kubelet's target, which ends with PERSISTENT_VOLUME/mount. For other targets it uses
+ * the volume's name, which the provisioner also gives to the object. */
 static json_t *get_persistent_volume(const struct pod_bind *b, struct buf *why)
 {
     char name[NAME_MAX + 1];
@@ -39,7 +40,7 @@ static json_t *get_persistent_volume(const struct pod_bind *b, struct buf *why)
     return get_object("/api/v1/persistentvolumes", name, why);
 }
 
-/* The kubelet tells the driver nothing of `readOnly` in a container's volumeMounts. */
+/* Reads the pod, because the kubelet does not pass on `readOnly` of a container's volumeMounts. */
 static bool only_reads(const struct pod_bind *b, const json_t *persistent_volume)
 {
     struct buf collection = {0}, unused = {0};
@@ -55,7 +56,8 @@ static bool only_reads(const struct pod_bind *b, const json_t *persistent_volume
 
 /* ---- the choice ---- */
 
-/* An owner shows that another machine has learnt the modes, and a shared mount could not write beside it anyway. */
+/* If the modes are unknown but the volume has an owner, the role is that of the only writer. The owner's machine has
+ * learnt the modes, and a shared mount could not write to an owned volume anyway. */
 static enum claim_role find_role(const struct pod_bind *b, const struct registry_entry *e)
 {
     struct buf reason = {0};
@@ -75,8 +77,9 @@ static enum claim_role find_role(const struct pod_bind *b, const struct registry
     return role;
 }
 
-/* A pod may write through the shared mount: it is older than this release, or its modes were unknown. An owner would
- * fence that pod in the middle of its work. So another machine waits for it, and its own machine joins it. */
+/* A running pod may be writing through the shared mount, because an older release mounted it or its modes were unknown.
+ * A new owner would fence that pod in the middle of its work. So a writer on another machine waits for that pod, and a
+ * writer on the same machine gets the shared mount, too. */
 static enum rgkv_err grant_shared(struct cluster *c, const struct pod_bind *b, const struct registry_entry *e,
                                   struct pod_grant *g, struct buf *why)
 {
@@ -91,7 +94,7 @@ static enum rgkv_err grant_shared(struct cluster *c, const struct pod_bind *b, c
     return err;
 }
 
-/* A further pod of an owned volume needs no cluster. */
+/* If this machine has mounted the volume as its owner already, a further pod needs no request to the cluster. */
 static bool has_owned_mount(const char *volume)
 {
     struct slot s;

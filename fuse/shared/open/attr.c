@@ -86,8 +86,9 @@ static struct kv_attr created_attr(const struct handle *h)
     };
 }
 
-/* A listing stores the buffered creations that it must show, and each of them gives the directory its time. tar(1)
- * fails if the times change while it lists, so they are shown beforehand. */
+/* Advances the directory's times as if its buffered creations were stored. A listing first stores the creations that it
+ * must show, and each of them changes the directory's times. tar(1) fails if the times change while it lists, so the
+ * new times are shown beforehand. */
 static void add_buffered_creations(const struct mount *m, const struct inode *dir, int tid, struct kv_attr *shown)
 {
     unsigned n = 0;

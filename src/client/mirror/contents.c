@@ -120,9 +120,10 @@ static void next_hole(struct task *t)
         t->contents.cleared(t);
 }
 
-/* The cut changes the base, so the fill could no longer see that a log needs nothing else.
- * A truncation to the present size frees a range beyond the end. fallocate changes the base, too, so a file that has
- * kept its base had that range in the snapshot. */
+/* Truncates the target. That changes its base, so this step first notes whether the file has only grown, as a log does.
+ * The fill could no longer see that such a file needs no copying. A truncation to the present size frees a range that
+ * is reserved beyond the end. It is skipped for a file that has kept its base: fallocate changes the base, too, so that
+ * file had the range in the snapshot. */
 static void cut(struct task *t)
 {
     uint64_t size = task_stat(t).size;
@@ -149,7 +150,8 @@ static void finish(struct task *t)
         attrs_restore(t);
 }
 
-/* The prune's check of the allocation misses a reserved hole if the target lacked as much data elsewhere. */
+/* Checks the allocation again after the copy. The prune's check misses a reserved hole if the target lacked the same
+ * amount of data elsewhere. */
 static void copied(struct task *t)
 {
     t->contents.cleared = finish;

@@ -42,7 +42,7 @@ struct contents {
     struct buf piece, old; /* The bytes of the source and of the target from `at` on. */
     size_t piece_done;
     step *then;    /* It follows ask_bases(). */
-    step *cleared; /* It follows once the target has nothing in the source's holes. */
+    step *cleared; /* Next step, once the target has no data or reservation in the source's holes. */
 };
 
 struct xattr_work {

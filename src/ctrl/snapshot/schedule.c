@@ -169,8 +169,10 @@ uint64_t fs_schedule_due_s(const struct fs_snapshots *all, uint64_t now_s)
     return due_s;
 }
 
-/* A wrong clock adds two snapshots without any time passing: one when it goes wrong, and one when it is corrected. One
- * of the two steps leads backwards. A long step forwards to the newest snapshot may be the other one. */
+/* Returns how many extra periods to keep for the step between two consecutive snapshots. A wrong clock adds two
+ * snapshots without any time passing: one when it goes wrong, and one when it is corrected. One of the two jumps goes
+ * backwards, and counts for both. A long step forwards to the newest snapshot counts as one, because the jump back may
+ * still come. */
 static unsigned periods_added_by_jump(uint64_t older_s, uint64_t newer_s, uint32_t period_s, bool is_newest)
 {
     if (newer_s < older_s)
@@ -201,7 +203,8 @@ static void retain_by_rule(const struct fs_snapshots *all, const struct fs_sched
 
 void fs_schedule_retain(const struct fs_snapshots *all, uint32_t format, bool ret_kept[static FS_SNAPSHOT_COUNT_MAX])
 {
-    const bool spares_jumps = format >= FORMAT_RESTORES && all->n < FS_SNAPSHOT_COUNT_MAX; /* The next needs room. */
+    /* A full list keeps no extra snapshots, because the next snapshot needs room. */
+    const bool spares_jumps = format >= FORMAT_RESTORES && all->n < FS_SNAPSHOT_COUNT_MAX;
     for (unsigned i = 0; i < all->n; i++)
         ret_kept[i] = !all->complete[i].scheduled || all->schedule.n == 0;
     for (unsigned i = 0; i < all->schedule.n; i++)

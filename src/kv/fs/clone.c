@@ -9,8 +9,9 @@
  * more shared generation, and each removed copy would leave one behind. The client copies the bytes instead.
  * Before FORMAT_PAGES a file could get up to SHARED_MAX generations that way. Restores still add them (restore.c).
  *
- * Since FORMAT_RESTORES the meta row of such a file has the bytes of each generation, because `high` says little about
- * a few pages that were written over shared rows. A snapshot that holds a generation is charged with these bytes.
+ * Since FORMAT_RESTORES the meta row of a file that shares rows stores the size of each generation. A snapshot that
+ * holds a generation is charged with that size. An estimate from `high` would be far too large for a few pages that
+ * were written over shared rows.
  *
  * A row counts the references to a shared generation (sharers.c). The garbage collector drops a value's reference with
  * its old versions (gc.c), and deletes the generation's rows with the last one. */

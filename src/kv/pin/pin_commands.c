@@ -16,8 +16,9 @@ static bool rows_are_shared(struct op *o, const struct meta *m)
     return m->high && sharers_read(o->k, o->q->shard, m->generation).count;
 }
 
-/* The file writes into a new generation then, as a clone does. With SHARED_MAX shared generations it goes on writing
- * into its own. That is safe because restore_find() gives such a generation to no other file. */
+/* If its own generation is shared, the file writes into a new one from now on, as a clone does. A file that has
+ * SHARED_MAX shared generations already keeps writing into its own. That is safe, because restore_find() gives such a
+ * generation to no other file. */
 static void rows_take_back(struct op *o, struct meta *m, uint64_t due_us)
 {
     bool shared = rows_are_shared(o, m);

@@ -137,7 +137,8 @@ static bool sharer_hold(struct kv *k, uint32_t shard, const struct hold *h)
     return hold_add(k, shard, rowkey_bytes(&key), h);
 }
 
-/* A value that joins later finds the held item by that revision. */
+/* Records the revision at which the held item died. sharer_holder() needs it to find the item when a value joins
+ * later. */
 static void sharers_note_held(struct kv *k, uint32_t shard, const struct hold *h)
 {
     if (k->format < FORMAT_RESTORES)
@@ -167,8 +168,8 @@ void hold_value(struct kv *k, uint32_t shard, const struct meta *m, uint64_t die
     }
 }
 
-/* The snapshot whose list has the generation's item, which is then in k->row. NULL: there is none. An item that is
- * still on the list of a dropped snapshot is not found. */
+/* Returns the snapshot whose hold list has the generation's item, and reads that item into k->row. NULL: there is no
+ * such snapshot, or the item is still on the list of a dropped snapshot. */
 static struct shard_snapshot *sharer_holder(struct kv *k, uint32_t shard, uint64_t generation, struct rowkey *ret_item)
 {
     const struct rowkey held = row_shared(shard, generation);

@@ -72,10 +72,11 @@ bool hold_data(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t
 void hold_data_probe(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t died);
 /* Replaces gc_queue_value for a file's value in a shard with snapshots, or if sharers_include_writer(). */
 void hold_value(struct kv *k, uint32_t shard, const struct meta *m, uint64_t died);
-/* Gives a value a reference to a shared generation. If a snapshot holds the last one, the value takes that over, and
- * the rows no longer count for the snapshot (FORMAT_RESTORES). */
+/* Gives a value a reference to a shared generation. If a snapshot holds the last reference, the value takes it over,
+ * and the snapshot is no longer charged for the rows (FORMAT_RESTORES). */
 void hold_sharer_joins(struct kv *k, uint32_t shard, uint64_t generation);
-void hold_sharer_probe(struct kv *k, uint32_t shard, uint64_t generation); /* Reads the rows for that. */
+/* Reads the rows that hold_sharer_joins() needs. */
+void hold_sharer_probe(struct kv *k, uint32_t shard, uint64_t generation);
 /* Drops the reference of a QUEUE_SHARED item with this value, or holds it. True: the caller deletes the rows. */
 bool hold_sharer_leaves(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value);
 /* Works on a QUEUE_RELEASE item, spends 1 of the budget on each item of the list, and queues the rest. Returns the

@@ -22,8 +22,8 @@
 #define USAGE_SNAPSHOTS_ON "on"
 /* For statfs(2), of any directory: le64 limit, le64 used. NO_DATA: the directory has no limit. */
 #define USAGE_SPACE_XATTR "rgkvfs.quota"
-/* For rollbacks, of any file: it is empty. NO_DATA: no range beyond the file's end is reserved, or the node is older
- * than release 0.14.0. */
+/* For rollbacks, of any file: an empty value if a range beyond the file's end is reserved. NO_DATA: there is no such
+ * range, or the node is older than release 0.14.0. */
 #define USAGE_RESERVED_XATTR "rgkvfs.reserved"
 
 #define USAGE_NAME_BYTES 1024u

@@ -46,8 +46,10 @@ static uint64_t limit_of(const struct run *r)
 
 static struct usage_counter counter_of(const struct run *r) { return counter_read(ledger_of(r->o), r->volume); }
 
-/* The command has compared the snapshot with the limit before it set the mark. But the usage also has the removed files
- * that other mounts keep open, and it grows whenever they pin one. A confined owner could abuse the exemption. */
+/* True if the batch belongs to a rollback, which is exempt from the limit. The rollback command has compared the
+ * snapshot with the limit before it set the mark. The limit could still stop it, because the usage includes removed
+ * files that other mounts keep open, and grows whenever they pin one. A confined owner is not exempt, because it could
+ * abuse that. */
 static bool is_rolling_back(const struct run *r)
 {
     const struct op *o = r->o;

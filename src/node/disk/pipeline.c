@@ -84,8 +84,9 @@ uint64_t pipeline_seal_deadline_us(const struct node *n, const struct replica *r
 
 void pipeline_seal_tick(struct node *n, struct replica *r) { r->dirty |= n->now_us >= pipeline_seal_deadline_us(n, r); }
 
-/* A start takes an invalid last batch for an unfinished write, and removes it. With an empty batch behind it, damage to
- * acknowledged entries is known as damage. A busy log needs no seal, because its next batch does the same. */
+/* Appends an empty batch, the seal, to a log that has become idle. At a start, an invalid last batch counts as an
+ * unfinished write and is removed. The seal keeps acknowledged entries from being last, so damage to them is detected.
+ * A busy log needs no seal, because its next batch has the same effect. */
 static void seal(struct node *n, struct replica *r, const struct raft_ready *ready)
 {
     if (ready->n_append || (ready->hard_state_changed && ready->must_sync)) {

@@ -3,7 +3,7 @@
 
 #define PAUSE_US 1500000u /* The outside steps the node each second, so a longer gap is a pause of the process. */
 #define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
-#define FOLLOWER_HANGS_US 60000000u /* The same while no call waits for the table. Load can starve compactions. */
+#define FOLLOWER_HANGS_US 60000000u /* The limit while no call waits for the table. Load can starve compactions. */
 #define FAILS_AT_MOST_US 120000000u /* Input/output errors that go on for so long count as damage. */
 
 struct disk_job_in_flight {

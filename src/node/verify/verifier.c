@@ -186,8 +186,9 @@ static void handle_fault(struct node *n, const struct replica *r, const struct v
 
 /* ---- the rounds ---- */
 
-/* A machine without a clock chip boots with an old date. That date looks like a due time which a wrong clock has put
- * far into the future, but it is corrected within minutes. */
+/* True while a run is put off because the wall clock is far behind. A due time far in the future starts a run, because
+ * a wrong clock may have set it. But a machine without a real-time clock boots with an old date, which looks the same
+ * and is corrected within minutes. */
 static bool waits_for_clock(const struct node *n, struct verifier *v, const struct verify_record *record)
 {
     if (wall_s(n) >= record->due_s || !verify_is_due(record, wall_s(n)))
