@@ -86,7 +86,7 @@ static bool would_change(const struct config *c, const char *path)
 
 static void explain(const char *wrong, const char *right, struct buf *why)
 {
-    buf_printf(why, "no unit reads %s, because the file of this mount point has another name. Type: mv ", wrong);
+    buf_printf(why, "no unit reads %s, because that name is not spelt as systemd expects. Type: mv ", wrong);
     quote_shell(why, bytes_str(wrong));
     buf_put_u8(why, ' ');
     quote_shell(why, bytes_str(right));

@@ -30,7 +30,7 @@ static void print_hidden(const char *option, const char *value, struct buf *out)
     const char *hidden = hidden_option(value);
     if (!hidden)
         return;
-    buf_printf(out, "warning: a space separates no options, so %s= has the value ", option);
+    buf_printf(out, "warning: only a comma separates options, so %s= has the value ", option);
     quote_name(out, bytes_str(value));
     buf_printf(out, ". If ");
     quote_name(out, bytes_str(hidden));

@@ -204,7 +204,7 @@ static void compare_bytes(struct comparison *c, const FTSENT *e, const char *to)
         return;
     enum same_bytes result = same_bytes(e->fts_path, to, piece_compared, c);
     if (result == BYTES_DIFFER)
-        import_tree_note(c->tree, &c->tree->failures, e->fts_path, " has other bytes than its copy");
+        import_tree_note(c->tree, &c->tree->failures, e->fts_path, " differs from its copy");
     else if (result == BYTES_UNREADABLE && !*c->tree->job->stop)
         import_tree_note(c->tree, &c->tree->failures, e->fts_path, " cannot be compared with its copy: %s",
                          strerror(errno));

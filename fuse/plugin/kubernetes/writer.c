@@ -21,7 +21,7 @@ static json_t *get_object(const char *collection, const char *name, struct buf *
     if (access(config, F_OK))
         buf_printf(why, "this machine has no kubeconfig; set RGKVFS_KUBECONFIG");
     else if (!kubectl_is_name(name))
-        buf_printf(why, "the kubelet has not named it");
+        buf_printf(why, "the kubelet's request has no valid name for it");
     else
         (void)!kubectl_request(config, "get", local_path(collection, name).text, NULL, &object, why);
     return object;
@@ -71,7 +71,7 @@ static enum claim_role find_role(const struct pod_bind *b, const struct registry
     if (role == CLAIM_UNKNOWN_WRITER)
         plugin_log("warning: several machines can write to the shared volume %s, even if its claim lacks "
                    "ReadWriteMany, because its PersistentVolume is unknown: %s",
-                   b->volume, reason.len ? buf_string(&reason) : "the object of that name has another volume");
+                   b->volume, reason.len ? buf_string(&reason) : "the one of that name belongs to another volume");
     json_decref(persistent_volume);
     buf_release(&reason);
     return role;

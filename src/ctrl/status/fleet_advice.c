@@ -39,7 +39,7 @@ static void advise_without_spare(const struct fleet *f, const struct status_mach
     uint64_t beside = fleet_spare_beside_member(f, m->node);
     buf_printf(&p->advice, " No spare can replace it.");
     if (beside)
-        buf_printf(&p->advice, " The machine of the spare %s has a member already.", fleet_addr(f, beside));
+        buf_printf(&p->advice, " The spare %s is on a machine that has a member already.", fleet_addr(f, beside));
     buf_printf(&p->advice, " `rgkvfs remove --force %s` goes on with fewer copies.", m->addr);
     advise_token(p, f->stored->policy.heal_s ? " To keep them all, connect another machine."
                                              : " To keep them all, connect another machine, and ask again.");

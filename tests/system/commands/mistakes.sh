@@ -78,7 +78,7 @@ check "a letter for a digit" joins 1 "a character that is no digit" 101 127.0.0.
 check "two machines are a warning" joins 0 "warning: group 101 has 2 machines" 101 "${node_addr[@]}"
 settled a
 
-# A space separates no options. The mount warns, and creates nothing under such a name.
+# Only a comma separates options. The mount warns, and creates nothing under such a name.
 mounted_says() { mounts 0 "$1" "$2" && "$rgkvfs" umount "$work/m"; }
 for slip in allow_other "timeout=5" "-o hard" nofail; do
     check "a space before $slip" mounts 32 "write only a comma" "volume=db $slip"

@@ -16,7 +16,7 @@ eventually "beta's second node is a spare" role_is 4 spare
 
 node_kill 3
 eventually "no spare can replace gamma" grep -q "No spare can replace it" "$m/.ctrl/status"
-check "and the status says why" grep -q "the spare ${node_addr[4]} has a member already" "$m/.ctrl/status"
+check "and the status says why" grep -q "spare ${node_addr[4]} is on a machine that has a member" "$m/.ctrl/status"
 node_again 5
 check "the healing time is set" run heal 5s
 eventually "delta replaces gamma" voters_are 1 2 5

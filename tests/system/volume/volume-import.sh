@@ -127,9 +127,9 @@ printf 12345678 | dd of=small/table bs=1 seek=$((600 * 1024 - 8)) conv=notrunc s
 echo new | dd of=small/sparse bs=1G seek=500 conv=notrunc status=none
 fallocate --punch-hole -o 4M -l 1M small/punched
 touch -d 2001-02-03 small/*
-check "a change that leaves size and time alone fails it, too" ends silent 1 "small/table2\? has other bytes"
-check "also in a hole" grep -q "small/sparse has other bytes" "$work/silent.said"
-check "and also a new hole" grep -q "small/punched has other bytes" "$work/silent.said"
+check "a change that leaves size and time alone fails it, too" ends silent 1 "small/table2\? differs from its copy"
+check "also in a hole" grep -q "small/sparse differs from its copy" "$work/silent.said"
+check "and also a new hole" grep -q "small/punched differs from its copy" "$work/silent.said"
 check "no other file is named" grep -q "in 3 places" "$work/silent.said"
 rm small/{table,table2,sparse,punched}
 start stopped no
