@@ -40,17 +40,9 @@ static void own_rows_begin(const struct kv *k, struct meta *m)
     m->counts_own = k->format >= FORMAT_RESTORES;
 }
 
-struct shared clone_own_rows(const struct kv *k, const struct meta *m)
-{
-    return (struct shared){.generation = m->generation,
-                           .high = m->high,
-                           .one_put = value_is_one_put(m),
-                           .bytes = k->format >= FORMAT_RESTORES ? meta_own_bytes(m) : 0};
-}
-
 void clone_share_own_rows(const struct kv *k, struct meta *m)
 {
-    const struct shared own = clone_own_rows(k, m);
+    const struct shared own = sharers_own_rows(k, m);
     memmove(m->shared + 1, m->shared, m->n_shared * sizeof(own));
     m->shared[0] = own;
     m->n_shared++;

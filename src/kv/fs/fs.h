@@ -59,6 +59,7 @@ void sharers_begin(struct kv *k, uint32_t shard, const struct meta *m); /* The v
 /* True if the value holds a reference to its own generation. That happens to a removed file that is pinned while a
  * snapshot holds its rows, if the file has no room for one more shared generation (pin/pin_commands.c). */
 bool sharers_include_writer(struct kv *k, uint32_t shard, const struct meta *m);
+struct shared sharers_own_rows(const struct kv *k, const struct meta *m); /* Describes the value's own generation. */
 
 /* ---- value.c, value_read.c: the bytes of a file ---- */
 struct value {
@@ -191,7 +192,6 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
 enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source);
 void clone_become(struct op *o, struct meta *source, struct meta *m); /* The old value of `m` must have been kept. */
 bool clone_may_freeze(const struct kv *k, const struct meta *m); /* A copy may share the own rows of this live file. */
-struct shared clone_own_rows(const struct kv *k, const struct meta *m); /* Describes the value's own generation. */
 /* The value's own generation becomes its newest shared one. Stores nothing. */
 void clone_share_own_rows(const struct kv *k, struct meta *m);
 

@@ -46,3 +46,11 @@ bool sharers_include_writer(struct kv *k, uint32_t shard, const struct meta *m)
 {
     return m->n_shared == SHARED_MAX && m->high && sharers_read(k, shard, m->generation).count;
 }
+
+struct shared sharers_own_rows(const struct kv *k, const struct meta *m)
+{
+    return (struct shared){.generation = m->generation,
+                           .high = m->high,
+                           .one_put = value_is_one_put(m),
+                           .bytes = k->format >= FORMAT_RESTORES ? meta_own_bytes(m) : 0};
+}

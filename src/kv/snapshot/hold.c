@@ -155,7 +155,7 @@ void hold_value(struct kv *k, uint32_t shard, const struct meta *m, uint64_t die
         struct hold h = sharer_of(m, s, died, due_us);
         sharer_queue(k, shard, &h);
     }
-    const struct shared rows = clone_own_rows(k, m);
+    const struct shared rows = sharers_own_rows(k, m);
     struct hold own = sharer_of(m, &rows, died, due_us);
     if (sharers_include_writer(k, shard, m)) {
         own.sharer.revision = died; /* The file may be pinned and dropped again, and each drop needs its own key. */

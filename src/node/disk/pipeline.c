@@ -145,8 +145,9 @@ static void persisted(struct node *n, struct replica *r, struct batch *b)
     replica_step(n, r, &(struct raft_input){.kind = RAFT_PERSISTED, .log_index = index, .log_term = term});
 }
 
-void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled)
+void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled, bool drops_entries)
 {
+    r->pipeline.drops_entries = drops_entries;
     if (!apply_stalled || r->pipeline.stalled_index != r->applied.index)
         r->pipeline.stalled_us = 0;
     else if (!r->pipeline.stalled_us)

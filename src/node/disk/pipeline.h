@@ -16,8 +16,9 @@ struct pipeline {
     bool committing;  /* The other batch is being written, since committing_us. */
     bool disk_full;   /* That write waits for space. */
     uint64_t committing_us;
-    uint64_t seal_us; /* Time to write an empty batch after the last entry or vote. 0: none is due. */
+    uint64_t seal_us;                   /* Time to write an empty batch after the last entry or vote. 0: none is due. */
     uint64_t stalled_us, stalled_index; /* Time (0: none) since which the table blocks the entry after this index. */
+    bool drops_entries;                 /* So many entries wait for the table that no more are taken. */
 };
 
 /* Sends the messages that need no sync. Adds the entries and the other messages to the filling batch. */
@@ -25,7 +26,7 @@ void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *r
 void pipeline_commit(struct node *n, struct replica *r); /* Writes the filling batch, unless a write is in flight. */
 void pipeline_committed(struct node *n, struct replica *r, const struct node_input *i);
 bool pipeline_is_idle(const struct replica *r); /* True if no write is in flight or due. */
-void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled);
+void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled, bool drops_entries);
 void pipeline_seal_tick(struct node *n, struct replica *r);
 uint64_t pipeline_seal_deadline_us(const struct node *n, const struct replica *r);
 void pipeline_release(struct replica *r);

@@ -127,7 +127,7 @@ static uint64_t table_wait_us(const struct node *n, const struct replica *r)
     if (r->state != REPLICA_RUNNING || !r->pipeline.stalled_us || r->save.table_full)
         return 0;
     uint64_t wait_us = n->now_us - r->pipeline.stalled_us;
-    bool others_wait = replica_is_leader(r) || apply_overflows(r); /* A follower writes its log meanwhile. */
+    bool others_wait = replica_is_leader(r) || r->pipeline.drops_entries; /* A follower writes its log meanwhile. */
     return wait_us < (others_wait ? TABLE_HANGS_US : FOLLOWER_HANGS_US) ? MIN(wait_us, HEALTH_STALL_US) : wait_us;
 }
 

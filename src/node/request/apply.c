@@ -374,7 +374,7 @@ static bool entry_waits(const struct replica *r)
 static bool could_apply(const struct replica *r) { return r->state == REPLICA_RUNNING && r->to_apply.n && !entry_waits(r); }
 bool apply_ready(const struct replica *r) { return could_apply(r) && has_room(r); }
 bool apply_overflows(const struct replica *r) { return r->to_apply.bytes >= 2 * APPLY_QUEUE_BYTES_MAX; }
-void apply_tick(struct node *n, struct replica *r) { pipeline_tick(n, r, could_apply(r) && !has_room(r)); }
+void apply_tick(struct node *n, struct replica *r) { pipeline_tick(n, r, could_apply(r) && !has_room(r), apply_overflows(r)); }
 
 void apply_release(struct replica *r)
 {
