@@ -177,7 +177,7 @@ static unsigned periods_added_by_jump(uint64_t older_s, uint64_t newer_s, uint32
 {
     if (newer_s < older_s)
         return 2;
-    return is_newest && newer_s - older_s > 2 * (uint64_t)period_s + CLOCK_SET_BACK_S;
+    return is_newest && newer_s / period_s > older_s / period_s + 1 && newer_s - older_s > CLOCK_SET_BACK_S;
 }
 
 /* Walks from the newest snapshot to the oldest. The last one that it meets in a period is that period's first. */

@@ -339,6 +339,16 @@ static void a_jump_of_the_clock_costs_no_snapshot(void **state)
     world_release(&w);
 }
 
+static void a_jump_over_one_period_costs_no_snapshot(void **state)
+{
+    struct world w;
+    world_with_three_days(&w);
+    assert_true(clock_says(&w, MIDNIGHT + 4 * DAY));
+    assert_true(clock_says(&w, MIDNIGHT + 2 * DAY + HOUR));
+    assert_int_equal(days_kept(&w), 0x17);
+    world_release(&w);
+}
+
 static void outages_and_lasting_wrong_dates_do_not_pile_snapshots_up(void **state)
 {
     struct world w;
@@ -428,6 +438,7 @@ int main(void)
         cmocka_unit_test(each_rule_keeps_the_first_snapshot_of_its_newest_periods),
         cmocka_unit_test(in_older_formats_each_jump_of_the_clock_costs_a_snapshot),
         cmocka_unit_test(a_jump_of_the_clock_costs_no_snapshot),
+        cmocka_unit_test(a_jump_over_one_period_costs_no_snapshot),
         cmocka_unit_test(outages_and_lasting_wrong_dates_do_not_pile_snapshots_up),
         cmocka_unit_test(jumps_of_the_clock_never_fill_the_list),
         cmocka_unit_test(a_change_of_the_schedule_drops_nothing_before_its_next_snapshot),
