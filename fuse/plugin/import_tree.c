@@ -1,11 +1,14 @@
 #include "fuse/plugin/import_tree.h"
 
+#include <fcntl.h>
 #include <fts.h>
 #include <linux/limits.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include "base/hash_table.h"
 #include "base/quote.h"
@@ -74,7 +77,11 @@ static void count(struct import_tree *t, const FTSENT *e, void *unused)
         t->bytes += MIN((uint64_t)st->st_size, (uint64_t)st->st_blocks * 512) / MAX(st->st_nlink, 1u);
 }
 
-void import_tree_survey(struct import_tree *t) { walk(t, count, NULL); }
+void import_tree_survey(struct import_tree *t)
+{
+    walk(t, count, NULL);
+    t->surveyed_us = clock_wall_us();
+}
 
 /* ---- after the copy ---- */
 
@@ -195,6 +202,29 @@ static bool piece_compared(void *arg, uint64_t piece_bytes)
     return !*job->stop;
 }
 
+/* The kernel refuses a read lease while the file is open or mapped for writing. A writer that comes during the lease
+ * causes a signal, so that must be one which is ignored. */
+static bool has_writer(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool has = !fcntl(fd, F_SETSIG, SIGURG) && fcntl(fd, F_SETLEASE, F_RDLCK) && errno == EAGAIN;
+    close(fd);
+    return has;
+}
+
+/* Equal bytes may have changed, and changed back, since cp read them. The ctime shows that, except for a mapping. */
+static void find_undone_change(struct import_tree *t, const FTSENT *e)
+{
+    const struct timespec *changed = &e->fts_statp->st_ctim;
+    uint64_t changed_us = (uint64_t)changed->tv_sec * 1000000 + (uint64_t)changed->tv_nsec / 1000;
+    if (changed_us > t->surveyed_us && changed_us <= clock_wall_us())
+        import_tree_note(t, &t->failures, e->fts_path, " was changed during the import");
+    else if (has_writer(e->fts_path))
+        import_tree_note(t, &t->open_files, e->fts_path, " is open for writing, so its copy may be torn");
+}
+
 /* Equal times prove nothing: a write through mmap(2) may not update them, and a program may set them back. So the bytes
  * are compared. If each file still has the bytes that cp has read, the copy equals the source as it was when cp
  * ended. */
@@ -203,7 +233,9 @@ static void compare_bytes(struct comparison *c, const FTSENT *e, const char *to)
     if (!S_ISREG(e->fts_statp->st_mode) || !is_first_name(c, e->fts_statp))
         return;
     enum same_bytes result = same_bytes(e->fts_path, to, piece_compared, c);
-    if (result == BYTES_DIFFER)
+    if (result == BYTES_SAME)
+        find_undone_change(c->tree, e);
+    else if (result == BYTES_DIFFER)
         import_tree_note(c->tree, &c->tree->failures, e->fts_path, " differs from its copy");
     else if (result == BYTES_UNREADABLE && !*c->tree->job->stop)
         import_tree_note(c->tree, &c->tree->failures, e->fts_path, " cannot be compared with its copy: %s",

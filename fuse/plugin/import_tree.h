@@ -12,6 +12,8 @@ struct import_tree {
     uint64_t devices, mounts;
     uint64_t failures;       /* Files that are lost or wrong in the copy. */
     uint64_t dropped;        /* Extended attributes and times that volumes cannot hold. */
+    uint64_t open_files;     /* Files that equal their copies, but that a program has open for writing. */
+    uint64_t surveyed_us;    /* The wall clock at the end of the survey. */
     bool is_on_rgkvfs;       /* The source may have lifetimes, which no list of attributes shows. */
     struct buf private_dirs; /* The paths of the private directories below the source, each with its NUL. */
 };

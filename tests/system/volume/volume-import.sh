@@ -126,12 +126,20 @@ start silent no
 printf 12345678 | dd of=small/table bs=1 seek=$((600 * 1024 - 8)) conv=notrunc status=none
 echo new | dd of=small/sparse bs=1G seek=500 conv=notrunc status=none
 fallocate --punch-hole -o 4M -l 1M small/punched
-touch -d 2001-02-03 small/*
+touch -d 2001-02-03 small/{table,sparse,punched}
 check "a change that leaves size and time alone fails it, too" ends silent 1 "small/table2\? differs from its copy"
 check "also in a hole" grep -q "small/sparse differs from its copy" "$work/silent.said"
 check "and also a new hole" grep -q "small/punched differs from its copy" "$work/silent.said"
 check "no other file is named" grep -q "in 3 places" "$work/silent.said"
 rm small/{table,table2,sparse,punched}
+start undone no
+chmod +t small/f && chmod -t small/f
+check "a change that was undone fails it" ends undone 1 "small/f was changed during the import"
+exec {writer}>>small/f
+"$rgkvfs" volume import small written "$m" 2>"$work/written.said" {writer}>&-
+check_same "a file that is open for writing gets a warning" \
+    "$? $(grep -c "small/f is open for writing" "$work/written.said")" "0 1"
+exec {writer}>&-
 start stopped no
 kill -TERM "$importer"
 check "a signal ends it" ends stopped 1 interrupted
