@@ -37,18 +37,23 @@ static size_t length_without_suffix(const char *name)
     return dot && (!strcmp(dot, ".service") || !strcmp(dot, ".conf")) ? (size_t)(dot - name) : strlen(name);
 }
 
-/* True if `name` differs from `instance` only by these mistakes: a byte is not escaped, or the shell has removed its
- * backslash; a dash stands for the path's leading or trailing slash; the name has the suffix of a unit or a drop-in. */
+static int folded(int byte) { return byte == '_' ? '-' : tolower(byte); }
+
+/* True if `name` is `instance` with some of these slips:
+ * - A byte is not escaped, or its backslash is missing or doubled.
+ * - A letter has the other case, or an underscore stands for a dash.
+ * - A dash stands for the first or a last slash of the path.
+ * - The name has the suffix of a unit or a drop-in. */
 static bool is_misspelt(const char *name, const char *instance)
 {
     const char *end = name + length_without_suffix(name);
     name += *name == '-';
     while (*instance && *name) {
         int escaped = *instance == '\\' ? hex_at(instance + 1) : 0;
-        const char *hex = name + (*name == '\\');
+        const char *hex = name + strspn(name, "\\");
         if (escaped && hex_at(hex) == escaped)
             name = hex + 3;
-        else if ((uint8_t)*name++ != (escaped ? escaped : (uint8_t)*instance))
+        else if (folded((uint8_t)*name++) != folded(escaped ? escaped : (uint8_t)*instance))
             return false;
         instance += escaped ? 4 : 1;
     }

@@ -1,8 +1,12 @@
 #include "fuse/host/option_slips.h"
 
+#include <ctype.h>
+#include <stdio.h>
+
 #include "base/quote.h"
 
-#define BLANKS " \t\n"
+#define SEPARATORS " \t\n;" /* People write these instead of a comma. */
+#define STRAYS " \t\r\n\"'"
 
 /* mount(8) knows these as options, but they more likely belong to a name, as in "app users". */
 static bool is_plain_word(const char *word)
@@ -14,38 +18,73 @@ static bool is_plain_word(const char *word)
     return false;
 }
 
-/* Returns the last word of the value if that word is an option, or NULL. */
+/* Also true for a flag like -f, and for a dash in place of an underscore. */
+static bool looks_like_option(const char *word)
+{
+    char spelt[OPTION_BYTES_MAX];
+    (void)snprintf(spelt, sizeof spelt, "%s", word);
+    for (char *dash = strchr(spelt, '-'); dash; dash = strchr(dash, '-'))
+        *dash = '_';
+    if (!*word || is_plain_word(word))
+        return false;
+    return (word[0] == '-' && isalpha((uint8_t)word[1])) || options_is_valid(word) || options_is_valid(spelt);
+}
+
+/* Returns the last word of the value if that word looks like an option, or NULL. */
 static const char *hidden_option(const char *value)
 {
     const char *word = value + strlen(value);
-    while (word > value && !strchr(BLANKS, word[-1]))
+    while (word > value && !strchr(SEPARATORS, word[-1]))
         word--;
-    return word > value && *word && !is_plain_word(word) && options_is_valid(word) ? word : NULL;
+    return word > value && looks_like_option(word) ? word : NULL;
 }
 
-bool option_slip_hides_option(const char *value) { return hidden_option(value); }
+static bool has_stray_edge(const char *value)
+{
+    return *value && (strchr(STRAYS, value[0]) || strchr(STRAYS, value[strlen(value) - 1]));
+}
 
-static void print_hidden(const char *option, const char *value, struct buf *out)
+bool option_slip_in(const char *value) { return hidden_option(value) || has_stray_edge(value); }
+
+static void print_slip(const char *option, const char *value, struct buf *out)
 {
     const char *hidden = hidden_option(value);
-    if (!hidden)
+    if (!option_slip_in(value))
         return;
-    buf_printf(out, "warning: only a comma separates options, so %s= has the value ", option);
+    buf_printf(out, "warning: %s%s= has the value ", hidden ? "only a comma separates options, so " : "", option);
     quote_name(out, bytes_str(value));
+    if (!hidden) {
+        buf_printf(out, ", which begins or ends with a space, a line end or a quote\n");
+        return;
+    }
     buf_printf(out, ". If ");
     quote_name(out, bytes_str(hidden));
     buf_printf(out, " is meant as an option, write only a comma before it\n");
 }
 
+static bool hides_directory(const char *value)
+{
+    const char *hidden = hidden_option(value);
+    return hidden &&
+           (text_starts(hidden, "volume=") || text_starts(hidden, "prefix=") || text_starts(hidden, "snapshot="));
+}
+
+enum rgkv_err option_slips_check(const struct options *o, struct buf *why)
+{
+    if (o->remount || !(hides_directory(o->fsname) || hides_directory(o->snapdir)))
+        return RGKV_OK;
+    return FAILURE(why, RGKV_INVALID, "these options would mount all files, and not the directory that they name");
+}
+
 void option_slips_print(const struct options *o, struct buf *out)
 {
-    print_hidden("volume", o->volume, out);
-    print_hidden("snapshot", o->snapshot, out);
-    print_hidden("prefix", o->volume[0] ? "" : o->prefix, out);
-    print_hidden("data", o->data_dir, out);
-    print_hidden("key", o->key, out);
-    print_hidden("fsname", o->fsname, out);
-    print_hidden("snapdir", o->snapdir, out);
+    print_slip("volume", o->volume, out);
+    print_slip("snapshot", o->snapshot, out);
+    print_slip("prefix", o->volume[0] ? "" : o->prefix, out);
+    print_slip("data", o->data_dir, out);
+    print_slip("key", o->key, out);
+    print_slip("fsname", o->fsname, out);
+    print_slip("snapdir", o->snapdir, out);
     if (options_choice(o, "suid", "nosuid") > 0)
         buf_printf(out, "warning: suid has no effect: every rgkvfs mount is nosuid\n");
     if (options_choice(o, "dev", "nodev") > 0)

@@ -4,10 +4,12 @@
 
 #include "fuse/host/options.h"
 
-/* True if the value of an option ends with a blank and another option, like "db allow_other". The mount uses an
- * existing volume or data directory of such a name, but does not create one. */
-bool option_slip_hides_option(const char *value);
-/* Appends a line for each such value, and for `suid` and `dev`, which have no effect. */
+/* True if the value of an option ends with another option, like "db allow_other", or has a stray space or quote at an
+ * end. Such a value may name something that exists, but the mount creates nothing with that name. */
+bool option_slip_in(const char *value);
+/* Appends a warning line for each such value, and for `suid` and `dev`, which have no effect. */
 void option_slips_print(const struct options *o, struct buf *out);
+/* INVALID: a value has swallowed the option that chooses the directory to mount. */
+MUST_USE enum rgkv_err option_slips_check(const struct options *o, struct buf *why);
 
 #endif

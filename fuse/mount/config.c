@@ -66,5 +66,5 @@ enum rgkv_err config_parse_options(struct config *c, int argc, char **argv, stru
     if (!err)
         option_slips_print(ret_o, &c->notes);
     config_print_notes(c, "rgkvfs");
-    return err;
+    return err ? err : option_slips_check(ret_o, why);
 }

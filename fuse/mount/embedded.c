@@ -179,8 +179,8 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
     char dir[PATH_BYTES];
     struct embedded e = {0};
     data_dir(o, dir);
-    if (option_slip_hides_option(o->data_dir) && access(dir, F_OK))
-        return FAILURE(why, RGKV_NOT_FOUND, "%s does not exist, and is not made because its name ends like an option",
+    if (option_slip_in(o->data_dir) && access(dir, F_OK))
+        return FAILURE(why, RGKV_NOT_FOUND, "%s does not exist, and is not made because its name looks like a slip",
                        dir);
     if (make_dirs(dir))
         return FAILURE(why, RGKV_IO, "%s cannot be made: %s", dir, strerror(errno));

@@ -131,7 +131,7 @@ void volume_driver_start(struct mount *m, bool evict)
                                      .wait_us = m->options->wait_us,
                                      .evict = evict,
                                      .must_exist = options_choice(m->options, "nocreate", NULL) > 0 ||
-                                                   option_slip_hides_option(m->options->volume),
+                                                   option_slip_in(m->options->volume),
                                      .cache_bytes = m->options->cache_bytes};
     keep_heap();
     struct volume_mount *vm = m->volume = mem_alloc(sizeof *vm);

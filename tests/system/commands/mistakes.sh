@@ -80,11 +80,16 @@ settled a
 
 # Only a comma separates options. The mount warns, and creates nothing under such a name.
 mounted_says() { mounts 0 "$1" "$2" && "$rgkvfs" umount "$work/m"; }
-for slip in allow_other "timeout=5" "-o hard" nofail; do
+for slip in allow_other "timeout=5" "-o hard" nofail allow-other -f; do
     check "a space before $slip" mounts 32 "write only a comma" "volume=db $slip"
     check "makes no volume" test ! -e "$work/a/db $slip"
 done
-check "nor a private store" says 32 "write only a comma" "$rgkvfs" "$work/m" -o "data=$work/store hard"
+check "a semicolon is no comma" mounts 32 "write only a comma" "volume=db;hard"
+for name in "db " " db" '"db"' $'db\r'; do
+    check "a stray character is named" mounts 32 "begins or ends with a space" "volume=$name"
+done
+check "a swallowed volume= is refused" mounts 1 "would mount all files" "fsname=kv volume=db"
+check "a slip makes no private store" says 32 "write only a comma" "$rgkvfs" "$work/m" -o "data=$work/store hard"
 check "whose directory stays away" test ! -e "$work/store hard"
 check "a swallowed ro is named" mounted_says "If ro is meant as an option" "fsname=kv ro"
 mkdir "$work/a/old hard"

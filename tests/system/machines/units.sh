@@ -45,7 +45,7 @@ is_refused() {
 mounts_as() {
     on 2 systemctl start "$mount" && on 2 test -e "/srv/my-db/$1" && on 2 systemctl stop "$mount"
 }
-for name in '-srv-my\x2ddb' 'srv-my\x2ddb.service'; do
+for name in '-srv-my\x2ddb' 'srv-my\x2ddb.service' 'Srv_my\\x2ddb'; do
     step "the file rgkvfs@$name is refused" is_refused "$name"
     rm "$root/etc/default/rgkvfs@$name"
 done
