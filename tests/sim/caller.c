@@ -1,4 +1,5 @@
 /* One client engine with a few logical clients, whose work is work.c's; one of the callers is the administrator. */
+#include "client/engine.h"
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/files.h"
@@ -25,12 +26,16 @@ static struct client *engine_new(struct sim *s)
     return client_new(&o);
 }
 
+/* A real process gets no reply that was meant for its predecessor, because it has other connections. The simulated
+ * network has no connections, so the new engine must not use the same request ids. */
 void caller_renew(struct sim *s, struct sim_caller *c)
 {
+    const uint64_t next_id = c->client->next_id;
     client_free(c->client);
     memset(c->links, 0, sizeof(c->links));
     memset(c->wanted, 0, sizeof(c->wanted));
     c->client = engine_new(s);
+    c->client->next_id += next_id;
 }
 
 void caller_restart(struct sim *s, struct sim_caller *c)

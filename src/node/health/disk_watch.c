@@ -73,6 +73,14 @@ static void note_write(struct node *n, uint64_t took_us)
     w->written_us = n->now_us;
 }
 
+/* No job outlives its replica's files. */
+static void forget_jobs(struct disk_watch *w, uint32_t replica)
+{
+    for (unsigned i = w->n_jobs; i-- > 0;)
+        if (w->jobs[i].replica == replica)
+            w->jobs[i] = w->jobs[--w->n_jobs];
+}
+
 void disk_watch_ended(struct node *n, const struct node_input *i)
 {
     struct disk_watch *w = &n->disk_watch;
@@ -86,6 +94,8 @@ void disk_watch_ended(struct node *n, const struct node_input *i)
     if (i->kind == NODE_COMMITTED && !i->err && !j->waits_for_space)
         note_write(n, n->now_us - j->begun_us);
     *j = w->jobs[--w->n_jobs];
+    if (i->kind == NODE_REPLICA_DELETED && !i->err)
+        forget_jobs(w, i->replica);
 }
 
 /* The time in which the process stood still is not the disk's fault. */
