@@ -100,9 +100,14 @@ there=$(wc -l <"$work/e/log2")
 check "acknowledged $acknowledged, there $there" test "$there" -ge "$acknowledged" -a "$there" -le $((acknowledged + 1))
 check "each once, in order" lines_are "$work/e/log2" "$there"
 
-# kill -9 of the node below a mount: calls end with an errno, they do not hang; then the mount can be ended.
+# The mount starts a killed node again. After SIGTERM it does not: calls end with an errno, and the mount can be ended.
 kill -KILL "$node"
-timeout 45 cat "$work/e/log" >/dev/null 2>"$work/cat.stderr"
+check "the killed node has ended" wait_until 10 process_gone "$node"
+check "files can be read after it" lines_are "$work/e/log" 100
+check "because another node runs" wait_until 10 here e "$work/data"
+kill -TERM "$node"
+check "the stopped node has ended" wait_until 10 process_gone "$node"
+timeout 45 cat "$work/e/blob" >/dev/null 2>"$work/cat.stderr"
 status=$?
 check_same "without its node nothing is read, and cat ends by itself ($(cat "$work/cat.stderr"))" "$status" 1
 umount -l "$work/e" 2>/dev/null
