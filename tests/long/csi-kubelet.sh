@@ -91,7 +91,8 @@ csi_bind old old ReadWriteOnce,ReadOnlyMany
 for name in front back old; do
     step "$name: a writer starts" starts "$name-first" $name 1
     step "and writes" inside 1 "$name-first" 'echo first >>/data/log; sync /data/log /data'
-    step "a reader starts on the other node" starts "$name-far" $name 2 "readOnly: true" "securityContext: {fsGroup: 2000}"
+    step "a reader starts on the other node" starts "$name-far" $name 2 "readOnly: true" \
+        "securityContext: {fsGroup: 2000}"
     step "and reads" inside 2 "$name-far" 'grep -qx first /data/log'
     step "another one starts beside the writer" starts "$name-near" "$name, readOnly: true" 1
 done
