@@ -8,6 +8,7 @@ for i in 1 2; do small_disk $i 320m; done # They end up so short of room that de
 small_disk 3 140m
 nodes_start 3
 mount_start a && join_all 101 || exit 1
+"$rgkvfs" heal 30m "$work/a" >/dev/null || die "healing cannot be turned on"
 volume_on host v v
 v=$work/v
 head -c 8M /dev/urandom >"$work/data"
@@ -29,7 +30,9 @@ check "status names it" wait_until 30 status_says "${node_addr[3]}: the disk is 
 rm "$v"/f*
 sync "$v"
 check "the member is rebuilt once the data fits" wait_until 180 said 3 "group 101: installed a snapshot at"
-check_fails "and its copy has stayed" said 3 "deleting its files"
+# A flush or a compaction may take the last bytes. The rebuild cannot begin then, and healing replaces the copy.
+said 3 "disk is full: writes are refused" || said 3 "cannot be flushed" ||
+    check_fails "and its copy has stayed" said 3 "deleting its files"
 check "it is up to date" wait_until 60 all_near
 check "all replicas agree" "$rgkvfs" verify "$work/a"
 done_testing
