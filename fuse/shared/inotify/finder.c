@@ -107,9 +107,7 @@ void finder_note_outsider(struct finder *f)
  * 0: it has made no request. Two ticks look for the watch of each request, and this scan may be the second one. */
 static int64_t gap_start_ns(const struct finder *f, long process)
 {
-    uint64_t at_ms = visits_first_request_ms(&f->visits, f->kind == SCAN_TICK ? 2 : 1, process, task_process);
-    uv_update_time(f->m->loop);
-    return at_ms ? mount_wall_ns() - (int64_t)(uv_now(f->m->loop) - at_ms) * 1000000 : 0;
+    return visits_first_request_ns(&f->visits, f->kind == SCAN_TICK ? 2 : 1, process, task_process);
 }
 
 /* The marks are those of one process. */
@@ -220,7 +218,7 @@ static void begin_scan(uv_timer_t *timer)
 
 void finder_note_caller(struct finder *f, struct caller *c)
 {
-    if (!visits_note(&f->visits, c, uv_now(f->m->loop)))
+    if (!visits_note(&f->visits, c, uv_now(f->m->loop), mount_wall_ns()))
         return;
     f->used_us = mount_now_us(f->m);
     sweep(f);

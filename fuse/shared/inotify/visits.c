@@ -11,7 +11,7 @@ static void move_all(struct tid_set *from, struct tid_set *to)
     from->overflowed = false;
 }
 
-bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms)
+bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms, int64_t wall_ns)
 {
     bool fresh = !c->probes.since_ms || now_ms - c->probes.since_ms >= SECOND_MS;
     if (!fresh && c->probes.tick == all->tick)
@@ -22,7 +22,7 @@ bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms)
         tid_set_add(&all->soon, c->tid);
     }
     c->probes.tick = all->tick;
-    all->ring[all->next_visit] = (struct visit){c->tid, all->tick, now_ms};
+    all->ring[all->next_visit] = (struct visit){c->tid, all->tick, wall_ns};
     all->next_visit = (all->next_visit + 1) % VISITS_KEPT;
     tid_set_add(&all->recent, c->tid);
     return true;
@@ -54,12 +54,12 @@ void visits_saw_watch(struct visits *all, struct caller *c)
     tid_set_add(&all->soon, c->tid);
 }
 
-uint64_t visits_first_request_ms(const struct visits *all, unsigned ticks, long process, long (*process_of)(int tid))
+int64_t visits_first_request_ns(const struct visits *all, unsigned ticks, long process, long (*process_of)(int tid))
 {
     for (unsigned i = 0; i < VISITS_KEPT; i++) {
         const struct visit *v = &all->ring[(all->next_visit + i) % VISITS_KEPT];
         if (v->tid && v->tick + ticks >= all->tick && process_of(v->tid) == process)
-            return v->at_ms;
+            return v->wall_ns;
     }
     return 0;
 }

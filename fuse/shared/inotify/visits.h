@@ -20,7 +20,8 @@
 /* The first request of a thread after a tick. */
 struct visit {
     int tid;
-    uint64_t tick, at_ms;
+    uint64_t tick;
+    int64_t wall_ns;
 };
 
 struct visits {
@@ -31,14 +32,15 @@ struct visits {
     uint64_t budget_from_ms; /* The shared budget is what has accrued since. */
 };
 
-/* Records a request. True: a set has a new member. */
-bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms);
+/* Records a request. `now_ms` is monotonic, and `wall_ns` is the clock of the files' times. True: a set has a new
+ * member. */
+bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms, int64_t wall_ns);
 /* After visits_note. True: the thread may be probed, and the probe is counted. */
 bool visits_take_probe(struct visits *all, struct caller *c, uint64_t now_ms);
 void visits_saw_watch(struct visits *all, struct caller *c);
-/* The time of the first request that a process has made since the tick that was `ticks` before the last one; 0: it has
- * made none. */
-uint64_t visits_first_request_ms(const struct visits *all, unsigned ticks, long process, long (*process_of)(int tid));
+/* The `wall_ns` of the first request that a process has made since the tick that was `ticks` before the last one; 0: it
+ * has made none. */
+int64_t visits_first_request_ns(const struct visits *all, unsigned ticks, long process, long (*process_of)(int tid));
 /* These add the threads that are due for a scan to `due`. */
 void visits_take_soon(struct visits *all, struct tid_set *due);
 void visits_tick(struct visits *all, struct tid_set *due);

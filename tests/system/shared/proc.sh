@@ -226,7 +226,6 @@ def a_change_just_after_a_new_watch_gives_an_event(a, b):
     for name in CHANGES: os.mkdir(f"{a}/{name}"), put(f"{a}/{name}/old")
     for name, change in CHANGES.items():
         def watcher():
-            time.sleep(0.01)
             be_busy(b)
             w = Watcher().watch(f"{b}/{name}")
             change(f"{a}/{name}")
@@ -238,7 +237,6 @@ def a_change_just_after_a_new_watch_gives_an_event(a, b):
 def a_directory_that_has_not_changed_gives_none(a, b):
     os.makedirs(f"{a}/d/below"), put(f"{a}/d/old"), os.mkdir(f"{a}/changed")
     def watcher():
-        time.sleep(0.01)  # The mount compares times in milliseconds.
         be_busy(b)
         w = Watcher().watch(f"{b}/d").watch(f"{b}/changed", "changed:")
         put(f"{a}/d/below/f"), put(f"{a}/changed/f")
@@ -250,7 +248,6 @@ def a_directory_that_has_not_changed_gives_none(a, b):
 
 @case
 def the_same_holds_for_a_name_that_leaves_the_clusters_root(a, b):
-    time.sleep(0.01)
     w = Watcher().watch(top_b)
     os.rmdir(a)
     assert w.take(PATIENCE_S)

@@ -273,7 +273,7 @@ static void a_mark_names_its_node_on_this_device_only(void **state)
 static unsigned probes(struct visits *c, int tid, uint64_t now_ms)
 {
     unsigned count = 0;
-    visits_note(c, caller_of(tid, 1), now_ms);
+    visits_note(c, caller_of(tid, 1), now_ms, 1);
     while (visits_take_probe(c, caller_of(tid, 1), now_ms))
         count++;
     return count;
@@ -296,8 +296,8 @@ static void a_caller_is_scanned_three_times_and_then_no_tick_is_needed(void **st
 {
     static struct visits c;
     static struct tid_set due[4];
-    assert_true(visits_note(&c, caller_of(7, 1), 1000));
-    assert_false(visits_note(&c, caller_of(7, 1), 1001));
+    assert_true(visits_note(&c, caller_of(7, 1), 1000, 1));
+    assert_false(visits_note(&c, caller_of(7, 1), 1001, 1));
     visits_take_soon(&c, &due[0]);
     for (unsigned i = 1; i < ARRAY_LEN(due); i++) {
         assert_int_equal(visits_need_tick(&c), i < 3);
@@ -313,15 +313,15 @@ static void a_gap_begins_at_the_first_request_of_any_thread_since_the_last_ticks
 {
     static struct visits c;
     static struct tid_set due;
-    visits_note(&c, caller_of(20, 1), 900);
-    visits_note(&c, caller_of(11, 1), 1000);
+    visits_note(&c, caller_of(20, 1), 900, 900000007);
+    visits_note(&c, caller_of(11, 1), 1000, 1000999999);
     visits_tick(&c, &due);
-    visits_note(&c, caller_of(12, 1), 2000);
-    assert_int_equal(visits_first_request_ms(&c, 1, 1, tens), 1000);
+    visits_note(&c, caller_of(12, 1), 2000, 2000000001);
+    assert_int_equal(visits_first_request_ns(&c, 1, 1, tens), 1000999999);
     visits_tick(&c, &due);
-    assert_int_equal(visits_first_request_ms(&c, 2, 1, tens), 1000);
-    assert_int_equal(visits_first_request_ms(&c, 1, 1, tens), 2000);
-    assert_int_equal(visits_first_request_ms(&c, 1, 2, tens), 0);
+    assert_int_equal(visits_first_request_ns(&c, 2, 1, tens), 1000999999);
+    assert_int_equal(visits_first_request_ns(&c, 1, 1, tens), 2000000001);
+    assert_int_equal(visits_first_request_ns(&c, 1, 2, tens), 0);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
