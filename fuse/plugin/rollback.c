@@ -133,7 +133,7 @@ static enum rgkv_err find_source(struct cluster *c, struct rollback *r, const ch
 {
     const struct marked_snapshot *known = !strcmp(snapshot, r->mark.undo.name) ? &r->mark.undo : &r->mark.source;
     enum rgkv_err err = known->id && !strcmp(snapshot, known->name)
-                            ? snapshots_find_id(c, r->name, known->id, &r->source, why)
+                            ? snapshots_find_marked(c, r->name, known->id, &r->source, why)
                             : snapshots_find(c, r->name, snapshot, &r->source, why);
     if (err && err != RGKV_UNREACHABLE && r->mark.undo.id && known != &r->mark.undo)
         name_the_undo(r, why);
@@ -268,7 +268,7 @@ static void explain_failure(const struct rollback *r, enum rgkv_err err, struct 
     } else if (!seen && d.mark.source.id != r->source.id) {
         buf_printf(why, "\nanother command has taken the volume over: ");
         rollback_mark_explain(why, bytes_str(r->name), &d.mark, d.owner.token != 0);
-    } else if (err == RGKV_STALE) {
+    } else if (err == RGKV_STALE || (err == RGKV_DAMAGED && r->source.id != r->mark.undo.id)) {
         name_the_undo(r, why);
     } else {
         buf_printf(why, "\n%sthe volume does not start: ", seen ? "unless another command has taken over, " : "");

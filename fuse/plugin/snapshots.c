@@ -327,13 +327,16 @@ enum rgkv_err snapshots_find_to_read(struct cluster *c, const char *word, struct
     return err;
 }
 
-enum rgkv_err snapshots_find_id(struct cluster *c, const char *volume, uint64_t id, struct volume_snapshot *ret_s,
-                                struct buf *why)
+/* The snapshot was complete when the mark was set. A shard that has kept the mark through a recovery has kept all that
+ * came before the mark, so the snapshot is whole there, even if it is called incomplete. */
+enum rgkv_err snapshots_find_marked(struct cluster *c, const char *volume, uint64_t id, struct volume_snapshot *ret_s,
+                                    struct buf *why)
 {
     struct search s;
     struct fs_snapshot_entry e;
     struct fs_snapshot f = {0};
     enum rgkv_err err = search_begin(&s, c, volume, why);
+    s.takes_incomplete = true;
     FOR_EACH_SNAPSHOT(e, &s)
         if (e.snapshot.id == id && (!e.snapshot.scope.ino || is_own(&s, &e.snapshot)))
             f = e.snapshot;

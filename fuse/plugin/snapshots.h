@@ -45,9 +45,9 @@ MUST_USE enum rgkv_err snapshots_find(struct cluster *c, const char *volume, con
 /* The same for the word VOLUME@NAME, but an incomplete snapshot that has the directory is found, too. */
 MUST_USE enum rgkv_err snapshots_find_to_read(struct cluster *c, const char *word, struct volume_snapshot *ret_s,
                                               struct buf *why);
-/* Does snapshots_find() for an id, such as one in a rollback's mark. */
-MUST_USE enum rgkv_err snapshots_find_id(struct cluster *c, const char *volume, uint64_t id,
-                                         struct volume_snapshot *ret_s, struct buf *why);
+/* Does snapshots_find() for an id in the mark of the volume's rollback. An incomplete snapshot is found, too. */
+MUST_USE enum rgkv_err snapshots_find_marked(struct cluster *c, const char *volume, uint64_t id,
+                                             struct volume_snapshot *ret_s, struct buf *why);
 /* Drops one of the directory's own snapshots. NOT_FOUND. NOT_PERMITTED: it is the cluster's. BUSY: an unfinished
  * rollback needs it. */
 MUST_USE enum rgkv_err snapshots_drop(struct cluster *c, const char *volume, const char *name, struct buf *why);

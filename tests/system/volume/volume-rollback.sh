@@ -356,5 +356,25 @@ if [ -n "${RGKVFS_FULL:-}" ] && part "a lost group"; then
     check "an incomplete snapshot is no source of a rollback" refused incomplete rollback lost@all
     check "nor of a clone" refused incomplete clone lost@all found
 fi
+
+# This part leaves one node, so it is the last one.
+if part "a lost majority"; then
+    node_kill 3 # So node 1 stores every change.
+    prepare saved 90
+    volume snapshot saved@other || die "no snapshot"
+    cp -a "$m/saved" "$m/undone" && volume snapshot undone@new && rm -r "${m:?}"/undone/* || die "no second volume"
+    interrupt undone@new
+    undo=undone@$(snapshots_of undone | grep -o 'undo-.*')
+    interrupt saved@old
+    for i in 1 2; do node_kill $i; done
+    "$rgkvd" --data "$work/node1" --lost "${node_addr[2]},${node_addr[3]}" --yes >/dev/null || die "--lost fails"
+    node_again 1
+    check "after --lost, another snapshot is incomplete" wait_until 60 refused incomplete rollback saved@other
+    check "but an unfinished rollback goes on" volume rollback saved@old
+    check "and restores its snapshot" equals saved old
+    check "or is undone" volume rollback "$undo"
+    check_same "which restores the state before it" "$(ls "$m/undone")" ""
+    check "a finished rollback's snapshot is incomplete like any other" refused incomplete rollback saved@old
+fi
 echo "$SECONDS s"
 done_testing
