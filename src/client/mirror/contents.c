@@ -140,7 +140,22 @@ void contents_shrink(struct task *t) { ask_bases(t, t->source.size >= LARGE_FILE
 
 /* ---- copying ---- */
 
-static step next_piece;
+static step next_piece, copy;
+
+/* Damaged bytes in the target are a reason to roll back, so they must not stop the rollback. Emptying the target spares
+ * the comparison. A read of the source may also have failed only because it passed the target's rows, which lie between
+ * the source's chunks. So the second attempt reads one chunk at a time. Returns true if the last read has failed. */
+static bool handle_failed_read(struct task *t)
+{
+    if (t->reply.err == RGKV_DAMAGED && !t->contents.met_damage) {
+        t->contents.met_damage = true;
+        resize(t, 0, copy);
+        return true;
+    }
+    if (t->reply.err)
+        task_fail(t, t->reply.err);
+    return t->reply.err;
+}
 
 static void finish(struct task *t)
 {
@@ -196,27 +211,39 @@ static void take_reply(struct task *t, struct buf *to)
 
 static void compare_piece(struct task *t)
 {
+    if (handle_failed_read(t))
+        return;
     take_reply(t, &t->contents.old);
     write_next_run(t);
 }
 
 static uint64_t piece_bytes(const struct contents *c)
 {
-    return MIN(MIN(c->source.to, c->target_to) - c->at, VOLUME_IO_BYTES_MAX);
+    uint64_t max_bytes = c->met_damage ? VALUE_CHUNK_BYTES - c->at % VALUE_CHUNK_BYTES : VOLUME_IO_BYTES_MAX;
+    return MIN(MIN(c->source.to, c->target_to) - c->at, max_bytes);
 }
 
 static void got_piece(struct task *t)
 {
     struct contents *c = &t->contents;
+    if (handle_failed_read(t))
+        return;
     take_reply(t, &c->piece);
     buf_clear(&c->old);
     c->piece_done = 0;
     if (c->piece.len != piece_bytes(c))
         task_fail(t, RGKV_PROTOCOL);
     else if (c->compares)
-        task_must(t, (struct volume_call){.op = VOLUME_READ, .offset = c->at, .length = c->piece.len}, compare_piece);
+        task_try(t, (struct volume_call){.op = VOLUME_READ, .offset = c->at, .length = c->piece.len}, compare_piece);
     else
         write_next_run(t);
+}
+
+static void ask_piece(struct task *t)
+{
+    const struct kv_request q = {.op = KV_GET, .offset = t->contents.at, .length = piece_bytes(&t->contents)};
+    task_read_source(t, q, got_piece);
+    t->may_fail = true;
 }
 
 static void found_target_data(struct task *t)
@@ -260,11 +287,12 @@ static void next_piece(struct task *t)
     else if (c->at >= c->target_to)
         seek(t, VOLUME_SEEK_HOLE, found_target_hole);
     else
-        task_read_source(t, (struct kv_request){.op = KV_GET, .offset = c->at, .length = piece_bytes(c)}, got_piece);
+        ask_piece(t);
 }
 
 static void copy(struct task *t)
 {
+    t->contents.at = 0;
     t->contents.old_size = task_stat(t).size;
     t->contents.source.to = t->source.hole_bytes ? 0 : t->source.size;
     next_piece(t);

@@ -37,6 +37,7 @@ struct contents {
     uint64_t target_to;    /* From `at` up to here the target has data if `compares` is set, and otherwise none. */
     bool compares;
     bool reserves;         /* The target has a reserved range beyond its end. */
+    bool met_damage;       /* A read has met damaged data, so the copy has begun again with an empty target. */
     bool punches_all;      /* Also where the target seems to have a hole. */
     uint64_t old_size;     /* Of the target. */
     struct buf piece, old; /* The bytes of the source and of the target from `at` on. */
