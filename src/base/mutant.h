@@ -173,6 +173,7 @@
     X(chunkall,              "overwritten chunks are deleted although a snapshot needs them")                    \
     X(sharedearly,           "shared rows go when the last sharer to be collected needs no hold")                \
     X(restoreany,            "a file is cloned from a snapshot although its rows changed since")                 \
+    X(restores_pile_up,      "V16: each restore of a removed file leaves one more copy of its rows")             \
     X(txn_noyes,             "P51: a coordinator commits after the first yes")                                   \
     X(txn_finish_early,      "P52: participants finish before the coordinator's recalls have ended")             \
     X(txn_nodrain,           "P53: transactions go on committing while a snapshot waits for them")               \

@@ -7,7 +7,8 @@
  * Later writes to either file go into its own generation, over g (value.c). The rows of g that those hide stay for as
  * long as the file has g. So a file that shares rows and has been changed is not cloned: its own rows would become one
  * more shared generation, and each removed copy would leave one behind. The client copies the bytes instead.
- * Before FORMAT_PAGES a file could get up to SHARED_MAX generations that way. Restores still add them (restore.c).
+ * A file could get up to SHARED_MAX generations by clones before FORMAT_PAGES, and by restores before FORMAT_RESTORES
+ * (restore.c). A pin may still add one to a removed file (pin_commands.c).
  *
  * Since FORMAT_RESTORES the meta row of a file that shares rows stores the size of each generation. A snapshot that
  * holds a generation is charged with that size. An estimate from `high` would be far too large for a few pages that

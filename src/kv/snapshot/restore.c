@@ -2,7 +2,8 @@
  *
  * A clone may share only a generation that no longer changes, and reads all its rows. So the generation must still be
  * as the snapshot has it: it has the same `base` and size. The count row of a shared generation records these. If the
- * generation is still a live file's own, that file is cloned. In all other cases the client copies the bytes. */
+ * generation is still a live file's own, that file is cloned. In all other cases the client copies the bytes.
+ * The client also copies a file that shares rows and has been changed, as it does for a live source (clone.c). */
 #include "base/mutant.h"
 #include "kv/snapshot/read.h"
 
@@ -34,10 +35,18 @@ static bool source_find(struct op *o, struct found *ret_f)
            a->type == KV_FILE && a->ino == q->clone.ino && a->version == q->clone.version;
 }
 
+/* True if a clone may get the source's own rows as one more shared generation. */
+static bool may_share_own_rows(const struct kv *k, const struct meta *source)
+{
+    if (k->format < FORMAT_RESTORES || MUTANT(restores_pile_up))
+        return source->n_shared < SHARED_MAX;
+    return clone_may_freeze(k, source);
+}
+
 enum rgkv_err restore_find(struct op *o, const struct meta *m, struct meta *ret_source)
 {
     struct found f;
-    if (!source_find(o, &f) || (f.meta.high && f.meta.n_shared == SHARED_MAX))
+    if (!source_find(o, &f) || (f.meta.high && !may_share_own_rows(o->k, &f.meta)))
         return RGKV_STALE;
     if (f.meta.high) {
         struct sharers s = sharers_read(o->k, o->q->shard, f.meta.generation);

@@ -331,3 +331,29 @@ bool copies_only_live_rows(struct sim *s, struct buf *why)
                 return false;
     return true;
 }
+
+static unsigned most_shared_generations(struct kv *k, uint32_t shard)
+{
+    static struct meta m;
+    struct rowkey from = row_metas(shard), to = rowkey_end(from);
+    struct scan scan;
+    unsigned most = 0;
+    for (scan_open(&scan, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to)); scan_next(&scan);)
+        if (meta_decode(scan.value, &m))
+            most = MAX(most, m.n_shared);
+    scan_close(&scan);
+    return most;
+}
+
+unsigned copies_most_shared_generations(struct sim *s)
+{
+    struct node_replica_info r;
+    unsigned most = 0;
+    for (unsigned i = 0; i < s->n_machines; i++)
+        for (unsigned k = 0; s->machines[i].node && node_replica_info(s->machines[i].node, k, &r); k++)
+            for (uint32_t shard = 0; r.kv && shard < s->nshards; shard++) {
+                unsigned n = most_shared_generations(r.kv, shard);
+                most = MAX(most, n);
+            }
+    return most;
+}

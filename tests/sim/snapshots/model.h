@@ -113,6 +113,7 @@ const struct shard_copy *copies_find(const struct sim *s, uint64_t id, uint32_t 
 void copies_compare_texts(struct sim *s, const char *what, struct bytes seen, struct bytes wanted);
 void copies_compare(struct sim *s, uint64_t id, uint32_t shard); /* A replica must have that snapshot. */
 bool copies_only_live_rows(struct sim *s, struct buf *why);      /* In all served shards. */
+unsigned copies_most_shared_generations(struct sim *s);          /* Of any file in any replica. */
 /* Reads a whole file in a snapshot, or with id 0 the live one, from its leader. The data is in `room`. */
 struct kv_reply copies_read(struct sim *s, uint64_t id, const char *path, struct buf *room);
 void copies_release(struct sim_snapshots *z);

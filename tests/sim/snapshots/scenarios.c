@@ -294,8 +294,8 @@ static void fill(struct sim *s, enum kv_op op, const char *path, char letter)
     check(s, !change(s, path, q), "a file is written");
 }
 
-/* A clone from a snapshot may be refused, but never has other content. */
-static void check_restore(struct sim *s, uint64_t id, const char *path)
+/* A clone from a snapshot may be refused, but never has other content. Returns false if it is refused. */
+static bool check_restore(struct sim *s, uint64_t id, const char *path)
 {
     struct buf wanted = {0}, seen = {0};
     struct kv_reply source = copies_read(s, id, path, &wanted);
@@ -306,6 +306,7 @@ static void check_restore(struct sim *s, uint64_t id, const char *path)
           "a restored file has the snapshot's content");
     buf_release(&wanted);
     buf_release(&seen);
+    return !err;
 }
 
 /* Ordinary runs end before the garbage collector gets to their old data. */
@@ -333,6 +334,28 @@ static void old_data(struct sim *s)
     snapshots_inspect_all(s);
     drop(s, 0);
     pass(s, 2000);
+    snapshots_end(s);
+}
+
+/* Each shared generation of the file is a whole copy, because each round overwrites the file. */
+static void repeated_restores(struct sim *s)
+{
+    struct sim_snapshots *z = begin(s);
+    unsigned shared = 0;
+    check(s, !change(s, "d", (struct kv_request){.op = KV_MKDIR}), "a directory is made");
+    fill(s, KV_PUT, "d/restored", 'a');
+    for (unsigned round = 0; round < 4 && !s->failed; round++) {
+        take(s, 0);
+        check(s, !change(s, "d/restored", (struct kv_request){.op = KV_DELETE}), "the file is removed");
+        if (check_restore(s, z->listed[0].snapshot.id, "d/restored"))
+            shared++;
+        else
+            fill(s, KV_PUT, "d/restored", 'a');
+        fill(s, KV_PATCH, "d/restored", (char)('b' + round));
+        drop(s, 0);
+        check(s, copies_most_shared_generations(s) <= 1, "a restored file keeps at most one further copy");
+    }
+    check(s, shared == 2, "a file that shares no rows is restored without a copy");
     snapshots_end(s);
 }
 
@@ -485,5 +508,6 @@ const struct scenario scenarios_snapshots[] = {
     {"N13", "A snapshot outlives the collection of old data, and the drop of a newer one", 9, -1, old_data, true},
     {"N14", "A moving directory is left out and rolled back", 9, 4000, tenant_on_the_move, .extra_s = 200},
     {"N15", "A snapshot that is older than a file lacks it, and newer ones have it", 9, -1, older_than_the_files, true},
+    {"N16", "A file that is removed and restored again and again keeps one old copy", 9, -1, repeated_restores, true},
     {0},
 };

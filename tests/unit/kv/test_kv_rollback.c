@@ -93,15 +93,28 @@ static struct kv_attr attr_in(struct rig *r, uint64_t snapshot, const char *key)
     return r->reply.attr;
 }
 
-static int one_shard(void **state)
+static void make_files(struct rig *r)
 {
     const char *dirs[] = {"v", "v/d", "v/empty", "w"}, *files[] = {"v/f", "v/d/g", "w/f"};
-    struct rig *r = *state = rig_new(1);
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
         assert_int_equal(on(r, KV_MKDIR, dirs[i]), RGKV_OK);
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         assert_int_equal(put(r, files[i], "old"), RGKV_OK);
     assert_int_equal(append(r, "w/large", filled('a')), RGKV_OK);
+}
+
+static int one_shard(void **state)
+{
+    make_files(*state = rig_new(1));
+    return 0;
+}
+
+static int before_restores(void **state)
+{
+    struct rig *r = *state = rig_new_first(1);
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_RESTORES - 1}), RGKV_OK);
+    rig_serve_all(r);
+    make_files(r);
     return 0;
 }
 
@@ -565,17 +578,13 @@ static void a_removed_file_is_held_with_the_size_of_each_generation(void **state
 {
     struct rig *r = *state;
     struct owner o = take_any(r, "w");
-    for (uint8_t id = 1; id <= 3; id++) {
-        assert_int_equal(take(r, id), RGKV_OK);
-        write_page(&o, remove_and_restore(&o, id), LARGE - PAGE, id);
-    }
-    assert_int_equal(take(r, 4), RGKV_OK);
+    assert_int_equal(take(r, 1), RGKV_OK);
+    write_page(&o, remove_and_restore(&o, 1), LARGE - PAGE, 'b');
+    assert_int_equal(take(r, 2), RGKV_OK);
     assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
-    assert_holds_about(r, 4, LARGE + 3 * PAGE);
-    for (uint64_t id = 4; id > 1; id--) {
-        drop(r, id);
-        assert_holds_about(r, id - 1, LARGE + (id - 2) * PAGE);
-    }
+    assert_holds_about(r, 2, LARGE + PAGE);
+    drop(r, 2);
+    assert_holds_about(r, 1, LARGE);
     drop(r, 1);
     assert_no_data_stays(r);
 }
@@ -616,6 +625,80 @@ static void a_file_that_is_restored_or_pinned_is_no_longer_held(void **state)
     assert_no_data_stays(r);
 }
 
+/* ---- repeated restores ---- */
+
+enum loss { REMOVED, TRUNCATED, REPLACED, LOSSES };
+
+/* Takes a snapshot, loses the bytes of w/large, restores them, overwrites them, and drops the snapshot. Returns true if
+ * the restore has shared rows. */
+static bool restore_and_overwrite(struct rig *r, uint8_t id, enum loss how)
+{
+    struct kv_request q = ask(KV_PUT, "w/large");
+    assert_int_equal(take(r, id), RGKV_OK);
+    const struct kv_attr source = attr_in(r, id, "w/large");
+    q.flags = KV_CLONE;
+    q.fs_snapshot = id;
+    q.key2 = q.key;
+    q.clone = (struct kv_clone){source.ino, source.version};
+    if (how == REMOVED)
+        assert_int_equal(on(r, KV_DELETE, "w/large"), RGKV_OK);
+    else
+        assert_int_equal(how == TRUNCATED ? truncate_to(r, "w/large", 0) : put(r, "w/large", "other"), RGKV_OK);
+    enum rgkv_err err = rig_do(r, q);
+    if (err) { /* The client copies the bytes. */
+        assert_int_equal(err, RGKV_STALE);
+        assert_int_equal(put(r, "w/large", "") || append(r, "w/large", filled(0)), RGKV_OK);
+    }
+    assert_int_equal(patch(r, "w/large", 0, filled(id)), RGKV_OK);
+    drop(r, id);
+    collect_all(r);
+    assert_filled(r, "w/large", id);
+    return !err;
+}
+
+static void assert_copies(struct rig *r, uint64_t copies)
+{
+    assert_in_range(data_bytes(r), copies * LARGE, copies * (LARGE + LARGE / 100)); /* Each row has a head. */
+}
+
+static void repeated_restores_leave_one_further_copy(void **state)
+{
+    for (enum loss how = 0; how < LOSSES; how++) {
+        unsigned shared = 0;
+        one_shard(state);
+        for (uint8_t id = 1; id <= SHARED_MAX; id++) {
+            bool shares = restore_and_overwrite(*state, id, how);
+            assert_copies(*state, 1 + shares);
+            shared += shares;
+        }
+        assert_true(shared || how == TRUNCATED);
+        teardown(state);
+    }
+}
+
+static void a_restore_frees_the_copies_that_an_older_format_has_left(void **state)
+{
+    struct rig *r = *state;
+    for (uint8_t id = 1; id <= 3; id++)
+        assert_true(restore_and_overwrite(r, id, REMOVED));
+    assert_copies(r, 4);
+    rig_format(r);
+    assert_false(restore_and_overwrite(r, 4, REMOVED));
+    assert_copies(r, 1);
+}
+
+static void a_restored_file_that_has_not_changed_is_shared_again(void **state)
+{
+    struct rig *r = *state;
+    struct owner o = take_any(r, "w");
+    for (unsigned id = 1; id <= SHARED_MAX + 1; id++) {
+        assert_int_equal(take(r, id), RGKV_OK);
+        remove_and_restore(&o, id);
+    }
+    assert_filled(r, "w/large", 'a');
+    assert_copies(r, 1);
+}
+
 /* ---- open files ---- */
 
 static void assert_pages(struct rig *r, const char *pages)
@@ -632,7 +715,8 @@ static void assert_snapshot_pages(struct rig *r, uint64_t snapshot, const char *
     assert_pages(r, pages);
 }
 
-/* Each bit of `ways` is one thing that happens to the removed file. */
+/* Only an older format gives a file that many generations. Each bit of `ways` is one thing that happens to the removed
+ * file. */
 static void pin_with_all_generations(struct rig *r, unsigned ways)
 {
     enum { LAST = SHARED_MAX + 1, NEWER_IS_DROPPED = 1, PINNED_AGAIN = 2, SNAPSHOT_GOES_FIRST = 4 };
@@ -645,6 +729,7 @@ static void pin_with_all_generations(struct rig *r, unsigned ways)
         write_page(&o, ino, (id - 1ull) * PAGE, (uint8_t)('0' + id));
         drop(r, id);
     }
+    rig_format(r);
     assert_int_equal(take(r, LAST) || take(r, LAST + 1), RGKV_OK);
     assert_int_equal(SEND(&o, named(CHANGE_UNLINK, o.dir, "large", 0)), RGKV_OK);
     assert_int_equal(on(r, KV_VOLUME_RELEASE, "w"), RGKV_OK);
@@ -678,7 +763,7 @@ static void pin_with_all_generations(struct rig *r, unsigned ways)
 static void a_removed_file_with_all_its_generations_is_pinned(void **state)
 {
     for (unsigned ways = 0; ways < 8; ways++) {
-        one_shard(state);
+        before_restores(state);
         pin_with_all_generations(*state, ways);
         teardown(state);
     }
@@ -711,6 +796,10 @@ int main(void)
         ONE(a_removed_file_is_held_with_the_size_of_each_generation),
         ONE(the_reserved_holes_of_a_removed_file_are_not_held),
         ONE(a_file_that_is_restored_or_pinned_is_no_longer_held),
+        cmocka_unit_test(repeated_restores_leave_one_further_copy),
+        cmocka_unit_test_setup_teardown(a_restore_frees_the_copies_that_an_older_format_has_left, before_restores,
+                                        teardown),
+        ONE(a_restored_file_that_has_not_changed_is_shared_again),
         cmocka_unit_test(a_removed_file_with_all_its_generations_is_pinned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
