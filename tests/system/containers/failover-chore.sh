@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fail-over of pods with a real store, and a script in place of Kubernetes. tests/long/csi-failover.sh has the real
-# one, and test_failover the decisions.
+# one, and test_failover* the decisions.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
 limit 200
 machines_make 2
