@@ -6,16 +6,8 @@
 #     FAULTS="power port"     the fail-overs of the part moves: power, link, freeze, port or shutdown; eleven by default
 #     LIMIT_S=20              fails if a new pod has its volume later. It suits only a quiet machine.
 set -euo pipefail
-for program in kubelet grpcurl; do
-    [ -x "${RGKVFS_KUBERNETES:-}/$program" ] || { echo "SKIP: RGKVFS_KUBERNETES has no $program"; exit 77; }
-done
-. "$(dirname "$0")/../lib/engines-lib.sh"
-. "$(dirname "$0")/../lib/kubelet-lib.sh"
-engines_start
-step "the control plane starts" control_plane_start
-for i in 1 2; do step "node $i starts" node_start $i; done
-step "both are ready" wait_until 180 is_ready node/kv1 node/kv2
-for i in 1 2; do step "the driver registers itself on $i" csi_start $i; done
+. "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
+csi_cluster_start 1 2
 
 # Machine 3 watches because of a setting, and machine 1 as a server of k3s. Machine 2 is an agent.
 echo RGKVFS_KUBECONFIG=/root/.kube/config >"$work/3/root/etc/default/rgkvfs-plugin"

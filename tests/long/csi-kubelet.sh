@@ -2,16 +2,8 @@
 # The CSI driver with the programs of Kubernetes itself, and containerd on two nodes. The script plays the sidecars.
 # RGKVFS_KUBERNETES is as for plugin-kubelet.sh, and also has grpcurl.
 set -euo pipefail
-for program in kubelet grpcurl; do
-    [ -x "${RGKVFS_KUBERNETES:-}/$program" ] || { echo "SKIP: RGKVFS_KUBERNETES has no $program"; exit 77; }
-done
-. "$(dirname "$0")/../lib/engines-lib.sh"
-. "$(dirname "$0")/../lib/kubelet-lib.sh"
-engines_start
-step "the control plane starts" control_plane_start
-for i in 1 2; do step "node $i starts" node_start $i; done
-step "both are ready" wait_until 180 is_ready node/kv1 node/kv2
-for i in 1 2; do step "the driver registers itself on $i" csi_start $i; done
+. "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
+csi_cluster_start 1 2
 
 # starts POD CLAIM MACHINE [MOUNT_FIELDS [POD_FIELDS]]
 starts() {

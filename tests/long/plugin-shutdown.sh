@@ -2,16 +2,8 @@
 # A machine with the real kubelet and containerd is shut down without a drain. Both leave the pods running, as k3s does.
 # Each container must get one SIGTERM, and save its state. RGKVFS_KUBERNETES is as for csi-kubelet.sh.
 set -euo pipefail
-for program in kubelet grpcurl; do
-    [ -x "${RGKVFS_KUBERNETES:-}/$program" ] || { echo "SKIP: RGKVFS_KUBERNETES has no $program"; exit 77; }
-done
-. "$(dirname "$0")/../lib/engines-lib.sh"
-. "$(dirname "$0")/../lib/kubelet-lib.sh"
-engines_start
-step "the control plane starts" control_plane_start
-step "a node starts" node_start 1
-step "it is ready" wait_until 180 is_ready node/kv1
-step "the driver registers itself" csi_start 1
+. "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
+csi_cluster_start 1
 for name in db one two; do step "the claim $name" csi_claim $name ReadWriteOnce; done
 
 # saver NAME FIELD: a pod with two volumes. It logs each signal, and needs three seconds to save.
