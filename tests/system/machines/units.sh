@@ -49,6 +49,8 @@ for name in '-srv-my\x2ddb' 'srv-my\x2ddb.service' 'Srv_my\\x2ddb'; do
     step "the file rgkvfs@$name is refused" is_refused "$name"
     rm "$root/etc/default/rgkvfs@$name"
 done
+step "and so is rgkvfs@my-db, because nothing was mounted there yet" is_refused my-db
+rm "$root/etc/default/rgkvfs@my-db"
 step "and so is rgkvfs@srv-my-db" is_refused srv-my-db
 step "with the remedy" logged 2 "$mount" "Type: mv /etc/default/rgkvfs@srv-my-db '$right'"
 on 2 mkdir -p /srv/my/db
@@ -59,16 +61,21 @@ sh_on 2 'rm -r /srv/my; mkdir /mnt/kv/db; : >/mnt/kv/db/log; mkdir "/etc/systemd
 step "and a drop-in may name any file" mounts_as log
 sh_on 2 'rm -r "/etc/systemd/system/$0.d"; systemctl daemon-reload; mv /etc/default/rgkvfs@srv-my{-,x2d}db' "$mount"
 step "systemd reads the name that has lost its backslash" mounts_as log
-on 2 mv /etc/default/rgkvfs@srv-myx2ddb "$right"
+on 2 mv /etc/default/rgkvfs@{srv-myx2ddb,my-db}
+step "rgkvfs@my-db does not stop a mount that has worked" mounts_as .ctrl
+step "but gets a warning" wait_until 20 logged 2 "$mount" "type: mv /etc/default/rgkvfs@my-db '$right'"
+on 2 mv /etc/default/rgkvfs@my-db "$right"
 
 # ---- the services of the recipe, and containers ----
 
 bound=("BindsTo=$mount" "After=$mount" '[Service]')
 unit 2 "$db" "${bound[@]}" "ExecStart=sh -c 'echo start >>/srv/my-db/log; sync /srv/my-db/log; exec sleep 1000'" \
     "ExecStop=-sh -c 'while [ -e /gate ]; do sleep 0.1; done; echo saved >/srv/my-db/dump; sync /srv/my-db/dump'"
-unit 2 app.service "Requires=$db" "After=$db" '[Service]' 'ExecStart=sleep 1000'
-for name in stopped cancelled; do unit 2 $name.service "${bound[@]}" 'ExecStart=sleep 1000'; done
-step "the services start" on 2 systemctl enable -q --now "$db" app stopped cancelled
+slow_stop="ExecStop=sh -c 'while [ -e /gate ]; do sleep 0.1; done'"
+unit 2 app.service "Requires=$db" "After=$db" '[Service]' 'ExecStart=sleep 1000' "$slow_stop"
+unit 2 slow.service "${bound[@]}" 'ExecStart=sleep 1000' "$slow_stop"
+for name in stopped quick cancelled; do unit 2 $name.service "${bound[@]}" 'ExecStart=sleep 1000'; done
+step "the services start" on 2 systemctl enable -q --now "$db" app slow stopped quick cancelled
 on 2 systemctl stop stopped
 
 # A container logs its signals, and ends when /gate is gone. The engine "k3s" leaves its container running.
@@ -89,7 +96,7 @@ our_units() { on "$1" systemctl list-units --state=active --plain --no-legend 'r
 keeps_units() {
     local before
     unit "$1" other.target AllowIsolate=yes Requires=basic.target "Wants=$db app.service cancelled.service" \
-        Wants={k3s,quadlet}.service
+        Wants={slow,quick,k3s,quadlet}.service
     before=$(our_units "$1") && on "$1" systemctl isolate other.target &&
         wait_until 20 eval "[ -z \"\$(on $1 systemctl list-jobs --no-legend)\" ]" &&
         diff <(echo "$before") <(our_units "$1")
@@ -109,7 +116,13 @@ step "and they work" sh_on 2 'echo new >/mnt/kv/file; rgkvfs volume list >/dev/n
 has_failed_twice() { [ "$(property 2 "$mount" NRestarts)" -gt 2 ]; }
 has_started() { [ "$(on 2 grep -c start /srv/my-db/log)" = "$1" ]; }
 sh_on 2 'unshare -m sh -ec "umount -l /srv/my-db; : >/srv/my-db/obstacle"; ls -ld /srv/my-db >/dev/null'
+# Before those attempts, the mount waits for two services that are slow to stop. The database waits for one of them.
+are_queued() { [ "$(on 2 systemctl list-jobs "$db" {app,slow,quick}.service | grep -cE ' (re)?start ')" = 4 ]; }
+has_queued() { are_queued && is 2 "${mount/rgkvfs/rgkvfs-dependents}" inactive; }
+: >"$root/gate"
 kill_unit 2 "$mount"
+step "the services are queued while the slowest still stops" wait_until 60 has_queued
+on 2 sh -ec 'systemctl stop quick; systemctl stop --no-block slow; rm /gate'
 step "the unit of a volume removes its dead mount" wait_until 60 logged 2 "$mount" "is not empty"
 step "and tries again" wait_until 60 has_failed_twice
 step "its service is down meanwhile" test "$(property 2 "$db" MainPID)" = 0
@@ -122,7 +135,7 @@ on 2 systemctl stop cancelled
 on 1 systemctl kill --signal=CONT rgkvd
 step "the service returns with the mount" wait_until 90 has_started 2
 step "and so does the one that needs it" wait_until 30 is 2 app active
-for name in stopped cancelled; do step "the $name service stays down" is 2 $name inactive; done
+for name in stopped slow quick cancelled; do step "the $name service stays down" is 2 $name inactive; done
 
 step "a mount is stopped and started by hand" sh_on 2 'systemctl stop "$0"; systemctl start "$0"' "$mount"
 step "its service stays down" is 2 "$db" inactive
