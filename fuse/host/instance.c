@@ -3,13 +3,18 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/host/private_store.h"
 
 #define FILE_PREFIX "rgkvfs@"
+
+/* ---- names ---- */
 
 /* Returns the byte that "xHH" at `text` stands for, or 0. */
 static int hex_at(const char *text)
@@ -60,6 +65,47 @@ static bool is_misspelt(const char *name, const char *instance)
     return !*instance && (!*name || name + (*name == '-') == end);
 }
 
+/* True if `name` stands for the last components of the path, as db does for /srv/db. */
+static bool is_tail(const char *name, const char *instance)
+{
+    for (const char *dash = strchr(instance, '-'); dash; dash = strchr(dash + 1, '-'))
+        if (is_misspelt(name, dash + 1))
+            return true;
+    return false;
+}
+
+/* Returns the part of a file's name after the program's name and a separator: srv-db for rgkvfs@srv-db, rgkvfs-srv-db
+ * and rgkv.srv-db. Returns NULL for a file that is not ours. */
+static const char *instance_part(const char *file)
+{
+    if (strncasecmp(file, "rgkv", strlen("rgkv")) != 0)
+        return NULL;
+    while (isalpha((uint8_t)*file))
+        file++;
+    return file + (*file && strchr("@-_.:", *file));
+}
+
+static bool is_file_of_service(const char *file)
+{
+    static const char *const files[] = {"rgkvd", "rgkvfs", "rgkvfs-backup", "rgkvfs-notify", "rgkvfs-plugin"};
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        if (!strcmp(file, files[i]))
+            return true;
+    return false;
+}
+
+/* People, editors and package managers leave such copies. */
+static bool is_backup(const char *file)
+{
+    static const char *const patterns[] = {"*~", "*.bak", "*.old", "*.orig", "*.save", "*.dpkg-*", "*.rpm*"};
+    for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
+        if (!fnmatch(patterns[i], file, 0))
+            return true;
+    return false;
+}
+
+/* ---- the files beside the missing one ---- */
+
 /* True if `name` is the correct instance name of another path that exists, as srv-my-db is for /srv/my/db. A mount at
  * that path may hang, so the check sends it no request. */
 static bool has_own_mountpoint(const char *name)
@@ -73,46 +119,89 @@ static bool has_own_mountpoint(const char *name)
     return has;
 }
 
-/* True if reading the file `path` would change a setting. Otherwise its misspelt name is harmless: a drop-in may name
- * the file or override its settings. systemd may also have read the file, because it treats the correct path as a glob
- * pattern, which matches the name without backslashes. */
-static bool would_change(const struct config *c, const char *path)
+/* True if reading the file `path` would change a setting. Otherwise its name is harmless: a drop-in may name the file
+ * or override its settings. systemd may also have read the file, because it treats the correct path as a glob pattern,
+ * which matches the name without backslashes. A file without the unit's prefix may be that of a second backup, so only
+ * the variables that it shares with no other service count. */
+static bool would_change(const struct config *c, const char *path, bool has_prefix)
 {
     struct config with;
+    struct stat st;
     struct buf unused = {0};
     char *argv[] = {"--config", (char *)c->first_path, "--config", (char *)path};
-    bool changes = config_read(&with, ARRAY_LEN(argv), argv, CONFIG_CONTROLLERS, &unused) != RGKV_OK;
+    if (stat(path, &st) || !S_ISREG(st.st_mode))
+        return false;
+    bool changes = config_peek(&with, ARRAY_LEN(argv), argv, CONFIG_CONTROLLERS, &unused) != RGKV_OK && has_prefix;
     for (enum config_variable v = 0; v < CONFIG_VARIABLES; v++)
-        changes |= with.values[v].text && (!c->values[v].text || strcmp(c->values[v].text, with.values[v].text) != 0);
+        if (with.values[v].text && (has_prefix || config_definitions[v].required == CONFIG_CONTROLLERS))
+            changes |= !c->values[v].text || strcmp(c->values[v].text, with.values[v].text) != 0;
     config_release(&with);
     buf_release(&unused);
     return changes;
 }
 
+enum relation { UNRELATED, PERHAPS_MEANT, EVIDENTLY_MEANT };
+
+/* A name like rgkvfs@db may be left from a mount at /db. So it stops only the first mount at /srv/db, and never one
+ * that has worked without that file. */
+static enum relation relation_of(const char *file, const char *instance, const struct options *o)
+{
+    const char *name = instance_part(file);
+    if (!name || is_file_of_service(file) || is_backup(file))
+        return UNRELATED;
+    bool misspelt = is_misspelt(name, instance), tail = is_tail(name, instance);
+    if (text_starts(file, FILE_PREFIX) && has_own_mountpoint(name))
+        return misspelt || tail ? PERHAPS_MEANT : UNRELATED;
+    if (misspelt || (tail && !o->embedded && private_store_is_unmarked(o->mountpoint)))
+        return EVIDENTLY_MEANT;
+    return PERHAPS_MEANT;
+}
+
+static void put_command(const char *program, const char *first, const char *second, struct buf *out)
+{
+    buf_printf(out, "%s ", program);
+    quote_shell(out, bytes_str(first));
+    if (!second)
+        return;
+    buf_put_u8(out, ' ');
+    quote_shell(out, bytes_str(second));
+}
+
 static void explain(const char *wrong, const char *right, struct buf *why)
 {
-    buf_printf(why, "no unit reads %s, because that name is not spelt as systemd expects. Type: mv ", wrong);
-    quote_shell(why, bytes_str(wrong));
-    buf_put_u8(why, ' ');
-    quote_shell(why, bytes_str(right));
+    buf_printf(why, "no unit reads %s, because that name is not spelt as systemd expects. Type: ", wrong);
+    put_command("mv", wrong, right, why);
+}
+
+static void warn(const char *other, const char *right, struct buf *notes)
+{
+    buf_printf(notes, "warning: this mount has no settings file of its own, and does not read ");
+    quote_name(notes, bytes_str(other));
+    buf_printf(notes, ". If that file is meant for this mount, type: ");
+    put_command("mv", other, right, notes);
+    buf_printf(notes, ". Otherwise this command ends the warning: ");
+    put_command("touch", right, NULL, notes);
+    buf_put_u8(notes, '\n');
 }
 
 /* `name` points to the last part of `path`. */
-static enum rgkv_err check_neighbours(const struct config *c, const char *path, const char *name, struct buf *why)
+static enum rgkv_err check_neighbours(struct config *c, const struct options *o, const char *path, const char *name,
+                                      struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     struct buf other = {0};
     buf_put(&other, bytes_of(path, (size_t)(name - path)));
     DIR *dir = opendir(buf_string(&other));
     for (const struct dirent *e; dir && !err && (e = readdir(dir));) {
-        const char *instance = text_starts(e->d_name, FILE_PREFIX) ? e->d_name + strlen(FILE_PREFIX) : NULL;
-        if (!instance || !is_misspelt(instance, name + strlen(FILE_PREFIX)) || has_own_mountpoint(instance))
-            continue;
+        enum relation relation = relation_of(e->d_name, name + strlen(FILE_PREFIX), o);
         buf_clear(&other);
         buf_printf(&other, "%.*s%s", (int)(name - path), path, e->d_name);
-        const char *wrong = buf_string(&other);
-        if (would_change(c, wrong)) {
-            explain(wrong, path, why);
+        if (relation == UNRELATED || !would_change(c, buf_string(&other), text_starts(e->d_name, FILE_PREFIX)))
+            continue;
+        if (relation == PERHAPS_MEANT) {
+            warn(buf_string(&other), path, &c->notes);
+        } else {
+            explain(buf_string(&other), path, why);
             err = RGKV_INVALID;
         }
     }
@@ -122,12 +211,12 @@ static enum rgkv_err check_neighbours(const struct config *c, const char *path, 
     return err;
 }
 
-enum rgkv_err instance_check_file(const struct config *c, int argc, char **argv, struct buf *why)
+enum rgkv_err instance_check_file(struct config *c, const struct options *o, int argc, char **argv, struct buf *why)
 {
     for (int i = 2; i < argc; i++) {
         const char *slash = strrchr(argv[i], '/');
         if (!strcmp(argv[i - 1], "--config") && slash && text_starts(slash + 1, FILE_PREFIX) && access(argv[i], F_OK))
-            return check_neighbours(c, argv[i], slash + 1, why);
+            return check_neighbours(c, o, argv[i], slash + 1, why);
     }
     return RGKV_OK;
 }

@@ -3,11 +3,14 @@
 #ifndef RGKV_FUSE_HOST_INSTANCE_H
 #define RGKV_FUSE_HOST_INSTANCE_H
 
+#include "fuse/host/options.h"
 #include "loop/config_file.h"
 
-/* `argv` is the command line that `c` was read from. INVALID: it names an instance's file that is missing, and a
- * misspelt file in the same directory has settings that the mount would lack. `why` then has the command that renames
- * that file. */
-MUST_USE enum rgkv_err instance_check_file(const struct config *c, int argc, char **argv, struct buf *why);
+/* `argv` is the command line that `c` and `o` were read from. If it names an instance's file that is missing, the
+ * function looks in the same directory for files with settings that this mount lacks. INVALID: such a file is evidently
+ * meant for this mount, and `why` has the command that renames the file. c->notes gets a warning line for each file
+ * that may be meant for this mount. */
+MUST_USE enum rgkv_err instance_check_file(struct config *c, const struct options *o, int argc, char **argv,
+                                           struct buf *why);
 
 #endif

@@ -2,11 +2,14 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/quote.h"
 
 #define SEPARATORS " \t\n;" /* People write these instead of a comma. */
 #define STRAYS " \t\r\n\"'"
+#define OUR_VARIABLES "RGKVFS_"
+#define REMEDY "Put %sNAME among the options of RGKVFS_OPTIONS=, which commas separate, or put # before the line"
 
 /* mount(8) knows these as options, but they more likely belong to a name, as in "app users". */
 static bool is_plain_word(const char *word)
@@ -62,11 +65,48 @@ static void print_slip(const char *option, const char *value, struct buf *out)
     buf_printf(out, " is meant as an option, write only a comma before it\n");
 }
 
+/* Returns the option that `word` sets if that option chooses the files to mount, or NULL. Case is ignored. */
+static const char *directory_option(struct bytes word)
+{
+    static const char *const options[] = {"volume=", "prefix=", "snapshot="};
+    for (size_t i = 0; i < ARRAY_LEN(options); i++)
+        if (word.len > strlen(options[i]) && !strncasecmp((const char *)word.data, options[i], strlen(options[i])))
+            return options[i];
+    return NULL;
+}
+
 static bool hides_directory(const char *value)
 {
     const char *hidden = hidden_option(value);
-    return hidden &&
-           (text_starts(hidden, "volume=") || text_starts(hidden, "prefix=") || text_starts(hidden, "snapshot="));
+    return hidden && directory_option(bytes_str(hidden));
+}
+
+/* The value of a variable in capitals is no list of options: OLD_OPTIONS=ro,volume=db is meant to be unused. */
+static const char *directory_option_in_line(const char *line)
+{
+    const char *option = NULL;
+    struct bytes rest = bytes_str(line + (text_starts(line, OUR_VARIABLES) ? strlen(OUR_VARIABLES) : 0));
+    if (isupper((uint8_t)*line))
+        return directory_option(rest);
+    for (struct bytes word; !option && (word = bytes_take_word(&rest, "," SEPARATORS STRAYS)).len;)
+        option = directory_option(word);
+    return option;
+}
+
+enum rgkv_err option_slips_check_line(const struct options *o, const char *origin, const char *line, struct buf *notes,
+                                      struct buf *why)
+{
+    const char *option = directory_option_in_line(line);
+    if (!option || o->volume[0] || o->prefix[0] || o->snapshot[0])
+        return RGKV_OK;
+    /* A variable like PREFIX may be meant for a command of a drop-in. */
+    bool is_evident = !isupper((uint8_t)*line) || text_starts(line, OUR_VARIABLES);
+    if (is_evident)
+        return FAILURE(why, RGKV_INVALID, "%s: this line has no effect, so the mount would show all files. " REMEDY,
+                       origin, option);
+    buf_printf(notes, "warning: %s: this line has no effect, so the mount shows all files. " REMEDY "\n", origin,
+               option);
+    return RGKV_OK;
 }
 
 enum rgkv_err option_slips_check(const struct options *o, struct buf *why)

@@ -11,5 +11,10 @@ bool option_slip_in(const char *value);
 void option_slips_print(const struct options *o, struct buf *out);
 /* INVALID: a value has swallowed the option that chooses the directory to mount. */
 MUST_USE enum rgkv_err option_slips_check(const struct options *o, struct buf *why);
+/* Checks a line of a settings file that sets no variable of ours; `origin` is "FILE:LINE". INVALID: the line chooses a
+ * directory, like `volume=db`, and `o` mounts all files. If the line may be meant for another program, `notes` gets a
+ * warning line instead. */
+MUST_USE enum rgkv_err option_slips_check_line(const struct options *o, const char *origin, const char *line,
+                                               struct buf *notes, struct buf *why);
 
 #endif

@@ -26,6 +26,13 @@ static bool is_immutable(const char *path)
     return !statx(AT_FDCWD, path, 0, 0, &st) && st.stx_attributes & STATX_ATTR_IMMUTABLE;
 }
 
+bool private_store_is_unmarked(const char *mountpoint)
+{
+    struct mounted there = {0};
+    (void)mountpoint_probe(mountpoint, &there);
+    return !there.rgkvfs && !is_immutable(mountpoint) && getxattr(mountpoint, MARK, NULL, 0) < 0 && errno == ENODATA;
+}
+
 /* Returns a file that only a machine of a cluster has, or NULL. A purge leaves the first two. */
 static const char *cluster_file(void)
 {

@@ -12,6 +12,8 @@
 /* Marks the mount point of a cluster that the unit is about to mount. A directory that takes no attribute stays as it
  * is. */
 void private_store_ward_off(const struct config *c, const struct options *o);
+/* True if the directory lacks that mark although it could have one: no unit has mounted a cluster there yet. */
+bool private_store_is_unmarked(const char *mountpoint);
 /* For options that name no controllers. `exists`: the store has data already. INVALID with the cause and the remedy. */
 MUST_USE enum rgkv_err private_store_check(const struct config *c, const struct options *o, bool exists,
                                            struct buf *why);

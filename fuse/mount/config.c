@@ -35,6 +35,17 @@ static enum rgkv_err insert_values(struct config *c, struct buf *why)
     return err;
 }
 
+static enum rgkv_err check_unused_lines(struct config *c, const struct options *o, struct buf *why)
+{
+    enum rgkv_err err = RGKV_OK;
+    for (struct bytes rest = buf_bytes(&c->unused); rest.len && !err;) {
+        const char *origin = (const char *)bytes_take_field(&rest, 0).data;
+        const char *line = (const char *)bytes_take_field(&rest, 0).data;
+        err = option_slips_check_line(o, origin, line, &c->notes, why);
+    }
+    return err;
+}
+
 void config_note_private_store(struct config *c)
 {
     const struct config_value *source = &c->values[CONFIG_CONTROLLERS];
@@ -56,11 +67,13 @@ enum rgkv_err config_parse_options(struct config *c, int argc, char **argv, stru
 {
     enum rgkv_err err = config_read(c, argc, argv, CONFIG_CONTROLLERS, why);
     if (!err)
-        err = instance_check_file(c, argc, argv, why);
-    if (!err)
         err = insert_values(c, why);
     if (!err)
         err = options_parse(c->argc, c->argv, ret_o, why);
+    if (!err)
+        err = check_unused_lines(c, ret_o, why);
+    if (!err)
+        err = instance_check_file(c, ret_o, argc, argv, why);
     if (!err && size_warn(&c->notes, "cache_size", ret_o->cache_bytes))
         buf_put_u8(&c->notes, '\n');
     if (!err)

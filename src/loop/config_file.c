@@ -212,6 +212,14 @@ static bool judge_export(const struct file *f, const struct config_line *line, s
     return fatal;
 }
 
+/* Like `volume=db`, `allow_other` or `-o ro`, and unlike an address. */
+static bool is_like_mount_option(const struct file *f, const struct config_line *line)
+{
+    if (f->required != CONFIG_CONTROLLERS || !line->name.len || !(islower(*line->name.data) || *line->name.data == '-'))
+        return false;
+    return line->kind == CONFIG_ASSIGNMENT || *line->name.data == '-' || memchr(line->name.data, '_', line->name.len);
+}
+
 /* Appends the line's problem, if it has one. Returns true if the program must not start. */
 static bool judge(const struct config *c, const struct file *f, const struct config_line *line, struct buf *out)
 {
@@ -231,7 +239,10 @@ static bool judge(const struct config *c, const struct file *f, const struct con
     }
     enum config_variable meant = variable_meant(line->name, f->required);
     enum config_variable wanted = meant == CONFIG_VARIABLES ? f->required : meant;
-    if (line->kind == CONFIG_NO_ASSIGNMENT)
+    if (meant == CONFIG_VARIABLES && is_like_mount_option(f, line))
+        buf_printf(out,
+                   " is not a variable of this file; mount options belong after %s=", name_of(CONFIG_MOUNT_OPTIONS));
+    else if (line->kind == CONFIG_NO_ASSIGNMENT)
         buf_printf(out, " is not an assignment: write %s=VALUE, or put # before the line", name_of(wanted));
     else
         buf_printf(out, " is not a variable of this file; did you mean %s?", name_of(wanted));
@@ -272,13 +283,29 @@ static int load(const char *path, struct buf *content)
     return number;
 }
 
+static void keep_unused(struct config *c, const struct file *f, const struct config_text *t,
+                        const struct config_line *line)
+{
+    struct bytes rest = bytes_from(buf_bytes(&t->text), line->offset), text = bytes_take_field(&rest, '\n');
+    if (config_variable_named(line->name) != CONFIG_VARIABLES)
+        return;
+    buf_printf(&c->unused, "%s:%u%c", f->path, line->number, 0);
+    if (line->kind == CONFIG_ASSIGNMENT)
+        buf_printf(&c->unused, "%.*s=%.*s%c", (int)line->name.len, (const char *)line->name.data, (int)line->value.len,
+                   line->value.len ? (const char *)line->value.data : "", 0);
+    else
+        buf_printf(&c->unused, "%.*s%c", (int)text.len, (const char *)text.data, 0);
+}
+
 static void assign_all(struct config *c, struct file *f)
 {
     struct config_text t;
     struct config_line line;
     config_text_init(&t, buf_bytes(&f->content));
-    while (config_text_next(&t, &line))
+    while (config_text_next(&t, &line)) {
         assign(c, f, &line);
+        keep_unused(c, f, &t, &line);
+    }
     config_text_release(&t);
 }
 
@@ -309,7 +336,7 @@ static const char *take_path(int argc, char **argv, int *at)
     return *at + 1 < argc ? argv[++*at] : "";
 }
 
-enum rgkv_err config_read(struct config *c, int argc, char **argv, enum config_variable required, struct buf *why)
+enum rgkv_err config_peek(struct config *c, int argc, char **argv, enum config_variable required, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     *c = (struct config){.argv = mem_zalloc(((size_t)argc + 1) * sizeof(char *))};
@@ -327,6 +354,12 @@ enum rgkv_err config_read(struct config *c, int argc, char **argv, enum config_v
     }
     if (c->first_path)
         apply_environment(c, required);
+    return err;
+}
+
+enum rgkv_err config_read(struct config *c, int argc, char **argv, enum config_variable required, struct buf *why)
+{
+    enum rgkv_err err = config_peek(c, argc, argv, required, why);
     if (!err)
         export_value(c, CONFIG_KEY);
     return err;
@@ -366,5 +399,6 @@ void config_release(struct config *c)
     }
     buf_release(&c->notes);
     buf_release(&c->exports);
+    buf_release(&c->unused);
     mem_free(c->argv);
 }

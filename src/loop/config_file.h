@@ -20,6 +20,7 @@ struct config {
     int position;           /* The index in `argv` at which the first --config stood. */
     struct buf notes;       /* Lines for the log. */
     struct buf exports;     /* Other programs' variables: each name and each value ends with a NUL. */
+    struct buf unused;      /* Lines that set no variable of ours: each "FILE:LINE" and each text ends with a NUL. */
     int argc;
     char **argv; /* The command line without its --config options. The words are borrowed. */
 };
@@ -30,7 +31,10 @@ struct config {
  * The values are also set after an error. The caller releases `c` in each case. */
 MUST_USE enum rgkv_err config_read(struct config *c, int argc, char **argv, enum config_variable required,
                                    struct buf *why);
-/* Does the same for one file. */
+/* Does the same, but leaves the environment alone. */
+MUST_USE enum rgkv_err config_peek(struct config *c, int argc, char **argv, enum config_variable required,
+                                   struct buf *why);
+/* Does the same as config_read() for one file. */
 MUST_USE enum rgkv_err config_read_file(struct config *c, const char *path, enum config_variable required,
                                         struct buf *why);
 /* Puts all variables of the files into the environment, for the commands that this process runs. */

@@ -149,6 +149,49 @@ check "a misspelling beside an empty value" refuses "RGKVFS_CONTROLLERS=\nRGKVFS
 check "an open quote" refuses 'RGKVFS_CONTROLLERS="a:1\nRGKVFS_OPTIONS=ro' "1: RGKVFS_CONTROLLERS has a quote that"
 check "a wrong value" refuses "RGKVFS_CONTROLLERS=a:1\nRGKVFS_OPTIONS=alow_other" "2: unknown option: alow_other"
 
+# A mount option on a line of its own.
+beside_controllers() {
+    printf '%s\n' "RGKVFS_CONTROLLERS=$controllers" "${@:3}" >"$file"
+    says "$1" "$2" "$rgkvfs" --config "$file" "$work/m" && { [ "$1" != 0 ] || umount "$work/m"; }
+}
+for line in volume=db 'volume = "db"' allow_other,volume=db timeout=7,volume=db '-o volume=db' RGKVFS_VOLUME=db; do
+    check "the line $line" beside_controllers 1 \
+        "$file:2: this line has no effect, so the mount would show all files. Put volume=NAME among" "$line"
+done
+check "the line prefix=web" beside_controllers 1 "Put prefix=NAME among" RGKVFS_OPTIONS=ro prefix=web
+check "another option only gets a warning" beside_controllers 0 "belong after RGKVFS_OPTIONS= (the line is" allow_other
+check "and so does a variable in capitals" beside_controllers 0 "warning: $file:2: this line has no effect" PREFIX=/usr
+check "a mount that has its directory still starts" beside_controllers 0 "(the line is ignored)" \
+    volume=db RGKVFS_OPTIONS=prefix=devices
+check "a file without controllers names the right variable" refuses "volume=db" \
+    "1: volume is not a variable of this file; mount options belong after RGKVFS_OPTIONS="
+
+# beside_file NAME [LINE]: prints the messages and the status of an instance that has no file of its own.
+mkdir "$work/etc"
+echo "RGKVFS_CONTROLLERS=$controllers" >"$work/etc/rgkvfs"
+own=$work/etc/rgkvfs@nowhere-usr
+beside_file() {
+    printf '%b\n' "${2:-RGKVFS_OPTIONS=volume=db}" >"$work/etc/$1"
+    "$rgkvfs" --config "$work/etc/rgkvfs" --config "$own" "$work/m" 2>&1 && umount "$work/m"
+    echo "status $?"
+    rm "$work/etc/$1"
+}
+for name in rgkvfs-nowhere-usr rgkvfs.nowhere-usr rgkv@nowhere-usr RGKVFS_nowhere_usr.conf; do
+    check "the file $name is refused" \
+        grep -qz "Type: mv $work/etc/$name $own;.*status 1" <<<"$(beside_file $name)"
+done
+for name in rgkvfs@nowhere-old rgkvfs@usr rgkvfs.conf rgkvfs@nowhere-usr.disabled; do
+    check "the file $name gets a warning" \
+        grep -qz "^rgkvfs: warning: .* mv $work/etc/$name $own\\. .*status 0" <<<"$(beside_file $name)"
+done
+check "its key is not used" grep -q "status 0" <<<"$(beside_file rgkvfs@nowhere-old "RGKVFS_KEY=$work/missing")"
+for name in rgkvfs@usr-lib rgkvfs@nowhere-usr.bak rgkvfs-plugin grub; do
+    check_same "the file $name is no slip" "$(beside_file $name)" "status 0"
+done
+check_same "nor is that of a second backup" "$(beside_file rgkvfs-nowhere-usr RGKVFS_BACKUP_COMMAND=true)" "status 0"
+touch "$own"
+check_same "an empty file of its own ends the warning" "$(beside_file rgkvfs@nowhere-old)" "status 0"
+
 # private TEXT: the file leads to a private store, and the log says why.
 private() { says 0 "$1, so this mount is a private store" "$rgkvfs" --config "$file" "$work/m" && umount "$work/m"; }
 echo "RGKVFS_OPTIONS=timeout=7" >"$file"
