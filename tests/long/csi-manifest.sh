@@ -24,6 +24,9 @@ claim_gets() {
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}"
 }
 
+kubectl create -f - >/dev/null <<<"{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: local-path},
+    provisioner: rancher.io/local-path}"
+sleep 1 # Kubernetes keeps the time of a creation in seconds, and this class is the older one, as in k3s.
 step "a cluster without the snapshot CRDs accepts it" apply
 step "a second time changes nothing" stays
 step "the class is not the default one" claim_gets ""
@@ -61,7 +64,11 @@ step "a second time changes nothing" stays --snapshots --default --registry mirr
 right yes list volumesnapshotclasses.snapshot.storage.k8s.io -A
 right no get secrets -n default
 step "the class is the default one" wait_until 20 claim_gets rgkvfs
+kubectl annotate storageclass local-path storageclass.kubernetes.io/is-default-class=true >/dev/null
+step "and stays so beside an older default, which is marked later" claim_gets rgkvfs
 step "the options can be undone" apply
+step "the older default then serves" wait_until 20 claim_gets local-path
+step "the manual's command unmarks it" types 3 "man/rgkv-kubernetes.7.md#The default class" "kubectl annotate"
 step "the class is not the default one again" wait_until 20 claim_gets ""
 right no list volumesnapshotclasses.snapshot.storage.k8s.io -A
 
