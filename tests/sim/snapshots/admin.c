@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "ctrl/snapshot/schedule.h"
+#include "tests/sim/calls.h"
 #include "tests/sim/snapshots/tenant.h"
 #include "tests/sim/txns/bank.h"
 
@@ -315,6 +316,14 @@ static void await_live_rows(struct sim *s)
     buf_release(&why);
 }
 
+/* A client refuses commands that its view's format lacks, and its view stays old for some seconds after an outage. So
+ * the administrator might be unable to end the schedule that the tenant has set. */
+static bool knows_tenants_format(struct sim *s)
+{
+    const struct ctrl_view *v = client_view(s->snapshots->tenant->caller->client);
+    return !v || call_has_format(s->snapshots->caller, v->format);
+}
+
 void snapshots_end(struct sim *s)
 {
     struct sim_snapshots *z = s->snapshots;
@@ -323,6 +332,8 @@ void snapshots_end(struct sim *s)
     z->scripted = z->caller->idle = true;
     if (z->tenant)
         tenant_end(s);
+    if (z->tenant && !knows_tenants_format(s) && !sim_until(s, s->now_us + WAIT_US, knows_tenants_format))
+        sim_fail(s, "the snapshots' administrator does not learn the cluster's format");
     snapshots_schedule(s, "off");
     snapshots_await(s);
     if (!nothing_is_pending(s) && !sim_until(s, s->now_us + WAIT_US, nothing_is_pending))

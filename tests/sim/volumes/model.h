@@ -153,6 +153,7 @@ void states_add(struct volume_mount *m, struct model *files); /* Takes `files`. 
 void states_release(struct volume_mount *m);
 void states_note_load(struct volume_mount *m); /* A change whose call waits for a load is made only after that. */
 bool state_is_stored(const struct volume_mount *m, unsigned position);
+bool mount_loads_since(const struct volume_mount *m, uint64_t us); /* True if a load sent since then has no reply. */
 void mount_heard(struct volume_mount *m, uint64_t sent_us); /* A renewal was confirmed. */
 
 /* ---- others.c ---- */

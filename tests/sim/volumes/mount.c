@@ -10,6 +10,7 @@ struct flight { /* A request of the volume. */
     struct volume_mount *mount;
     uint64_t id, sent_us;
     unsigned batch; /* 0: it is none. */
+    bool loads;
     struct flight *prev, *next;
 };
 
@@ -33,6 +34,7 @@ static void submit(struct volume_mount *m, const struct volume_effect *e)
     uint64_t now_us = m->sim->now_us;
     struct flight *f = mem_alloc(sizeof *f);
     *f = (struct flight){.mount = m, .id = e->id, .sent_us = now_us};
+    f->loads = kv_op_reads(e->request.op) && !kv_op_is_volume(e->request.op);
     DL_APPEND(m->flights, f);
     struct client_request r = {.kind = CLIENT_KV, .tag = f, .kv = &e->request};
     r.deadline_us = e->timeout_us ? now_us + e->timeout_us : 0;
@@ -47,6 +49,14 @@ static void flight_free(struct volume_mount *m, struct flight *f)
     mem_free(f);
 }
 
+bool mount_loads_since(const struct volume_mount *m, uint64_t us)
+{
+    for (const struct flight *f = m->flights; f; f = f->next)
+        if (f->loads && f->sent_us >= us)
+            return true;
+    return false;
+}
+
 static void request_done(struct sim *s, const struct client_effect *e)
 {
     struct flight *f = e->tag;
@@ -55,7 +65,7 @@ static void request_done(struct sim *s, const struct client_effect *e)
         sim_trace(s, "volume: client %u: %s: %s", m->caller->index, kv_op_name(e->op), rgkv_err_name(e->err));
     if (!e->err && e->op == KV_VOLUME_RENEW)
         mount_heard(m, f->sent_us);
-    if (kv_op_reads(e->op) && !kv_op_is_volume(e->op))
+    if (f->loads)
         states_note_load(m);
     s->counts.local_reads += !e->err && kv_is_local_read(e->request);
     if (f->batch)
