@@ -327,8 +327,9 @@ enum rgkv_err snapshots_find_to_read(struct cluster *c, const char *word, struct
     return err;
 }
 
-/* The snapshot was complete when the mark was set. A shard that has kept the mark through a recovery has kept all that
- * came before the mark, so the snapshot is whole there, even if it is called incomplete. */
+/* Accepts a snapshot that a recovery has flagged as incomplete. The snapshot was complete when the rollback set its
+ * mark. If the mark has survived the recovery, so have all earlier changes of its shard. So that shard still has all
+ * its data of the snapshot. */
 enum rgkv_err snapshots_find_marked(struct cluster *c, const char *volume, uint64_t id, struct volume_snapshot *ret_s,
                                     struct buf *why)
 {

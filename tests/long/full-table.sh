@@ -1,6 +1,7 @@
 #!/bin/bash
 # A member's disk runs so full that its table cannot be flushed. No rebuild can begin then, so healing replaces the copy
-# on the same disk (P95). The deleted files would not fit there, so the successor must wait until they are collected.
+# on the same disk (P95). The test also deletes files whose data would not fit on that disk, so the new copy must wait
+# until the garbage collector has freed that data.
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 limit 400
 small_disk 3 200m

@@ -142,9 +142,12 @@ void contents_shrink(struct task *t) { ask_bases(t, t->source.size >= LARGE_FILE
 
 static step next_piece, copy;
 
-/* Damaged bytes in the target are a reason to roll back, so they must not stop the rollback. Emptying the target spares
- * the comparison. A read of the source may also have failed only because it passed the target's rows, which lie between
- * the source's chunks. So the second attempt reads one chunk at a time. Returns true if the last read has failed. */
+/* Returns true if the last read has failed. The first DAMAGED error truncates the target and restarts the copy. Any
+ * other error, or a second DAMAGED, fails the task.
+ *
+ * Damage in the target is a reason to roll back, so it must not stop the rollback: an empty target is not read for a
+ * comparison. A read of the source can also fail on the target's damage, because the target's rows are stored between
+ * the source's chunks. So the second attempt reads one chunk at a time. */
 static bool handle_failed_read(struct task *t)
 {
     if (t->reply.err == RGKV_DAMAGED && !t->contents.met_damage) {

@@ -8,7 +8,7 @@
  * long as the file has g. So a file that shares rows and has been changed is not cloned: its own rows would become one
  * more shared generation, and each removed copy would leave one behind. The client copies the bytes instead.
  * A file could get up to SHARED_MAX generations by clones before FORMAT_PAGES, and by restores before FORMAT_RESTORES
- * (restore.c). A pin may still add one to a removed file (pin_commands.c).
+ * (restore.c). Pinning a removed file may still give that file one more (pin_commands.c).
  *
  * Since FORMAT_RESTORES the meta row of a file that shares rows stores the size of each generation. A snapshot that
  * holds a generation is charged with that size. An estimate from `high` would be far too large for a few pages that

@@ -316,8 +316,9 @@ static void await_live_rows(struct sim *s)
     buf_release(&why);
 }
 
-/* A client refuses commands that its view's format lacks, and its view stays old for some seconds after an outage. So
- * the administrator might be unable to end the schedule that the tenant has set. */
+/* True if the administrator's client knows a cluster format at least as new as the one that the tenant's client knows.
+ * Until then the administrator may be unable to turn off the tenant's schedule: a client refuses commands that need a
+ * newer format than its view has, and the view stays stale for some seconds after an outage. */
 static bool knows_tenants_format(struct sim *s)
 {
     const struct ctrl_view *v = client_view(s->snapshots->tenant->caller->client);

@@ -105,7 +105,8 @@ static void change_keep(struct volume_mount *m)
     for (unsigned slot = 0; slot < MODEL_FILES; slot++)
         if (files->files[slot].stat.ctime_ns == writer_of(m)->call.call.now_ns)
             m->kernel[slot].changed = m->n_states - 1;
-    if (mount_loads_since(m, writer_of(m)->began_us)) /* The call has waited for a load, and no longer needs it. */
+    /* If a load is still in flight, the call has waited for that load until it was no longer needed. */
+    if (mount_loads_since(m, writer_of(m)->began_us))
         states_note_load(m);
     m->tentative = m->undecided = false;
     m->sim->counts.volume_changes++;

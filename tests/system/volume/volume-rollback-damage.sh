@@ -8,7 +8,8 @@ nodes_start 1
 mount_start a && join_all 101 || exit 1
 
 overwrite() { dd if="$work/$1" of="$v/f" bs=1M conv=notrunc,fsync status=none; }
-# prepare NAME BYTES: the snapshot `old` has the file NAME.old, and the volume has NAME.new in the same place.
+# prepare NAME BYTES: creates the volume NAME. Its file f has the bytes of $work/NAME.old in the snapshot `old`, and is
+# then overwritten in place with $work/NAME.new.
 prepare() {
     head -c "$2" /dev/urandom >"$work/$1.old"
     head -c "$2" /dev/urandom >"$work/$1.new"
