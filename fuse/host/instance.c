@@ -94,7 +94,7 @@ static bool is_file_of_service(const char *file)
     return false;
 }
 
-/* People, editors and package managers leave such copies. */
+/* True if the name is that of a backup copy, as people, editors and package managers leave behind. */
 static bool is_backup(const char *file)
 {
     static const char *const patterns[] = {"*~", "*.bak", "*.old", "*.orig", "*.save", "*.dpkg-*", "*.rpm*"};
@@ -121,8 +121,8 @@ static bool has_own_mountpoint(const char *name)
 
 /* True if reading the file `path` would change a setting. Otherwise its name is harmless: a drop-in may name the file
  * or override its settings. systemd may also have read the file, because it treats the correct path as a glob pattern,
- * which matches the name without backslashes. A file without the unit's prefix may be that of a second backup, so only
- * the variables that it shares with no other service count. */
+ * which matches the name without backslashes. A file whose name lacks FILE_PREFIX may configure a second backup
+ * service. In such a file, only the variables that are specific to mounts count. */
 static bool would_change(const struct config *c, const char *path, bool has_prefix)
 {
     struct config with;
@@ -142,8 +142,8 @@ static bool would_change(const struct config *c, const char *path, bool has_pref
 
 enum relation { UNRELATED, PERHAPS_MEANT, EVIDENTLY_MEANT };
 
-/* A name like rgkvfs@db may be left from a mount at /db. So it stops only the first mount at /srv/db, and never one
- * that has worked without that file. */
+/* Judges whether `file` is meant for this instance. A file like rgkvfs@db may be a leftover of a mount at /db. So that
+ * file makes the unit for /srv/db fail only if the unit has never mounted there. Otherwise the file gets a warning. */
 static enum relation relation_of(const char *file, const char *instance, const struct options *o)
 {
     const char *name = instance_part(file);
@@ -179,7 +179,7 @@ static void warn(const char *other, const char *right, struct buf *notes)
     quote_name(notes, bytes_str(other));
     buf_printf(notes, ". If that file is meant for this mount, type: ");
     put_command("mv", other, right, notes);
-    buf_printf(notes, ". Otherwise this command ends the warning: ");
+    buf_printf(notes, ". Otherwise, to silence this warning, type: ");
     put_command("touch", right, NULL, notes);
     buf_put_u8(notes, '\n');
 }

@@ -9,7 +9,7 @@
 #define SEPARATORS " \t\n;" /* People write these instead of a comma. */
 #define STRAYS " \t\r\n\"'"
 #define OUR_VARIABLES "RGKVFS_"
-#define REMEDY "Put %sNAME among the options of RGKVFS_OPTIONS=, which commas separate, or put # before the line"
+#define REMEDY "Add %sNAME to the comma-separated list in RGKVFS_OPTIONS=, or put # before the line"
 
 /* mount(8) knows these as options, but they more likely belong to a name, as in "app users". */
 static bool is_plain_word(const char *word)
@@ -65,7 +65,7 @@ static void print_slip(const char *option, const char *value, struct buf *out)
     buf_printf(out, " is meant as an option, write only a comma before it\n");
 }
 
-/* Returns the option that `word` sets if that option chooses the files to mount, or NULL. Case is ignored. */
+/* Returns "volume=", "prefix=" or "snapshot=" if `word` gives that option a value, or else NULL. Case is ignored. */
 static const char *directory_option(struct bytes word)
 {
     static const char *const options[] = {"volume=", "prefix=", "snapshot="};
@@ -81,7 +81,8 @@ static bool hides_directory(const char *value)
     return hidden && directory_option(bytes_str(hidden));
 }
 
-/* The value of a variable in capitals is no list of options: OLD_OPTIONS=ro,volume=db is meant to be unused. */
+/* Returns the first directory_option() in the line, or NULL. If the line begins with a capital, only the variable's
+ * name is checked, and not its value: OLD_OPTIONS=ro,volume=db is unused on purpose. */
 static const char *directory_option_in_line(const char *line)
 {
     const char *option = NULL;

@@ -212,7 +212,7 @@ static bool judge_export(const struct file *f, const struct config_line *line, s
     return fatal;
 }
 
-/* Like `volume=db`, `allow_other` or `-o ro`, and unlike an address. */
+/* True if the line looks like a mount option, such as `volume=db`, `allow_other` or `-o ro`. False for an address. */
 static bool is_like_mount_option(const struct file *f, const struct config_line *line)
 {
     if (f->required != CONFIG_CONTROLLERS || !line->name.len || !(islower(*line->name.data) || *line->name.data == '-'))

@@ -156,9 +156,9 @@ beside_controllers() {
 }
 for line in volume=db 'volume = "db"' allow_other,volume=db timeout=7,volume=db '-o volume=db' RGKVFS_VOLUME=db; do
     check "the line $line" beside_controllers 1 \
-        "$file:2: this line has no effect, so the mount would show all files. Put volume=NAME among" "$line"
+        "$file:2: this line has no effect, so the mount would show all files. Add volume=NAME to" "$line"
 done
-check "the line prefix=web" beside_controllers 1 "Put prefix=NAME among" RGKVFS_OPTIONS=ro prefix=web
+check "the line prefix=web" beside_controllers 1 "Add prefix=NAME to" RGKVFS_OPTIONS=ro prefix=web
 check "another option only gets a warning" beside_controllers 0 "belong after RGKVFS_OPTIONS= (the line is" allow_other
 check "and so does a variable in capitals" beside_controllers 0 "warning: $file:2: this line has no effect" PREFIX=/usr
 check "a mount that has its directory still starts" beside_controllers 0 "(the line is ignored)" \

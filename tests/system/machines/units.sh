@@ -116,7 +116,7 @@ step "and they work" sh_on 2 'echo new >/mnt/kv/file; rgkvfs volume list >/dev/n
 has_failed_twice() { [ "$(property 2 "$mount" NRestarts)" -gt 2 ]; }
 has_started() { [ "$(on 2 grep -c start /srv/my-db/log)" = "$1" ]; }
 sh_on 2 'unshare -m sh -ec "umount -l /srv/my-db; : >/srv/my-db/obstacle"; ls -ld /srv/my-db >/dev/null'
-# Before those attempts, the mount waits for two services that are slow to stop. The database waits for one of them.
+# Before the mount tries again, it waits for app and slow, which are slow to stop. The database stops only after app.
 are_queued() { [ "$(on 2 systemctl list-jobs "$db" {app,slow,quick}.service | grep -cE ' (re)?start ')" = 4 ]; }
 has_queued() { are_queued && is 2 "${mount/rgkvfs/rgkvfs-dependents}" inactive; }
 : >"$root/gate"
