@@ -1,6 +1,6 @@
 #!/bin/bash
-# Types the recipes of rgkv-rollback(7). PostgreSQL is busy during the snapshot, and must start from a clone of it and
-# after a rollback to it. A function stands in for docker.
+# Types the recipes of rgkv-rollback(7) and rgkv-import(7). PostgreSQL is busy during the snapshot, and must start from
+# a clone of it and after a rollback to it. A function stands in for docker.
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/postgres-lib.sh" || exit 1
@@ -58,8 +58,10 @@ check "and the list has shown the undo" grep -q 'db@undo-' "$work/typed"
 
 check "a volume is left out of schedules" types "Snapshots of one volume" 1
 check_same "by its attribute" "$(getfattr --only-values -n user.rgkv.snapshots cam)" off
-mkdir -p /var/lib/docker/volumes/shop/_data && echo goods >/var/lib/docker/volumes/shop/_data/stock
-check "a directory is imported" types "Move data in" 1
+
+manual=rgkv-import.7.md
+mkdir /var/lib/shop && echo goods >/var/lib/shop/stock
+check "a directory is imported" types "Import a directory" 1
 check_same "with its files" "$(cat shop/stock)" goods
 cd / || exit 1
 done_testing
