@@ -1,4 +1,4 @@
-/* How a node divides the last free bytes of its disk (P29, V12). Each kind of change ends at its mark:
+/* Thresholds of free disk space (P29, V12). Each kind of change is refused below the threshold to its left:
  *
  *     0    deletions    accepted    write-back and promises    reserve    overwrites    low water    growth
  *     |────────────────────|──────────────────────────────────────|────────────────────────|───────────────▶ free */
@@ -10,9 +10,9 @@
 
 #define DISK_LOW_WATER_BYTES_MAX (1ull << 30)
 
-enum disk_mark { MARK_ACCEPTED = 3, MARK_RESERVE = 7, MARK_LOW_WATER = 16 }; /* In sixteenths of the last one. */
+enum disk_mark { MARK_ACCEPTED = 3, MARK_RESERVE = 7, MARK_LOW_WATER = 16 }; /* In 16ths of the low-water mark. */
 
-/* The marks grow with the disk, because a database overwrites as much as it caches, and an overwrite needs new room. */
+/* The thresholds grow with the disk: a database overwrites as much as it caches, and each overwrite needs new space. */
 static inline uint64_t disk_mark_bytes(uint64_t total_bytes, enum disk_mark mark)
 {
     return MIN(MAX(total_bytes / 64, DISK_LOW_WATER_BYTES), DISK_LOW_WATER_BYTES_MAX) / MARK_LOW_WATER * mark;

@@ -7,15 +7,15 @@
 
 #define SECOND_US UINT64_C(1000000)
 #define DAY_US (86400 * SECOND_US)
-#define YEAR_US (DAY_US * 1461 / 4)    /* systemd has this length, too. */
+#define YEAR_US (DAY_US * 1461 / 4)    /* 365.25 days, as in systemd. */
 #define FRACTION_SCALE_MAX 1000000000u /* Further digits of a fraction are ignored. */
 #define CITED_BYTES_MAX 24u
 #define AMBIGUOUS "is ambiguous: write min or months for M"
 
 static const struct unit {
     uint64_t us;
-    const char *names; /* They follow a number. */
-    const char *alone; /* Each of these words means one unit. */
+    const char *names; /* The unit's names after a number. */
+    const char *alone; /* Words that mean 1 of this unit without a number. */
 } units[] = {
     {1, "us usec µs μs microsecond microseconds", ""},
     {1000, "ms msec millisecond milliseconds", ""},

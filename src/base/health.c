@@ -1,4 +1,4 @@
-/* Slowness is always judged against another member, so load that slows all members makes nobody sick. */
+/* Slowness is always judged against another member, so load that slows all members marks no member as slow. */
 #include "base/health.h"
 
 #define WAIT_FACTOR 4u
@@ -61,7 +61,7 @@ struct member_health health_judge(const struct member_signs *member, const struc
     };
 }
 
-/* Room counts for more than an undamaged copy: a full leader refuses all growth, and a damaged one fails few reads. */
+/* Free space outranks an undamaged copy: a full leader refuses all growth, but a damaged leader fails few reads. */
 unsigned health_rank(struct member_health h) { return 8u * h.stores + 4u * h.has_room + 2u * h.reads + h.keeps_up; }
 
 /* Only the leader serves clients, so only its reads queue up. Dividing by the queue depth keeps that wait from counting

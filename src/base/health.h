@@ -3,20 +3,20 @@
  *     a member's node measures ──▶ struct disk_signs ──raft messages──▶ the group's leader ──┐
  *                                                    └──reports───────▶ the controller ──────┴─▶ health_judge()
  *
- * Leadership, room and changes of members use the leader's result (node/health/). "Can lose" and the state use the
- * controller's (ctrl/plan/plan_health.h). */
+ * The group leader's verdict decides on leadership, free space and changes of members (node/health/). The controller's
+ * verdict gives the cluster's state and its "can lose" count (ctrl/plan/plan_health.h). */
 #ifndef RGKV_BASE_HEALTH_H
 #define RGKV_BASE_HEALTH_H
 
 #include "base/base.h"
 
-#define HEALTH_STALL_US 2000000u /* A member that waits so long for its disk gives up the lead. */
+#define HEALTH_STALL_US 2000000u /* A leader that waits this long for its disk transfers leadership. */
 #define HEALTH_HANG_US 5000000u  /* A disk counts as hung after a wait of this length. */
 #define HEALTH_SLOW_US 100000u   /* A read or write that takes less is never slow. */
 
-/* The values are the protocol's. */
+/* The values are part of the wire protocol. */
 enum disk_flag {
-    DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or errors that do not end. */
+    DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or persistent input/output errors. */
     DISK_FAILS = 1 << 1,      /* The disk has lately reported an input/output error. */
     DISK_READS_SLOW = 1 << 2, /* Other members have lately done the same reads far faster. */
     DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
@@ -29,7 +29,7 @@ struct disk_signs {
     uint64_t write_min_us, write_max_us; /* The fastest and the slowest of the last log writes. 0: too few lately. */
 };
 
-/* All that is known of one member. {0} is a sound one. */
+/* All that is known of one member. {0} is a healthy member. */
 struct member_signs {
     struct disk_signs disk;
     bool silent;   /* The group's leader does not hear the member. */
@@ -38,7 +38,7 @@ struct member_signs {
     bool unsound;  /* The controller has marked the member's copy as damaged, different or disputed. */
 };
 
-/* If several apply, the first one is the cause. */
+/* In order of precedence: of several ailments that apply, the first is reported as the cause. */
 enum ailment {
     AILMENT_NONE,
     AILMENT_DAMAGED,
@@ -54,20 +54,20 @@ enum ailment {
 
 struct member_health {
     bool stores;        /* The member writes log entries, so it helps to commit. */
-    bool has_room;      /* It also takes changes that need space. */
+    bool has_room;      /* The member also accepts changes that need disk space. */
     bool reads;         /* Its copy is fit to be read. */
     bool keeps_up;      /* Its disk is not far slower than another member's. */
     enum ailment cause; /* A stall of less than HEALTH_HANG_US is no ailment yet. */
 };
 
-/* Judges `member` beside the group's `n` voters, which may include the member itself. */
+/* Judges `member` by comparison with the group's `n` voters, which may include the member itself. */
 struct member_health health_judge(const struct member_signs *member, const struct member_signs *voters, unsigned n);
 
 /* True if the group can rely on the member when another one fails. */
 static inline bool health_is_dependable(struct member_health h) { return h.stores && h.has_room && h.reads; }
 /* True if a learner may get a vote. A full or slow member still helps to commit. */
 static inline bool health_may_vote(struct member_health h) { return h.stores && h.reads; }
-/* True if a group refuses growth: the members with room are no majority, but would be one with the full ones. */
+/* True if a group refuses growth: the voters with free space are a majority only together with the full voters. */
 static inline bool health_lacks_room(unsigned voters, unsigned with_room, unsigned full)
 {
     return 2 * with_room <= voters && 2 * (with_room + full) > voters;
@@ -76,7 +76,7 @@ const char *ailment_phrase(enum ailment a); /* Like "its disk hangs". NULL unles
 /* A member with a higher rank is the better leader. */
 #define HEALTH_RANK_BEST 15u
 unsigned health_rank(struct member_health h);
-/* Compares the times that two members took for the same read. The first one did `own_depth` reads at once. */
+/* Compares the times that two members took for the same read. `own_depth`: the first member's queue depth. */
 bool health_read_is_far_slower(uint64_t own_us, unsigned own_depth, uint64_t other_us);
 
 #endif

@@ -1,4 +1,4 @@
-/* Top-level directories that are near their limits. Warnings about them take this way:
+/* Top-level directories that are near their size limits. A warning about such a directory takes this path:
  *
  *     kv/usage/limit_scan.h ──▶ node/ctrl/limit_survey.h ──▶ ctrl/near_limit_rows.h ──▶ ctrl/status/judge_limits.c
  *     a group's rows            its leader's list            in the node's report       the controller's notices */
@@ -7,10 +7,10 @@
 
 #include "base/bytes.h"
 
-#define NEAR_LIMITS_MAX 32u /* A group's list keeps the fullest directories. */
+#define NEAR_LIMITS_MAX 32u /* A group lists only this many directories, the fullest ones. */
 
-/* A refused write adds nothing, so a full directory stays below its limit. It counts as full if less than a hundredth
- * is left, within these bounds: a chunk of a file with its name, and a segment of PostgreSQL's log. */
+/* A refused write adds nothing, so a directory never quite reaches its limit. It counts as full when less than 1 % is
+ * left, clamped to these bounds: one chunk of a file plus its name, and one WAL segment of PostgreSQL. */
 #define FULL_ROOM_BYTES_MIN (UINT64_C(65) << 10)
 #define FULL_ROOM_BYTES_MAX (UINT64_C(16) << 20)
 #define NAME_ROOM_BYTES 1024u /* With no more room than this, no file with content can be created. */
@@ -24,19 +24,19 @@ struct near_limit {
     enum limit_level level;
 };
 
-/* A volume that has the mark of a rollback. Its warning takes the same way, unless its owner is alive. */
+/* A volume with a rollback marker. If its owner is dead or absent, a warning takes the path drawn above. */
 struct unfinished_rollback {
     char volume[KEY_COMPONENT_BYTES_MAX + 1], snapshot[UINT8_MAX + 1];
-    uint32_t shard; /* These two name the owner's session, and are not reported. The token 0: there is no owner. */
+    uint32_t shard; /* `shard` and `token` name the owner's session, and are not reported. Token 0: no owner. */
     uint64_t token;
-    bool is_interrupted; /* It has no owner, or one whose lease has run out. The leader's survey sets this. */
+    bool is_interrupted; /* The volume has no owner, or the owner's lease has expired. Set by the leader's survey. */
 };
 struct unfinished_rollbacks {
     unsigned n;
-    struct unfinished_rollback all[8]; /* A group reports further ones when these are finished. */
+    struct unfinished_rollback all[8]; /* Any further rollbacks are reported once these have finished. */
 };
 
-/* A level ends at a lower mark than it begins, so that a file that comes and goes does not change it each time. */
+/* With hysteresis: a level ends at a lower usage than it begins, so a temporary file does not make the level flap. */
 static inline enum limit_level limit_level_of(uint64_t used_bytes, uint64_t limit_bytes, enum limit_level before)
 {
     uint64_t room_bytes = limit_bytes - MIN(used_bytes, limit_bytes);

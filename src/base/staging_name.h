@@ -1,4 +1,4 @@
-/* An unfinished import or clone has a top-level directory with such a name (fuse/plugin/staging.h). */
+/* The name of the top-level directory in which an import or a clone is built (fuse/plugin/staging.h). */
 #ifndef RGKV_BASE_STAGING_NAME_H
 #define RGKV_BASE_STAGING_NAME_H
 
