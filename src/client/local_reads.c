@@ -1,21 +1,21 @@
-/* The client's part of local reads (V14). Only the first copy of a read can be local.
+/* The client's part of local reads (V14). Only the first *copy* (transmission) of a read goes to the local node.
  *
  *     first copy ──▶ the local node ──success──▶ done
  *                         │ error, silence, link down            the first success wins
  *                         ▼
  *                    the leader, as an ordinary read ──▶ done
  *
- * A node that replies is working through its queue, so silence counts from its last reply. A read that the leader wins
- * adds to a debt, and each local success pays a little. A high debt pauses local reads. It outlasts the pause, so one
- * more loss begins a longer one.
+ * A node that replies is working through its queue, so the timeout counts from its last reply. Each read that the
+ * leader answers first adds to a *debt*, and each local success reduces the debt a little. At DEBT_MAX local reads
+ * pause. The debt outlasts the pause, so one more win of the leader begins a pause of twice the length.
  *
- * On a busy machine the local node is often late, and still wins. Then it gets more time for a while, so that copies
- * which are of no use do not fill the link. */
+ * On a busy machine the local node often misses the timeout and still answers first. The timeout is then extended for a
+ * while, so that useless copies do not fill the link to the leader. */
 #include "base/mutant.h"
 #include "client/engine.h"
 
-#define SILENCE_US 5000u  /* An SSD needs far less, and a seek of a hard disk more. */
-#define BYTES_PER_US 25u  /* The bytes of a read may come so slowly. */
+#define SILENCE_US 5000u  /* The base timeout. An SSD needs far less, a hard disk's seek more. */
+#define BYTES_PER_US 25u  /* The timeout grows with the size of a read, at this transfer rate. */
 #define QUEUED_US 200000u /* The longest wait for a node that replies to other reads. */
 #define PATIENCE_FACTOR 8u
 #define PATIENCE_US 5000000u
@@ -55,7 +55,7 @@ static void note_win(struct local_record *record)
         record->pause_us = 0;
 }
 
-/* One stall loses all reads in flight, and counts once. */
+/* One stall of the local node lets the leader win all reads in flight, so these reads count as a single loss. */
 static void note_loss(struct local_record *record, uint64_t sent_us, uint64_t now_us)
 {
     if (sent_us < record->lost_us)

@@ -1,5 +1,5 @@
-/* A file's attributes, after its data. Only what differs is set, in this order: the owner, which drops the
- * capabilities; the lifetime; the extended attributes, of which a list sets the mode; then the mode and the times. */
+/* Restores a file's attributes, after its data. Only what differs is set, in this order: the owner (chown drops file
+ * capabilities), the lifetime, the extended attributes (setting an ACL changes the mode), the mode and the times. */
 #include "client/mirror/tasks.h"
 #include "kv/lifetime.h"
 #include "rows/rows.h"
@@ -45,7 +45,7 @@ static bool next_name(struct task *t)
     return false;
 }
 
-/* The volume ignores a value that it has already. */
+/* Sets each wanted attribute without a comparison, because the volume ignores an unchanged value. */
 static void set_next(struct task *t)
 {
     struct reader r = reader_of(t->xattrs.rest);
@@ -60,7 +60,7 @@ static void set_next(struct task *t)
 
 static step check_next;
 
-/* Wrong values go first, so that the right ones find room. */
+/* Wrong attributes are removed before any is set, so that the file has space for the right ones. */
 static void remove_if_wrong(struct task *t)
 {
     struct xattr x;
@@ -118,7 +118,7 @@ static void restore_xattrs(struct task *t)
         fetch_next(t);
 }
 
-/* ---- the lifetime. A snapshot has none, and one that was set later has changed the file's version. ---- */
+/* ---- the lifetime (TTL or owner). Snapshots store none, so a file that has changed loses its lifetime. ---- */
 
 static void ask_lifetime(struct task *t, const char *name, step *then)
 {

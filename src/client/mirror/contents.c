@@ -3,7 +3,7 @@
 
 #define BLOCK_BYTES 4096u /* A difference is written in whole blocks. */
 
-/* ---- questions ---- */
+/* ---- requests and calls ---- */
 
 static void stat_target(struct task *t)
 {
@@ -11,7 +11,7 @@ static void stat_target(struct task *t)
     task_read_target(t, (struct kv_request){.op = KV_STAT}, t->contents.then);
 }
 
-/* Asks both sides for their `base`, if that can prove anything. */
+/* Reads the `base` (rows/attr.h) of source and target, if `worth_it` is set and both are the same inode. */
 static void ask_bases(struct task *t, bool worth_it, step *then)
 {
     t->contents.then = then;
@@ -21,7 +21,7 @@ static void ask_bases(struct task *t, bool worth_it, step *then)
         then(t);
 }
 
-/* Right after ask_bases(). True if the target is the source's file, and has at most grown since. */
+/* Valid right after ask_bases(). True if the target is the source's inode, with at most appends since the snapshot. */
 static bool has_only_grown(const struct task *t) { return t->source.base && t->source.base == t->reply.attr.base; }
 
 static void ask_extent(struct task *t, step *then)
@@ -66,7 +66,8 @@ static void resize(struct task *t, uint64_t size, step *then)
 
 static step next_hole;
 
-/* The source has a hole from `at` on. A punch would keep the last chunk of a target that ends within that hole. */
+/* Frees the target's data in the source's hole that begins at `at`. A target that ends within the hole is truncated,
+ * because punching would leave its last chunk allocated. */
 static void clear_hole(struct task *t)
 {
     struct contents *c = &t->contents;
@@ -94,7 +95,8 @@ static void found_hole(struct task *t)
         seek(t, VOLUME_SEEK_DATA, clear_hole);
 }
 
-/* A reserved range counts as allocated, but a seek takes it for a hole. */
+/* SEEK_DATA misses ranges reserved by fallocate. So if the target still has more bytes allocated than the source, a
+ * second round punches every hole of the source. */
 static void check_allocation(struct task *t)
 {
     t->contents.punches_all = true;
@@ -122,8 +124,8 @@ static void next_hole(struct task *t)
 
 /* Truncates the target. That changes its base, so this step first notes whether the file has only grown, as a log does.
  * The fill could no longer see that such a file needs no copying. A truncation to the present size frees a range that
- * is reserved beyond the end. It is skipped for a file that has kept its base: fallocate changes the base, too, so that
- * file had the range in the snapshot. */
+ * is reserved beyond the end. That truncation is skipped if the base is unchanged: fallocate changes the base, too, so
+ * the snapshot had the same range. */
 static void cut(struct task *t)
 {
     uint64_t size = task_stat(t).size;
@@ -179,7 +181,7 @@ static void copied(struct task *t)
         finish(t);
 }
 
-/* The end of the run of blocks from `from` on that are equal, or that differ. */
+/* Returns the end of the run of equal blocks (or, without `equal`, of differing blocks) that begins at `from`. */
 static size_t run_end(const struct contents *c, size_t from, bool equal)
 {
     for (size_t len; from < c->piece.len; from += len) {
@@ -255,7 +257,7 @@ static void found_target_data(struct task *t)
         next_piece(t);
 }
 
-/* Zeros that the source has allocated must be written into a hole, although they compare equal. */
+/* A hole in the target is written without comparing: it reads like allocated zeros, but lacks their space. */
 static void found_target_hole(struct task *t)
 {
     struct contents *c = &t->contents;
@@ -301,7 +303,7 @@ static void copy(struct task *t)
     next_piece(t);
 }
 
-/* A refused clone has changed nothing. If the cause lasts, the copy reports it. */
+/* A refused clone has changed nothing, so fall back to copying. A persistent error then fails the copy. */
 static void cloned(struct task *t)
 {
     if (t->reply.err)

@@ -1,5 +1,5 @@
-/* The last pass. It relies on the prune: a name that exists has the right file. The listing of the target may be older
- * than the prune, so only the volume says whether it exists. */
+/* The last pass. After the prune, each name that still exists in the target refers to the right file. The target's
+ * listing may be older than the prune, so only a lookup in the volume shows whether a name still exists. */
 #include "client/mirror/tasks.h"
 #include "kv/private.h"
 
@@ -10,7 +10,7 @@ uint64_t fill_work_bytes(const struct task *t)
     return NAME_WORK_BYTES + (is_dir(&t->source) ? 0 : kv_attr_allocated(&t->source));
 }
 
-/* A directory's attributes come last, because its names change its times. */
+/* A directory's attributes come last, because adding entries changes its times. */
 static void descend(struct task *t) { task_descend(t, attrs_restore); }
 
 static void mark_private(struct task *t)
@@ -21,7 +21,8 @@ static void mark_private(struct task *t)
     task_change_held(t, q, descend);
 }
 
-/* No listing has the private mark, and no batch sets it. It precedes the names, and is never taken away. */
+/* Listings lack the private flag and batches cannot set it, so the flag needs requests of its own. It is set before the
+ * directory is filled, and is never cleared. */
 static void check_privacy(struct task *t)
 {
     if (attr_is_private(&t->reply.attr))
@@ -53,7 +54,7 @@ static void created(struct task *t)
     restore(t);
 }
 
-/* An unfinished file gets no setuid or setgid. */
+/* The setuid and setgid bits are set only when the file is complete. */
 static void create_with(struct task *t, struct bytes symlink)
 {
     task_must(t,

@@ -1,9 +1,9 @@
-/* Merges the two listings of a directory, page by page. A *difference* is a name that may need work: each directory,
- * each name of a file with several, and each file that is not surely unchanged. It is encoded as a byte with the sides
- * that have the name, and a kv_dirent for each of them.
+/* Merges the source's and the target's listing of a directory, page by page. A *difference* is a name that may need
+ * work: a directory, a hard link, or a file that may have changed. It is encoded as one byte that says which sides have
+ * the name, followed by a kv_dirent for each such side.
  *
- * The survey records the differences of a directory while its cache has room. They stay valid for the later passes,
- * because these change no other names. */
+ * The survey records the differences of a directory while its cache has room. A recording stays valid for the later
+ * passes, because these passes change only names that are differences. */
 #include "client/mirror/tasks.h"
 #include "kv/usage/names.h"
 
@@ -12,7 +12,7 @@
 enum { HAS_SOURCE = 1, HAS_TARGET = 2 };
 
 struct recording {
-    uint64_t dirs[2]; /* The numbers of the two sides, or 0. */
+    uint64_t dirs[2]; /* Inode numbers of source and target. 0: that side has no such directory. */
     struct buf differences;
     UT_hash_handle hh;
 };
@@ -72,7 +72,7 @@ static bool page_take(struct page *p, const struct task *t)
         if (bytes_cmp(d.name, buf_bytes(&p->last_name)) <= 0)
             return false;
         buf_set(&p->last_name, d.name);
-        if (d.attr.ino) /* Others only say where the next page begins. */
+        if (d.attr.ino) /* An entry without an inode only says where the next page begins. */
             kv_dirent_append(&p->entries, &d);
     }
     return r.ok && (t->reply.data.len || !p->more);
@@ -80,7 +80,7 @@ static bool page_take(struct page *p, const struct task *t)
 
 static bool page_needs_more(const struct page *p) { return p->more && p->used_bytes == p->entries.len; }
 
-/* Gives the first entry that is not used, and its encoding. That is empty at the end. */
+/* Decodes the first unused entry into *ret_d, and returns its encoding. Returns empty bytes at the end of the page. */
 static struct bytes page_peek(const struct page *p, struct kv_dirent *ret_d)
 {
     struct bytes rest = bytes_from(buf_bytes(&p->entries), p->used_bytes);
@@ -93,7 +93,7 @@ static struct kv_request page_request(const struct page *p)
     return (struct kv_request){.op = KV_LIST, .list_after = buf_bytes(&p->last_name), .list = {PAGE_NAMES}};
 }
 
-/* The survey adds the bytes of a file with several names, once. */
+/* Leaves out the bytes of a file with hard links: count() in survey.c adds them once for all its names. */
 static void count_name(struct mirror_cost *cost, const struct kv_attr *a)
 {
     cost->files++;

@@ -1,7 +1,7 @@
-/* The order of the passes. Each has a task for the top directory, which is the ancestor of all its other tasks. */
+/* The order of the passes. Each pass begins with a task for the top directory, the ancestor of all other tasks. */
 #include "client/mirror/tasks.h"
 
-#define SURVEYS_MAX 4u /* A directory can move only once its parent is in place. */
+#define SURVEYS_MAX 4u /* A directory can move only after its parent has, so survey and move are repeated. */
 
 static void sync_then(struct task *t, step *then)
 {
@@ -17,8 +17,8 @@ static void visit_top(struct task *t)
         return;
     }
     t->source = t->reply.attr;
-    t->source.xattrs = true;   /* Only a listing would tell. */
-    t->source.indexed = false; /* The name always leads to it. */
+    t->source.xattrs = true;   /* A STAT does not report this, so assume that there are some. */
+    t->source.indexed = false; /* The top directory is addressed by name, never by inode number. */
     t->target = (struct kv_attr){.type = KV_DIR, .ino = volume_root(t->m->volume)};
     t->m->visit(t);
 }

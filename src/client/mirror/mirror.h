@@ -4,17 +4,17 @@
  *                       ▲                                          │
  *                       └────────── a directory has moved ─────────┘
  *
- * The survey only compares listings. The move gives renamed directories their old places. The prune removes and
- * shrinks, so the usage then only grows, up to that of the source. The fill adds what is missing, and sets attributes.
+ * The survey only compares listings. The move renames directories back. The prune removes and shrinks files, so
+ * afterwards the usage only grows, up to the source's. The fill adds what is missing, and sets attributes.
  *
- * A mirror stores no state of its own. It may be freed at any time, and a new one goes on, also with another source.
- * Nothing else may change the volume's files meanwhile. The ctimes and the top directory's settings are not restored.
- * A copy of a file with holes lacks its reserved ranges, and any copy lacks those beyond the end. A changed file loses
- * its lifetime (kv/lifetime.h); the volume must be taken `for_rollback` then.
+ * A mirror has no persistent state. It may be freed at any time, and a new mirror continues the work, even from another
+ * source. Nothing else may change the volume's files meanwhile. The ctimes and the top directory's settings are not
+ * restored. A copied file lacks the ranges that fallocate reserved in its holes or beyond its end. A changed file loses
+ * its lifetime (kv/lifetime.h); for that the volume must have been taken `for_rollback`.
  *
- * Memory grows with the depth of the tree, and by about 200 bytes for each file with several names.
+ * Memory grows with the depth of the tree, and by about 200 bytes for each file with hard links.
  *
- * After any input the caller submits requests from mirror_next() until that is false. It also pumps the volume. */
+ * After any input the caller submits requests from mirror_next() until it returns false, and also drives the volume. */
 #ifndef RGKV_CLIENT_MIRROR_MIRROR_H
 #define RGKV_CLIENT_MIRROR_MIRROR_H
 
@@ -26,7 +26,7 @@ struct mirror;
 /* `v` must be owned, and must outlive the result. The survey keeps up to `cache_bytes` of differences, so that the
  * later passes need not list those directories again. */
 struct mirror *mirror_new(struct volume *v, const struct mirror_source *source, uint64_t cache_bytes);
-void mirror_free(struct mirror *m);  /* Cancels its calls. Requests in flight are forgotten. NULL is fine. */
+void mirror_free(struct mirror *m);  /* Cancels volume calls, and forgets requests in flight. NULL is fine. */
 void mirror_apply(struct mirror *m); /* Only in MIRROR_SURVEYED. */
 
 enum mirror_state {
@@ -38,7 +38,7 @@ enum mirror_state {
 
 struct mirror_status {
     enum mirror_state state;
-    enum rgkv_err err; /* STALE: the snapshot was dropped. NOT_FOUND: it lacks the directory. Or that of any call. */
+    enum rgkv_err err; /* STALE: the snapshot was dropped. NOT_FOUND: it lacks the directory. Or any call's error. */
     const char *why;   /* A sentence, or "". It borrows from `m`. */
     bool surveys;      /* `cost` is still growing. */
     struct mirror_cost cost;
@@ -46,8 +46,8 @@ struct mirror_status {
 };
 struct mirror_status mirror_status(const struct mirror *m);
 
-struct mirror_request { /* A read, or a private mark. Its bytes are valid until the next call on the mirror. */
-    uint64_t id;        /* It counts from 1. */
+struct mirror_request { /* A read, or the setting of a private flag. Valid until the next call on the mirror. */
+    uint64_t id;        /* Ids begin at 1. */
     struct kv_request kv;
 };
 /* `now_ns` is the wall clock, for the ctimes. */

@@ -1,4 +1,4 @@
-/* Hard links. Each file of the source gets one file of the target, and no other file of the source gets that one. */
+/* Preserves hard links: maps the inodes of the source one to one onto those of the target. */
 #include "client/mirror/tasks.h"
 
 void place_set(struct place *p, const struct task *t)

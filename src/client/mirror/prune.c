@@ -1,9 +1,9 @@
-/* The pass that frees space. Afterwards each name of the target is also in the source, with the same type. Names share
- * a file only if they do in the source, symbolic links are right, and files have data only where the source has. */
+/* The pass that frees space. Afterwards each name of the target is also in the source, with the same type. Two names
+ * are hard links only if they are in the source, symbolic links are right, and the source's holes have no data. */
 #include "client/mirror/tasks.h"
 #include "kv/usage/names.h"
 
-/* A held file would keep its data. */
+/* Drops the task's reference first, because an unlinked file keeps its data while it is referenced. */
 static void remove_name(struct task *t)
 {
     enum volume_op op = is_dir(&t->target) ? VOLUME_RMDIR : VOLUME_UNLINK;

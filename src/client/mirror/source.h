@@ -8,14 +8,14 @@ struct mirror_source { /* A top-level directory of a snapshot. */
     uint64_t fs_snapshot;
     uint32_t shard;
     struct bytes name; /* Its name in the snapshot. */
-    uint64_t ino;      /* As stored. Another directory under that name is an error. */
+    uint64_t ino;      /* Its inode number as the shard stores it. Another inode under `name` is an error. */
 };
 
 struct mirror_cost {
-    uint64_t files;       /* The names in the source. */
-    uint64_t usage_bytes; /* What the source counts against a limit. */
-    uint64_t write_bytes; /* The most data that the walk stores. Clones and equal blocks make it less. */
-    uint64_t total_bytes; /* The end of the walk's progress. Each name counts a little, too. */
+    uint64_t files;       /* The number of names in the source. */
+    uint64_t usage_bytes; /* The source's usage, as a size limit counts it. */
+    uint64_t write_bytes; /* Upper bound for the data to write. Clones and equal blocks need no write. */
+    uint64_t total_bytes; /* The total for progress reports: the data, plus a fixed amount for each name. */
 };
 
 #endif

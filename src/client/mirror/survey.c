@@ -1,5 +1,5 @@
-/* The first pass changes nothing. It sums up the cost, and finds directories that have another place than in the
- * source. A move only saves work, so one that has become impossible is left out. */
+/* The first pass changes nothing. It sums up the cost, and finds directories that were renamed since the snapshot.
+ * Moving such a directory back only saves copying, so a move that fails is skipped. */
 #include "client/mirror/tasks.h"
 
 #define MOVES_MAX 16384u
@@ -49,7 +49,7 @@ void survey_visit(struct task *t)
     count(t);
     note_place(t, &t->source);
     note_place(t, &t->target);
-    /* These pairs come before all others, so that a file keeps its number. */
+    /* Pair each inode with itself before the prune makes other pairs, so that a file keeps its inode number. */
     if (is_same_file(t) && (has_several_names(&t->source) || has_several_names(&t->target)))
         pair_claim(t, t->target.ino);
     if (is_dir(&t->target))
@@ -60,7 +60,7 @@ void survey_visit(struct task *t)
         task_end(t);
 }
 
-/* ---- the moves; the table's first one is being made ---- */
+/* ---- the moves; the first entry of `moves` is the one in progress ---- */
 
 static void drop_first(struct mirror *m)
 {
@@ -106,7 +106,7 @@ static void renamed(struct task *t)
         next_move(t);
 }
 
-/* An earlier exchange may have put another directory there. */
+/* Skips the move if an earlier exchange has put another directory at its old name. */
 static void looked_up(struct task *t)
 {
     if (t->ino == t->m->moves->ino)

@@ -1,4 +1,4 @@
-/* Runs the steps of tasks. The newest directory gets the next free place, so few directories are open at a time. */
+/* Runs the steps of tasks. The directory parked last starts the next task, so few directories are open at a time. */
 #include "client/mirror/tasks.h"
 
 #include <utlist.h>
@@ -83,7 +83,7 @@ void task_end(struct task *t)
 
 /* ---- paths and errors ---- */
 
-/* Sets `out` to the names from below `ancestor` down to `t`. */
+/* Sets `out` to the path of `t` relative to `ancestor`. */
 static struct bytes path_below(const struct task *ancestor, const struct task *t, struct buf *out)
 {
     size_t len = 0;
@@ -100,7 +100,7 @@ static struct bytes path_below(const struct task *ancestor, const struct task *t
     return buf_bytes(out);
 }
 
-/* A directory of format 1 has no number that leads to its contents. */
+/* A directory of format 1 is not in the inode index, so the path starts at the nearest ancestor that is. */
 void task_source_address(const struct task *t, struct bytes *ret_key, struct bytes *ret_path)
 {
     struct mirror *m = t->m;
@@ -165,7 +165,7 @@ void task_read_source(struct task *t, struct kv_request q, step *then)
     ask(t, q, then);
 }
 
-/* A file may have come from another shard, so the volume's own number leads the request. */
+/* A file's inode number may stem from another shard, so the volume root's number routes the request. */
 void task_read_target(struct task *t, struct kv_request q, step *then)
 {
     struct mirror *m = t->m;

@@ -1,8 +1,9 @@
 /* How a mirror works. A *task* handles one name. It is a chain of *steps*: each step ends with exactly one of the
- * task_… functions below, which names the step that runs next. Any error that the task does not expect ends the mirror.
+ * task_… functions below, which names the next step. An unexpected error fails the mirror. A task *holds* a file while
+ * it has a lookup reference to the file's inode in the volume.
  *
- * Both sides are listed by KV_LIST, because only the store knows versions. A pass therefore begins with a sync, and it
- * changes a name only after it has listed it. */
+ * Source and target are both listed by KV_LIST, because only the store knows the files' versions. So a pass begins with
+ * a sync of the volume, and changes a name only after listing that name. */
 #ifndef RGKV_CLIENT_MIRROR_TASKS_H
 #define RGKV_CLIENT_MIRROR_TASKS_H
 
@@ -11,7 +12,7 @@
 #include "kv/mode.h"
 
 #define LARGE_FILE_BYTES (64u << 10) /* A smaller file is cheaper to copy than to clone. */
-#define NAME_WORK_BYTES 4096u        /* What a name counts in the progress. */
+#define NAME_WORK_BYTES 4096u        /* The weight of one name in the progress. */
 
 struct task;
 typedef void step(struct task *t);
@@ -24,7 +25,7 @@ struct page { /* Of the listing of one side. */
 
 struct listing {
     struct page source, target;
-    struct buf found;    /* The differences that the two pages have given. */
+    struct buf found;    /* The differences (listing.c) between the two current pages. */
     struct bytes rest;   /* The differences that have no task yet. */
     struct buf recorded; /* All differences so far, if `records` is set. */
     bool records;
@@ -33,22 +34,22 @@ struct listing {
 
 struct contents {
     uint64_t at;           /* The bytes before this offset are done. */
-    struct kv_span source; /* The source's present run of data. */
+    struct kv_span source; /* The source's current data extent. */
     uint64_t target_to;    /* From `at` up to here the target has data if `compares` is set, and otherwise none. */
     bool compares;
     bool reserves;         /* The target has a reserved range beyond its end. */
     bool met_damage;       /* A read has met damaged data, so the copy has begun again with an empty target. */
-    bool punches_all;      /* Also where the target seems to have a hole. */
+    bool punches_all;      /* Punch the source's holes even where SEEK_DATA finds no data in the target. */
     uint64_t old_size;     /* Of the target. */
     struct buf piece, old; /* The bytes of the source and of the target from `at` on. */
     size_t piece_done;
-    step *then;    /* It follows ask_bases(). */
+    step *then;    /* Next step after ask_bases(). */
     step *cleared; /* Next step, once the target has no data or reservation in the source's holes. */
 };
 
 struct xattr_work {
-    struct buf wanted; /* The source's, for xattr_next. */
-    struct buf names;  /* Of one side, each with its NUL. */
+    struct buf wanted; /* The source's extended attributes, encoded for xattr_next(). */
+    struct buf names;  /* The attribute names of source or target, each ended by a NUL. */
     struct bytes rest; /* The part of `names` or `wanted` that is not done. */
     struct bytes name;
 };
@@ -58,9 +59,9 @@ struct task {
     struct task *parent;           /* NULL for the top directory. */
     struct kv_attr source, target; /* As they were listed. The type is 0 if that side lacks the name. */
     uint64_t ino;                  /* The file of the volume that the task holds, or 0. */
-    uint64_t work_bytes;           /* Its part of the progress that is not done yet. */
+    uint64_t work_bytes;           /* The task's share of the progress that is not done yet. */
     unsigned n_children;
-    bool joins; /* It waits for its children. */
+    bool joins; /* The task waits for its children. */
 
     step *then;
     enum volume_op op; /* Of the waiting call, or 0. */
@@ -89,11 +90,11 @@ struct place { /* A name in a held directory of the volume. `dir` is 0 if there 
     struct buf name;
 };
 
-/* Pairs a file of the source with one of the target, if either has several names. */
+/* Pairs an inode of the source with an inode of the target, if either has hard links. */
 struct pair {
-    uint64_t source, target; /* Their numbers. `target` is 0 until the place is known. */
-    struct place place;      /* One name of the target's file, which stays. */
-    bool counted;            /* The cost has its bytes. */
+    uint64_t source, target; /* Inode numbers. `target` is 0 until `place` is set. */
+    struct place place;      /* A name of the target's file that will not be removed. */
+    bool counted;            /* The file's bytes have been added to the cost. */
     bool filled;             /* A task has begun to create or fill the file. */
     bool same_data;          /* The prune has made the data equal. */
     UT_hash_handle by_source, by_target;
@@ -101,7 +102,7 @@ struct pair {
 
 struct mirror {
     struct volume *volume;
-    struct mirror_source source; /* Its name is in the next field. */
+    struct mirror_source source; /* `source.name` points into `source_name`. */
     struct buf source_name;
     struct mirror_status status;
     struct buf why;
@@ -109,14 +110,14 @@ struct mirror {
     int64_t now_ns;
 
     step *visit;    /* The first step of each task in this pass. */
-    step *finished; /* It runs in a new task for the top directory when the pass has ended. */
+    step *finished; /* The step after this pass. It runs in a new task for the top directory. */
     struct task *all;
-    struct task *ready;            /* Their next step can run. */
-    struct task *asking;           /* They have a request in flight. */
+    struct task *ready;            /* Tasks whose next step can run. */
+    struct task *asking;           /* Tasks with a request in flight. */
     struct task *parked;           /* A stack of directories that have more names to visit. */
-    struct task *blocked;          /* They wait until another task has created a pair's file. */
+    struct task *blocked;          /* Tasks that wait for another task to create a pair's file. */
     unsigned n_busy;               /* The tasks that are neither parked nor wait for children. */
-    struct mirror_request request; /* Its id is 0 once it has been given out. */
+    struct mirror_request request; /* The request that mirror_next() is about to return. Id 0: none yet. */
     uint64_t last_request;
     struct buf key, path;
 
@@ -135,7 +136,8 @@ static inline bool is_same_type(const struct task *t)
 {
     return t->source.type && t->target.type && !((mode_shown(&t->source) ^ mode_shown(&t->target)) & S_IFMT);
 }
-/* Each change gives a file a higher version. Versions of different shards may meet, but a move sets the ctime. */
+/* Each change raises a file's version. Versions from different shards can be equal by chance, so the ctime is compared
+ * too: a rename between shards sets the ctime. */
 static inline bool is_unchanged(const struct kv_attr *source, const struct kv_attr *target)
 {
     return source->ino == target->ino && source->version == target->version && source->ctime_ns == target->ctime_ns;
@@ -145,13 +147,13 @@ static inline bool is_unchanged(const struct kv_attr *source, const struct kv_at
 
 struct task *task_new(struct mirror *m, struct task *parent, struct bytes name, step *first);
 void task_free(struct task *t);
-void task_read_source(struct task *t, struct kv_request q, step *then); /* It adds the address of the task's name. */
-void task_read_target(struct task *t, struct kv_request q, step *then); /* The same, for the listed file. */
-void task_change_held(struct task *t, struct kv_request q, step *then); /* A stored directory, beside the batches. */
+void task_read_source(struct task *t, struct kv_request q, step *then); /* Fills in the task's key and path. */
+void task_read_target(struct task *t, struct kv_request q, step *then); /* The same, for the target's inode. */
+void task_change_held(struct task *t, struct kv_request q, step *then); /* Changes a synced directory, unbatched. */
 void task_must(struct task *t, struct volume_call c, step *then);       /* `ino` 0: the held file. */
 void task_try(struct task *t, struct volume_call c, step *then);        /* `then` also runs after an error. */
-void task_hold(struct task *t, step *then);                             /* Looks up the task's name. */
-void task_park(struct task *t, step *then);                             /* Waits until there is room for a child. */
+void task_hold(struct task *t, step *then);                             /* Looks up and holds the task's file. */
+void task_park(struct task *t, step *then);                             /* Waits until a child task may start. */
 void task_join(struct task *t, step *then);                             /* Waits until all children have ended. */
 void task_block(struct task *t, step *then);                            /* Waits for tasks_unblock(). */
 void task_fail(struct task *t, enum rgkv_err err);
@@ -163,33 +165,33 @@ void listing_release(struct listing *l);
 void task_let_go(struct task *t); /* Drops the hold, if there is one. */
 void task_count(struct task *t, uint64_t done_bytes);
 struct volume_stat task_stat(const struct task *t); /* Of the held file. */
-/* Gives the source's address as a key and a path below it. Both are valid until the next use. */
+/* Returns the task's file in the snapshot as a key and a path below that key. Both are valid until the next request. */
 void task_source_address(const struct task *t, struct bytes *ret_key, struct bytes *ret_path);
 
 /* ---- listing.c ---- */
 
-/* Runs a task for each name in the directory that may differ, and then `then`. A side that is no directory is empty. */
+/* Runs a task for each name in the directory that may differ, and then `then`. A non-directory counts as empty. */
 void task_descend(struct task *t, step *then);
 void recordings_free(struct mirror *m);
 
 /* ---- pairs.c ---- */
 
-void place_set(struct place *p, const struct task *t); /* To the task's name. */
+void place_set(struct place *p, const struct task *t); /* Sets `p` to the task's directory and name. */
 void place_release(struct mirror *m, struct place *p);
-struct pair *pair_find(const struct task *t); /* By the source's number. NULL: there is none. */
-struct pair *pair_get(const struct task *t);  /* Adds it if necessary. */
-/* Pairs the source's file with `target`, which has the task's name. False: one of the two has another partner. */
+struct pair *pair_find(const struct task *t); /* By the source's inode number. NULL: there is none. */
+struct pair *pair_get(const struct task *t);  /* Adds the pair if it is missing. */
+/* Pairs the source's inode with `target`, the inode at the task's name. False: either is paired with another inode. */
 bool pair_claim(const struct task *t, uint64_t target);
 void pairs_free(struct mirror *m);
 
 /* ---- the passes, and their parts ---- */
 
 step survey_visit, prune_visit, fill_visit;
-step moves_make; /* In a task for the top directory. It sets `has_moved`. */
+step moves_make; /* Runs in a task for the top directory, and sets `has_moved`. */
 void moves_free(struct mirror *m);
 uint64_t fill_work_bytes(const struct task *t);
-step contents_shrink;  /* These three begin with a held file. */
-step contents_restore; /* It goes on with attrs_restore. */
+step contents_shrink;  /* These three steps need a task that holds its file. */
+step contents_restore; /* Continues with attrs_restore. */
 step attrs_restore;
 
 #endif

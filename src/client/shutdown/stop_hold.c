@@ -8,7 +8,7 @@
 #include "wire/msg.h"
 
 #define SELF 0u
-#define EAGER_US 1000000u /* At first each tick begins a round, because a reboot waits for it. */
+#define EAGER_US 1000000u /* For this long each tick begins a round, because a reboot waits for the verdict. */
 #define ROUND_US 200000u
 #define FRESH_US 1000000u /* An older account says nothing about the present. */
 #define AWAITED_BYTES_MAX 400u
@@ -95,10 +95,10 @@ void stop_hold_add_reply(struct stop_hold *h, const char *addr, uint64_t id, str
 
 struct votes {
     unsigned majority;
-    bool own;       /* This node has one. */
-    unsigned alive; /* They have a replica that is not stuck, or have had no time to say so. */
-    unsigned hoped; /* Among those, the others that acknowledge writes and stay, or would yield to this node. */
-    unsigned sure;  /* Among those: they stay, and will see that this node leaves. */
+    bool own;       /* This node is a voter. */
+    unsigned alive; /* Voters that are not known to be off or stuck. */
+    unsigned hoped; /* Other live voters that acknowledge writes, and that stay or would stay for this node. */
+    unsigned sure;  /* Hoped voters that still stay after this node has confirmed "leaving". */
 };
 
 static bool acknowledges(const struct stop_hold *h, unsigned i, uint64_t gid, uint64_t now_us)
@@ -150,7 +150,7 @@ static bool group_is_lost(const struct stop_hold *h, uint64_t gid, uint64_t now_
     return true;
 }
 
-/* The controller alone stores nobody's files. */
+/* Ignores the controller's group: it stores no files, so its majority alone is no reason to stay. */
 static bool all_shards_are_lost(const struct stop_hold *h, uint64_t now_us)
 {
     ARRAY_FOR_EACH(const struct roll_call_group, g, h->roll_call.groups, h->roll_call.n_groups)
@@ -159,10 +159,10 @@ static bool all_shards_are_lost(const struct stop_hold *h, uint64_t now_us)
     return h->roll_call.n_groups > 1;
 }
 
-/* Of the groups in which this node votes. */
+/* A summary of the groups in which this node votes. */
 struct prospect {
     bool any_lost;
-    bool all_hoped, all_sure; /* Each one that is not lost has such a majority. */
+    bool all_hoped, all_sure; /* Each group that is not lost has a majority of hoped, or of sure, voters. */
 };
 
 static struct prospect prospect_of(const struct stop_hold *h, uint64_t now_us)
@@ -187,7 +187,8 @@ static bool is_at(const char *node_addr, struct bytes addr)
     return port && bytes_eq(bytes_of(node_addr, (size_t)(port - node_addr)), addr);
 }
 
-/* A mount that is left on such a machine ends only after its node. Two of those would wait for each other. */
+/* True if the machine at `addr` is in a hold itself. Such a machine is not awaited: its remaining mounts end only after
+ * its node, so two such machines would wait for each other. */
 static bool is_held(const struct stop_hold *h, struct bytes addr, uint64_t now_us)
 {
     for (unsigned i = 0; i < h->roll_call.n_machines; i++)
@@ -247,7 +248,8 @@ static void add_awaited(struct stop_hold *h, struct bytes name, const char *reas
     buf_release(&item);
 }
 
-/* A follower may lag, so it counts only during an election, or under a leader of an older release. */
+/* True if node `i` is to be believed about the group's owners. A follower may lag, so it is believed only while no node
+ * reports that it leads: during an election, or under a leader of an older release. */
 static bool knows_best(const struct stop_hold *h, unsigned i, uint64_t gid, uint64_t now_us)
 {
     for (unsigned k = 0; k < h->roll_call.n_machines; k++)
@@ -266,7 +268,8 @@ static bool is_blind(const struct stop_hold *h, const json_t *owner, uint64_t no
     return i == h->roll_call.n_machines || !is_fresh(h, i, now_us) || !value_of(h, i, "owners");
 }
 
-/* A mount without a connection has ended without a release. The name alone would not do: it need not be unique. */
+/* True if the owner has no connection, and a machine with its host name is in a hold: the mount has then ended without
+ * releasing its volume. The host name alone is no proof, because it need not be unique. */
 static bool has_ended_on_held(const struct stop_hold *h, struct owner o, uint64_t now_us)
 {
     for (unsigned i = 0; !o.addr.len && o.host.len && i < h->roll_call.n_machines; i++)
@@ -276,7 +279,8 @@ static bool has_ended_on_held(const struct stop_hold *h, struct owner o, uint64_
     return false;
 }
 
-/* The log of a group without a leader, or with a full disk, never says that an owner is silent. */
+/* True if the owner is dead. The hold judges that from the renewals, because a group without a leader, or with a full
+ * disk, cannot log that an owner is silent. */
 static bool is_gone(struct stop_hold *h, const json_t *owner, uint64_t now_us)
 {
     if (is_blind(h, owner, now_us)) {

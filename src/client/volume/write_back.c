@@ -20,7 +20,7 @@ uint64_t write_back_deadline_us(const struct volume *v)
     return v->calls && !v->write_back.stalled ? stall_us(v) : UINT64_MAX;
 }
 
-/* A queue that moves slows the writer instead, or steady write-back would hold up all other calls. */
+/* Accepts only during a stall: accepted calls run first, so steady write-back would starve all other calls. */
 bool write_back_may_accept(const struct volume *v, const struct call *c)
 {
     return call_writes_back(c) && !c->accepted && v->write_back.stalled &&

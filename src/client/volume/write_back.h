@@ -1,8 +1,8 @@
-/* Write-back that is answered before the queue can take it (V10).
+/* Write-back of mapped pages that is acknowledged before the volume's queue can take it (V10).
  *
- * A program cannot end while its pages are being written back. So when the queue stalls, a waiting write-back is
- * *accepted*: it gets its result, and stays among the waiting calls. Accepted calls run in their order, and before all
- * others. */
+ * A program cannot exit while its pages are being written back. So when the queue stalls, a waiting write-back is
+ * *accepted*: the kernel gets its reply, but the call stays among the waiting calls. Accepted calls run in their order,
+ * and before all other calls. */
 #ifndef RGKV_CLIENT_VOLUME_WRITE_BACK_H
 #define RGKV_CLIENT_VOLUME_WRITE_BACK_H
 
@@ -16,7 +16,7 @@ struct call;
 struct write_back {
     uint64_t bytes; /* The data of all accepted calls. */
     unsigned n_calls;
-    unsigned n_lost; /* Accepted calls that were never queued, because the volume was lost. */
+    unsigned n_lost; /* Accepted calls that were never queued, because the mount has lost its ownership. */
     bool stalled;
     bool blocked; /* An accepted call has had to wait in this pass. */
 };
@@ -27,6 +27,6 @@ bool write_back_may_accept(const struct volume *v, const struct call *c);
 void write_back_accept(struct volume *v, struct call *c);
 void write_back_remove(struct volume *v, const struct call *c);       /* An accepted call has ended. */
 bool write_back_delays(const struct volume *v, const struct call *c); /* True: the call must not run yet. */
-void write_back_failed(struct volume *v, enum rgkv_err err);          /* Gives the volume up. */
+void write_back_failed(struct volume *v, enum rgkv_err err);          /* Gives up the volume's ownership. */
 
 #endif
