@@ -4,14 +4,14 @@
  *     CTRL_METRIC_NEAR_LIMIT_NAME   label and value: the next 16 bytes of the name, little-endian, padded with zeros
  *     CTRL_METRIC_ROLLBACK          begins an unfinished rollback instead. Its name is VOLUME/SNAPSHOT
  *
- * The rows of the name follow the first row directly. All have the scope of the group's replica. */
+ * The name rows directly follow the first row. All rows have the scope of the group's replica. */
 #ifndef RGKV_CTRL_NEAR_LIMIT_ROWS_H
 #define RGKV_CTRL_NEAR_LIMIT_ROWS_H
 
 #include "base/near_limit.h"
 #include "ctrl/metric.h"
 
-/* Returns the number of rows. 0: they need more than `room`. */
+/* Returns the number of rows. 0: more than `room` rows would be needed. */
 unsigned near_limit_to_rows(const struct near_limit *d, uint32_t scope, struct ctrl_report_metric *ret_rows,
                             unsigned room);
 /* Reads the directory that begins at the first of the `n` rows. False: none begins there. */

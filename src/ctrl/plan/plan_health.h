@@ -8,7 +8,7 @@
 struct plan_node;
 
 /* A member is silent if the leader of its group does not hear it, or if its replica has halted. In a group without a
- * leader, a member is silent unless its node reports it. */
+ * leader, a member is silent unless its node reports the member's replica. */
 struct member_health plan_member_health(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t member,
                                         uint64_t now_us);
 static inline enum ailment plan_member_ailment(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t member,

@@ -68,7 +68,7 @@ bool plan_share_machine(const struct ctrl_plan *p, const struct ctrl_view *v, ui
     return id && id == plan_machine_id(p, b, now_us) && has_other_machine(p, v, id, now_us);
 }
 
-/* Returns the votes of the machine that has the most, and clears them. */
+/* Returns the largest number of votes that one machine has, and sets that entry to 0. */
 static unsigned take_largest(unsigned of_machine[MEMBERS_MAX])
 {
     unsigned at = 0;

@@ -20,7 +20,7 @@ static inline bool member_set_has(const struct member_set *set, uint64_t id)
 /* The numbers are stored. A higher cause replaces a lower one. */
 enum damage_cause {
     DAMAGE_IO_ERRORS, /* The errors may pass, so the copy is checked but not deleted. */
-    DAMAGE_NO_ROOM,   /* The member ran full, and can only come back if its copy goes. The disk is not at fault. */
+    DAMAGE_NO_ROOM,   /* The disk ran full, and the member can only recover with a new copy. The disk is healthy. */
     DAMAGE_CORRUPT,   /* A checksum is wrong, or a block stays unreadable. */
     DAMAGE_CAUSE_COUNT
 };
@@ -28,7 +28,7 @@ enum damage_cause {
 /* The comments name the fields that an action uses. gid, member, node and addr are those of struct ctrl_command. */
 enum repair_action {
     REPAIR_NOTE,       /* gid, member, cause, wall_s */
-    REPAIR_DROP,       /* gid, member, cause: the member has proved whole, or has found room. */
+    REPAIR_DROP,       /* gid, member, cause: the copy has proved whole, or has space again. */
     REPAIR_ORDER,      /* gid, member, witnesses: the member's copy may be deleted. */
     REPAIR_CALL_SPARE, /* node, addr, spare: the node's disk is failing, so the machine leaves. */
     REPAIR_CHECK,      /* check_id: changes nothing. It marks the index at which the controllers are compared. */

@@ -9,8 +9,8 @@
  *                                                   │ witnesses
  *                                                ORDERED ──▶ MSG_RETIRE ──▶ a successor on the same node (P20)
  *
- * A damage is *open* while its member is in the group. Afterwards it stays for the warnings, and to count the damages
- * of its disk. repair_plan.h decides, repair_audit.h compares, and node/verify/repairer.h carries both out. */
+ * A damage is *open* while its member is in the group. A closed damage is kept for the warnings, and to count the
+ * damages of its disk. repair_plan.h decides, repair_audit.h compares, and node/verify/repairer.h drives both. */
 #ifndef RGKV_CTRL_REPAIR_DAMAGES_H
 #define RGKV_CTRL_REPAIR_DAMAGES_H
 
@@ -55,7 +55,7 @@ unsigned damages_incidents(const struct damages *d, uint64_t node, uint64_t wall
 /* Copies the damage's group, and returns its member in that copy. NULL: the damage is closed. */
 const struct ctrl_member *damage_member(const struct ctrl_view *v, const struct copy_damage *d,
                                         struct ctrl_group *ret_g);
-uint64_t damage_age_s(const struct copy_damage *d, uint64_t wall_s); /* Also grows if the clock is set back. */
+uint64_t damage_age_s(const struct copy_damage *d, uint64_t wall_s); /* The absolute difference of the times. */
 
 bool repair_is_majority(const struct ctrl_group *g, unsigned n); /* True if `n` is a majority of all voters. */
 /* Returns the voters in `set` that have no known fault. */

@@ -1,4 +1,4 @@
-/* What the controller's leader remembers about repairs. It is a part of the plan, so a new leader begins anew. */
+/* What the controller's leader remembers about repairs. It is a part of the plan, so a new leader starts without it. */
 #ifndef RGKV_CTRL_REPAIR_MEMORY_H
 #define RGKV_CTRL_REPAIR_MEMORY_H
 

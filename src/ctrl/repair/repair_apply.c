@@ -19,7 +19,7 @@ static void store(struct ctrl *c)
     buf_release(&row);
 }
 
-/* ---- the marks in the view ---- */
+/* ---- the `unsound` flags in the view ---- */
 
 static void mark_members(struct ctrl *c, const struct ctrl_members *group)
 {
@@ -101,7 +101,7 @@ bool repair_request(struct ctrl *c, const struct copy_damage **ret_hopeless)
 
 /* ---- the leader's commands. Each returns false if it does not fit the state. ---- */
 
-/* An order is never called off, because its member may have retired already. */
+/* An ordered repair is never cancelled, because its member may have retired already. */
 static bool drop(struct ctrl *c, const struct ctrl_command *k)
 {
     const struct copy_damage *d = damages_find(&c->damages, k->member);

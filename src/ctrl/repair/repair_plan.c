@@ -8,7 +8,7 @@
 #define BACKOFF_MIN_US UINT64_C(2000000)
 #define BACKOFF_MAX_US UINT64_C(3600000000)
 #define BACKOFF_DOUBLINGS_MAX 11u
-#define ORDER_FRESH_US UINT64_C(600000000) /* A member that has not retired by then needs another audit. */
+#define ORDER_FRESH_US UINT64_C(600000000) /* An order expires after this time, and needs another audit. */
 
 struct plan_repairs *ctrl_plan_repairs(struct ctrl_plan *p) { return &p->repairs; }
 
@@ -93,8 +93,8 @@ struct member_set repair_candidates(const struct fleet *f, const struct ctrl_gro
     return set;
 }
 
-/* A damaged leader hands over by itself. The audit waits for that, because its checks need a leader that logs their
- * entries. */
+/* A damaged leader transfers its leadership by itself. The audit waits for that transfer, because each check needs a
+ * leader that logs the check's entry. */
 static bool can_audit(const struct fleet *f, const struct ctrl_group *g)
 {
     struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
@@ -134,7 +134,7 @@ bool repair_may_retire(const struct fleet *f, const struct copy_damage *d)
     return repair_is_majority(&g, up) && 2 * up > plan_strength(&leader).voters;
 }
 
-/* After `rgkvd --lost` the view still lists the lost members as voters, although they never come back. */
+/* Counts the leader's voters, because after `rgkvd --lost` the view still lists the lost members as voters. */
 static bool is_only_voter(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
 {
     struct plan_leader leader = plan_leader(f->plan, g, f->now_us);

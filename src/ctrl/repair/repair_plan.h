@@ -1,5 +1,5 @@
 /* What the controller's leader does about damages (damages.h). The repairer acts on these functions' results, and the
- * status texts show the same results. The fleet's plan must know the damages. */
+ * status texts show the same results. `f->plan->repairs.damages` must be set. */
 #ifndef RGKV_CTRL_REPAIR_PLAN_H
 #define RGKV_CTRL_REPAIR_PLAN_H
 
@@ -21,7 +21,7 @@ enum repair_stage {
 
 struct plan_repairs *ctrl_plan_repairs(struct ctrl_plan *p);
 enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d);
-bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d); /* Its node reports it as lost. */
+bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d); /* As its node reports. */
 /* The members that are up, and that may prove whole in an audit. */
 struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g);
 bool repair_may_retire(const struct fleet *f, const struct copy_damage *d); /* True if MSG_RETIRE may be sent now. */
@@ -29,7 +29,7 @@ bool repair_may_drop(const struct fleet *f, const struct copy_damage *d);   /* T
 /* Returns the next REPAIR_NOTE, REPAIR_DROP or REPAIR_CALL_SPARE, or a command with op 0. */
 struct ctrl_command repair_next_command(const struct fleet *f);
 struct ctrl_command repair_command_for(enum repair_action action, const struct copy_damage *d);
-/* Starts the back-off of a damage that the audit was for. `complete`: it has checked all shards. */
+/* Starts the back-off for a damage that was audited. `complete`: the audit has checked all shards. */
 void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const struct repair_audit *a, bool complete,
                         uint64_t now_us);
 void repair_forget_proof(struct ctrl_plan *p, uint64_t member); /* New errors of the member need a new audit. */

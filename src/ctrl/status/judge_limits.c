@@ -51,7 +51,7 @@ static void add_rollback_notice(struct status *s, const struct unfinished_rollba
     buf_put_u8(&p->commands, '\n');
 }
 
-/* Two groups report a directory just after its shard has moved. `seen` has the names, each with a NUL. */
+/* Filters duplicates: just after a shard has moved, two groups report its directories. `seen` has NUL-ended names. */
 static bool is_new(struct buf *seen, struct bytes name)
 {
     for (struct bytes rest = buf_bytes(seen); rest.len;)

@@ -57,7 +57,7 @@ static bool is_newest_of_disk(const struct damages *all, const struct copy_damag
     return d->cause == DAMAGE_CORRUPT;
 }
 
-/* The notice about a removed machine lasts only as long as that about a repair. A machine with a new disk is a new
+/* For a removed machine, the notice of a failing disk ends after REPAIRED_NOTICE_S. A machine with a new disk is a new
  * node, so the old node gets no notice. */
 static void add_notice(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
