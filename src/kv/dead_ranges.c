@@ -87,8 +87,8 @@ void dead_ranges_remove(struct dead_ranges *d, struct dead_range *r)
     mem_free(g);
 }
 
-/* A restored file needs its shared rows again. So no sharer's range frees those rows any more, whichever sharer was the
- * last to leave. */
+/* A restored file needs its shared rows again. So the sizes of all QUEUE_SHARED ranges of the generation become 0,
+ * whichever of them was expected to free those rows. */
 void dead_ranges_unqueued(struct dead_ranges *d, uint32_t shard, const struct queue_item *i)
 {
     struct dead_range *returned = find_range(d, shard, i);

@@ -1,4 +1,4 @@
-/* Forecasts the disk space that the collector's queue will free in this replica's table.
+/* Forecasts the disk space that the garbage collector will free in this replica's table.
  *
  * Each deleted file, truncation and hole is measured once, in the table's files. So compressed data counts as it is
  * stored, and holes and rows that are only in memory count nothing. Rows that a snapshot, a clone or a pin keeps do not

@@ -1,11 +1,11 @@
-/* Private directories (FORMAT_RESERVES). A path from the cluster's root leads to one only for root.
+/* Private directories (FORMAT_RESERVES). Only the user root can enter one by a path from the cluster's root.
  *
- * The mark is SECURITY_PRIVATE in the directory's attributes, so it follows renames, is in snapshots, and costs a
- * lookup no request. Mounts enforce it (fuse/core/call/privacy.h), except in transactions (txn/modes.h).
+ * The *private flag* is SECURITY_PRIVATE in the directory's attributes. So it follows renames, is kept in snapshots,
+ * and needs no extra request. Mounts enforce it (fuse/core/call/privacy.h), except in transactions (txn/modes.h).
  *
- * Requests read, set and remove the mark as the extended attribute PRIVATE_XATTR, which the store never lists. That
- * also works while the directory is a volume with an owner. INVALID: the value is not PRIVATE_VALUE. NOT_PERMITTED:
- * the file is no directory, or the sender's credential is for one directory. */
+ * Requests read, set and remove the flag as the extended attribute PRIVATE_XATTR, which the store never lists. That
+ * also works while the directory is a volume with an owner. INVALID: the value is not PRIVATE_VALUE. NOT_PERMITTED: the
+ * file is no directory, or the sender's credential is for one directory. */
 #ifndef RGKV_KV_PRIVATE_H
 #define RGKV_KV_PRIVATE_H
 
@@ -16,7 +16,7 @@
 
 static inline bool private_is_xattr(struct bytes name) { return bytes_eq(name, bytes_str(PRIVATE_XATTR)); }
 static inline bool attr_is_private(const struct kv_attr *a) { return a->security & SECURITY_PRIVATE; }
-/* A check by modes treats the mark as this further directory on the path. */
+/* A permission check treats the private flag as one more directory on the path, with these attributes. */
 #define PRIVATE_GATE ((const struct kv_attr){.type = KV_DIR, .mode = 0700})
 
 #endif

@@ -1,10 +1,10 @@
-/* The directories above a name. Renames can stack directories to any depth, so no question walks up further than
- * WALK_LEVELS_MAX. Beyond that, two sources give the answer that the whole walk would give:
+/* The directories above a name. Renames can stack directories to any depth, so no query walks up more than
+ * WALK_LEVELS_MAX levels. Beyond that depth, two shortcuts give the same answer as a full walk:
  *
- *   - The usage tags name the top-level directory, unless a count is running there (usage/usage.h).
- *   - The shard's forest answers all else. It is a cache of the inode index, from a directory's prefix to that of its
+ *   - The usage tags name the top-level directory, unless its usage is being recounted (usage/usage.h).
+ *   - The shard's forest answers the rest. It is a cache of the inode index, from a directory's prefix to that of its
  *     parent. An edge is read when it is first needed, and stays until its directory is renamed or removed. So only the
- *     first such question after a restart or a move of the shard reads a row for each level. */
+ *     first deep query after a restart or a move of the shard reads a row for each level. */
 #include "kv/fs/forest.h"
 #include "kv/usage/usage.h"
 
@@ -36,7 +36,7 @@ struct bytes dentry_ancestor(struct op *o, struct bytes dentry, uint64_t level, 
     return dentry_of_prefix(o, forest_ancestor(forest_of(o), prefix, level), room);
 }
 
-/* `dentry` is not in the root. A probe that has missed a row runs again, so it need not fill the forest. */
+/* `dentry` is not in the root. A dry run that has had a cache miss is repeated, so it does not fill the forest. */
 static struct bytes distant_top(struct op *o, struct bytes dentry, uint8_t room[KEY_BYTES_MAX])
 {
     uint64_t owner = o->k->format >= FORMAT_RESERVES ? owner_of(ledger_of(o), dentry) : 0;
@@ -58,7 +58,7 @@ static bool is_distant_ancestor(struct op *o, struct bytes dentry, struct bytes 
     return bytes_eq(forest_ancestor(forest_of(o), key_parent(dentry), forest_level(forest_of(o), prefix)), prefix);
 }
 
-/* The walk ends beside `dir`, so a rename between neighbours needs no forest. */
+/* The walk stops in the parent of `dir`, so a rename between nearby directories needs no forest. */
 bool dentry_below(struct op *o, struct bytes dentry, struct bytes dir)
 {
     uint8_t room[KEY_BYTES_MAX];

@@ -1,10 +1,10 @@
-/* The bytes of a chunk that its newer rows define, so that older rows do not show there. */
+/* A *cover* is the set of a chunk's bytes that newer rows define. Older rows are hidden there. */
 #ifndef RGKV_KV_FS_COVER_H
 #define RGKV_KV_FS_COVER_H
 
 #include "kv/fs/chunk_counts.h"
 
-/* Each generation adds its own. A tally does not know the rows from before FORMAT_LARGE. */
+/* Each generation adds its own pieces. Doubled, because a chunk's row count misses rows from before FORMAT_LARGE. */
 #define COVER_PIECES_MAX ((SHARED_MAX + 1) * 2 * (CHUNK_ROWS_MAX + 1))
 
 struct chunk_span {
@@ -17,7 +17,7 @@ struct cover {
     struct chunk_span pieces[COVER_PIECES_MAX]; /* The other covered bytes, sorted. No two pieces touch. */
 };
 
-/* The bytes that a data row of `len` bytes defines, with its zeros. */
+/* The bytes that a data row of `len` bytes defines, including the implied zeros before and after its data. */
 static inline struct chunk_span data_span(uint32_t head, uint32_t len)
 {
     uint32_t from = head & DATA_FROM;
@@ -27,8 +27,8 @@ static inline struct chunk_span data_span(uint32_t head, uint32_t len)
 }
 
 void cover_init(struct cover *c, struct chunk_span open); /* All bytes outside `open` count as covered. */
-bool cover_add(struct cover *c, struct chunk_span s);     /* False: there are more pieces than any writer leaves. */
-/* The first run of uncovered bytes in `s`. Its `from` is not below its `to` if there is none. */
+bool cover_add(struct cover *c, struct chunk_span s);     /* False: more pieces than valid rows can produce. */
+/* The first run of uncovered bytes in `s`. If there is none, the result has from >= to. */
 struct chunk_span cover_gap(const struct cover *c, struct chunk_span s);
 
 static inline bool cover_has(const struct cover *c, struct chunk_span s)

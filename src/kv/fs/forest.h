@@ -8,15 +8,15 @@
 
 #include "base/bytes.h"
 
-struct forest { /* All zeros is an empty one. */
+struct forest { /* {0} is empty. */
     struct forest_node *nodes;
 };
 
 void forest_clear(struct forest *f);
 void forest_link(struct forest *f, struct bytes root, struct bytes parent); /* `parent` must be in another tree. */
-void forest_cut(struct forest *f, struct bytes key);       /* It becomes a root. Nodes without any edge are freed. */
+void forest_cut(struct forest *f, struct bytes key);       /* Makes `key` a root. Frees nodes without edges. */
 uint64_t forest_level(struct forest *f, struct bytes key); /* A root has the level 0. */
-/* The node at that level on the path from the root to `key`, which may be the result. Empty: the path is shorter. */
+/* Returns the ancestor of `key` at `level`, or `key` itself at its own level. Empty: `level` is deeper than `key`. */
 struct bytes forest_ancestor(struct forest *f, struct bytes key, uint64_t level);
 
 #endif

@@ -1,5 +1,5 @@
-/* Like a tally, a list is a data row of its generation with the highest revision. The lists lie apart from the chunks,
- * so one block of the table has those of some MiB, and mostly stays in its cache. */
+/* A list is stored like a tally: as a data row of its generation, with the highest revision. Lists have a key range
+ * apart from the chunks, so one block of the table holds the lists for several MiB of data, and mostly stays cached. */
 #include "kv/fs/row_list.h"
 
 #include "base/mutant.h"
@@ -9,7 +9,7 @@
 #define ENTRY_BYTES 14u
 #define SLICES_MAX (CHUNK / REWRITE_SLICE_BYTES)
 #define ROW_OVERHEAD_BYTES 64u      /* A row's key, head and entry, and its share of the list. */
-#define WASTE_BYTES_MIN (CHUNK / 4) /* Less is not worth a rewrite, however short the chunk is. */
+#define WASTE_BYTES_MIN (CHUNK / 4) /* Less waste is not worth a rewrite, however short the chunk is. */
 
 static_assert(SLICE_BYTES <= UINT16_MAX, "an entry has 16 bits for the length");
 static_assert(SLICES_MAX <= 1u << (64 - DATA_SLICE_SHIFT), "an entry has room for the slice above the revision");
@@ -62,7 +62,7 @@ void row_list_store(struct kv *k, uint32_t shard, uint64_t generation, uint32_t 
 
 static void list_clear(struct row_list *l) { l->unlisted_revision = l->unlisted_bytes = l->n = 0; }
 
-/* A clone's chunk without a list mostly has only shared rows. A rewrite would free none of those. */
+/* In a clone, a chunk without a list mostly has only shared rows. A rewrite frees none, so they count as 0 bytes. */
 void row_list_begin(struct kv *k, uint32_t shard, const struct meta *m, uint32_t chunk, uint32_t bytes,
                     struct row_list *ret_l)
 {
@@ -76,7 +76,7 @@ void row_list_begin(struct kv *k, uint32_t shard, const struct meta *m, uint32_t
     ret_l->unlisted_bytes = m->n_shared ? 0 : bytes;
 }
 
-/* The last slice does what the write does to the rest of the chunk. So a scan meets a whole row after the others. */
+/* Only the last slice may zero the rest of the chunk. A scan meets that slice last, so it hides no other slice. */
 static unsigned write_slice(const struct chunk_write *w, struct listed_row ret_slices[static SLICES_MAX])
 {
     uint32_t from = w->head & DATA_FROM, to = from + w->len;
@@ -112,7 +112,7 @@ unsigned row_list_add(struct row_list *l, const struct chunk_write *w, struct ro
         ret_hidden->unlisted_revision = l->unlisted_revision;
         list_clear(l);
     }
-    if (n > ROW_LIST_ROWS_MAX) { /* Rewrites keep lists shorter, but a list may have come from another group. */
+    if (n > ROW_LIST_ROWS_MAX) { /* Rewrites prevent this, except in a list that came from another group. */
         n = slices;
         l->unlisted_revision = w->revision - 1;
     }

@@ -1,16 +1,16 @@
 /* Reads a value's bytes (value.c has their layout).
  *
- * A chunk is painted from its newest row that is not newer than the wanted version, until the wanted bytes are covered.
- * An older row never changes what a newer one has painted. The value's own rows come first, then those that it shares.
+ * A chunk is *painted* into the output row by row, newest first, until the wanted bytes are covered. Rows newer than
+ * the wanted version are skipped, and an older row never overwrites painted bytes. Own rows come before shared rows.
  *
- * A small read takes its rows from the chunk's row list. All others scan. So does a command, because its probe cannot
- * know the list that the command's own rows will leave. */
+ * A small read takes its rows from the chunk's row list. Larger reads scan. A read inside a command scans too, because
+ * the command's prefetch cannot foresee the list that the command's own writes will leave. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 
 #define CHUNK VALUE_CHUNK_BYTES
 #define LISTED_READ_BYTES_MAX (CHUNK / 2)
-#define IDLE_ROWS_MAX 8u /* These are passed one by one, because a seek costs as much as some rows. */
+#define IDLE_ROWS_MAX 8u /* A scan steps over this many useless rows before it seeks, since a seek costs more. */
 
 /* A read of the bytes [offset, end) of a value into `out`, which is all zeros at first. */
 struct row_read {
@@ -18,8 +18,8 @@ struct row_read {
     uint32_t shard;
     uint64_t offset, end;
     uint8_t *out;
-    uint64_t chunk;     /* The one that is being painted; UINT64_MAX: none yet. */
-    struct cover cover; /* Its bytes that are painted, or not wanted. */
+    uint64_t chunk;     /* The chunk that is being painted; UINT64_MAX: none yet. */
+    struct cover cover; /* The bytes of that chunk that are painted, or not wanted. */
 };
 
 /* ---- painting ---- */
@@ -48,7 +48,7 @@ static void paint(struct row_read *r, struct bytes row)
         r->rows->err = RGKV_DAMAGED;
 }
 
-/* A get finds the one file of the table that has the key. A scan looks into a file of every level. */
+/* A point lookup is cheaper than a scan: it reads one file of the table, and a scan reads a file of every level. */
 static bool paint_by_key(struct row_read *r, const struct data_id *id)
 {
     struct rowkey key = row_data_of(r->shard, id);
@@ -62,8 +62,8 @@ static bool paint_by_key(struct row_read *r, const struct data_id *id)
 
 /* ---- scans ---- */
 
-/* The rows of a chunk come newest first. Those behind the painted ones wait to be collected, and may be thousands in a
- * chunk that is written often. So may those that are newer than `at`. */
+/* The rows of a chunk come newest first. A chunk that is written often can have thousands of rows that are hidden and
+ * not yet collected, or newer than `at`. So the scan seeks past a long run of such rows. */
 static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, uint64_t first, uint64_t last,
                         unsigned wanted)
 {
@@ -95,7 +95,7 @@ static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, ui
 
 /* ---- row lists ---- */
 
-/* A row that is not cached covers its bytes all the same, so a dry run names just the rows that are needed. */
+/* An uncached row still counts as covering its bytes, so that a dry run prefetches only the rows that are needed. */
 static void paint_listed(struct row_read *r, uint64_t generation, const struct listed_row *row)
 {
     struct overlay *o = r->rows;
@@ -117,7 +117,7 @@ static uint64_t list_paint(struct row_read *r, uint64_t generation, uint64_t at)
     bool found = row_list_read(o, r->shard, generation, (uint32_t)r->chunk, &l), uncached = o->missed;
     o->missed |= missed_before;
     if (uncached)
-        cover_add(&r->cover, (struct chunk_span){0, CHUNK}); /* The next attempt knows which rows to name. */
+        cover_add(&r->cover, (struct chunk_span){0, CHUNK}); /* Prefetch only the list; the retry finds the rows. */
     if (!found)
         return at;
     for (const struct listed_row *row = l.rows; row < l.rows + l.n; row++) {
@@ -152,7 +152,7 @@ static void layer_paint(struct row_read *r, const struct layer *l, bool by_list)
         chunks_scan(r, l->generation, at, r->chunk, r->chunk, by_list ? 1 : COLD_ROWS_MAX);
 }
 
-/* A command reads at a revision above the value's version, and may have changed the rows of a Put. */
+/* A command reads above the value's version, and may have changed a Put's rows. So `one_put` is false for a command. */
 static unsigned layers_of(const struct meta *m, uint64_t at, struct layer ret_layers[static SHARED_MAX + 1])
 {
     unsigned n = 0;
@@ -186,7 +186,7 @@ static void rows_read(struct overlay *o, uint32_t shard, const struct meta *m, u
 static void extents_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
                          uint64_t end, uint8_t *out)
 {
-    while (offset < end) { /* Each turn takes a chunk at least, also if a node of the map is not cached. */
+    while (offset < end) { /* Advances by at least one chunk, even if a node of the hole map is not cached. */
         uint32_t first = (uint32_t)(offset / CHUNK);
         bool hole = chunk_is_hole(o, shard, m, first);
         uint64_t next = holes_find(o, shard, m, first + 1, chunks_of(end), !hole);

@@ -3,7 +3,7 @@
 #include "base/mutant.h"
 #include "kv/usage/usage.h"
 
-#define ROWS_WANTED 8u /* Few shards have more top-level names that ask. */
+#define ROWS_WANTED 8u /* Few shards have more top-level names with snapshots=off. */
 
 static bool may_have_off(const struct kv *k, uint32_t shard)
 {
@@ -19,7 +19,7 @@ static bool name_copy(struct bytes name, char to[static KEY_COMPONENT_BYTES_MAX 
     return true;
 }
 
-/* Finds the first top-level name that does not ask. Returns the number of names before it. */
+/* Finds the first top-level name without snapshots=off. Returns the number of names before it. */
 static unsigned find_neighbour(struct ledger l, char ret_name[static KEY_COMPONENT_BYTES_MAX + 1])
 {
     struct rowkey root = row_children(l.shard, BYTES_EMPTY);

@@ -6,7 +6,7 @@
 
 static_assert(NAME_ROOM_BYTES == USAGE_NAME_BYTES, "a directory without room for a name is full");
 
-/* A scan that may not wait can return a deleted row, so the limit is looked up again. */
+/* A scan that must not wait for the disk can return a deleted row, so the limit is looked up again. */
 static void directory_read(struct ledger l, uint64_t top, struct limit_page *page)
 {
     uint8_t room[KEY_BYTES_MAX];

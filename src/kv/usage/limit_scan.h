@@ -1,5 +1,5 @@
-/* Finds the directories that are near their limits, or still are if they were before; the caller sets their `level`.
- * It reads the rows of limits, so other files cost nothing. */
+/* Finds the directories that may be near their limits, by the lower threshold of the hysteresis (base/near_limit.h).
+ * The caller sets their `level`. Only the limit rows are scanned, so directories without a limit cost nothing. */
 #ifndef RGKV_KV_USAGE_LIMIT_SCAN_H
 #define RGKV_KV_USAGE_LIMIT_SCAN_H
 
@@ -16,11 +16,11 @@ struct limit_page {
     struct limit_cursor next;
     unsigned n;
     struct near_limit found[LIMIT_PAGE_ROWS];
-    struct unfinished_rollbacks unfinished; /* Only the last page has them, and then those of all shards. */
+    struct unfinished_rollbacks unfinished; /* Filled only in the last page, for all shards. */
 };
 
-/* Reads up to LIMIT_PAGE_ROWS limits of the serving shards. It never waits for the disk. PENDING: the rows that it has
- * appended to `misses` must be prefetched. After any error the page is meaningless. */
+/* Reads up to LIMIT_PAGE_ROWS limits of the serving shards. Never waits for the disk. PENDING: prefetch the rows that
+ * were appended to `misses`, and retry. After any error the page is meaningless. */
 MUST_USE enum rgkv_err kv_limit_page(struct kv *k, struct limit_cursor from, struct limit_page *ret_page,
                                      struct buf *misses);
 

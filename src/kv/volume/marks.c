@@ -1,5 +1,5 @@
-/* The marks of rollbacks in a shard. A mark is a row beside its directory's limit, so a shard finds its marks without
- * a search, and no attribute of a user takes their room. Snapshots keep no such rows, but SECURITY_ROLLBACK. */
+/* The rollback markers of a shard. A marker is a row of its own, next to the limit rows. So a shard can list its
+ * markers, and a user's extended attributes cannot crowd one out. Snapshots keep only the flag SECURITY_ROLLBACK. */
 #include "base/near_limit.h"
 #include "base/removed_volume.h"
 #include "kv/usage/usage.h"
@@ -29,7 +29,7 @@ enum rgkv_err volume_mark_change(struct op *o)
     return RGKV_OK;
 }
 
-/* A scan that may not wait can return a deleted row, so the mark is looked up again. */
+/* A scan that must not wait for the disk can return a deleted row, so the marker is looked up again. */
 static bool is_unfinished(struct kv *k, uint32_t shard, uint64_t dir, struct unfinished_rollback *ret_u)
 {
     uint8_t room[KEY_BYTES_MAX];

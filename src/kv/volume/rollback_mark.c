@@ -1,4 +1,4 @@
-/* The bytes of a mark: for the source and then the undo, le64 id, u8 length and the name. */
+/* A rollback marker is stored as `source` and then `undo`, each as le64 id, u8 length and the name. */
 #include "kv/volume/rollback_mark.h"
 
 #include "base/quote.h"
