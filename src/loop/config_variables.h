@@ -21,13 +21,13 @@ enum config_variable {
 
 struct config_definition {
     const char *name;
-    enum config_variable required; /* The main variable of its file. CONFIG_VARIABLES: each file may have it. */
+    enum config_variable required; /* The main variable of this variable's file. CONFIG_VARIABLES: any file. */
     bool is_command;               /* The value is a line for a shell. */
     const char *fallback;          /* The value without an assignment, or NULL. */
 };
 
 extern const struct config_definition config_definitions[CONFIG_VARIABLES];
 
-enum config_variable config_variable_named(struct bytes name); /* Returns CONFIG_VARIABLES for another name. */
+enum config_variable config_variable_named(struct bytes name); /* CONFIG_VARIABLES: the name is unknown. */
 
 #endif

@@ -44,7 +44,7 @@ static bool has_other_device_than_parent(const char *path)
     return !stat(path, &own) && !stat(parent, &above) && own.st_dev != above.st_dev;
 }
 
-/* Linux has the attribute since 5.8. */
+/* STATX_ATTR_MOUNT_ROOT needs Linux 5.8. Older kernels fall back to comparing devices. */
 bool path_is_mount_point(const char *path)
 {
     struct statx st;
@@ -53,7 +53,7 @@ bool path_is_mount_point(const char *path)
     return has_other_device_than_parent(path);
 }
 
-/* Resolves the longest beginning of the path that exists. */
+/* Resolves the longest prefix of the path that exists. */
 static void resolve(const char *absolute, char ret_path[static PATH_MAX])
 {
     char path[PATH_MAX];
@@ -62,7 +62,8 @@ static void resolve(const char *absolute, char ret_path[static PATH_MAX])
         go_up(path);
 }
 
-/* A btrfs subvolume has only the other device, and a bind mount within one file system is only a mount point. */
+/* Both tests are needed: a btrfs subvolume has its own device number but is no mount point, and a bind mount within one
+ * file system is the reverse. */
 static void find_file_system(const char *dir, char ret_path[static PATH_MAX])
 {
     resolve(dir, ret_path);
@@ -95,7 +96,8 @@ static bool binds_data(const struct mntent *e)
            (hasmntopt(e, "bind") || hasmntopt(e, "rbind"));
 }
 
-/* A bind mount that has the node outlives the mount of its disk, and must not give way to the directory beneath. */
+/* Finds the source of the bind mount in fstab. If the bind mount has the node's data and its source does not, the
+ * source's disk was unmounted. The line is then ignored, so that the empty directory does not replace the data. */
 static void find_source(FILE *fstab, struct data_disk *d)
 {
     for (const struct mntent *e; (e = next_entry(fstab));) {
@@ -106,7 +108,7 @@ static void find_source(FILE *fstab, struct data_disk *d)
     }
 }
 
-/* The texts are compared first, because another mount of the table may hang. */
+/* Compares the paths as strings before any stat(), because an unrelated mount in fstab may hang. */
 static void find_unmounted(FILE *fstab, struct data_disk *d)
 {
     char real[PATH_MAX];
@@ -200,7 +202,7 @@ bool data_disk_is_in_use(const char *dir)
 
 static bool make_dir(const char *path) { return !mkdir(path, 0700) || errno == EEXIST; }
 
-/* A boot without the disk has bound the directory beneath it. */
+/* Unmounts DATA_DIR first: a boot without the disk has bound the empty directory under the disk's mount point. */
 enum rgkv_err data_disk_bind(const char *dir, struct buf *why)
 {
     while (!path_is_same_file(dir, DATA_DIR) && !umount2(DATA_DIR, MNT_DETACH))

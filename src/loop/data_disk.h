@@ -1,9 +1,9 @@
 /* The disk of the service's data. The unit's user can write only to DATA_DIR, so another disk is mounted there, or a
  * line in /etc/fstab binds one of its directories there.
  *
- * DATA_DISK_RECORD names the mount point of the file system that had the data at the last start. It is a path, because
- * device numbers change between boots, and a new disk has another UUID. It lies outside of /var, which may be that
- * disk, and outside of /etc/rgkvfs, which people copy to other machines. */
+ * DATA_DISK_RECORD names the mount point of the file system that had the data at the last start. The record is a path,
+ * because device numbers change between boots, and a new disk has another UUID. The file is outside of /var, which may
+ * be on the data disk, and outside of /etc/rgkvfs, which people copy to other machines. */
 #ifndef RGKV_LOOP_DATA_DISK_H
 #define RGKV_LOOP_DATA_DISK_H
 
@@ -32,11 +32,11 @@ bool data_disk_is_unmounted(const char *dir, char ret_mount_point[static PATH_MA
 /* Returns the mount point of the disk that the node must wait for, or NULL. Pure. */
 const char *data_disk_missing(const struct data_disk *d);
 void data_disk_explain(const struct data_disk *d, struct buf *out); /* Appends two sentences on a missing disk. */
-bool data_disk_is_in_use(const char *dir);                          /* A node has the lock of that directory. */
-/* Makes `dir` appear at DATA_DIR, in place of what is mounted there. IO with a sentence. */
+bool data_disk_is_in_use(const char *dir);                          /* True if a node has locked `dir`. */
+/* Bind-mounts `dir` at DATA_DIR, in place of what is mounted there. On failure returns IO, with a sentence in `why`. */
 MUST_USE enum rgkv_err data_disk_bind(const char *dir, struct buf *why);
 
-bool path_is_within(const char *path, const char *dir); /* By their texts; also true if they are equal. */
+bool path_is_within(const char *path, const char *dir); /* Compares the strings. Also true for equal paths. */
 bool path_is_same_file(const char *a, const char *b);
 bool path_is_mount_point(const char *path);
 
