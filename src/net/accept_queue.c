@@ -1,8 +1,8 @@
 /* Sockets that are accepted, and wait to become connections.
  *
- * A peer gives an attempt up after LINK_CONNECT_US, and makes the next at once. If a starved node served a crowd of
- * such peers in their order, it would reach each one too late, and finish no handshake at all. So the node empties the
- * kernel's backlog, which costs little, and starts the newest sockets first. Each success shrinks the crowd. */
+ * A peer abandons a connection attempt after LINK_CONNECT_US, and retries at once. A CPU-starved node that served a
+ * crowd of such peers in order of arrival would reach each one too late, and finish no handshake. So the node empties
+ * the kernel's backlog, which costs little, and starts the newest sockets first. Each success shrinks the crowd. */
 #include "net/conn_internal.h"
 
 #include <poll.h>
@@ -11,7 +11,7 @@
 #include "loop/clock.h"
 
 #define WAITING_MAX 1024u   /* A listener's whole backlog. */
-#define STARTING_US 100000u /* The time of one turn for starting sockets. */
+#define STARTING_US 100000u /* Time budget for starting sockets in one turn of the loop. */
 
 struct waiting_socket {
     int fd;
@@ -20,7 +20,7 @@ struct waiting_socket {
     void *owner;
 };
 
-struct accept_queue { /* It exists while a socket waits. */
+struct accept_queue { /* Allocated only while a socket waits. */
     uv_idle_t each_turn;
     unsigned oldest, n;
     struct waiting_socket ring[WAITING_MAX];

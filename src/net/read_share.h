@@ -1,8 +1,8 @@
 /* Limits the time for which one turn of the loop reads from clients. Pure.
  *
- * A starved node needs seconds to read from a hundred clients, and a handshake takes several turns. So the clients are
- * read in rounds. A round is one turn, unless the time runs out. It then goes on in the next turns, with the clients
- * that it has not read yet. */
+ * A CPU-starved node needs seconds to read from a hundred clients, and a handshake takes several turns. So the clients
+ * are read in rounds. A round is one turn, unless the time runs out. The round then continues in the next turns, with
+ * the clients that have not been read yet. */
 #ifndef RGKV_NET_READ_SHARE_H
 #define RGKV_NET_READ_SHARE_H
 
@@ -12,7 +12,7 @@
 
 struct read_share {    /* {0} is the beginning. */
     uint64_t rounds;   /* The number of rounds that have ended. */
-    uint64_t since_us; /* The first read of this turn. 0: there was none. */
+    uint64_t since_us; /* Time of the first read in this turn. 0: there was none. */
     bool ran_out;      /* The time of this turn has run out. */
     bool resumed;      /* This turn continues a round. */
 };
