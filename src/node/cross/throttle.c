@@ -4,17 +4,17 @@
 #include "kv/move/size.h"
 #include "node/internal.h"
 
-#define CHANGE_BYTES_MIN 256u /* A change without data has rows, too. */
+#define CHANGE_BYTES_MIN 256u /* Charged for each change, because even one without data writes rows. */
 #define HELD_BYTES_MAX (16u << 20)
 #define REFUSED_MAX 4096u
-#define RETURN_US 2000000u /* A refused change keeps its turn for so long after THROTTLE_WAIT_US_MAX. */
+#define RETURN_US 2000000u /* A refused change keeps its turn for this long after THROTTLE_WAIT_US_MAX. */
 #define LATELY_US 1000000u
 
 struct turn {
     uint64_t client, seq;
     uint64_t epoch;
-    uint64_t spent_bytes; /* By the changes before this one. */
-    uint64_t arrived_us;  /* Of its first copy. */
+    uint64_t spent_bytes; /* The bytes charged for all changes before this one. */
+    uint64_t arrived_us;  /* When the change arrived first, before any retry. */
 };
 
 struct throttle {
@@ -36,7 +36,7 @@ struct held_change {
     throttle_proposer *propose;
 };
 
-/* ---- the account ---- */
+/* ---- the writers' budget ---- */
 
 static bool is_in_force(const struct node *n, const struct replica *r, uint32_t shard)
 {
@@ -48,7 +48,7 @@ static bool is_in_force(const struct node *n, const struct replica *r, uint32_t 
     return st.state == KV_SERVING && st.copy_epoch == t->epoch;
 }
 
-/* A small request may change large rows. That is known only when they are saved. */
+/* A small request may change large rows, which shows only when the rows are saved. So the excess is charged then. */
 static void charge_rows(struct throttle *t, uint64_t changed_bytes)
 {
     uint64_t in_round = changed_bytes - MIN(changed_bytes, t->round_changed_bytes);
@@ -62,7 +62,7 @@ static void round_begin(struct throttle *t, uint64_t changed_bytes, uint64_t ear
     t->earned_bytes = earned_bytes;
 }
 
-/* A debt lasts into the next round, but savings do not: they would make a late round long again. */
+/* An overdrawn budget carries over into the next round. Unused budget does not: it would lengthen a late round. */
 void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, uint64_t position, size_t bytes)
 {
     struct throttles *all = &r->moves.throttles;
@@ -71,7 +71,7 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
     struct throttle *t = &all->shards[q->shard];
     uint64_t changed_bytes = kv_copy_size(r->kv, q->shard).changed_bytes;
     if (t->epoch == q->epoch && t->position == position)
-        return; /* The destination could not take the piece. */
+        return; /* A repeated piece earns nothing: the destination could not take it the first time. */
     charge_rows(t, changed_bytes);
     if (!is_in_force(n, r, q->shard))
         round_begin(t, changed_bytes, t->spent_bytes + THROTTLE_FIRST_BYTES);
@@ -123,7 +123,7 @@ static struct turn turn_take(const struct node *n, struct throttle *t, const str
     return turn;
 }
 
-/* False: the change must not be refused, because it would lose its turn again and again. */
+/* Remembers a change's turn before its refusal. False: the list is full, so a refusal could starve the change. */
 static bool turn_keep(struct throttle *t, const struct turn *turn)
 {
     if (t->n_refused == REFUSED_MAX)
@@ -168,7 +168,7 @@ static void release_held(struct replica *r, struct pending *p)
     blob_unref(command);
 }
 
-/* Locks, pins and the ownership of volumes have leases, and other shards wait for the steps of a rename. */
+/* Never delays locks, pins and ownership, whose leases could expire, or rename steps, for which other shards wait. */
 static bool may_wait(const struct kv_request *q)
 {
     return !kv_op_is_step(q->op) && (kv_op_is_on(q->op, KV_ON_FILE) || kv_op_info(q->op)->disk);
@@ -185,7 +185,7 @@ enum rgkv_err throttle_propose(struct node *n, struct replica *r, uint64_t conn,
     charge_rows(t, kv_copy_size(r->kv, q->shard).changed_bytes);
     struct turn turn = turn_take(n, t, q);
     if (turn_has_come(n, r, q->shard, &turn)) {
-        throttle_tick(n, r); /* The batches of a volume must keep their order. */
+        throttle_tick(n, r); /* Waiting changes go first: the batches of a volume must keep their order. */
         return propose(n, r, conn, request_id, q);
     }
     t->slowed_us = n->now_us;

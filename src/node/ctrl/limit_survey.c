@@ -21,7 +21,7 @@ static enum limit_level level_in(const struct near_limits *list, const struct ne
     return LIMIT_FAR;
 }
 
-/* Nobody writes to a removed volume, and an unfinished one has no user yet. So their limits do not matter. */
+/* Skips removed volumes and staging directories: no user writes there, so their limits need no warning. */
 static void keep_if_among_fullest(struct near_limits *list, const struct near_limit *d)
 {
     unsigned at = list->n;
@@ -41,7 +41,7 @@ static enum rgkv_err read_page(struct node *n, struct replica *r, const struct k
     return kv_limit_page(r->kv, r->limit_survey.cursor, r->limit_survey.page, misses);
 }
 
-/* Each attempt counts as a first one, so the loop never reads the disk for a warning. */
+/* Each attempt has a fresh prefetch_wait, so it never falls back to a blocking read that would stall the loop. */
 static bool take_page(struct node *n, struct replica *r)
 {
     struct limit_survey *s = &r->limit_survey;
@@ -61,7 +61,8 @@ static bool take_page(struct node *n, struct replica *r)
     return true;
 }
 
-/* A full disk logs no silence, so the leader's own clock decides. A session that has just ended has no lease. */
+/* A group with a full disk cannot log that an owner is silent, so the leader's own clock decides. A session without a
+ * lease has just ended, and does not count as interrupted. */
 static void judge_rollbacks(const struct leases *l, struct unfinished_rollbacks *list)
 {
     ARRAY_FOR_EACH(struct unfinished_rollback, u, list->all, list->n) {
@@ -87,7 +88,7 @@ void limit_survey_tick(struct node *n, struct replica *r)
     mem_free(s->result.all);
     s->result = s->growing;
     judge_rollbacks(&r->leases, &s->result.unfinished);
-    if (s->result.unfinished.n) /* The lease of a rollback ends sooner. */
+    if (s->result.unfinished.n) /* The owner of an unfinished rollback expires sooner (V15). */
         leases_find_due(n, r);
     s->growing = (struct near_limits){0};
     s->running = false;

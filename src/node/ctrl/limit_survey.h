@@ -18,7 +18,7 @@ struct limit_survey {
     struct near_limits growing; /* Of the running round. */
     bool running;
     struct limit_cursor cursor;
-    struct limit_page *page; /* It is valid only within a tick. */
+    struct limit_page *page; /* Valid only within a tick. */
     uint64_t began_index;    /* The applied index at the beginning of the last round. */
     uint64_t next_us;        /* The earliest time of the next page. */
 };

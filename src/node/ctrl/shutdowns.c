@@ -5,7 +5,7 @@
 #include "node/internal.h"
 #include "wire/shutdown.h"
 
-#define OWNERS_MAX 32u /* Of one replica. One is enough to hold a node, and an account must fit into a reply. */
+#define OWNERS_MAX 32u /* For each replica. One owner is enough to delay a stop, and the reply must be small. */
 #define SLOW_WRITE_US 1000000u
 #define STUCK_WRITE_US 12000000u
 
@@ -97,7 +97,7 @@ static void add_owners(const struct node *n, const struct replica *r, json_t *ow
 
 /* ---- who acknowledges writes ---- */
 
-/* The write waits for space, or the disk hangs. */
+/* True if a log write has been in flight for `us` or longer: it waits for space, or the disk hangs. */
 static bool write_waits(const struct node *n, const struct replica *r, uint64_t us)
 {
     return r->pipeline.committing && n->now_us - r->pipeline.committing_us >= us;
@@ -108,7 +108,7 @@ static bool is_stuck(const struct node *n, const struct replica *r)
     return write_waits(n, r, STUCK_WRITE_US) || r->install.room.missing_bytes || r->rebuild.room.missing_bytes;
 }
 
-/* Below its low-water mark a disk still takes entries, but nobody knows how many. */
+/* A disk below its low-water mark counts as unfit: it still takes entries, but may stop at any time. */
 static bool is_unfit(const struct node *n, const struct replica *r)
 {
     bool table_waits = r->pipeline.stalled_us && n->now_us - r->pipeline.stalled_us >= SLOW_WRITE_US;
@@ -116,7 +116,7 @@ static bool is_unfit(const struct node *n, const struct replica *r)
            write_waits(n, r, SLOW_WRITE_US) || is_stuck(n, r);
 }
 
-/* The leader also knows the members on nodes of older releases, which give no account. */
+/* The leader reports its unfit voters, because nodes of older releases give no account of their own. */
 static void add_missed(const struct node *n, const struct replica *r, json_t *missed)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -138,7 +138,7 @@ static void put_fitness(const struct node *n, json_t *account)
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct replica *r = n->replicas[i];
         if (r->state == REPLICA_REFUSED || r->state == REPLICA_DELETING || r->state == REPLICA_DELETED)
-            continue; /* Its successor may be on the same node. */
+            continue; /* A successor on this node must not count as unfit because of this replica. */
         if (is_unfit(n, r))
             json_add(unfit, json_count(r->desc.gid));
         if (is_stuck(n, r))

@@ -1,11 +1,11 @@
-/* A promise needs no record. Its bound is the volume's share of room that only accepted changes may take, so it holds
- * under any leader, and whatever other groups and shared mounts write meanwhile. */
+/* A *promise* of disk space to a volume (V13) is not stored. It never exceeds the volume's share of the space that is
+ * kept for accepted changes. So it holds under any leader, whatever other groups and shared mounts write meanwhile. */
 #include "node/disk/member_disks.h"
 
 #include "kv/lock/state.h"
 #include "node/internal.h"
 
-/* A disk that refuses writes for a quota has less room than it says. */
+/* Caps the free space at MARK_RESERVE, for a disk that refuses writes although it reports free space (a quota). */
 static struct msg_disk without_reserve(struct msg_disk d)
 {
     d.free_bytes = MIN(d.free_bytes, disk_mark_bytes(d.total_bytes, MARK_RESERVE));
@@ -50,14 +50,14 @@ static uint64_t room_of(struct msg_disk d, enum disk_mark mark)
     return d.free_bytes - MIN(d.free_bytes, disk_mark_bytes(d.total_bytes, mark));
 }
 
-/* Only half of the room is shared out, because the log and the table both take a change. */
+/* Only half of the room is shared out, because a change is written twice: to the log and to the table. */
 static uint64_t share_of(struct msg_disk d, enum disk_mark mark)
 {
     uint64_t pool = disk_mark_bytes(d.total_bytes, MARK_RESERVE) - disk_mark_bytes(d.total_bytes, MARK_ACCEPTED);
     return MIN(pool, room_of(d, mark) / 2) / MAX(d.volumes, 1);
 }
 
-/* Of a member without a report, the leader knows at most that it is full. */
+/* A member that has not reported its disk is assumed to have the leader's, without the reserve if it says "full". */
 static struct msg_disk disk_at(const struct replica *r, unsigned place, struct msg_disk own)
 {
     const struct member_disk *known = &r->member_disks.at[place];
@@ -66,8 +66,8 @@ static struct msg_disk disk_at(const struct replica *r, unsigned place, struct m
     return known->disk.total_bytes ? known->disk : known->full ? without_reserve(own) : own;
 }
 
-/* The members that store now decide, so with one machine dead the smaller disk does. Without a majority of them nothing
- * is committed, and calls must wait instead of failing: the others then count like the leader's disk. */
+/* Only members that can store entries now count, so with one of three machines dead the smaller disk decides. If these
+ * members are no majority, nothing commits and calls must wait instead of failing. The leader's disk then decides. */
 static uint64_t of_majority(const struct node *n, const struct replica *r, disk_measure *measure, enum disk_mark mark)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -88,8 +88,9 @@ static uint64_t of_majority(const struct node *n, const struct replica *r, disk_
     return mark == MARK_LOW_WATER ? best : MIN(best, measure(own, mark));
 }
 
-/* The disks have yet to take the entries that are under way. And a table that has no room for the rows of its log can
- * never be flushed, so no deletion would free space. A busy log must not make calls fail, but accepted changes wait. */
+/* Subtracts the entries that are not applied yet. For accepted changes it also subtracts the unflushed log: a table
+ * without room for those rows could never be flushed, so no deletion would free space. For the other marks a long log
+ * is ignored, because it would make calls fail, whereas accepted changes only wait. */
 uint64_t member_disks_room(const struct node *n, const struct replica *r, enum disk_mark mark)
 {
     uint64_t room = of_majority(n, r, room_of, mark);

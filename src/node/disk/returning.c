@@ -12,7 +12,7 @@
 
 struct question {
     struct pending pending;
-    uint64_t time_us; /* The group's logged time at its arrival. */
+    uint64_t time_us; /* The group's logged time when the request arrived. */
     unsigned n_stamps;
     uint64_t stamps_us[KV_STAMPS_MAX];
 };

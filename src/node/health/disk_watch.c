@@ -1,10 +1,10 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-#define PAUSE_US 1500000u /* The outside steps the node each second, so a longer gap is a pause of the process. */
+#define PAUSE_US 1500000u           /* The node gets a tick each second, so a longer gap is a pause of the process. */
 #define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
 #define FOLLOWER_HANGS_US 60000000u /* The limit while no call waits for the table. Load can starve compactions. */
-#define FAILS_AT_MOST_US 120000000u /* Input/output errors that go on for so long count as damage. */
+#define FAILS_AT_MOST_US 120000000u /* Input/output errors that go on for this long count as damage. */
 
 struct disk_job_in_flight {
     uint32_t replica; /* 0: the job saves the manifest. */
@@ -98,7 +98,7 @@ void disk_watch_ended(struct node *n, const struct node_input *i)
         forget_jobs(w, i->replica);
 }
 
-/* The time in which the process stood still is not the disk's fault. */
+/* A pause of the process is not the disk's fault, so the pause is not counted in the age of the jobs. */
 void disk_watch_clock_stepped(struct node *n, uint64_t step_us)
 {
     for (unsigned i = 0; step_us > PAUSE_US && i < n->disk_watch.n_jobs; i++)

@@ -1,23 +1,23 @@
-/* Watches the node's disk jobs, and turns their times and errors into signs (P84). It starts no job of its own. */
+/* Derives struct disk_signs from the times and errors of the node's disk jobs (P84). It starts no job of its own. */
 #ifndef RGKV_NODE_DISK_WATCH_H
 #define RGKV_NODE_DISK_WATCH_H
 
 #include "node/node.h"
 
 #define DISK_WRITES_KEPT 5u
-#define DISK_SIGN_LASTS_US 30000000u /* An error or a slow job is forgotten after so long without another one. */
+#define DISK_SIGN_LASTS_US 30000000u /* An error or a slow job is forgotten after this long without another one. */
 
 struct disk_watch { /* Of a node. */
     struct disk_job_in_flight *jobs;
     unsigned n_jobs, jobs_cap;
     uint64_t write_us[DISK_WRITES_KEPT]; /* Times of the last log writes, the newest first. 0: none. */
-    uint64_t written_us;                 /* End of the newest one. */
+    uint64_t written_us;                 /* Time at which the newest log write ended. */
     uint64_t reads_slow_until_us;
     struct disk_signs signs; /* As of the last disk_watch_update(), without the flags of single replicas. */
     bool waits_for_read;     /* The job of signs.wait_us is a read. */
 };
 
-struct replica_faults { /* Of a replica. They outlast its halt. */
+struct replica_faults { /* Of a replica. Kept while the replica is halted. */
     bool damaged;
     uint64_t fails_since_us, fails_until_us; /* The present series of input/output errors. */
 };
@@ -26,10 +26,10 @@ void disk_watch_begun(struct node *n, const struct node_effect *e); /* For every
 void disk_watch_ended(struct node *n, const struct node_input *i);  /* For every input. */
 void disk_watch_clock_stepped(struct node *n, uint64_t step_us);
 void disk_watch_update(struct node *n);
-bool disk_watch_has_jobs(const struct node *n, const struct replica *r); /* Including those that are not handed out. */
+bool disk_watch_has_jobs(const struct node *n, const struct replica *r); /* Including jobs that are still queued. */
 void disk_watch_release(struct disk_watch *w);
 
-/* Records DAMAGED or IO, and logs the first one unless `why` is NULL. Other results say nothing about the disk. */
+/* Records DAMAGED or IO, and ignores other results. Logs the first error of a series unless `why` is NULL. */
 void disk_watch_error(struct node *n, struct replica *r, enum rgkv_err err, const char *why);
 void disk_watch_table(struct node *n, struct replica *r); /* Records the errors of all reads of the replica's table. */
 void disk_watch_reads_slow(struct node *n);

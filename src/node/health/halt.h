@@ -8,9 +8,9 @@
 
 #include "node/node.h"
 
-struct halt {           /* It outlasts the replica's other state. */
+struct halt {           /* Kept when the replica's other state is released. */
     bool may_pass;      /* The error may be transient: IO, not DAMAGED. */
-    bool stepped_down;  /* In REPLICA_HALTING: the replica's clients have been sent away. */
+    bool stepped_down;  /* In REPLICA_HALTING: the replica's clients have been refused. */
     uint64_t reopen_us; /* In REPLICA_REFUSED: the time to open the files again. 0: never. */
     uint64_t pause_us;  /* The last pause. It doubles while the errors go on. */
 };

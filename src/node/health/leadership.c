@@ -1,5 +1,5 @@
-/* A sick leader still sends heartbeats, so no follower would ever replace it (B39). It has to hand over by itself.
- * Leadership only moves to a higher rank, so it cannot go round in circles among members that are equally sick. */
+/* A sick leader still sends heartbeats, so no follower would ever replace it (B39). It must pick an *heir* itself.
+ * Leadership only moves to a higher health rank, so it cannot circle among equally sick members. */
 #include "base/mutant.h"
 #include "node/internal.h"
 
@@ -83,7 +83,7 @@ static void transfer(struct node *n, struct replica *r, uint64_t member, uint64_
                member, why ? why : "it waits for its disk");
 }
 
-/* A new leader may have been elected for a read that only it can serve, so it keeps the lead for a moment. */
+/* A new leader may have been elected for a read that only it can serve, so it stays leader for GAP_US. */
 static bool is_new(const struct node *n, const struct replica *r)
 {
     return n->now_us < r->leadership.elected_us + GAP_US;
@@ -162,7 +162,7 @@ bool leadership_majority_is_full(const struct node *n, const struct replica *r)
 }
 
 /* While a majority has room, no client notices a full disk. Otherwise writes that need space are refused, so that the
- * rest of the disks is there for deletions. */
+ * remaining space is kept for deletions. */
 enum rgkv_err leadership_room(struct node *n, struct replica *r)
 {
     if (!member_health_any_full(n, r))

@@ -1,4 +1,4 @@
-/* The healthiest member leads (P85), and the members that answer decide whether there is room (P29). */
+/* The healthiest member leads (P85), and the members that answer decide whether the group has free space (P29). */
 #ifndef RGKV_NODE_LEADERSHIP_H
 #define RGKV_NODE_LEADERSHIP_H
 
@@ -12,12 +12,12 @@ struct leadership {
 };
 
 void leadership_elected(struct node *n, struct replica *r);
-void leadership_tick(struct node *n, struct replica *r); /* Hands the lead to a healthier member, if there is one. */
-/* The leader has failed a read that `member` can serve. That member gets the lead, unless a healthier one does. */
+void leadership_tick(struct node *n, struct replica *r); /* Transfers leadership to a healthier member, if any. */
+/* The leader has failed a read that `member` can serve. Transfers leadership to `member`, or to a healthier member. */
 void leadership_pass_for_read(struct node *n, struct replica *r, uint64_t member);
 
 /* Checks a proposal that needs space. NO_SPACE: the members that answer are a majority, but those with room are not.
- * BUSY: another member is about to lead, or one with room has only just fallen silent. */
+ * BUSY: another member is about to lead, or a member with room has only just fallen silent. */
 enum rgkv_err leadership_room(struct node *n, struct replica *r);
 bool leadership_majority_is_full(const struct node *n, const struct replica *r); /* The rule for NO_SPACE. */
 

@@ -23,16 +23,16 @@ struct member_healths {
 };
 
 void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m);
-/* The member may be the replica itself, or a learner. A new leader takes all members for present during its first
+/* The member may be the replica itself, or a learner. A new leader assumes that all members are up during its first
  * election timeout. */
 struct member_health member_health(const struct node *n, const struct replica *r, uint64_t member);
 const struct member_heard *member_last_heard(const struct replica *r, uint64_t member); /* Zeros if never heard. */
 /* Cheaper than a call of member_health() for each member. */
 bool member_health_any_full(const struct node *n, const struct replica *r);
-/* The time of each log write on the slowest disk of the group, up to HEALTH_STALL_US. 0 below HEALTH_SLOW_US. */
+/* The minimum log write latency of the group's slowest disk, capped at HEALTH_STALL_US. 0 if below HEALTH_SLOW_US. */
 uint64_t member_health_slow_write_us(const struct node *n, const struct replica *r);
 
-/* These two work in any role and outlast elections, so they can explain why no leader lasts. */
+/* These two functions work in any role and across elections, so they can explain why the group keeps losing leaders. */
 enum member_contact member_contact(const struct node *n, const struct replica *r, uint64_t member);
 /* Returns a voter that stutters, if the steady voters are no majority. Else 0. */
 uint64_t member_needed_stutterer(const struct node *n, const struct replica *r);

@@ -1,7 +1,7 @@
 /* A leader withholds its entries from a voter that is short of room, while a majority has room (P95).
  *
- * The entries would take the voter's last byte. That room is needed for a rebuild, and for deletions when another
- * machine fails. shortage.h has the voter's side. */
+ * The entries would use up the voter's last free space. That space is needed for a rebuild, and for deletions when
+ * another machine fails. shortage.h has the voter's side. */
 #ifndef RGKV_NODE_WITHHOLD_H
 #define RGKV_NODE_WITHHOLD_H
 

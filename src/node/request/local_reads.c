@@ -1,5 +1,5 @@
 /* Local reads wait among the confirmed reads of their replica, so they are tried after each run of entries, and share
- * the limits of a turn. The state may change while one waits for the disk, so each attempt judges it anew. */
+ * the limits of a turn. The state may change while a read waits for the disk, so each attempt checks again. */
 #include "node/request/local_reads.h"
 
 #include "base/mutant.h"
@@ -7,12 +7,12 @@
 #include "node/internal.h"
 
 #define BATCH_WAIT_US 20000u
-#define WAITING_MAX 4096u /* Reads of all kinds. Beyond it the leader's limits for each connection apply. */
+#define WAITING_MAX 4096u /* Waiting reads of all kinds. Further local reads get BUSY, and go to the leader. */
 
 struct local_read {
     struct read_wait wait;
     struct prefetch_wait prefetch;
-    struct kv_request request; /* Its only bytes are its keys. */
+    struct kv_request request; /* Its keys point into `keys`. It has no other data. */
     struct buf keys;
 };
 
@@ -20,7 +20,7 @@ struct local_read {
 
 enum verdict { VERDICT_SERVES, VERDICT_LAGS, VERDICT_REFUSES };
 
-/* A node has no view after its start, so a restart does not clear the mark. */
+/* A restarted node refuses local reads until it has a view, so a restart cannot hide the member's `unsound` flag. */
 static bool is_sound(const struct node *n, const struct replica *r)
 {
     const struct ctrl_group *g = ctrl_view_group(&n->view, r->desc.gid);
@@ -53,7 +53,7 @@ static void refuse(struct node *n, struct replica *r, struct pending *p)
     replica_refuse(n, NULL, p->conn, p->request_id, RGKV_NOT_LEADER);
 }
 
-/* False: it waits for the disk. */
+/* False: the read waits for the disk. */
 static bool serve(struct node *n, struct replica *r, struct local_read *l)
 {
     struct msg m;

@@ -4,8 +4,8 @@
 
 #include "node/node.h"
 
-/* Copies a request with kv_is_local_read(), and replies later. `r` is the running replica of its group, or NULL. The
- * caller sends an error as the reply: NOT_LEADER, BUSY, or one of kv_request_check(). */
+/* Queues a copy of a request for which kv_is_local_read() is true, and replies later. `r` is the group's running
+ * replica, or NULL. The caller sends a returned error: NOT_LEADER, BUSY, or an error of kv_request_check(). */
 MUST_USE enum rgkv_err local_reads_add(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
 void local_reads_prefetched(struct replica *r, uint64_t job);
 

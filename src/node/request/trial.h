@@ -2,9 +2,9 @@
  * they only show whether another leader would do better. A group has one trial at a time.
  *
  *     the leader's read     the others' answers        the result
- *     fails                 one has succeeded          that member gets the lead, and the client asks it
+ *     fails                 one has succeeded          that member becomes leader, and the client retries there
  *     fails                 all have failed, too       the client gets DAMAGED
- *     fails                 some are missing           the client asks again
+ *     fails                 some are missing           the client retries
  *     is slow               one was far faster         after some such reads the disk counts as slow (P84) */
 #ifndef RGKV_NODE_TRIAL_H
 #define RGKV_NODE_TRIAL_H
@@ -23,7 +23,7 @@ struct trial {
     } answers[MEMBERS_MAX];
     unsigned n_answers;
     uint64_t lost_us,
-        lost_at_us;   /* The sum of the reads in a row that were far slower here, and the end of the last. */
+        lost_at_us;   /* Total time of the consecutive reads that were far slower here, and when the last one ended. */
     uint64_t next_us; /* Earliest time for the next trial of a slow read. */
 };
 
@@ -35,7 +35,7 @@ void trial_read_is_slow(struct node *n, struct replica *r, struct read_wait *rea
 enum rgkv_err trial_read_failed(struct node *n, struct replica *r, struct read_wait *read, const struct kv_request *q,
                                 enum rgkv_err err);
 void trial_read_served(struct node *n, struct replica *r, const struct pending *read, uint64_t disk_us);
-void trial_read_ended(struct replica *r, const struct pending *read); /* At any end of any read. */
+void trial_read_ended(struct replica *r, const struct pending *read); /* Called whenever any read ends. */
 void trial_answered(struct replica *r, const struct msg_trial_reply *m);
 
 /* ---- at another voter ---- */

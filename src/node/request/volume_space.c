@@ -1,21 +1,21 @@
-/* Nothing is promised on a full disk, so each change that needs room comes there as a checked batch, after all earlier
- * ones are stored. The leader can therefore see in its own state what the change would add.
+/* On a full disk the owner has no promise of space. So it sends each change that needs space as a checked batch, after
+ * all earlier batches are stored. The leader can therefore compute from its applied state what the change would add.
  *
  * A database that starts writes a few small files, and may remove a temporary one and allocate it anew. On a local disk
- * those fit into the room that it has freed before. */
+ * these files would fit into the space that the database has freed, so each volume gets an *allowance* for them. */
 #include "node/request/volume_space.h"
 
 #include "kv/volume/batch.h"
 #include "node/internal.h"
 
-/* A large batch stops well above the mark, so one volume's write-back leaves room for the pages of the others. */
+/* A batch needs this many times its size above MARK_ACCEPTED, so one volume's write-back leaves space for others. */
 #define ACCEPTED_MARGIN 4u
 #define ALLOWANCES_MAX 4096u
 
 struct allowance {
     uint64_t dir;
-    uint64_t peak_bytes;  /* The volume has used so much, and has freed the difference since. */
-    uint64_t spent_bytes; /* Since the disks had room. */
+    uint64_t peak_bytes;  /* The volume's recent peak usage. It may reuse the space up to this peak. */
+    uint64_t spent_bytes; /* Taken from the reserve since the disks fell below the low-water mark. */
     struct prefetch_wait prefetch;
 };
 
@@ -36,13 +36,13 @@ static struct allowance *allowance_of(struct volume_space *s, uint64_t dir)
     for (unsigned i = 0; i < s->n; i++)
         if (s->allowances[i].dir == dir)
             return &s->allowances[i];
-    s->n %= ALLOWANCES_MAX; /* Those of removed volumes must go some time. */
+    s->n %= ALLOWANCES_MAX; /* Clears a full list, which gets rid of removed volumes. */
     ARRAY_RESERVE_ONE(s->allowances, s->n, s->cap);
     s->allowances[s->n] = (struct allowance){.dir = dir};
     return &s->allowances[s->n++];
 }
 
-/* What the change would take of the allowance. UINT64_MAX: it is growth that the reserve is not for. */
+/* Returns how much of the allowance the change needs. UINT64_MAX: a large file grows, which is never allowed. */
 static uint64_t allowance_cost(const struct allowance *a, const struct change *c, const struct batch_growth *g)
 {
     uint64_t beyond_peak = MAX(g->used_bytes + g->added_bytes, a->peak_bytes) - a->peak_bytes;
@@ -57,7 +57,8 @@ void volume_space_tick(struct node *n, struct replica *r)
         r->volume_space.reserve_seen_us = n->now_us;
 }
 
-/* A compaction can take the reserve for a moment, and a database does not survive a failed write to its log. */
+/* If the reserve is empty, the change first waits (BUSY): a compaction can use up the reserve for a moment, and a
+ * database does not survive a failed write to its log. */
 static enum rgkv_err take_from_reserve(const struct node *n, const struct replica *r, struct allowance *a,
                                        uint64_t cost)
 {

@@ -6,19 +6,19 @@
 #include "node/node.h"
 
 #define SMALL_FILE_BYTES (256u << 10)
-#define ALLOWANCE_BYTES (2u << 20) /* A volume's small files may take so much of the reserve, or its share. */
-#define REUSABLE_BYTES (16u << 20) /* Of what a volume has freed, small files and fallocate may take so much again. */
-#define RESERVE_WAIT_US 5000000u   /* Changes wait until the reserve has been gone for so long. */
+#define ALLOWANCE_BYTES (2u << 20) /* Reserve for a volume's small files, at most the volume's share. */
+#define REUSABLE_BYTES (16u << 20) /* Small files and fallocate may reuse this much space that the volume freed. */
+#define RESERVE_WAIT_US 5000000u   /* Changes wait, and fail only once the reserve has been empty this long. */
 
-/* Only a leader whose disks are short of room has allowances. A new leader gives new ones. */
+/* Allowances exist only at a leader whose group is short of disk space. A new leader starts with fresh allowances. */
 struct volume_space {
     struct allowance *allowances;
     unsigned n, cap;
-    uint64_t reserve_seen_us;   /* The disks last had room in it then. */
+    uint64_t reserve_seen_us;   /* The last time at which the disks had space above MARK_RESERVE. */
     struct batch_growth growth; /* Of the batch that is being checked. */
 };
 
-/* As space_check(), for a KV_VOLUME_BATCH. It is also BUSY while it waits for rows, or for the reserve. */
+/* As space_check(), for a KV_VOLUME_BATCH. Also returns BUSY while rows are prefetched or the reserve is empty. */
 MUST_USE enum rgkv_err volume_space_check(struct node *n, struct replica *r, const struct kv_request *q);
 void volume_space_tick(struct node *n, struct replica *r);
 void volume_space_prefetched(struct volume_space *s, uint64_t job);

@@ -1,6 +1,6 @@
 #include "node/internal.h"
 
-#define STALLED_US 10000000u /* An attempt is abandoned after so long without progress. A restart takes less. */
+#define STALLED_US 10000000u /* An attempt is abandoned after this long without progress. A node restarts faster. */
 #define ATTEMPTS_MAX 3u
 
 void checker_begin(struct node *n, struct checker *c, const struct ctrl_group *g, struct verify_check check,

@@ -10,22 +10,22 @@
 
 struct checker {
     uint64_t gid, incarnation;
-    struct verify_check check; /* Its id is 0 if there is none. */
+    struct verify_check check; /* Id 0: no check is running. */
     struct verify_readings readings;
-    unsigned attempts;    /* Of the check of these shards. */
+    unsigned attempts;    /* The number of attempts to check these shards. */
     uint64_t advanced_us; /* Start of the attempt, or the last time that a reading changed. */
 };
 
 enum checker_outcome { CHECKER_WAITS, CHECKER_REPEATS, CHECKER_ENDED };
 
-/* Begins an attempt with a new id, in which `members` of `g` read. The same shards again count as a further attempt. */
+/* Begins an attempt with a new id, in which `members` of `g` read. For the same shards as before, `attempts` grows. */
 void checker_begin(struct node *n, struct checker *c, const struct ctrl_group *g, struct verify_check check,
                    const struct member_set *members);
-/* False if there is no check, or if a shard or a member has left the group. The next two need a current check. */
+/* False if there is no check, or if a shard or a member has left the group. The next two functions need true. */
 bool checker_is_current(const struct checker *c, const struct ctrl_view *v);
 void checker_send(struct node *n, const struct checker *c, const struct ctrl_view *v);
 /* CHECKER_REPEATS asks for another checker_begin(). Only `awaited` members delay the end. */
 enum checker_outcome checker_outcome(const struct node *n, const struct checker *c, const struct member_set *awaited);
-bool checker_take_reply(const struct node *n, struct checker *c, const struct msg_verify_reply *m); /* If it is ours. */
+bool checker_take_reply(const struct node *n, struct checker *c, const struct msg_verify_reply *m); /* False: stale. */
 
 #endif

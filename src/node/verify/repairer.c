@@ -72,7 +72,7 @@ static void end_audit(struct node *n, struct replica *r, bool complete)
     forget_audit(p);
 }
 
-/* The leader reads even if it has left `whole`, because only a request makes it log the check's entry. */
+/* The group's leader takes part even if it is not in `whole`, because only a request makes it log the check's entry. */
 static void begin_check(struct node *n, struct replica *r, const struct ctrl_group *g, uint32_t first)
 {
     struct repairer *p = &r->repairer;
@@ -102,7 +102,7 @@ static void end_check(struct node *n, struct replica *r)
     p->checker = (struct checker){0};
 }
 
-/* A member that has been condemned meanwhile may have halted, and cannot be a witness anyway. */
+/* Leaves out members whose copies were condemned meanwhile: they may have halted, and cannot be witnesses anyway. */
 static struct member_set awaited(const struct replica *r)
 {
     struct member_set set = {0};

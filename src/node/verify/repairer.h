@@ -11,7 +11,7 @@ struct repairer {
     struct member_set subjects; /* The damaged members that the audit is for. Their damages are older than the audit. */
     struct checker checker;
     uint64_t next_us;        /* Next round. */
-    uint64_t proposed_index; /* Of the last command. Nothing is decided until it is applied. */
+    uint64_t proposed_index; /* Log index of the last command. Nothing is decided until that entry is applied. */
 };
 
 static inline bool repairer_audits(const struct repairer *p) { return p->audit.checked != NULL; }
