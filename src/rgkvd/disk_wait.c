@@ -36,7 +36,7 @@ static void report(const char *text)
     buf_release(&lines);
 }
 
-/* A crash leaves the old line or the new one. */
+/* Replaces the file atomically: a crash leaves the old line or the new one. */
 static bool write_line(const char *path, const char *line)
 {
     char temporary[PATH_MAX];
@@ -52,7 +52,8 @@ static bool write_line(const char *path, const char *line)
 
 /* ---- the disk is there ---- */
 
-/* systemd wants its link in that place, and cannot rename a mount point. Later mounts follow the link. */
+/* Moves a mount from DATA_LINK to DATA_DIR, because systemd needs its symbolic link at DATA_LINK and cannot rename a
+ * mount point. Later mounts at DATA_LINK follow the link. */
 static enum rgkv_err move_mount_from_link(struct buf *why)
 {
     if (!path_is_mount_point(DATA_LINK) || path_is_same_file(DATA_LINK "/..", DATA_PARENT))
@@ -66,7 +67,7 @@ static enum rgkv_err move_mount_from_link(struct buf *why)
     return RGKV_OK;
 }
 
-/* A node that ran during the copy would confirm writes that the copy lacks. */
+/* True while rgkvd-move-data copies the data. A running node would acknowledge writes that the copy lacks. */
 static bool is_being_moved(void)
 {
     int fd = open(PAUSE_FILE, O_RDONLY | O_CLOEXEC);
@@ -77,10 +78,10 @@ static bool is_being_moved(void)
     return is_locked;
 }
 
-/* Appends a notice if the node must not start. */
+/* Makes the data directory ready. False: the node must not start, and `notice` says why. */
 static bool prepare(struct data_disk *d, struct buf *notice)
 {
-    bool is_moved = is_being_moved(); /* The end of a move changes what the probe reads. */
+    bool is_moved = is_being_moved(); /* Before the probe: a move that ends changes what the probe reads. */
     data_disk_probe(d);
     if (is_moved) {
         buf_printf(notice, "the node waits while rgkvd-move-data copies its data");
@@ -99,10 +100,10 @@ static bool prepare(struct data_disk *d, struct buf *notice)
     return true;
 }
 
-/* The node also starts with an /etc that is read-only. */
+/* Updates DATA_DISK_RECORD. Errors are ignored, so that the node also starts with a read-only /etc. */
 static void record(const struct data_disk *d)
 {
-    if (data_disk_missing(d)) /* The node has run since before. */
+    if (data_disk_missing(d)) /* The node was already running: keep the record. */
         return;
     if (!strcmp(d->mount_point, "/")) {
         (void)unlink(DATA_DISK_RECORD);
@@ -115,8 +116,8 @@ static void record(const struct data_disk *d)
 
 /* ---- it is missing ---- */
 
-/* systemd does not mount a device that comes after its time-out. Its mount unit also unlocks and checks the device. A
- * line that is newer than the last daemon-reload has no unit. */
+/* Retries the mount, because systemd ignores a device that appears after its timeout. The mount unit is preferred,
+ * since it also unlocks and checks the device. mount(8) serves an fstab line that has no unit yet. */
 static void try_mount(const char *mount_point)
 {
     char real[PATH_MAX];
@@ -136,7 +137,7 @@ static bool announce(struct buf *notice)
     return written;
 }
 
-/* The node is restarted for another notice, too, because it shows that. */
+/* Returns when the disk is ready or the notice has changed. The node shows the notice, so both cases need a restart. */
 static void await_change(struct data_disk *d, struct bytes notice)
 {
     struct buf now = {0};
@@ -162,7 +163,7 @@ int disk_wait_run(void)
     if (!announce(&notice))
         return 1;
     await_change(&d, buf_bytes(&notice));
-    /* This process ends by the restart. The notice must stay until then, or a node could start in an old sandbox. */
+    /* The restart kills this process. The notice must stay until then, or a node could start in an old sandbox. */
     return !RUN("systemctl", "restart", "rgkvd-disk.service");
 }
 

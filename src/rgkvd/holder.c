@@ -13,7 +13,7 @@
 #include "net/net_client.h"
 #include "server/server.h"
 
-#define FIRST_LINE_US 1000000u /* Most holds are over by then. */
+#define FIRST_LINE_US 1000000u /* Delay of the first "waits" message. Most holds end sooner. */
 #define LINE_GAP_US 30000000u
 #define STOP_MARGIN_US 15000000u
 
@@ -23,7 +23,7 @@ struct holder {
     struct net_client *client;
     uint64_t cluster;
     struct stop_hold hold;
-    struct buf shown; /* The machines of the last line. */
+    struct buf shown; /* The awaited machines that the last message named. */
     uint64_t shown_us;
 };
 
@@ -89,7 +89,7 @@ static void on_timer(uv_timer_t *timer)
     }
 }
 
-/* The client has the node's own key file, like the status page. The shared one may be gone or outdated. */
+/* The client uses the node's own key file, as the status page does. The shared key file may be gone or outdated. */
 static enum rgkv_err open_client(struct holder *h, const struct options *o, const struct manifest *m, struct buf *why)
 {
     char key[KEY_PATH_BYTES];
@@ -104,7 +104,7 @@ static enum rgkv_err open_client(struct holder *h, const struct options *o, cons
 
 static void run(struct holder *h, const struct manifest *m)
 {
-    char extension[64]; /* The unit's own time-out is for a node that hangs. */
+    char extension[64]; /* Extends the unit's stop timeout, which is sized for a hung node, not for a hold. */
     snprintf(extension, sizeof(extension), "EXTEND_TIMEOUT_USEC=%u", HOLD_BOUND_US + STOP_MARGIN_US);
     notify_systemd(extension);
     signal(SIGPIPE, SIG_IGN);

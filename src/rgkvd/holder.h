@@ -4,8 +4,8 @@
 
 #include "rgkvd/options.h"
 
-/* Returns the exit status when the node may be stopped. The awaited machines go to the standard error, to systemd and
- * to the console. */
+/* Returns the exit status when the node may be stopped. The names of the awaited machines are printed to standard
+ * error, to systemd's status and to the console. */
 int holder_run(const struct options *o);
 
 #endif

@@ -1,5 +1,5 @@
-/* The addresses that the node has left because its machine had lost them. The node returns to one that is back
- * (self.h). They are kept in the data directory, because a machine may boot while its switch is off. */
+/* Addresses that the node has left because they vanished from its machine. The node returns to one that reappears
+ * (self.h). The list is in the data directory, because a machine may boot while its network switch is off. */
 #ifndef RGKV_RGKVD_LOST_ADDRESSES_H
 #define RGKV_RGKVD_LOST_ADDRESSES_H
 
@@ -15,8 +15,8 @@ struct lost_addresses { /* {0} is empty. */
 void lost_addresses_add(struct lost_addresses *l, const char *addr); /* A full list forgets its oldest entry. */
 void lost_addresses_forget(struct lost_addresses *l, const char *addr);
 unsigned lost_addresses_count(const struct lost_addresses *l, const char *addr); /* How often it was lost. */
-/* The seconds for which an address must be back before a running node returns to it. Each loss doubles them, so that a
- * loose cable does not keep the node moving. 0: the address is not in the list. */
+/* The seconds for which an address must be back before a running node returns to it. Each loss doubles that time, so
+ * that a loose cable does not keep the node moving. 0: the address is not in the list. */
 unsigned lost_addresses_hold_s(const struct lost_addresses *l, const char *addr);
 
 /* `dir` is the data directory. A file that is missing or unreadable gives an empty list. */
