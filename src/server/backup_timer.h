@@ -1,4 +1,4 @@
-/* The cluster hears of a backup only when one begins. A timer whose runs fail earlier shows only on its machine. */
+/* Nodes report an enabled backup timer, since the cluster would never hear of runs that fail before a backup begins. */
 #ifndef RGKV_SERVER_BACKUP_TIMER_H
 #define RGKV_SERVER_BACKUP_TIMER_H
 
