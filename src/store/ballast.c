@@ -1,4 +1,4 @@
-/* The file has no name, so a node that starts on a full disk finds the space free, and so does an older release. */
+/* The file is unlinked, so a node that restarts on a full disk finds the space free, and so does an older release. */
 #include "store/ballast.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* The ballast: disk space that a node holds in a file without a name, and gives up when a write finds none (P29).
+/* The ballast: disk space that a node holds in an unlinked file, and releases when a write runs out of space (P29).
  *
  * Deleting needs space first, for the log, a flush and a compaction, and another program may take the last byte. The
  * ballast never counts as free, so no new data takes it after its release. Any thread may call; the calls block. */
@@ -8,15 +8,15 @@
 #include "store/vfs.h"
 
 #define BALLAST_BYTES_MAX (256u << 20)
-#define BALLAST_DISK_PARTS 16u           /* The ballast takes at most one of so many parts of the disk. */
-#define BALLAST_BELOW_BYTES (8ull << 30) /* A disk with more free space needs none. */
-#define BALLAST_PAUSE_US 30000000u       /* After a release, so that the write that failed can use the space. */
+#define BALLAST_DISK_PARTS 16u           /* The ballast takes at most 1/16 of the disk. */
+#define BALLAST_BELOW_BYTES (8ull << 30) /* A disk with more free space needs no ballast. */
+#define BALLAST_PAUSE_US 30000000u /* No allocation for this long after a release, so the failed write can retry. */
 
 struct ballast;
 
 struct ballast *ballast_new(struct vfs *v, const char *dir); /* Borrows both. */
 void ballast_free(struct ballast *b);
-/* As the vfs's free_space, but without the ballast. Allocates it when that is due. */
+/* Like the vfs's free_space, but never counts the ballast as free. Also allocates the ballast when that is due. */
 MUST_USE enum rgkv_err ballast_measure(struct ballast *b, uint64_t now_us, uint64_t *ret_free, uint64_t *ret_total);
 void ballast_release(struct ballast *b, uint64_t now_us);
 

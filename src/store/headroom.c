@@ -10,7 +10,7 @@ struct headroom {
     pthread_mutex_t lock;
     struct vfs *vfs;
     const char *dir;
-    struct vfs_file *file; /* NULL: it is not open yet. */
+    struct vfs_file *file; /* NULL: not open yet. */
     uint64_t wanted_bytes;
     bool allocated; /* This process has allocated the file. */
     unsigned borrowers;
@@ -49,7 +49,7 @@ static uint64_t measure(struct headroom *h)
     return err ? 0 : free_bytes;
 }
 
-/* Takes as much as the disk has. */
+/* Grows the file towards `wanted_bytes`, as far as the disk has space. */
 static void grow(struct headroom *h)
 {
     for (uint64_t step = HEADROOM_BYTES_MAX; h->file && step >= STEP_BYTES && held_bytes(h) < h->wanted_bytes;)

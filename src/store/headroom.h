@@ -1,8 +1,8 @@
 /* The headroom: disk space in the file DIR/headroom, with which a node starts and serves the controller on a disk
  * without a free byte (P29).
  *
- * Unlike the ballast it outlasts the process, so no other program takes it during a restart. It is lent for a single
- * write and taken back at once, so the groups' logs do not get it. Any thread may call; the calls block. */
+ * Unlike the ballast, the file outlasts the process, so no other program takes its space in a restart. It is lent for a
+ * single write and taken back at once, so the groups' logs do not get it. Any thread may call; the calls block. */
 #ifndef RGKV_STORE_HEADROOM_H
 #define RGKV_STORE_HEADROOM_H
 
@@ -10,7 +10,7 @@
 
 #define HEADROOM_NAME "headroom"
 #define HEADROOM_BYTES_MAX (8u << 20)
-#define HEADROOM_DISK_PARTS 64u /* The headroom takes at most one of so many parts of the disk. */
+#define HEADROOM_DISK_PARTS 64u /* The headroom takes at most 1/64 of the disk. */
 
 enum headroom_share { HEADROOM_NONE, HEADROOM_HALF, HEADROOM_ALL }; /* The most that a write may borrow. */
 

@@ -4,7 +4,7 @@
  *     SkipNextDeleted   in any block, while it steps over rows that a range deletion of the same file hides
  *     SeekImpl          in any block, if a range deletion then makes a lower level seek
  *
- * The iterator goes on without that level, so it lacks rows and shows older ones. Release 8.5.2 has mended that.
+ * The iterator goes on without that level, so it lacks rows and shows older ones. Release 8.5.2 has fixed that.
  * Lookups, compactions, and iterators that ignore range deletions do not run that code. The witness is such an
  * iterator: it reads the same blocks, and keeps their errors. It steps first, so it is the one that meets the disk.
  *
@@ -14,8 +14,8 @@
 
 #include <stdio.h>
 
-#define RUN_ROWS_BEFORE_JUMP 64u /* A jump costs about as much as so many rows. */
-#define RUN_ROW_BYTES 4096u      /* So many bytes of a value count as another row. */
+#define RUN_ROWS_BEFORE_JUMP 64u /* A jump costs about as much as this many rows. */
+#define RUN_ROW_BYTES 4096u      /* This many bytes of a value count as one more row. */
 
 static struct bytes key_of(const rocksdb_iterator_t *i)
 {
@@ -46,7 +46,7 @@ static bool is_before(const rocksdb_iterator_t *a, const rocksdb_iterator_t *b)
     return rocksdb_iter_valid(a) && (!rocksdb_iter_valid(b) || bytes_cmp(key_of(a), key_of(b)) < 0);
 }
 
-/* The caller destroys the result. It fills the cache, and has RocksDB's default readahead. */
+/* The caller destroys the result. Reads with these options fill the cache, and use RocksDB's default readahead. */
 static rocksdb_readoptions_t *options_new(const struct witness *w)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
@@ -79,8 +79,8 @@ static bool row_is_hidden(const struct witness *w, struct table_rocks_error *ret
 
 /* ---- jumps ---- */
 
-/* True if a new iterator finds no row from `from` up to the main one, and reads no block from a file for that. An
- * unreadable block never gets into the cache, so the new iterator has then met none. */
+/* True if a new iterator finds no row from `from` up to the main iterator's row, and reads no block from a file for
+ * that. An unreadable block never gets into the cache, so the new iterator has then met no unreadable block. */
 static bool cache_shows_no_row(const struct witness *w, struct bytes from, const rocksdb_iterator_t *main_iter)
 {
     rocksdb_readoptions_t *read = options_new(w);
@@ -100,8 +100,9 @@ static bool cache_shows_no_row(const struct witness *w, struct bytes from, const
     return none;
 }
 
-/* A file whose footer is unreadable fails without the read of a block. The rows that its level then lacks reach up to
- * the next range deletion, so this check finds them unless the run ends with such a deletion. Moves the witness. */
+/* True if the last row of the run is really deleted. A file with an unreadable footer fails without a block read, so
+ * cache_shows_no_row() misses it. The rows lost from its level reach up to the next range deletion, so this check finds
+ * them unless the run ends with such a deletion. Moves the witness. */
 static bool run_ends_hidden(struct witness *w, const rocksdb_iterator_t *main_iter)
 {
     if (rocksdb_iter_valid(main_iter)) {
@@ -190,8 +191,8 @@ void witness_next(struct witness *w)
         rocksdb_iter_next(w->iter);
 }
 
-/* A compaction may end between the creation of the two iterators. It has then just read the files that only the main
- * iterator has. An iterator copies its options, so `read` can serve both. */
+/* A compaction may end between the creation of the two iterators. That is harmless: the compaction has just read the
+ * files that only the main iterator has. An iterator copies its options, so `read` can serve both. */
 void witness_open(struct witness *w, rocksdb_t *db, rocksdb_readoptions_t *read, const rocksdb_snapshot_t *snapshot,
                   struct bytes to)
 {

@@ -13,8 +13,8 @@ struct witness {
     const rocksdb_snapshot_t *snapshot; /* Or NULL. */
     struct bytes to;                    /* The upper bound, borrowed; empty: none. */
     rocksdb_iterator_t *iter;
-    /* An error that neither iterator has: that of a lookup, or IO if the main iterator has lost an error that did not
-     * happen again. */
+    /* An error that neither iterator reports: a lookup's error, or IO if the main iterator has lost an error that did
+     * not recur. */
     struct table_rocks_error error;
 };
 
@@ -23,11 +23,11 @@ void witness_open(struct witness *w, rocksdb_t *db, rocksdb_readoptions_t *read,
                   struct bytes to);
 void witness_close(struct witness *w);
 
-/* One of these two precedes each seek or step of the main iterator. A seek forgets the error. */
+/* One of these two calls must precede each seek or step of the main iterator. A seek forgets the error. */
 void witness_seek(struct witness *w, struct bytes from);
 void witness_next(struct witness *w);
-/* Follows each seek or step of the main iterator, and may position that iterator again. False: the row or the end that
- * the main iterator has reached must not be used. The cause is in one of the two iterators, or in `error`. */
+/* Must follow each seek or step of the main iterator, and may position that iterator again. False: the row or the end
+ * that the main iterator has reached must not be used. The cause is in one of the two iterators, or in `error`. */
 MUST_USE bool witness_confirms(struct witness *w, rocksdb_iterator_t *main_iter);
 
 #endif
