@@ -7,14 +7,14 @@
  *     "held"        true if the node's own machine has ended its mounts, and waits to stop the node
  *     "leaving"     true if no other node may count on this one
  *     "going_down"  [address]: the machines that are going down, and have not unmounted
- *     "leads"       [gid]: the groups whose owners it knows best
+ *     "leads"       [gid]: the groups that the node leads, so it has the newest state of their owners
  *     "owners"      [{"gid", "host", "addr", "leader", "quiet_us"}]: the machines that own volumes in its replicas,
  *                   unless the log calls them silent. "addr" and the group's "leader" may be "". "quiet_us" is the age
  *                   of the machine's last renewal at this node, also of a refused one. It is absent if none came
  *     "host"        the name of its machine, or ""
  *     "unfit"       [gid]: the groups in which it may be unable to acknowledge a write now
- *     "stuck"       [gid]: those in which it has been unable for long, and will not recover by itself
- *     "missed"      {node: [gid]}: the voters that help to commit nothing in the groups that it leads
+ *     "stuck"       [gid]: the groups in which it has long been unable to, and will not recover by itself
+ *     "missed"      {node: [gid]}: the voters that are full or cannot store entries, in the groups that the node leads
  *
  * The addresses of machines have no port, and those of nodes have one. */
 #ifndef RGKV_WIRE_SHUTDOWN_H
@@ -22,14 +22,14 @@
 
 #include "kv/lock/protocol.h"
 
-#define SHUTDOWN_OWNER_US LEASE_EXPIRY_US /* An owner is dead if no node has had its renewal for so long. */
+#define SHUTDOWN_OWNER_US LEASE_EXPIRY_US /* An owner is dead if no node has had its renewal for this long. */
 
-/* These two go to the machine's own node. The request with the highest id counts. */
+/* A hold sends these two numbers to its machine's own node. The request with the highest id counts. */
 #define SHUTDOWN_STAYING 0x73746179u
 #define SHUTDOWN_LEAVING 0x6c656176u
-#define SHUTDOWN_HELD_US 30000000u /* A node that was not stopped forgets them after this time. */
+#define SHUTDOWN_HELD_US 30000000u /* A node that was not stopped forgets the request after this time. */
 
-/* This goes to all nodes. It ends with its connection, or unless it is repeated within SHUTDOWN_NOTICE_US. */
+/* Sent to all nodes. The notice ends when its connection closes, or if it is not repeated within SHUTDOWN_NOTICE_US. */
 #define SHUTDOWN_GOING_DOWN 0x646f776eu
 #define SHUTDOWN_NOTICE_US 5000000u
 
