@@ -9,7 +9,7 @@ one_group
 
 # A mount also needs its queue, the copies of that on their way, and the offsets of listings.
 beside_cache_mib=$((files < 1000000 ? 14 : 24))
-# An older kernel holds all names, at the cost that rgkv-volumes(7) states.
+# An older kernel holds all names, at the cost that rgkv-calls(7) states.
 kernel_is_at_least 6.18 || beside_cache_mib=$((beside_cache_mib + files * 500 / 1000000))
 
 status_mib() { awk -v key="$1:" '$1 == key { print int($2 / 1024) }' "/proc/$(mount_pid v)/status"; }

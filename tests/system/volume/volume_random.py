@@ -7,7 +7,7 @@ Now and then the contents are compared, too, and the volume with what the shared
 The first difference ends the run and prints the last calls; the seed repeats them.
 
 Not compared are the times of access after a read, the sizes of directories, the order of listings, and the exact
-bounds of holes. `identity` and `is_ignored_chown` name the differences of rgkv-volumes(7) that the calls meet.
+bounds of holes. `identity` and `is_ignored_chown` name the differences in rgkv-calls(7) that the calls meet.
 """
 import bisect
 import collections
