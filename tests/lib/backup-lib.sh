@@ -9,7 +9,7 @@ mount -t tmpfs tmpfs /mnt && mount -t tmpfs tmpfs /var/backups && mkdir -p /mnt/
 PATH=$(dirname "$rgkvfs"):$PATH
 export XDG_CACHE_HOME=$work/cache XDG_CONFIG_HOME=$work/config
 
-# block SECTION N: prints the Nth code block of that section. The machine `far` is this one.
+# block SECTION N: prints the Nth code block of that section. The manual's remote host `far` becomes a local path.
 block() {
     awk -v section="$1" -v n="$2" '
         !fenced && /^##+ / { heading = $0; sub(/^[^ ]* /, "", heading) }
@@ -33,7 +33,7 @@ backs_up() {
         { cat "$work/typed"; return 1; }
 }
 
-# new_cluster: an empty cluster of one node is mounted at /mnt/kv, in place of the one before.
+# new_cluster: an empty cluster of one node replaces the previous cluster at /mnt/kv.
 new_cluster() {
     if [ "$n_nodes" != 0 ]; then
         umount /mnt/kv

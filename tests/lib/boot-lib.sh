@@ -1,4 +1,4 @@
-# What comes back by itself, on three systems with systemd. The first one has the services and containers. Bash.
+# Checks that services and containers recover by themselves. They run on the first of three systemd machines. Bash.
 # The caller includes containers-lib.sh, sets $engine to docker or podman, and gives machine 1 the image busybox.
 #
 #     workload_start                            # services, a line in fstab, and containers
@@ -26,7 +26,7 @@ add_service() {
 
 services_start() {
     types_block 1 man/rgkv-volumes.7.md#systemd 1 2>/dev/null || return 1
-    on 1 sed -i 's/volume=db/&,timeout=1/' /etc/default/rgkvfs@srv-db # Its start gave up after this time.
+    on 1 sed -i 's/volume=db/&,timeout=1/' /etc/default/rgkvfs@srv-db # A start at boot must outlast this.
     add_service db BindsTo=rgkvfs@srv-db.service After=rgkvfs@srv-db.service || return 1
     typed man/rgkv-volumes.7.md#systemd '/srv/db rgkvfs' | sed 's/\<db\>/tab/g' >>"$work/1/root/etc/fstab"
     on 1 mkdir /srv/tab && add_service tab RequiresMountsFor=/srv/tab
@@ -105,7 +105,7 @@ take_volume() {
 }
 volume_is_taken() {
     step "another machine takes a volume" take_volume two
-    sleep 25 # The engine's own attempt waits for 15 seconds.
+    sleep 25 # Outlasts the container engine's own restart attempt, which waits 15 s for the volume.
     step "its container is down" is_down two
     on 2 umount /srv/two
     step "it is back when the volume is free" wait_until 60 writes two

@@ -1,8 +1,8 @@
-# Keeps the volumes in the array $busy at work while three nodes are upgraded. Bash, after upgrade-nodes-lib.sh and
+# Keeps the volumes in the array $busy under load while three nodes are upgraded. Bash, after upgrade-nodes-lib.sh and
 # volume-lib.sh. The volume NAME is mounted at $work/NAME, and $work/twin-NAME gets the same changes.
 declare -A busy_pid
 
-# own old|new VOLUME: mounts it at $work/VOLUME.
+# own old|new VOLUME: mounts the volume at $work/VOLUME with that release.
 own() { rgkvfs=${mount_program[$1]} volume_on "$1" "$2" "$2"; }
 rounds() { wc -l <"$work/a/$1/log"; }
 has_rounds() { [ "$(rounds "$1")" -ge "$2" ]; }
@@ -24,7 +24,7 @@ check_work() {
     check_same "$1: to one file" "$(xargs <"$work/a/$1")" "a b"
 }
 
-# One node is rolled back on the way.
+# Upgrades the three nodes. Node 1 is downgraded once on the way.
 upgrade_nodes() {
     local i
     replace_node 1 new one-new

@@ -1,4 +1,4 @@
-# lib.sh, and what tests need that have other users, invited keys, or cases in Python. Bash.
+# lib.sh, plus helpers for tests with other users, invited keys, or cases in Python. Bash.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 cases_py=$(realpath "$top_srcdir/tests/lib/cases.py")
 chmod 755 "$work" # other users work there
@@ -6,11 +6,11 @@ chmod 755 "$work" # other users work there
 # cases A B [ARGUMENT…] <<'PY': runs the cases (cases.py) below A and B, which are one directory on two mounts.
 cases() { python3 "$cases_py" "$@"; }
 
-# as USER COMMAND…: with that number as user and group, and no other groups.
+# as USER COMMAND…: runs the command with USER as uid and gid, and no supplementary groups.
 as() { setpriv --reuid "$1" --regid "$1" --clear-groups "${@:2}"; }
 
-# A node asks its own user for no key. Call this before cluster_start: the nodes then run as another user, so that the
-# limits of invited keys apply.
+# Makes the nodes run as another user, so that the limits of invited keys apply: a node lets its own user in without a
+# key. Call this before cluster_start.
 nodes_as_another_user() {
     local user=4343
     install -d -o $user "$work/keys" "$work"/node{1,2,3}

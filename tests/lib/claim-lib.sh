@@ -1,4 +1,4 @@
-# A claim of Kubernetes, for the tests of releases. Bash, after own-net.sh and lib.sh.
+# A PersistentVolumeClaim of Kubernetes, for the tests of releases. Bash, after own-net.sh and lib.sh.
 #
 #     driver_start PROGRAM                              # a driver for $controllers, at the socket $csi
 #     csi_call "$csi" CreateVolume "$claim_request"     # makes the volume db, of 8 MiB, for the claim shop/data

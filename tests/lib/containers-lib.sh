@@ -1,4 +1,4 @@
-# What the tests of the plug-in with real engines share: systems with systemd, images, and a database. Bash.
+# What the tests of the plug-in with Docker or Podman share: systems with systemd, images, and a database. Bash.
 #
 #     engines_start                             # three machines with a cluster and the plug-in; images in $work/images
 #     step "it serves" has_new_table            # PostgreSQL runs on machine 1 or 2, which is then $active
@@ -22,13 +22,13 @@ pack_image() {
         >"$1.parts/manifest.json"
     tar -C "$1.parts" -cf "$1.tar" manifest.json config.json layer.tar
 }
-# add_programs ROOT FILE…: copies them with their libraries.
+# add_programs ROOT FILE…: copies the programs and their shared libraries into ROOT.
 add_programs() {
     { printf '%s\n' "${@:2}"; ldd "${@:2}" 2>/dev/null | grep -o '/[^ ]* (' | cut -d' ' -f1 || true; } | sort -u |
         xargs cp -L --parents -t "$1"
 }
-# The database behaves like the official image: it initialises an empty directory, so a lost volume has no rows.
-# It needs a password for that. It has no tag `latest`, because that version has its data at another path.
+# The database behaves like the official image: it initialises an empty directory, so a missing volume shows as
+# missing rows. That needs a password. There is no tag `latest`, because that version has its data at another path.
 make_images() {
     local box=$work/images/busybox image=$work/images/postgres bin
     bin=$(find /usr/lib/postgresql -path '*/bin/initdb' -printf '%h\n' | sort -V | tail -n 1)
@@ -74,7 +74,7 @@ set_up_cluster() {
     for i in 1 2 3; do on $i rgkvfs plugin enable >/dev/null 2>&1 || return 1; done
 }
 
-# The engines of all machines start, but only the first node does, until cluster_returns.
+# All machines boot with their container engines, but nodes 2 and 3 stay down until cluster_returns.
 boot_without_cluster() {
     local i
     for i in 2 3; do ln -s /dev/null "$work/$i/root/etc/systemd/system/rgkvd.service"; done
@@ -87,7 +87,7 @@ cluster_returns() {
 
 # ---- the database ----
 
-# Its container may have a network of its own, so the client enters that of the server's first process.
+# The database's container may have its own network, so psql enters the network namespace of the postmaster.
 postmaster() { on "$1" pgrep --oldest -f '^/usr/lib/postgresql/.*/postgres -D'; }
 sql() {
     local server
@@ -111,7 +111,7 @@ since=@0
 logged() { on "$1" journalctl -u "$2" --since "$since" | grep -F "$3" >/dev/null; }
 is_released() { unit_has "$1" "rgkvfs-volume@$2" ActiveState inactive; }
 kill_mount() { on "$1" pkill -KILL --oldest -f "/run/rgkvfs-volumes/$2 -f"; }
-# The database's processes must end with their mount, also those that wait for it.
+# The database's processes must end with their mount, even processes that are blocked in a call to the mount.
 kill_database_mount() {
     local server
     server=$(postmaster "$active") && kill_mount "$active" "$1" && wait_until 60 on "$active" test ! -e "/proc/$server"

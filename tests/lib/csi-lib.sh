@@ -7,7 +7,7 @@
 csi_program=$(realpath "$builddir/rgkvfs-csi")
 [ -x "$csi_program" ] || [ "${CI:-}" != true ] || die "rgkvfs-csi is not built"
 for tool in "$csi_program" curl protoc-c; do command -v "$tool" >/dev/null || skip "there is no $tool"; done
-# The build directory may be below one that a test machine hides. The driver finds rgkvfs beside itself.
+# A test machine's mounts may hide the build directory. The driver is copied too, since it looks for rgkvfs beside it.
 if [ "$rgkvfs" = "$work/rgkvfs" ]; then cp "$csi_program" "$work" && csi_program=$work/rgkvfs-csi; fi
 csi_files=$work/csi
 csi_on='' # A command before curl, for a socket on another test machine: csi_on="on 1".

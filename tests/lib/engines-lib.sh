@@ -1,4 +1,4 @@
-# Docker and containerd on the systems of machines-lib.sh, for the tests of the plug-in with real engines. Bash.
+# Docker and containerd on the systems of machines-lib.sh, for the tests of the plug-in with real containers. Bash.
 #
 #     . "$(dirname "$0")/../lib/engines-lib.sh"        # downloads the packages, and includes containers-lib.sh
 #     engines_start                             # three machines with a cluster and the plug-in
@@ -21,8 +21,8 @@ if [ -z "${RGKVFS_ENGINE_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The machines c
 fi
 . "$(dirname "${BASH_SOURCE[0]}")/containers-lib.sh"
 
-# The machines share this system's kernel, whose settings the engines would change. So each machine sees them
-# read-only, and sees plain files in place of those that the kubelet and dockerd insist on.
+# The machines share this system's kernel, whose sysctls Docker and the kubelet would change. So each machine sees
+# /proc/sys read-only, with plain files in place of the sysctls that the kubelet and dockerd insist on.
 protect_kernel() {
     local root=$work/$1/root
     cat >"$root/usr/local/sbin/protect-kernel" <<'END'
@@ -44,7 +44,7 @@ END
             >"$root/etc/systemd/system/$unit.service.d/lab.conf"
     done
 }
-# unpack MACHINE PACKAGE…: their scripts would start the engines before they are configured.
+# unpack MACHINE PACKAGE…: only extracts the files. dpkg -i would start the daemons before they are configured.
 unpack() {
     local package
     for package in "${@:2}"; do
@@ -55,7 +55,7 @@ unpack() {
     protect_kernel "$1" && on "$1" systemctl daemon-reload
 }
 
-# The machines have no registry and no network for containers. Their root is an overlay, which needs the driver vfs.
+# The machines have no registry and no network for containers. Their root is an overlay, so Docker must use vfs.
 docker_prepare() {
     local root=$work/$1/root image
     unpack "$1" "${docker_packages[@]}" || return 1

@@ -141,7 +141,7 @@ types_recipe() {
 
 csi_sidecars=/run/rgkvfs-csi/csi.sock
 csi_is_registered() { [ "$(kubectl get csinode "kv$1" -o 'jsonpath={.spec.drivers[*].nodeID}')" = "kv$1" ]; }
-# The driver starts by itself beside the kubelet. The lab has no images of the sidecars, so it takes only one object.
+# The driver starts by itself beside the kubelet. Without sidecar images, only the CSIDriver object is applied.
 csi_start() {
     link_programs "$1" grpcurl
     cp "$source/fuse/csi/csi.proto" "$work/$1/root$kube_bin"
@@ -167,7 +167,7 @@ csi_bind() {
 END
 }
 # csi_claim CLAIM MODES [PARAMETERS [FIELDS]]: plays the provisioner. The volume is pvc-CLAIM. PARAMETERS are those of
-# the class, such as '"failover": "false"', and FIELDS are further ones of the request. Commas join the modes.
+# the class, such as '"failover": "false"', and FIELDS are added to the request. MODES is a list with commas.
 csi_claim() {
     local -A modes=([ReadWriteOnce]=SINGLE_NODE_MULTI_WRITER [ReadWriteOncePod]=SINGLE_NODE_SINGLE_WRITER
         [ReadWriteMany]=MULTI_NODE_MULTI_WRITER [ReadOnlyMany]=MULTI_NODE_READER_ONLY)

@@ -185,7 +185,7 @@ install_on() {
 }
 # Installs the programs of a build directory on all machines.
 install_build() { env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/installed" >/dev/null && all install_on; }
-# The others get what `scp -pr /etc/rgkvfs HOST:/etc/` would bring them.
+# copy_key MACHINE: copies the key of machine 1, as `scp -pr /etc/rgkvfs HOST:/etc/` would.
 copy_key() { cp -a "$work/1/root/etc/rgkvfs" "$work/$1/root/etc/"; }
 
 machines_start() {

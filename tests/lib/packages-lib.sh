@@ -8,7 +8,7 @@ build=$(realpath "${top_builddir:-.build/dev}")
 command -v dpkg-shlibdeps >/dev/null || skip "there is no dpkg-dev"
 root=$work/1/root
 
-# runs COMMAND…: on the machine. `said` searches its output, which a failure prints.
+# runs COMMAND…: runs the command on machine 1, and prints its output if it fails. `said` searches that output.
 runs() { on 1 "$@" </dev/null >"$work/said" 2>&1 || { cat "$work/said"; return 1; }; }
 said() { grep -qF -- "$1" "$work/said" || { cat "$work/said"; return 1; }; }
 said_not() { ! grep -F -- "$1" "$work/said"; }
@@ -20,7 +20,7 @@ build_packages() {
 install_packages() { runs sh -c 'dpkg -i /root/rgkv*.deb'; }
 packages_start() {
     machines_start 1
-    rm -f "$root/var/lib/man-db/auto-update" # That index takes long.
+    rm -f "$root/var/lib/man-db/auto-update" # Updating the man-db index takes long.
     step "the packages are built" build_packages
     step "and installed" install_packages
     echo 'RGKVD_OPTIONS="--memory-bytes 64M"' >"$root/etc/default/rgkvd"
@@ -30,7 +30,7 @@ packages_start() {
     step "and a mount in fstab" runs sh -ec 'mkdir /mnt/fstab; systemctl daemon-reload; systemctl start /mnt/fstab'
 }
 
-# Prints the id of each mount process, and a library of it that has been replaced.
+# Prints the id of each mount process, with a library that the process maps and that was replaced on disk.
 # shellcheck disable=SC2016 # the machine's shell expands it
 mount_processes() {
     on 1 sh -c 'for pid in $(pgrep -f "rgkvfs .*(/mnt/|/run/rgkvfs-volumes/)"); do

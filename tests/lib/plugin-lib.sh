@@ -11,7 +11,7 @@ socket=/run/docker/plugins/rgkvfs.sock
 volumes=/run/rgkvfs-volumes
 declare -A plugin_pid container_pid container_at
 
-# The headers are those of Docker's pkg/plugins: it names no type for its body, which ends with a newline.
+# The headers are those of Docker's pkg/plugins: there is no Content-Type, and the body ends with a newline.
 post() {
     on "$1" curl -sS --max-time "${patience:-120}" --unix-socket $socket -w '%{http_code}' -H Content-Type: \
         -H 'Accept: application/vnd.docker.plugins.v1.2+json' --data-binary "$3"$'\n' "http://plugin.moby.localhost/$2"

@@ -2,7 +2,7 @@
 for program in podman crun busybox; do command -v $program >/dev/null || skip "there is no $program"; done
 
 # The machines have no registry, no network for containers, and no cgroup controllers. Their root is an overlay, which
-# needs the storage driver vfs. Its directory becomes a mount, as that of the driver overlay is.
+# needs the storage driver vfs. The storage directory is made a mount point, as the overlay driver would make it.
 podman_prepare() {
     local etc=$work/$1/root/etc
     printf '%s\n' '[containers]' 'cgroups="disabled"' 'netns="host"' 'default_ulimits=[]' \

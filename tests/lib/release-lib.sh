@@ -1,4 +1,4 @@
-# The checks that the data directories of the releases since 0.4.1 share. Bash, after own-net.sh and cases-lib.sh.
+# Shared checks for the data directories written by releases since 0.4.1. Bash, after own-net.sh and cases-lib.sh.
 #
 #     open_release VERSION     starts a node on release-VERSION.tar.gz, mounts it at $m, and makes the tree $want
 #     check_release            checks the contents and keys, changes them, and kills the node
@@ -33,7 +33,7 @@ make_wanted() (
 
 open_release() {
     ip link set lo up || skip "no loopback"
-    nodes_as_another_user # A node asks its own user for no key.
+    nodes_as_another_user # A node would let its own user in without a key.
     mkdir "$work/want" "$work/web"
     tar -C "$work/node1" -xzf "$top_srcdir/tests/data/release-$1.tar.gz" || die "the archive does not unpack"
     mv "$work/node1/web.key" "$work/web.key"

@@ -2,7 +2,7 @@
 #
 #     volume create db                          # the command `rgkvfs volume`, for the cluster of mount a
 #     owning db tree change "$v" 1 100          # runs a command while a mount owns the volume, at $v
-#     killed_at 20 rollback db@one              # true if the command was killed instead of its 20th write
+#     killed_at 20 rollback db@one              # true if the command was killed at its 20th write(2)
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
@@ -23,12 +23,13 @@ owning() {
     disown_volume
 }
 
-# remember NAME STATE: notes the tree of a top-level directory. equals NAME STATE: compares it.
+# remember NAME STATE: saves a top-level directory's tree as STATE. equals NAME STATE: compares the tree with STATE.
 remember() { tree describe "$m/$1" >"$work/$2.tree" || die "$1 cannot be read"; }
 matches() { tree describe "$m/$1" >"$work/now.tree" && cmp -s "$work/$2.tree" "$work/now.tree"; }
 equals() { matches "$@" || { diff "$work/$2.tree" "$work/now.tree" | head -n 10; return 1; }; }
 
-# A request is one write to a socket. LeakSanitizer does not work under ptrace.
+# signalled_at SIGNAL N ARGUMENT…: signals `rgkvfs volume` at its Nth write(2); each request is one write. Leak checks
+# are off, because LeakSanitizer does not work under ptrace.
 signalled_at() {
     ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 strace -o "$work/trace" -e trace=write \
         -e "inject=write:signal=$1:when=$2" "$rgkvfs" volume "${@:3}" "$m" >"$work/out" 2>&1
@@ -37,9 +38,9 @@ killed_at() {
     signalled_at KILL "$@" 2>/dev/null
     [ $? = 137 ]
 }
-evict() { "$rgkvfs" evict "$1" "$m" >/dev/null 2>&1 || true; } # It saves the wait for a killed command's lease.
+evict() { "$rgkvfs" evict "$1" "$m" >/dev/null 2>&1 || true; } # Saves waiting for a killed command's lease.
 is_marked() { "$rgkvfs" volume list "$1" "$m" | grep -q "does not start"; }
-# signalled_at_mark SIGNAL NAME@SNAPSHOT: a rollback writes its line about the undo when the mark stands.
+# signalled_at_mark SIGNAL NAME@SNAPSHOT: signals a rollback at its first output, which follows the rollback marker.
 signalled_at_mark() {
     # shellcheck disable=SC2094 # strace only compares the path
     ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 exec strace -o "$work/trace" -P "$work/marked" -e trace=write \
@@ -51,7 +52,7 @@ interrupt() {
     { (signalled_at_mark KILL "$1"); } 2>/dev/null
     is_marked "${1%@*}" || die "the rollback to $1 was not interrupted: $(cat "$work/marked")"
 }
-# stop_midway NAME@SNAPSHOT: a rollback stands still until `signal_rollback CONT`. $tracer has its exit status.
+# stop_midway NAME@SNAPSHOT: starts a rollback and stops it until `signal_rollback CONT`. Wait for $tracer's status.
 stop_midway() {
     rm -f "$work/trace"
     signalled_at_mark STOP "$1" &

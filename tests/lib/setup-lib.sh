@@ -10,7 +10,7 @@
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 unset RGKVFS_KEY XDG_DATA_HOME
 declare -A holder
-cp "$rgkvd" "$rgkvfs" "$work" # The build directory may be below one that a machine hides.
+cp "$rgkvd" "$rgkvfs" "$work" # A machine's mounts may hide the build directory.
 rgkvd=$work/rgkvd rgkvfs=$work/rgkvfs
 
 on() { nsenter --target "${holder[$1]}" --mount --net --uts env HOME=/var/lib/home "${@:2}"; }

@@ -1,4 +1,4 @@
-# Helpers for the commands of whole machines, on mount a. Machines are the numbers of nodes. Bash.
+# Helpers for the commands that manage whole machines, run on mount a. A machine is named by its node's number. Bash.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 m=$work/a
 
@@ -19,7 +19,7 @@ ends() {
 lists() { grep -q -- "$1" "$m/.ctrl/machines"; }
 role_is() { lists "^machine ${node_addr[$1]} .* role=$2 state=up"; }
 
-# members_are GROUP NODE…: exactly these are members, and all of them vote.
+# members_are GROUP NODE…: exactly these nodes are members, and all of them vote.
 members_are() {
     local i have
     have=$(sed '/change=/!s/.* addr=\([^ ]*\) .*role=voter.*/\1/' "$m/.ctrl/groups/$1/members" | sort)

@@ -5,7 +5,7 @@
 
 declare -A holder_pid
 
-# hold MOUNT/PATH: a process holds an exclusive flock on it until `release`.
+# hold MOUNT/PATH: a process holds an exclusive flock on the file until `release`.
 hold() {
     rm -f "$work/held"
     (exec 9>>"$work/$1" && flock -w 20 9 && : >"$work/held" && exec sleep infinity) &

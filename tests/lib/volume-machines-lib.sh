@@ -1,8 +1,8 @@
 # A cluster of three nodes for the machines of volume_machine.py, and a shared mount `a`. Bash, after own-net.sh.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 
-# The nodes listen at an address that exists only in this script's network namespace, and that each machine's link
-# leads to.
+# The nodes listen at an address that exists only in this script's network namespace, and that each machine
+# reaches through its veth link.
 machines_cluster_start() {
     local node host=10.78.0.1
     ip link set lo up && ip addr add $host/32 dev lo || die "no address for the nodes"
@@ -29,7 +29,7 @@ driver_start() {
     mount_pids+=($!)
 }
 
-# driver_check NAME: waits for its end.
+# driver_check NAME: waits for the script, and checks that it has succeeded.
 driver_check() { check "$1" wait "${driver_pid[$1]}"; }
 
 declare -A command_of=([postgresql]=postgres [mariadb]=mariadbd [redis]=redis-server [sqlite]=sqlite3 [git]=git)
