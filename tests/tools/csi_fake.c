@@ -1,10 +1,10 @@
 /* Handlers that take the place of the driver's Controller and Node, so that a test decides what a call does. The
- * program csi-fake is the real server with them. DeleteVolume acts on its volume_id:
+ * program csi-fake is the real server with these handlers. DeleteVolume acts on its volume_id:
  *
  *     hold     logs "holds", waits until the caller gives up, and logs "goes on"
  *     stay     logs "stays PID", and waits for a signal
- *     die      is killed, and leaves a child that has its pipe
- *     other    fails with NOT_FOUND, and the id as its sentence
+ *     die      is killed, and leaves a child that keeps the handler's pipe open
+ *     other    fails with NOT_FOUND, with the id as its message
  *
  * ListVolumes replies with a token of max_entries bytes. */
 #include <poll.h>

@@ -13,7 +13,7 @@ top=$(dirname "$self")/../..
 LAB=$(realpath -m "${LAB:-$top/.build/lab}")
 export LAB
 
-# The holder is process 1 of the lab's namespaces. Its parent keeps the lock.
+# The *holder* is process 1 of the lab's namespaces. Its parent holds a lock on $LAB/pid while the lab runs.
 runs() { [ -e "$LAB/pid" ] && ! flock -n "$LAB/pid" true; }
 holder() { pgrep -P "$(cat "$LAB/pid")"; }
 save() { declare -p pid cgroups n_machines | sed 's/^declare/& -g/' >"$work/state"; }

@@ -104,7 +104,7 @@ step "the mounts" all mount_again
 
 # ---- rgkv-upgrade(7), "Give a cluster a secret" ----
 
-options() { # I SED-COMMAND: other options, and a restart
+options() { # I SED-COMMAND: edits the node's options, and restarts the node
     sed -i "$2" "$work/$1/root/etc/default/rgkvd" && restart "$1" "$new"
 }
 step "the first node makes a key" options 1 's,--insecure,& --key /etc/rgkvfs/new,'

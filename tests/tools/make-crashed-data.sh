@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes tests/data/crashed-0.8.0.tar.gz for crashed-0.8.0.sh: the data directories of two clusters of release 0.8.0,
-# whose three nodes a transaction has stopped. Run it as root, after build-release.sh.
+# in which a transaction has crashed the nodes. Run it as root, after build-release.sh.
 #
 #     make-crashed-data.sh DIRECTORY_OF_THAT_RELEASE
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
@@ -25,7 +25,7 @@ for kind in $kinds; do
     [ "$kind" = one-shard ] || first=$'put shop/f = new\n'
     printf '%srm home/%s\nmkdir home/%s\nput home/f = new\ncommit\n' "$first" "$one" "$other" >"$work/a/.ctrl/txn"
     for i in 1 2 3; do
-        wait_until 5 has_crashed "$i" || node_kill "$i" # The last one has the entry, and no majority.
+        wait_until 5 has_crashed "$i" || node_kill "$i" # The last node has the entry, but cannot commit it.
     done
     check "$kind: a node has failed its assertion" grep -q "rgkv: bug:" "$work"/node[123].log
     mount_stop a

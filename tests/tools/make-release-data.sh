@@ -110,7 +110,7 @@ write_0.12.0() {
     patch_at "$work/db/table" 70000 patched
     ln "$work/db/table" "$work/db/link"
     setfacl -m u:7:rw "$work/db/table"
-    fallocate -l 16M "$work/db/allocated" # This release does not count the range.
+    fallocate -l 16M "$work/db/allocated" # This release does not count the range as usage.
     patch_at "$work/db/sparse" $((5 << 30)) far
     printf '%9d' 0 >"$work/db/usage"
     sync "$work/db"
@@ -151,7 +151,7 @@ write_0.13.0() {
 }
 
 ip link set lo up
-nodes_as_another_user # A node asks its own user for no key.
+nodes_as_another_user # A node would let its own user in without a key.
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
 node_start 1 --snapshot-bytes 20000 # A small log, so that most of the data is in the tables.
 mount_start a || exit 1

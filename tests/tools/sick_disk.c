@@ -8,8 +8,8 @@
  *     hang    reads, syncs and changes wait
  *     slow    each read and each sync takes SLOW_US
  *
- * Looking up, listing and statfs always work, because a kernel answers them from memory. Each call that suffers appends
- * a line to CONTROL/met. Unlike ext4 on a failing device, the file system works again when the sickness is over. */
+ * Looking up, listing and statfs always work, because a kernel answers them from memory. Each affected call appends a
+ * line to CONTROL/met. Unlike ext4 on a failing device, the file system works again when the sickness is over. */
 #define FUSE_USE_VERSION 31
 #include <dirent.h>
 #include <errno.h>

@@ -1,17 +1,17 @@
 #!/bin/bash
-# Public test suites in a directory of a mount and in a local one. What differs is printed.
+# Runs public test suites on a mount and in a local directory, and prints the cases whose results differ.
 #
 #     RGKVFS_SUITES=DIR tests/tools/suites.sh [SUITE…]     default: each of these that DIR holds
 #
 #     DIR/pjdfstest   its sources, built (the shell version)
-#     DIR/ltp         what its `make install` lays, whole or in parts, with metadata/ltp.json
+#     DIR/ltp         the result of its `make install`, whole or in parts, with metadata/ltp.json
 #     DIR/fsx         the program of xfstests
 #     DIR/fsstress    likewise
 #     DIR/sqlite      testfixture, and the folder test of the sources
 #     DIR/python      a prefix whose bin/python3 has its test package (Debian: libpython3.*-testsuite)
 #
 # A suite prints a line for each case that did not pass: the case, how it ended, what it said, separated by tabs.
-# suites.known names the cases that are known to differ, each with its reason. Another one fails the test.
+# suites.known names the cases that are known to differ, each with its reason. Any other difference fails the test.
 # VOLUME=1 tests a volume: suites-volume.known applies, and a shared mount must then show what the suite has left.
 # PART=REGEX runs only the files whose name it matches. OUT=DIR keeps the output and the duration of each file.
 # JOBS=N runs N files of SQLite's and Python's tests at once (default 4, because they mostly wait on a mount).
@@ -50,7 +50,7 @@ at_once() {
     echo "$n files"
 }
 
-# Types of files that the mount refuses are left out, so that what comes after them in a test is tried.
+# Types of files that the mount refuses are left out, so that the rest of each test still runs.
 run_pjdfstest() {
     local file n=0
     cp -r "$suite/tests" "$suite/pjdfstest" "$log/"
@@ -131,7 +131,7 @@ OPTIONS
     echo "$n runs"
 }
 
-# One process makes the same calls everywhere, so its log is compared. That run leaves out what the manual lists as
+# A single process is deterministic, so its two logs are compared. That run leaves out what the manual lists as
 # missing; the operations getattr, setattr and setxattr are ioctls. Several processes race, so their calls may fail, but
 # not as on a broken disk (EIO, ENOTCONN, ESTALE).
 run_fsstress() {
@@ -244,7 +244,7 @@ run() (
     echo "$1, $2: $(cat "$work/$1.$2.ran") in $((SECONDS - begin)) s, $(grep -c "$tab" "$work/$1.$2") not passed"
 )
 
-# only_in A B: the lines of A whose case did not end so in B.
+# only_in A B: the lines of A whose case did not end the same way in B.
 only_in() { awk -F '\t' 'NF < 3 { next } NR == FNR { there[$1, $2]; next } !(($1, $2) in there)' "$2" "$1"; }
 
 # reason SUITE CASE: prints why the case is known to differ. A line of suites.known has a suite, a pattern for the case
@@ -258,7 +258,7 @@ reason() {
     return 1
 }
 
-# compare SUITE: cases of one file that differ are one failure, with the first of what they said.
+# compare SUITE: the differing cases of one file count as one failure, which shows the first case's message.
 compare() {
     local name how said why file last=
     while IFS=$tab read -r name how said; do
