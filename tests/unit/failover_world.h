@@ -1,5 +1,5 @@
-/* A model of the store and of Kubernetes for the fail-over's engine. The model checks each effect. Its scheduler
- * prefers kv1, which is the machine that fails. An effect takes time, in which other engines go on. */
+/* A model of the store and of Kubernetes for the fail-over engine. The model checks each effect. Its pod scheduler
+ * prefers kv1, the machine that fails. An effect takes time, during which the other machines' engines keep running. */
 #ifndef RGKV_TESTS_FAILOVER_WORLD_H
 #define RGKV_TESTS_FAILOVER_WORLD_H
 
@@ -14,7 +14,7 @@
 #define N_MACHINES 3
 #define N_ENGINES 3
 #define NOBODY (-1)
-#define SWEEPS(seconds) ((seconds) / 60) /* Each costs one request. */
+#define SWEEPS(seconds) ((seconds) / 60) /* Each sweep costs one request. */
 #define CONTROLLED "'ownerReferences': [{'kind': 'StatefulSet', 'controller': true}]"
 
 enum accident { NONE, RESTART, DEATH, LOST_REQUEST, LOST_REPLY, STALL, RETURN, EDIT, N_ACCIDENTS };
@@ -73,7 +73,7 @@ static inline void put_serial(json_t *object, const char *key)
     json_put(KUBE_AT(object, "metadata"), key, json_sprintf("%u", ++w.serial));
 }
 
-/* Takes the patch. */
+/* Applies `patch` to `object`, and takes over the reference to `patch`. */
 static inline void edit(json_t *object, json_t *patch)
 {
     assert_int_equal(json_object_update_recursive(object, patch), 0);
@@ -89,7 +89,7 @@ static inline struct volume *volume(const char *name)
     return NULL;
 }
 
-/* The pod's volume number i, if it is an owned one. The model's volume, claim and pod's volume have one name. */
+/* The pod's volume number i, or NULL unless it is an owned volume. Volume, claim and pod's volume share a name. */
 static inline struct volume *volume_of(const json_t *p, size_t i)
 {
     const char *name = KUBE_TEXT(json_array_get(KUBE_AT(p, "spec", "volumes"), i), "name");
@@ -384,7 +384,7 @@ static inline json_t *add_claim(const char *name, const char *driver, bool is_sh
     return pv;
 }
 
-/* Takes the source. NULL stands for the claim of that name. */
+/* Adds a volume to the pod, and takes over the reference to `source`. NULL stands for the claim `name`. */
 static inline void add_use(json_t *p, const char *name, json_t *source, bool is_read_only)
 {
     source = source ? source : parse("{'persistentVolumeClaim': {'claimName': '%s'}}", name);

@@ -12,7 +12,7 @@ static void link_comes_up(struct fake *f, const char *addr, bool local)
     fake_drain(f);
 }
 
-/* Returns the first copy. */
+/* Starts a read, and returns the first message that the client sends for it. */
 static struct fake_sent begin_read(struct fake *f, uint64_t length)
 {
     uint8_t key[KEY_NUMBER_BYTES];

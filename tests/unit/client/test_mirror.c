@@ -1,4 +1,4 @@
-/* The mirror on the rig of a volume. The oracle reads both trees from the state machine. */
+/* Tests the mirror on a volume's test rig. The oracle reads source and target straight from the state machine. */
 #include "client/mirror/mirror.h"
 #include "kv/lifetime.h"
 #include "kv/mode.h"
@@ -58,7 +58,7 @@ static void draw_xattrs(struct world *w, uint64_t id, const char *path, struct b
     buf_release(&list);
 }
 
-/* The names of one file get one ordinal. */
+/* Numbers the inodes in order of appearance, so that pictures show hard links but no inode numbers. */
 static unsigned ordinal_of(struct picture *p, uint64_t ino)
 {
     unsigned i = 0;
@@ -70,7 +70,7 @@ static unsigned ordinal_of(struct picture *p, uint64_t ino)
     return i;
 }
 
-/* The owner's memory must agree with the store, also after a clone has replaced what it had. */
+/* The owner's cache must agree with the store, even after a clone has replaced cached data. */
 static void assert_owner_reads(struct world *w, const char *path, const struct kv_attr *a)
 {
     struct bytes rest = bytes_from(bytes_str(path), 2);
@@ -154,7 +154,7 @@ static void assert_outlives_snapshots(struct world *w)
 
 struct run {
     uint64_t cache_bytes;
-    unsigned batches_max; /* The run stops when the store has so many more batches. 0: it does not. */
+    unsigned batches_max; /* The run stops after this many batches are stored. 0: no limit. */
     uint64_t drop_at;     /* Snapshot 1 is dropped before this request. */
     struct mirror_status status;
     unsigned n_requests;
@@ -258,7 +258,7 @@ static uint64_t below(uint64_t n) { return prng_below(&prng, n); }
 static struct bytes any_name(void) { return bytes_of(&"abcdef"[below(6)], 1); }
 static uint64_t any_size(void) { return below(2) ? below(6000) : below(2) ? below(6) * CHUNK : below(6 * CHUNK); }
 
-/* Follows random names down from the root. The holds stay until the volume ends. */
+/* Follows random names down from the root. The lookup references stay until the volume is unmounted. */
 static uint64_t any_file(struct world *w, bool dir)
 {
     uint64_t ino = w->root;
@@ -275,7 +275,7 @@ static void choose_xattr(const struct world *w, struct volume_call *c, struct bu
 {
     static const char *const known[] = {"user.a", "trusted.b", CAPABILITY_XATTR, ACL_ACCESS_XATTR, ACL_DEFAULT_XATTR};
     struct volume_stat s;
-    bool may_have_list = volume_peek(w->volume, c->ino, &s) && !S_ISLNK(s.mode); /* The kernel sees to that. */
+    bool may_have_list = volume_peek(w->volume, c->ino, &s) && !S_ISLNK(s.mode); /* Symlinks never get ACLs. */
     c->name = bytes_str(known[below(ARRAY_LEN(known) - (may_have_list ? 0 : 2))]);
     if (rights_flag_of(c->name) & SECURITY_ACLS)
         acl_put_random(value, &prng);
@@ -329,10 +329,10 @@ static void remount(struct world *w, const char *name)
     world_mount(w, below(2) ? SMALL_CACHE : LARGE_CACHE);
 }
 
-/* A walk clones a large file again, because it cannot tell that an earlier one has. Other work is never repeated. */
+/* A repeated mirror clones a large file again, because it cannot recognise a clone. Other work is never repeated. */
 static bool may_clone(uint64_t seed) { return seed / 2 % 2; }
 
-/* Snapshots 1 and 2, and more changes. */
+/* Returns a volume with random changes before, between and after the snapshots 1 and 2. */
 static struct world *random_world(uint64_t seed)
 {
     struct world *w = world_new();
@@ -476,7 +476,7 @@ static void unchanged_files_cost_no_request_and_keep_their_numbers(void **state)
     remount(w, "v");
     for (unsigned round = 0; round < 2; round++) {
         const struct run run = roll_to(w, 1);
-        assert_in_range(run.n_requests, 1, 26); /* Three ask for the lifetime and reservation of each changed file. */
+        assert_in_range(run.n_requests, 1, 26); /* Each changed file needs three: TTL, owner and reservation. */
         assert_int_equal(run.status.cost.files, 3301);
         assert_int_equal(run.status.cost.write_bytes, 30);
         assert_in_range(w->n_sent[KV_STAT] + w->n_sent[KV_GET] + w->n_sent[KV_XATTR_LIST], 1, 10);

@@ -15,9 +15,9 @@ enum { A, B, C, NODES };
 struct fixture {
     struct stop_hold hold;
     uint64_t now_us;
-    const char *says[NODES]; /* Further members of its account. NULL: the node is off. */
+    const char *says[NODES]; /* Extra JSON members of each node's account. NULL: the node is off. */
     uint64_t ids[NODES];     /* Of the requests that have no reply yet. */
-    bool leaving;            /* As b:1 was told. */
+    bool leaving;            /* The hold's last request to b:1 was SHUTDOWN_LEAVING. */
 };
 
 static int set_up(void **state)

@@ -1,4 +1,4 @@
-/* The owner's side of the mark of a rollback, and of clones. */
+/* The owner's side of the rollback marker, and of clones. */
 #include "tests/unit/kv_batch_help.h"
 #include "tests/unit/volume_rig.h"
 

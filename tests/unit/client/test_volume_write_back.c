@@ -1,4 +1,4 @@
-/* The kernel's write-back of mappings is stored, or the volume is lost (V10). */
+/* The kernel's write-back of mappings is stored, or the mount loses its ownership (V10). */
 #include "tests/unit/volume_rig.h"
 
 #include "client/volume/write_back.h"
@@ -81,7 +81,7 @@ static void write_back_beyond_the_overdraft_loses_the_volume_and_leaves_a_prefix
     assert_non_null(strstr(world_status(w).why, "overdraft of 64 MiB"));
     assert_true(stored_byte(n - 1) == 'm' && !stored_byte(n));
 
-    mount_anew(); /* It gets no new overdraft. Its renewal overtakes the reply to the batch. */
+    mount_anew(); /* The new mount gets no new overdraft. Its renewal overtakes the reply to the batch. */
     assert_true(!write_back(0) && !sync_file() && !write_back(n));
     stall_for(LEASE_RENEW_US);
     flight_execute(w, flight_of(w, KV_VOLUME_BATCH));

@@ -1,5 +1,5 @@
-/* Which nodes count as one machine, and how many machines may fail. Lists of machines have a letter for each node, from
- * node 1 on. A '0' is a node that reports no machine, and a '-' a silent node. */
+/* Which nodes count as one machine, and how many machines may fail. In the strings, letter i names the machine of node
+ * i, from 1 on. '0' is a node that reports no machine, and '-' is a silent node. */
 #include "ctrl/inventory/inventory.h"
 #include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"

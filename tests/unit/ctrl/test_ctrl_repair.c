@@ -32,7 +32,7 @@ static struct copy_damage *damage_of(struct fixture *f, uint64_t member)
     return damages_find(ctrl_damages(f->w.c), member);
 }
 
-/* C leads. */
+/* Sends the reports of the three nodes, with C as the leader. */
 static void report(struct fixture *f)
 {
     for (uint64_t member = A; member <= C; member++) {

@@ -8,7 +8,7 @@
 
 static const struct table_ops *plain;
 static struct table_ops counting;
-static uint64_t steps; /* Of scans over data rows. */
+static uint64_t steps; /* Iterator steps in scans over data rows. */
 
 static bool next_counted(struct table_iter *i)
 {

@@ -1,5 +1,5 @@
-/* The rows that a log entry reads do not follow the depth of its directories, and its answers are those of a walk to
- * the top. The linker sends each command and each read of a row through this file. */
+/* The number of rows that a log entry reads does not grow with the depth of its directories, and the results equal
+ * those of a full walk to the top. The linker wraps each command and each read of a row with this file's functions. */
 #include "kv/fs/forest.h"
 #include "kv/fs/fs.h"
 #include "kv/lifetime.h"
@@ -24,7 +24,7 @@ bool __wrap_overlay_get(struct overlay *o, struct bytes key, struct buf *out)
     return __real_overlay_get(o, key, out);
 }
 
-/* A node probes each command first. */
+/* Like a node, does a dry run of each command before applying it. */
 enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *r)
 {
     struct buf misses = {0};
@@ -377,7 +377,7 @@ static struct path model_path(const struct model *m, unsigned parent, unsigned d
     return path_in(m->ino[parent], name);
 }
 
-/* The upper half has paths as prefixes. */
+/* The upper half of the chain is created in the first format, where a directory's prefix is its path. */
 static void model_init(struct model *m)
 {
     char path[KEY_BYTES_MAX] = "";
@@ -421,7 +421,7 @@ static void model_step(struct model *m, struct prng *g)
     const struct path from = model_path(m, m->parent[dir], dir), target = model_path(m, to, dir);
     assert_int_equal(rename_to(m->rig, KV_RENAME, from.text, target.text, 0), loops ? RGKV_LOOP : RGKV_OK);
     m->parent[dir] = loops ? m->parent[dir] : to;
-    for (uint64_t n = prng_below(g, 3); n; n--) /* Counts advance. */
+    for (uint64_t n = prng_below(g, 3); n; n--) /* Lets running recounts of usage advance. */
         rig_apply(m->rig, &(struct kv_command){.kind = KV_CLOCK});
 }
 

@@ -1,4 +1,4 @@
-/* The forecast of the space that the collector will free. A range takes the bytes of its saved rows. */
+/* The forecast of the space that the collector will free. A range's size is that of its saved rows. */
 #include "tests/unit/kv_move_help.h"
 #include "tests/unit/kv_snapshot_help.h"
 

@@ -194,7 +194,7 @@ static struct rig *rig_of_format(enum format format)
     return with_cold_disk(r);
 }
 
-/* Of keys and values of all data rows. */
+/* Returns the total size of the keys and values of all data rows. */
 static uint64_t stored_bytes(struct rig *r)
 {
     struct rowkey from = row_kind(0, ROW_DATA), to = rowkey_end(from);
@@ -337,7 +337,7 @@ static void view_end(struct world *w, struct view *v)
     v->kind = UNUSED;
 }
 
-/* A version that is all tail is not kept. The write makes the version an old one, as a pin needs it. */
+/* Skips a value that is stored inline, whose old versions are not kept. A pin needs an old version, hence the write. */
 static void step_view(struct world *w, unsigned i)
 {
     struct view *v = &w->views[draw(VIEWS)];
@@ -507,7 +507,7 @@ static void a_cold_page_costs_its_list_and_one_small_row(void **state)
     rig_free(r);
 }
 
-/* The epoch of a life stands in the high bits of its revisions. */
+/* A shard's epoch is in the high bits of its revisions, next to the bits that a row list uses for the slice. */
 static void slices_are_found_in_a_late_life_of_the_shard(void **state)
 {
     const uint64_t epoch = (1u << 17) - 1;
@@ -601,7 +601,7 @@ static void a_pin_and_a_snapshot_keep_only_the_rows_of_their_versions(void **sta
     rig_free(r);
 }
 
-/* The short cut goes row by row, and the long one as a range. */
+/* The collector deletes the short truncation row by row, and the long one by a range deletion. */
 static void the_lists_of_truncated_chunks_go(void **state)
 {
     for (unsigned mib = 1; mib <= 16; mib *= 16) {

@@ -1,4 +1,4 @@
-/* What rollbacks and clones of volumes need in the state machine: the mark, and CHANGE_CLONE. */
+/* What rollbacks and clones of volumes need in the state machine: the rollback marker, and CHANGE_CLONE. */
 #include "base/removed_volume.h"
 #include "kv/expiry/state.h"
 #include "kv/pin/protocol.h"
@@ -51,7 +51,7 @@ static struct change marking(uint64_t dir)
     return (struct change){.kind = CHANGE_MARK, .ino = dir, .data = buf_bytes(&data)};
 }
 
-/* Leaves the directory with a mark and without an owner. */
+/* Leaves the directory with a rollback marker and without an owner. */
 static void interrupt_rollback(struct rig *r, const char *name)
 {
     struct owner o = take_any(r, name);
@@ -137,7 +137,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* ---- the mark ---- */
+/* ---- the rollback marker ---- */
 
 static void only_a_rollback_takes_a_volume_with_a_mark(void **state)
 {
@@ -380,7 +380,7 @@ static void a_clone_shares_the_rows_of_a_file_in_another_volume(void **state)
     assert_int_equal(take(r, 1), RGKV_OK);
     struct owner o = take_any(r, "v"), source = take_any(r, "w");
     uint64_t rows = rows_of_kind(r, ROW_DATA), ino = create(&o, "copy");
-    assert_int_equal(SEND(&o, cloning(r, ino, 1, "w/large")), RGKV_INVALID); /* It is not checked. */
+    assert_int_equal(SEND(&o, cloning(r, ino, 1, "w/large")), RGKV_INVALID); /* A clone needs a checked batch. */
     assert_int_equal(send_checked(&o, cloning(r, ino, 1, "w/large")), RGKV_OK);
     assert_int_equal(rows_of_kind(r, ROW_DATA), rows);
     assert_int_equal(SEND(&source, written(attr_in(r, 0, "w/large").ino, 0, filled('b'))), RGKV_OK);
@@ -546,7 +546,7 @@ static void assert_no_data_stays(struct rig *r)
     assert_int_equal(rows_of_kind(r, ROW_DATA) + rows_of_kind(r, ROW_SHARED) + rows_of_kind(r, ROW_HOLD), 0);
 }
 
-/* Returns the new number of w/large. */
+/* Returns the new inode number of w/large. */
 static uint64_t remove_and_restore(struct owner *o, uint64_t snapshot)
 {
     assert_int_equal(SEND(o, named(CHANGE_UNLINK, o->dir, "large", 0)), RGKV_OK);

@@ -208,7 +208,7 @@ static void the_setting_is_off_or_on_and_only_for_unconfined_senders(void **stat
     rig_free(r);
 }
 
-/* The one shard is also that of the root's attributes. */
+/* With a single shard, the shard that is left out also holds the root's attributes. */
 static void the_setting_and_the_ids_move_with_the_shard(void **state)
 {
     struct rig *from = rig_new(1), *to = rig_new_blank(1);

@@ -31,7 +31,7 @@ struct host {
     uv_tcp_t listener;
     struct sockaddr_storage sa;
     struct conns *conns;
-    unsigned requests; /* A bit for the id of each request that it has read. */
+    unsigned requests; /* A bit for the id of each request that the host has read. */
 };
 
 struct world {
@@ -223,7 +223,7 @@ static void busy_clients_keep_no_turn_long_and_all_are_served(void **state)
     add_peers(w, 24);
     while (peers_up(w) < w->n_peers)
         turn(w);
-    turn(w); /* It reads the last HELLO. */
+    turn(w); /* The node reads the last HELLO. */
     uint64_t before_us = now_us;
     each_peer_sends(w);
     turn(w);

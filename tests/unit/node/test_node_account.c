@@ -1,4 +1,4 @@
-/* Roll calls share one account for a moment, but none misses a notice of a shutdown. */
+/* A node caches its account for roll calls for a moment, but a notice of a shutdown shows in the next reply. */
 #include "tests/unit/node_outside.h"
 
 #include "wire/shutdown.h"

@@ -1,8 +1,8 @@
-/* Uploads and large batches yield to small changes, and only to those (node/request/bulk.h). */
+/* Uploads and large batches are throttled only while small changes compete with them (node/request/bulk.h). */
 #include "kv/volume/batch.h"
 #include "tests/unit/node_site.h"
 
-#define PIECE_US 10000u /* The other member takes so long for a piece. */
+#define PIECE_US 10000u /* The other member takes this long for a piece. */
 #define FAR BULK_OFFSET_MIN
 
 static struct kv_request request_for(enum kv_op op)
@@ -32,7 +32,7 @@ static uint64_t upload_open(struct site *s)
     return s->mounts[ALICE].attr.version;
 }
 
-/* Returns the outcome that the mount has when the piece is committed. */
+/* Writes one piece of an upload. Returns the mount's result at the time of the commit; a reply may be held back. */
 static enum rgkv_err piece(struct site *s, uint64_t upload, uint64_t offset, uint64_t us)
 {
     static uint8_t data[BULK_PIECE_BYTES_MIN];

@@ -1,12 +1,12 @@
-/* The writers of a shard that is being copied do not outrun the copy (node/cross/throttle.h). The test is the
- * destination, with a machine of its own. */
+/* The writers of a shard that is being copied do not outrun the copy (node/cross/throttle.h). The test plays the
+ * destination, with a state machine of its own. */
 #include "tests/unit/node_site.h"
 
 #include "kv/move/size.h"
 
 #define WRITE_BYTES (256u << 10)
 #define FILE_BYTES (8u << 20)
-#define PIECE_US 30000u /* The destination takes so long for a piece. */
+#define PIECE_US 30000u /* The destination takes this long for a piece. */
 #define EPOCH 2u
 
 static struct {
@@ -170,7 +170,7 @@ static void no_change_waits_beyond_the_bound(void **state)
 {
     struct site *s = *state;
     write_until_slowed(s, BOB);
-    for (unsigned i = 0; i < 40; i++) /* They take the turns of many pieces. */
+    for (unsigned i = 0; i < 40; i++) /* These writes use up the budget of many pieces. */
         write_to(s, BOB, "f");
     assert_int_equal(write_to(s, ALICE, "f"), NO_REPLY);
     for (unsigned i = 0; i < 3; i++) {

@@ -17,7 +17,7 @@ static struct overlay overlay;
 static struct buf misses;
 static _Thread_local unsigned readaheads;
 
-/* RocksDB calls this one in place of the C library's. */
+/* Overrides the C library's function, to count RocksDB's calls. */
 ssize_t readahead(int fd, off64_t offset, size_t count)
 {
     readaheads++;
@@ -132,7 +132,7 @@ static void a_cold_scan_leaves_small_rows_in_memory(void **state)
     assert_true(overlay_get(&overlay, rowkey_bytes(&hot), &row));
     assert_int_equal(scan_chunks(0, ROWS, COLD_ROWS_MAX, ROWS), ROWS);
     overlay.cold = &misses;
-    assert_int_equal(scan_chunks(0, 1, 1, 1), 0); /* The scan has turned the table's cache over. */
+    assert_int_equal(scan_chunks(0, 1, 1, 1), 0); /* The long scan has evicted this row's block. */
     assert_true(overlay_get(&overlay, rowkey_bytes(&hot), &row));
     buf_release(&row);
 }

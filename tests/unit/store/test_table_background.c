@@ -21,7 +21,7 @@ static struct table *t;
 static struct prng prng;
 static _Atomic time_t days_ago;
 
-/* RocksDB dates its files by this. */
+/* Overrides the C library's time(), from which RocksDB takes the age of its files. */
 time_t time(time_t *ret_now)
 {
     struct timespec now;
@@ -144,7 +144,7 @@ static void history_release(struct history *h)
     mem_free(h->hidden);
 }
 
-/* What a node does every few seconds. Returns the number of compactions. */
+/* Checks for garbage `times` times, as a node does every few seconds. Returns the number of compactions. */
 static unsigned look(unsigned times)
 {
     unsigned compactions = 0;
@@ -155,7 +155,7 @@ static unsigned look(unsigned times)
     return compactions;
 }
 
-/* The collector needs as long for the hidden rows as their writer did: here a minute. */
+/* The collector deletes the hidden rows at the pace at which they were written: here over a minute. */
 static void pages_give_their_space_back(uint32_t file_bytes, uint32_t page_bytes)
 {
     const size_t looks = 20;
@@ -194,7 +194,7 @@ static void a_deleted_page_does_not_count_for_its_neighbours(void **state)
     assert_int_equal(look(20), 0);
 }
 
-/* The write buffer spans all keys, so its file would take level 1 into each piece. */
+/* The memtable spans all keys, so flushing it would pull all of level 1 into each piece of the compaction. */
 static void a_compaction_does_not_flush_rows_of_other_ranges(void **state)
 {
     struct row rows[BATCH_ROWS];
@@ -263,7 +263,7 @@ static void a_refused_batch_is_not_built(void **state)
     write_all(&c, 1);
 }
 
-/* ---- looks at the memory ---- */
+/* ---- checks of the memory use ---- */
 
 static unsigned walks_over_files;
 
@@ -300,7 +300,7 @@ static enum rgkv_err scrub(struct table_snapshot *s, uint32_t first_chunk, uint3
     return table_rocks_scrub(t, s, rowkey_bytes(&from), rowkey_bytes(&to), NULL);
 }
 
-/* These steps lie behind all rows, so they could read only the list of the files. */
+/* The key ranges of these steps have no rows, so any bytes that a step reads belong to the list of files. */
 static void only_the_first_step_of_a_scrub_reads_the_list_of_files(void **state)
 {
     write_chunks(0, BATCH_ROWS);

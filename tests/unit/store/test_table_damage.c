@@ -16,8 +16,8 @@
 #define ROWS (FILES * FILE_ROWS)
 #define VALUE_BYTES 400u
 #define BLOCK_STRIDE 8000u /* Just less than a block, so that each block is hit. */
-#define FOOTER_BYTES 8u    /* Its magic number. */
-#define WAYS 4u            /* Of scanning. */
+#define FOOTER_BYTES 8u    /* The magic number at the end of a file's footer. */
+#define WAYS 4u            /* The number of scans in scan_in_each_way(). */
 #define WRONG_ROWS RGKV_INVALID
 
 static struct table_rocks_shared *shared;
@@ -40,7 +40,7 @@ ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset) { return pread64(fd, buf, nbytes, offset); }
 #endif
 
-/* The tests open the table hundreds of times, and nothing crashes. */
+/* Syncs are skipped for speed: the tests open the table hundreds of times, and simulate no crash. */
 int fsync(int fd) { return 0; }
 int fdatasync(int fildes) { return 0; }
 
@@ -162,7 +162,7 @@ static unsigned file_find(unsigned index, struct file *ret_f)
     return (unsigned)n;
 }
 
-/* A second call mends the file. */
+/* A second call undoes the damage. */
 static void flip_bit(const struct file *f, uint64_t offset)
 {
     uint8_t byte;
@@ -221,7 +221,7 @@ static enum rgkv_err scan_snapshot(struct bytes from, struct bytes to)
     return err;
 }
 
-/* As a listing, a scan on the loop, a digest or pull, and a raft snapshot. Returns the number of failed scans. */
+/* Scans like a digest or pull, a raft snapshot, a listing, and the event loop. Returns the number of failed scans. */
 static unsigned scan_in_each_way(void)
 {
     struct bytes from = bytes_str("k"), to = bytes_str("l");
@@ -440,7 +440,7 @@ static void writes_go_on_after_a_trim_has_met_damage(void **state)
     mend_and_expect_all_rows(&f);
 }
 
-/* So many files on level 0 would stop the writes of a table that waits for their compaction. The row that is written
+/* This many files on level 0 would stop the writes of a table that waits for their compaction. The row that is written
  * after each flush is only in memory when the compaction fails. */
 static void writes_go_on_after_an_automatic_compaction_has_met_damage(void **state)
 {
