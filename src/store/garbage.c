@@ -129,7 +129,7 @@ static uint64_t measure_both(const struct garbage *g, const struct garbage_note 
     return measure(g, from_of(earlier(a, b)), to_of(later(a, b)));
 }
 
-/* `bytes` is the size of both with all between them. */
+/* Extends `note` to cover `other`. `bytes` is the size of the merged key range, including the gap between the two. */
 static void note_merge(struct garbage_note *note, const struct garbage_note *other, uint64_t bytes)
 {
     if (earlier(other, note) == other)
