@@ -1,20 +1,34 @@
 /* Fixes the free space that a node sees, for LD_PRELOAD. On a real disk it jumps whenever the node deletes files.
  *
- *     RGKV_FREE_SPACE=FILE    While this file exists, every disk is as large as its data plus this file's size. */
+ * While a directory has a file `free-space`, statvfs() of that directory and of all paths below reports the file's size
+ * as free. The disk is then as large as its data plus that size. Scripts use tests/lib/free-space-lib.sh. */
 #include <dlfcn.h>
-#include <stdlib.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+static bool find_file(const char *path, struct stat *ret_file)
+{
+    char name[PATH_MAX];
+    for (const char *end = path + strlen(path); end; end = memrchr(path, '/', (size_t)(end - path))) {
+        snprintf(name, sizeof(name), "%.*s/free-space", (int)(end - path), path);
+        if (stat(name, ret_file) == 0)
+            return true;
+    }
+    return false;
+}
+
 __attribute__((visibility("default"))) int statvfs(const char *restrict path, struct statvfs *restrict ret_fs)
 {
-    const char *file = getenv("RGKV_FREE_SPACE");
-    struct stat given;
+    struct stat file;
     int result = ((__typeof__(&statvfs))dlsym(RTLD_NEXT, "statvfs"))(path, ret_fs);
-    if (result || !file || stat(file, &given))
+    if (result || !find_file(path, &file))
         return result;
     fsblkcnt_t used = ret_fs->f_blocks - ret_fs->f_bfree;
-    ret_fs->f_bfree = ret_fs->f_bavail = (fsblkcnt_t)given.st_size / ret_fs->f_frsize;
+    ret_fs->f_bfree = ret_fs->f_bavail = (fsblkcnt_t)file.st_size / ret_fs->f_frsize;
     ret_fs->f_blocks = used + ret_fs->f_bfree;
     return 0;
 }

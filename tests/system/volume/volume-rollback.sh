@@ -2,6 +2,7 @@
 # Rollbacks and clones of random trees: plain, killed, during moves, at the limit and on full disks; and their costs.
 # ONLY=TEXT runs the parts with that text in their name.
 . "${top_srcdir:-.}/tests/lib/rollback-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 if [ -n "${RGKVFS_FULL:-}" ]; then
     seeds=20 moves=6 clones=30 stride=1 files=20000 changes=400
     limit 3000
@@ -12,7 +13,7 @@ fi
 mkdir "$work/disk"
 mount -t tmpfs -o size=4g tmpfs "$work/disk" || skip "no tmpfs"
 for i in 1 2 3; do mkdir "$work/disk/$i" && ln -s "disk/$i" "$work/node$i"; done
-RGKV_FREE_SPACE=$work/free LD_PRELOAD=$(realpath "$builddir/tests/tools/free_space.so") nodes_start 3
+with_dictated_space nodes_start 3
 mount_start a acl && join_all 101 || exit 1
 mounted[disk]=1
 part() { [[ $1 == *${ONLY:-}* ]] && echo "$SECONDS s: $1"; }
@@ -252,7 +253,6 @@ for i in range(1000): os.pwrite(fd, b"x", i << 17)' "$v/extents" && sync "$v" &&
     check "and the volume can be removed after it" volume remove slow
 fi
 
-leave() { truncate -s "$1M" "$work/free"; } # The nodes see so much room from now on. Growth ends at 64 MiB.
 has_less_than() { [ "$(df --output=avail -m "$m" | tail -n 1)" -lt "$1" ]; }
 is_full() { ! head -c 100K /dev/zero >"$m/probe"; }
 
@@ -262,21 +262,21 @@ if part "full disks"; then
     mkdir "$m/big/copies" && head -c 4M /dev/urandom >"$m/big/copies/0"
     for i in $(seq 40); do cp "$m/big/copies/0" "$m/big/copies/$i"; done
     volume snapshot big@copies && rm -r "$m/big/copies"
-    leave 130
+    dictate_free 130 "$work"/node[123]
     check "the cluster sees the disk" wait_until 30 has_less_than 160
     check "the disks must have room" refused "the disks have room for" rollback big@copies
     check "the volume starts after that" owning big true
     check "--force skips that check" volume rollback --force big@copies
     check "and restores the files" test -s "$m/big/copies/40"
     interrupt big@old && evict big
-    leave 12
+    dictate_free 12 "$work"/node[123]
     check "the disks are full" wait_until 30 is_full
     check "a rollback fails then" refused "does not start" rollback --force big@old
     check "and the volume stays refused" refuses_start big
     wait_until 30 is_full
     check "a clone fails, too" refused "full" clone big@old big2
     check "and does not appear" test ! -e "$m/big2"
-    rm "$work/free"
+    restore_free "$work"/node[123]
     check "room returns" wait_until 60 eval '! is_full && ! has_less_than 1000'
     check "the same command goes on" volume rollback big@old
     check "to the snapshot" equals big old
