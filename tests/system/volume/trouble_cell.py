@@ -152,6 +152,12 @@ class Cell:
         self.machine.switch_off()
         libc.umount2(self.place.path.encode(), MNT_DETACH)
 
+    def with_last_errors(self, failure: object) -> str:
+        """Returns one line, because a summary of many tests shows only the lines with FAIL."""
+        parts = {"": str(failure), "the last error: ": "".join(self.errors[-1:]),
+                 "the server's log: ": self.program.logged_error()}
+        return "; ".join(label + " ".join(text.split()) for label, text in parts.items() if text)
+
     def print_logs(self) -> None:
         for log in glob.glob(f"{self.machine.home}/*.log"):
             for line in read_text(log).splitlines()[-8:]:

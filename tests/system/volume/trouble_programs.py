@@ -1,6 +1,7 @@
 """The programs of volume_troubles.py. Beside their commits they can grow, and give space back."""
 import contextlib
 import os
+import re
 import subprocess
 from collections.abc import Sequence
 
@@ -39,6 +40,14 @@ class Program(volume_programs.Program):
     def log(self) -> str:
         return read_text(f"{self.machine.home}/server.log")
 
+    def logged_error(self) -> str:
+        """The log's last error. After a PANIC that is the PANIC, since later errors only follow from it."""
+        with contextlib.suppress(FileNotFoundError):
+            for pattern in "PANIC", "FATAL|ERROR| # ":  # Redis marks its warnings with "#".
+                if lines := re.findall(f".*(?:{pattern}).*", self.log()):
+                    return lines[-1]
+        return ""
+
     def check_log(self) -> None:
         """Looks for errors that a full ext4 does not cause."""
 
@@ -47,6 +56,11 @@ class PostgreSQL(Program, volume_programs.PostgreSQL):
     """Its log has old segments to overwrite, as that of any server which has run for a while. A checkpoint needs a
     small new file, and so ends the server on an ext4 that has no block left."""
     drops_table = True
+
+    def server_command(self) -> Sequence[str]:
+        """No timer may start work in a slow run. Autovacuum logs 9 MiB for the ballast and so uses up the old segments.
+        The next segment then finds no room, which ends the server on ext4, too."""
+        return *super().server_command(), "--autovacuum=off", "--checkpoint_timeout=1d"
 
     def grow_command(self, rows: int = 64) -> str:
         return f"""insert into big select string_agg(sha512(random()::text::bytea), '')

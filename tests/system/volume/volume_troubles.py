@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
+from free_space import dictated_free
 from trouble_cell import Cell
 from trouble_places import LocalMachine, fill, free_bytes, has_room, leave_free
 from volume_machine import PATIENCE_S, SHARED, WORK, wait_until
@@ -36,7 +37,7 @@ class Row:
         for cell, future in futures.items():
             failure = future.exception() if future.done() else "it hangs"
             if failure and cell in self.cells:
-                print(f"FAIL: {TROUBLE}/{OPTIONS}/{cell.name}: {what}: {failure}")
+                print(f"FAIL: {TROUBLE}/{OPTIONS}/{cell.name}: {what}: {cell.with_last_errors(failure)}")
                 cell.print_logs()
                 cell.switch_off()
                 self.cells.remove(cell)
@@ -50,13 +51,13 @@ class Row:
 
 
 RUN_OUT = Cell.grow_until_refused, Cell.keep_trying, Cell.behaves_as_on_a_full_disk
-DIG_OUT = Cell.drop_table, Cell.remove_file, Cell.await_room
+DIG_OUT = Cell.drop_table, Cell.remove_file
 
 
 def limit(row: Row) -> None:
     """The program grows until its place is full."""
     row.leave_room(3 * MIB)
-    row.each(*RUN_OUT, *DIG_OUT)
+    row.each(*RUN_OUT, *DIG_OUT, Cell.await_room)
 
 
 def lowered(row: Row) -> None:
@@ -64,7 +65,7 @@ def lowered(row: Row) -> None:
     row.leave_room(100 * MIB)
     row.each(Cell.commit)
     row.leave_room(-MIB)
-    row.each(Cell.await_no_room, *RUN_OUT, *DIG_OUT)
+    row.each(Cell.await_no_room, *RUN_OUT, *DIG_OUT, Cell.await_room)
 
 
 def least_free_bytes() -> int:
@@ -87,20 +88,17 @@ def full(row: Row) -> None:
             row.each(*steps)
         wait_until(lambda: not row.cells or least_free_bytes() > LOW_WATER_BYTES + 3 * MIB * len(row.cells),
                    "the nodes give the space back")
-        row.each(Cell.go_on)
+        row.each(Cell.await_room, Cell.go_on)
     for disk in DISKS:
         os.unlink(f"{disk}/other")
 
 
 def taken(row: Row, left_bytes: int = 40 * MIB) -> None:
     """Another program takes the nodes' disks for a moment, and a part of their reserve. So overwrites may fail, too."""
-    for disk in DISKS:
-        leave_free(disk, left_bytes)
-    wait_until(lambda: not has_room(SHARED), "the cluster refuses writes")
-    futures = row.start(Cell.try_growing)
-    wait(futures.values(), 10)  # A program may wait for room.
-    for disk in DISKS:
-        os.unlink(f"{disk}/other")
+    with dictated_free(left_bytes, *DISKS):
+        wait_until(lambda: not has_room(SHARED), "the cluster refuses writes")
+        futures = row.start(Cell.try_growing)
+        wait(futures.values(), 10)  # A program may wait for room.
     row.finish("without room", futures)
     row.each(Cell.await_room)
 
