@@ -63,11 +63,11 @@ src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/tx
 src/client/cache base rows kv kv/cache ctrl client/cache kv/usage/names.h
 src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
-src/client/owner base kv kv/lock client/client.h client/owner
+src/client/owner base kv kv/lock client/client.h client/call_list.h client/owner
 src/client/volume_list base kv/usage/names.h kv/request.h kv/volume/protocol.h ctrl/ctrl.h ctrl/verify/verify_text.h client/volume_list
 src/client/shutdown base ctrl/status/roll_call.h wire client/shutdown
 src/client/mirror base rows/rows.h kv/lifetime.h kv/mode.h kv/private.h kv/usage/names.h client/volume/volume.h client/mirror
-src/client/pin base kv/pin/protocol.h client/client.h client/pin
+src/client/pin base kv/pin/protocol.h client/client.h client/call_list.h client/pin
 src/client/volume base rows/rows.h kv kv/volume kv/txn/txn.h kv/usage/names.h client/client.h client/volume
 src/tls base tls
 src/loop base loop

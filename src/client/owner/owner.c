@@ -1,5 +1,6 @@
 #include "client/owner/owner.h"
 
+#include "client/call_list.h"
 #include "kv/lifetime.h"
 #include "kv/lock/protocol.h"
 
@@ -12,23 +13,13 @@ struct owned_shard {
     bool closed;
 };
 
-struct owner_call {
-    uint64_t id;
-    uint64_t gid;   /* Of a renewal. */
-    uint64_t token; /* Of a close. 0: this is a renewal. */
-    uint32_t shard;
-    bool sent;
-};
-
 struct owner {
     const struct client *engine;
     bool armed, stopping;
-    uint64_t round_us; /* Time of the next renewals. UINT64_MAX: there are no more. */
-    uint64_t last_id;
+    uint64_t round_us;          /* Time of the next renewals. UINT64_MAX: there are no more. */
     struct owned_shard *shards; /* NULL until it is needed. */
     uint32_t nshards;
-    struct owner_call *calls;
-    unsigned n_calls, calls_room;
+    struct call_list calls;
     struct buf data; /* Of the last request. */
 };
 
@@ -42,7 +33,7 @@ struct owner *owner_new(const struct client *engine)
 void owner_free(struct owner *o)
 {
     mem_free(o->shards);
-    mem_free(o->calls);
+    mem_free(o->calls.at);
     buf_release(&o->data);
     mem_free(o);
 }
@@ -70,7 +61,7 @@ void owner_note_file(struct owner *o, uint32_t shard, uint64_t version)
         return;
     s->token_max = s->has_files ? MIN(s->token_max, version) : version;
     s->has_files = true;
-    s->last_id = o->last_id;
+    s->last_id = o->calls.last_id;
 }
 
 /* A last round of renewals finds the sessions. */
@@ -80,22 +71,15 @@ void owner_stop(struct owner *o)
     o->round_us = 0;
 }
 
-bool owner_has_stopped(const struct owner *o) { return !o->armed || (o->round_us == UINT64_MAX && !o->n_calls); }
+bool owner_has_stopped(const struct owner *o) { return !o->armed || (o->round_us == UINT64_MAX && !o->calls.n); }
 
 /* ---- requests ---- */
-
-static void call_add(struct owner *o, struct owner_call call)
-{
-    call.id = ++o->last_id;
-    ARRAY_RESERVE_ONE(o->calls, o->n_calls, o->calls_room);
-    o->calls[o->n_calls++] = call;
-}
 
 /* The last round cannot rely on an earlier renewal, which may be older than the newest session. */
 static bool is_renewing(const struct owner *o, uint64_t gid)
 {
-    for (unsigned i = 0; i < o->n_calls; i++)
-        if (o->calls[i].gid == gid && !(o->stopping && o->calls[i].sent))
+    for (unsigned i = 0; i < o->calls.n; i++)
+        if (o->calls.at[i].gid == gid && !(o->stopping && o->calls.at[i].sent))
             return true;
     return false;
 }
@@ -107,49 +91,31 @@ static void round_begin(struct owner *o, uint64_t now_us)
     for (uint32_t shard = 0; view && shard < view->nshards; shard++) {
         uint64_t gid = view->shards[shard].holder;
         if (gid && !is_renewing(o, gid))
-            call_add(o, (struct owner_call){.gid = gid, .shard = shard});
+            call_list_add(&o->calls, (struct listed_call){.op = KV_OWNER_RENEW, .gid = gid, .shard = shard});
     }
 }
 
-static struct kv_request request_of(struct owner *o, const struct owner_call *call)
+static struct kv_request request_of(struct owner *o, const struct listed_call *call)
 {
     buf_clear(&o->data);
-    if (call->token)
+    if (call->op == KV_LOCK_CLOSE)
         lock_target_put(&o->data, &(struct lock_target){.client = client_id(o->engine), .token = call->token});
-    return (struct kv_request){.op = call->token ? KV_LOCK_CLOSE : KV_OWNER_RENEW,
-                               .shard = call->shard,
-                               .data = buf_bytes(&o->data)};
+    return (struct kv_request){.op = call->op, .shard = call->shard, .data = buf_bytes(&o->data)};
 }
 
 bool owner_next(struct owner *o, uint64_t now_us, struct owner_request *ret_r)
 {
     if (now_us >= owner_deadline_us(o))
         round_begin(o, now_us);
-    for (unsigned i = 0; i < o->n_calls; i++) {
-        struct owner_call *call = &o->calls[i];
-        if (call->sent)
-            continue;
-        call->sent = true;
+    const struct listed_call *call = call_list_send(&o->calls);
+    if (call)
         *ret_r = (struct owner_request){call->id, request_of(o, call)};
-        return true;
-    }
-    return false;
+    return call;
 }
 
 uint64_t owner_deadline_us(const struct owner *o) { return o->armed ? o->round_us : UINT64_MAX; }
 
 /* ---- replies ---- */
-
-static struct owner_call call_take(struct owner *o, uint64_t id)
-{
-    unsigned at = 0;
-    while (at < o->n_calls && o->calls[at].id != id)
-        at++;
-    ASSERT(at < o->n_calls);
-    struct owner_call call = o->calls[at];
-    o->calls[at] = o->calls[--o->n_calls];
-    return call;
-}
 
 /* True: files are lost. */
 static bool status_take(struct owner *o, uint64_t id, const struct owner_status *status)
@@ -157,12 +123,13 @@ static bool status_take(struct owner *o, uint64_t id, const struct owner_status 
     struct owned_shard *s = shard_of(o, status->shard);
     if (s && o->stopping && status->token && !s->closed) {
         s->closed = true;
-        call_add(o, (struct owner_call){.token = status->token, .shard = status->shard});
+        call_list_add(&o->calls,
+                      (struct listed_call){.op = KV_LOCK_CLOSE, .token = status->token, .shard = status->shard});
     }
     if (!s || o->stopping || id <= s->last_id)
         return false;
     bool lost = s->has_files && (!status->token || status->token > s->token_max);
-    *s = (struct owned_shard){.token_max = status->token, .has_files = status->has_files, .last_id = o->last_id};
+    *s = (struct owned_shard){.token_max = status->token, .has_files = status->has_files, .last_id = o->calls.last_id};
     return lost;
 }
 
@@ -170,7 +137,7 @@ bool owner_replied(struct owner *o, uint64_t id, const struct client_effect *don
 {
     struct owner_status status;
     bool lost = false;
-    if (call_take(o, id).token || done->err)
+    if (call_list_take(&o->calls, id).op == KV_LOCK_CLOSE || done->err)
         return false;
     for (struct reader r = reader_of(done->reply->data); owner_status_next(&r, &status);)
         lost |= status_take(o, id, &status);

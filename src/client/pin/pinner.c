@@ -5,6 +5,7 @@
 
 #include "base/hash_table.h"
 #include "base/mutant.h"
+#include "client/call_list.h"
 
 static_assert(4 * (PIN_RENEW_US + PINNER_TIMEOUT_US) < PIN_EXPIRY_US, "a session outlives several failed renewals");
 
@@ -26,15 +27,6 @@ struct wanted_pin {
     UT_hash_handle hh;
 };
 
-struct pinner_call {
-    uint64_t id;
-    enum kv_op op;
-    uint32_t shard;
-    uint64_t gid;           /* Of a poll. */
-    struct wanted_pin *pin; /* Of KV_PIN and KV_UNPIN. */
-    bool sent;
-};
-
 struct polled_group {
     uint64_t gid, stamp;
 };
@@ -43,11 +35,10 @@ struct pinner {
     const struct client *engine;
     bool polls, stopping;
     uint64_t round_us, renew_us; /* Times of the next round and of the next renewals. 0: not planned. */
-    uint64_t last_id;
     struct wanted_pin *pins;
     struct wanted_pin *ready, *failed; /* These need a request: now, or in the next round. */
-    struct pinner_call *calls;
-    unsigned n_calls, calls_room, n_changes;
+    struct call_list calls;
+    unsigned n_changes;
     struct polled_group *groups;
     unsigned n_groups, groups_room;
     struct buf data; /* Of the last request. */
@@ -71,7 +62,7 @@ void pinner_free(struct pinner *p)
 {
     while (p->pins)
         pin_free(p, p->pins);
-    mem_free(p->calls);
+    mem_free(p->calls.at);
     mem_free(p->groups);
     buf_release(&p->data);
     mem_free(p);
@@ -137,20 +128,13 @@ bool pinner_is_idle(const struct pinner *p) { return !p->pins; }
 
 /* ---- requests ---- */
 
-static void call_add(struct pinner *p, struct pinner_call call)
-{
-    call.id = ++p->last_id;
-    ARRAY_RESERVE_ONE(p->calls, p->n_calls, p->calls_room);
-    p->calls[p->n_calls++] = call;
-}
-
 /* A group has one poll in flight at most, and a shard one renewal. */
-static void call_add_once(struct pinner *p, struct pinner_call call)
+static void call_add_once(struct pinner *p, struct listed_call call)
 {
-    for (const struct pinner_call *c = p->calls; c && c < p->calls + p->n_calls; c++)
+    for (const struct listed_call *c = p->calls.at; c && c < p->calls.at + p->calls.n; c++)
         if (c->op == call.op && (call.gid ? c->gid == call.gid : c->shard == call.shard))
             return;
-    call_add(p, call);
+    call_list_add(&p->calls, call);
 }
 
 static struct polled_group *group_polled(struct pinner *p, uint64_t gid)
@@ -172,13 +156,13 @@ static void round_begin(struct pinner *p, uint64_t now_us)
     for (uint32_t shard = 0; polls && shard < view->nshards; shard++)
         if (view->shards[shard].holder)
             call_add_once(p,
-                          (struct pinner_call){.op = KV_PIN_POLL, .shard = shard, .gid = view->shards[shard].holder});
+                          (struct listed_call){.op = KV_PIN_POLL, .shard = shard, .gid = view->shards[shard].holder});
     if (now_us < p->renew_us || MUTANT(pins_unrenewed))
         return;
     p->renew_us = now_us + PIN_RENEW_US;
     for (const struct wanted_pin *w = p->pins; w; w = w->hh.next)
         if (w->in_shard && w->refs)
-            call_add_once(p, (struct pinner_call){.op = KV_PIN_RENEW, .shard = w->shard});
+            call_add_once(p, (struct listed_call){.op = KV_PIN_RENEW, .shard = w->shard});
 }
 
 static void changes_begin(struct pinner *p)
@@ -187,12 +171,12 @@ static void changes_begin(struct pinner *p)
         struct wanted_pin *w = p->ready;
         DL_DELETE(p->ready, w);
         p->n_changes++;
-        call_add(p,
-                 (struct pinner_call){.op = w->in_shard && !w->refs ? KV_UNPIN : KV_PIN, .shard = w->shard, .pin = w});
+        enum kv_op op = w->in_shard && !w->refs ? KV_UNPIN : KV_PIN;
+        call_list_add(&p->calls, (struct listed_call){.op = op, .shard = w->shard, .pin = w});
     }
 }
 
-static struct kv_request request_of(struct pinner *p, const struct pinner_call *call)
+static struct kv_request request_of(struct pinner *p, const struct listed_call *call)
 {
     const struct wanted_pin *w = call->pin;
     if (call->op == KV_PIN)
@@ -220,31 +204,15 @@ bool pinner_next(struct pinner *p, uint64_t now_us, struct pinner_request *ret_r
     if (!p->round_us && (p->polls || p->pins))
         p->round_us = now_us + PIN_POLL_US;
     changes_begin(p);
-    for (unsigned i = 0; i < p->n_calls; i++) {
-        struct pinner_call *call = &p->calls[i];
-        if (call->sent)
-            continue;
-        call->sent = true;
+    const struct listed_call *call = call_list_send(&p->calls);
+    if (call)
         *ret_r = (struct pinner_request){call->id, request_of(p, call)};
-        return true;
-    }
-    return false;
+    return call;
 }
 
 uint64_t pinner_deadline_us(const struct pinner *p) { return p->round_us ? p->round_us : UINT64_MAX; }
 
 /* ---- replies ---- */
-
-static struct pinner_call call_take(struct pinner *p, uint64_t id)
-{
-    unsigned at = 0;
-    while (at < p->n_calls && p->calls[at].id != id)
-        at++;
-    ASSERT(at < p->n_calls);
-    struct pinner_call call = p->calls[at];
-    p->calls[at] = p->calls[--p->n_calls];
-    return call;
-}
 
 static bool is_refusal(enum rgkv_err err)
 {
@@ -252,7 +220,7 @@ static bool is_refusal(enum rgkv_err err)
            err == RGKV_NOT_PERMITTED || err == RGKV_INVALID;
 }
 
-static void change_ended(struct pinner *p, const struct pinner_call *call, const struct client_effect *e)
+static void change_ended(struct pinner *p, const struct listed_call *call, const struct client_effect *e)
 {
     struct wanted_pin *w = call->pin;
     bool pinned = call->op == KV_PIN && !e->err;
@@ -285,7 +253,7 @@ static void session_lost(struct pinner *p, uint32_t shard)
 
 struct pinner_news pinner_replied(struct pinner *p, uint64_t id, const struct client_effect *done)
 {
-    struct pinner_call call = call_take(p, id);
+    struct listed_call call = call_list_take(&p->calls, id);
     if (call.pin)
         change_ended(p, &call, done);
     if (call.op == KV_PIN_RENEW && done->err == RGKV_NOT_FOUND)
