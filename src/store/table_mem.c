@@ -19,7 +19,7 @@ struct node {
     uint32_t refs;
     uint64_t priority;
     struct row *row;
-    struct node *left, *right;
+    struct node *lower, *higher;
 };
 
 struct table_snapshot {
@@ -81,8 +81,8 @@ static void node_unref(struct node *n)
 {
     if (!n || --n->refs)
         return;
-    node_unref(n->left);
-    node_unref(n->right);
+    node_unref(n->lower);
+    node_unref(n->higher);
     row_unref(n->row);
     mem_free(n);
 }
@@ -94,133 +94,68 @@ static struct node *node_own(struct node *n)
         return n;
     struct node *copy = mem_alloc(sizeof(*copy));
     *copy = (struct node){.refs = 1, .priority = n->priority, .row = n->row,
-                          .left = node_ref(n->left), .right = node_ref(n->right)};
+                          .lower = node_ref(n->lower), .higher = node_ref(n->higher)};
     copy->row->refs++;
     n->refs--;
     return copy;
 }
 
-/* All functions below take the references that they are given and give those that they return. */
+/* The treap's functions take the references that they are given, and give those that they return. */
+#define TREAP_NODE struct node
+#define TREAP_KEY struct bytes
+#define TREAP_COMPARE(key, n) bytes_cmp(key, row_key((n)->row))
+#define TREAP_UNSHARE node_own
+#include "base/treap.h"
 
-/* Keys below `key` to the left, the others to the right. */
-static void split(struct node *n, struct bytes key, struct node **ret_left, struct node **ret_right)
-{
-    if (!n) {
-        *ret_left = *ret_right = NULL;
-        return;
-    }
-    n = node_own(n);
-    if (bytes_cmp(row_key(n->row), key) < 0) {
-        split(n->right, key, &n->right, ret_right);
-        *ret_left = n;
-    } else {
-        split(n->left, key, ret_left, &n->left);
-        *ret_right = n;
-    }
-}
-
-static struct node *merge(struct node *left, struct node *right)
-{
-    if (!left || !right)
-        return left ? left : right;
-    if (left->priority >= right->priority) {
-        left = node_own(left);
-        left->right = merge(left->right, right);
-        return left;
-    }
-    right = node_own(right);
-    right->left = merge(left, right->left);
-    return right;
-}
-
-static struct node *node_new(struct row *row, uint64_t priority, struct node *left, struct node *right)
-{
-    struct node *n = mem_alloc(sizeof(*n));
-    *n = (struct node){.refs = 1, .priority = priority, .row = row, .left = left, .right = right};
-    return n;
-}
-
-static void set_row(struct node *n, struct row *row, uint64_t *bytes)
-{
-    *bytes -= row_bytes(n->row);
-    row_unref(n->row);
-    n->row = row;
-}
-
-/* Goes down once: a node of lower priority on the way makes room below a new one; equal keys have equal priority. */
-static void put(struct node **place, struct row *row, uint64_t *bytes)
+/* Equal keys have equal priorities, so the descent ends at the key's node if there is one. */
+static void put(struct table_mem *t, struct row *row)
 {
     struct bytes key = row_key(row);
     uint64_t priority = hash64(key);
-    while (*place && (*place)->priority >= priority) {
-        struct node *n = *place = node_own(*place);
-        int order = bytes_cmp(key, row_key(n->row));
-        if (order == 0) {
-            set_row(n, row, bytes);
-            return;
-        }
-        place = order < 0 ? &n->left : &n->right;
+    struct node **link = treap_descend(&t->root, key, priority), *n = *link;
+    if (n && n->priority == priority) {
+        t->bytes -= row_bytes(n->row);
+        row_unref(n->row);
+        n->row = row;
+    } else {
+        n = mem_alloc(sizeof(*n));
+        *n = (struct node){.refs = 1, .priority = priority, .row = row};
+        treap_insert(link, n, key);
     }
-    struct node *left, *right;
-    split(*place, key, &left, &right);
-    *place = node_new(row, priority, left, right);
-}
-
-static const struct node *find(const struct node *n, struct bytes key)
-{
-    while (n) {
-        int order = bytes_cmp(key, row_key(n->row));
-        if (order == 0)
-            return n;
-        n = order < 0 ? n->left : n->right;
-    }
-    return NULL;
-}
-
-/* The key is there. */
-static void cut(struct node **place, struct bytes key, uint64_t *bytes)
-{
-    for (;;) {
-        struct node *n = *place = node_own(*place);
-        int order = bytes_cmp(key, row_key(n->row));
-        if (order == 0)
-            break;
-        place = order < 0 ? &n->left : &n->right;
-    }
-    struct node *gone = *place;
-    *bytes -= row_bytes(gone->row);
-    *place = merge(gone->left, gone->right);
-    gone->left = gone->right = NULL;
-    node_unref(gone);
+    t->bytes += row_bytes(row);
 }
 
 static uint64_t bytes_below(const struct node *n)
 {
-    return n ? row_bytes(n->row) + bytes_below(n->left) + bytes_below(n->right) : 0;
+    return n ? row_bytes(n->row) + bytes_below(n->lower) + bytes_below(n->higher) : 0;
+}
+
+static void discard(struct table_mem *t, struct node *tree)
+{
+    t->bytes -= bytes_below(tree);
+    node_unref(tree);
 }
 
 static void cut_range(struct table_mem *t, struct bytes from, struct bytes to)
 {
-    struct node *left, *middle, *right;
+    struct node *lower, *middle, *higher;
     if (bytes_cmp(from, to) >= 0)
         return;
-    split(t->root, from, &left, &right);
-    split(right, to, &middle, &right);
-    t->bytes -= bytes_below(middle);
-    node_unref(middle);
-    t->root = merge(left, right);
+    treap_split(t->root, from, &lower, &higher);
+    treap_split(higher, to, &middle, &higher);
+    discard(t, middle);
+    t->root = treap_join(lower, higher);
 }
 
 static void change(struct table_mem *t, const struct table_change *c)
 {
     switch (c->kind) {
     case TABLE_PUT:
-        t->bytes += c->key.len + c->value.len;
-        put(&t->root, row_new(c->key, c->value), &t->bytes);
+        put(t, row_new(c->key, c->value));
         break;
     case TABLE_DELETE:
-        if (find(t->root, c->key))
-            cut(&t->root, c->key, &t->bytes);
+        if (treap_find(t->root, c->key))
+            discard(t, treap_remove(&t->root, c->key));
         break;
     case TABLE_DELETE_RANGE:
         cut_range(t, c->key, c->end);
@@ -256,9 +191,9 @@ static enum rgkv_err mem_take_read_error(struct table *t, struct buf *why)
     return err;
 }
 
-static enum rgkv_err row_get(const struct node *root, struct bytes key, struct buf *out)
+static enum rgkv_err row_get(struct node *root, struct bytes key, struct buf *out)
 {
-    const struct node *n = find(root, key);
+    const struct node *n = treap_find(root, key);
     if (!n)
         return RGKV_NOT_FOUND;
     buf_put(out, row_value(n->row));
@@ -307,7 +242,7 @@ static void iter_push(struct table_iter *i, const struct node *n)
 
 static void iter_push_left(struct table_iter *i, const struct node *n)
 {
-    for (; n; n = n->left)
+    for (; n; n = n->lower)
         iter_push(i, n);
 }
 
@@ -317,10 +252,10 @@ static void mem_iter_seek(struct table_iter *i, struct bytes from)
     i->at = NULL;
     for (const struct node *n = i->root; n;) {
         if (bytes_cmp(row_key(n->row), from) < 0) {
-            n = n->right;
+            n = n->higher;
         } else {
             iter_push(i, n);
-            n = n->left;
+            n = n->lower;
         }
     }
 }
@@ -339,7 +274,7 @@ static struct table_iter *mem_iter(struct table *t, const struct table_snapshot 
 static bool mem_iter_next(struct table_iter *i)
 {
     if (i->at)
-        iter_push_left(i, i->at->right);
+        iter_push_left(i, i->at->higher);
     i->at = i->n ? i->path[--i->n] : NULL;
     bool ended = !i->at || (i->to.len && bytes_cmp(row_key(i->at->row), buf_bytes(&i->to)) >= 0);
     if (!i->err && !i->may_wait && is_cold(i->table))

@@ -1,6 +1,6 @@
-/* Each lock is a node of three treaps (Seidel and Aragon, 1996), one for each order in which locks are searched. The
- * tree by position is an interval tree. A subtree records how far the locks of its two farthest owners reach, so that
- * a search for a conflict skips all locks of the requesting owner. */
+/* Each lock is in three treaps, one for each order in which locks are searched. The tree by position is an interval
+ * tree. A subtree records how far the locks of its two farthest owners reach, so that a search for a conflict skips
+ * all locks of the requesting owner. */
 #include "client/lock/table.h"
 
 #include "base/prng.h"
@@ -12,30 +12,47 @@ struct reach {
     uint64_t other_end;  /* The same for the locks of all other owners. */
 };
 
+struct link {
+    struct link *lower, *higher;
+    uint32_t priority;
+    enum order order; /* Of its tree. */
+};
+
 struct lock_node {
+    struct link links[ORDERS];
     struct lock lock;
-    uint64_t priority;
-    struct lock_node *child[ORDERS][2];
     struct reach all, exclusive; /* Of the subtree by position. */
 };
 
 struct lock_table {
-    struct lock_node *root[ORDERS];
+    struct link *root[ORDERS];
     unsigned n;
     struct prng priorities;
 };
 
 /* ---- the treaps ---- */
 
+static struct lock_node *node_of(enum order order, struct link *l)
+{
+    return l ? CONTAINER_OF(l - order, lock_node, links) : NULL;
+}
+
 /* The locks of one owner are disjoint, so no two locks are equal in any order. */
-static bool precedes(enum order order, const struct lock *a, const struct lock *b)
+static inline int compare(enum order order, const struct lock *a, const struct lock *b)
 {
     if (order == BY_POSITION && a->range.first != b->range.first)
-        return a->range.first < b->range.first;
+        return a->range.first < b->range.first ? -1 : 1;
     if (order == BY_HANDLE && a->handle != b->handle)
-        return a->handle < b->handle;
-    return a->owner != b->owner ? a->owner < b->owner : a->range.last < b->range.last;
+        return a->handle < b->handle ? -1 : 1;
+    if (a->owner != b->owner)
+        return a->owner < b->owner ? -1 : 1;
+    return a->range.last < b->range.last ? -1 : a->range.last > b->range.last;
 }
+
+#define TREAP_NODE struct link
+#define TREAP_KEY const struct lock *
+#define TREAP_COMPARE(key, l) compare((l)->order, key, &node_of((l)->order, l)->lock)
+#include "base/treap.h"
 
 /* With NULL, no owner is excepted. */
 static uint64_t reach_end(struct reach r, const uint64_t *except)
@@ -50,88 +67,58 @@ static struct reach reach_join(struct reach a, struct reach b)
     return farther;
 }
 
-static struct lock_node *refresh(enum order order, struct lock_node *n)
+static void reach_add(struct lock_node *n, const struct lock_node *child)
 {
-    if (order != BY_POSITION)
-        return n;
+    n->all = reach_join(n->all, child->all);
+    n->exclusive = reach_join(n->exclusive, child->exclusive);
+}
+
+/* Computes the reaches again after a lock was added or removed. Only the nodes on the paths to that lock and to its
+ * two neighbours have other subtrees than before. */
+static void refresh(struct link *l, const struct lock *changed)
+{
+    struct lock_node *n = node_of(BY_POSITION, l);
+    if (!n)
+        return;
+    int order = compare(BY_POSITION, changed, &n->lock);
+    if (order <= 0)
+        refresh(l->lower, changed);
+    if (order >= 0)
+        refresh(l->higher, changed);
     n->all = (struct reach){.end = n->lock.range.last + 1, .owner = n->lock.owner};
     n->exclusive = n->lock.range.type == LOCK_EXCLUSIVE ? n->all : (struct reach){0};
-    for (unsigned side = 0; side < 2; side++) {
-        const struct lock_node *child = n->child[order][side];
-        if (child) {
-            n->all = reach_join(n->all, child->all);
-            n->exclusive = reach_join(n->exclusive, child->exclusive);
-        }
-    }
-    return n;
-}
-
-/* These functions return the new root. */
-static struct lock_node *tree_insert(enum order order, struct lock_node *root, struct lock_node *n)
-{
-    if (!root)
-        return refresh(order, n);
-    bool side = precedes(order, &root->lock, &n->lock);
-    struct lock_node *child = tree_insert(order, root->child[order][side], n);
-    if (child->priority <= root->priority) {
-        root->child[order][side] = child;
-        return refresh(order, root);
-    }
-    root->child[order][side] = child->child[order][!side];
-    child->child[order][!side] = refresh(order, root);
-    return refresh(order, child);
-}
-
-static struct lock_node *tree_join(enum order order, struct lock_node *left, struct lock_node *right)
-{
-    if (!left || !right)
-        return left ? left : right;
-    if (left->priority > right->priority) {
-        left->child[order][1] = tree_join(order, left->child[order][1], right);
-        return refresh(order, left);
-    }
-    right->child[order][0] = tree_join(order, left, right->child[order][0]);
-    return refresh(order, right);
-}
-
-static struct lock_node *tree_remove(enum order order, struct lock_node *root, const struct lock_node *n)
-{
-    ASSERT(root);
-    if (root == n)
-        return tree_join(order, n->child[order][0], n->child[order][1]);
-    bool side = precedes(order, &root->lock, &n->lock);
-    root->child[order][side] = tree_remove(order, root->child[order][side], n);
-    return refresh(order, root);
+    if (l->lower)
+        reach_add(n, node_of(BY_POSITION, l->lower));
+    if (l->higher)
+        reach_add(n, node_of(BY_POSITION, l->higher));
 }
 
 /* The first node that does not precede `key`, or NULL. */
 static struct lock_node *tree_seek(const struct lock_table *t, enum order order, const struct lock *key)
 {
-    struct lock_node *found = NULL;
-    for (struct lock_node *n = t->root[order]; n;) {
-        bool side = precedes(order, &n->lock, key);
-        if (!side)
-            found = n;
-        n = n->child[order][side];
-    }
-    return found;
+    return node_of(order, treap_seek(t->root[order], key, true));
 }
 
 static void add(struct lock_table *t, const struct lock *l, uint64_t first, uint64_t last)
 {
     struct lock_node *n = mem_alloc(sizeof *n);
-    *n = (struct lock_node){.lock = *l, .priority = prng_next(&t->priorities)};
+    uint32_t priority = (uint32_t)prng_next(&t->priorities);
+    n->lock = *l;
     n->lock.range.first = first;
     n->lock.range.last = last;
-    for (enum order order = 0; order < ORDERS; order++)
-        t->root[order] = tree_insert(order, t->root[order], n);
+    for (enum order order = 0; order < ORDERS; order++) {
+        n->links[order] = (struct link){.priority = priority, .order = order};
+        treap_insert(&t->root[order], &n->links[order], &n->lock);
+    }
+    refresh(t->root[BY_POSITION], &n->lock);
     t->n++;
 }
 
 static void drop(struct lock_table *t, struct lock_node *n)
 {
     for (enum order order = 0; order < ORDERS; order++)
-        t->root[order] = tree_remove(order, t->root[order], n);
+        treap_remove(&t->root[order], &n->lock);
+    refresh(t->root[BY_POSITION], &n->lock);
     mem_free(n);
     t->n--;
 }
@@ -144,13 +131,13 @@ struct lock_table *lock_table_new(void)
     return t;
 }
 
-static void tree_free(struct lock_node *n)
+static void tree_free(struct link *l)
 {
-    if (!n)
+    if (!l)
         return;
-    tree_free(n->child[BY_POSITION][0]);
-    tree_free(n->child[BY_POSITION][1]);
-    mem_free(n);
+    tree_free(l->lower);
+    tree_free(l->higher);
+    mem_free(node_of(BY_POSITION, l));
 }
 
 void lock_table_free(struct lock_table *t)
@@ -177,12 +164,12 @@ static bool subtree_reaches(const struct lock_node *n, struct lock_range range, 
 /* If a lock on the left reaches the range without a conflict, it begins behind the range, as do all later locks. */
 static const struct lock *find_conflict(const struct lock_table *t, struct lock_range range, const uint64_t *except)
 {
-    const struct lock_node *n = t->root[BY_POSITION];
-    while (n) {
-        bool left = subtree_reaches(n->child[BY_POSITION][0], range, except);
-        if (!left && lock_ranges_conflict(n->lock.range, range) && !(except && *except == n->lock.owner))
-            return &n->lock;
-        n = n->child[BY_POSITION][!left];
+    for (struct link *l = t->root[BY_POSITION]; l;) {
+        const struct lock *lock = &node_of(BY_POSITION, l)->lock;
+        bool left = subtree_reaches(node_of(BY_POSITION, l->lower), range, except);
+        if (!left && lock_ranges_conflict(lock->range, range) && !(except && *except == lock->owner))
+            return lock;
+        l = left ? l->lower : l->higher;
     }
     return NULL;
 }
@@ -213,10 +200,10 @@ bool lock_table_splits(const struct lock_table *t, const struct lock *want)
     return own && own->range.first < want->range.first && own->range.last > want->range.last;
 }
 
-static bool tree_each(const struct lock_node *n, bool (*visit)(const struct lock *l, void *arg), void *arg)
+static bool tree_each(struct link *l, bool (*visit)(const struct lock *l, void *arg), void *arg)
 {
-    return !n || (tree_each(n->child[BY_POSITION][0], visit, arg) && visit(&n->lock, arg) &&
-                  tree_each(n->child[BY_POSITION][1], visit, arg));
+    return !l || (tree_each(l->lower, visit, arg) && visit(&node_of(BY_POSITION, l)->lock, arg) &&
+                  tree_each(l->higher, visit, arg));
 }
 
 void lock_table_each(const struct lock_table *t, bool (*visit)(const struct lock *l, void *arg), void *arg)

@@ -12,7 +12,7 @@ struct tree_key {
 struct tree_node {
     struct tree_key key;
     uint64_t priority;
-    struct tree_node *left, *right;
+    struct tree_node *lower, *higher;
 };
 
 void tree_insert(struct tree_node **root, struct tree_node *node, struct tree_key key); /* The key must be new. */
