@@ -82,8 +82,6 @@ struct candidate fleet_best_successor(const struct fleet *f, uint64_t old); /* N
 /* Steps are commands; one with op 0 is no step. */
 struct ctrl_command fleet_step(const struct fleet *f, enum machines_action action, uint64_t node);
 struct ctrl_command fleet_group_step(const struct fleet *f, const struct ctrl_group *g);
-/* True while the group's log has yet to give or take a vote, or to remove a member. */
-bool fleet_group_is_busy(const struct ctrl_group *g, const struct plan_leader *l);
 bool fleet_majority_remains(const struct plan_leader *l, uint64_t without_member);
 
 #endif

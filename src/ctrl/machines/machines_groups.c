@@ -36,7 +36,8 @@ static struct ctrl_command step(const struct survey *s, enum machines_action act
     return k;
 }
 
-bool fleet_group_is_busy(const struct ctrl_group *g, const struct plan_leader *l)
+/* True while the group's log has yet to give or take a vote, or to remove a member. */
+static bool fleet_group_is_busy(const struct ctrl_group *g, const struct plan_leader *l)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         if (m->non_voter ? fleet_member_votes(l, m->id) : m->state != CTRL_MEMBER_IN)

@@ -29,22 +29,15 @@ void damages_encode(const struct damages *d, struct buf *out)
         encode(&d->all[i], out);
 }
 
-static uint8_t read_below(struct reader *in, unsigned limit)
-{
-    uint8_t value = read_u8(in);
-    in->ok &= value < limit;
-    return in->ok ? value : 0;
-}
-
 static void decode(struct reader *in, struct copy_damage *d)
 {
     uint64_t *numbers[] = {&d->node, &d->gid, &d->member, &d->wall_s, &d->run, &d->incident, &d->ordered_us};
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         *numbers[i] = read_le64(in);
-    d->cause = read_below(in, DAMAGE_CAUSE_COUNT);
-    d->state = read_below(in, DAMAGE_STATE_COUNT);
-    d->spare_called = read_below(in, 2);
-    d->witnesses.n = read_below(in, MEMBERS_MAX + 1);
+    d->cause = read_at_most(in, 1, DAMAGE_CAUSE_COUNT - 1);
+    d->state = read_at_most(in, 1, DAMAGE_STATE_COUNT - 1);
+    d->spare_called = read_at_most(in, 1, true);
+    d->witnesses.n = read_at_most(in, 1, MEMBERS_MAX);
     for (unsigned i = 0; i < d->witnesses.n; i++)
         d->witnesses.ids[i] = read_le64(in);
 }

@@ -41,20 +41,13 @@ void verify_record_encode(const struct verify_record *r, struct buf *out)
         encode_finding(&r->findings[i], out);
 }
 
-static uint8_t read_below(struct reader *in, unsigned limit)
-{
-    uint8_t value = read_u8(in);
-    in->ok &= value < limit;
-    return in->ok ? value : 0;
-}
-
 static void decode_finding(struct reader *in, struct verify_finding *f)
 {
     f->gid = read_le64(in);
     f->member = read_le64(in);
     f->run = read_le64(in);
-    f->fault = read_below(in, FAULT_COUNT);
-    f->repair = read_below(in, 2);
+    f->fault = read_at_most(in, 1, FAULT_COUNT - 1);
+    f->repair = read_at_most(in, 1, true);
     f->n_shards = read_le32(in);
     for (unsigned i = 0; i < MIN(f->n_shards, FINDING_SHARDS_MAX); i++)
         f->shards[i] = read_le32(in);
@@ -66,8 +59,8 @@ void verify_record_decode(struct reader *in, struct verify_record *r)
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         *numbers[i] = read_le64(in);
     r->next_shard = read_le32(in);
-    r->running = read_below(in, 2);
-    r->result = read_below(in, RESULT_COUNT);
+    r->running = read_at_most(in, 1, true);
+    r->result = read_at_most(in, 1, RESULT_COUNT - 1);
     while (in->ok && in->rest.len)
         decode_finding(in, append_finding(r));
 }
