@@ -133,8 +133,8 @@ src/client/watch/watcher_archive.c
     src/client/watch/internal.h watch present state must_log prev end err why
     src/client/watch/internal.h subscription watch start anchor prev visited
 src/client/pin/pinner.c
-    src/client/pin/pinner.c pinner engine polls stopping round_us renew_us last_id ready failed calls n_calls
-        calls_room n_changes groups n_groups groups_room data
+    src/client/pin/pinner.c pinner engine polls stopping round_us renew_us ready failed calls
+        n_changes groups n_groups groups_room data
     src/client/pin/pinner.c wanted_pin state busy prev
 fuse/shared/open/held.c
     fuse/shared/open/held.c held_files m driver check_driver watched due checks checking
@@ -154,7 +154,7 @@ src/client/volume/memory_archive.c
     src/client/volume/memory.h name node prev_of_file next_of_file serial pass text
     src/client/volume/memory.h edit prev_of_file next_of_file serial
 src/client/owner/owner.c
-    src/client/owner/owner.c owner engine stopping round_us last_id calls n_calls calls_room data
+    src/client/owner/owner.c owner engine stopping round_us calls data
     src/client/owner/owner.c owned_shard last_id closed
 src/client/lock/locker_archive.c
     src/client/lock/internal.h locker engine host timeout_us stopping woken timers waiters waiters_by_owner sweep_us
