@@ -4,10 +4,8 @@
 
 #include "fuse/core/call/interrupt.h"
 #include "fuse/core/call/later.h"
-#include "fuse/core/call/owned.h"
 #include "fuse/core/call/privacy.h"
 #include "fuse/core/caller/proc.h"
-#include "fuse/core/call/root.h"
 #include "fuse/core/inode/moved.h"
 
 static void interrupted_callback(fuse_req_t req, void *arg)
@@ -75,18 +73,7 @@ void call_node2(struct call *c, struct inode *n)
     c->node2 = inode_ref(n);
 }
 
-int call_thread(const struct call *c) { return fuse_req_ctx(c->req)->pid; }
 int call_user(const struct call *c) { return proc_user(call_thread(c), c->node_id); }
-
-/* Before FORMAT_INODES a read of a file that is gone reaches whatever has its name now. */
-static bool found_another(const struct call *c, const struct client_effect *e)
-{
-    if (!c->about)
-        return false;
-    return e->err ? e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR : c->reads && e->reply->has_attr && e->reply->attr.ino != c->about;
-}
-
-static const struct client_effect file_gone = {.kind = CLIENT_DONE, .err = RGKV_NOT_FOUND, .why = ""};
 
 static void answered(void *arg, const struct client_effect *e)
 {
@@ -97,15 +84,7 @@ static void answered(void *arg, const struct client_effect *e)
     if (c->fenced)
         locker_fenced_done(c->m->locker, e, mount_boot_us());
     c->fenced = false;
-    if (c->root_changed_ns && !e->err)
-        root_names_changed(c->m->root, c->root_changed_ns);
-    c->root_changed_ns = 0;
-    if (e->err == RGKV_NOT_FOUND && c->node == c->m->inodes.root && c->node->numbered)
-        root_name_missed(c->m->root);
-    if (e->err == RGKV_OWNED && e->op != KV_TXN && !kv_op_is_volume(e->op))
-        owned_explain_request(c, e->request);
-    else
-        c->done(c, found_another(c, e) ? &file_gone : e);
+    c->done(c, e);
 }
 
 /* The mount's timeout restarts when a wait for disk space ends: the cluster was answering during that wait, and this
@@ -141,57 +120,23 @@ void call_ask_within(struct call *c, const struct client_request *q, uint64_t wi
     c->ticket = net_client_submit(c->m->client, q, left ? MIN(left, within_us) : within_us, answered, c);
 }
 
-static bool in_root(struct bytes key) { return key.len && !memchr(key.data, '/', key.len); }
-
-static bool changes_root(const struct kv_request *q)
-{
-    bool creates = kv_op_does(q->op, KV_DOES_CREATE) || (kv_op_does(q->op, KV_DOES_WRITE) && !(q->flags & KV_MUST_EXIST));
-    bool one_name = creates || kv_op_does(q->op, KV_DOES_REMOVE), two_names = kv_op_renames(q->op);
-    return ((one_name || two_names) && in_root(q->key)) || (two_names && in_root(q->key2));
-}
-
 static void refused_by_fence(struct call *c)
 {
     c->done(c, &(struct client_effect){.kind = CLIENT_DONE, .err = RGKV_FENCED, .why = rgkv_err_sentence(RGKV_FENCED)});
 }
 
-/* `ino` is the file that the request is for, or 0. */
-static void ask(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done)
+void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done)
 {
     struct kv_request copy = *q;
-    if (!copy.now_ns)
-        copy.now_ns = mount_wall_ns();
     if (!c->path)
         call_path(c, q->key);
-    c->about = 0;
     if (kv_op_info(q->op)->fence && locker_fence(c->m->locker, c->stamp, ino, &copy)) {
         c->done = done;
         later(c, 0, refused_by_fence);
         return;
     }
     c->fenced = copy.fence.len > 0;
-    c->root_changed_ns = changes_root(q) ? copy.now_ns : 0;
     call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy, .waits_for_space = true}, done);
-}
-
-void call_ask(struct call *c, const struct kv_request *q, call_done *done) { ask(c, q, 0, done); }
-
-static void not_addressed(struct call *c) { c->done(c, &file_gone); }
-
-void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done)
-{
-    struct kv_request copy = *q;
-    struct key room;
-    enum rgkv_err err = tree_address(n, call_numbers(c) ? call_format(c) : FORMAT_FIRST, &room, &copy);
-    c->asked_nameless = n->nameless && !c->needs_name && kv_by_number(&copy);
-    copy.flags |= c->asked_nameless ? KV_NAMELESS : 0;
-    if (err) {
-        c->done = done;
-        later(c, 0, not_addressed);
-    } else
-        ask(c, &copy, n->ino, done);
-    c->about = n->ino;
-    c->reads = kv_op_reads(q->op);
 }
 
 uint32_t call_format(const struct call *c)
@@ -202,70 +147,6 @@ uint32_t call_format(const struct call *c)
 
 /* Before FORMAT_INODES the rights of an invited key are about paths. */
 bool call_numbers(const struct call *c) { return call_format(c) >= (net_client_has_own_key(c->m->client) ? FORMAT_INODES : FORMAT_DIR_PREFIXES); }
-
-/* The group that holds the shard of its name. 0: none does, the shard is moving, or it is not about one name. */
-static uint64_t asked_group(const struct call *c)
-{
-    const struct client *client = net_client_engine(c->m->client);
-    const struct ctrl_view *v = client_view(client);
-    const char *key = c->path ? c->path + 1 : "";
-    if (!v || !*key || text_starts(key, CONTROL_DIR "/"))
-        return 0;
-    const struct ctrl_shard *s = &v->shards[client_key_shard(client, bytes_str(key))];
-    return s->target ? 0 : s->holder;
-}
-
-bool call_cluster_answers(const struct call *c)
-{
-    uint64_t gid = asked_group(c);
-    return gid && client_group_health(net_client_engine(c->m->client), gid) == CLIENT_GROUP_OK;
-}
-
-void call_cancel(struct call *c)
-{
-    if (c->ticket)
-        net_client_cancel(c->m->client, c->ticket); /* completes CANCELLED */
-    else if (c->cancel)
-        c->cancel(c);
-}
-
-void call_give_up(struct call *c)
-{
-    c->given_up = true;
-    call_cancel(c);
-}
-
-struct call *call_find(const struct mount *m, uint64_t id)
-{
-    struct call *c;
-    DL_SEARCH_SCALAR(m->calls, c, id, id);
-    return c;
-}
-
-void call_abort(struct call *c)
-{
-    c->aborted = true;
-    call_cancel(c);
-}
-
-void calls_end(struct mount *m, bool (*judge)(struct call *c), void (*end)(struct call *c))
-{
-    struct buf ids = {0};
-    for (struct call *c = m->calls; c; c = c->next)
-        if (judge(c))
-            buf_put(&ids, bytes_of(&c->id, sizeof c->id));
-    for (size_t at = 0; at < ids.len; at += sizeof(uint64_t)) {
-        uint64_t id;
-        memcpy(&id, ids.data + at, sizeof id);
-        struct call *c = call_find(m, id);
-        if (c)
-            end(c);
-    }
-    buf_release(&ids);
-}
-
-static bool any(struct call *c) { return true; }
-void call_abort_all(struct mount *m) { calls_end(m, any, call_abort); }
 
 void call_end(struct call *c)
 {

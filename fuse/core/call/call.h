@@ -47,7 +47,8 @@ struct call {
     struct {
         double name_s, attr_s;
     } timeouts;                    /* for the kernel, in the reply (kernel/timeouts.h) */
-    call_done *done;
+    call_done *done;               /* gets the reply to the request in flight */
+    call_done *asked;              /* the `done` of the last call_ask or call_ask_node */
     struct owned_search *owned_search; /* while it waits for the name of a volume's owner (owned.h) */
     uint64_t ticket;               /* of net_client; 0: nothing is asked */
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */
@@ -75,6 +76,8 @@ void call_path(struct call *c, struct bytes key);  /* a private one; a later cal
 void call_ask(struct call *c, const struct kv_request *q, call_done *done);
 /* The same for the file or directory `n` itself, wherever it is now (tree_address). NOT_FOUND: it is gone, and call_reply_err answers that as ESTALE. */
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);
+/* The part of call_ask that adds the fence and sends. `q` has its time. `ino` is the file that the request is for, or 0. */
+void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done);
 uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
 static inline bool call_has_holes(const struct call *c) { return call_format(c) >= FORMAT_LARGE; }
 static inline uint64_t call_size_max(const struct call *c) /* of a file */
@@ -119,7 +122,7 @@ void call_record(struct call *c, int number, const char *sentence);
 void call_print(const struct mount *m, const struct identity *reader, struct buf *out); /* /.ctrl/mount/inflight; NULL reads all */
 struct call *call_find(const struct mount *m, uint64_t id);
 /* The thread that asks; 0: it cannot be seen, and is nobody that has anything open. */
-int call_thread(const struct call *c);
+static inline int call_thread(const struct call *c) { return fuse_req_ctx(c->req)->pid; }
 /* The process that uses the open file which the call names, as fstat(2) does (proc_user). */
 int call_user(const struct call *c);
 

@@ -8,20 +8,15 @@
 struct owned_search {
     struct key keys[2];
     unsigned next;
-    call_then *then; /* NULL: `done` gets the result. */
-    call_done *done;
+    call_then *then;
 };
 
 static void finish(struct call *c, const char *sentence)
 {
     call_then *then = c->owned_search->then;
-    call_done *done = c->owned_search->done;
     mem_free(c->owned_search);
     c->owned_search = NULL;
-    if (then)
-        then(c, RGKV_OWNED, sentence);
-    else
-        done(c, &(struct client_effect){.kind = CLIENT_DONE, .err = RGKV_OWNED, .why = sentence});
+    then(c, RGKV_OWNED, sentence);
 }
 
 static void finish_with_owner(struct call *c, const struct volume_entry *volume)
@@ -76,14 +71,14 @@ static void copy_key(struct bytes key, struct key *ret_k)
 void owned_explain(struct call *c, struct bytes key, struct bytes key2, call_then *then)
 {
     struct owned_search *s = c->owned_search = mem_alloc(sizeof *s);
-    *s = (struct owned_search){.then = then, .done = c->done};
+    *s = (struct owned_search){.then = then};
     copy_key(key, &s->keys[0]);
     copy_key(key2, &s->keys[1]);
     request_next(c);
 }
 
 /* The key of a request by number is only a hint, and may be out of date. */
-void owned_explain_request(struct call *c, const struct kv_request *refused)
+void owned_explain_request(struct call *c, const struct kv_request *refused, call_then *then)
 {
     uint8_t room[KEY_NUMBER_BYTES];
     struct bytes key2 = BYTES_EMPTY;
@@ -91,5 +86,5 @@ void owned_explain_request(struct call *c, const struct kv_request *refused)
         key2 = refused->key2;
     else if (kv_by_number(refused))
         key2 = key_for_ino(refused->ino, room);
-    owned_explain(c, refused->key, key2, NULL);
+    owned_explain(c, refused->key, key2, then);
 }

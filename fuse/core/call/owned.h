@@ -9,7 +9,7 @@
 /* One of the keys, which are copied, is in the volume; `key2` may be empty. `then` gets OWNED and the sentence, from
  * the loop. */
 void owned_explain(struct call *c, struct bytes key, struct bytes key2, call_then *then);
-/* The same for a request that the call has sent. Its `done` gets an effect with OWNED and the sentence. */
-void owned_explain_request(struct call *c, const struct kv_request *refused);
+/* The same for a request that the call has sent. */
+void owned_explain_request(struct call *c, const struct kv_request *refused, call_then *then);
 
 #endif

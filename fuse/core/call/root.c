@@ -412,7 +412,7 @@ static void set_send(struct waiter *w)
         return;
     }
     kv_root_setattr(&c->m->root->stored, &w->setattr);
-    call_ask(c, &w->setattr, set_done);
+    call_send(c, &w->setattr, 0, set_done);
 }
 
 void root_set(struct call *c, const struct kv_request *setattr, call_then *then)

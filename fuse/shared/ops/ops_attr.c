@@ -44,7 +44,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
     struct inode *n = c->node;
     struct stat st;
     if (n->handles && handle_may_write(n->handles) && held_retries(c, n, e))
-        call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, c->done);
+        call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, c->asked);
     else if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
         reply_absent(c);
     else if (e->err)
