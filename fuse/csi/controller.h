@@ -1,5 +1,5 @@
 /* What the calls of the Controller service share. plugin/claim.h has their rules. Errors come with a sentence in the
- * call's `why`, and controller.c turns them into statuses. */
+ * call's `why`, and controller_table.c turns them into statuses. */
 #ifndef RGKV_FUSE_CSI_CONTROLLER_H
 #define RGKV_FUSE_CSI_CONTROLLER_H
 

@@ -1,7 +1,6 @@
 /* The Controller's calls for volumes. A volume's id is the name of its top-level directory. */
 #include <stdio.h>
 
-#include "base/quote.h"
 #include "fuse/csi/controller.h"
 #include "fuse/plugin/clone.h"
 #include "fuse/plugin/manage.h"
@@ -11,19 +10,6 @@
 #include "fuse/plugin/staging.h"
 
 /* ---- requests and responses ---- */
-
-enum rgkv_err controller_no_volume(struct controller *k, const char *id)
-{
-    buf_set(k->why, bytes_str("there is no volume "));
-    quote_name(k->why, bytes_of(id, strnlen(id, SPEC_NAME_MAX)));
-    return RGKV_NOT_FOUND;
-}
-
-enum rgkv_err controller_find_volume(struct controller *k, const char *id, struct registry_entry *ret_e)
-{
-    enum rgkv_err err = spec_name_is_valid(id) ? registry_find(&k->cluster, id, ret_e, k->why) : RGKV_NOT_FOUND;
-    return registry_is_absent(err) || err == RGKV_NOT_DIR ? controller_no_volume(k, id) : err;
-}
 
 static struct claim_range range_of(const Csi__V1__CapacityRange *r)
 {

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "auth/key_file.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
 #include "fuse/csi/server.h"
 #include "fuse/plugin/local.h"
 #include "fuse/plugin/settings.h"
@@ -141,5 +141,5 @@ int main(int argc, char **argv)
     else if (!err)
         err = serve(&line, &why);
     buf_release(&line.options);
-    return command_setup_end(err, &why);
+    return command_end(err, &why);
 }

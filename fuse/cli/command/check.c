@@ -9,6 +9,7 @@
 
 #include "ctrl/status/status_json.h"
 #include "fuse/cli/command/files.h"
+#include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/status.h"
 
 #define DEADLINE_S 7 /* The mount gives up on the controller sooner, and Nagios on a plugin after 10 s. */

@@ -1,7 +1,6 @@
 #include "fuse/cli/command/command.h"
 
 #include <ctype.h>
-#include <poll.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,7 +10,7 @@
 #include "base/suggest.h"
 #include "ctrl/text/text.h"
 #include "fuse/cli/frame/find_mount.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
 #include "fuse/cli/frame/reply.h"
 #include "fuse/virtual/control/control_tree.h"
@@ -244,7 +243,7 @@ static int run_on_mount(const struct command *c, struct invocation in, struct bu
         return code;
     int number = take_mount(c, &in, why);
     if (number == EHOSTDOWN)
-        return command_setup_end(RGKV_UNREACHABLE, why);
+        return command_end(RGKV_UNREACHABLE, why);
     if (number)
         return run_without_mount(c, &in, why);
     if (!check_words(c, &in, why))
@@ -270,7 +269,7 @@ static int run(int argc, char **argv)
     struct buf why = {0};
     if (!c) {
         explain_unknown(argv[1], &why);
-        return command_setup_end(RGKV_INVALID, &why);
+        return command_end(RGKV_INVALID, &why);
     }
     if (!(c->syntax & ARG_HELP) && wants_help(argc, argv))
         return print_help(c, argv[2]);
@@ -278,7 +277,7 @@ static int run(int argc, char **argv)
     if (c->prepare)
         c->prepare(&in);
     if (err && !c->usage_status)
-        return command_setup_end(RGKV_INVALID, &why);
+        return command_end(RGKV_INVALID, &why);
     if (err) { /* Such a command runs a program, so its messages carry its own name. */
         fprintf(stderr, "rgkvfs %s: %s\n", c->name, buf_string(&why));
         buf_release(&why);
@@ -289,18 +288,6 @@ static int run(int argc, char **argv)
         fprintf(stderr, "rgkvfs: %s\n", buf_string(&why));
     buf_release(&why);
     return code;
-}
-
-/* A reader that has left, as head(1) does, is no failure. */
-int command_finish(int code)
-{
-    struct pollfd out = {.fd = STDOUT_FILENO};
-    int number = fflush(stdout) ? errno : 0;
-    if (code || !ferror(stdout) || (poll(&out, 1, 0) > 0 && out.revents & (POLLERR | POLLHUP)))
-        return code;
-    fprintf(stderr, "rgkvfs: the standard output cannot be written%s%s\n", number ? ": " : "",
-            number ? strerror(number) : "");
-    return COMMAND_WRONG;
 }
 
 int command_run(int argc, char **argv) { return command_finish(run(argc, argv)); }

@@ -12,8 +12,6 @@ enum { COMMAND_OK, COMMAND_REFUSED, COMMAND_DOWN, COMMAND_WRONG };
  * if a directory has that name. A word that is alone is one only if that directory is empty, and not inside a mount. */
 bool command_is(int argc, char *const *argv);
 int command_run(int argc, char **argv); /* It reorders argv. Returns the exit code. */
-/* Flushes the standard output. Returns `code`, but COMMAND_WRONG in place of a success whose output is lost. */
-int command_finish(int code);
 /* Appends a hint if a command was typed as an option, like --status. */
 void command_meant(int argc, char *const *argv, struct buf *out);
 /* Prints the text of rgkvfs --help. */

@@ -4,7 +4,8 @@
 #include <unistd.h>
 
 #include "fuse/cli/command/machines.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
+#include "fuse/cli/command/table.h"
 #include "fuse/cli/setup/address.h"
 #include "fuse/host/cluster.h"
 #include "fuse/cli/setup/data_dir.h"
@@ -344,7 +345,7 @@ static int print_outcome(const struct connect *c)
         return COMMAND_OK;
     }
     int code = command_await_machine(c->services.mountpoint, c->host.node.addr);
-    return host_check_not_cloned(&why) ? command_setup_end(RGKV_EXISTS, &why) : code;
+    return host_check_not_cloned(&why) ? command_end(RGKV_EXISTS, &why) : code;
 }
 
 int command_connect(const struct invocation *args)
@@ -356,7 +357,7 @@ int command_connect(const struct invocation *args)
         err = set_up(&c, &why);
     if (err == RGKV_PENDING)
         services_print_commands(&c.services, !c.client, true, c.client ? "health" : "machines");
-    int code = command_setup_end(err == RGKV_PENDING ? RGKV_OK : err, &why);
+    int code = command_end(err == RGKV_PENDING ? RGKV_OK : err, &why);
     if (!err) {
         engines_offer_plugin();
         code = print_outcome(&c);

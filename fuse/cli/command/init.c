@@ -7,7 +7,8 @@
 
 #include "base/format.h"
 #include "base/quote.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
+#include "fuse/cli/command/table.h"
 #include "fuse/cli/setup/address.h"
 #include "fuse/cli/setup/data_dir.h"
 #include "fuse/cli/setup/defaults.h"
@@ -271,5 +272,5 @@ int command_init(const struct invocation *args)
     }
     cluster_close(&in.cluster);
     host_release(&in.host);
-    return command_setup_end(err, &why);
+    return command_end(err, &why);
 }

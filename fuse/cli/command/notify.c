@@ -9,7 +9,7 @@
 
 #include "fuse/cli/command/notify_record.h"
 #include "fuse/cli/command/notify_text.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
 #include "fuse/host/files.h"
 #include "fuse/host/program.h"
@@ -179,5 +179,5 @@ int command_notify(const struct invocation *in)
         err = notify(in->words[0], (const char *const *)in->words + 1, &why);
     else
         err = FAILURE(&why, RGKV_INVALID, "write rgkvfs notify MOUNTPOINT -- COMMAND, or rgkvfs notify --config FILE");
-    return command_setup_end(err, &why);
+    return command_end(err, &why);
 }

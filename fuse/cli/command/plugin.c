@@ -3,7 +3,7 @@
 
 #include "base/quote.h"
 #include "base/suggest.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
 #include "fuse/cli/volume/verb.h"
 #include "fuse/plugin/actions.h"
@@ -191,6 +191,6 @@ int command_plugin(const struct invocation *in)
         return flexvolume_call(in->n_words - 1, in->words + 1) ? COMMAND_OK : COMMAND_REFUSED;
     ARRAY_FOR_EACH(const struct action, a, actions, ARRAY_LEN(actions))
         if (!strcmp(name, a->name))
-            return command_setup_end(act(a, in->words, &why), &why);
-    return command_setup_end(serve_configured(in->n_words + 1, in->words - 1, &why), &why);
+            return command_end(act(a, in->words, &why), &why);
+    return command_end(serve_configured(in->n_words + 1, in->words - 1, &why), &why);
 }

@@ -6,7 +6,7 @@
 #include "fuse/cli/command/check.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/cli/command/machines.h"
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/status.h"
 #include "fuse/cli/guard/lock_command.h"
 #include "fuse/cli/command/unmount.h"
@@ -16,7 +16,7 @@
 static int command_volume(const struct invocation *in)
 {
     struct buf why = {0};
-    return command_setup_end(volume_command_run(in, &why), &why);
+    return command_end(volume_command_run(in, &why), &why);
 }
 
 const struct command commands[] = {

@@ -30,12 +30,15 @@ extern const struct command commands[];
 extern const size_t n_commands;
 
 /* These commands are in the files of their names, but for `repair`, which is in verify.c. */
+int command_connect(const struct invocation *in);
 int command_going_down(const struct invocation *in);
+int command_init(const struct invocation *in);
 int command_notify(const struct invocation *in);
 int command_plugin(const struct invocation *in);
 int command_repair(const struct invocation *in);
 int command_settled(const struct invocation *in);
 int command_snapshots(const struct invocation *in);
+int command_token(const struct invocation *in);
 int command_txn(const struct invocation *in);
 int command_upgrade(const struct invocation *in);
 int command_verify(const struct invocation *in);

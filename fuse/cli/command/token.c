@@ -2,7 +2,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "fuse/cli/command/setup.h"
+#include "fuse/cli/command/outcome.h"
+#include "fuse/cli/command/table.h"
 #include "fuse/host/target.h"
 #include "fuse/cli/setup/host.h"
 #include "fuse/cli/setup/tokens.h"
@@ -97,5 +98,5 @@ int command_token(const struct invocation *args)
         err = act(&t, &why);
     cluster_close(&t.cluster);
     key_text_forget(&t.key);
-    return command_setup_end(err, &why);
+    return command_end(err, &why);
 }
