@@ -139,7 +139,7 @@ static enum rgkv_err take_once(struct controller *k, const char *volume, const c
         return controller_no_volume(k, volume);
     if ((err = controller_check_rights(k)))
         return err;
-    err = lasting_take(&k->cluster, volume, name, k->why);
+    err = snapshots_take_lasting(&k->cluster, volume, name, k->why);
     if ((err && err != RGKV_EXISTS) || (err = find_earlier(k, volume, e.dir.ino, name, ret_f)) || ret_f->id)
         return err;
     return FAILURE(k->why, RGKV_ABORTED, "the snapshot %s has just been dropped", name);

@@ -41,7 +41,7 @@ static enum grpc_status probe(struct csi_call *call)
     if (err && csi_status_of(err) != GRPC_UNAVAILABLE)
         return GRPC_FAILED_PRECONDITION;
     if (err)
-        plugin_log("the driver is not ready: %s", buf_string(&call->why));
+        local_log("the driver is not ready: %s", buf_string(&call->why));
     ready.value = !err;
     response.ready = &ready;
     return csi_reply(call, &response.base);
@@ -68,9 +68,9 @@ static enum grpc_status notify_registration_status(struct csi_call *call)
 {
     const Pluginregistration__RegistrationStatus *status = call->request;
     if (status->plugin_registered)
-        plugin_log("the kubelet has registered the driver");
+        local_log("the kubelet has registered the driver");
     else
-        plugin_log("the kubelet has not registered the driver: %s", status->error);
+        local_log("the kubelet has not registered the driver: %s", status->error);
     return GRPC_OK;
 }
 

@@ -76,7 +76,7 @@ int listener_accept(int listener)
     int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0 || (!getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) && !peer.uid))
         return fd;
-    plugin_log("a connection of user %u is refused: only root can use the driver", peer.uid);
+    local_log("a connection of user %u is refused: only root can use the driver", peer.uid);
     close(fd);
     return -1;
 }

@@ -113,7 +113,7 @@ static enum rgkv_err serve(struct command_line *line, struct buf *why)
         err = settings_load(&settings, why);
     /* The sidecars could win their election here, and then make no volume. Their pod waits for the directory. */
     if (!err && line->sidecars && has_only_credential(&settings)) {
-        plugin_log("the driver serves no sidecars, because this machine has only a credential");
+        local_log("the driver serves no sidecars, because this machine has only a credential");
         line->sidecars = NULL;
     }
     return err ? err : csi_serve(line->endpoint, line->sidecars, why);

@@ -75,7 +75,7 @@ static void on_refused(void *user, struct bytes path, struct bytes sentence)
 {
     struct buf name = {0};
     quote_name(&name, path);
-    plugin_log("%s is refused: %.*s", buf_string(&name), (int)sentence.len, (const char *)sentence.data);
+    local_log("%s is refused: %.*s", buf_string(&name), (int)sentence.len, (const char *)sentence.data);
     buf_release(&name);
 }
 
@@ -224,7 +224,7 @@ static void step(struct server *s)
 /* Open connections and their calls go on. */
 static enum rgkv_err renew_endpoint(struct server *s, const char *endpoint, struct buf *why)
 {
-    plugin_log("the driver makes %s anew, so that the kubelet repeats the registration", endpoint);
+    local_log("the driver makes %s anew, so that the kubelet repeats the registration", endpoint);
     s->renewal_due_us = 0;
     (void)unlink(endpoint);
     close(s->listeners[ENDPOINT]);
@@ -245,7 +245,7 @@ enum rgkv_err csi_serve(const char *endpoint, const char *sidecars, struct buf *
     (void)signal(SIGPIPE, SIG_IGN);
     notify_systemd("READY=1");
     unsetenv("NOTIFY_SOCKET");
-    plugin_log("the driver serves %s", endpoint);
+    local_log("the driver serves %s", endpoint);
     /* The removal of Kubernetes takes the socket away. rgkvfs-csi.path starts a new driver for the next kubelet. */
     while (!err && !s.stopping && !access(endpoint, F_OK))
         if (s.renewal_due_us && clock_now_us() >= s.renewal_due_us)
@@ -253,7 +253,7 @@ enum rgkv_err csi_serve(const char *endpoint, const char *sidecars, struct buf *
         else
             step(&s);
     if (!err && !s.stopping)
-        plugin_log("the driver ends, because %s was removed", endpoint);
+        local_log("the driver ends, because %s was removed", endpoint);
     ARRAY_FOR_EACH(struct connection, c, s.connections, CONNECTIONS_MAX)
         if (c->session)
             close_connection(c);

@@ -34,7 +34,7 @@ _Noreturn static void run(const struct csi_method *method, const void *request, 
         status = FAILURE(&call.why, GRPC_RESOURCE_EXHAUSTED, "the response is too large: ask with max_entries");
     struct bytes sentence = bytes_str(buf_string(&call.why));
     if (status)
-        plugin_log("%s failed with status %u: %s", method->name, status, (const char *)sentence.data);
+        local_log("%s failed with status %u: %s", method->name, status, (const char *)sentence.data);
     write_reply(fd, status, status ? sentence : buf_bytes(&call.reply));
     buf_release(&call.why);
     buf_release(&call.reply);
@@ -46,7 +46,7 @@ _Noreturn static void run(const struct csi_method *method, const void *request, 
 /* The outcome is unknown, or a repeated call may succeed. */
 static void fail(struct grpc_stream *stream, const char *method, const char *sentence)
 {
-    plugin_log("%s failed: %s", method, sentence);
+    local_log("%s failed: %s", method, sentence);
     grpc_reply(stream, GRPC_UNAVAILABLE, bytes_str(sentence));
 }
 

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/quote.h"
 #include "base/size.h"
@@ -13,15 +12,6 @@
 #include "fuse/plugin/release.h"
 #include "fuse/plugin/removal.h"
 #include "fuse/plugin/settings.h"
-
-#define LAST_TIME_S 253402300799u /* The end of the year 9999. */
-
-json_t *json_time(uint64_t seconds)
-{
-    char text[32];
-    (void)strftime(text, sizeof text, "%FT%TZ", gmtime(&(time_t){(time_t)MIN(seconds, LAST_TIME_S)}));
-    return json_string(text);
-}
 
 static bool is_plain_directory(struct cluster *c, const char *name)
 {
@@ -131,7 +121,7 @@ static enum rgkv_err list_volumes(struct cluster *c, struct buf *out, struct buf
         if (!err)
             print_volume(name, &e, is_private, out);
         if (err == RGKV_DAMAGED)
-            plugin_log("%s", buf_string(why));
+            local_log("%s", buf_string(why));
         err = registry_is_absent(err) || err == RGKV_DAMAGED ? RGKV_OK : err;
     }
     json_decref(names);

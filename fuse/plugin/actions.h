@@ -16,6 +16,4 @@ MUST_USE enum rgkv_err action_restore(const char *removed, const char *name, str
 MUST_USE enum rgkv_err action_list(struct buf *out, struct buf *why);
 MUST_USE enum rgkv_err action_make_all_private(struct buf *out, struct buf *why); /* See private_set_all(). */
 
-json_t *json_time(uint64_t seconds); /* Returns a new JSON string such as "2027-01-31T14:00:00Z". */
-
 #endif

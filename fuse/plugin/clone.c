@@ -157,7 +157,7 @@ static void drop_if_left(struct cluster *c, const json_t *snapshot, struct buf *
         return;
     enum rgkv_err err = snapshots_drop(c, json_get_string(snapshot, "volume"), name, why);
     if (err && err != RGKV_NOT_FOUND && err != RGKV_NOT_PERMITTED) /* Another machine does it. */
-        plugin_log("the snapshot of an unfinished clone cannot be dropped yet: %s", buf_string(why));
+        local_log("the snapshot of an unfinished clone cannot be dropped yet: %s", buf_string(why));
 }
 
 enum rgkv_err clone_purge(struct cluster *c, struct buf *why)

@@ -1,7 +1,5 @@
 #include "fuse/plugin/due.h"
 
-#include "fuse/plugin/local.h"
-
 static const json_t *state_of(const json_t *container) { return json_object_get(container, "State"); }
 static const json_t *host_config_of(const json_t *container) { return json_object_get(container, "HostConfig"); }
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fuse/plugin/local.h"
 #include "fuse/plugin/registry.h"
 
 struct record_name {
@@ -27,23 +26,16 @@ static enum rgkv_err get_record(struct cluster *c, const char *name, json_t **re
     return err;
 }
 
-/* The record comes first, so that no purge finds the snapshot without it. */
-enum rgkv_err lasting_take(struct cluster *c, const char *volume, const char *name, struct buf *why)
+enum rgkv_err lasting_note(struct cluster *c, const char *volume, const char *name, struct buf *why)
 {
     struct top_dir d;
-    struct volume_snapshot s;
-    struct buf unused = {0};
     enum rgkv_err err = registry_stat(c, volume, &d, why);
     if (err)
         return err;
     json_t *record = json_pack("{ss so so}", "volume", volume, "ino", json_id(d.ino), "bytes",
                                json_count(d.max_bytes ? MAX(d.max_bytes, d.used_bytes) : 0));
-    if (!(err = records_put(c, record_of(name).text, record, why)))
-        err = snapshots_take(c, volume, name, &s, why);
-    if (err && err != RGKV_UNREACHABLE && snapshots_find(c, volume, name, &s, &unused) == RGKV_NOT_FOUND)
-        (void)!lasting_forget(c, volume, name, &unused);
+    err = records_put(c, record_of(name).text, record, why);
     json_decref(record);
-    buf_release(&unused);
     return err;
 }
 

@@ -4,10 +4,11 @@
 #ifndef RGKV_FUSE_PLUGIN_LASTING_H
 #define RGKV_FUSE_PLUGIN_LASTING_H
 
-#include "fuse/plugin/snapshots.h"
+#include "ctrl/snapshot/snapshot.h"
+#include "fuse/host/cluster.h"
 
-/* Does snapshots_take(). No snapshot may have the name, which must be valid for a volume (spec.h). */
-MUST_USE enum rgkv_err lasting_take(struct cluster *c, const char *volume, const char *name, struct buf *why);
+/* Writes the record for a snapshot that is about to be taken. */
+MUST_USE enum rgkv_err lasting_note(struct cluster *c, const char *volume, const char *name, struct buf *why);
 /* Gives the size that a copy needs. 0: the volume had no limit. NOT_FOUND: the snapshot is not lasting. */
 MUST_USE enum rgkv_err lasting_size(struct cluster *c, const struct fs_snapshot *f, uint64_t *ret_bytes,
                                     struct buf *why);

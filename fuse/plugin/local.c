@@ -56,13 +56,7 @@ enum rgkv_err local_write(const char *dir, const char *name, json_t *value, stru
     return err;
 }
 
-const char *json_get_string(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
-void plugin_log(const char *format, ...)
+void local_log(const char *format, ...)
 {
     char text[2048];
     struct buf safe = {0};

@@ -9,7 +9,7 @@
 #define LOCAL_MOUNTS_DIR "/run/rgkvfs-volumes"     /* A mount point exists here only while its volume is mounted. */
 #define LOCAL_RUN_DIR "/run/rgkvfs-plugin"         /* The stored settings (settings.h), and the server's lock. */
 #define LOCAL_SLOTS_DIR LOCAL_RUN_DIR "/slots"     /* slot.h */
-#define LOCAL_PODS_DIR LOCAL_RUN_DIR "/pods"       /* kubernetes/pods.h */
+#define LOCAL_PODS_DIR LOCAL_RUN_DIR "/pods"       /* pod_file.h */
 #define LOCAL_WANTED_DIR LOCAL_RUN_DIR "/wanted"   /* wanted.h */
 #define LOCAL_STATE_DIR "/var/lib/rgkvfs-plugin"   /* It survives a reboot. */
 #define LOCAL_KNOWN_DIR LOCAL_STATE_DIR "/known"   /* known.h */
@@ -27,8 +27,6 @@ json_t *local_read(const char *dir, const char *name); /* NULL: the file is miss
 /* Replaces the file durably, and takes the value. Two writers at once may leave it without JSON. IO. */
 MUST_USE enum rgkv_err local_write(const char *dir, const char *name, json_t *value, struct buf *why);
 
-/* The string under `key`, borrowed. It is "" if there is none. */
-const char *json_get_string(const json_t *object, const char *key);
-void plugin_log(const char *format, ...) PRINTF(1, 2); /* A line on the standard error. Unsafe text is escaped. */
+void local_log(const char *format, ...) PRINTF(1, 2); /* A line on the standard error. Unsafe text is escaped. */
 
 #endif

@@ -1,7 +1,7 @@
 #include "fuse/plugin/manage.h"
 
 #include "base/format.h"
-#include "fuse/plugin/removal.h"
+#include "fuse/plugin/shares.h"
 #include "fuse/plugin/staging.h"
 
 enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
@@ -61,10 +61,10 @@ static enum rgkv_err set_sharing(struct cluster *c, const char *name, bool share
         buf_clear(why);
         buf_printf(why, "shared= is for the volumes of engines, and %s is a plain directory", name);
     }
-    if (err || e.shared == shared || (err = removal_check_unused(c, name, why)) ||
+    if (err || e.shared == shared || (err = shares_check_unused(c, name, why)) ||
         (err = put_sharing(c, name, shared, why)))
         return err;
-    err = removal_check_unused(c, name, why);
+    err = shares_check_unused(c, name, why);
     if (err && put_sharing(c, name, e.shared, &unused))
         buf_printf(why, "; it may have shared=%s now", shared ? "true" : "false");
     buf_release(&unused);

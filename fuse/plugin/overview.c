@@ -1,6 +1,5 @@
 #include "fuse/plugin/overview.h"
 
-#include "fuse/plugin/actions.h"
 #include "fuse/plugin/local.h"
 #include "fuse/plugin/removal.h"
 #include "fuse/plugin/snapshots.h"
@@ -69,7 +68,7 @@ static enum rgkv_err read_kind(struct cluster *c, const char *name, struct overv
     json_t *record;
     enum rgkv_err err = records_get(c, name, &record, why);
     if (err == RGKV_DAMAGED) {
-        plugin_log("%s", buf_string(why));
+        local_log("%s", buf_string(why));
         row->kind = OVERVIEW_UNKNOWN;
     }
     if (err)

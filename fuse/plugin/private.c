@@ -1,7 +1,8 @@
 #include "fuse/plugin/private.h"
 
 #include "base/quote.h"
-#include "fuse/plugin/removal.h"
+#include "base/removed_volume.h"
+#include "fuse/plugin/spec.h"
 #include "kv/private.h"
 
 #define DEFAULTS ".defaults"

@@ -125,7 +125,7 @@ static enum rgkv_err call_list(const struct request *q, json_t *reply, struct bu
     json_t *names = known_names(), *volumes = json_array(), *value;
     const char *name;
     if (settings_connect(&c, READ_US, why) || known_refresh(&c, names, why))
-        plugin_log("the list of volumes may be old: %s", buf_string(why));
+        local_log("the list of volumes may be old: %s", buf_string(why));
     cluster_close(&c);
     json_object_foreach(names, name, value)
         json_add(volumes, describe(name));
@@ -235,7 +235,7 @@ unsigned protocol_call(const char *path, struct bytes body, int connection, stru
     json_put(fields, "Err", json_text(buf_bytes(&safe)));
     json_print(fields, reply);
     if (err && call && call->logs_errors)
-        plugin_log("%s: %s", strchr(path, '.') + 1, buf_string(&safe));
+        local_log("%s: %s", strchr(path, '.') + 1, buf_string(&safe));
     buf_release(&why);
     buf_release(&safe);
     return !err ? 200 : call ? 500 : 404;

@@ -115,7 +115,7 @@ static void pass(const char *name, const struct note *n, const struct addr_list 
         remembered_add(net_client_key_file(c.client), &o, present) && slot_try_lock(&s, name, 0) &&
         load(name).cluster == n->cluster && /* The slot may have another mount by now. */
         !store(&s, &(struct note){n->given, *present, n->cluster}, &unused))
-        plugin_log("the mount of the volume %s has the new addresses of the controllers", name);
+        local_log("the mount of the volume %s has the new addresses of the controllers", name);
     slot_unlock(&s);
     cluster_close(&c);
     buf_release(&unused);

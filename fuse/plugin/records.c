@@ -191,3 +191,10 @@ enum rgkv_err records_delete_if_free(struct cluster *c, const char *name, struct
 {
     return change_if_free(c, name, NULL, NULL, NULL, why);
 }
+
+void records_drop_if_free(struct cluster *c, const char *name)
+{
+    struct buf unused = {0};
+    (void)!records_delete_if_free(c, name, &unused);
+    buf_release(&unused);
+}

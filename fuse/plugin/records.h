@@ -40,6 +40,8 @@ MUST_USE enum rgkv_err records_put_if_free(struct cluster *c, const char *name, 
 MUST_USE enum rgkv_err records_replace_if_free(struct cluster *c, const char *name, uint64_t version, json_t *record,
                                                struct buf *why);
 MUST_USE enum rgkv_err records_delete_if_free(struct cluster *c, const char *name, struct buf *why);
+/* The same without a result. A record without its directory means nothing, so a failure does no harm. */
+void records_drop_if_free(struct cluster *c, const char *name);
 
 /* Sends a change as cluster_ask_kv() does, stamped with the present time. OWNED: a mount owns the target's volume. */
 MUST_USE enum rgkv_err store_change(struct cluster *c, struct kv_request q, struct buf *why);

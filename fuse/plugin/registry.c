@@ -2,12 +2,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/quote.h"
 #include "client/volume_list/volume_list.h"
-#include "fuse/plugin/local.h"
 #include "fuse/plugin/private.h"
-#include "fuse/plugin/restored.h"
 #include "kv/usage/names.h"
 #include "loop/clock.h"
 
@@ -50,6 +49,42 @@ static void parse_claim(const json_t *claim, struct volume_claim *ret_c)
     (void)snprintf(ret_c->source, sizeof ret_c->source, "%s", json_get_string(claim, "source"));
 }
 
+static uint64_t id_in(const json_t *record, const char *key)
+{
+    return strtoull(json_get_string(record, key), NULL, 16);
+}
+
+/* A record of release 0.12.0 names no cluster. It is older than any restore, so it can only mean the oldest origin. */
+static bool has_origin(struct bytes origins, uint64_t cluster, uint64_t ino)
+{
+    char wanted[ORIGIN_BYTES + 1];
+    (void)snprintf(wanted, sizeof wanted, ORIGIN_FORMAT, cluster, ino);
+    const char *part = cluster ? wanted : wanted + strcspn(wanted, ":");
+    if (!cluster && origins.len > ORIGIN_BYTES)
+        origins = bytes_from(origins, origins.len - ORIGIN_BYTES);
+    return memmem(origins.data, origins.len, part, strlen(part));
+}
+
+/* Tells whether the top-level directory `name`, whose number is `ino`, is the one that the volume's record names by its
+ * fields "cluster" and "ino", or was restored from that one (host/origin.h). */
+static enum rgkv_err is_recorded(struct cluster *c, const char *name, uint64_t ino, const json_t *record, bool *ret_is,
+                                 struct buf *why)
+{
+    const struct kv_request q = {.op = KV_XATTR_GET, .key = bytes_str(name), .xattr_name = bytes_str(ORIGINS_XATTR)};
+    uint64_t cluster = id_in(record, "cluster"), recorded = id_in(record, "ino");
+    *ret_is = recorded == ino;
+    if (*ret_is && cluster == c->view.cluster)
+        return RGKV_OK;
+    enum rgkv_err err = cluster_ask_kv(c, q, why);
+    if (!err)
+        *ret_is = c->reply.data.len && has_origin(buf_bytes(&c->reply.data), cluster, recorded);
+    if (err != RGKV_NO_DATA)
+        return err;
+    buf_clear(why);
+    *ret_is = *ret_is && !cluster;
+    return RGKV_OK;
+}
+
 /* A directory that somebody has made in place of the plug-in's counts as adopted, unless a restore has made it. */
 static enum rgkv_err parse_record(struct cluster *c, const char *name, const json_t *record, struct registry_entry *e,
                                   struct buf *why)
@@ -58,8 +93,7 @@ static enum rgkv_err parse_record(struct cluster *c, const char *name, const jso
     e->shared = json_is_true(json_object_get(record, "shared"));
     e->unfinished = !*json_get_string(record, "ino");
     e->created_s = json_get_count(record, "created_s");
-    enum rgkv_err err =
-        is_own && !e->unfinished ? restored_is_recorded(c, name, e->dir.ino, record, &is_own, why) : RGKV_OK;
+    enum rgkv_err err = is_own && !e->unfinished ? is_recorded(c, name, e->dir.ino, record, &is_own, why) : RGKV_OK;
     e->adopted = !is_own;
     parse_claim(is_own ? json_object_get(record, "claim") : NULL, &e->claim);
     return err;
@@ -101,6 +135,20 @@ enum rgkv_err registry_check_unmarked(const char *name, const struct top_dir *d,
     buf_printf(why, ": ");
     rollback_mark_explain(why, bytes_str(name), &d->mark, d->owner.token && !d->owner.expired);
     return RGKV_NOT_PERMITTED;
+}
+
+/* An owner that has died stays the owner until somebody else wants the volume. */
+enum rgkv_err registry_check_no_owner(struct cluster *c, const char *name, const struct top_dir *d, struct buf *why)
+{
+    const struct kv_request end = {.op = KV_VOLUME_END,
+                                   .key = bytes_str(name),
+                                   .flags = KV_IF_VERSION,
+                                   .version = d->owner.token};
+    if (!d->owner.token)
+        return RGKV_OK;
+    if (d->owner.expired)
+        return store_change(c, end, why);
+    return FAILURE(why, RGKV_BUSY, "the volume %s is in use on %s", name, d->owner.host);
 }
 
 enum rgkv_err registry_find(struct cluster *c, const char *name, struct registry_entry *ret_e, struct buf *why)

@@ -74,7 +74,7 @@ static void release_if_idle(const struct slot *s, const json_t *used)
     if (is_seen_in_use(s, used) || (is_due && !release_if_unused(s, clock_now_us() + DETACH_US)))
         users_note_use(s);
     else if (is_due && was_mounted)
-        plugin_log("no container uses the volume %s, so it is released", s->name);
+        local_log("no container uses the volume %s, so it is released", s->name);
 }
 
 /* Adds the names in `dir` that have no slot. */

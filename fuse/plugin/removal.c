@@ -6,6 +6,7 @@
 #include "base/quote.h"
 #include "fuse/plugin/erase.h"
 #include "fuse/plugin/local.h"
+#include "fuse/plugin/rename.h"
 #include "fuse/plugin/restored.h"
 #include "fuse/plugin/shares.h"
 #include "fuse/plugin/snapshots.h"
@@ -16,51 +17,7 @@
 #define DISCARDED_S 600u /* No purge begins before the removal is complete or undone. */
 static_assert(DISCARDED_S < EXPIRED_S, "a discarded volume is expired from the start");
 
-static enum rgkv_err rename_directory(struct cluster *c, const char *from, const char *to, struct buf *why)
-{
-    const struct kv_request q = {.op = KV_RENAME,
-                                 .key = bytes_str(from),
-                                 .key2 = bytes_str(to),
-                                 .flags = KV_CREATE_ONLY};
-    enum rgkv_err err = store_change(c, q, why);
-    if (err != RGKV_NOT_FOUND)
-        return err;
-    buf_clear(why);
-    return FAILURE(why, err, "another machine has just removed, renamed or restored %s", from);
-}
-
-/* A record without its directory means nothing, so a failure does no harm. */
-static void drop_record(struct cluster *c, const char *name)
-{
-    struct buf unused = {0};
-    (void)!records_delete_if_free(c, name, &unused);
-    buf_release(&unused);
-}
-
 /* ---- remove ---- */
-
-/* An owner that has died stays the owner until somebody else wants the volume. */
-static enum rgkv_err check_no_owner(struct cluster *c, const char *name, const struct top_dir *d, struct buf *why)
-{
-    const struct kv_request end = {.op = KV_VOLUME_END,
-                                   .key = bytes_str(name),
-                                   .flags = KV_IF_VERSION,
-                                   .version = d->owner.token};
-    if (!d->owner.token)
-        return RGKV_OK;
-    if (d->owner.expired)
-        return store_change(c, end, why);
-    return FAILURE(why, RGKV_BUSY, "the volume %s is in use on %s", name, d->owner.host);
-}
-
-enum rgkv_err removal_check_unused(struct cluster *c, const char *name, struct buf *why)
-{
-    struct top_dir d;
-    enum rgkv_err err = shares_check_none(c, name, why);
-    if (!err)
-        err = registry_stat(c, name, &d, why);
-    return err ? err : check_no_owner(c, name, &d, why);
-}
 
 static enum rgkv_err check_removable(struct cluster *c, const char *name, const struct registry_entry *e,
                                      struct buf *why)
@@ -73,7 +30,7 @@ static enum rgkv_err check_removable(struct cluster *c, const char *name, const 
                        "the plug-in did not make the directory %s, and does not remove it. It is no volume any more "
                        "once you have removed the cluster's file " RECORDS_DIR "/%s",
                        name, name);
-    return err ? err : check_no_owner(c, name, &e->dir, why);
+    return err ? err : registry_check_no_owner(c, name, &e->dir, why);
 }
 
 static enum rgkv_err put_deadlines(struct cluster *c, json_t *record, bool is_kept, struct buf *why)
@@ -85,12 +42,6 @@ static enum rgkv_err put_deadlines(struct cluster *c, json_t *record, bool is_ke
     json_put(record, "expires_s", json_count(clock_wall_us() / 1000000 + (is_kept ? KEPT_S : 0)));
     json_put(record, "delete_logged_s", json_count(logged_s + (is_kept ? KEPT_S + EXPIRED_S : DISCARDED_S)));
     return restored_put_place(c, record, why);
-}
-
-bool removal_is_of(const char *directory, const char *name)
-{
-    return text_starts(directory, REMOVED_PREFIX) && text_starts(directory + strlen(REMOVED_PREFIX), name) &&
-           strlen(directory) == strlen(REMOVED_PREFIX "-YYYYmmddTHHMMSS.micros") + strlen(name);
 }
 
 /* The microseconds keep two removals of one name apart. */
@@ -109,23 +60,6 @@ static enum rgkv_err record_removal(struct cluster *c, const char *name, const s
     return err;
 }
 
-/* The record of the new name exists. */
-static enum rgkv_err move_unshared(struct cluster *c, const char *name, const char *to, struct buf *why)
-{
-    struct buf unused = {0};
-    enum rgkv_err err = rename_directory(c, name, to, why);
-    if (!err && (err = shares_check_none(c, name, why)) && rename_directory(c, to, name, &unused)) {
-        if (text_starts(to, REMOVED_PREFIX))
-            buf_printf(why, "; it was moved aside, and rgkvfs volume restore %s brings it back", name);
-        else
-            buf_printf(why, "; it may have the name %s now", to);
-    }
-    if (err && err != RGKV_UNREACHABLE) /* An unanswered rename may still happen. */
-        drop_record(c, to);
-    buf_release(&unused);
-    return err;
-}
-
 static enum rgkv_err move_aside(struct cluster *c, const char *name, bool force, bool is_kept,
                                 char ret_removed[static NAME_MAX + 1], struct buf *why)
 {
@@ -138,9 +72,9 @@ static enum rgkv_err move_aside(struct cluster *c, const char *name, bool force,
     if (!err)
         err = record_removal(c, name, &e, is_kept, ret_removed, why);
     if (!err)
-        err = move_unshared(c, name, ret_removed, why);
+        err = rename_unshared(c, name, ret_removed, why);
     if (!err)
-        drop_record(c, name);
+        records_drop_if_free(c, name);
     return err;
 }
 
@@ -152,38 +86,6 @@ enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, st
         buf_printf(why, "; rm -r in a mount deletes a plain directory");
     if (err == RGKV_NO_SPACE)
         buf_printf(why, "; a removed volume keeps its space, so delete its files, or its directory in a mount");
-    return err;
-}
-
-/* ---- rename ---- */
-
-/* A plain directory must not inherit a record that an interrupted command has left. */
-static enum rgkv_err claim_name(struct cluster *c, const char *name, json_t *record, struct buf *why)
-{
-    enum rgkv_err err = record ? records_put_if_free(c, name, record, why) : records_delete_if_free(c, name, why);
-    return err == RGKV_NOT_FOUND && !record ? RGKV_OK : err;
-}
-
-/* The record is written again at the end: a rival for the new name may have replaced it before the rename. */
-enum rgkv_err removal_rename(struct cluster *c, const char *name, const char *new_name, struct buf *why)
-{
-    json_t *record = NULL;
-    if (*name == '.')
-        return FAILURE(why, RGKV_NOT_PERMITTED, "%s is no volume; rgkvfs volume restore renames a removed one", name);
-    enum rgkv_err err = removal_check_unused(c, name, why);
-    if (!err && spec_name_is_valid(name) && (err = records_get(c, name, &record, why)) == RGKV_NOT_FOUND)
-        err = RGKV_OK;
-    if (!err)
-        err = claim_name(c, new_name, record, why);
-    if (!err)
-        err = move_unshared(c, name, new_name, why);
-    if (!err && record) {
-        (void)!records_put(c, new_name, record, why);
-        drop_record(c, name);
-    }
-    if (err == RGKV_UNREACHABLE)
-        buf_printf(why, "; rgkvfs volume list will show which name the volume has");
-    json_decref(record);
     return err;
 }
 
@@ -209,7 +111,7 @@ static enum rgkv_err add_record(struct cluster *c, const char *removed, json_t *
     json_t *record;
     enum rgkv_err err = records_get(c, removed, &record, why);
     if (err == RGKV_DAMAGED)
-        plugin_log("%s", buf_string(why));
+        local_log("%s", buf_string(why));
     if (err)
         return err == RGKV_NOT_FOUND || err == RGKV_DAMAGED ? RGKV_OK : err;
     err = renew_if_foreign(c, removed, record, why);
@@ -282,7 +184,7 @@ static enum rgkv_err move_back(struct cluster *c, const json_t *removal, const c
     if (!err)
         err = rename_directory(c, removed, name, why);
     if (!err)
-        drop_record(c, removed);
+        records_drop_if_free(c, removed);
     if (err == RGKV_EXISTS)
         buf_printf(why, ": remove that first, or add a new name to: rgkvfs volume restore %s", removed);
     return err;
@@ -334,7 +236,7 @@ enum rgkv_err removal_discard(struct cluster *c, const char *name, struct buf *w
     struct registry_entry e;
     enum rgkv_err err = move_aside(c, name, false, false, removed, why);
     if (!err && delete_directory(c, removed, why))
-        plugin_log("%s cannot be deleted yet: %s", removed, buf_string(why));
+        local_log("%s cannot be deleted yet: %s", removed, buf_string(why));
     if (err == RGKV_NO_SPACE && !(err = registry_find(c, name, &e, why)) && !(err = check_removable(c, name, &e, why)))
         err = delete_directory(c, name, why);
     return err;
@@ -351,7 +253,7 @@ static enum rgkv_err purge_if_due(struct cluster *c, const json_t *record, struc
     enum rgkv_err err = records_time(c, &logged_s, why);
     if (err || logged_s < json_get_count(record, "delete_logged_s"))
         return err;
-    plugin_log("%s cannot be restored any more, and is being deleted", json_get_string(record, "directory"));
+    local_log("%s cannot be restored any more, and is being deleted", json_get_string(record, "directory"));
     return delete_directory(c, json_get_string(record, "directory"), why);
 }
 
@@ -362,7 +264,7 @@ enum rgkv_err removal_purge(struct cluster *c, struct buf *why)
     enum rgkv_err err = list_records(c, records, why);
     json_array_foreach(records, i, record)
         if (!err && purge_if_due(c, record, why))
-            plugin_log("%s cannot be deleted yet: %s", json_get_string(record, "directory"), buf_string(why));
+            local_log("%s cannot be deleted yet: %s", json_get_string(record, "directory"), buf_string(why));
     json_decref(records);
     return err;
 }

@@ -1,4 +1,4 @@
-/* Renames volumes, and removes them. A removal has two steps, because `volume prune` on one machine means all machines.
+/* Removes volumes. A removal has two steps, because `volume prune` on one machine means all machines.
  *
  *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ expired ──an hour──▶ deleted
  *          ◀─restore──
@@ -12,10 +12,6 @@
 #include "base/removed_volume.h"
 #include "fuse/plugin/registry.h"
 
-/* BUSY: a machine owns or shares the top-level directory. An owner whose lease has run out is ended. NOT_FOUND. */
-MUST_USE enum rgkv_err removal_check_unused(struct cluster *c, const char *name, struct buf *why);
-/* Renames a volume or a plain top-level directory. `new_name` must be valid. NOT_FOUND, BUSY, EXISTS. */
-MUST_USE enum rgkv_err removal_rename(struct cluster *c, const char *name, const char *new_name, struct buf *why);
 /* BUSY: a machine uses the volume. `force` overrides the machines that share it, but never a live owner. NOT_PERMITTED:
  * the directory existed before the volume. */
 MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why);
@@ -31,7 +27,5 @@ void removal_suggest_restore(struct cluster *c, const char *name, struct buf *wh
 MUST_USE enum rgkv_err removal_list(struct cluster *c, json_t **ret_records, struct buf *why);
 /* Deletes the removed volumes whose time is over. That can take hours, and may be interrupted at any time. */
 MUST_USE enum rgkv_err removal_purge(struct cluster *c, struct buf *why);
-/* True if a removal of the volume `name` gives such a directory. */
-bool removal_is_of(const char *directory, const char *name);
 
 #endif

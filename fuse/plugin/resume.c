@@ -68,8 +68,8 @@ static bool start(struct round *r, enum engine e, const json_t *container)
 {
     const char *name = json_get_string(container, "Name");
     bool runs = engine_start(e, json_get_string(container, "Id"));
-    plugin_log(runs ? "the container %s has waited for a volume, and runs now" : "the container %s does not start",
-               name + (*name == '/'));
+    local_log(runs ? "the container %s has waited for a volume, and runs now" : "the container %s does not start",
+              name + (*name == '/'));
     r->has_started |= runs;
     return runs;
 }

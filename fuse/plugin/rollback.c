@@ -7,7 +7,6 @@
 #include "base/quote.h"
 #include "base/size.h"
 #include "ctrl/status/status_json.h"
-#include "fuse/plugin/local.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/removal.h"
 #include "fuse/plugin/shares.h"

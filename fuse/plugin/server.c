@@ -228,7 +228,7 @@ enum rgkv_err server_run(const char *controllers, const char *options, struct bu
     unsetenv("LISTEN_FDS"); /* Podman would pass one of its own descriptors to a container. */
     unsetenv("LISTEN_PID");
     unsetenv("LISTEN_FDNAMES");
-    plugin_log("the plug-in serves " SETUP_PLUGIN_SOCKET);
+    local_log("the plug-in serves " SETUP_PLUGIN_SOCKET);
     serve(&s);
     close(s.listener);
     await_children(&s);

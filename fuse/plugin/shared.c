@@ -2,7 +2,7 @@
 
 #include <sys/mount.h>
 
-#include "fuse/plugin/kubernetes/pods.h"
+#include "fuse/plugin/pod_file.h"
 #include "fuse/plugin/readdress.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/settings.h"
@@ -14,7 +14,7 @@
 /* On full disks a volume must still be mounted, so that its files can be deleted. Nobody can remove it then. */
 enum rgkv_err shared_begin(struct cluster *c, const char *name, struct buf *why)
 {
-    enum rgkv_err err = shares_add(c, name, pods_have_writer(name), why);
+    enum rgkv_err err = shares_add(c, name, pod_files_have_writer(name), why);
     return err == RGKV_NO_SPACE ? RGKV_OK : err;
 }
 
@@ -39,7 +39,7 @@ static bool check(struct cluster *c, const struct slot *s)
     enum rgkv_err err = registry_find(c, s->name, &now, &why);
     bool is_gone = err == RGKV_NOT_FOUND || (!err && (!now.shared || now.dir.ino != users_of(s).ino));
     if (is_gone) {
-        plugin_log("the shared volume %s was removed or replaced, so its mount ends", s->name);
+        local_log("the shared volume %s was removed or replaced, so its mount ends", s->name);
         (void)umount2(s->mountpoint.text, MNT_DETACH | UMOUNT_NOFOLLOW);
     } else if (!err) {
         (void)!shared_begin(c, s->name, &why);

@@ -7,6 +7,7 @@
 
 #include "ctrl/status/status_json.h"
 #include "fuse/plugin/local.h"
+#include "fuse/plugin/registry.h"
 #include "fuse/plugin/restored.h"
 #include "fuse/host/files.h"
 #include "loop/clock.h"
@@ -214,4 +215,13 @@ bool shares_are_abandoned(struct cluster *c, const char *name)
     json_decref(shares);
     buf_release(&unused);
     return are;
+}
+
+enum rgkv_err shares_check_unused(struct cluster *c, const char *name, struct buf *why)
+{
+    struct top_dir d;
+    enum rgkv_err err = shares_check_none(c, name, why);
+    if (!err)
+        err = registry_stat(c, name, &d, why);
+    return err ? err : registry_check_no_owner(c, name, &d, why);
 }

@@ -16,6 +16,8 @@ MUST_USE enum rgkv_err shares_withdraw(struct cluster *c, const char *name, stru
 
 /* BUSY: the volume has shares, and `why` names their hosts. */
 MUST_USE enum rgkv_err shares_check_none(struct cluster *c, const char *name, struct buf *why);
+/* BUSY: a machine owns or shares the top-level directory. An owner whose lease has run out is ended. NOT_FOUND. */
+MUST_USE enum rgkv_err shares_check_unused(struct cluster *c, const char *name, struct buf *why);
 /* OWNED: a pod of another machine can write, and the controller knows that its mount is alive. */
 MUST_USE enum rgkv_err shares_check_no_writer(struct cluster *c, const char *name, struct buf *why);
 MUST_USE enum rgkv_err shares_delete_all(struct cluster *c, const char *name, struct buf *why);

@@ -10,7 +10,7 @@
 #include "client/volume_list/volume_list.h"
 #include "ctrl/snapshot/list.h"
 #include "fuse/plugin/lasting.h"
-#include "fuse/plugin/removal.h"
+#include "fuse/plugin/registry.h"
 #include "kv/snapshot/fs_snapshot.h"
 
 #define NAME_ATTEMPTS_MAX 100u
@@ -390,6 +390,20 @@ enum rgkv_err snapshots_take(struct cluster *c, const char *volume, const char *
     return err ? err : snapshots_find(c, volume, f.name, ret_s, why);
 }
 
+/* The record comes first, so that no purge finds the snapshot without it. */
+enum rgkv_err snapshots_take_lasting(struct cluster *c, const char *volume, const char *name, struct buf *why)
+{
+    struct volume_snapshot s;
+    struct buf unused = {0};
+    enum rgkv_err err = lasting_note(c, volume, name, why);
+    if (!err)
+        err = snapshots_take(c, volume, name, &s, why);
+    if (err && err != RGKV_UNREACHABLE && snapshots_find(c, volume, name, &s, &unused) == RGKV_NOT_FOUND)
+        (void)!lasting_forget(c, volume, name, &unused);
+    buf_release(&unused);
+    return err;
+}
+
 /* Users know the snapshots of a removed or deleted directory by its former name, also if that is in use again. */
 static enum rgkv_err choose_to_drop(const struct search *s, const char *name, struct fs_snapshot *ret_f,
                                     struct rollback_mark *ret_mark, struct buf *why)
@@ -513,7 +527,7 @@ static enum rgkv_err list_add(const struct search *s, const struct fs_snapshot_e
     bool is_listed = f->scope.ino && find_listed(entries, f->scope.ino, present);
     if (!f->scope.ino && !s->volume)
         return RGKV_OK;
-    if (is_other && (is_listed ? !removal_is_of(present, s->volume) : strcmp(f->scope.directory, s->volume) != 0))
+    if (is_other && (is_listed ? !removed_volume_was(present, s->volume) : strcmp(f->scope.directory, s->volume) != 0))
         return RGKV_OK;
     if (f->scope.ino && !is_listed)
         err = find_present(s->c, f, present, &(struct rollback_mark){0}, why);

@@ -38,6 +38,8 @@ struct volume_snapshot {
  * time. NOT_FOUND, EXISTS, INVALID. NOT_PERMITTED: a rollback is unfinished. */
 MUST_USE enum rgkv_err snapshots_take(struct cluster *c, const char *volume, const char *name,
                                       struct volume_snapshot *ret_s, struct buf *why);
+/* Takes a lasting snapshot (lasting.h). No snapshot may have the name, which must be valid for a volume (spec.h). */
+MUST_USE enum rgkv_err snapshots_take_lasting(struct cluster *c, const char *volume, const char *name, struct buf *why);
 /* Finds the directory's own snapshot of that name, or else the cluster's. NOT_FOUND: there is none, or it lacks the
  * directory. NOT_PERMITTED: it is incomplete, has left the directory out, or was taken during a rollback. */
 MUST_USE enum rgkv_err snapshots_find(struct cluster *c, const char *volume, const char *name,

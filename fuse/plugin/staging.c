@@ -7,21 +7,13 @@
 #include "fuse/plugin/erase.h"
 #include "fuse/plugin/local.h"
 #include "fuse/plugin/private.h"
+#include "fuse/plugin/rename.h"
 #include "loop/clock.h"
 
 #define UNOWNED_S 60u
 #define NAME_BYTES 64u
 #define TAKES_MAX 5u
 #define TAKE_PAUSE_MS 200
-
-static enum rgkv_err rename_directory(struct cluster *c, const char *from, const char *to, struct buf *why)
-{
-    const struct kv_request q = {.op = KV_RENAME,
-                                 .key = bytes_str(from),
-                                 .key2 = bytes_str(to),
-                                 .flags = KV_CREATE_ONLY};
-    return store_change(c, q, why);
-}
 
 static enum rgkv_err fail_as_erased(const struct staging *s, struct buf *why)
 {
@@ -165,7 +157,7 @@ enum rgkv_err staging_purge(struct cluster *c, struct buf *why)
         const char *dir = json_string_value(json_array_get(dirs, i));
         enum rgkv_err failed = strlen(dir) < STAGING_DIR_BYTES ? purge_if_left(c, dir, why) : RGKV_OK;
         if (failed && failed != RGKV_NOT_FOUND && failed != RGKV_NO_DATA) /* Another machine was faster. */
-            plugin_log("%s cannot be erased yet: %s", dir, buf_string(why));
+            local_log("%s cannot be erased yet: %s", dir, buf_string(why));
         buf_clear(why);
     }
     json_decref(dirs);

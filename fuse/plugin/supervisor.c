@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "fuse/plugin/containers.h"
-#include "fuse/plugin/kubernetes/pods.h"
+#include "fuse/plugin/pod_file.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/settings.h"
 #include "fuse/plugin/terminate.h"
@@ -40,8 +40,8 @@ static void move_stray_files(const struct slot *s)
     char aside[PATH_MAX];
     (void)snprintf(aside, sizeof aside, LOCAL_RUN_DIR "/stray-%s-%08x", s->name, arc4random());
     if (!rename(s->mountpoint.text, aside))
-        plugin_log("a program wrote to %s while nothing was mounted there: its files are in %s", s->mountpoint.text,
-                   aside);
+        local_log("a program wrote to %s while nothing was mounted there: its files are in %s", s->mountpoint.text,
+                  aside);
 }
 
 /* The mount point goes first. Podman restarts a container without a Mount request, and the container must not get an
@@ -56,8 +56,8 @@ static void clear_up(const struct slot *s)
     unsigned n = slot_source(s, source) ? containers_kill(source) : 0;
     if (n) {
         wanted_note(s->name, false);
-        plugin_log("the mount of the volume %s has ended, so the %u processes of its containers were killed", s->name,
-                   n);
+        local_log("the mount of the volume %s has ended, so the %u processes of its containers were killed", s->name,
+                  n);
     }
     (void)unlink(local_path(s->dir.text, "mount").text);
 }
@@ -215,7 +215,7 @@ static bool is_released(struct supervisor *sv)
 /* A kubelet that has stopped leaves its binds, so only the containers of its pods are awaited. */
 static bool is_needed(struct supervisor *sv)
 {
-    return containers_use(sv->source) || !(end_if_unused(sv, false) || pods_have_bind(sv->source));
+    return containers_use(sv->source) || !(end_if_unused(sv, false) || pod_files_have_bind(sv->source));
 }
 
 /* Keeps the mount while its containers end, because a database must still be able to write then. */
@@ -225,7 +225,7 @@ static void await_containers(struct supervisor *sv)
         if (clock_now_us() >= due_us) {
             unsigned n = terminate_containers(sv->source);
             if (n)
-                plugin_log("the volume %s is stopping, so %u of its containers got SIGTERM", sv->slot.name, n);
+                local_log("the volume %s is stopping, so %u of its containers got SIGTERM", sv->slot.name, n);
             due_us = clock_now_us() + TERMINATE_EVERY_US;
         }
         take_events(sv, STOP_POLL_MS);
@@ -268,9 +268,9 @@ static void kill_if_stuck(struct supervisor *sv)
         answered_us = cluster_answers(sv->slot.volume) ? answered_us + PROBE_US : 0;
     if (!sv->mount)
         return;
-    plugin_log("the mount of the volume %s does not end although the cluster answers, so it is killed: changes that "
-               "were not synced may be lost",
-               sv->slot.name);
+    local_log("the mount of the volume %s does not end although the cluster answers, so it is killed: changes that "
+              "were not synced may be lost",
+              sv->slot.name);
     (void)kill(sv->mount, SIGKILL);
 }
 
@@ -366,7 +366,7 @@ bool supervisor_release(const struct slot *s, bool counts_accesses, uint64_t unt
     if (!supervisor || !knows_release(s))
         return release_by_signal(s);
     if (local_write(s->dir.text, "release", json_pack("{sb}", "counts_accesses", counts_accesses), &why))
-        plugin_log("%s", buf_string(&why));
+        local_log("%s", buf_string(&why));
     buf_release(&why);
     wake(supervisor);
     return slot_await_release(s, until_us) && !slot_is_mounted(s);

@@ -78,7 +78,7 @@ static enum unused_result put_back_if_alive(const char *path, int connection, st
     (void)mkdir(path, 0700);
     if (!mount(buf_string(&r->source), path, "fuse.rgkvfs", r->flags, buf_string(&r->options)))
         return UNUSED_KEPT;
-    plugin_log("%s cannot be put back (%s), and ends after its last use", path, strerror(errno));
+    local_log("%s cannot be put back (%s), and ends after its last use", path, strerror(errno));
     (void)rmdir(path);
     return UNUSED_DETACHED;
 }

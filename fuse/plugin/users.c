@@ -23,7 +23,7 @@ static void store_or_log(const struct slot *s, json_t *users)
 {
     struct buf why = {0};
     if (store(s, users, &why))
-        plugin_log("%s", buf_string(&why));
+        local_log("%s", buf_string(&why));
     buf_release(&why);
 }
 

@@ -39,7 +39,7 @@ void wanted_note(const char *name, bool by_podman_restart)
     json_t *file = json_pack("{so so sb}", "since_us", json_count(since_us), "noted_us", json_count(clock_now_us()),
                              "by_podman_restart", by_podman_restart || old.by_podman_restart);
     if (local_write(LOCAL_WANTED_DIR, name, file, &why))
-        plugin_log("%s", buf_string(&why));
+        local_log("%s", buf_string(&why));
     buf_release(&why);
     close(dir);
 }

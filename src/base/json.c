@@ -1,6 +1,7 @@
 #include "base/json.h"
 
 #include <inttypes.h>
+#include <time.h>
 
 #include "base/utf8.h"
 
@@ -8,6 +9,8 @@
  * prints as \uDBFF\uDCXX, and the first half is dropped from the output. */
 #define BYTE_CHARACTERS 0x10fc00u
 #define BYTE_PREFIX "\\uDBFF"
+
+#define LAST_TIME_S 253402300799u /* The end of the year 9999. */
 
 static json_t *string_of(struct bytes text, void (*put_invalid)(struct buf *, uint8_t))
 {
@@ -49,6 +52,13 @@ json_t *json_lines(struct bytes text)
 json_t *json_count(uint64_t n) { return json_integer((json_int_t)MIN(n, INT64_MAX)); }
 json_t *json_id(uint64_t id) { return json_sprintf("%016" PRIx64, id); }
 
+json_t *json_time(uint64_t seconds)
+{
+    char text[32];
+    (void)strftime(text, sizeof text, "%FT%TZ", gmtime(&(time_t){(time_t)MIN(seconds, LAST_TIME_S)}));
+    return json_string(text);
+}
+
 json_t *json_number_or_text(struct bytes word)
 {
     uint64_t n = 0;
@@ -78,6 +88,12 @@ struct bytes json_get_text(const json_t *object, const char *key)
 {
     const json_t *string = json_object_get(object, key);
     return bytes_of(json_string_value(string), json_string_length(string));
+}
+
+const char *json_get_string(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
 }
 
 uint64_t json_get_count(const json_t *object, const char *key)

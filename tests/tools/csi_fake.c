@@ -20,11 +20,11 @@ static enum grpc_status act(struct csi_call *call)
 {
     const char *id = ((const Csi__V1__DeleteVolumeRequest *)call->request)->volume_id;
     if (!strcmp(id, "hold")) {
-        plugin_log("holds");
+        local_log("holds");
         await_cancellation(call);
-        plugin_log("goes on");
+        local_log("goes on");
     } else if (!strcmp(id, "stay")) {
-        plugin_log("stays %d", getpid());
+        local_log("stays %d", getpid());
         pause();
     } else if (!strcmp(id, "die")) {
         if (fork())

@@ -50,8 +50,8 @@ static enum rgkv_err manifest(const struct invocation *in, struct buf *why)
     enum rgkv_err err = manifest_print(&o, &yaml, why);
     (void)fputs(buf_string(&yaml), stdout);
     if (!err && o.is_default)
-        plugin_log("if another class is a default, too, as local-path is in k3s, a claim gets the class that was made "
-                   "last; \"The default class\" in rgkv-kubernetes(7) says how to leave only one");
+        local_log("if another class is a default, too, as local-path is in k3s, a claim gets the class that was made "
+                  "last; \"The default class\" in rgkv-kubernetes(7) says how to leave only one");
     buf_release(&yaml);
     return err;
 }

@@ -7,8 +7,6 @@
 #include "base/size.h"
 #include "base/staging_name.h"
 #include "fuse/cli/volume/verb.h"
-#include "fuse/plugin/actions.h"
-#include "fuse/plugin/local.h"
 #include "fuse/plugin/overview.h"
 
 #define COLUMNS_MAX 7u

@@ -6,6 +6,7 @@
 #include "fuse/plugin/manage.h"
 #include "fuse/plugin/release.h"
 #include "fuse/plugin/removal.h"
+#include "fuse/plugin/rename.h"
 
 #define OPTIONS_HELP                                                                                                   \
     "  size=20G|none       the limit; it needs the cluster secret\n"                                                   \
@@ -104,14 +105,14 @@ const struct verb verb_set = {
     .run = set,
 };
 
-static enum rgkv_err rename_volume(struct verb_call *call, struct buf *why)
+static enum rgkv_err run_rename(struct verb_call *call, struct buf *why)
 {
     struct volume_ref ref;
     enum rgkv_err err;
     if ((err = verb_parse_ref(call->in.words[0], REF_VOLUME, &ref, why)) ||
         (err = spec_check_name(call->in.words[1], why)) || (err = connect_after_release(call, ref.name, why)))
         return err;
-    return removal_rename(&call->cluster, ref.name, call->in.words[1], why);
+    return rename_volume(&call->cluster, ref.name, call->in.words[1], why);
 }
 
 const struct verb verb_rename = {
@@ -122,7 +123,7 @@ const struct verb verb_rename = {
                "Podman learns it by: podman volume reload\n",
     .words_min = 2,
     .words_max = 2,
-    .run = rename_volume,
+    .run = run_rename,
 };
 
 static enum rgkv_err remove_volume(struct verb_call *call, struct buf *why)

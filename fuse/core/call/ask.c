@@ -9,7 +9,8 @@ static bool found_another(const struct call *c, const struct client_effect *e)
 {
     if (!c->about)
         return false;
-    return e->err ? e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR : c->reads && e->reply->has_attr && e->reply->attr.ino != c->about;
+    return e->err ? e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR
+                  : c->reads && e->reply->has_attr && e->reply->attr.ino != c->about;
 }
 
 static const struct client_effect file_gone = {.kind = CLIENT_DONE, .err = RGKV_NOT_FOUND, .why = ""};
@@ -35,7 +36,8 @@ static bool in_root(struct bytes key) { return key.len && !memchr(key.data, '/',
 
 static bool changes_root(const struct kv_request *q)
 {
-    bool creates = kv_op_does(q->op, KV_DOES_CREATE) || (kv_op_does(q->op, KV_DOES_WRITE) && !(q->flags & KV_MUST_EXIST));
+    bool creates =
+        kv_op_does(q->op, KV_DOES_CREATE) || (kv_op_does(q->op, KV_DOES_WRITE) && !(q->flags & KV_MUST_EXIST));
     bool one_name = creates || kv_op_does(q->op, KV_DOES_REMOVE), two_names = kv_op_renames(q->op);
     return ((one_name || two_names) && in_root(q->key)) || (two_names && in_root(q->key2));
 }

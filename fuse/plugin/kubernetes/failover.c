@@ -153,8 +153,8 @@ static void watch_space(struct cluster *c, struct space_watch *w)
     if (!cluster_ask(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, &unused) &&
         space_parse(buf_bytes(&c->reply.data), copies_of_view(&c->view), &space) && w->is_full != !space.free) {
         w->is_full = !space.free;
-        plugin_log("%s", w->is_full ? "the fail-over of pods must wait: the cluster's disks are full"
-                                    : "the cluster's disks have room again for the fail-over of pods");
+        local_log("%s", w->is_full ? "the fail-over of pods must wait: the cluster's disks are full"
+                                   : "the cluster's disks have room again for the fail-over of pods");
     }
     c->timeout_us = OUTAGE_US;
     buf_release(&unused);
@@ -177,7 +177,7 @@ void failover_watch(void)
         failover_reply(f, clock_now_us(), err, reply, buf_string(&why));
         json_t *lines = failover_take_log(f);
         for (size_t i = 0; i < json_array_size(lines); i++)
-            plugin_log("%s", json_string_value(json_array_get(lines, i)));
+            local_log("%s", json_string_value(json_array_get(lines, i)));
         json_decref(lines);
     }
     buf_release(&why);
@@ -228,8 +228,8 @@ void failover_keep_replying(void)
     struct buf why = {0};
     bool goes_on = !settings_connect(&c, OUTAGE_US, &why) && !failover_reply_to_ping(&c, &why);
     if (goes_on && !failover_can_watch())
-        plugin_log("this machine has no administrator's kubeconfig, so only other machines can move pods away from a "
-                   "dead one");
+        local_log("this machine has no administrator's kubeconfig, so only other machines can move pods away from a "
+                  "dead one");
     for (; goes_on; goes_on = failover_is_node() && !failover_reply_to_ping(&c, &why))
         sleep_for(&c, REPLY_EVERY_US);
     cluster_close(&c);

@@ -1,12 +1,6 @@
-/* A target's file is {"dir", "volume", "source", "namespace", "pod", "uid", "attributes", "access", "writes"}.
- * "volume" is the name of the slot, and "attributes" are those of the request. The file gets `source` just before the
- * bind. Release 0.12.0 wrote only the first five, and 0.13.0 no "writes". */
 #include "fuse/plugin/kubernetes/pods.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
-#include <libgen.h>
-#include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,6 +10,7 @@
 #include "fuse/plugin/binds.h"
 #include "fuse/plugin/kubernetes/kubectl.h"
 #include "fuse/plugin/kubernetes/writer.h"
+#include "fuse/plugin/pod_file.h"
 #include "fuse/plugin/readdress.h"
 #include "fuse/plugin/release.h"
 #include "loop/clock.h"
@@ -24,19 +19,6 @@
 #define LOCK_US 20000000u
 
 /* ---- targets ---- */
-
-struct pod_file {
-    char name[17];
-};
-
-static struct pod_file pod_file_of(const char *target)
-{
-    struct pod_file f;
-    (void)snprintf(f.name, sizeof f.name, "%016" PRIx64, hash64(bytes_str(target)));
-    return f;
-}
-
-static json_t *read_pod(const char *target) { return local_read(LOCAL_PODS_DIR, pod_file_of(target).name); }
 
 static enum rgkv_err write_pod(const struct pod_bind *b, const struct pod_grant *g, const char *source, struct buf *why)
 {
@@ -73,46 +55,16 @@ static enum rgkv_err lock_target(const char *target, int *ret_lock, struct buf *
     return RGKV_OK;
 }
 
-struct mounted {
-    bool is_bound;   /* The target has a mount of that source. */
-    bool is_foreign; /* Its topmost mount is another one. */
-};
-
-/* The mount table has paths without links, and the kubelet's directory may be one. */
-static struct mounted mounted_at(const char *target, const char *source)
-{
-    char parent[PATH_MAX], real[PATH_MAX];
-    struct mounted m = {0};
-    (void)snprintf(parent, sizeof parent, "%s", target);
-    if (*target != '/' || !realpath(dirname(parent), real))
-        return m;
-    size_t len = real[1] ? strlen(real) : 0;
-    struct mount_table table = mount_table_open();
-    for (struct mount_entry e; mount_table_next(&table, &e);)
-        if (!strncmp(e.path, real, len) && !strcmp(e.path + len, strrchr(target, '/'))) {
-            m.is_foreign = !binds_is_of_plugin(&e) || strcmp(e.source, source) != 0;
-            m.is_bound |= !m.is_foreign;
-        }
-    mount_table_close(&table);
-    return m;
-}
-
-static bool has_slot(const json_t *pod, const char *slot) { return !strcmp(json_get_string(pod, "volume"), slot); }
-
 static bool is_of(const json_t *pod, const char *volume)
 {
-    return has_slot(pod, volume) || has_slot(pod, slot_name_of(volume, true).text);
-}
-
-static bool is_bound(const json_t *pod)
-{
-    return mounted_at(json_get_string(pod, "dir"), json_get_string(pod, "source")).is_bound;
+    const char *slot = json_get_string(pod, "volume");
+    return !strcmp(slot, volume) || !strcmp(slot, slot_name_of(volume, true).text);
 }
 
 bool pods_is_bound(const char *target, const char *volume)
 {
-    json_t *pod = read_pod(target);
-    bool bound = is_of(pod, volume) && is_bound(pod);
+    json_t *pod = pod_file_read(target);
+    bool bound = is_of(pod, volume) && pod_file_is_bound(pod);
     json_decref(pod);
     return bound;
 }
@@ -123,46 +75,9 @@ static bool has_dead_mount(const json_t *pod)
     binds_read(&host, mount_table_open());
     const char *source = json_get_string(pod, "source");
     const char *live = binds_source_at(&host, local_path(LOCAL_MOUNTS_DIR, json_get_string(pod, "volume")).text);
-    bool dead = (!live || strcmp(live, source) != 0) && is_bound(pod);
+    bool dead = (!live || strcmp(live, source) != 0) && pod_file_is_bound(pod);
     binds_release(&host);
     return dead;
-}
-
-static json_t *read_all_pods(void)
-{
-    json_t *files = local_list(LOCAL_PODS_DIR), *pods = json_array();
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        json_t *pod = local_read(LOCAL_PODS_DIR, json_string_value(json_array_get(files, i)));
-        if (pod)
-            json_add(pods, pod);
-    }
-    json_decref(files);
-    return pods;
-}
-
-bool pods_have_bind(const char *source)
-{
-    json_t *pods = read_all_pods(), *pod;
-    bool found = false;
-    size_t i;
-    json_array_foreach(pods, i, pod)
-        found |= !strcmp(json_get_string(pod, "source"), source) && is_bound(pod);
-    json_decref(pods);
-    return found;
-}
-
-bool pods_have_writer(const char *slot)
-{
-    json_t *pods = read_all_pods(), *pod;
-    bool found = false;
-    size_t i;
-    json_array_foreach(pods, i, pod) {
-        const json_t *writes = json_object_get(pod, "writes");
-        found |= has_slot(pod, slot) &&
-                 (writes ? json_is_true(writes) : !(json_get_count(pod, "attributes") & MOUNT_ATTR_RDONLY));
-    }
-    json_decref(pods);
-    return found;
 }
 
 /* ---- unbinding ---- */
@@ -178,7 +93,7 @@ static void release_again(const char *slot, const char *target)
  * mount alive. It fails for a directory that has files or a mount. `pod` may be NULL. */
 static enum rgkv_err undo(const struct pod_bind *b, const json_t *pod, struct buf *why)
 {
-    const struct mounted m = mounted_at(b->target, json_get_string(pod, "source"));
+    const struct pod_mount m = pod_mount_at(b->target, json_get_string(pod, "source"));
     if (m.is_bound && m.is_foreign)
         return FAILURE(why, RGKV_CONFLICT, "another mount covers the volume at %s: unmount it", b->target);
     if (m.is_bound && umount2(b->target, MNT_DETACH | UMOUNT_NOFOLLOW))
@@ -201,7 +116,7 @@ enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why)
     enum rgkv_err err = lock_target(b->target, &lock, why);
     if (err)
         return err;
-    json_t *pod = read_pod(b->target);
+    json_t *pod = pod_file_read(b->target);
     if (!pod || !b->volume || is_of(pod, b->volume))
         err = undo(b, pod, why);
     json_decref(pod);
@@ -213,12 +128,12 @@ enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why)
 
 static enum rgkv_err check_alone(const struct pod_bind *b, struct buf *why)
 {
-    json_t *pods = read_all_pods(), *other;
+    json_t *pods = pod_files_read(), *other;
     enum rgkv_err err = RGKV_OK;
     size_t i;
     json_array_foreach(pods, i, other)
         if (!err && (b->access == POD_ACCESS_ALONE || json_get_count(other, "access") == POD_ACCESS_ALONE) &&
-            is_of(other, b->volume) && is_bound(other))
+            is_of(other, b->volume) && pod_file_is_bound(other))
             err = FAILURE(why, RGKV_CONFLICT, "the volume %s is for one pod at a time, and is in use at %s", b->volume,
                           json_get_string(other, "dir"));
     json_decref(pods);
@@ -270,7 +185,7 @@ static enum rgkv_err bind_anew(const struct pod_bind *b, struct buf *why)
 {
     struct pod_grant g;
     struct stat st;
-    if (mounted_at(b->target, "").is_foreign)
+    if (pod_mount_at(b->target, "").is_foreign)
         return FAILURE(why, RGKV_CONFLICT, "%s has another mount", b->target);
     if (!lstat(b->target, &st) && !S_ISDIR(st.st_mode))
         return FAILURE(why, RGKV_INVALID, "%s is a link or a file, and no directory", b->target);
@@ -288,7 +203,7 @@ static enum rgkv_err bind_anew(const struct pod_bind *b, struct buf *why)
         err = bind_attached(b, &g, why);
     if (err) {
         struct buf unused = {0};
-        json_t *pod = read_pod(b->target);
+        json_t *pod = pod_file_read(b->target);
         (void)undo(b, pod, &unused);
         json_decref(pod);
         buf_release(&unused);
@@ -313,8 +228,8 @@ enum rgkv_err pods_bind(const struct pod_bind *b, struct buf *why)
     enum rgkv_err err = lock_target(b->target, &lock, why);
     if (err)
         return err;
-    json_t *pod = read_pod(b->target);
-    if (is_bound(pod))
+    json_t *pod = pod_file_read(b->target);
+    if (pod_file_is_bound(pod))
         err = check_repetition(b, pod, why);
     else if (!pod || !(err = undo(b, pod, why))) /* An earlier call has ended half-way. */
         err = bind_anew(b, why);
@@ -331,15 +246,15 @@ static void delete_pod(const json_t *pod)
                                       json_get_string(pod, "uid")};
     struct buf why = {0};
     if (kubectl_delete_pod(kubectl_node_config(), named, KUBECTL_GRACEFUL, &why))
-        plugin_log("the pod %s/%s has lost the volume %s, and must be deleted: %s", named.namespace, named.name,
-                   json_get_string(pod, "volume"), buf_string(&why));
+        local_log("the pod %s/%s has lost the volume %s, and must be deleted: %s", named.namespace, named.name,
+                  json_get_string(pod, "volume"), buf_string(&why));
     buf_release(&why);
 }
 
 /* The file stays until the kubelet unmounts, so a deletion is repeated until it has worked. */
 void pods_tidy(void)
 {
-    json_t *pods = read_all_pods(), *pod;
+    json_t *pods = pod_files_read(), *pod;
     size_t i;
     json_array_foreach(pods, i, pod)
         if (has_dead_mount(pod))

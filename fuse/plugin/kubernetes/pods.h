@@ -42,8 +42,6 @@ MUST_USE enum rgkv_err pods_bind(const struct pod_bind *b, struct buf *why);
  * An unknown target is no error. INVALID, BUSY, IO. CONFLICT: a foreign mount covers the bind. */
 MUST_USE enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why);
 bool pods_is_bound(const char *target, const char *volume);
-bool pods_have_bind(const char *source); /* True if any target has the mount with this source. */
-bool pods_have_writer(const char *slot); /* True if a writable target has the slot's mount, or is about to get it. */
 
 /* Deletes the pods whose volume has died or was lost. The kubelet mounts only once for a pod, so it would restart the
  * containers on the dead mount for ever. */

@@ -7,6 +7,7 @@
 #include "fuse/plugin/claim.h"
 #include "fuse/plugin/kubernetes/failover_pods.h"
 #include "fuse/plugin/kubernetes/kubectl.h"
+#include "fuse/plugin/pod_file.h"
 #include "fuse/plugin/registry.h"
 #include "fuse/plugin/settings.h"
 #include "fuse/plugin/shares.h"
@@ -69,9 +70,9 @@ static enum claim_role find_role(const struct pod_bind *b, const struct registry
     if (role == CLAIM_ONLY_WRITER && only_reads(b, persistent_volume))
         role = CLAIM_READER;
     if (role == CLAIM_UNKNOWN_WRITER)
-        plugin_log("warning: several machines can write to the shared volume %s, even if its claim lacks "
-                   "ReadWriteMany, because its PersistentVolume is unknown: %s",
-                   b->volume, reason.len ? buf_string(&reason) : "the one of that name belongs to another volume");
+        local_log("warning: several machines can write to the shared volume %s, even if its claim lacks "
+                  "ReadWriteMany, because its PersistentVolume is unknown: %s",
+                  b->volume, reason.len ? buf_string(&reason) : "the one of that name belongs to another volume");
     json_decref(persistent_volume);
     buf_release(&reason);
     return role;
@@ -87,7 +88,7 @@ static enum rgkv_err grant_shared(struct cluster *c, const struct pod_bind *b, c
     g->writes = role != CLAIM_READER;
     if (role != CLAIM_ONLY_WRITER)
         return RGKV_OK;
-    g->slot = slot_name_of(b->volume, e->dir.owner.token || !pods_have_writer(b->volume));
+    g->slot = slot_name_of(b->volume, e->dir.owner.token || !pod_files_have_writer(b->volume));
     enum rgkv_err err = e->dir.owner.is_alive ? RGKV_OK : shares_check_no_writer(c, b->volume, why);
     if (err == RGKV_OWNED)
         buf_printf(why, ", and its claim lacks ReadWriteMany: stop that pod, or give this pod readOnly: true");
