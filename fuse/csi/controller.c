@@ -6,8 +6,8 @@
 
 #include "base/quote.h"
 #include "fuse/host/files.h"
-#include "fuse/plugin/local.h"
-#include "fuse/plugin/settings.h"
+#include "fuse/host/local.h"
+#include "fuse/plugin/attach/settings.h"
 
 #define REQUEST_US 8000000u /* The sidecars wait 10 s, and should hear the cause of a failure. */
 #define LOCK_FILE LOCAL_RUN_DIR "/controller-lock"

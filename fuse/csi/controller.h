@@ -1,12 +1,12 @@
-/* What the calls of the Controller service share. plugin/claim.h has their rules. Errors come with a sentence in the
- * call's `why`, and controller_table.c turns them into statuses. */
+/* What the calls of the Controller service share. kubernetes/claim.h has their rules. Errors come with a sentence in
+ * the call's `why`, and controller_table.c turns them into statuses. */
 #ifndef RGKV_FUSE_CSI_CONTROLLER_H
 #define RGKV_FUSE_CSI_CONTROLLER_H
 
+#include "fuse/catalog/registry.h"
+#include "fuse/catalog/snapshots.h"
 #include "fuse/csi/call.h"
-#include "fuse/plugin/claim.h"
-#include "fuse/plugin/registry.h"
-#include "fuse/plugin/snapshots.h"
+#include "fuse/plugin/kubernetes/claim.h"
 
 #define CONTROLLER_COPY_US 30000000u /* The timeout of a request during work that outlasts its caller. */
 

@@ -6,8 +6,8 @@
 
 #include "base/quote.h"
 #include "base/staging_name.h"
+#include "fuse/catalog/lasting.h"
 #include "fuse/csi/controller.h"
-#include "fuse/plugin/lasting.h"
 
 #define ID_BYTES (SPEC_NAME_MAX + 1 + FS_SNAPSHOT_NAME_BYTES_MAX + 1)
 #define KEY_FORMAT "%016" PRIx64 /* The key of a page's token. Its order is that of the snapshots. */

@@ -1,13 +1,13 @@
 /* The Controller's calls for volumes. A volume's id is the name of its top-level directory. */
 #include <stdio.h>
 
+#include "fuse/catalog/clone.h"
+#include "fuse/catalog/manage.h"
+#include "fuse/catalog/removal.h"
+#include "fuse/catalog/shares.h"
+#include "fuse/catalog/staging.h"
 #include "fuse/csi/controller.h"
-#include "fuse/plugin/clone.h"
-#include "fuse/plugin/manage.h"
-#include "fuse/plugin/release.h"
-#include "fuse/plugin/removal.h"
-#include "fuse/plugin/shares.h"
-#include "fuse/plugin/staging.h"
+#include "fuse/plugin/attach/release.h"
 
 /* ---- requests and responses ---- */
 

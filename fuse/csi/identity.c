@@ -1,8 +1,8 @@
 /* The calls by which the sidecars and the kubelet learn who the driver is. */
 #include "fuse/csi/call.h"
 #include "fuse/csi/registration.pb-c.h"
-#include "fuse/plugin/local.h"
-#include "fuse/plugin/settings.h"
+#include "fuse/host/local.h"
+#include "fuse/plugin/attach/settings.h"
 
 #define PROBE_US 8000000u /* A refused key is known after 4 s, and a sidecar waits 10 s. */
 

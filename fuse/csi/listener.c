@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fuse/host/files.h"
-#include "fuse/plugin/local.h"
+#include "fuse/host/local.h"
 
 #define SOCKET_TYPE (SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK)
 

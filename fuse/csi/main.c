@@ -13,8 +13,8 @@
 #include "auth/key_file.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/csi/server.h"
-#include "fuse/plugin/local.h"
-#include "fuse/plugin/settings.h"
+#include "fuse/host/local.h"
+#include "fuse/plugin/attach/settings.h"
 #include "loop/clock.h"
 
 #define SEE_HELP "; see rgkvfs-csi --help"

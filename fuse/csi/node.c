@@ -3,14 +3,14 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/catalog/registry.h"
 #include "fuse/core/state/copies.h"
 #include "fuse/core/state/space.h"
 #include "fuse/csi/call.h"
+#include "fuse/plugin/attach/settings.h"
+#include "fuse/plugin/attach/slot.h"
 #include "fuse/plugin/kubernetes/node_ids.h"
 #include "fuse/plugin/kubernetes/pods.h"
-#include "fuse/plugin/registry.h"
-#include "fuse/plugin/settings.h"
-#include "fuse/plugin/slot.h"
 
 #define POD_KEY "csi.storage.k8s.io/pod." /* The kubelet adds these to the context, for podInfoOnMount. */
 #define MODE(name) CSI__V1__VOLUME_CAPABILITY__ACCESS_MODE__MODE__##name

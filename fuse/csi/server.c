@@ -12,8 +12,8 @@
 #include "fuse/csi/registration.pb-c.h"
 #include "fuse/csi/worker.h"
 #include "fuse/host/files.h"
+#include "fuse/host/local.h"
 #include "fuse/host/program.h"
-#include "fuse/plugin/local.h"
 #include "loop/clock.h"
 #include "loop/notify.h"
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fuse/host/local.h"
 #include "fuse/host/program.h"
-#include "fuse/plugin/local.h"
 
 /* ---- the process ---- */
 

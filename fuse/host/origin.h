@@ -1,5 +1,5 @@
 /* A restore makes new directories with new inode numbers. So a restored top-level directory stores its *origins*: the
- * directories that it is a copy of, the newest first. A volume's record may name any of them (plugin/registry.c).
+ * directories that it is a copy of, the newest first. A volume's record may name any of them (catalog/registry.c).
  *
  * Each origin is printed with ORIGIN_FORMAT. Mounts do not list the attribute. Older ones do, and can read it. */
 #ifndef RGKV_FUSE_HOST_ORIGIN_H
@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#define RECORDS_DIR ".volumes" /* plugin/records.h */
+#define RECORDS_DIR ".volumes" /* catalog/records.h */
 #define ORIGINS_XATTR "security.rgkv.origins"
 #define ORIGIN_FORMAT "%016" PRIx64 ":%016" PRIx64 ";" /* The cluster's id, and the inode number. */
 #define ORIGIN_BYTES 34u

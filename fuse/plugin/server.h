@@ -1,11 +1,12 @@
 /* `rgkvfs plugin`: the volume plug-in of Docker and Podman. The server keeps no state. It forks a process for each
  * request and each chore, which may block; so a restart or an upgrade of the server disturbs no mount.
  *
- *     server.c ──▶ http.c ──▶ protocol.c ─┬─▶ actions.c ──▶ registry.c, removal.c ──▶ records.c    in the cluster
- *     the kubelet ──────▶ flexvolume.c ───┴─▶ attach.c, release.c ──▶ supervisor.c ──▶ the mount  on this machine
- *     server.c ──▶ resume.c ──▶ engine.c ──▶ docker start, podman start                           after a refusal
- *     server.c ──▶ kubernetes/failover.c ──▶ kubernetes/kubectl.c                                 after a death
- */
+ *     server.c ──▶ docker/http.c ──▶ docker/protocol.c ─┬─▶ docker/actions.c ──▶ catalog/   in the cluster
+ *     the kubelet ──▶ kubernetes/flexvolume.c ──────────┴─▶ attach/ ──▶ the mount           on this machine
+ *     server.c ──▶ docker/resume.c ──▶ docker/engine.c ──▶ docker start, podman start       after a refusal
+ *     server.c ──▶ kubernetes/failover.c ──▶ kubernetes/kubectl.c                           after a death
+ *
+ * Every function of these folders that returns an error also leaves a sentence in `why`. */
 #ifndef RGKV_FUSE_PLUGIN_SERVER_H
 #define RGKV_FUSE_PLUGIN_SERVER_H
 

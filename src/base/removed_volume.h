@@ -1,4 +1,4 @@
-/* The plug-in removes a volume by giving its top-level directory a name with this prefix (fuse/plugin/removal.h). */
+/* A removal gives the top-level directory of a volume a name with this prefix (fuse/catalog/removal.h). */
 #ifndef RGKV_BASE_REMOVED_VOLUME_H
 #define RGKV_BASE_REMOVED_VOLUME_H
 

@@ -1,4 +1,4 @@
-/* The name of the top-level directory in which an import or a clone is built (fuse/plugin/staging.h). */
+/* The name of the top-level directory in which an import or a clone is built (fuse/catalog/staging.h). */
 #ifndef RGKV_BASE_STAGING_NAME_H
 #define RGKV_BASE_STAGING_NAME_H
 

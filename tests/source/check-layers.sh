@@ -79,15 +79,16 @@ src/rgkvd base client/shutdown http ctrl ctrl/text ctrl/status wire store node n
 TABLE
 
 # The folders of fuse/, from the top down. Each includes only itself and those after it.
-fuse_folders=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/setup cli/frame plugin plugin/kubernetes
-    mount mount/handover mount/route volume virtual/txn virtual/watch virtual/snapshot virtual/control
+fuse_folders=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/setup cli/frame
+    plugin plugin/kubernetes plugin/docker plugin/attach mount mount/handover mount/route catalog
+    volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open
     core/call core/state core/inode core/caller core/helper host"
 # The mount and the commands are clients: they know the node's folders only through the network.
 fuse_uses="base rows kv ctrl wire client tls loop auth net store/smallfile.h"
 wrong=$(cd "$src" && grep -rE '^ *# *include *"' fuse --include='*.[ch]' | tr '":' '  ' |
     ORDER=$fuse_folders USES=" $fuse_uses " awk '
-        function folder(path) { sub(/(\/kubernetes)?\/[^\/]*$/, "", path); return path == "fuse" ? "." : substr(path, 6) }
+        function folder(path) { sub(/\/[^\/]*$/, "", path); return path == "fuse" ? "." : substr(path, 6) }
         BEGIN { for (i = split(ENVIRON["ORDER"], names); i; i--) rank[names[i]] = i }
         !(folder($1) in rank) { print $1, "is in a folder that has no place in the order"; next }
         $3 !~ /^fuse/ {
@@ -105,7 +106,7 @@ only() { # header, one or two patterns of files
         case "$f" in $2 | ${3:-$2}) ;; *) complain "$f includes $1: that is not its place" ;; esac
     done
 }
-only 'microhttpd\.h' "$src/src/http/*" "$src/fuse/plugin/http.c"
+only 'microhttpd\.h' "$src/src/http/*" "$src/fuse/plugin/docker/http.c"
 only 'nghttp2/.*\.h' "$src/fuse/csi/session.c"
 only 'protobuf-c/.*\.h' "$src/fuse/csi/*"
 only 'uthash\.h' "$src/src/base/hash_table.h"
@@ -117,7 +118,7 @@ only 'openssl/.*\.h' "$src/src/tls/*"
 for f in $(grep -lrE '"/proc(/?"|/%|/[0-9])|caller/procfs\.h"|\b(procfs_[a-z_]+|fuse_req_getgroups)\(' "$src/fuse" \
     --include='*.[ch]'); do
     case "$f" in
-    "$src"/fuse/core/caller/* | "$src"/fuse/cli/guard/descendants.c | "$src"/fuse/plugin/containers.c) ;;
+    "$src"/fuse/core/caller/* | "$src"/fuse/cli/guard/descendants.c | "$src"/fuse/plugin/attach/containers.c) ;;
     "$src"/fuse/cli/command/upgrade.c) ;;
     *) complain "$f reads /proc about another process: ask fuse/caller" ;;
     esac

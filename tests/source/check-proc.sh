@@ -17,11 +17,11 @@ only() {
 
 # entered.c runs in a helper process, and cli/ and plugin/ are no part of the mount.
 only '"/proc(/?"|/%|/[0-9])' "another process is read only through caller/procfs.h" \
-    core/caller/procfs.c core/caller/entered.c cli/guard/descendants.c cli/command/upgrade.c plugin/containers.c
+    core/caller/procfs.c core/caller/entered.c cli/guard/descendants.c cli/command/upgrade.c plugin/attach/containers.c
 # Of the mount's own files these take no lock that a program can hold. polling.c reads `cgroup` in a reader.
 unless='"/proc/self(/(exe|fd|fdinfo|mountinfo|oom_score_adj)\b|")'
 only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" \
-    core/caller/procfs.c mount/polling.c plugin/containers.c
+    core/caller/procfs.c mount/polling.c plugin/attach/containers.c
 unless='^$'
 only '\b(fuse_req_getgroups|process_vm_readv|ptrace)\(' "this call can wait for the program" core/caller/uring.c
 only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|identity_of_thread)\(' \

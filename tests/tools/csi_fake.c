@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "fuse/csi/call.h"
-#include "fuse/plugin/local.h"
+#include "fuse/host/local.h"
 
 static void await_cancellation(const struct csi_call *call) { (void)poll(&(struct pollfd){call->connection}, 1, -1); }
 

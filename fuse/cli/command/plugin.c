@@ -3,17 +3,17 @@
 
 #include "base/quote.h"
 #include "base/suggest.h"
+#include "fuse/catalog/spec.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/cli/setup/engines.h"
 #include "fuse/cli/volume/verb.h"
-#include "fuse/plugin/actions.h"
-#include "fuse/plugin/flexvolume.h"
+#include "fuse/plugin/attach/settings.h"
+#include "fuse/plugin/attach/supervisor.h"
+#include "fuse/plugin/docker/actions.h"
+#include "fuse/plugin/kubernetes/flexvolume.h"
 #include "fuse/plugin/kubernetes/manifest.h"
 #include "fuse/plugin/server.h"
-#include "fuse/plugin/settings.h"
-#include "fuse/plugin/spec.h"
-#include "fuse/plugin/supervisor.h"
-#include "fuse/cli/setup/engines.h"
 #include "loop/config_file.h"
 
 static enum rgkv_err enable(const struct invocation *in, struct buf *why)

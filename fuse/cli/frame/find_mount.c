@@ -9,7 +9,7 @@
 #include "fuse/cli/frame/reply.h"
 #include "fuse/host/mount_table.h"
 #include "fuse/host/mountpoint.h"
-#include "fuse/plugin/binds.h"
+#include "fuse/plugin/attach/binds.h"
 
 static bool below(const char *path, const char *mountpoint)
 {

@@ -1,4 +1,4 @@
-/* rgkvfs volume VERB ARGUMENT... [MOUNTPOINT]. A verb (verb.h) parses, prints and draws; fuse/plugin does the work. */
+/* rgkvfs volume VERB ARGUMENT... [MOUNTPOINT]. A verb (verb.h) parses, prints and draws; fuse/catalog does the work. */
 #ifndef RGKV_FUSE_CLI_VOLUME_COMMAND_H
 #define RGKV_FUSE_CLI_VOLUME_COMMAND_H
 

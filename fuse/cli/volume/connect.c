@@ -9,8 +9,8 @@
 #include "fuse/cli/volume/verb.h"
 #include "fuse/host/mount_table.h"
 #include "fuse/host/target.h"
-#include "fuse/plugin/binds.h"
-#include "fuse/plugin/settings.h"
+#include "fuse/plugin/attach/binds.h"
+#include "fuse/plugin/attach/settings.h"
 #include "net/remembered.h"
 
 struct origin {

@@ -1,5 +1,5 @@
 /* The verb import. */
-#include "fuse/plugin/import.h"
+#include "fuse/catalog/import.h"
 
 #include <stdio.h>
 

@@ -6,8 +6,8 @@
 #include "base/removed_volume.h"
 #include "base/size.h"
 #include "base/staging_name.h"
+#include "fuse/catalog/overview.h"
 #include "fuse/cli/volume/verb.h"
-#include "fuse/plugin/overview.h"
 
 #define COLUMNS_MAX 7u
 #define WIDTH_MAX 120 /* A wider cell shifts only its own row. The names that Kubernetes gives to snapshots fit. */

@@ -2,11 +2,11 @@
 #include <stdio.h>
 
 #include "base/size.h"
+#include "fuse/catalog/manage.h"
+#include "fuse/catalog/removal.h"
+#include "fuse/catalog/rename.h"
 #include "fuse/cli/volume/verb.h"
-#include "fuse/plugin/manage.h"
-#include "fuse/plugin/release.h"
-#include "fuse/plugin/removal.h"
-#include "fuse/plugin/rename.h"
+#include "fuse/plugin/attach/release.h"
 
 #define OPTIONS_HELP                                                                                                   \
     "  size=20G|none       the limit; it needs the cluster secret\n"                                                   \

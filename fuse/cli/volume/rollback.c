@@ -3,12 +3,12 @@
 #include <stdio.h>
 
 #include "base/quote.h"
+#include "fuse/catalog/clone.h"
+#include "fuse/catalog/rollback.h"
+#include "fuse/catalog/spec.h"
 #include "fuse/cli/volume/stop_signal.h"
 #include "fuse/cli/volume/verb.h"
-#include "fuse/plugin/clone.h"
-#include "fuse/plugin/release.h"
-#include "fuse/plugin/rollback.h"
-#include "fuse/plugin/spec.h"
+#include "fuse/plugin/attach/release.h"
 
 static void draw_count(void *arg, uint64_t names)
 {

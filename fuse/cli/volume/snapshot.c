@@ -2,8 +2,8 @@
 
 #include "base/quote.h"
 #include "base/staging_name.h"
+#include "fuse/catalog/snapshots.h"
 #include "fuse/cli/volume/verb.h"
-#include "fuse/plugin/snapshots.h"
 
 #define NEIGHBOURS_SHOWN_MAX 10u
 

@@ -2,8 +2,8 @@
 
 #include "base/json.h"
 #include "base/quote.h"
-#include "fuse/plugin/registry.h"
-#include "fuse/plugin/snapshots.h"
+#include "fuse/catalog/registry.h"
+#include "fuse/catalog/snapshots.h"
 
 static bool copy_name(struct bytes name, char ret_name[static NAME_MAX + 1])
 {

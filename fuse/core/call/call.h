@@ -76,7 +76,7 @@ void call_path(struct call *c, struct bytes key);  /* a private one; a later cal
 void call_ask(struct call *c, const struct kv_request *q, call_done *done);
 /* The same for the file or directory `n` itself, wherever it is now (tree_address). NOT_FOUND: it is gone, and call_reply_err answers that as ESTALE. */
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);
-/* The part of call_ask that adds the fence and sends. `q` has its time. `ino` is the file that the request is for, or 0. */
+/* The part of call_ask that adds the fence and sends. `q` must have its time. `ino` is the request's file, or 0. */
 void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done);
 uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
 static inline bool call_has_holes(const struct call *c) { return call_format(c) >= FORMAT_LARGE; }

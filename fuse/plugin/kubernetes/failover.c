@@ -4,14 +4,14 @@
 
 #include "client/volume_list/volume_list.h"
 #include "ctrl/verify/verify_text.h"
+#include "fuse/catalog/records.h"
+#include "fuse/catalog/spec.h"
 #include "fuse/core/state/copies.h"
 #include "fuse/core/state/space.h"
+#include "fuse/host/local.h"
+#include "fuse/plugin/attach/settings.h"
 #include "fuse/plugin/kubernetes/failover_engine.h"
 #include "fuse/plugin/kubernetes/node_ids.h"
-#include "fuse/plugin/local.h"
-#include "fuse/plugin/records.h"
-#include "fuse/plugin/settings.h"
-#include "fuse/plugin/spec.h"
 #include "loop/clock.h"
 
 #define OUTAGE_US 5000000u /* The timeout of a request. A change of leader is shorter. */

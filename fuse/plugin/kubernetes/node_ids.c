@@ -1,6 +1,6 @@
 #include "fuse/plugin/kubernetes/node_ids.h"
 
-#include "fuse/plugin/local.h"
+#include "fuse/host/local.h"
 
 #define IDS_FILE "node-ids"
 

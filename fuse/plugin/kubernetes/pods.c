@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include "fuse/host/files.h"
-#include "fuse/plugin/attach.h"
-#include "fuse/plugin/binds.h"
+#include "fuse/plugin/attach/attach.h"
+#include "fuse/plugin/attach/binds.h"
+#include "fuse/plugin/attach/pod_file.h"
+#include "fuse/plugin/attach/readdress.h"
+#include "fuse/plugin/attach/release.h"
 #include "fuse/plugin/kubernetes/kubectl.h"
 #include "fuse/plugin/kubernetes/writer.h"
-#include "fuse/plugin/pod_file.h"
-#include "fuse/plugin/readdress.h"
-#include "fuse/plugin/release.h"
 #include "loop/clock.h"
 
 #define LOCK_FILE LOCAL_PODS_DIR "/.lock"

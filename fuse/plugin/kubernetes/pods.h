@@ -7,7 +7,7 @@
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_PODS_H
 #define RGKV_FUSE_PLUGIN_KUBERNETES_PODS_H
 
-#include "fuse/plugin/spec.h"
+#include "fuse/catalog/spec.h"
 
 /* The files have these numbers. */
 enum pod_access {

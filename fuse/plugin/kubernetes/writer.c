@@ -4,13 +4,13 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "fuse/plugin/claim.h"
+#include "fuse/catalog/registry.h"
+#include "fuse/catalog/shares.h"
+#include "fuse/plugin/attach/pod_file.h"
+#include "fuse/plugin/attach/settings.h"
+#include "fuse/plugin/kubernetes/claim.h"
 #include "fuse/plugin/kubernetes/failover_pods.h"
 #include "fuse/plugin/kubernetes/kubectl.h"
-#include "fuse/plugin/pod_file.h"
-#include "fuse/plugin/registry.h"
-#include "fuse/plugin/settings.h"
-#include "fuse/plugin/shares.h"
 
 /* ---- what Kubernetes knows ---- */
 

@@ -6,8 +6,8 @@
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_WRITER_H
 #define RGKV_FUSE_PLUGIN_KUBERNETES_WRITER_H
 
+#include "fuse/plugin/attach/slot.h"
 #include "fuse/plugin/kubernetes/pods.h"
-#include "fuse/plugin/slot.h"
 
 struct pod_grant {
     struct slot_name slot;

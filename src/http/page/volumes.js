@@ -6,7 +6,7 @@ import * as format from "./format.js";
 const NONE = "–";
 const SILENT_S = 2; // A sound owner renews its lease several times in this time.
 const REMOVED_SHOWN = 20;
-// The plug-in's own directories (fuse/plugin/records.h).
+// The catalog's own directories (fuse/catalog/records.h).
 const isRecords = ({ name }) => name === ".volumes";
 const isRemoved = ({ name }) => name.startsWith(".removed-");
 const isStaging = ({ name }) => name.startsWith(".staging-");

@@ -1,7 +1,7 @@
 /* The rules of the CSI driver's Controller service. */
 #include "tests/unit/unit.h"
 
-#include "fuse/plugin/claim.h"
+#include "fuse/plugin/kubernetes/claim.h"
 
 #define RANGE(required, limit) ((struct claim_range){required, limit})
 

@@ -1,8 +1,8 @@
 /* The pure parts of the volume plug-in. */
 #include "tests/unit/unit.h"
 
-#include "fuse/plugin/binds.h"
-#include "fuse/plugin/spec.h"
+#include "fuse/catalog/spec.h"
+#include "fuse/plugin/attach/binds.h"
 
 #define DB " - fuse.rgkvfs db@0a1b2c3d rw,user_id=0,group_id=0\n"
 #define POD "/var/lib/kubelet/pods/7/volumes/rgkvfs~volume/db"

@@ -1,7 +1,7 @@
 /* Which containers the plug-in starts, by the records of their engine. */
 #include "tests/unit/unit.h"
 
-#include "fuse/plugin/due.h"
+#include "fuse/plugin/docker/due.h"
 
 #define REFUSAL "VolumeDriver.Mount: the cluster does not answer; " DUE_PROMISE
 

@@ -1,0 +1,83 @@
+#include "fuse/catalog/manage.h"
+
+#include "base/format.h"
+#include "fuse/catalog/shares.h"
+#include "fuse/catalog/staging.h"
+
+enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
+{
+    struct staging staging = {0};
+    enum rgkv_err err = staging_begin(c, name, s, NULL, &staging, why);
+    if (!err)
+        err = staging_finish(c, &staging, why);
+    if (err != RGKV_UNREACHABLE) /* The chore erases a leftover, and an engine must not wait twice. */
+        staging_end(c, &staging);
+    return err;
+}
+
+/* NOT_FOUND: no shard is better than that of the name. */
+static enum rgkv_err create_in_empty_shard(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
+{
+    uint32_t shard;
+    enum rgkv_err err;
+    if ((err = records_prepare(c, why)) || (err = staging_choose_shard(c, name, &shard, why)))
+        return err;
+    if (shard == kv_key_shard(bytes_str(name), c->view.nshards))
+        return RGKV_NOT_FOUND;
+    return manage_create_whole(c, name, s, why);
+}
+
+/* The transaction of registry_create() decides all races: it finds a rival's volume, or takes the name from it. */
+enum rgkv_err manage_create(struct cluster *c, const char *name, const struct spec *s, enum registry_existing existing,
+                            struct buf *why)
+{
+    struct top_dir unused;
+    enum rgkv_err err = c->view.format >= FORMAT_ROLLBACK ? registry_stat(c, name, &unused, why) : RGKV_OK;
+    if (err == RGKV_NOT_FOUND && !(err = create_in_empty_shard(c, name, s, why)))
+        return RGKV_OK;
+    return err == RGKV_UNREACHABLE ? err : registry_create(c, name, s, existing, why);
+}
+
+static enum rgkv_err put_sharing(struct cluster *c, const char *name, bool shared, struct buf *why)
+{
+    json_t *record;
+    enum rgkv_err err = records_get(c, name, &record, why);
+    if (err)
+        return err;
+    json_put(record, "shared", json_boolean(shared));
+    err = records_put(c, name, record, why);
+    json_decref(record);
+    return err;
+}
+
+/* A mount reads the record again when it has become a user (attach.c). So it sees the change, or the second check sees
+ * the mount. */
+static enum rgkv_err set_sharing(struct cluster *c, const char *name, bool shared, struct buf *why)
+{
+    struct registry_entry e;
+    struct buf unused = {0};
+    enum rgkv_err err = registry_find(c, name, &e, why);
+    if (err == RGKV_NO_DATA) {
+        buf_clear(why);
+        buf_printf(why, "shared= is for the volumes of engines, and %s is a plain directory", name);
+    }
+    if (err || e.shared == shared || (err = shares_check_unused(c, name, why)) ||
+        (err = put_sharing(c, name, shared, why)))
+        return err;
+    err = shares_check_unused(c, name, why);
+    if (err && put_sharing(c, name, e.shared, &unused))
+        buf_printf(why, "; it may have shared=%s now", shared ? "true" : "false");
+    buf_release(&unused);
+    return err;
+}
+
+enum rgkv_err manage_set(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
+{
+    struct top_dir unused;
+    enum rgkv_err err = registry_stat(c, name, &unused, why);
+    if (!err)
+        err = registry_check_options(c, s, why);
+    if (!err && s->sharing != SPEC_DEFAULT)
+        err = set_sharing(c, name, s->sharing == SPEC_SHARED, why);
+    return err ? err : registry_set_options(c, name, s, why);
+}

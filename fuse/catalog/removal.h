@@ -1,0 +1,31 @@
+/* Removes volumes. A removal has two steps, because `volume prune` on one machine means all machines.
+ *
+ *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ expired ──an hour──▶ deleted
+ *          ◀─restore──
+ *
+ * Removing and restoring are each one rename of the top-level directory, so concurrent machines agree. The record of
+ * the new name is written before the rename, and that of the old name is deleted after it. The extra hour lets a
+ * restore that has begun in time end before the deletion. A rename before the deletion would fail on full disks. */
+#ifndef RGKV_FUSE_CATALOG_REMOVAL_H
+#define RGKV_FUSE_CATALOG_REMOVAL_H
+
+#include "base/removed_volume.h"
+#include "fuse/catalog/registry.h"
+
+/* BUSY: a machine uses the volume. `force` overrides the machines that share it, but never a live owner. NOT_PERMITTED:
+ * the directory existed before the volume. */
+MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why);
+/* Removes the volume without a way back, and deletes it. That can take hours; removal_purge() goes on after an
+ * interruption. It works on full disks, too. The errors are those of removal_remove(). */
+MUST_USE enum rgkv_err removal_discard(struct cluster *c, const char *name, struct buf *why);
+/* `removed` is a volume's name or NAMESPACE/CLAIM, which mean its last removal, or the name of the removed directory.
+ * `name` NULL: the volume gets its former name. NOT_FOUND, EXISTS, INVALID. */
+MUST_USE enum rgkv_err removal_restore(struct cluster *c, const char *removed, const char *name, struct buf *why);
+/* Appends the command that restores the volume `name`, if it is among the removed ones. */
+void removal_suggest_restore(struct cluster *c, const char *name, struct buf *why);
+/* Gives the records of all volumes that can be restored, each with the further field "directory". */
+MUST_USE enum rgkv_err removal_list(struct cluster *c, json_t **ret_records, struct buf *why);
+/* Deletes the removed volumes whose time is over. That can take hours, and may be interrupted at any time. */
+MUST_USE enum rgkv_err removal_purge(struct cluster *c, struct buf *why);
+
+#endif

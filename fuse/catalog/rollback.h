@@ -1,0 +1,47 @@
+/* Makes a top-level directory equal to one of its snapshots, in place.
+ *
+ *     rollback_begin: take, check the room, take the undo, set the mark ──▶ rollback_finish: walk, clear the mark
+ *                                    rollback_end follows in each case
+ *
+ * No mount can own or write to the directory while the mark stands (kv/volume/rollback_mark.h). A later rollback takes
+ * the mark over, with any snapshot, and keeps its undo. */
+#ifndef RGKV_FUSE_CATALOG_ROLLBACK_H
+#define RGKV_FUSE_CATALOG_ROLLBACK_H
+
+#include "fuse/catalog/mirror.h"
+#include "fuse/catalog/snapshots.h"
+#include "kv/volume/rollback_mark.h"
+
+struct walk_observer { /* Each function may be NULL. mirror.h says when they are called. */
+    void (*counted)(void *arg, uint64_t names);
+    void (*report)(void *arg, const struct progress *p);
+    void *arg;
+    const volatile sig_atomic_t *stop; /* A rollback ends with CANCELLED once this is not 0. It may be NULL. */
+};
+
+struct rollback {
+    struct cluster *cluster; /* Borrowed. */
+    struct walk_observer observer;
+    const char *name; /* The directory's. Borrowed. */
+    struct mirror_target *target;
+    struct volume_snapshot source;
+    struct rollback_mark mark;
+    bool resumes; /* An earlier rollback has left its mark. */
+};
+
+/* Changes no file. `force` skips the check of the disks, which goes by an upper bound. BUSY: the directory is in use.
+ * NOT_FOUND. NOT_PERMITTED: the snapshot is no source (snapshots_find). QUOTA. NO_SPACE. */
+MUST_USE enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *snapshot, bool force,
+                                      struct walk_observer observer, struct rollback *ret_r, struct buf *why);
+/* After an error the mark may stand, and `why` names the commands that end it. */
+MUST_USE enum rgkv_err rollback_finish(struct rollback *r, struct buf *why);
+void rollback_end(struct rollback *r); /* Releases the directory. A zeroed struct is fine. */
+
+/* The result borrows from `s`. */
+static inline struct mirror_source mirror_source_of(const struct volume_snapshot *s)
+{
+    return (
+        struct mirror_source){.fs_snapshot = s->id, .shard = s->shard, .name = bytes_str(s->directory), .ino = s->ino};
+}
+
+#endif
