@@ -1,5 +1,6 @@
 #!/bin/sh
-# No folder includes one above it, and calls in the pure layers run one way. Each outside library has one folder. The consensus core needs only memory.
+# No folder includes one above it, and calls between files run one way. Each outside library has one folder.
+# The consensus core needs only memory.
 set -eu
 src=${top_srcdir:-.}
 bad=0
@@ -8,96 +9,53 @@ complain() { echo "$*"; bad=1; }
 # The folders of the node, from the top down. All of them know node/internal.h, the state that they share.
 node_folders="node/log node/request node/ctrl node/verify node/member node/cross node/watch node/lock node/cache"
 node_folders="$node_folders node/disk node/health node/core"
-node="base node/node.h node/internal.h node/core"
 
-# Folder, then the folders and headers that it may include.
-while read -r folder allowed; do
-    for f in "$src/$folder"/*.[ch]; do
-        for included in $(sed -n 's/^ *# *include *"\([^"]*\)\.h".*/\1/p' "$f"); do
-            case " $allowed " in *" ${included%/*} "* | *" $included.h "*) ;; *) complain "$f includes $included.h: that is above it" ;; esac
-        done
-    done
-done <<TABLE
-src/base base
-src/raft base raft
-src/rows base rows
-src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
-src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry kv/pin/pins.h
-src/kv/watch base kv/private.h rows kv/kv.h kv/machine.h kv/fs kv/watch
-src/kv/pin base kv/fs kv/lock/tree.h kv/watch kv/pin kv/usage kv/expiry/lifetimes.h kv/volume/owners.h
-src/kv/fs base kv/private.h kv/rights.h kv/mode.h kv/pin kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry kv/usage kv/volume/owners.h
-src/kv/usage base rows kv/fs kv/txn/undo.h kv/usage kv/volume/owners.h kv/volume/rollback_mark.h
-src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot kv/usage/usage.h
-src/kv/txn base kv/private.h rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn kv/lifetime.h kv/guard.h kv/usage
-src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/guard.h kv/txn/modes.h kv/expiry
-src/kv/cross base kv/rights.h kv/pin kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/guard.h kv/expiry kv/usage
-src/kv/volume base kv/private.h kv/snapshot/fs_snapshot.h rows kv/kv.h kv/fs kv/lock kv/pin kv/txn kv/cross kv/usage kv/volume kv/lifetime.h kv/watch/history.h
-src/kv/move base kv/pin kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage kv/fs/forest.h
-src/kv base kv/pin kv/fs/fs.h kv/fs/forest.h kv/fs/file_rights.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage kv/volume
-src/ctrl/inventory base ctrl ctrl/plan ctrl/inventory ctrl/machines
-src/ctrl/machines base ctrl ctrl/plan ctrl/inventory ctrl/snapshot/schedule.h ctrl/machines
-src/ctrl base ctrl/inventory ctrl/machines rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify ctrl/backup ctrl/repair
-src/ctrl/snapshot base ctrl ctrl/snapshot
-src/ctrl/backup base ctrl ctrl/inventory/presence.h ctrl/snapshot ctrl/backup
-src/ctrl/verify base ctrl ctrl/plan ctrl/verify ctrl/repair/repair_apply.h
-src/ctrl/repair base ctrl ctrl/plan ctrl/machines ctrl/verify ctrl/repair
-src/ctrl/plan base kv/kv.h ctrl/inventory/inventory.h ctrl/machines/watch.h ctrl ctrl/plan ctrl/repair/memory.h
-src/ctrl/status ctrl/machines/roles.h kv/volume/rollback_mark.h base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot ctrl/backup ctrl/repair
-src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
-src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan wire ctrl/snapshot/list.h
-src/store base raft rows store
-src/node/core $node ctrl ctrl/plan kv kv/move/size.h kv/lock kv/txn
-src/node/health $node node/health
-src/node/disk $node kv/gc_forecast.h kv/lock/state.h node/disk
-src/node/cache $node kv/cache node/cache
-src/node/lock $node kv kv/expiry/state.h kv/lock kv/volume/batch.h node/lock
-src/node/watch $node kv/watch node/watch
-src/node/cross $node kv/txn kv/move/size.h node/cross
-src/node/member $node node/member
-src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify ctrl/repair node/verify
-src/node/ctrl $node wire/shutdown.h ctrl/machines ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify ctrl/repair/repair_text.h node/ctrl ctrl/backup kv/usage/limit_scan.h
-src/node/request $node kv/lock/state.h node/ctrl/account.h node/disk/prefetch.h ctrl/snapshot/list.h kv/snapshot/fs_snapshot.h kv/snapshot/off.h kv/txn node/cache node/lock node/request kv/volume/batch.h kv/volume/growth.h
-src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
-src/node base wire store node $node_folders
-src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
-src/client/cache base rows kv kv/cache ctrl client/cache kv/usage/names.h
-src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/lock
-src/client/watch base rows kv kv/watch client/client.h client/watch
-src/client/owner base kv kv/lock client/client.h client/call_list.h client/owner
-src/client/volume_list base kv/usage/names.h kv/request.h kv/volume/protocol.h ctrl/ctrl.h ctrl/verify/verify_text.h client/volume_list
-src/client/shutdown base ctrl/status/roll_call.h wire client/shutdown
-src/client/mirror base rows/rows.h kv/lifetime.h kv/mode.h kv/private.h kv/usage/names.h client/volume/volume.h client/mirror
-src/client/pin base kv/pin/protocol.h client/client.h client/call_list.h client/pin
-src/client/volume base rows/rows.h kv kv/volume kv/txn/txn.h kv/usage/names.h client/client.h client/volume
-src/tls base tls
-src/loop base loop
-src/auth base ctrl/text/text.h kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h kv/volume/batch.h
-src/net ctrl/text/text.h ctrl/status/roll_call.h base client/cache client/watch ctrl wire client tls loop auth net
-src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
-src/http base client/volume_list ctrl ctrl/status ctrl/text loop net http
-src/rgkvd base client/shutdown http ctrl ctrl/text ctrl/status wire store node node/core/recovery.h tls loop auth net server rgkvd
-TABLE
-
-# The folders of fuse/, from the top down. Each includes only itself and those after it.
-fuse_folders=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/setup cli/frame
+# All folders, from the top down. Each includes only itself and those after it. NAME/* is one floor: the folder NAME and
+# those of its subfolders that have no place of their own. They may include each other, but their calls run one way.
+fuse_order=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/setup cli/frame
     plugin plugin/kubernetes plugin/docker plugin/attach mount mount/handover mount/route catalog
     volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open
     core/call core/state core/inode core/caller core/helper host"
-# The mount and the commands are clients: they know the node's folders only through the network.
-fuse_uses="base rows kv ctrl wire client tls loop auth net store/smallfile.h"
-wrong=$(cd "$src" && grep -rE '^ *# *include *"' fuse --include='*.[ch]' | tr '":' '  ' |
-    ORDER=$fuse_folders USES=" $fuse_uses " awk '
-        function folder(path) { sub(/\/[^\/]*$/, "", path); return path == "fuse" ? "." : substr(path, 6) }
-        BEGIN { for (i = split(ENVIRON["ORDER"], names); i; i--) rank[names[i]] = i }
-        !(folder($1) in rank) { print $1, "is in a folder that has no place in the order"; next }
-        $3 !~ /^fuse/ {
-            split($3, parts, "/")
-            if (!index(ENVIRON["USES"], " " parts[1] " ") && !index(ENVIRON["USES"], " " $3 " "))
-                print $1, "includes", $3 ": that is the node"
+src_order="rgkvd http server net loop auth node $node_folders store tls
+    client/mirror client/volume client/volume_list client/shutdown client/lock client/owner client/pin client/watch
+    client client/cache wire raft ctrl/text ctrl/status ctrl/* kv/* rows base"
+
+# What an order cannot say: of the folders below it, each of these parts knows only the ones in its row. The mount and
+# the commands are clients, so they know the node only through the network.
+knows="fuse base rows kv ctrl wire client tls loop auth net store/smallfile.h
+http base ctrl client loop net
+net base ctrl wire client tls loop auth
+loop base
+auth base kv ctrl wire tls client/no_change.h node/core/list_guard.h
+node base rows kv ctrl raft wire store tls/digest.h
+store base rows raft
+tls base
+client base rows kv ctrl wire
+raft base
+ctrl base rows/table.h kv/kv.h kv/request.h kv/volume/rollback_mark.h"
+
+wrong=$(cd "$src" && grep -rE '^ *# *include *"' src fuse --include='*.[ch]' | sed 's|^src/||' | tr '":' '  ' |
+    FUSE=$fuse_order SRC=$src_order KNOWS=$knows awk '
+        function part(path) { sub(/\/.*/, "", path); return path }
+        function floor(path) {
+            sub(/\/[^\/]*$/, "", path)
+            return path in rank ? rank[path] : (part(path) "/*") in rank ? rank[part(path) "/*"] : 0
+        }
+        BEGIN {
+            n = split(ENVIRON["FUSE"], names)
+            for (i = n; i; i--) rank[names[i] == "." ? "fuse" : "fuse/" names[i]] = i
+            for (i = split(ENVIRON["SRC"], names); i; i--) rank[names[i]] = n + i
+            for (i = split(ENVIRON["KNOWS"], rows, "\n"); i; i--) { split(rows[i], names); row[names[1]] = " " rows[i] " " }
+        }
+        !floor($1) { print $1, "is in a folder that has no place in the order"; next }
+        floor($3) < floor($1) && !($1 ~ /^node\// && $3 ~ /^node\/(node|internal)\.h$/) {
+            print $1, "includes", $3 ": that is above it"
             next
         }
-        rank[folder($3)] < rank[folder($1)] { print $1, "includes", $3 ": that is above it" }
+        part($1) in row && !index(row[part($1)], " " part($3) " ") && !index(row[part($1)], " " $3 " ") {
+            print $1, "includes", $3 ":", part($1), "must not know that"
+        }
         $1 ~ /^fuse\/volume/ && $3 ~ /^fuse\/shared/ { print $1, "includes", $3 ": that is the other file system" }')
 [ -z "$wrong" ] || complain "$wrong"
 
@@ -149,11 +107,11 @@ for symbol in $(nm -u "$raft" | awk '$1 == "U" { print $2 }' | sort -u); do
     echo "$defined" | grep -qx "$symbol" || complain "libraft.a needs $symbol"
 done
 
-calls() { # library: a line "caller.o callee.o" for each symbol that one of its files takes from another
-    nm -g -A "${top_builddir:-.}/$1" | awk '
-        { split($1, name, ":") }
-        $2 == "U" { uses[name[2], $3] }
-        $2 ~ /^[TDR]$/ { file[$3] = name[2] }
+calls() { # a library, or objects: a line "caller.o callee.o" for each symbol that one file takes from another
+    (cd "${top_builddir:-.}" && nm -g -A "$@") | awk '
+        { n = split($1, name, ":"); object = name[n - 1] }
+        $2 == "U" { uses[object, $3] }
+        $2 ~ /^[TDRB]$/ { file[$3] = object }
         END { for (use in uses) { split(use, u, SUBSEP); if (u[2] in file) print u[1], file[u[2]] } }'
 }
 
@@ -161,6 +119,20 @@ calls() { # library: a line "caller.o callee.o" for each symbol that one of its 
 for library in libraft.a libkv.a libctrl.a libnode.a libclient.a; do
     cycle=$(calls $library | tsort 2>&1 >/dev/null) || complain "files of $library call each other: $cycle"
 done
+
+# The same for all of fuse/. An archive drops the folders from the names, so this reads the object of each source.
+objects=
+for f in $(cd "$src" && find fuse -name '*.c' ! -name '*.pb-c.c'); do
+    case $f in fuse/csi/*) [ -e "${top_builddir:-.}/rgkvfs-csi" ] || continue ;; esac
+    for target in librgkvfs_a rgkvfs libcsi_a rgkvfs_csi none; do
+        name=${f##*/}
+        object=${f%/*}/$target-${name%.c}.o
+        [ ! -e "${top_builddir:-.}/$object" ] || break
+    done
+    if [ $target = none ]; then complain "$f has no object"; else objects="$objects $object"; fi
+done
+# shellcheck disable=SC2086 # The paths are words.
+cycle=$(calls $objects | tsort 2>&1 >/dev/null) || complain "files of fuse/ call each other: $cycle"
 
 # node/internal.h shows every part to every other, so only the calls can tell whether a folder uses one above it.
 upward=$({
