@@ -131,10 +131,8 @@ enum rgkv_err clone_make(struct cluster *c, const char *volume, const char *snap
                          struct walk_observer observer, struct buf *why)
 {
     struct clone k = {.c = c, .observer = observer, .volume = volume};
-    if (c->view.format < FORMAT_ROLLBACK)
-        return FAILURE(why, RGKV_NOT_PERMITTED, "clones need an upgrade of the nodes that rgkvfs status names");
-    enum rgkv_err err = clone_purge(c, why);
-    if (err || (err = find_source(&k, snapshot, why)) || (err = read_options(&k, why)))
+    enum rgkv_err err = cluster_check_format(c, FORMAT_ROLLBACK, "clones", why);
+    if (err || (err = clone_purge(c, why)) || (err = find_source(&k, snapshot, why)) || (err = read_options(&k, why)))
         return err;
     buf_clear(why);
     if (registry_check_options(c, &k.spec, why)) {

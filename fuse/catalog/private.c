@@ -7,22 +7,6 @@
 
 #define DEFAULTS ".defaults"
 
-static enum rgkv_err forgive(enum rgkv_err err, bool is_harmless, struct buf *why)
-{
-    if (!is_harmless)
-        return err;
-    buf_clear(why);
-    return RGKV_OK;
-}
-
-static enum rgkv_err check_format(const struct cluster *c, struct buf *why)
-{
-    if (c->view.format >= FORMAT_RESERVES)
-        return RGKV_OK;
-    buf_clear(why);
-    return FAILURE(why, RGKV_NOT_PERMITTED, "private volumes need an upgrade of the nodes that rgkvfs status names");
-}
-
 static struct kv_request request_for(enum kv_op op, const char *name, uint32_t flags)
 {
     return (struct kv_request){.op = op,
@@ -41,32 +25,32 @@ enum rgkv_err private_is_default(struct cluster *c, bool *ret_private, struct bu
     enum rgkv_err err = records_get(c, DEFAULTS, &defaults, why);
     *ret_private = c->view.founding_format >= FORMAT_RESERVES || json_is_true(json_object_get(defaults, "private"));
     json_decref(defaults);
-    return forgive(err, err == RGKV_NOT_FOUND, why);
+    return cluster_forgive(err, err == RGKV_NOT_FOUND, why);
 }
 
 enum rgkv_err private_get(struct cluster *c, const char *name, bool *ret_private, struct buf *why)
 {
     enum rgkv_err err = cluster_ask_kv(c, request_for(KV_XATTR_GET, name, 0), why);
     *ret_private = !err;
-    return forgive(err, err == RGKV_NO_DATA, why);
+    return cluster_forgive(err, err == RGKV_NO_DATA, why);
 }
 
 enum rgkv_err private_set(struct cluster *c, const char *name, bool is_private, struct buf *why)
 {
     if (c->view.format < FORMAT_RESERVES)
-        return is_private ? check_format(c, why) : RGKV_OK;
+        return is_private ? cluster_check_format(c, FORMAT_RESERVES, "private volumes", why) : RGKV_OK;
     enum rgkv_err err = store_change(c, request_for(is_private ? KV_XATTR_SET : KV_XATTR_REMOVE, name, 0), why);
-    return forgive(err, err == RGKV_NO_DATA, why);
+    return cluster_forgive(err, err == RGKV_NO_DATA, why);
 }
 
 /* A group gets its format a moment after the cluster. This request waits for that, and makes nothing private. */
 enum rgkv_err private_prepare(struct cluster *c, const char *name, struct buf *why)
 {
-    enum rgkv_err err = check_format(c, why);
+    enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);
     if (err)
         return err;
     err = store_change(c, request_for(KV_XATTR_SET, name, KV_MUST_EXIST), why);
-    return forgive(err, err == RGKV_NO_DATA || lacks_directory(err), why);
+    return cluster_forgive(err, err == RGKV_NO_DATA || lacks_directory(err), why);
 }
 
 static enum rgkv_err mark_if_volume(struct cluster *c, const char *name, struct buf *out, struct buf *why)
@@ -78,13 +62,13 @@ static enum rgkv_err mark_if_volume(struct cluster *c, const char *name, struct 
         quote_name(out, bytes_str(name));
         buf_printf(out, " is private now\n");
     }
-    return forgive(err, err == RGKV_EXISTS || lacks_directory(err), why);
+    return cluster_forgive(err, err == RGKV_EXISTS || lacks_directory(err), why);
 }
 
 enum rgkv_err private_set_all(struct cluster *c, struct buf *out, struct buf *why)
 {
     json_t *defaults = json_pack("{sb}", "private", true), *names = NULL;
-    enum rgkv_err err = check_format(c, why);
+    enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);
     if (!err)
         err = records_prepare(c, why);
     if (!err)

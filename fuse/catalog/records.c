@@ -16,10 +16,7 @@ enum rgkv_err records_prepare(struct cluster *c, struct buf *why)
 {
     const struct kv_request q = {.op = KV_MKDIR, .key = bytes_str(RECORDS_DIR), .mode = 0700};
     enum rgkv_err err = store_change(c, q, why);
-    if (err != RGKV_EXISTS)
-        return err;
-    buf_clear(why);
-    return RGKV_OK;
+    return cluster_forgive(err, err == RGKV_EXISTS, why);
 }
 
 /* A read has the time of the last change, which is old in an idle cluster. The deletion of a file that never exists
@@ -111,10 +108,7 @@ enum rgkv_err records_delete(struct cluster *c, const char *name, struct buf *wh
 {
     const struct local_path key = local_path(RECORDS_DIR, name);
     enum rgkv_err err = store_change(c, (struct kv_request){.op = KV_DELETE, .key = bytes_str(key.text)}, why);
-    if (err != RGKV_NOT_FOUND)
-        return err;
-    buf_clear(why);
-    return RGKV_OK;
+    return cluster_forgive(err, err == RGKV_NOT_FOUND, why);
 }
 
 /* ---- transactions ---- */

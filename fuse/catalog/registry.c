@@ -78,11 +78,9 @@ static enum rgkv_err is_recorded(struct cluster *c, const char *name, uint64_t i
     enum rgkv_err err = cluster_ask_kv(c, q, why);
     if (!err)
         *ret_is = c->reply.data.len && has_origin(buf_bytes(&c->reply.data), cluster, recorded);
-    if (err != RGKV_NO_DATA)
-        return err;
-    buf_clear(why);
-    *ret_is = *ret_is && !cluster;
-    return RGKV_OK;
+    if (err == RGKV_NO_DATA)
+        *ret_is = *ret_is && !cluster;
+    return cluster_forgive(err, err == RGKV_NO_DATA, why);
 }
 
 /* A directory that somebody has made in place of the volume's counts as adopted, unless a restore has made it. */
@@ -137,17 +135,17 @@ enum rgkv_err registry_check_unmarked(const char *name, const struct top_dir *d,
     return RGKV_NOT_PERMITTED;
 }
 
+enum rgkv_err registry_end_owner(struct cluster *c, const char *name, uint64_t token, struct buf *why)
+{
+    const struct kv_request q = {.op = KV_VOLUME_END, .key = bytes_str(name), .flags = KV_IF_VERSION, .version = token};
+    return token ? store_change(c, q, why) : RGKV_OK;
+}
+
 /* An owner that has died stays the owner until somebody else wants the volume. */
 enum rgkv_err registry_check_no_owner(struct cluster *c, const char *name, const struct top_dir *d, struct buf *why)
 {
-    const struct kv_request end = {.op = KV_VOLUME_END,
-                                   .key = bytes_str(name),
-                                   .flags = KV_IF_VERSION,
-                                   .version = d->owner.token};
-    if (!d->owner.token)
-        return RGKV_OK;
-    if (d->owner.expired)
-        return store_change(c, end, why);
+    if (!d->owner.token || d->owner.expired)
+        return registry_end_owner(c, name, d->owner.token, why);
     return FAILURE(why, RGKV_BUSY, "the volume %s is in use on %s", name, d->owner.host);
 }
 

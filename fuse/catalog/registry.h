@@ -31,6 +31,8 @@ struct registry_entry {
 MUST_USE enum rgkv_err registry_stat(struct cluster *c, const char *name, struct top_dir *ret_d, struct buf *why);
 /* NOT_PERMITTED: the directory has the mark of a rollback, and `why` names the command that goes on. */
 MUST_USE enum rgkv_err registry_check_unmarked(const char *name, const struct top_dir *d, struct buf *why);
+/* Ends the ownership with that fencing token. It does nothing for the token 0. */
+MUST_USE enum rgkv_err registry_end_owner(struct cluster *c, const char *name, uint64_t token, struct buf *why);
 /* BUSY: a mount owns the directory. An owner whose lease has run out is ended. */
 MUST_USE enum rgkv_err registry_check_no_owner(struct cluster *c, const char *name, const struct top_dir *d,
                                                struct buf *why);

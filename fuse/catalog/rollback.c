@@ -234,8 +234,8 @@ enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *sn
 {
     struct top_dir d;
     *ret_r = (struct rollback){.cluster = c, .observer = observer, .name = name};
-    if (c->view.format < FORMAT_ROLLBACK)
-        return FAILURE(why, RGKV_NOT_PERMITTED, "rollbacks need an upgrade of the nodes that rgkvfs status names");
+    if (cluster_check_format(c, FORMAT_ROLLBACK, "rollbacks", why))
+        return RGKV_NOT_PERMITTED;
     enum rgkv_err err = registry_stat(c, name, &d, why);
     if (err == RGKV_NOT_FOUND)
         removal_suggest_restore(c, name, why);

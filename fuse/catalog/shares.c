@@ -105,11 +105,7 @@ enum rgkv_err shares_check_none(struct cluster *c, const char *name, struct buf 
     enum rgkv_err err = list(c, name, &shares, why);
     if (!err)
         err = drop_foreign(c, shares, why);
-    if (err) {
-        json_decref(shares);
-        return err;
-    }
-    for (size_t i = 0; i < json_array_size(shares); i++) {
+    for (size_t i = 0, n = err ? 0 : json_array_size(shares); i < n; i++) {
         const char *host = json_string_value(json_array_get(shares, i)) + strlen(name) + 1;
         if (!i)
             err = FAILURE(why, RGKV_BUSY, "the volume %s is in use on", name);

@@ -101,12 +101,6 @@ static enum rgkv_err erase(struct cluster *c, const char *dir, struct buf *why)
     return err ? err : records_delete(c, dir, why);
 }
 
-static enum rgkv_err end_owner(struct cluster *c, const char *dir, uint64_t token, struct buf *why)
-{
-    const struct kv_request q = {.op = KV_VOLUME_END, .key = bytes_str(dir), .flags = KV_IF_VERSION, .version = token};
-    return token ? store_change(c, q, why) : RGKV_OK;
-}
-
 static bool is_full(struct cluster *c, uint32_t shard, struct buf *why)
 {
     char missing[NAME_BYTES];
@@ -138,7 +132,7 @@ static enum rgkv_err purge_if_left(struct cluster *c, const char *dir, struct bu
         return err == RGKV_NOT_FOUND ? erase(c, dir, why) : err;
     if (d.owner.token && !d.owner.expired && !(d.owner.token = take_if_full(c, dir, why)))
         return RGKV_OK;
-    if ((err = end_owner(c, dir, d.owner.token, why)) || (err = records_get(c, dir, &record, why)))
+    if ((err = registry_end_owner(c, dir, d.owner.token, why)) || (err = records_get(c, dir, &record, why)))
         return err;
     uint64_t until_s = json_get_count(record, "until_logged_s");
     json_decref(record);
@@ -172,7 +166,7 @@ void staging_end(struct cluster *c, struct staging *s)
         return;
     enum rgkv_err err = registry_stat(c, s->dir, &d, &why);
     if (!err)
-        err = end_owner(c, s->dir, d.owner.token, &why);
+        err = registry_end_owner(c, s->dir, d.owner.token, &why);
     if (err != RGKV_UNREACHABLE)
         (void)!erase(c, s->dir, &why);
     *s->dir = 0;
@@ -193,10 +187,7 @@ static enum rgkv_err make_record(struct cluster *c, const char *name, json_t **r
 enum rgkv_err staging_check_name(struct cluster *c, const char *name, struct buf *why)
 {
     enum rgkv_err err = cluster_ask_kv(c, (struct kv_request){.op = KV_STAT, .key = bytes_str(name)}, why);
-    if (err != RGKV_NOT_FOUND)
-        return err ? err : fail_as_existing(name, why);
-    buf_clear(why);
-    return RGKV_OK;
+    return err ? cluster_forgive(err, err == RGKV_NOT_FOUND, why) : fail_as_existing(name, why);
 }
 
 static enum rgkv_err check_not_filling(struct cluster *c, const char *dir, const char *name, struct buf *why)

@@ -35,9 +35,7 @@ enum rgkv_err controller_check_rights(struct controller *k)
         return FAILURE(k->why, RGKV_NOT_PERMITTED,
                        "this machine has only a credential, but limits and snapshots need the cluster secret: "
                        "run the sidecars on a node of rgkvfs");
-    if (k->cluster.view.format < FORMAT_ROLLBACK)
-        return FAILURE(k->why, RGKV_NOT_PERMITTED, "claims need an upgrade of the nodes that rgkvfs status names");
-    return RGKV_OK;
+    return cluster_check_format(&k->cluster, FORMAT_ROLLBACK, "claims", k->why);
 }
 
 enum rgkv_err controller_require(struct controller *k, const char *value, const char *field)

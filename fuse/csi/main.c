@@ -1,6 +1,6 @@
 /* rgkvfs-csi: the driver for Kubernetes' Container Storage Interface, on the code of fuse/plugin.
  *
- *     message   one gRPC message, checked and decoded        listener   a socket for root
+ *     message   one gRPC message, checked and decoded
  *     session   the calls of one HTTP/2 connection           worker     the process of a call
  *     server    the loop, and the table of services          call       what a handler sees
  *

@@ -6,7 +6,6 @@
 
 #include "base/bytes.h"
 
-#define GRPC_PREFIX_BYTES 5u
 #define GRPC_REQUEST_BYTES_MAX (64u << 10) /* CSI limits each map of a request to 4 KiB. */
 #define GRPC_REPLY_BYTES_MAX (4u << 20)    /* A gRPC client accepts no more by default. */
 

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "base/quote.h"
-#include "fuse/csi/listener.h"
 #include "fuse/csi/registration.pb-c.h"
 #include "fuse/csi/worker.h"
 #include "fuse/host/files.h"
+#include "fuse/host/listener.h"
 #include "fuse/host/local.h"
 #include "fuse/host/program.h"
 #include "loop/clock.h"

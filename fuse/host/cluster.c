@@ -73,18 +73,30 @@ enum rgkv_err cluster_open(struct cluster *c, const struct addr_list *controller
     return cluster_open_within(c, controllers, key_file, TIMEOUT_US, why);
 }
 
+/* Returns 0, or an error of libuv. */
+static int start(struct cluster *c, const struct net_client_options *o)
+{
+    signal(SIGPIPE, SIG_IGN);
+    int rc = uv_loop_init(&c->loop);
+    return rc ? rc : net_client_new(&c->loop, o, &c->client) ? UV_EINVAL : 0;
+}
+
+bool cluster_start(struct cluster *c, const struct target *t)
+{
+    struct net_client_options o = {.n_controllers = t->n, .key = t->key[0] ? t->key : NULL};
+    memcpy(o.controllers, t->addrs, sizeof o.controllers);
+    return !start(c, &o);
+}
+
 enum rgkv_err cluster_open_within(struct cluster *c, const struct addr_list *controllers, const char *key_file,
                                   uint64_t timeout_us, struct buf *why)
 {
     struct net_client_options o = {.key = key_file, .distrusts_forwarders = true};
     o.n_controllers = addr_list_copy(controllers, o.controllers);
     *c = (struct cluster){.timeout_us = timeout_us};
-    signal(SIGPIPE, SIG_IGN);
-    int rc = uv_loop_init(&c->loop);
+    int rc = start(c, &o);
     if (rc)
         return FAILURE(why, RGKV_IO, "the event loop cannot be started: %s", uv_strerror(rc));
-    enum rgkv_err err = net_client_new(&c->loop, &o, &c->client);
-    ASSERT(!err);
     return cluster_ask(c, &(struct client_request){.kind = CLIENT_VIEW}, why);
 }
 
@@ -98,4 +110,20 @@ void cluster_close(struct cluster *c)
     ctrl_view_release(&c->view);
     buf_release(&c->reply.data);
     c->client = NULL;
+}
+
+enum rgkv_err cluster_forgive(enum rgkv_err err, bool is_harmless, struct buf *why)
+{
+    if (!is_harmless)
+        return err;
+    buf_clear(why);
+    return RGKV_OK;
+}
+
+enum rgkv_err cluster_check_format(const struct cluster *c, uint32_t format, const char *things, struct buf *why)
+{
+    if (c->view.format >= format)
+        return RGKV_OK;
+    buf_clear(why);
+    return FAILURE(why, RGKV_NOT_PERMITTED, "%s need an upgrade of the nodes that rgkvfs status names", things);
 }

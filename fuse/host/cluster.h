@@ -3,6 +3,7 @@
 #define RGKV_FUSE_SETUP_CLUSTER_H
 
 #include "auth/addr_text.h"
+#include "fuse/host/target.h"
 #include "net/net_client.h"
 
 struct cluster {
@@ -26,9 +27,16 @@ MUST_USE enum rgkv_err cluster_open(struct cluster *c, const struct addr_list *c
 /* The same with another timeout than 30 s. */
 MUST_USE enum rgkv_err cluster_open_within(struct cluster *c, const struct addr_list *controllers, const char *key_file,
                                            uint64_t timeout_us, struct buf *why);
+/* Starts only the loop and the client of a zeroed struct, for a command that must work without a leader. */
+MUST_USE bool cluster_start(struct cluster *c, const struct target *t);
 void cluster_close(struct cluster *c); /* A zeroed struct is fine. */
 /* UNREACHABLE after the timeout. The sentence replaces the content of `why`. */
 MUST_USE enum rgkv_err cluster_ask(struct cluster *c, const struct client_request *q, struct buf *why);
 MUST_USE enum rgkv_err cluster_ask_kv(struct cluster *c, struct kv_request q, struct buf *why);
+/* Returns `err`, unless it is harmless: the result is OK then, and `why` is cleared. */
+MUST_USE enum rgkv_err cluster_forgive(enum rgkv_err err, bool is_harmless, struct buf *why);
+/* NOT_PERMITTED: the cluster's format is older. `things` is the subject of the sentence, such as "volumes". */
+MUST_USE enum rgkv_err cluster_check_format(const struct cluster *c, uint32_t format, const char *things,
+                                            struct buf *why);
 
 #endif

@@ -80,3 +80,12 @@ void program_unblock_signals(void)
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
+
+void program_set_oom_score(const char *adjustment)
+{
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)!write(fd, adjustment, strlen(adjustment));
+    close(fd);
+}

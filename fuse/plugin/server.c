@@ -7,15 +7,13 @@
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fuse/catalog/clone.h"
 #include "fuse/catalog/removal.h"
 #include "fuse/host/files.h"
+#include "fuse/host/listener.h"
 #include "fuse/host/program.h"
 #include "fuse/plugin/attach/known.h"
 #include "fuse/plugin/attach/readdress.h"
@@ -118,18 +116,12 @@ static void start_chores(struct server *s)
     }
 }
 
-static bool is_root(int connection)
-{
-    struct ucred peer;
-    return !getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) && !peer.uid;
-}
-
 static void accept_request(struct server *s)
 {
     int connection = accept4(s->listener, NULL, NULL, SOCK_CLOEXEC);
     if (connection < 0)
         return;
-    if (is_root(connection) && !fork_child(s)) {
+    if (!listener_peer(connection).uid && !fork_child(s)) {
         http_serve(connection);
         exit(0);
     }
@@ -192,11 +184,7 @@ static enum rgkv_err listen_on_socket(struct server *s, struct buf *why)
     if (err)
         return err;
     (void)unlink(SETUP_PLUGIN_SOCKET);
-    s->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (s->listener < 0 || bind(s->listener, (const struct sockaddr *)&address, sizeof address) ||
-        chmod(SETUP_PLUGIN_SOCKET, 0600) || listen(s->listener, SOMAXCONN))
-        return file_failure(SETUP_PLUGIN_SOCKET, "made", why);
-    return RGKV_OK;
+    return listener_bind(&address, &s->listener, why);
 }
 
 static enum rgkv_err exclude_others(struct server *s, struct buf *why)

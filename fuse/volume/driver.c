@@ -43,11 +43,7 @@ static void report_loss(struct volume_mount *vm, const char *why)
     buf_printf(&sentence, " is lost: %s; stop its programs, unmount it, and mount it again", why);
     m->volume_loss = mem_strdup(buf_string(&sentence));
     buf_release(&sentence);
-    errlog_record(&m->errors, &(struct errlog_entry){.time_ns = mount_wall_ns(),
-                                                     .op = "volume",
-                                                     .path = "-",
-                                                     .number = EIO,
-                                                     .sentence = m->volume_loss});
+    mount_record(m, "volume", EIO, m->volume_loss);
     (void)fprintf(stderr, "rgkvfs: %s\n", m->volume_loss);
     notify_systemd_failure(EIO, m->volume_loss);
     if (m->events)

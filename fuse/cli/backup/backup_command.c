@@ -41,7 +41,7 @@ struct run {
 static struct lease renew(const struct lease_source *source)
 {
     const struct run *r = source->context;
-    uint64_t sent_us = lease_clock_us();
+    uint64_t sent_us = clock_boot_us();
     int error = backup_mount_send(r->mount, &(struct backup_command){.action = BACKUP_RENEW, .run = r->id}, NULL);
     if (!error)
         return (struct lease){LEASE_HELD, sent_us, BACKUP_LEASE_US - LEASE_EXPIRY_US};
@@ -101,7 +101,7 @@ static bool find_halves(struct run *r)
             buf_printf(&r->halves, "%s", r->halves.len ? ", " : "");
             quote_name(&r->halves, bytes_str(names[i]->d_name));
         }
-        if (r->lease.state == LEASE_HELD && lease_clock_us() - r->lease.confirmed_us > RENEW_US)
+        if (r->lease.state == LEASE_HELD && clock_boot_us() - r->lease.confirmed_us > RENEW_US)
             renew_now(r);
         free(names[i]);
     }

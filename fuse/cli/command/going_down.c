@@ -1,21 +1,20 @@
 /* rgkvfs going-down: repeats this machine's notice (wire/shutdown.h) to all nodes, until a signal ends the process.
  * The replies name further nodes, so it needs no leader. */
-#include <signal.h>
 #include <stdio.h>
 
 #include "ctrl/status/roll_call.h"
 #include "ctrl/text/text.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/host/cluster.h"
 #include "fuse/host/mount_table.h"
 #include "fuse/host/target.h"
 #include "loop/clock.h"
-#include "net/net_client.h"
 #include "wire/shutdown.h"
 
 #define ROUND_MS 100u
 
 struct notifier {
-    struct net_client *client;
+    struct cluster cluster;
     struct roll_call roll_call;
     uint64_t rounds;
 };
@@ -34,7 +33,7 @@ static void on_timer(uv_timer_t *timer)
                           .id = ++n->rounds,
                           .ctrl_read = {CTRL_READ_NODES, SHUTDOWN_GOING_DOWN}};
     for (unsigned i = 0; i < n->roll_call.n_machines; i++)
-        net_client_ask_node(n->client, n->roll_call.machines[i].addr, &m);
+        net_client_ask_node(n->cluster.client, n->roll_call.machines[i].addr, &m);
 }
 
 /* A machine whose only mounts are in /etc/fstab has no file that names the cluster. */
@@ -54,7 +53,6 @@ int command_going_down(const struct invocation *in)
 {
     static struct target t;
     struct notifier n = {0};
-    uv_loop_t loop;
     uv_timer_t timer = {.data = &n};
     if (in->n_words) {
         fputs("rgkvfs: going-down takes no operand\n", stderr);
@@ -65,16 +63,13 @@ int command_going_down(const struct invocation *in)
         find_mounted_cluster(&t);
     if (!t.n)
         return 0;
-    struct net_client_options o = {.n_controllers = t.n, .key = t.key[0] ? t.key : NULL};
-    memcpy(o.controllers, t.addrs, sizeof(o.controllers));
-    signal(SIGPIPE, SIG_IGN);
-    if (uv_loop_init(&loop) || net_client_new(&loop, &o, &n.client)) {
+    if (!cluster_start(&n.cluster, &t)) {
         fputs("rgkvfs: no client can be started\n", stderr);
         return 1;
     }
     roll_call_init(&n.roll_call, ROLL_CALL_RANK_OPTIONS, t.addrs, t.n);
-    net_client_on_node_reply(n.client, on_reply, &n);
-    uv_timer_init(&loop, &timer);
+    net_client_on_node_reply(n.cluster.client, on_reply, &n);
+    uv_timer_init(&n.cluster.loop, &timer);
     uv_timer_start(&timer, on_timer, 0, ROUND_MS);
-    return uv_run(&loop, UV_RUN_DEFAULT);
+    return uv_run(&n.cluster.loop, UV_RUN_DEFAULT);
 }

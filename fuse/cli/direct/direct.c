@@ -1,10 +1,10 @@
 #include "fuse/cli/direct/direct.h"
 
-#include <signal.h>
 #include <unistd.h>
 
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
+#include "fuse/host/cluster.h"
 #include "loop/clock.h"
 #include "net/roll_caller.h"
 
@@ -12,8 +12,7 @@
 #define REQUEST_US_MIN 1000000u
 
 struct direct {
-    uv_loop_t loop;
-    struct net_client *client;
+    struct cluster cluster;
     struct roll_caller *roll_caller;
     uint64_t until_us;
     bool replied;
@@ -27,7 +26,7 @@ static void on_reply(void *arg, const struct client_effect *e)
     d->replied = true;
     d->err = e->err;
     buf_set(&d->text, e->err ? bytes_str(e->why) : e->text);
-    uv_stop(&d->loop);
+    uv_stop(&d->cluster.loop);
 }
 
 static enum rgkv_err ask(struct direct *d, enum client_kind kind, enum ctrl_read what, uint64_t number)
@@ -35,9 +34,9 @@ static enum rgkv_err ask(struct direct *d, enum client_kind kind, enum ctrl_read
     const struct client_request q = {.kind = kind, .read = what, .number = number};
     uint64_t now_us = clock_now_us();
     d->replied = false;
-    net_client_submit(d->client, &q, MAX(d->until_us, now_us + REQUEST_US_MIN) - now_us, on_reply, d);
+    net_client_submit(d->cluster.client, &q, MAX(d->until_us, now_us + REQUEST_US_MIN) - now_us, on_reply, d);
     while (!d->replied)
-        uv_run(&d->loop, UV_RUN_ONCE);
+        uv_run(&d->cluster.loop, UV_RUN_ONCE);
     return d->err;
 }
 
@@ -57,7 +56,7 @@ static enum rgkv_err ask_leader(struct direct *d, enum direct_form form)
     enum rgkv_err err = ask(d, CLIENT_VIEW, 0, 0);
     if (err)
         return err;
-    bool has_json = client_view(net_client_engine(d->client))->format >= FORMAT_REPORTS;
+    bool has_json = client_view(net_client_engine(d->cluster.client))->format >= FORMAT_REPORTS;
     if (form != DIRECT_PAGE && !has_json)
         return FAILURE(&d->text, RGKV_INVALID, "without a mount this needs release %s on every node",
                        FORMAT_RELEASE(FORMAT_REPORTS));
@@ -90,7 +89,7 @@ static enum direct_outcome read_state(struct direct *d, enum direct_form form, s
 {
     enum rgkv_err err = ask_leader(d, form);
     struct unreached u = roll_caller_findings(d->roll_caller);
-    bool locked_out = err && net_client_trouble(d->client) && !roll_call_has_replies(u.roll_call);
+    bool locked_out = err && net_client_trouble(d->cluster.client) && !roll_call_has_replies(u.roll_call);
     if (err == RGKV_UNREACHABLE && !locked_out) {
         print_roll_call(&u, form, out);
         return DIRECT_NO_LEADER;
@@ -104,19 +103,14 @@ static enum direct_outcome read_state(struct direct *d, enum direct_form form, s
 enum direct_outcome direct_read(const struct target *t, enum direct_form form, struct buf *out)
 {
     struct direct d = {.until_us = clock_now_us() + PATIENCE_US};
-    struct net_client_options o = {.n_controllers = t->n, .key = t->key[0] ? t->key : NULL};
-    memcpy(o.controllers, t->addrs, sizeof(o.controllers));
-    signal(SIGPIPE, SIG_IGN);
-    if (uv_loop_init(&d.loop) || net_client_new(&d.loop, &o, &d.client)) {
+    if (!cluster_start(&d.cluster, t)) {
         buf_printf(out, "no client can be started");
         return DIRECT_FAILED;
     }
-    d.roll_caller = roll_caller_new(&d.loop, d.client, t->addrs, t->n);
+    d.roll_caller = roll_caller_new(&d.cluster.loop, d.cluster.client, t->addrs, t->n);
     enum direct_outcome outcome = read_state(&d, form, out);
     roll_caller_close(d.roll_caller);
-    net_client_close(d.client, NULL, NULL);
-    uv_run(&d.loop, UV_RUN_DEFAULT);
-    uv_loop_close(&d.loop);
+    cluster_close(&d.cluster);
     buf_release(&d.text);
     return outcome;
 }

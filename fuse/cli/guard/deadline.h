@@ -1,5 +1,5 @@
 /* Decides when a command that runs under a lock gets SIGTERM and SIGKILL. Deadlines only move closer once the command
- * is to be ended: a lease that is confirmed again does not save it. Times are lease_clock_us(). Pure. */
+ * is to be ended: a lease that is confirmed again does not save it. Times are clock_boot_us(). Pure. */
 #ifndef RGKV_FUSE_GUARD_DEADLINE_H
 #define RGKV_FUSE_GUARD_DEADLINE_H
 

@@ -15,6 +15,7 @@
 #include "base/quote.h"
 #include "fuse/cli/guard/descendants.h"
 #include "fuse/host/program.h"
+#include "loop/clock.h"
 
 #define KILL_AGAIN_US 100000u
 
@@ -49,7 +50,7 @@ static void read_lease(struct guard *g)
 {
     struct lease lease;
     if (read(g->inputs[INPUT_LEASES].fd, &lease, sizeof lease) == sizeof lease)
-        deadlines_lease(&g->deadlines, lease, lease_clock_us());
+        deadlines_lease(&g->deadlines, lease, clock_boot_us());
     else
         g->inputs[INPUT_LEASES].fd = -1;
 }
@@ -75,7 +76,7 @@ static void reap_children(struct guard *g)
         if (child == g->command) {
             g->command = 0;
             g->report.wait_status = status;
-            deadlines_command_exited(&g->deadlines, lease_clock_us());
+            deadlines_command_exited(&g->deadlines, clock_boot_us());
         }
     g->report.finished = child < 0;
 }
@@ -83,13 +84,13 @@ static void reap_children(struct guard *g)
 /* Sends the signals that are due, and returns the time of the next ones. */
 static uint64_t enforce_deadlines(struct guard *g)
 {
-    uint64_t now_us = lease_clock_us();
+    uint64_t now_us = clock_boot_us();
     deadlines_tick(&g->deadlines, now_us);
     if (now_us >= g->deadlines.kill_us) {
         if (g->command)
             kill(g->command, SIGKILL);
         descendants_signal(SIGKILL);
-        return lease_clock_us() + KILL_AGAIN_US;
+        return clock_boot_us() + KILL_AGAIN_US;
     }
     if (now_us >= g->deadlines.term_us && !g->term_sent) {
         g->term_sent = true;
@@ -110,7 +111,7 @@ static void wait_for_input(struct guard *g, uint64_t until_us)
         read_lease(g);
     if (g->inputs[INPUT_PARENT].revents)
         read_parent(g);
-    deadlines_tick(&g->deadlines, lease_clock_us()); /* After a pause it is unknown when the command exited. */
+    deadlines_tick(&g->deadlines, clock_boot_us()); /* After a pause it is unknown when the command exited. */
     if (g->inputs[INPUT_CHILDREN].revents)
         reap_children(g);
 }
@@ -119,7 +120,7 @@ static void wait_for_input(struct guard *g, uint64_t until_us)
  * that group: a SIGSTOP or SIGKILL to the job must not reach it. */
 static bool start_command(struct guard *g, const struct guard_options *o)
 {
-    deadlines_tick(&g->deadlines, lease_clock_us());
+    deadlines_tick(&g->deadlines, clock_boot_us());
     if (g->deadlines.cause)
         return false;
     if (g->inputs[INPUT_CHILDREN].fd < 0 || g->inputs[INPUT_TIMER].fd < 0 || prctl(PR_SET_CHILD_SUBREAPER, 1) ||

@@ -9,15 +9,9 @@
 #include <unistd.h>
 
 #include "fuse/core/call/lock_xattr.h"
+#include "loop/clock.h"
 
 #define POLL_US 100000u
-
-uint64_t lease_clock_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_BOOTTIME, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
 
 /* The age counts back from the start of the query, so a slow reply makes the lease look older, never newer. */
 static struct lease parse(const char *text, uint64_t started_us)
@@ -41,7 +35,7 @@ static struct lease parse(const char *text, uint64_t started_us)
 struct lease lease_query(int fd)
 {
     char text[64] = "";
-    uint64_t started_us = lease_clock_us();
+    uint64_t started_us = clock_boot_us();
     if (fgetxattr(fd, LOCK_STATE_XATTR, text, sizeof text - 1) >= 0)
         return parse(text, started_us);
     if (errno == ENODATA || errno == EOPNOTSUPP)
@@ -67,11 +61,11 @@ _Noreturn static void poll_forever(const struct lease_source *source, int out, p
         if (stream != source->fd && stream != out)
             close(stream);
     while (getppid() == parent) {
-        uint64_t next_us = lease_clock_us() + source->interval_us;
+        uint64_t next_us = clock_boot_us() + source->interval_us;
         struct lease lease = source->query(source);
         if (write(out, &lease, sizeof lease) < 0)
             break;
-        uint64_t now_us = lease_clock_us();
+        uint64_t now_us = clock_boot_us();
         usleep((useconds_t)(next_us - MIN(next_us, now_us)));
     }
     _exit(0);

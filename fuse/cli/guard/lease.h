@@ -20,7 +20,7 @@ enum lease_state {
 
 struct lease {
     enum lease_state state;
-    uint64_t confirmed_us; /* LEASE_HELD: the mount sent a confirmed renewal at this lease_clock_us(), or later. */
+    uint64_t confirmed_us; /* LEASE_HELD: the mount sent a confirmed renewal at this clock_boot_us(), or later. */
     uint64_t extra_us;     /* LEASE_HELD: the lease lasts so much longer than that of a lock. */
 };
 
@@ -31,7 +31,6 @@ struct lease_source {
     uint64_t interval_us; /* From the start of one query to that of the next. */
 };
 
-uint64_t lease_clock_us(void); /* CLOCK_BOOTTIME */
 /* Queries the mount for the lease behind the lock on an open file. It blocks while the mount is frozen, and even
  * SIGKILL may not end that. */
 struct lease lease_query(int fd);

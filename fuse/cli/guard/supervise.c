@@ -11,6 +11,7 @@
 
 #include "fuse/cli/guard/descendants.h"
 #include "fuse/cli/guard/guard.h"
+#include "loop/clock.h"
 
 #define POLLER_EXIT_US 1000000u
 
@@ -145,10 +146,10 @@ static void reap_helpers(const struct supervisor *s)
 {
     struct pollfd input = {.fd = s->signals, .events = POLLIN};
     struct signalfd_siginfo info;
-    uint64_t until_us = lease_clock_us() + POLLER_EXIT_US;
+    uint64_t until_us = clock_boot_us() + POLLER_EXIT_US;
     kill(s->poller, SIGKILL);
     waitpid(s->guard, NULL, 0);
-    while (!waitpid(s->poller, NULL, WNOHANG) && lease_clock_us() < until_us)
+    while (!waitpid(s->poller, NULL, WNOHANG) && clock_boot_us() < until_us)
         if (poll(&input, 1, 100) > 0)
             (void)!read(s->signals, &info, sizeof info);
 }

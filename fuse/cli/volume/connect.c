@@ -98,7 +98,7 @@ static enum rgkv_err connect_like(const char *mount, struct cluster *c, struct b
         explain_refusal(&o, why);
     if (!err && o.cluster && c->view.cluster != o.cluster)
         return FAILURE(why, RGKV_NOT_PERMITTED, "another cluster than the mount's answers at its controllers' address");
-    return err ? err : settings_check_format(c, why);
+    return err ? err : cluster_check_format(c, FORMAT_VOLUMES, "volumes", why);
 }
 
 /* Mounts of one cluster with one key leave no choice. Those without control files do not count. */

@@ -32,3 +32,8 @@ struct cache_stats mount_cache_stats(const struct mount *m)
     client_cache_stats(net_client_engine(m->client), &s);
     return s;
 }
+
+void mount_record(struct mount *m, const char *op, int number, const char *sentence)
+{
+    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), op, "-", number, sentence});
+}

@@ -74,6 +74,7 @@ struct mount {
 };
 
 uint64_t mount_now_us(const struct mount *m);  /* monotonic */
+void mount_record(struct mount *m, const char *op, int number, const char *sentence); /* into /.ctrl/error, no path */
 uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */
 int64_t mount_wall_ns(void);
 

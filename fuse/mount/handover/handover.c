@@ -282,11 +282,7 @@ struct handover *handover_new(struct mount *m, const struct handover_hooks *hook
 
 static void note_no_socket(const struct handover *h)
 {
-    errlog_record(&h->m->errors, &(struct errlog_entry){.time_ns = mount_wall_ns(),
-                                                        .op = "mount",
-                                                        .path = "-",
-                                                        .number = errno,
-                                                        .sentence = "the socket for rgkvfs upgrade cannot be made"});
+    mount_record(h->m, "mount", errno, "the socket for rgkvfs upgrade cannot be made");
 }
 
 void handover_prepare(struct handover *h)

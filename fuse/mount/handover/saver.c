@@ -10,18 +10,11 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/host/program.h"
 
 #define NOT_SAVED "the state cannot be saved: "
 
-void offer_to_oom_killer(void)
-{
-    static const char highest[] = "1000";
-    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    (void)!write(fd, highest, strlen(highest));
-    close(fd);
-}
+void offer_to_oom_killer(void) { program_set_oom_score("1000"); }
 
 /* ---- the child ---- */
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fuse/core/caller/proc.h"
+#include "fuse/host/listener.h"
 
 #define BACKLOG 8
 
@@ -92,21 +93,13 @@ int unmount_socket_listen(int dir, dev_t device) { return listen_at(unmount_addr
 int unmount_socket_connect(int dir, dev_t device) { return connect_to(unmount_address(dir, device)); }
 void unmount_socket_remove(int dir, dev_t device) { remove_if_dead(unmount_address(dir, device)); }
 
-static struct ucred peer_of(int connection)
-{
-    struct ucred peer = {.uid = (uid_t)-1};
-    socklen_t len = sizeof peer;
-    (void)getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &len);
-    return peer;
-}
+bool upgrade_socket_is_of(int connection, uid_t user) { return listener_peer(connection).uid == user; }
 
-bool upgrade_socket_is_of(int connection, uid_t user) { return peer_of(connection).uid == user; }
-
-pid_t upgrade_socket_peer(int connection) { return peer_of(connection).pid; }
+pid_t upgrade_socket_peer(int connection) { return listener_peer(connection).pid; }
 
 /* The namespace keeps out a container that was given /run or /tmp. */
 bool upgrade_socket_trusts(int connection)
 {
-    struct ucred peer = peer_of(connection);
+    struct ucred peer = listener_peer(connection);
     return (!peer.uid || peer.uid == getuid()) && believe(CALLER_SHARES_MOUNTS, process_shares_mounts(peer.pid));
 }

@@ -135,24 +135,18 @@ static void on_connection(uv_poll_t *poll, int status, int events)
     uv_timer_start(&l->pause, accept_again, ACCEPT_AGAIN_MS, 0);
 }
 
-static void note_failure(struct mount *m, const char *sentence)
-{
-    errlog_record(&m->errors,
-                  &(struct errlog_entry){
-                      .time_ns = mount_wall_ns(), .op = "mount", .path = "-", .number = errno, .sentence = sentence});
-}
-
 struct unmount_listener *unmount_listen(struct mount *m)
 {
     int dir = upgrade_socket_dir(m->uid, true), fd = dir >= 0 ? unmount_socket_listen(dir, m->device) : -1;
     if (fd < 0) {
-        note_failure(m, "the socket for rgkvfs umount cannot be made");
+        mount_record(m, "mount", errno, "the socket for rgkvfs umount cannot be made");
         if (dir >= 0)
             close(dir);
         return NULL;
     }
     if (!utab_add(m->options->mountpoint))
-        note_failure(m, "/run/mount/utab cannot be written, so umount(8) may not wait; use rgkvfs umount");
+        mount_record(m, "mount", errno,
+                     "/run/mount/utab cannot be written, so umount(8) may not wait; use rgkvfs umount");
     struct unmount_listener *l = mem_alloc(sizeof *l);
     *l = (struct unmount_listener){.m = m, .dir = dir, .fd = fd, .open_handles = 3};
     l->poll.data = l->pause.data = l->check.data = l;

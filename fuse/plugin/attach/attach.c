@@ -1,11 +1,11 @@
 #include "fuse/plugin/attach/attach.h"
 
 #include <poll.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "fuse/catalog/removal.h"
 #include "fuse/catalog/shares.h"
+#include "fuse/host/listener.h"
 #include "fuse/plugin/attach/containers.h"
 #include "fuse/plugin/attach/known.h"
 #include "fuse/plugin/attach/readdress.h"
@@ -182,12 +182,6 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
     return err;
 }
 
-static pid_t engine_of(const struct attach_user *user)
-{
-    struct ucred peer;
-    return getsockopt(user->connection, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) ? 0 : peer.pid;
-}
-
 enum rgkv_err attach_volume(const char *name, const struct attach_user *user, struct buf *why)
 {
     struct attach a = {.user = user, .since_us = clock_now_us()};
@@ -202,7 +196,7 @@ enum rgkv_err attach_volume(const char *name, const struct attach_user *user, st
     if (!err)
         err = check_wanted(&a, why);
     if (!err)
-        err = users_add(&a.slot, user->id, user->counted, engine_of(user), why);
+        err = users_add(&a.slot, user->id, user->counted, listener_peer(user->connection).pid, why);
     cluster_close(&a.cluster);
     slot_unlock(&a.slot);
     return err;

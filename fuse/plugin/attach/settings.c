@@ -92,13 +92,6 @@ enum rgkv_err settings_load(struct settings *ret_s, struct buf *why)
     return err;
 }
 
-enum rgkv_err settings_check_format(const struct cluster *c, struct buf *why)
-{
-    if (c->view.format < FORMAT_VOLUMES)
-        return FAILURE(why, RGKV_NOT_PERMITTED, "volumes need an upgrade of the nodes that rgkvfs status names");
-    return RGKV_OK;
-}
-
 enum rgkv_err settings_connect(struct cluster *c, uint64_t timeout_us, struct buf *why)
 {
     struct settings s;
@@ -106,5 +99,5 @@ enum rgkv_err settings_connect(struct cluster *c, uint64_t timeout_us, struct bu
     enum rgkv_err err = settings_load(&s, why);
     if (!err)
         err = cluster_open_within(c, &s.controllers, s.key[0] ? s.key : NULL, timeout_us, why);
-    return err ? err : settings_check_format(c, why);
+    return err ? err : cluster_check_format(c, FORMAT_VOLUMES, "volumes", why);
 }

@@ -19,8 +19,6 @@ MUST_USE enum rgkv_err settings_store(const char *controllers, const char *optio
 /* Does the same, once, for only this process and those that it forks. The stored settings stay. INVALID. */
 MUST_USE enum rgkv_err settings_override(const char *controllers, const char *options, struct buf *why);
 MUST_USE enum rgkv_err settings_load(struct settings *ret_s, struct buf *why); /* INVALID: no cluster is known. */
-/* NOT_PERMITTED: the cluster needs an upgrade before it can have volumes. */
-MUST_USE enum rgkv_err settings_check_format(const struct cluster *c, struct buf *why);
 /* Connects as cluster_open_within() does, and checks the format. */
 MUST_USE enum rgkv_err settings_connect(struct cluster *c, uint64_t timeout_us, struct buf *why);
 /* Appends the mount options of a volume: first the user's `options`, and then those that the plug-in needs. */

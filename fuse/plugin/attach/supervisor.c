@@ -285,16 +285,6 @@ static void end_mount(struct supervisor *sv)
     reap(sv, 0);
 }
 
-/* The unit sets this, too. Without the capability it fails, and the default stays. */
-static void avoid_oom_killer(void)
-{
-    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    (void)!write(fd, "-999", 4);
-    close(fd);
-}
-
 static void supervise(struct supervisor *sv)
 {
     struct buf unused = {0};
@@ -322,7 +312,7 @@ enum rgkv_err supervisor_run(const char *name, struct buf *why)
     int running = slot_lock_running(&sv.slot, true);
     if (running < 0)
         return FAILURE(why, RGKV_IO, "no container has asked for the volume %s", name);
-    avoid_oom_killer();
+    program_set_oom_score("-999"); /* The unit sets this, too. */
     supervise(&sv);
     close(running);
     buf_put(why, buf_bytes(&sv.failure));

@@ -49,12 +49,8 @@ static enum rgkv_err check_unclaimed(struct cluster *c, const char *name, struct
 {
     struct registry_entry e;
     enum rgkv_err err = registry_find(c, name, &e, why);
-    if (registry_is_absent(err)) { /* The removal has advice for that. */
-        buf_clear(why);
-        return RGKV_OK;
-    }
     if (err || !e.claim.is_set)
-        return err;
+        return cluster_forgive(err, registry_is_absent(err), why); /* The removal has advice for a missing volume. */
     return FAILURE(why, RGKV_NOT_PERMITTED,
                    "the volume %s belongs to a claim of Kubernetes: delete that, or type: rgkvfs volume remove %s",
                    name, name);

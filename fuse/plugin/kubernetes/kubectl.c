@@ -1,12 +1,9 @@
 #include "fuse/plugin/kubernetes/kubectl.h"
 
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
-#include "fuse/host/program.h"
-#include "loop/clock.h"
+#include "fuse/host/output.h"
 #include "loop/config_variables.h"
 
 #define K3S_ADMIN "/etc/rancher/k3s/k3s.yaml"
@@ -14,9 +11,7 @@
 #define KUBEADM_NODE "/etc/kubernetes/kubelet.conf"
 #define REQUEST_TIMEOUT "--request-timeout=10s"
 #define PROCESS_TIMEOUT_US 30000000u /* kubectl's own timeout does not cover a helper for credentials. */
-#define POLL_US 10000u
 #define NAME_BYTES_MAX 253u
-#define STREAMS 3
 
 const char *kubectl_admin_config(void)
 {
@@ -44,46 +39,16 @@ bool kubectl_is_name(const char *text)
 
 /* ---- the process ---- */
 
-/* argv begins with "k3s", "kubectl". Returns as program_wait() does. */
-static int run(const char *const *argv, const int streams[static STREAMS])
-{
-    pid_t child = program_fork();
-    if (!child) {
-        for (int i = 0; i < STREAMS; i++)
-            dup2(streams[i], i);
-        execvp(argv[0], (char *const *)argv);
-        program_exec(argv + 1);
-    }
-    for (uint64_t due_us = clock_now_us() + PROCESS_TIMEOUT_US; !program_has_ended(child); usleep(POLL_US))
-        if (clock_now_us() > due_us)
-            (void)kill(child, SIGKILL);
-    return program_wait(child);
-}
-
-static void read_all(int fd, struct buf *out)
-{
-    char piece[4096];
-    for (ssize_t n; (n = pread(fd, piece, sizeof piece, (off_t)out->len)) > 0;)
-        buf_put(out, bytes_of(piece, (size_t)n));
-}
-
-/* Files in memory take any size without a reader, which pipes do not. */
+/* argv begins with "k3s", "kubectl". A machine without k3s runs the rest. */
 static int exchange(const char *const *argv, const json_t *body, struct buf *out, struct buf *errors)
 {
-    int streams[STREAMS], status = -1;
-    bool is_ready = true;
-    for (int i = 0; i < STREAMS; i++)
-        is_ready &= (streams[i] = memfd_create("kubectl", MFD_CLOEXEC)) >= 0;
-    if (is_ready && body)
-        is_ready = !json_dumpfd(body, streams[STDIN_FILENO], 0) && !lseek(streams[STDIN_FILENO], 0, SEEK_SET);
-    if (is_ready) {
-        status = run(argv, streams);
-        read_all(streams[STDOUT_FILENO], out);
-        read_all(streams[STDERR_FILENO], errors);
+    char *input = json_dumps(body, 0);
+    int status = PROGRAM_NOT_RUN;
+    for (int first = 0; first < 2 && status == PROGRAM_NOT_RUN; first++) {
+        buf_clear(errors);
+        status = output_exchange(argv + first, bytes_str(input ? input : ""), PROCESS_TIMEOUT_US, out, errors);
     }
-    for (int i = 0; i < STREAMS; i++)
-        if (streams[i] >= 0)
-            close(streams[i]);
+    free(input);
     return status;
 }
 

@@ -116,8 +116,5 @@ enum rgkv_err writer_grant(const struct pod_bind *b, struct pod_grant *ret_g, st
     if (!err && e.shared)
         err = grant_shared(&c, b, &e, ret_g, why);
     cluster_close(&c);
-    if (!registry_is_absent(err))
-        return err;
-    buf_clear(why); /* The attach says more about a missing volume. */
-    return RGKV_OK;
+    return cluster_forgive(err, registry_is_absent(err), why); /* The attach says more about a missing volume. */
 }

@@ -33,14 +33,7 @@ struct replay {
     bool suspended, closed;
 };
 
-void replay_record(struct mount *m, int number, const char *sentence)
-{
-    errlog_record(&m->errors, &(struct errlog_entry){.time_ns = mount_wall_ns(),
-                                                     .op = "inotify",
-                                                     .path = "-",
-                                                     .number = number,
-                                                     .sentence = sentence});
-}
+void replay_record(struct mount *m, int number, const char *sentence) { mount_record(m, "inotify", number, sentence); }
 
 /* ---- the helper's requests ---- */
 

@@ -214,12 +214,9 @@ void held_release(struct handle *h)
 
 static void report_full(struct mount *m)
 {
-    errlog_record(&m->errors, &(struct errlog_entry){.time_ns = mount_wall_ns(),
-                                                     .op = "keep",
-                                                     .path = "-",
-                                                     .number = ENOSPC,
-                                                     .sentence = "too many removed or replaced files are open, so the "
-                                                                 "cluster keeps a further one only for a minute"});
+    mount_record(m, "keep", ENOSPC,
+                 "too many removed or replaced files are open, so the "
+                 "cluster keeps a further one only for a minute");
 }
 
 static void replied(void *arg, uint64_t id, const struct client_effect *e)

@@ -1,11 +1,9 @@
-#include "fuse/csi/listener.h"
+#include "fuse/host/listener.h"
 
 #include <fcntl.h>
 #include <libgen.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "fuse/host/files.h"
@@ -31,7 +29,7 @@ static enum rgkv_err remove_dead_socket(const struct sockaddr_un *address, struc
     return unlink(path) ? file_failure(path, "replaced", why) : RGKV_OK;
 }
 
-static enum rgkv_err make_socket(const struct sockaddr_un *address, int *ret_fd, struct buf *why)
+enum rgkv_err listener_bind(const struct sockaddr_un *address, int *ret_fd, struct buf *why)
 {
     int fd = socket(AF_UNIX, SOCKET_TYPE, 0);
     if (fd < 0)
@@ -65,18 +63,24 @@ enum rgkv_err listener_open(const char *path, int *ret_fd, struct buf *why)
         return file_failure(parent, "opened", why);
     err = flock(dir, LOCK_EX) ? file_failure(parent, "locked", why) : remove_dead_socket(&address, why);
     if (!err)
-        err = make_socket(&address, ret_fd, why);
+        err = listener_bind(&address, ret_fd, why);
     close(dir);
     return err;
 }
 
+struct ucred listener_peer(int connection)
+{
+    struct ucred peer = {.uid = (uid_t)-1, .gid = (gid_t)-1};
+    (void)getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer});
+    return peer;
+}
+
 int listener_accept(int listener)
 {
-    struct ucred peer = {.uid = (uid_t)-1};
     int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (fd < 0 || (!getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) && !peer.uid))
+    if (fd < 0 || !listener_peer(fd).uid)
         return fd;
-    local_log("a connection of user %u is refused: only root can use the driver", peer.uid);
+    local_log("a connection of user %u is refused: only root can use the driver", listener_peer(fd).uid);
     close(fd);
     return -1;
 }
