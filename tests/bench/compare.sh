@@ -1,42 +1,36 @@
 #!/bin/bash
 # Measures puts and gets a second with etcd, ZooKeeper, Redis and rgkvfs on this machine. It prints a table, and is no
-# part of `make check`.
+# part of `make check`. README.md says what each system promises.
 #
-#     compare.sh [ROUNDS [SECONDS]]     default: the median of 3 rounds of 5 s for each figure; 8 minutes in all
+#     compare.sh [ROUNDS [SECONDS]]     default: the median of 3 rounds of 5 s for each figure; whole seconds
 #
-# All systems but Redis have three members on one disk, and their reads are linearizable. Redis is one process that
-# syncs its log before it replies. Each client has one request in flight; values have 256 bytes. The systems take turns.
-# h2load sends requests for one key to etcd's leader, which is no slower than many keys. ZooKeeper gets a key for each
-# client, the others 10,000 keys.
-# With valgrind, instructions.sh follows. It counts the work for a request of rgkvfs, which depends less on the machine.
-# The column of a missing program is left out:
+# The systems take turns, and each gets the same three forms of load: one request at a time, 256 in flight on one
+# connection, and one in flight on each of 256 connections. Values have 256 bytes, and are read back after each run.
+# h2load can repeat only one request, so etcd gets one key. ZooKeeper gets a key for each request in flight, and the
+# others get 10,000 keys. The row of a missing program is left out:
 #
 #     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
 rounds=${1:-3}
 seconds=${2:-5}
-limit $((rounds * (seconds + 8) * 24 + 740))
-clients=(1 64 256)
+limit $((rounds * (seconds + 8) * 24 + 200))
+forms=("1 1" "1 256" "256 1") # Connections, and requests in flight on each.
 value_bytes=256
+keys=10000
+ulimit -n 8192
 
-# ---- each system: its start; its figure for OP (put or get) with N clients ----
+new_value() { head -c $value_bytes /dev/urandom | base64 -w 0 | head -c $value_bytes; }
 
-# A gRPC request with the fields of a Put or a Range: key, value.
-etcd_request() {
-    python3 - "$1" "$value_bytes" >"$work/etcd.$1" <<'PY'
-import os, struct, sys
-value = os.urandom(int(sys.argv[2]))
-length = bytes([len(value) & 127 | 128, len(value) >> 7])
-body = b"\x0a\x05bench" + (b"\x12" + length + value if sys.argv[1] == "put" else b"")
-sys.stdout.buffer.write(struct.pack(">BI", 0, len(body)) + body)
-PY
-}
-etcd_start() { etcd_begin && etcd_request put && etcd_request get; }
+# ---- SYSTEM_load put|get CONNECTIONS DEPTH prints its rate, or fails. ----
+
+etcd_key() { python3 -B "$top_srcdir/tests/bench/etcd_key.py" "$@"; }
 etcd_load() {
-    local method=Put
-    [ "$1" = put ] || method=Range
-    etcd_rate $method "$work/etcd.$1" "$2" "$seconds"
+    local method=Range
+    [ "$1" = get ] || { method=Put && new_value >"$work/etcd.value"; }
+    etcd_key "$1" "$work/etcd.value" >"$work/etcd.request" &&
+        etcd_rate $method "$work/etcd.request" "$2" "$3" "$seconds" &&
+        etcd_key verify "$work/etcd.value" "$etcd_leader"
 }
 
 zookeeper_leads() {
@@ -58,10 +52,11 @@ zookeeper_start() {
     done
     wait_until 60 zookeeper_leader_is_known "${ports[@]:0:3}" ||
         die "ZooKeeper has no leader: $(tail -n 5 "$work/zookeeper.log")"
-    seconds=15 zookeeper_load put 64 >/dev/null # until Java has compiled it
+    # Java compiles the server during these runs.
+    seconds=8 zookeeper_load put 8 8 >/dev/null && seconds=4 zookeeper_load get 8 8 >/dev/null || die "ZooKeeper fails"
 }
 zookeeper_load() {
-    python3 "$top_srcdir/tests/bench/zookeeper.py" "$zookeeper_leader" "$1" "$2" "$value_bytes" "$seconds"
+    python3 "$top_srcdir/tests/bench/zookeeper.py" "$zookeeper_leader" "$@" "$value_bytes" "$seconds"
 }
 
 redis_answers() { redis-cli -p "$redis_port" ping; }
@@ -72,15 +67,26 @@ redis_start() {
     spawn redis redis-server --bind 127.0.0.1 --port "$redis_port" --dir "$work/redis" \
         --appendonly yes --appendfsync always --save ""
     wait_until 10 redis_answers || die "Redis does not answer: $(tail -n 5 "$work/redis.log")"
+    new_value >"$work/redis.value"
+    redis_requests put 1 1000 $((30 * keys)) >/dev/null || die "Redis fails" # So many random keys include all.
 }
-redis_requests() { # OP CLIENTS N: how many a second
-    redis-benchmark -p "$redis_port" --csv -t "${1/put/set}" -c "$2" -n "$3" -r 10000 -d "$value_bytes" |
-        awk -F '"' 'END { print $4 }'
+# redis_requests put|get CONNECTIONS DEPTH COUNT: prints the rate. redis-benchmark fails at the first error. It sends
+# DEPTH requests at once, and waits for all their replies.
+redis_requests() {
+    local command=(get key:__rand_int__)
+    [ "$1" = get ] || command=(set key:__rand_int__ "$(<"$work/redis.value")")
+    redis-benchmark -p "$redis_port" --csv -c "$2" -P "$3" -n "$4" -r $keys "${command[@]}" >"$work/redis.csv" &&
+        awk -F '"' 'END { print int($4) }' "$work/redis.csv"
+}
+redis_holds_the_value() {
+    local count
+    count=$(seq -f "get key:%012g" 0 $((keys - 1)) | redis-cli -p "$redis_port" | grep -cxFf "$work/redis.value")
+    [ "$count" = $keys ] || { echo "Redis: only $count keys hold what was written" >&2 && false; }
 }
 redis_load() {
     local rate
-    rate=$(redis_requests "$1" "$2" $((2000 + 100 * $2))) # warms up
-    redis_requests "$1" "$2" "$(awk -v r="$rate" -v s="$seconds" 'BEGIN { print int(r * s) + 1 }')"
+    rate=$(redis_requests "$@" $((2000 + 100 * $2 * $3))) && # This run warms up, and sizes the next.
+        redis_requests "$@" $((rate * seconds)) && redis_holds_the_value
 }
 
 rgkvfs_start() {
@@ -88,35 +94,27 @@ rgkvfs_start() {
     join_nodes 101 1 2 3 || exit 1
 }
 rgkvfs_load() {
-    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --op "$1" --clients "$2" \
-        --value-bytes "$value_bytes" --seconds "$seconds" |
+    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --op "$1" --connections "$2" \
+        --clients $(($2 * $3)) --keys $keys --value-bytes "$value_bytes" --seconds "$seconds" --verify |
         sed -n 's/.* ops_per_s=\([0-9]*\) .* errors=0$/\1/p'
 }
 
 # ---- the table ----
 
-measure() { # SYSTEM OP CLIENTS
+measure() { # SYSTEM OP CONNECTIONS DEPTH
     local rate
-    rate=$("$1_load" "$2" "$3")
-    check "$1: $2 with $3 clients" test -n "$rate"
-    echo "$rate" >>"$work/figures.$1.$2.$3"
+    rate=$("$1_load" "${@:2}") && [ "${rate:-0}" -gt 0 ] || die "$1: $2 with $3 connections and $4 in flight on each"
+    echo "$*: $rate" >&2
+    echo "$rate" >>"$work/figures $*"
 }
-median() {
-    sort -n "$work/figures.$1" | awk '{ v[NR] = $1 } END { printf "%.0f", v[int((NR + 1) / 2)] }' |
+median() { # SYSTEM OP CONNECTIONS DEPTH
+    sort -n "$work/figures $*" | sed -n "$(((rounds + 1) / 2))p" |
         sed ':a; s/\([0-9]\)\([0-9]\{3\}\)\($\|,\)/\1,\2\3/; ta'
-}
-cells() { # OP
-    local system n line
-    for system in "${systems[@]}"; do
-        line=
-        for n in "${clients[@]}"; do line="$line${line:+ / }$(median "$system.$1.$n")"; done
-        printf ' %s |' "$line"
-    done
 }
 
 systems=()
 declare -A title
-etcd_start && systems+=(etcd) && title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
+etcd_begin && systems+=(etcd) && title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
 zookeeper_start && systems+=(zookeeper) &&
     title[zookeeper]="ZooKeeper $(sed -n 's/^Zookeeper version: \([0-9.]*\).*/\1/p' "$work/zookeeper.srvr")"
 redis_start && systems+=(redis) &&
@@ -127,19 +125,16 @@ title[rgkvfs]="rgkvfs $(git -C "$top_srcdir" rev-parse --short HEAD 2>/dev/null)
 
 for ((round = 0; round < rounds; round++)); do
     for op in put get; do
-        for n in "${clients[@]}"; do
-            for system in "${systems[@]}"; do measure "$system" "$op" "$n"; done
+        for form in "${forms[@]}"; do
+            for system in "${systems[@]}"; do measure "$system" $op "${form% *}" "${form#* }"; done
         done
     done
 done
 echo "$(date +%F), $(nproc) cores, $value_bytes-byte values, median of $rounds rounds of $seconds s"
-printf '| a second, 1 / 64 / 256 clients |'
-for system in "${systems[@]}"; do printf ' %s |' "${title[$system]}"; done
-printf '\n| --- |'
-for system in "${systems[@]}"; do printf ' --- |'; done
-printf '\n| puts |%s\n| gets |%s\n' "$(cells put)" "$(cells get)"
-if command -v valgrind >/dev/null; then
-    echo
-    check "the instructions are counted" "$top_srcdir/tests/bench/instructions.sh"
-fi
-done_testing
+echo "| puts / gets a second | one request at a time | 256 on one connection | 256 connections |"
+echo "| --- | --- | --- | --- |"
+for system in "${systems[@]}"; do
+    line="| ${title[$system]} |"
+    for form in "${forms[@]}"; do line+=" $(median "$system" put "$form") / $(median "$system" get "$form") |"; done
+    echo "$line"
+done

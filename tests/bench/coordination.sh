@@ -5,7 +5,8 @@
 #     coordination.sh [ROUNDS [SECONDS]]     default: the median of 5 rounds of 1 s for each figure; whole seconds
 #
 # Both systems have three members on one disk, and take turns. etcd's clients talk to its leader. Ours are programs on
-# a mount. ONLY='watch watchers' selects some of the parts in the last lines.
+# a mount, so their transactions share one connection, and so do etcd's. ONLY='watch watchers' selects some of the
+# parts in the last lines.
 #
 #     apt-get install etcd-server nghttp2-client curl
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
@@ -25,7 +26,7 @@ transactions() {
     local round
     measure prepare_transactions
     for ((round = 0; round < BENCH_ROUNDS; round++)); do
-        etcd_rate Txn "$work/etcd.txn" $txn_clients "$BENCH_SECONDS" >>"$work/rates.etcd"
+        etcd_rate Txn "$work/etcd.txn" 1 $txn_clients "$BENCH_SECONDS" >>"$work/rates.etcd" || die "etcd fails"
         measure transaction_rate $txn_clients >>"$work/rates.rgkvfs"
     done
     measure report_transactions $txn_clients

@@ -36,18 +36,18 @@ def frame(kind, flags, stream, payload=b""):
     return struct.pack(">IBI", len(payload) << 8 | kind, flags, stream) + payload
 
 
-def header_block(method):
-    headers = {":method": "POST", ":scheme": "http", ":path": f"/etcdserverpb.{method}", ":authority": "etcd",
+def header_block(package, method):
+    headers = {":method": "POST", ":scheme": "http", ":path": f"/{package}.{method}", ":authority": "etcd",
                "content-type": "application/grpc", "te": "trailers"}
     return b"".join(bytes([0, len(k)]) + k.encode() + bytes([len(v)]) + v.encode() for k, v in headers.items())
 
 
 class Connection:
-    def __init__(self, address, method):
+    def __init__(self, address, method, package="etcdserverpb"):
         host, port = address.rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.input, self.stream, self.headers = self.socket.makefile("rb"), -1, header_block(method)
+        self.input, self.stream, self.headers = self.socket.makefile("rb"), -1, header_block(package, method)
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" +
                             frame(SETTINGS, 0, 0, struct.pack(">HI", 4, WINDOW_MAX)) +
                             frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW_MAX - 65535)))

@@ -1,12 +1,13 @@
-"""The measurements of locks.sh:  locks.py WORK ETCD_PORT…
+"""The measurements of locks.sh:  locks.py WORK ETCD_LEADER
 
 WORK has the mounts `a` and `b` of this build, and `old` of release 0.8.0. Each line has a figure and its target.
 ONLY=handovers selects one of the parts in the last lines."""
 import contextlib, errno, fcntl, fnmatch, itertools, mmap, multiprocessing, os, signal, sqlite3, statistics, struct
 import sys, time
+from etcd_client import Connection, field
 from figures import ROUNDS, SECONDS, median_ratio, missed, rate, report, stat_of, take_turns
 
-WORK, *ETCD_PORTS = sys.argv[1:]
+WORK, ETCD = sys.argv[1:]
 A, B, OLD = (f"{WORK}/{name}" for name in ("a", "b", "old"))
 SIZES = 1, 1000, 60000
 LOCKS_MAX = 65536
@@ -33,7 +34,10 @@ def commit_rate(mount, mode):
     path = f"{mount}/bench/{mode}{time.monotonic_ns()}"
     with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
         db.executescript(f"pragma journal_mode = {mode}; create table t (pad)")
-        return rate(lambda: db.execute("insert into t values (randomblob(100))"))
+        result, inserts = rate(lambda: db.execute("insert into t values (randomblob(100))")), db.total_changes
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        assert db.execute("select count(*) from t where length(pad) = 100").fetchone() == (inserts,), "rows are missing"
+    return result
 
 
 def sqlite():
@@ -66,32 +70,17 @@ def mount_lock(mount):
     yield lambda: fcntl.flock(fd, fcntl.LOCK_EX), lambda: fcntl.flock(fd, fcntl.LOCK_UN)
 
 
-def etcd_leader():
-    import etcd3
-    for _ in range(300):
-        for port in ETCD_PORTS:
-            client = etcd3.client("127.0.0.1", int(port))
-            with contextlib.suppress(Exception):
-                status = client.maintenancestub.Status(etcd3.etcdrpc.StatusRequest(), 1)
-                if status.leader == status.header.member_id: return client
-        time.sleep(0.1)
-    sys.exit("etcd has no leader")
-
-
 @contextlib.contextmanager
 def etcd_lock(_):
-    """etcd's own lock service (v3lockpb), on one gRPC connection to the leader and with one lease."""
-    client = etcd_leader()
-    lease = client.lease(600)
-    lock, unlock = (client.channel.unary_unary(f"/v3lockpb.Lock/{method}") for method in ("Lock", "Unlock"))
-    varint = bytes(lease.id >> shift & 127 | (128 if shift < 63 else 0) for shift in range(0, 64, 7))
-    request, reply = b"\x0a\x05turns\x10" + varint, bytearray()
+    """etcd's own lock service at its leader, with one lease."""
+    lease = time.monotonic_ns()
+    Connection(ETCD, "Lease/LeaseGrant").call(field(1, 600) + field(2, lease))
+    lock, unlock = (Connection(ETCD, f"Lock/{method}", "v3lockpb") for method in ("Lock", "Unlock"))
+    key = b"turns/%x" % lease
 
-    def acquire(): reply[:] = lock(request)
+    def acquire(): assert lock.call(field(1, b"turns") + field(2, lease)).endswith(key)
 
-    # The reply is a short header, then the key as field 2. The request to unlock has the key as field 1.
-    yield acquire, lambda: unlock(b"\x0a" + bytes(reply[2 + reply[1] + 1:]))
-    lease.revoke()
+    yield acquire, lambda: unlock.call(field(1, key))
 
 
 def contend(connect, argument, me, shared, barrier):

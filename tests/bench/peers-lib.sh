@@ -40,18 +40,28 @@ etcd_begin() {
     etcd_leader_is_known
 }
 
-# etcd_rate METHOD FILE CLIENTS SECONDS: requests a second. FILE has one gRPC request for that method of the KV service.
+# etcd_answers METHOD: prints how many calls of that method the leader has answered with OK, and how many otherwise.
+etcd_answers() {
+    curl -s "http://$etcd_leader/metrics" | awk -v method="grpc_method=\"$1\"" '
+        /^grpc_server_handled_total/ && index($1, method) { n[$1 ~ /grpc_code="OK"/] += $2 }
+        END { printf "%d %d\n", n[1], n[0] }'
+}
+
+# etcd_rate METHOD FILE CONNECTIONS DEPTH SECONDS: prints requests a second, with DEPTH in flight on each connection.
+# FILE has one gRPC request for that method of the KV service.
 etcd_rate() {
-    local before after rate
-    local labels="grpc_code=\"OK\",grpc_method=\"$1\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\""
-    local answered="grpc_server_handled_total{$labels}"
-    before=$(etcd_metric "$etcd_leader" "$answered")
-    rate=$(h2load -c "$3" -D "$4" --warm-up-time 1 -d "$2" \
+    local good_before bad_before good bad rate
+    read -r good_before bad_before < <(etcd_answers "$1")
+    rate=$(h2load -c "$3" -m "$4" -D "$5" --warm-up-time 1 -d "$2" \
         -H "content-type: application/grpc" -H "te: trailers" "http://$etcd_leader/etcdserverpb.KV/$1" |
-        sed -n 's/^finished in .*, \([0-9.]*\) req\/s.*/\1/p')
-    after=$(etcd_metric "$etcd_leader" "$answered")
-    # h2load counts failed requests, too. etcd's own count of successes must confirm the rate.
-    awk -v r="$rate" -v s="$4" -v n="$((${after%.*} - ${before:-0}))" \
-        'BEGIN { exit !(r > 0 && n >= r * s * 0.9) }' || { fail "etcd: $1 with $3 clients"; return; }
+        sed -n 's/^finished in .*, \([1-9][0-9]*\)[.0-9]* req\/s.*/\1/p')
+    read -r good bad < <(etcd_answers "$1")
+    good=$((good - good_before)) bad=$((bad - bad_before))
+    # h2load counts failed requests, too, so etcd's own counts must confirm the rate. Only the requests that are in
+    # flight at the end may fail.
+    if [ -z "$rate" ] || ((good < rate * $5 || bad > $3 * $4)); then
+        echo "etcd: $1: h2load reports ${rate:-nothing} a second, but $good calls succeeded and $bad failed" >&2
+        return 1
+    fi
     echo "$rate"
 }
