@@ -40,9 +40,10 @@ static void effect(struct bench *b, const struct client_effect *e)
 {
     if (e->kind == CLIENT_CONNECT)
         client_step(b->c, &(struct client_input){.kind = CLIENT_LINK_UP, .now_us = b->now, .addr = e->addr});
-    else if (e->kind == CLIENT_DONE)
+    else if (e->kind == CLIENT_DONE) {
+        ASSERT(!e->err);
         b->done++;
-    else if (e->kind == CLIENT_SEND && e->message->kind == MSG_POLL)
+    } else if (e->kind == CLIENT_SEND && e->message->kind == MSG_POLL)
         poll_answer(b, e->addr, e->message);
     else if (e->kind == CLIENT_SEND)
         b->replies[b->n_replies++ % (1 << 16)].id = e->message->id;

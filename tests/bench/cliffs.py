@@ -2,6 +2,7 @@
 
 cliffs.py create|list DIR     makes 200 calls; prints their median time in microseconds, and the mount's requests
 cliffs.py fill FILE           writes 1 GiB that cannot be compressed; prints the milliseconds
+cliffs.py verify FILE…        reads back what `fill` has written
 cliffs.py patch DIR MINUTES   writes 4 KiB at random places of a large file, each with fsync; prints how many in each minute,
                               and how much processor time the host of a virtual machine took away
 """
@@ -11,6 +12,9 @@ import statistics
 import sys
 import time
 
+from checked import expect_file, write_whole
+
+CALLS = 200
 BLOCK = 4096
 BLOCKS = 16384
 
@@ -25,17 +29,29 @@ def cost(directory, call):
         return int(dict(map(bytes.split, os.pread(stats, 1 << 16, 0).splitlines()))[b"round_trips"])
 
     times, before = [], requests()
-    for _ in range(200):
+    for _ in range(CALLS):
         begun = time.monotonic_ns()
         call()
         times.append(time.monotonic_ns() - begun)
     return round(statistics.median(times) / 1000), requests() - before
 
 
+def create(directory):
+    names = [str(time.monotonic_ns() + i) for i in range(CALLS)]
+    unused = iter(names)
+    result = cost(directory, lambda: open(next(unused), "x").close())
+    assert set(names) <= set(os.listdir()), "created files are missing"
+    return result
+
+
+def pieces_of(path):
+    return [random.Random(path).randbytes(1 << 20)] * 1024
+
+
 def fill(path):
-    piece, begun = os.urandom(1 << 20), time.monotonic()
+    pieces, begun = pieces_of(path), time.monotonic()
     with open(path, "wb") as file:
-        file.writelines([piece] * 1024)
+        file.writelines(pieces)
     return round((time.monotonic() - begun) * 1000)
 
 
@@ -45,25 +61,32 @@ def stolen_seconds():
 
 
 def patch(directory, minutes):
+    blocks = [os.urandom(BLOCK) for _ in range(BLOCKS)]
     with open(f"{directory}/large", "wb") as file:
-        file.write(os.urandom(BLOCK * BLOCKS))
+        file.write(b"".join(blocks))
     fd = os.open(file.name, os.O_RDWR)
     for minute in range(1, minutes + 1):
         count, end, stolen = 0, time.monotonic() + 60, stolen_seconds()
         while time.monotonic() < end:
-            os.pwrite(fd, os.urandom(BLOCK), BLOCK * random.randrange(BLOCKS))
+            i = random.randrange(BLOCKS)
+            blocks[i] = os.urandom(BLOCK)
+            write_whole(fd, blocks[i], BLOCK * i)
             os.fsync(fd)
             count += 1
         print(f"minute {minute}: {(stolen_seconds() - stolen) / 60 * 100:.1f} % stolen, writes: {count}", flush=True)
+    os.close(fd)
+    expect_file(file.name, blocks)
 
 
 def main(load, path, *rest):
     if load == "create":
-        print(*cost(path, lambda: open(str(time.monotonic_ns()), "x").close()))
+        print(*create(path))
     elif load == "list":
         print(*cost(path, os.listdir))
     elif load == "fill":
         print(fill(path))
+    elif load == "verify":
+        for name in path, *rest: expect_file(name, pieces_of(name))
     else:
         patch(path, int(rest[0]))
 

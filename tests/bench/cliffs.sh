@@ -14,7 +14,7 @@ gib=${RGKVFS_GIB:-64}
 limit $((full || $# ? minutes * 60 + gib * 60 : 400))
 m=$work/a
 
-load() { python3 "$top_srcdir/tests/bench/cliffs.py" "$@"; }
+load() { python3 -B "$top_srcdir/tests/bench/cliffs.py" "$@"; }
 bench() {
     "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --warmup 0 "$@" >/dev/null ||
         fail "rgkv-bench $*"
@@ -123,6 +123,7 @@ part_table() {
     [ "$(df --output=avail -BG "$work" | tr -dc 0-9)" -gt $((gib + 8)) ] || skip "$work has no room for $gib GiB"
     nodes=1 cluster_begin 16
     for ((i = 0; i < gib; i++)); do times[i]=$(load fill "$m/file$i") || die "GiB $i"; done
+    check "the files hold what was written" load verify "$m"/file*
     echo "ms for each GiB: ${times[*]}"
     grows_at_most 2 "ms for the first and the last quarter" \
         "$(sum "${times[@]:0:gib/4}")" "$(sum "${times[@]: -gib/4}")"
@@ -133,7 +134,7 @@ part_memory() {
     local mib=$((full ? 512 : 64)) groups=12 peak
     cluster_begin 48 --memory-bytes $((mib << 20))
     join_groups 102 $((100 + groups))
-    bench --keys $((mib * 160)) --value-bytes 10000 --clients 128 --seconds 0.1
+    bench --keys $((mib * 160)) --value-bytes 10000 --clients 128 --seconds 0.1 ${full:+--verify}
     peak=$(awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/${node_pid[1]}/status")
     echo "MiB of a node with $groups busy groups: $mib allowed, $peak taken"
     sanitized ||
@@ -150,6 +151,7 @@ part_patches() {
     cluster_begin 16
     before=$(elections)
     load patch "$m/dir" "$minutes" | tee "$work/patches"
+    check_same "the writes succeed, and the file holds them" "${PIPESTATUS[0]}" 0
     check_same "every minute was measured" "$(wc -l <"$work/patches")" "$minutes"
     awk 'NR == 1 { first = $NF } NR > 1 && $3 < 1 { print int($NF * 100 / first) }' "$work/patches" |
         sort -n >"$work/quiet"

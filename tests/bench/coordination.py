@@ -3,6 +3,7 @@
 WORK has the mounts `a` and `b`. Programs write on `a`, and watch on `b`."""
 import contextlib, ctypes, itertools, multiprocessing.pool, os, resource, statistics, sys, threading, time
 import etcd_client
+from checked import expect_file, write_whole
 from figures import SECONDS, median_ratio, missed, rate, report, take_turns
 
 os.chdir(sys.argv[1])
@@ -13,9 +14,9 @@ WRITERS = 4
 SLICES = 4
 
 
-def write(path):
+def write(path, value=VALUE):
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
-    os.write(fd, VALUE)
+    write_whole(fd, value)
     os.close(fd)
 
 
@@ -77,6 +78,7 @@ def watch_delay():
     (ours, our_text), (etcd, etcd_text) = map(summary, take_turns(
         lambda: delays_ms(begin_ours, lambda: write("a/watched/f")),
         lambda: delays_ms(lambda: etcd_client.watch(ETCD, b"watched/").receive, lambda: puts.call(request))))
+    expect_file("b/watched/f", [VALUE])
     report(f"from open, write and close to the watcher's line on another mount: {our_text}; etcd: {etcd_text}",
            "no slower than etcd", ours <= etcd)
 
@@ -91,6 +93,7 @@ def inotify_delay():
     os.mkdir("a/notified")
     write("a/notified/f")
     median, text = summary(*take_turns(lambda: delays_ms(begin, lambda: write("a/notified/f"))))
+    expect_file("b/notified/f", [VALUE])
     report(f"from open, write and close to the inotify event on another mount: {text}", "under 10 ms", median < 10)
 
 
@@ -107,14 +110,16 @@ def prepare_transactions():
 
 def commit_rate(text):
     fd = os.open("a/.ctrl/txn", os.O_WRONLY)
-    rate(lambda: os.write(fd, text), 0.2)
-    return rate(lambda: os.write(fd, text))
+    rate(lambda: write_whole(fd, text), 0.2)
+    return rate(lambda: write_whole(fd, text))
 
 
 def transaction_rate(clients):
-    puts = b"".join(b"put txn/%s %d\n%s\n" % (name, len(VALUE), VALUE) for name in (b"x", b"y"))
+    value = os.urandom(len(VALUE) // 2).hex().encode()
+    puts = b"".join(b"put txn/%s %d\n%s\n" % (name, len(value), value) for name in (b"x", b"y"))
     text = b"if txn/guard version %s\n%scommit\n" % (os.getxattr("a/txn/guard", "user.rgkv.version"), puts)
     with multiprocessing.Pool(int(clients)) as pool: print(sum(pool.map(commit_rate, [text] * int(clients), 1)))
+    for name in "xy": expect_file(f"a/txn/{name}", [value])
 
 
 def report_transactions(clients):
@@ -141,7 +146,10 @@ def follow(pipe, paths, reading):
 
 
 def write_rate(path):
-    return rate(lambda: write(path), SECONDS / SLICES)
+    value = os.urandom(len(VALUE))
+    result = rate(lambda: write(path, value), SECONDS / SLICES)
+    expect_file(path, [value])
+    return result
 
 
 def unwatched_directory():

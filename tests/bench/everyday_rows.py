@@ -14,6 +14,8 @@ import sys
 from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import Any
 
+from checked import expect_file, write_whole
+
 MIB = 1 << 20
 PAGE = 4096
 MTIME = 1_600_000_000
@@ -259,7 +261,7 @@ def remove(system: System, count: int) -> Steps:
 def write_blocks(path: str, blocks: Iterable[bytes], sync: bool) -> None:
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
     for block in blocks:
-        os.write(fd, block)
+        write_whole(fd, block)
     if sync:
         os.fsync(fd)
     os.close(fd)
@@ -293,9 +295,10 @@ def large_blocks(count: int) -> Iterator[bytes]:
     return (random_bytes(2 * MIB)[i % MIB:i % MIB + MIB] for i in range(count))
 
 
-def count_right_blocks(path: str, count: int) -> int:
+def count_bytes(path: str) -> int:
+    block = bytearray(MIB)
     with open(path, "rb", buffering=0) as file:
-        return sum(file.read(MIB) == block for block in large_blocks(count)) - len(file.read(1))
+        return sum(iter(lambda: file.readinto(block), 0))
 
 
 @row("write", "writing {:,} MiB, with fsync", 256)
@@ -304,7 +307,7 @@ def write_large(system: System, count: int) -> Steps:
     if os.path.exists(path):
         os.unlink(path)
     yield lambda: write_blocks(path, large_blocks(count), sync=True)
-    expect("the right blocks", count_right_blocks(path, count), count)
+    expect_file(path, large_blocks(count))
 
 
 @row("read", "reading {:,} MiB", 256)
@@ -314,4 +317,5 @@ def read_large(system: System, count: int) -> Steps:
         write_blocks(path, large_blocks(count), sync=True)
     with open(path, "rb") as file:  # The mount's page cache is dropped; the caches of the servers stay.
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    expect("the right blocks", (yield lambda: count_right_blocks(path, count)), count)
+    expect("the bytes read", (yield lambda: count_bytes(path)), count * MIB)
+    expect_file(path, large_blocks(count))

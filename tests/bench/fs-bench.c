@@ -1,7 +1,7 @@
 /* fs-bench: what a mounted file system does per second, and how long one operation takes.
  *
  * fs-bench DIR [SECONDS [BYTES]]: for 1 and 16 threads, each in turn for SECONDS (2): create, overwrite, read, stat and append of small files of BYTES
- * (100). create has O_EXCL, as cp and tar do; create-plain has not, as shells and fopen do. One line each:
+ * (100). create has O_EXCL, as cp and tar do; create-plain has not, as shells and fopen do. The written files are read back. One line each:
  *
  *     op=create threads=1 ops_per_s=1234 p50_us=700 p99_us=1500 p999_us=9000 errors=0
  *
@@ -72,7 +72,7 @@ static int small(const char *dir, double seconds, size_t bytes)
     if (!prepared(dir, bytes))
         return 1;
     for (size_t c = 0; c < ARRAY_LEN(thread_counts); c++) {
-        struct load l = {.op = LOAD_CREATE, .plain = true, .threads = thread_counts[c], .seconds = seconds, .bytes = bytes};
+        struct load l = {.op = LOAD_CREATE, .plain = true, .verify = true, .threads = thread_counts[c], .seconds = seconds, .bytes = bytes};
         errors += measure(dir, l);
         for (l.plain = false; l.op < LOAD_OPS; l.op++)
             errors += measure(dir, l);
@@ -165,18 +165,44 @@ static int added(const char *mount, const char *scratch, const char *controllers
 
 #define LARGE_BLOCK (1u << 20)
 
+/* Block i of the file. It does not compress. */
+static void fill_block(uint8_t *block, unsigned i)
+{
+    uint64_t noise = i;
+    for (size_t k = 0; k < LARGE_BLOCK; k += sizeof noise) {
+        noise = noise * 6364136223846793005u + 1442695040888963407u;
+        memcpy(block + k, &noise, sizeof noise);
+    }
+}
+
+static bool holds_blocks(const char *path, unsigned mib)
+{
+    static uint8_t found[LARGE_BLOCK], wanted[LARGE_BLOCK];
+    int fd = open(path, O_RDONLY);
+    bool good = fd >= 0;
+    for (unsigned i = 0; good && i < mib; i++) {
+        fill_block(wanted, i);
+        good = read(fd, found, sizeof found) == (ssize_t)sizeof found && !memcmp(found, wanted, sizeof found);
+    }
+    good = good && read(fd, found, 1) == 0;
+    if (fd >= 0)
+        close(fd);
+    if (!good)
+        fprintf(stderr, "fs-bench: %s does not hold what was written\n", path);
+    return good;
+}
+
 /* A pass over the file, block after block; seconds, or -1. */
 static double pass(const char *path, int flags, unsigned mib)
 {
     static uint8_t block[LARGE_BLOCK];
+    errno = 0;
     int fd = open(path, flags, 0644);
     bool writes = (flags & O_ACCMODE) == O_WRONLY, good = fd >= 0;
-    uint64_t begin = load_now_ns(), noise = begin;
+    uint64_t begin = load_now_ns();
     for (unsigned i = 0; good && i < mib; i++) {
-        for (size_t k = 0; writes && k + 8 <= sizeof block; k += 8) { /* nothing that compresses */
-            noise = noise * 6364136223846793005u + 1442695040888963407u;
-            memcpy(block + k, &noise, 8);
-        }
+        if (writes)
+            fill_block(block, i);
         good = (writes ? write(fd, block, sizeof block) : read(fd, block, sizeof block)) == (ssize_t)sizeof block;
     }
     if (good && writes)
@@ -184,7 +210,7 @@ static double pass(const char *path, int flags, unsigned mib)
     if (fd >= 0)
         good = close(fd) == 0 && good;
     if (!good)
-        fprintf(stderr, "fs-bench: %s: %s\n", path, strerror(errno));
+        fprintf(stderr, "fs-bench: %s: %s\n", path, errno ? strerror(errno) : "a short read or write");
     return good ? (double)(load_now_ns() - begin) / 1e9 : -1;
 }
 
@@ -197,8 +223,9 @@ static int large(const char *dir, const char *local, unsigned mib)
     double raw = pass(here, O_WRONLY | O_CREAT | O_TRUNC, mib);
     unlink(here);
     double written = pass(there, O_WRONLY | O_CREAT | O_TRUNC, mib), back = pass(there, O_RDONLY, mib);
+    bool good = raw > 0 && written > 0 && back > 0 && holds_blocks(there, mib);
     unlink(there);
-    if (raw <= 0 || written <= 0 || back <= 0)
+    if (!good)
         return 1;
     printf("op=write dir=%s mb_per_s=%.1f\n", local, mb / raw);
     printf("op=write dir=%s mb_per_s=%.1f of_sixth=%.2f\n", dir, mb / written, raw * 6 / written);

@@ -10,12 +10,14 @@
 
 #include "base/bytes.h"
 
+#define PATH_BYTES 512u
+
 struct worker {
     const struct load *load;
     const char *dir;
     unsigned number;
     pthread_t thread;
-    uint64_t errors;
+    uint64_t calls, errors;
     char *data;
     struct hist ns;
 };
@@ -50,18 +52,24 @@ static bool write_file(const struct worker *w, const char *path, int flags)
 static bool read_file(const struct worker *w, const char *path)
 {
     int fd = open(path, O_RDONLY);
-    bool ok = fd >= 0 && read(fd, w->data, w->load->bytes) >= 0;
+    bool ok = fd >= 0 && read(fd, w->data, w->load->bytes) == (ssize_t)w->load->bytes;
     if (fd >= 0)
         close(fd);
     return ok;
 }
 
+static void path_of(const struct worker *w, uint64_t i, char path[PATH_BYTES])
+{
+    char name[LOAD_NAME_BYTES];
+    load_name(w->load, w->number, i, name);
+    snprintf(path, PATH_BYTES, "%s/%s", w->dir, name);
+}
+
 static bool run_once(const struct worker *w, uint64_t i)
 {
-    char name[LOAD_NAME_BYTES], path[512];
+    char path[PATH_BYTES];
     struct stat st;
-    load_name(w->load, w->number, i, name);
-    snprintf(path, sizeof path, "%s/%s", w->dir, name);
+    path_of(w, i, path);
     switch (w->load->op) {
     case LOAD_CREATE: return write_file(w, path, w->load->plain ? O_TRUNC : O_EXCL);
     case LOAD_OVERWRITE: return write_file(w, path, O_TRUNC);
@@ -77,8 +85,8 @@ static void *work(void *arg)
 {
     struct worker *w = arg;
     uint64_t start = load_now_ns(), end = start + (uint64_t)(w->load->seconds * 1e9);
-    for (uint64_t i = 0, before = start, after; before < end; i++, before = after) {
-        bool ok = run_once(w, i);
+    for (uint64_t before = start, after; before < end; before = after) {
+        bool ok = run_once(w, w->calls++);
         after = load_now_ns();
         if (ok)
             hist_add(&w->ns, after - before);
@@ -88,40 +96,84 @@ static void *work(void *arg)
     return NULL;
 }
 
-static char *filling(size_t bytes)
+/* True if the file ends with so many copies of the worker's data. Only an appended file may hold more. */
+static bool ends_with_data(const struct worker *w, const char *path, uint64_t copies)
 {
-    char *data = mem_alloc(bytes + 1);
-    memset(data, 'b', bytes);
+    size_t bytes = w->load->bytes, length = copies * bytes;
+    char *found = mem_alloc(length);
+    int fd = open(path, O_RDONLY);
+    off_t start = fd < 0 ? -1 : lseek(fd, 0, SEEK_END) - (off_t)length;
+    bool ok = (w->load->op == LOAD_APPEND ? start >= 0 : start == 0) && pread(fd, found, length, start) == (ssize_t)length;
+    for (uint64_t i = 0; ok && i < copies; i++)
+        ok = !memcmp(found + i * bytes, w->data, bytes);
+    if (fd >= 0)
+        close(fd);
+    mem_free(found);
+    return ok;
+}
+
+static void *verify(void *arg)
+{
+    struct worker *w = arg;
+    enum load_op op = w->load->op;
+    uint64_t files = op == LOAD_CREATE ? w->calls : MIN(w->calls, LOAD_FILES);
+    for (uint64_t i = 0; i < files && !w->errors; i++) {
+        char path[PATH_BYTES];
+        path_of(w, i, path);
+        if (!ends_with_data(w, path, op == LOAD_APPEND ? (w->calls - i + LOAD_FILES - 1) / LOAD_FILES : 1)) {
+            fprintf(stderr, "fs-bench: %s does not hold what was written\n", path);
+            w->errors++;
+        }
+    }
+    return NULL;
+}
+
+/* Each run writes other data, so a lost overwrite shows. */
+static char *filling(const struct load *l)
+{
+    char *data = mem_alloc(l->bytes + 1);
+    memset(data, 'b', l->bytes);
+    memcpy(data, &l->run, MIN(l->bytes, sizeof l->run));
     return data;
+}
+
+static void run_threads(struct worker *workers, unsigned n, void *(*function)(void *))
+{
+    for (unsigned i = 0; i < n; i++) {
+        int failed = pthread_create(&workers[i].thread, NULL, function, &workers[i]);
+        ASSERT(!failed);
+    }
+    for (unsigned i = 0; i < n; i++)
+        pthread_join(workers[i].thread, NULL);
 }
 
 void fs_load_run(const char *dir, const struct load *l, struct load_result *r)
 {
     struct worker *workers = mem_zalloc(l->threads * sizeof *workers);
-    uint64_t before = load_now_ns();
     for (unsigned i = 0; i < l->threads; i++) {
         struct worker *w = &workers[i];
         w->load = l;
         w->dir = dir;
         w->number = i;
-        w->data = filling(l->bytes);
-        int failed = pthread_create(&w->thread, NULL, work, w);
-        ASSERT(!failed);
+        w->data = filling(l);
     }
+    uint64_t before = load_now_ns();
+    run_threads(workers, l->threads, work);
+    r->seconds += (double)(load_now_ns() - before) / 1e9;
+    if (l->verify && l->op != LOAD_READ && l->op != LOAD_STAT)
+        run_threads(workers, l->threads, verify);
     for (unsigned i = 0; i < l->threads; i++) {
-        pthread_join(workers[i].thread, NULL);
         hist_merge(&r->ns, &workers[i].ns);
         r->errors += workers[i].errors;
         mem_free(workers[i].data);
     }
-    r->seconds += (double)(load_now_ns() - before) / 1e9;
     mem_free(workers);
 }
 
 bool fs_load_prepare(const char *dir, unsigned threads, size_t bytes)
 {
     const struct load l = {.op = LOAD_OVERWRITE, .bytes = bytes};
-    struct worker w = {.load = &l, .dir = dir, .data = filling(bytes)};
+    struct worker w = {.load = &l, .dir = dir, .data = filling(&l)};
     bool ok = true;
     for (w.number = 0; w.number < threads && ok; w.number++)
         for (uint64_t i = 0; i < LOAD_FILES && ok; i++)

@@ -15,6 +15,7 @@ const char *load_op_name(enum load_op op);
 struct load {
     enum load_op op;
     bool plain;                /* LOAD_CREATE: without O_EXCL */
+    bool verify;               /* The written files are read back after the clock has stopped. A wrong one is an error. */
     unsigned threads;          /* at most LOAD_THREADS_MAX */
     double seconds;
     size_t bytes;              /* that a file holds, an append adds */

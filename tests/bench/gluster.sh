@@ -39,7 +39,7 @@ for ((round = 0; round < rounds; round++)); do
         "$builddir/fs-bench" "$work/$name" 1.5 >>"$work/$name.figures" || die "fs-bench on $name"
     done
     "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --clients 16 --value-bytes 100 --seconds 1.5 \
-        >>"$work/a.figures" || die "rgkv-bench"
+        --verify >>"$work/a.figures" || die "rgkv-bench"
 done
 echo "| per second | $(glusterd --version | head -n 1) | rgkvfs |"
 echo "| --- | --- | --- |"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The cost of keys: requests a second with keys, in percent of those without, at 64 clients.
+# The cost of keys: requests a second with keys, in percent of those without, with 64 in flight on one connection.
 #
 #   wire      three nodes in a network namespace each: TLS against --insecure
 #   machine   three nodes on loopback, where one user's processes need no TLS: against --insecure, or against the daemon
@@ -35,9 +35,10 @@ begin() {
     join_nodes 101 "$first" $((first + 1)) $((first + 2))
 }
 
-# rate CONTROLLERS OP: requests a second. It fails if a request failed, or none completed.
+# rate CONTROLLERS OP: requests a second. It fails if a request failed, none completed, or a value is wrong.
 rate() {
-    "$bench" --controllers "$1" --op "$2" --clients 64 --value-bytes 300 --seconds "$seconds" --warmup 0.2 |
+    "$bench" --controllers "$1" --op "$2" --clients 64 --value-bytes 300 --seconds "$seconds" --warmup 0.2 \
+        --keys $((full ? 10000 : 2000)) --verify |
         tee -a "$work/runs" | sed -n 's/.* ops_per_s=\([1-9][0-9]*\) .* errors=0$/\1/p' | grep .
 }
 

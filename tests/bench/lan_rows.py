@@ -6,6 +6,7 @@ import os
 import random
 import re
 import statistics
+import tempfile
 import threading
 import time
 from argparse import Namespace
@@ -13,7 +14,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from checked import expect_file, write_whole
 from everyday_programs import AS_NOBODY, PGBENCH_CLIENTS, postgres
+from everyday_rows import expect
 from lan_systems import MIB, NEIGHBOUR, Ext4, System, Volume, drop_pages, link_bytes, sh, until
 
 Figures = dict[str, float]
@@ -30,12 +33,33 @@ def fio(options: str) -> tuple[int, float]:
     return side["io_bytes"], side["bw_bytes"]
 
 
+def copy_job(mib: int) -> str:
+    return f"--size={mib}M --create_on_open=1 --rw=write --bs=1M"
+
+
 def copy(path: str, mib: int) -> float:
-    return fio(f"--filename={path} --size={mib}M --create_on_open=1 --rw=write --bs=1M --end_fsync=1")[1] / 1e6
+    return fio(f"--filename={path} {copy_job(mib)} --end_fsync=1")[1] / 1e6
+
+
+@functools.cache
+def digest_after(work: str, job: str) -> str:
+    """Of a local file after that job. fio's data depend only on the job."""
+    with tempfile.TemporaryDirectory(dir=work) as directory:
+        fio(f"--filename={directory}/file {job}")
+        return sh(f"md5sum <{directory}/file")
+
+
+def verify(path: str, options: Namespace, job: str) -> None:
+    """The job must have written the whole file."""
+    drop_pages(path)
+    if sh(f"md5sum <{path}") != digest_after(options.work, job):
+        raise OSError(f"{path} does not hold what was written")
 
 
 def write(system: System, options: Namespace) -> Figures:
-    return {"write": copy(f"{system.top}/big", options.mib)}
+    rate = copy(f"{system.top}/big", options.mib)
+    verify(f"{system.top}/big", options, copy_job(options.mib))
+    return {"write": rate}
 
 
 def push_out(system: System, options: Namespace) -> Figures:
@@ -74,8 +98,10 @@ def pages(system: System, options: Namespace, age: str, depth: int) -> Figures:
 
 def overwrite(system: System, options: Namespace) -> Figures:
     for seed in range(3):  # fio's map of blocks makes each pass write each page once.
-        fio(f"--filename={system.top}/big --size={options.mib}M --rw=randwrite --bs={PAGE} --randseed={seed + 1}"
-            " --direct=1 --ioengine=libaio --iodepth=16 --end_fsync=1")
+        job = (f"--size={options.mib}M --rw=randwrite --bs={PAGE} --randseed={seed + 1}"
+               " --direct=1 --ioengine=libaio --iodepth=16 --end_fsync=1")
+        fio(f"--filename={system.top}/big {job}")
+    verify(f"{system.top}/big", options, job)
     return {}
 
 
@@ -86,13 +112,15 @@ def space(system: System, options: Namespace) -> Figures:
 
 def median_fsync_ms(path: str, is_over: Callable[[], bool]) -> float:
     times: list[float] = []
-    with open(path, "ab", buffering=0) as file:
+    record = os.urandom(512)
+    with open(path, "xb", buffering=0) as file:
         while not times or not is_over():
             start = time.perf_counter()
-            file.write(os.urandom(512))
+            write_whole(file.fileno(), record)
             os.fdatasync(file.fileno())
             times.append(time.perf_counter() - start)
             time.sleep(0.02)
+    expect_file(path, [record] * len(times))
     return statistics.median(times) * 1e3
 
 
@@ -105,9 +133,12 @@ def fsync(system: System, options: Namespace) -> Figures:
     with ThreadPoolExecutor() as pool:
         beside = pool.submit(copy, f"{other}/beside", options.mib // 2)
         until("copy", lambda: beside.done() or os.path.getsize(f"{other}/beside"))
-        figures["fsync_beside"] = median_fsync_ms(log, beside.done)
+        figures["fsync_beside"] = median_fsync_ms(f"{log}-beside", beside.done)
+    figures["copy_beside"] = beside.result()
+    for name in "alone", "beside":
+        verify(f"{other}/{name}", options, copy_job(options.mib // 2))
     system.unmount("other")
-    return figures | {"copy_beside": beside.result()}
+    return figures
 
 
 def idle(system: System, options: Namespace) -> Figures:
@@ -184,6 +215,10 @@ def pgbench(system: System, name: str, seconds: float) -> Figures:
     for i, (disk, (read, written)) in enumerate(zip(system.disks, before)):
         figures[f"{name}_read"] += (disk.bytes_read() - read) / count
         figures[f"{name}_written{i}"] = (disk.bytes_written() - written) / count
+    total = count + sum(n for key, n in system.figures.items() if key.endswith("_count"))
+    with postgres(system.home, f"{system.top}/database") as client:
+        expect("the transactions, and whether the books balance", client("psql", "-Atc", """select count(*),
+            sum(delta) = (select sum(bbalance) from pgbench_branches) from pgbench_history"""), f"{total:.0f}|t\n")
     return figures
 
 

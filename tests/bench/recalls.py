@@ -1,21 +1,25 @@
 """The measurements of recalls.sh:  recalls.py WORK FUNCTION ARGUMENT…
 
 WORK has the mounts: `a` with the default cache, `none` with cache=none, `old` of release 0.8.0, and the readers."""
-import multiprocessing, os, signal, statistics, sys, time
+import collections, multiprocessing, os, signal, statistics, sys, time
+from checked import expect_file, write_whole
 from figures import ROUNDS, median_ratio, missed, rate, report, stat_of, take_turns
 
 os.chdir(sys.argv[1])
+RECORD = b"r" * 100
+records = collections.Counter()  # How many each file must hold at the end.
 
 
 def write(path, flags=os.O_APPEND):
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | flags)
-    os.write(fd, bytes(100))
+    write_whole(fd, RECORD)
     os.close(fd)
+    records[path] = records[path] + 1 if flags == os.O_APPEND else 1
 
 
 def read(path):
     fd = os.open(path, os.O_RDONLY)
-    os.read(fd, 100)
+    assert os.read(fd, len(RECORD)) == RECORD, path
     os.close(fd)
 
 
@@ -77,6 +81,7 @@ def hot_file(reader):
         process = multiprocessing.Process(target=read_for_ever, args=(f"{mount}/{path}",), daemon=True)
         process.start()
         result = rate(lambda: write(f"a/{path}"))
+        assert process.is_alive(), "the reader has failed"
         process.kill()
         process.join()
         return result
@@ -148,4 +153,5 @@ def report_pauses(n_readers, target_ms=None):
 
 
 globals()[sys.argv[2]](*sys.argv[3:])
+for path, count in records.items(): expect_file(path, [RECORD * count])
 sys.exit(bool(missed))

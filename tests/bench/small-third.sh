@@ -36,7 +36,7 @@ measure() {
     $2
     for op in put get; do
         "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --op $op --clients 16 --value-bytes 1000 \
-            --keys 1000 --seconds "$seconds" || fail "$1: $op"
+            --keys 1000 --seconds "$seconds" --verify || fail "$1: $op"
     done
     echo "the leader's $(grep VmRSS "/proc/${node_pid[$(leader_of 101)]}/status" | tr -s ' \t' ' ')"
     $3

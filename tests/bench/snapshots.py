@@ -1,5 +1,6 @@
 """The figures of snapshots.sh, which starts three clusters: an older build, and this one without and with snapshots."""
 import os, re, statistics, subprocess, sys, time
+from checked import expect_file
 from figures import SECONDS, median_ratio, missed, report, take_turns
 
 BENCH, RGKVFS, FRESH = sys.argv[1:4]
@@ -22,7 +23,7 @@ class Cluster:
     def start_puts(self, keys, value_bytes, seconds):
         return subprocess.Popen([BENCH, "--controllers", self.controllers, "--op", "put", "--clients", "64", "--keys",
                                  str(keys), "--value-bytes", str(value_bytes), "--seconds", str(seconds), "--warmup",
-                                 "0.3"], stdout=subprocess.PIPE, text=True)
+                                 "0.3", "--verify"], stdout=subprocess.PIPE, text=True)
 
     def memory_mib(self):
         """Of the largest node."""
@@ -97,31 +98,46 @@ def time_uncached(work, top):
         subprocess.run(["umount", FRESH], check=True)
 
 
-def compare_reads(name):
+def compare_reads(name, contents):
+    """`contents` has the pieces of each file at the time of that snapshot."""
     for work in list_names, list_long, read_small, read_large:
         live, old = take_turns(*(lambda top=top: time_uncached(work, top + "tree")
                                  for top in ("", f".snapshots/{name}/")))
         ratio = median_ratio(old, live)
         report(f"{work.__name__} in {name} of {len(with_snapshots.snapshots)} snapshots takes {ratio:.2f} times "
                f"as long as live: {1000 * statistics.median(old):.0f} ms", "at most 2", ratio <= 2)
+    for path, pieces in contents.items(): expect_file(f"{with_snapshots.mount}/.snapshots/{name}/tree/{path}", pieces)
 
 
 def reads():
     """Every small file changes after the first snapshot. Some, and a part of the large one, change after each."""
-    top = f"{with_snapshots.mount}/tree"
+    def take():
+        with_snapshots.take()
+        taken[with_snapshots.snapshots[-1]] = dict(live)
+
+    def change(path, *pieces):
+        """Overwrites the file's first pieces."""
+        write(f"{top}/{path}", b"".join(pieces), "r+b" if path == "large" and path in live else "wb")
+        live[path] = pieces + live.get(path, ())[len(pieces):]
+
+    def compare(index):
+        name = with_snapshots.snapshots[index]
+        compare_reads(name, taken[name])
+
+    top, live, taken = f"{with_snapshots.mount}/tree", {}, {}
     os.makedirs(f"{top}/small")
-    write(f"{top}/large", os.urandom(LARGE_BYTES))
+    change("large", os.urandom(65536), os.urandom(LARGE_BYTES - 65536))
     for _ in range(2):
         with_snapshots.keep(0)
-        with_snapshots.take()
-        for i in range(FILES): write(f"{top}/small/{i}", os.urandom(FILE_BYTES))
-    compare_reads(with_snapshots.snapshots[0])
+        take()
+        for i in range(FILES): change(f"small/{i}", os.urandom(FILE_BYTES))
+    compare(0)
     while len(with_snapshots.snapshots) < MANY:
-        with_snapshots.take()
-        for i in range(HOT_FILES): write(f"{top}/small/{i}", os.urandom(FILE_BYTES))
-        write(f"{top}/large", os.urandom(65536), "r+b")
-    compare_reads(with_snapshots.snapshots[0])
-    compare_reads(with_snapshots.snapshots[MANY // 2])
+        take()
+        for i in range(HOT_FILES): change(f"small/{i}", os.urandom(FILE_BYTES))
+        change("large", os.urandom(65536))
+    compare(0)
+    compare(MANY // 2)
     with_snapshots.keep(0)
 
 

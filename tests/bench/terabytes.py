@@ -7,6 +7,8 @@ import statistics
 import sys
 import time
 
+from checked import expect_file, write_whole
+
 MIB = 1 << 20
 NODES = 3
 LARGE_FILE_MIB = 1024
@@ -25,26 +27,47 @@ def write_file(path, pieces):
         file.writelines(pieces)
 
 
+def large_files(directory, mib):
+    """Yields the path and the pieces of each file. They cannot be compressed."""
+    for first in range(0, int(mib), LARGE_FILE_MIB):
+        pool = memoryview(random.Random(f"{directory}/{first}").randbytes(MIB + LARGE_FILE_MIB))
+        yield f"{directory}/{first}", [pool[i:i + MIB] for i in range(min(LARGE_FILE_MIB, int(mib) - first))]
+
+
 def large(directory, mib):
-    """Writes so many MiB that cannot be compressed."""
     os.mkdir(directory)
-    piece, mib = os.urandom(MIB), int(mib)
-    for first in range(0, mib, LARGE_FILE_MIB):
-        write_file(f"{directory}/{first}", [piece] * min(LARGE_FILE_MIB, mib - first))
+    for path, pieces in large_files(directory, mib):
+        write_file(path, pieces)
 
 
-def small(directory, files):
-    """Writes so many small files, at most 1,000 in each subdirectory."""
-    def fill(first):
-        os.mkdir(f"{directory}/{first}")
+def for_small_files(directory, files, action):
+    """Calls action(path, pieces) for so many small files, at most 1,000 in each subdirectory."""
+    def visit(first):
+        os.makedirs(f"{directory}/{first}", exist_ok=True)
+        contents = random.Random(first)
         for i in range(first, min(first + step, files)):
-            write_file(f"{directory}/{first}/{i}", [os.urandom(SMALL_FILE_BYTES)])
+            action(f"{directory}/{first}/{i}", [contents.randbytes(SMALL_FILE_BYTES)])
 
-    os.mkdir(directory)
     files = int(files)
     step = min(1000, files // WRITERS + 1)
     with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
-        list(pool.map(fill, range(0, files, step)))
+        list(pool.map(visit, range(0, files, step)))
+
+
+def small(directory, files):
+    os.mkdir(directory)
+    for_small_files(directory, files, write_file)
+
+
+def expect_large(directory, mib):
+    for path, pieces in large_files(directory, mib):
+        expect_file(path, map(bytes, pieces))
+
+
+def read_back(data, mib, missed_mib, files):
+    expect_large(f"{data}/large", mib)
+    expect_large(f"{data}/missed", missed_mib)
+    for_small_files(f"{data}/small", files, expect_file)
 
 
 def beside(data, mib):
@@ -62,32 +85,36 @@ def beside(data, mib):
         while not copy.done():
             times.append(write_us())
         copy.result()
+    expect_large(f"{data}/copy", mib)
+    expect_file(f"{data}/note", [b"x" * 100])
     print(statistics.median_low(alone), statistics.median_low(times))
 
 
-def mixed_round(data, number, directories, large_files):
+def mixed_round(data, number, directories, large_paths):
     directory = random.choice(directories)
     path = f"{directory}/{random.choice(os.listdir(directory))}"
     with open(path, "rb") as file:
         assert len(file.read()) == SMALL_FILE_BYTES
     write_file(f"{directory}/new", [os.urandom(SMALL_FILE_BYTES)])
     os.rename(f"{directory}/new", path)
-    with open(random.choice(large_files), "r+b", buffering=0) as file:
+    with open(random.choice(large_paths), "r+b", buffering=0) as file:
         blocks = os.fstat(file.fileno()).st_size // 4096
         os.pread(file.fileno(), 65536, 4096 * random.randrange(blocks))
-        os.pwrite(file.fileno(), os.urandom(4096), 4096 * random.randrange(blocks))
+        block, offset = os.urandom(4096), 4096 * random.randrange(blocks)
+        write_whole(file.fileno(), block, offset)
+        assert os.pread(file.fileno(), len(block), offset) == block
     if number % 100 == 0:
         write_file(f"{data}/photo{random.randrange(10)}", [os.urandom(4 * MIB)])
 
 
 def mixed(data, milliseconds, memory_path, *pids):
     """Lists, reads, replaces and patches random files. Stores the largest node's memory in each quarter of the time."""
-    directories, large_files = ([e.path for e in os.scandir(f"{data}/{name}")] for name in ("small", "large"))
+    directories, large_paths = ([e.path for e in os.scandir(f"{data}/{name}")] for name in ("small", "large"))
     begun, seconds, number, quarters = time.monotonic(), int(milliseconds) / 1000, 0, []
     for quarter in range(1, 5):
         peak = 0
         while not peak or time.monotonic() < begun + seconds * quarter / 4:
-            mixed_round(data, number, directories, large_files)
+            mixed_round(data, number, directories, large_paths)
             number += 1
             peak = max(peak, *(proc_number(pid, "status", "VmRSS") >> 10 for pid in pids))
         quarters.append(peak)
@@ -198,5 +225,5 @@ def judge(tenth_run, whole_run, mib, missed_mib, memory_mib, *judged):
     sys.exit("\n".join(missed) or 0)
 
 
-COMMANDS = large, small, beside, mixed, attribute, two_directories, counters, cost, judge
+COMMANDS = large, small, read_back, beside, mixed, attribute, two_directories, counters, cost, judge
 {command.__name__: command for command in COMMANDS}[sys.argv[1]](*sys.argv[2:])

@@ -36,7 +36,7 @@ limit $((seconds * 2 + patience * 10))
 missed_mib=$((mib / 10 < 100 ? mib / 10 : 100))
 m=$work/a
 
-load() { python3 "$top_srcdir/tests/bench/terabytes.py" "$@"; }
+load() { python3 -B "$top_srcdir/tests/bench/terabytes.py" "$@"; }
 written() { cd /proc && grep -h ^write_bytes "${node_pid[@]/%//io}"; }
 is_quiet() { [ "$(written)" = "$(sleep 2 && written)" ]; }
 
@@ -106,7 +106,7 @@ remove_all() {
 
 small_writes_beside_a_copy() {
     local alone beside
-    read -r alone beside < <(load beside "$data" $((mib < 256 ? mib : 256)))
+    read -r alone beside < <(load beside "$data" $((mib < 256 ? mib : 256))) || die "the copy fails"
     echo "us for a small write, in the median: $alone alone, $beside beside a large copy"
     [ -z "$long" ] || check "it waits at most five times as long" test "$beside" -le $((5 * alone))
 }
@@ -136,6 +136,7 @@ run() {
     catch_up_beyond_the_log
     measure move move
     [ "$1" != 1 ] || small_writes_beside_a_copy
+    load read_back "$data" "$size_mib" "$missed_mib" "$size_files" || die "the files do not hold what was written"
     measure "mixed work" load mixed "$data" $((seconds * 1000 / $1)) "$results.memory" "${node_pid[@]}"
     measure "rm -r" remove_all
     exit $((failures != 0))
