@@ -14,6 +14,7 @@ cp "$rgkvd" "$rgkvfs" "$work" # A machine's mounts may hide the build directory.
 rgkvd=$work/rgkvd rgkvfs=$work/rgkvfs
 
 on() { nsenter --target "${holder[$1]}" --mount --net --uts env HOME=/var/lib/home "${@:2}"; }
+data_of() { echo "/proc/${holder[$1]}/root/var/lib/rgkv"; } # The data directory of a machine's node, from outside.
 
 # shellcheck disable=SC2016 # the inner shell expands it
 machine_make() {

@@ -3,10 +3,11 @@
 # a lease or a timeout: dead machines, killed calls and an outage.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/csi-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 limit 600
 machines_make 1
 on 1 mount --mkdir -t tmpfs tmpfs /var/lib/rgkv
-init_first
+with_dictated_space init_first
 kv=/mnt/kv MIB=1048576
 controllers=10.0.0.1 sock=$work/csi.sock
 
@@ -271,7 +272,7 @@ fi
 on 1 sh -c "echo 'guest admin /' >$kv/.ctrl/invite && umask 077 && cat $kv/.ctrl/invite >/mnt/guest.key"
 mount_volume key=/mnt/guest.key # The first mount exchanges the invitation for a credential.
 on 1 umount /mnt/user
-on 1 sh -c 'mount -o remount,size=$(($(df --output=used /var/lib/rgkv | tail -n 1) + 20000))k /var/lib/rgkv'
+dictate_free 20 "$(data_of 1)"
 check "the cluster is full" wait_until 60 eval '! put 1 probe more 2>/dev/null'
 create RESOURCE_EXHAUSTED more 8 "$once"
 create OK db 8 "$once"

@@ -2,10 +2,11 @@
 # The fail-over of pods with a real store, and a script in place of Kubernetes. tests/long/csi-failover.sh has the real
 # one, and test_failover* the decisions.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 limit 200
 machines_make 2
 on 1 mount --mkdir -t tmpfs tmpfs /var/lib/rgkv
-plugins_start
+with_dictated_space plugins_start
 
 # Each request is a line in `requests`, and its body a file. A deletion notes who owns the volume at that moment.
 api=$work/api
@@ -47,7 +48,7 @@ container_start 2 db pod
 check "a pod writes" inside pod 'echo row >file; sync file .'
 plugin_stop 1
 if [ -n "${RGKVFS_FULL:-}" ]; then
-    on 1 sh -c 'mount -o remount,size=$(($(df --output=used /var/lib/rgkv | tail -n 1) + 20000))k /var/lib/rgkv'
+    dictate_free 20 "$(data_of 1)"
     check "the cluster is full" wait_until 60 eval '! put 1 probe more 2>/dev/null'
 fi
 with_kubeconfig 1
@@ -59,7 +60,7 @@ if [ -n "${RGKVFS_FULL:-}" ]; then
     sleep 20 # Two leases.
     check_same "full disks move nothing" "$(grep -cv '^get' "$api/requests")" 0
     check "and the log says so" wait_until 30 grep -q "must wait: the cluster's disks are full" "$work/node-plugin1.log"
-    on 1 mount -o remount,size=50% /var/lib/rgkv
+    restore_free "$(data_of 1)"
 fi
 
 check "the pod of the dead machine is deleted" wait_until 60 grep -qs '^delete' "$api/requests"

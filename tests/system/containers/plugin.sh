@@ -2,11 +2,12 @@
 # The volume plug-in, with the requests that Docker's engine sends: names and options, one owner, shared volumes,
 # removing and restoring, and an outage. No engine runs here; plugin-podman.sh has one.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 limit 240
 chmod a+x "$work"
 machines_make 2
 on 1 mount --mkdir -t tmpfs tmpfs /var/lib/rgkv
-plugins_start
+with_dictated_space plugins_start
 check "init offers the plug-in" printed "rgkvfs plugin enable"
 
 # ---- the handshake ----
@@ -210,7 +211,7 @@ succeeds 1 Remove "$(named elsewhere)"
 expire elsewhere expires_s
 expire elsewhere delete_logged_s
 says 1 "not among the removed" 1 plugin restore elsewhere
-on 1 sh -c 'mount -o remount,size=$(($(df --output=used /var/lib/rgkv | tail -n 1) + 20000))k /var/lib/rgkv'
+dictate_free 20 "$(data_of 1)"
 check "the cluster is full" wait_until 60 eval '! put 1 probe more'
 check "an existing volume needs no space for a Create" succeeds 2 Create "$(with_options photos '{"size":"1G"}')"
 check "a shared volume is still mounted" container_start 2 photos cleaner
@@ -218,7 +219,7 @@ check "so that its files can be deleted" inside cleaner 'rm 1.jpg'
 plugin_stop 1
 plugin_start 1
 check "an expired volume is deleted" wait_until 60 eval '! is_kept elsewhere'
-on 1 mount -o remount,size=50% /var/lib/rgkv
+restore_free "$(data_of 1)"
 check "with space, the use is recorded" wait_until 60 refuses "in use on kv2" 1 Remove "$(named photos)"
 container_stop cleaner
 done_testing

@@ -3,6 +3,7 @@
 # deletions, truncations and revocations work, and writes fail with ENOSPC. When space returns, the same processes take
 # writes again.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 limit 120
 for i in 1 2 3; do
     mkdir "$work/node$i"
@@ -10,17 +11,15 @@ for i in 1 2 3; do
     mounted[node$i]=1
 done
 node_options=(--snapshot-bytes 1000000)
-nodes_start 3
+with_dictated_space nodes_start 3
 mount_start a "timeout=10" || exit 1
 m=$work/a
 join_all 101 || exit 1
 mkdir "$m/d"
 for i in $(seq 20); do echo "$i" >"$m/d/$i"; done
 
-# fill I KIB: fills node I's disk except for KIB. The node may write between df and fallocate, hence the retries.
-free_kib() { df --output=avail -k "$work/node$1" | tail -n 1; }
-fill_once() { fallocate -l $(($(free_kib "$1") - $2))K "$work/node$1/filler" 2>/dev/null; }
-fill() { wait_until 5 fill_once "$@"; }
+# fill I: really fills node I's disk, except for 200 KiB. That fails if the node writes more between df and fallocate.
+fill() { fallocate -l $(($(df --output=avail -k "$work/node$1" | tail -n 1) - 200))K "$work/node$1/filler"; }
 same_processes() { local i; for i in 1 2 3; do kill -0 "${node_pid[$i]}" || return 1; done; }
 leads_elsewhere() { leader_now a 101 && [ "$leader" != "$1" ]; }
 
@@ -29,14 +28,15 @@ leads_elsewhere() { leader_now a 101 && [ "$leader" != "$1" ]; }
 appends_start "$m/log" 1000000
 progress 100
 first=$(leader_of 101)
-for left in 30000 200; do # The reserve for deletions; then nearly nothing.
-    fill "$first" $left || fail "no filler"
-    progress 200
-    check "another member leads soon" wait_until 5 leads_elsewhere "$first"
-    [ $left = 200 ] || rm "$work/node$first/filler"
-    [ $left = 200 ] || sleep 2 # it may lead again
-    [ $left = 200 ] || first=$(leader_of 101)
-done
+dictate_free 30 "$work/node$first" # Only the reserve for deletions is left.
+progress 200
+check "another member leads soon" wait_until 5 leads_elsewhere "$first"
+restore_free "$work/node$first"
+sleep 2 # it may lead again
+first=$(leader_of 101)
+wait_until 5 fill "$first" || fail "no filler"
+progress 200
+check "another member also leads soon when the reserve is gone" wait_until 5 leads_elsewhere "$first"
 appends_stop
 appends_check "$m/log" "$(appends_done)"
 check "status names the full disk" wait_until 20 \
@@ -58,7 +58,7 @@ done
 for cut in $cuts; do # The credential ends above its quota.
     for name in open fd path; do head -c 400K /dev/urandom >"$m/${cut#*:}/$name"; done
 done
-for i in 1 2 3; do fill $i 30000 || fail "no filler"; done
+dictate_free 30 "$work"/node[123]
 refused() { ! timeout 10 bash -c "echo more >'$m/more'" 2>"$work/why" && grep -q "No space left" "$work/why"; }
 # Each member checks its disk once a second. Until then it may become the leader and take a write.
 refused_by_all() { refused && refused && refused; }
@@ -99,7 +99,7 @@ check_same "leadership does not circulate among full members" "$(leader_of 101)"
 
 # ---- space again ----
 
-for i in 1 2 3; do rm "$work/node$i/filler"; done
+restore_free "$work"/node[123]
 can_write() { timeout 10 sh -c "echo more >'$m/more'"; }
 check "with space it goes on" wait_until 10 can_write
 check "in the same processes" same_processes

@@ -17,11 +17,14 @@ put_many() { for i in $(seq "$2"); do put "$1$i" || return 1; done; }
 
 put "$v/kept" || fail "the first file"
 node_kill 2
+# Each load is larger than the disk, because a trimmed log gives room back after the first refusal.
 check_errno ENOSPC "beside a dead machine a volume is refused" put_many "$v/f" 20
-check_errno ENOSPC "and so is a shared mount" put_many "$work/a/shared" 3
+check_errno ENOSPC "and so is a shared mount" put_many "$work/a/shared" 20
 rm -f "$v"/f* "$work"/a/shared*
 check "deleting works" timeout 60 sync "$v"
-check "and writing goes on" wait_until 90 put "$v/new"
+has_room() { [ "$(free_kib)" -gt $((90 * 1024)) ]; }
+check "the space of the deleted files returns" wait_until 90 has_room
+check "and writing goes on" wait_until 30 put "$v/new"
 node_again 2
 check "the third machine catches up" wait_until 60 all_near
 

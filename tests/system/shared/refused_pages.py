@@ -7,6 +7,8 @@ import sqlite3
 import subprocess
 from collections.abc import Callable, Iterator
 
+from free_space import dictated_free
+
 PAGE = mmap.PAGESIZE
 STRIDE = 1 << 17  # Pages at this distance go in requests of their own.
 
@@ -21,11 +23,7 @@ def limit(directory: str) -> Iterator[set[str]]:
 
 @contextlib.contextmanager
 def full_disk(directory: str) -> Iterator[set[str]]:
-    disk = os.environ["NODE_DISK"]
-    space = os.statvfs(disk)
-    with open(f"{disk}/filler", "wb") as filler:
-        os.unlink(filler.name)
-        os.posix_fallocate(filler.fileno(), 0, space.f_bavail * space.f_frsize - (40 << 20))
+    with dictated_free(40 << 20, os.environ["NODE_DISK"]):
         wait_until(30, lambda: outcome(put, f"{directory}/probe", b"x") == "ENOSPC", "the disk is full")
         yield {"ENOSPC"}
     wait_until(30, lambda: outcome(put, f"{directory}/probe", b"x") is None, "the disk has room")

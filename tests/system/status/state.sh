@@ -4,6 +4,7 @@
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 command -v nft >/dev/null || skip "there is no nft"
 limit 300
 m=$work/a
@@ -61,7 +62,7 @@ firewall 3 input
 for i in 1 2 3; do
     mkdir "$work/node$i"
     mount -t tmpfs -o size=400m tmpfs "$work/node$i" || skip "no tmpfs"
-    node_again "$i"
+    with_dictated_space node_again "$i"
 done
 check "a good node names the one that it cannot reach" \
     wait_until 20 said 1 "${node_addr[3]} reaches this node, but does not answer it: open TCP port 7400 there"
@@ -88,15 +89,13 @@ becomes "a good join" sound ok "all files"
 
 # ---- full disks ----
 
-# fill I KIB: leaves so much free. The node may write between df and fallocate.
-fill() { fallocate -l $(($(df --output=avail -k "$work/node$1" | tail -n 1) - $2))K "$work/node$1/filler"; }
-wait_until 5 fill 3 30000
+dictate_free 30 "$work/node3"
 becomes "one full disk" degraded ok "${node_addr[3]}: the disk is full"
-wait_until 5 fill 2 30000
+dictate_free 30 "$work/node2"
 becomes "two full disks" degraded degraded "group 101 refuses writes"
 check_errno ENOSPC "it does refuse them" bash -c "echo x >'$m/x'"
 check_same "df shows no room" "$(df --output=avail "$m" | tail -n 1 | tr -d ' ')" 0
-rm "$work"/node[23]/filler
+restore_free "$work"/node[23]
 becomes "room again" sound ok "all files"
 
 # ---- a firewall, and a slow machine ----

@@ -2,13 +2,14 @@
 # `rgkvfs volume import`, the hidden directory in which it works, and the shards of new volumes.
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 for program in setfacl setfattr setcap strace script; do
     has "$program" "imports" || done_testing
 done
 limit 240
 chmod 755 "$work"
 small_disk 1 250M
-cluster_start 1 1 64
+with_dictated_space cluster_start 1 1 64
 mount_start a acl,allow_other && join_all 101 || exit 1
 m=$work/a
 builddir=$(realpath "$builddir")
@@ -215,7 +216,7 @@ check_same "and nothing hidden is left" "$(hidden)" ""
 
 # ---- full disks ----
 start dead no
-head -c $(($(df --output=avail -B1 "$work/node1" | tail -n 1) - 30000000)) /dev/zero >"$work/node1/filler"
+dictate_free 30 "$work/node1"
 is_full() { ! { echo x >"$m/probe"; } 2>/dev/null; }
 wait_until 30 is_full || die "the disk is not full"
 check "an import fails on full disks" exits 1 "full" import small no

@@ -1,11 +1,12 @@
 #!/bin/bash
 # The plug-in starts no volume whose rollback is unfinished, `status` names the command, and the volume can be deleted.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 has strace "an interrupted rollback" || exit 77
 limit 240
 machines_make 1
 on 1 mount -t tmpfs -o size=4g tmpfs /var/lib || skip "no tmpfs"
-plugins_start
+with_dictated_space plugins_start
 
 is_marked() { run 1 volume list "$1" && grep -q "does not start" "$work/out"; }
 evict() { run 1 evict "$1" /mnt/kv; } # That saves the wait for the lease.
@@ -40,11 +41,11 @@ check "which ends the warning" wait_until 30 eval '! status_has web@good'
 # A full disk logs no silence, so the dead command keeps a lease that looks fresh in the store.
 on 1 sh -c 'for file in /mnt/kv/web/*; do echo bad >$file; done'
 interrupt web # The dead command stays the owner.
-on 1 sh -c 'mount -o remount,size=$(($(df --output=used -m /var/lib | tail -n 1) + 12))m /var/lib'
+dictate_free 12 "$(data_of 1)"
 check "the disk is full" wait_until 30 eval '! on 1 sh -c "head -c 100K /dev/zero >/mnt/kv/probe" 2>/dev/null'
 check "status names the command then, too" wait_until 30 status_has "rgkvfs volume rollback web@good"
 check "the dead owner ends, and files can be deleted" wait_until 30 on 1 sh -c 'rm /mnt/kv/web/1?'
-on 1 mount -o remount,size=4g /var/lib
+restore_free "$(data_of 1)"
 check "room returns" wait_until 60 put 1 probe room
 check "and the command goes on" wait_until 30 run 1 volume rollback web@good
 check "the volume starts then" container_start 1 web one
