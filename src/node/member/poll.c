@@ -249,11 +249,20 @@ static bool view_makes_sense(const struct node *n, const struct msg_view *m)
     return sense && group_makes_sense(&ctl);
 }
 
+static void leader_replied(struct node *n)
+{
+    if (n->poll.logged_silence)
+        node_event(n, "the controller answers");
+    n->poll.logged_silence = false;
+    n->poll.replied_us = n->now_us;
+}
+
 bool poll_take_reply(struct node *n, const struct msg *m)
 {
     if (m->id != n->poll.id || m->id == 0)
         return false;
-    if (m->view.err == RGKV_PENDING) { /* it is held */
+    if (m->view.err == RGKV_PENDING) { /* The leader holds the poll. A node that reports often gets no other reply. */
+        leader_replied(n);
         poll_heard(n);
         n->poll.deadline_us = n->now_us + POLL_HOLD_US + POLL_TIMEOUT_US;
         return false;
@@ -267,10 +276,7 @@ bool poll_take_reply(struct node *n, const struct msg *m)
         poll_elsewhere(n, "");
         return false;
     }
-    if (n->poll.logged_silence)
-        node_event(n, "the controller answers");
-    n->poll.logged_silence = false;
-    n->poll.replied_us = n->now_us;
+    leader_replied(n);
     n->poll.id = 0;
     n->poll.next_us = n->now_us;
     n->poll.silences = 0;
