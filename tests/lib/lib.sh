@@ -15,7 +15,8 @@ set -u
 # The system's programs come first: a version manager's wrapper for python3 takes ten times as long to start.
 PATH=/usr/bin:$PATH
 # Run by hand, from the top directory: the programs are where tests/README.md builds them.
-export top_srcdir=${top_srcdir:-.}
+top_srcdir=$(realpath "${top_srcdir:-.}") # Some scripts change their directory.
+export top_srcdir
 [ -n "${top_builddir:-}" ] || [ -x rgkvd ] || export top_builddir=.build/dev
 builddir=${top_builddir:-.}
 PYTHONPATH=$(realpath "$(dirname "$0")"):$(realpath "$top_srcdir/tests/lib")

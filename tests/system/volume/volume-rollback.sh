@@ -46,9 +46,9 @@ if part "repeated clones"; then
     for i in $(seq $clones); do
         dd if=/dev/urandom of="$v/data" bs=1M count=1 conv=notrunc,fsync status=none
         before=$(sent_bytes)
-        check "clone $i" volume clone source "copy$i"
+        check "clone $i is made" volume clone source "copy$i"
         sharing=$((sharing + ($(sent_bytes) - before < 1000000)))
-        check "has the bytes" cmp "$v/data" "$m/copy$i/data"
+        check "clone $i has the bytes of its source" cmp "$v/data" "$m/copy$i/data"
         rm -r "${m:?}/copy$i"
     done
     disown_volume
@@ -84,44 +84,44 @@ if part "options and refusals"; then
     check "an owner prevents a rollback" refused alpha rollback db@old
     check "a wrong name is reported before that" refused "did you mean db@old" rollback db@olf
     check "a volume in use is cloned" volume clone db live
-    check "as it is" equals live new
+    check "that clone has the volume's present tree" equals live new
     disown_volume
     check_same "neither has left a snapshot" "$(snapshots_of db)" old
     check_same "the clone has the options" "$(options live)" "$before"
-    check "and the source's shard" exits 0 live "$rgkvfs" volume snapshot db@beside "$m"
+    check "the clone shares the source's shard" exits 0 live "$rgkvfs" volume snapshot db@beside "$m"
     check "a name in use is refused" refused "with the name live already" clone db@old live
     check "a clone is removed like any volume" volume remove live
     check "its rollback names the way back" refused "rgkvfs volume restore live" rollback live@old
     exec 3<"$m/db/$(cd "$m/db" && find . -maxdepth 1 -type f -name '[a-f]' -print -quit)" && flock 3
     check "a lock prevents a rollback" refused "the volume db: another mount holds a lock" rollback db@old
     exec 3<&-
-    check "which has changed nothing" equals db new
+    check "the refused rollback has changed nothing" equals db new
 
     mkdir "$m/.snapshots/all"
-    check "a rollback" wait_until 20 volume rollback db@old
+    check "a rollback succeeds once the lock is free" wait_until 20 volume rollback db@old
     check_same "keeps the options and the directory" "$(options db) $(stat -c %i "$m/db")" "$before $number"
     check "a snapshot of the cluster is a source" volume rollback db@all
-    check "with its tree" equals db new
-    check "a removed volume" volume remove db
-    check "is cloned" volume clone db@old back
-    check "from its snapshot" equals back old
-    check_same "with its options" "$(options back)" "$before"
+    check "the volume has that snapshot's tree" equals db new
+    check "the volume is removed" volume remove db
+    check "a removed volume is cloned" volume clone db@old back
+    check "that clone has the snapshot's tree" equals back old
+    check_same "that clone has the removed volume's options" "$(options back)" "$before"
 
     volume create web shared=true private=false
     echo one >"$m/web/page" && volume snapshot web@one
     echo '{}' >"$m/.volumes/web@bravo@1"
     check "a machine that shares a volume prevents a rollback" refused "in use on bravo" rollback web@one
-    check "its clone" volume clone web@one web2
-    check "is shared, too" grep -q '"shared": *true' "$m/.volumes/web2"
-    check_same "and not private" "$(options web2)" "  "
+    check "a shared volume is cloned" volume clone web@one web2
+    check "that clone is shared, too" grep -q '"shared": *true' "$m/.volumes/web2"
+    check_same "that clone is not private" "$(options web2)" "  "
 
     odd=$'it\'s \e[1m'
     mkdir "$m/$odd" && echo one >"$m/$odd/file" && volume snapshot "$odd@a b" && echo two >"$m/$odd/file"
     check "any top-level directory is rolled back" volume rollback "$odd@a b"
-    check_same "to its snapshot" "$(cat "$m/$odd/file")" one
+    check_same "the directory has the snapshot's file" "$(cat "$m/$odd/file")" one
     check_fails "its name does not steer the terminal" grep -q $'\e' "$work/out"
     PATH=$(dirname "$rgkvfs"):$PATH bash -c "$(sed -n 's/.*to undo: //p' "$work/out")" >/dev/null
-    check_same "and the printed command undoes it" "$(cat "$m/$odd/file")" two
+    check_same "the printed command undoes the rollback" "$(cat "$m/$odd/file")" two
     check "a snapshot without the directory is no empty one" refused "does not have" rollback web@all
 
     volume create cam snapshots=off && echo film >"$m/cam/film"
@@ -130,7 +130,7 @@ if part "options and refusals"; then
     wait_until 30 scheduled
     echo off >"$m/.ctrl/schedule"
     check "nor is one that has left it out" refused "left the volume out" rollback "cam@$(scheduled)"
-    check "also for a clone" refused "left the volume out" clone "cam@$(scheduled)" cam2
+    check "such a snapshot is no source of a clone" refused "left the volume out" clone "cam@$(scheduled)" cam2
     rmdir "$m/.snapshots/all" "$m/.snapshots/$(scheduled)"
 fi
 
@@ -153,8 +153,8 @@ if part "interruptions"; then
     wait_until 30 grep -q "stopped by" "$work/trace" && mkdir "$m/rival" || die "the clone does not stop"
     kill -CONT "$(children_of "$(children_of $tracer | xargs)" | xargs)"
     check_fails "a clone whose name was taken meanwhile fails" wait $tracer
-    check "and says so" grep -q "with the name rival already" "$work/out"
-    check_same "and leaves nothing" "$(ls "$m/rival")$(hidden)$(snapshots_of s)" old
+    check "the failed clone names the cause" grep -q "with the name rival already" "$work/out"
+    check_same "the failed clone leaves nothing" "$(ls "$m/rival")$(hidden)$(snapshots_of s)" old
     killed_at $((midway + 5)) clone s left # Its lease ends while the rollbacks run.
     check "a killed clone leaves its snapshot at first" test "$(snapshots_of s)" != old
 
@@ -181,9 +181,9 @@ if part "interruptions"; then
     done
     echo "$kills kills with the mark, within $n writes"
     check "several kills have met the mark" test "$kills" -ge 2
-    [ -z "${RGKVFS_FULL:-}" ] || check "and some have left half a tree" test $halves -ge 2
+    [ -z "${RGKVFS_FULL:-}" ] || check "some kills have left half a tree" test $halves -ge 2
     check "the same command has gone on to the end" equals k old
-    check "the first undo" volume rollback "k@${first##* }"
+    check "the first undo snapshot is restored" volume rollback "k@${first##* }"
     check "has the state before all attempts" equals k new
 
     mkdir "$m/.snapshots/source"
@@ -194,22 +194,22 @@ if part "interruptions"; then
     check "half a volume is not cloned" refused "rgkvfs volume rollback k@source" clone k half
     mkdir "$m/.snapshots/half" && rmdir "$m/.snapshots/source"
     check "nor is a snapshot of it" refused "during a rollback" clone k@half half
-    check "which is no source of a rollback" refused "during a rollback" rollback k@half
+    check "that snapshot is no source of a rollback" refused "during a rollback" rollback k@half
     check "a dropped source ends the rollback" refused dropped rollback k@source
-    check "and its advice names the mount" refused "with the mount point $m" rollback k@source
+    check "the advice names the mount" refused "with the mount point $m" rollback k@source
     volume rollback k@source >/dev/null
     note_undo
     check "the undo is not dropped meanwhile" refused "unfinished rollback" remove "$undo"
     check "nor is the half imported" refused "unfinished" import "$m/k" half
-    check "and works, after the lease of the killed command" volume rollback "$undo"
-    check "with its tree" equals k old
+    check "the undo works after the killed command's lease" volume rollback "$undo"
+    check "the volume has the undo's tree" equals k old
     check "the volume starts" owning k true
     rmdir "$m/.snapshots/half"
 
     interrupt "k@${first##* }" && evict k
     check "an unfinished volume can be removed" volume remove k
 
-    check "the next clone" volume clone s@old next
+    check "the next clone is made" volume clone s@old next
     check_same "has ended what the killed one has left" "$(hidden)$(snapshots_of s)" old
 fi
 
@@ -223,8 +223,8 @@ if part "a stopped rollback"; then
     }
     stop_midway plain@old && signal_rollback INT && signal_rollback CONT
     check_fails "Ctrl-C ends a rollback" wait $tracer
-    check "which says that the volume does not start" grep -q "does not start: .*plain@old" "$work/marked"
-    check "and leaves no owner" volume rename plain plain2
+    check "Ctrl-C says that the volume does not start" grep -q "does not start: .*plain@old" "$work/marked"
+    check "Ctrl-C leaves no owner" volume rename plain plain2
     volume rename plain2 plain
     stop_midway plain@old && evict plain
     check "another rollback takes over" volume rollback plain@empty
@@ -232,7 +232,7 @@ if part "a stopped rollback"; then
     check "the first one then advises no rollback" wakes_saying "no unfinished rollback"
     stop_midway plain@old && evict plain
     check "a plain directory with a mark is deleted" rm -r "${m:?}/plain"
-    check "and the command says so" wakes_saying "removed or renamed"
+    check "the rollback reports the deletion" wakes_saying "removed or renamed"
 fi
 
 # A stopped command would lose the volume to its rival. This one is only slow: it compares a file extent by extent.
@@ -250,7 +250,7 @@ for i in range(1000): os.pwrite(fd, b"x", i << 17)' "$v/extents" && sync "$v" &&
     check "a rival rollback is named" refused "is rolling it back to old" rollback slow@old
     signal_rollback TERM
     wait $tracer
-    check "and the volume can be removed after it" volume remove slow
+    check "the volume can be removed afterwards" volume remove slow
 fi
 
 has_less_than() { [ "$(df --output=avail -m "$m" | tail -n 1)" -lt "$1" ]; }
@@ -267,19 +267,19 @@ if part "full disks"; then
     check "the disks must have room" refused "the disks have room for" rollback big@copies
     check "the volume starts after that" owning big true
     check "--force skips that check" volume rollback --force big@copies
-    check "and restores the files" test -s "$m/big/copies/40"
+    check "the forced rollback restores the files" test -s "$m/big/copies/40"
     interrupt big@old && evict big
     dictate_free 12 "$work"/node[123]
     check "the disks are full" wait_until 30 is_full
     check "a rollback fails then" refused "does not start" rollback --force big@old
-    check "and the volume stays refused" refuses_start big
+    check "the volume stays refused" refuses_start big
     wait_until 30 is_full
     check "a clone fails, too" refused "full" clone big@old big2
-    check "and does not appear" test ! -e "$m/big2"
+    check "the failed clone does not appear" test ! -e "$m/big2"
     restore_free "$work"/node[123]
     check "room returns" wait_until 60 eval '! is_full && ! has_less_than 1000'
     check "the same command goes on" volume rollback big@old
-    check "to the snapshot" equals big old
+    check "the volume has the snapshot's tree" equals big old
 fi
 
 if part "moves"; then
@@ -289,12 +289,12 @@ if part "moves"; then
     while [ "$round" = 0 ] || ! process_gone $mover; do
         check "a rollback while all shards move" volume rollback moved@old
         note_undo
-        check "a clone, too" volume clone moved "moved$((++round))"
-        check "and the undo" volume rollback "$undo"
+        check "a clone succeeds during a move" volume clone moved "moved$((++round))"
+        check "an undo succeeds during a move" volume rollback "$undo"
     done
     check "the shards have moved" wait $mover
     for i in $(seq "$round"); do check "round $i has given the snapshot" equals "moved$i" old; done
-    check "and the volume is as before" equals moved new
+    check "the volume is as before the rounds" equals moved new
 fi
 
 if part "the limit"; then
@@ -304,21 +304,21 @@ if part "the limit"; then
     rm "$m/tight/a/data" && random 2M "$m/tight/z/data" && volume snapshot tight@z && remember tight z
     volume set tight size=1M
     check "a snapshot must fit the limit" refused "the limit is 1 MiB" rollback tight@a
-    check "also for a clone" refused "rgkvfs volume set tight size=" clone tight@a tight2
-    check_same "which leaves nothing" "$(snapshots_of tight) $(cd "$m" && echo tight*)$(hidden)" "a z tight"
+    check "a clone must fit the limit" refused "rgkvfs volume set tight size=" clone tight@a tight2
+    check_same "the refusals leave nothing" "$(snapshots_of tight) $(cd "$m" && echo tight*)$(hidden)" "a z tight"
     volume set tight size=$((2 * 1024 * 1024 + 3 * 1024))
     for state in a z; do
         check "a rollback fills the limit exactly" volume rollback "tight@$state"
-        check "with the snapshot" equals tight $state
+        check "the full volume has the snapshot's tree" equals tight $state
     done
-    check "and so does a clone" volume clone tight@a tight2
+    check "a clone fills the limit exactly" volume clone tight@a tight2
 
     uses() { [ "$(option tight user.rgkv.bytes)" = "$1" ]; }
     mount_start b && exec 3<"$work/b/tight/z/data" && rm "$m/tight/z/data"
     check "a removed file that another mount has open counts" wait_until 30 uses 2097152
     check "but does not stop a rollback" volume rollback tight@a
-    check "which gives the snapshot" equals tight a
-    check_same "and the reader keeps its file" "$(wc -c <&3)" 2097152
+    check "that rollback gives the snapshot's tree" equals tight a
+    check_same "the reader keeps its file" "$(wc -c <&3)" 2097152
     exec 3<&-
     mount_stop b
     volume set tight size=9M && owning tight fallocate --keep-size -l 4M "$v/a/data"
@@ -340,10 +340,10 @@ if part "traffic"; then
     owning many tree churn "$v" $files $changes
     check "$changes changed among $files files cost under 1 kB for each file" costs $((files / 1000)) rollback many@old
     same_bytes() { (cd "$work" && tree fill "$work/many" $files && diff -r -x '.ctrl' many "$v"); }
-    check "and are restored" owning many same_bytes
+    check "the changed files are restored" owning many same_bytes
     volume create large && head -c 8M /dev/urandom >"$m/large/data" && volume snapshot large@old
     check "a clone shares an unchanged large file" costs 2 clone large@old large2
-    check "which has its bytes" cmp "$m/large/data" "$m/large2/data"
+    check "the shared file has its bytes" cmp "$m/large/data" "$m/large2/data"
 fi
 
 if [ -n "${RGKVFS_FULL:-}" ] && part "a lost group"; then
@@ -354,7 +354,7 @@ if [ -n "${RGKVFS_FULL:-}" ] && part "a lost group"; then
     wait_until 60 sh -c "echo 900 900 >'$m/.ctrl/abandon'" && settled a || die "the group is not abandoned"
     mkdir -p "$m/lost" # Its shard may have been lost.
     check "an incomplete snapshot is no source of a rollback" refused incomplete rollback lost@all
-    check "nor of a clone" refused incomplete clone lost@all found
+    check "an incomplete snapshot is no source of a clone" refused incomplete clone lost@all found
 fi
 
 # This part leaves one node, so it is the last one.
@@ -371,9 +371,9 @@ if part "a lost majority"; then
     node_again 1
     check "after --lost, another snapshot is incomplete" wait_until 60 refused incomplete rollback saved@other
     check "but an unfinished rollback goes on" volume rollback saved@old
-    check "and restores its snapshot" equals saved old
-    check "or is undone" volume rollback "$undo"
-    check_same "which restores the state before it" "$(ls "$m/undone")" ""
+    check "that rollback restores its snapshot" equals saved old
+    check "an unfinished rollback can be undone" volume rollback "$undo"
+    check_same "the undo restores the earlier state" "$(ls "$m/undone")" ""
     check "a finished rollback's snapshot is incomplete like any other" refused incomplete rollback saved@old
 fi
 echo "$SECONDS s"
