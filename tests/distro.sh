@@ -4,7 +4,8 @@
 #
 #   tests/distro.sh [--basic] NAME [DIRECTORY]     NAME: trixie, noble, …
 #
-# With --basic, the unit tests and a few scripts with mounts take the place of run.sh; the CSI driver is only built.
+# With --basic, two scripts with mounts and distcheck.sh take the place of run.sh, and the quick start is built without
+# optimisation. Only those two scripts run at the caller's priority.
 # DIRECTORY keeps the system for the next run; the default is a temporary one. Each step prints its duration.
 set -euo pipefail
 basic=false
@@ -38,7 +39,9 @@ step() {
 }
 
 bootstrap() {
-    debootstrap --variant=minbase "$name" "$system" >"$system/debootstrap.log" 2>&1 ||
+    mkdir -p "$system/etc/dpkg/dpkg.cfg.d"
+    echo force-unsafe-io >"$system/etc/dpkg/dpkg.cfg.d/no-sync" # Its syncs would delay the nodes of other tests.
+    nice debootstrap --variant=minbase "$name" "$system" >"$system/debootstrap.log" 2>&1 ||
         { tail -n 5 "$system/debootstrap.log"; return 1; }
     rm -f "$system/debootstrap.log"
     : >"$system/.made"
@@ -80,7 +83,9 @@ inside() {
 [ -e "$system/.made" ] || step "debootstrap" bootstrap
 cp -L /etc/resolv.conf "$system/etc/resolv.conf"
 copy_source
-step "quickstart.sh" inside sh -exc 'sh /src/fuse/quickstart.sh /mnt/kv
+quickly=()
+! $basic || quickly=(nice env CFLAGS=-O0 CPPFLAGS=-U_FORTIFY_SOURCE)
+step "quickstart.sh" inside "${quickly[@]}" sh -exc 'sh /src/fuse/quickstart.sh /mnt/kv
     echo one >/mnt/kv/file && echo two >>/mnt/kv/file
     test "$(paste -s /mnt/kv/file)" = "$(printf "one\ttwo")"
     umount /mnt/kv'
@@ -88,6 +93,7 @@ if ! $basic; then
     step "run.sh" inside sh /src/tests/run.sh --all
     exit
 fi
-step "packages" inside sh /src/tests/packages.sh --basic
-step "unit tests and mounts" inside sh -c 'cd /src/.build/quickstart && ../../configure -q && status=0 &&
-    { make -s -k -j"$(nproc)" check-basic rgkvfs-csi || status=$?; } && sh /src/tests/summary.sh . "$status"'
+step "packages" inside nice sh /src/tests/packages.sh --basic
+step "mounts" inside sh -c 'cd /src/.build/quickstart && status=0 &&
+    { make -s -k check-basic || status=$?; } && sh /src/tests/summary.sh . "$status"'
+step "distcheck.sh" inside nice sh /src/tests/distcheck.sh /src/.build/quickstart

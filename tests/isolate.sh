@@ -15,9 +15,11 @@ namespaces="--net --mount --propagation private --pid --fork --kill-child --moun
 unshare $namespaces ip link set lo up 2>/dev/null || exec "$@"
 # The new namespace drops its copies of the machine's rgkvfs mounts: a copy keeps the daemon alive after an unmount.
 # The sockets in /run/rgkvfs are named by device numbers, which the kernel passes from one test to the next.
-# The shell stays as process 1, to reap the daemons.
+# The shell stays as process 1, to reap the daemons. It reaps during the last sleep, so their processor time counts.
 # shellcheck disable=SC2086
 exec unshare $namespaces sh -c '
     umount --all --lazy --no-canonicalize --types fuse.rgkvfs
     mount --mkdir=0700 -t tmpfs -o mode=0700 tmpfs /run/rgkvfs && ip link set lo up && "$@"
-    exit' sh "$@"
+    status=$?
+    sleep 0.1
+    exit $status' sh "$@"

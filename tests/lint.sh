@@ -6,9 +6,12 @@
 #   shell    all scripts: syntax; new ones: shellcheck
 #   Python   new files: pyflakes, and mypy with annotations. New cases are modules: only the scripts in
 #            tests/inline-python.old have Python in a here-document.
+#   files    no leftovers of patch or an editor
 #   manual   every page renders without a warning (man/check-man.sh)
 #
 # The files in tests/lint.old keep their style, also when they are moved. A file that is cleaned leaves the list.
+# clang-tidy and the analyser are slow, so they skip a file if its code and its own header are as in the last release.
+# RGKVFS_FULL=1 skips none.
 #
 #   tests/lint.sh [FILE…]      these files only, old or new
 set -eu
@@ -43,9 +46,21 @@ cflags="$cflags $(pkg-config --cflags fuse3 libuv cmocka)"
 # The analyser is for programs: tests need not check what calloc gives.
 analyse="-O1 -Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fanalyzer -Werror -c -o /dev/null"
 export cflags analyse
+
+# Prints the C files that differ from the last release at most in their place, their includes and whole-line comments.
+# It prints none outside a clone, or if the checks themselves have changed.
+released_c() {
+    release=$(sed -n '$s/.* //p' tests/releases/commits)
+    [ -e .git ] && git diff --quiet "$release" -- .clang-tidy 2>/dev/null || return 0
+    git diff -M -l0 -I '^#include "' -I '^ *(/\*.*\*/$|/\*[^/]*$|\* |\*/?$)' "$release" -- '*.[ch]' >"$work/diff"
+    sed -n 's|^+++ b/\(.*\)\.[ch]$|\1.c|p' "$work/diff" >"$work/changed"
+    git ls-files '*.c' | grep -vxFf "$work/changed" || true
+}
+if [ $# = 0 ] && [ -z "${RGKVFS_FULL:-}" ]; then released_c; fi >"$work/released"
+grep '\.c$' "$work/new" | grep -vxFf "$work/released" >"$work/analysed" || true
 check_c() {
     # shellcheck disable=SC2016 # the inner shell expands it
-    grep '\.c$' "$work/new" | xargs -r -P "$(nproc)" -n 1 sh -c '
+    <"$work/analysed" xargs -r -P "$(nproc)" -n 1 sh -c '
         out=$(clang-tidy --quiet "$0" -- $cflags 2>/dev/null) &&
             case $0 in tests/*) ;; *) out=$(gcc $cflags $analyse "$0" 2>&1) ;; esac && exit 0
         printf "%s\n" "$out"
@@ -81,6 +96,12 @@ if grep '\.sh$' "$work/new" | grep -vxFf tests/inline-python.old |
     bad=1
 fi
 
+if find src fuse tests man -name '*.orig' -o -name '*.rej' -o -name '*~' | grep .; then
+    echo "delete these leftovers"
+    bad=1
+fi
+
 sh man/check-man.sh || [ $? = 77 ] || bad=1
 [ "$bad" = 0 ] || exit 1
-echo "lint: $(wc -l <"$work/new") new files of $(wc -l <"$work/all"), and the manual: nothing to say"
+echo "lint: $(wc -l <"$work/new") new files of $(wc -l <"$work/all"), $(wc -l <"$work/analysed") of them analysed," \
+    "and the manual: nothing to say"

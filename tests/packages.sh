@@ -8,8 +8,8 @@ set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
 driver_packages="libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler" # configure leaves rgkvfs-csi out without them.
-basic_packages="libcmocka-dev python3 procps iproute2 man-db git"
-test_packages="xz-utils dpkg-dev lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
+basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
+test_packages="dpkg-dev lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck pyflakes3 mypy curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static"
 case ${1:-} in

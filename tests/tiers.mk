@@ -2,7 +2,7 @@
 
 in_source = $(sort $(patsubst $(top_srcdir)/%,%,$(wildcard $(addprefix $(top_srcdir)/,$1))))
 test_files = $(shell cd '$(top_srcdir)' && find tests -name corpus -prune -o -type f -print | \
-	grep -E '(\.(c|h|sh|py|md|mk|ini|gz|old|known)|/(seeds|mutants|scripts))$$')
+	grep -E '(\.(c|h|sh|py|md|mk|ini|gz|old|known)|/(seeds|mutants|scripts|commits))$$')
 
 # Arguments of make that run TESTS and build no other test program. Each target has its own summary file, so that two
 # can run at once.
@@ -43,11 +43,10 @@ system_tests = $(call in_source,tests/system/$(TOPIC)/*.sh) $(if $(filter *,$(TO
 # The short forms of these benchmarks are tests.
 bench_tests = tests/bench/mount.sh tests/bench/keys.sh tests/bench/cliffs.sh tests/bench/terabytes.sh
 release_tests = $(call in_source,tests/releases/*.sh)
-long_tests = $(call in_source,tests/long/*.sh) tests/vm.sh tests/arm64.sh
+long_tests = $(call in_source,tests/long/*.sh) tests/distcheck.sh tests/vm.sh tests/arm64.sh
 
 daemon-programs: all $(check_DATA) key_shard $(filter tests/%,$(check_PROGRAMS))
-old_releases = releases/0.1.0/rgkvfs releases/0.4.1/rgkvfs releases/0.8.0/rgkvfs releases/0.12.0/rgkvfs \
-	releases/0.13.0/rgkvfs
+old_releases = $(patsubst %,releases/%/rgkvfs,$(shell cut -d ' ' -f 1 '$(top_srcdir)/tests/releases/commits'))
 $(old_releases):
 	@sh '$(top_srcdir)/tests/tools/build-release.sh' $(notdir $(@D)) $(@D)
 
@@ -56,13 +55,18 @@ check-unit: $(unit_tests)
 check-smoke: daemon-programs
 	@$(MAKE) $(run_tests) TESTS='$(smoke_tests)'
 # What depends most on the releases of libfuse and RocksDB; tests/distro.sh runs it on another system.
-check-basic: $(unit_tests) rgkvd rgkvfs tests/tools/history-load tests/tools/history-check
-	@$(MAKE) $(run_tests) TESTS='tests/smoke/basic.sh tests/smoke/two-mounts.sh $(unit_tests)'
+check-basic: rgkvd rgkvfs tests/tools/history-load tests/tools/history-check
+	@$(MAKE) $(run_tests) TESTS='tests/smoke/basic.sh tests/smoke/two-mounts.sh'
 old-releases: $(old_releases)
 check-upgrades: daemon-programs old-releases
 	@$(MAKE) $(run_tests) TESTS='$(release_tests)'
 check-long: daemon-programs old-releases
-	RGKVFS_FULL=1 $(MAKE) check TESTS='$(TESTS) $(smoke_tests) $(system_tests) $(release_tests) $(long_tests)'
+	@export RGKVFS_FULL=1; status=0; \
+	$(MAKE) -k lint check-mutants check-sanitizers || status=1; \
+	$(MAKE) check TESTS='$(TESTS) $(smoke_tests) $(system_tests) $(release_tests) $(long_tests)' && exit $$status
+# SCRIPTS names the scripts; the default is those that are new or changed.
+check-steady: daemon-programs
+	@$(AM_TESTS_ENVIRONMENT) bash '$(top_srcdir)/tests/steady.sh' $(SCRIPTS)
 lint:
 	@top_srcdir='$(top_srcdir)' sh '$(top_srcdir)/tests/lint.sh'
 check-lint:
@@ -70,7 +74,10 @@ check-lint:
 
 # ---- make check-system: scheduled for a machine with few cores ----
 
-named = $(foreach name,$1,$(filter %/$(name).sh,$(system_tests)))
+# CI leaves out the scripts that it runs with sanitizers.
+WITHOUT =
+scheduled_tests = $(filter-out $(WITHOUT),$(system_tests))
+named = $(foreach name,$1,$(filter %/$(name).sh,$(scheduled_tests)))
 # The tests mostly wait, so DAEMON_JOBS of them run at a time.
 DAEMON_JOBS = 3
 # These check a deadline of the product and use little processor time. They come first, so they run beside each other.
@@ -83,10 +90,10 @@ longest_tests = $(call named,shardkv trees shardkv-net model crash-points tools 
 # other, beside the DAEMON_JOBS.
 idle_tests = $(call named,quickstart progress state away outage boot forwarder keys disasters lost-majority lock-loss lock-list \
 	proc clones lock-election lost-replica release-0.8.0 expiry lost-leave plugin-faults release-0.12.0 \
-	release-0.13.0)
+	release-0.13.0 full-disks full-member partitions catch-up shardctrler setup remove spares volume-umount)
 first_tests = $(deadline_tests) $(longest_tests)
-concurrent_tests = $(first_tests) $(filter-out $(first_tests) $(idle_tests),$(system_tests))
-# Targets that read no clock. They use the processor time that the daemons leave. check-suite adds those of MEANWHILE.
+concurrent_tests = $(first_tests) $(filter-out $(first_tests) $(idle_tests),$(scheduled_tests))
+# Targets that read no clock. They use the processor time that the daemons leave.
 BACKGROUND =
 
 check-idle:
@@ -103,7 +110,7 @@ check-suite:
 	@$(MAKE) -j`nproc` daemon-programs
 	@status=0; \
 	$(MAKE) -j`nproc` check-smoke || status=1; \
-	$(MAKE) check-system BACKGROUND='check check-lint $(MEANWHILE)' && exit $$status
+	$(MAKE) check-system BACKGROUND='check check-lint' && exit $$status
 
 .PHONY: old-releases daemon-programs check-unit check-smoke check-basic check-upgrades check-long lint check-lint check-idle \
-	check-system check-suite
+	check-steady check-system check-suite

@@ -34,6 +34,6 @@ grep -q "the log of below/fourth" "$work/out"
 status=0
 "${top_srcdir:-.}/tests/timed.sh" sh -c 'printf unfinished; exit 77' >"$work/third.log" || status=$?
 [ $status = 77 ]
-echo "duration: 1000.0 s from 12:00:00" >>"$work/below/second.log"
+echo "duration: 1000.0 s, processor 1.0 s, from 12:00:00" >>"$work/below/second.log"
 expect false 2 "2 passed, 1 failed, 1 skipped" 1
-[ "$(head -n 2 "$work/out" | sed 's/^[0-9.]* s from [0-9:]* //' | xargs)" = "below/second third" ]
+[ "$(head -n 2 "$work/out" | sed 's/^[0-9.]* s, processor [0-9.]* s, from [0-9:]* //' | xargs)" = "below/second third" ]

@@ -1,0 +1,57 @@
+#!/bin/bash
+# make check-steady: runs each new or changed test script ten times beside two busy loops, to find a flaky one before
+# it lands. A script also counts as changed if a Python module of its folder is, and the script names that module.
+#
+#   tests/steady.sh [SCRIPT…]      default: what differs from the commit SINCE, uncommitted and new files included
+#
+# SINCE defaults to the upstream branch. RUNS=N changes the ten. The log of each failed run stays in the build
+# directory, in steady/. A skipped run counts as failed.
+set -euo pipefail
+export top_srcdir=${top_srcdir:-.} top_builddir=${top_builddir:-.build/dev}
+runs=${RUNS:-10}
+logs=$top_builddir/steady
+
+changed_scripts() (
+    cd "$top_srcdir"
+    base=$(git merge-base HEAD "${SINCE:-@{upstream\}}") || exit
+    folders=(tests/smoke tests/system tests/releases)
+    { git diff --name-only --diff-filter=d "$base" -- "${folders[@]}" &&
+        git ls-files --others --exclude-standard "${folders[@]}"; } |
+        while read -r file; do
+            case $file in
+            *.sh) echo "$file" ;;
+            *.py) grep -lwF "$(basename "$file" .py)" "${file%/*}"/*.sh ||
+                echo "no script names $file: if one imports it indirectly, give that script as an argument" >&2 ;;
+            esac
+        done | sort -u
+)
+
+scripts=${*:-$(changed_scripts)}
+[ -n "$scripts" ] || { echo "no script is new or changed"; exit 0; }
+rm -rf "$logs"
+mkdir -p "$logs"
+
+busy=()
+trap 'kill "${busy[@]}"' EXIT
+trap 'exit 130' INT TERM
+for _ in 1 2; do
+    sh -c 'while :; do :; done' &
+    busy+=($!)
+done
+
+status=0
+for script in $scripts; do
+    passed=0
+    for run in $(seq "$runs"); do
+        log=$logs/${script//\//-}.$run.log
+        if sh "$(dirname "$0")/isolate.sh" "$top_srcdir/$script" >"$log" 2>&1 </dev/null; then
+            passed=$((passed + 1))
+            rm "$log"
+        else
+            echo "FAIL: see $log"
+            status=1
+        fi
+    done
+    echo "$script: $passed of $runs runs passed"
+done
+exit $status
