@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# What the maintainer scripts share. The script sets $package, and $units to the names of that package's unit files.
+# Functions for the maintainer scripts. Each script sets $package, and $units to the names of that package's unit files.
 # shellcheck disable=SC2154
 
 stopped=/var/lib/$package.stopped # The units that ran when the package was removed.
@@ -8,7 +8,8 @@ has_systemd() { [ -d /run/systemd/system ]; }
 reload_systemd() { ! has_systemd || systemctl --system daemon-reload || true; }
 say() { printf '%s: %s\n' "$package" "$*"; }
 
-# The instances of templates are mounts, and go on. So do timers, which no later installation would start again.
+# Stops all units but two kinds: instances of templates, which are mounts, and timers, which no later installation would
+# start again.
 stop_units() {
     set --
     for unit in $units; do
@@ -37,7 +38,8 @@ resume_units() {
     done
 }
 
-# find_links ACTION…: for the links that enable the units and their instances. A mask is the administrator's, and stays.
+# find_links ACTION…: applies find's ACTION to the links that enable the units and their instances. A link that masks a
+# unit is the administrator's, and is left out.
 find_links() {
     for unit in $units; do
         case $unit in *@.*) unit="${unit%@*}@*.${unit##*.}" ;; esac
@@ -51,7 +53,8 @@ remove_settings() {
     done
 }
 
-# systemctl cannot disable a unit whose file is gone. The settings of NAME.service are in /etc/default/NAME.
+# Deletes the links itself, because systemctl cannot disable a unit whose file is gone. The settings of NAME.service are
+# in /etc/default/NAME.
 purge_units() {
     find_links -delete
     rm -f "$stopped"
