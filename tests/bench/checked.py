@@ -1,4 +1,4 @@
-"""Writes that cannot be short without notice, and the reading back of files. Both raise OSError."""
+"""Checked I/O for benchmarks. A short write, or a file with wrong contents, raises OSError."""
 import os
 from collections.abc import Iterable
 
@@ -11,7 +11,7 @@ def write_whole(fd: int, data: bytes, offset: int | None = None) -> None:
 
 
 def expect_file(path: str, pieces: Iterable[bytes]) -> None:
-    """The file holds these pieces, and nothing else. Call it while no clock runs."""
+    """Fails unless the file holds exactly these pieces. Call this outside the timed part."""
     with open(path, "rb") as file:
         if any(file.read(len(piece)) != piece for piece in pieces) or file.read(1):
             raise OSError(f"{path} does not hold what was written")

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Counts the instructions of a put and of a get with callgrind: 256 clients, values of 256 bytes, three nodes. A count
-# changes by 5 % with the load on the machine, so it compares releases where their rates cannot. It prints a table.
+# Counts the instructions of a put and of a get with callgrind: 256 clients, values of 256 bytes, three nodes. The load
+# on the machine changes a count by only 5 %, so counts can compare releases where rates are too noisy. The script
+# prints a table.
 #
 #     instructions.sh [SECONDS [BUILD...]]     default: 10 s for each figure, and the present build
 #
@@ -13,7 +14,7 @@ command -v valgrind >/dev/null || skip "valgrind is not installed"
 seconds=${1:-10}
 builds=("${@:2}")
 [ $# -gt 1 ] || builds=("$builddir")
-requests_min=6000 # A busy machine needs a longer run for so many. With fewer, the ends of a run weigh too much.
+requests_min=6000 # With fewer requests, a run's start and end weigh too much. A busy machine needs a longer run.
 limit $((${#builds[@]} * (20 * seconds + 300)))
 callgrind=(valgrind -q --tool=callgrind --separate-threads=yes --compress-strings=no --fair-sched=yes)
 node_options=(--election-ms 3000 --heartbeat-ms 300) # A node is 50 times as slow as usual.
@@ -23,7 +24,8 @@ counted_node() { exec "${callgrind[@]}" --callgrind-out-file="$out/node.%p" "$bu
 rgkvd=counted_node
 node_is_ready() { true; } # The nodes start side by side, since valgrind needs seconds for each.
 
-# A client sends a request again after 200 ms of silence, and such copies would be counted. So its clock runs slower.
+# A client sends a request again after 200 ms of silence, and such copies would be counted. So slow_clock.so slows the
+# client's clock down.
 slowdown=50
 ${CC:-cc} -std=gnu17 -D_GNU_SOURCE -O2 -shared -fPIC -DSLOWDOWN=$slowdown -o "$work/slow_clock.so" \
     "$top_srcdir/tests/bench/slow_clock.c" || die "slow_clock.c does not compile"
@@ -46,7 +48,7 @@ run() {
 instructions() { awk '$1 == "totals:" { n += $2 } END { printf "%.0f", n }' "$@"; }
 requests() { awk -F '[= ]' 'called { n += $2 } { called = /^cfn=net_client_submit$/ } END { print n }' "$1"/client-*; }
 
-# per_request OP FILES: FILES is a pattern for the profiles. Thread 01 of a process runs its loop.
+# per_request OP FILES: FILES is a pattern for the profiles. Thread 01 of a process runs its event loop.
 per_request() {
     local long=$out/$1.long short=$out/$1.short
     # shellcheck disable=SC2086

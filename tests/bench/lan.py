@@ -140,7 +140,7 @@ def run(systems: list[System], options: argparse.Namespace) -> None:
         in_turns(rows.pages, "new", 1)
         in_turns(rows.pages, "new", 16)
     if "aged" in options.rows:
-        # The others overwrite in place, so they need no wait, and can age during that of the volumes.
+        # The other systems overwrite in place and need no wait, so they are aged while the volumes wait.
         others = [system for system in systems if not isinstance(system, Volume)]
         with rows.trimming(systems), ThreadPoolExecutor(len(systems)) as pool:
             waits = []

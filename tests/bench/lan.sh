@@ -1,6 +1,6 @@
 #!/bin/bash
 # Times a volume as a disk: three machines with gigabit links, TLS, and data beyond the caches. ext4, MooseFS and
-# GlusterFS take turns with it. The script prints one table, and its progress on the standard error.
+# GlusterFS take turns with the volume. The script prints one table, and its progress on the standard error.
 #
 #     lan.sh [--quick] [--rows ROW,ROW…] [OPTION…] [SYSTEM…]       `lan.sh --help` lists rows, systems and options
 #

@@ -21,7 +21,7 @@ from lan_systems import MIB, NEIGHBOUR, Ext4, System, Volume, drop_pages, link_b
 
 Figures = dict[str, float]
 PAGE = 8192
-STRIPE = 128 * 1024  # A cold run reads one page of each stripe, so no read finds its page in the block of another.
+STRIPE = 128 * 1024  # A cold run reads one page of each stripe, so no read hits a block that another read has cached.
 IDLE_VOLUMES = 30
 
 
@@ -43,14 +43,14 @@ def copy(path: str, mib: int) -> float:
 
 @functools.cache
 def digest_after(work: str, job: str) -> str:
-    """Of a local file after that job. fio's data depend only on the job."""
+    """The MD5 sum of a local file that this fio job has written. fio's data depend only on the job."""
     with tempfile.TemporaryDirectory(dir=work) as directory:
         fio(f"--filename={directory}/file {job}")
         return sh(f"md5sum <{directory}/file")
 
 
 def verify(path: str, options: Namespace, job: str) -> None:
-    """The job must have written the whole file."""
+    """Fails unless the file has the job's data. The job must have written the whole file."""
     drop_pages(path)
     if sh(f"md5sum <{path}") != digest_after(options.work, job):
         raise OSError(f"{path} does not hold what was written")
@@ -63,14 +63,15 @@ def write(system: System, options: Namespace) -> Figures:
 
 
 def push_out(system: System, options: Namespace) -> Figures:
-    """A node that starts replays the end of its log into memory. This filler takes that place, and compresses well."""
+    """Writes a compressible filler. A restarted node replays the end of its log into memory, and must find the filler
+    there instead of the data that are to be read cold."""
     if isinstance(system, Volume):
         sh(f"yes | dd of=$(mktemp -p {system.home}/admin) bs=1M count=64 iflag=fullblock conv=fsync")
     return {}
 
 
 def cold(system: System, options: Namespace, name: str, unit: float, job: str) -> Figures:
-    """Medians of the rate in units per second, and of the bytes from disks and on links for each byte."""
+    """Medians of the rate in units per second, and of the bytes from disks and on links per byte read."""
     samples = []
     for _ in range(options.rounds * (3 if isinstance(system, Ext4) else 1)):  # ext4's runs are short.
         system.make_cold()
@@ -165,7 +166,7 @@ def database_source(work: str, scale: int) -> str:
        f" && echo 'shared_buffers = 16MB' >>{data}/postgresql.conf")
     with postgres(work, data) as client:
         client("sh", "-c", f"pgbench -i -q -s {scale} 2>&1")
-    sh(f"{as_nobody} pg_resetwal {data}")  # The log of the import is as large as the tables.
+    sh(f"{as_nobody} pg_resetwal {data}")  # Drops the WAL of the import, which is as large as the tables.
     return data
 
 
@@ -193,7 +194,7 @@ def repeating(seconds: float, action: Callable[[], object]) -> Iterator[None]:
 
 
 def trimming(systems: list[System]) -> contextlib.AbstractContextManager:
-    """Returns free blocks to the host during ageing. Else each image would grow by all bytes that it is sent."""
+    """Returns free blocks to the host during ageing. Else each image would grow by every byte written to it."""
     return repeating(15, lambda: [sh(f"fstrim {disk.path}") for system in systems for disk in system.disks])
 
 
@@ -205,7 +206,7 @@ def small_page_cache(system: System) -> contextlib.AbstractContextManager:
 
 
 def pgbench(system: System, name: str, seconds: float) -> Figures:
-    """The bytes of the disks include the last checkpoint."""
+    """Runs pgbench. The counts of disk bytes include PostgreSQL's last checkpoint."""
     before = [(disk.bytes_read(), disk.bytes_written()) for disk in system.disks]
     with postgres(system.home, f"{system.top}/database") as client, small_page_cache(system):
         output = client("pgbench", "-n", "-c", str(PGBENCH_CLIENTS), "-T", str(max(1, round(seconds))))

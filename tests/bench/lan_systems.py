@@ -90,7 +90,7 @@ class Disk:
 class System:
     """A file system with three copies. `top` is the client's directory."""
     copies = 3
-    program = "mkfs.ext4"  # The system is left out without it.
+    program = "mkfs.ext4"  # The system is left out if this program is not installed.
 
     def __init__(self, title: str, work: str) -> None:
         self.title, self.home = title, tempfile.mkdtemp(dir=work)
@@ -131,7 +131,7 @@ class System:
         self.mounts.pop(name).wait(120)
 
     def settle(self, seconds: float = 10) -> None:
-        """Waits until the disks are clean and still, or for so long."""
+        """Waits until the disks are synced and idle, but at most for `seconds`."""
         end, last = time.monotonic() + seconds, -MIB
         while time.monotonic() < end:
             sh("sync -f " + " ".join(disk.path for disk in self.disks))

@@ -4,7 +4,7 @@
 #     timing.sh [NAME…]     default: all. RGKVFS_FULL=1 selects the long forms, some of which have lower limits
 #
 # A test of tests/system only prints its times (`figure` in lib.sh), and this script compares them with their limits.
-# The scripts of tests/bench have their limits themselves.
+# The scripts of tests/bench check their own limits.
 set -u
 export top_srcdir=${top_srcdir:-.} RGKVFS_TIMED=1
 full=${RGKVFS_FULL:-}
@@ -12,7 +12,8 @@ output=$(mktemp) || exit 1
 trap 'rm -f "$output"' EXIT
 missed=() skipped=()
 
-# run SCRIPT [ARGUMENT…]: the script is named from tests/ on. It fails if there are no figures to compare.
+# run SCRIPT [ARGUMENT…]: SCRIPT is relative to tests/. Fails if the script fails or is skipped, since there are no
+# figures to compare then.
 run() {
     sh "$top_srcdir/tests/isolate.sh" "$top_srcdir/tests/$1" "${@:2}" 2>&1 | tee "$output"
     case ${PIPESTATUS[0]} in
@@ -71,13 +72,13 @@ bench_large() {
     at_most ready_ms_per_node 1999
 }
 
-# The script that connects uses a processor, too.
+# The limit is low because strangers.py, which opens the connections, also takes processor time.
 bench_strangers() {
     run system/security/strangers.sh || return
     at_least append_rate_percent 26
 }
 
-# Eight writers that waited for the slow disk would make 16 writes a second.
+# If the eight writers waited for the slow disk, they would make only 16 writes a second.
 bench_stuck() {
     run system/disks/stuck.sh || return
     at_least writes_per_s 49
@@ -94,7 +95,7 @@ bench_mount() { RGKVFS_FULL=1 run bench/mount.sh; }
 bench_keys() { RGKVFS_FULL=1 run bench/keys.sh; }
 bench_snapshot_pause() { run bench/snapshot-pause.sh; }
 bench_locks() { run bench/locks.sh; }
-# These miss some of their targets, or take hours, so they run only by name.
+# These benchmarks miss some of their targets, or take hours, so they run only by name.
 bench_recalls() { run bench/recalls.sh; }
 bench_snapshots() { run bench/snapshots.sh; }
 bench_coordination() { run bench/coordination.sh; }
