@@ -20,7 +20,7 @@ bool fuzz_was_accepted(void) { return was_accepted; }
 
 /* ---- a message ---- */
 
-/* Each block begins with its size, which tells how long a string was. */
+/* Each block begins with its size, from which the checks learn a string's length on the wire. */
 static void *allocate(void *unused, size_t size)
 {
     size_t *block = mem_alloc(sizeof *block + size);
@@ -102,7 +102,8 @@ static void on_cancelled(void *user, struct grpc_stream *stream)
 
 static void on_refused(void *user, struct bytes path, struct bytes sentence) { ASSERT(sentence.len); }
 
-/* After each piece one call gets that piece as its response or its sentence. */
+/* Feeds the input in pieces. After each piece, one waiting call is answered with that piece as its response or its
+ * error message. */
 static void converse(size_t piece_bytes, struct bytes rest)
 {
     struct waiting w = {0};
