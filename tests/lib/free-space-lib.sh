@@ -5,10 +5,11 @@
 #     dictate_free 30 "$work"/node[23]          # These data directories have 30 MiB free, whatever is written.
 #     restore_free "$work"/node[23]             # The nodes see their real disks again.
 #
-# Give each node a tmpfs with ample room. The marks and the ballast grow with the used space of the file system, so on
-# the machine's own disk they are unknown. On a small tmpfs growth ends at 64 MiB (src/base/disk_marks.h).
+# Give each node a tmpfs with ample room. The thresholds of free space and the ballast grow with the used space of the
+# file system, so on the machine's own disk they are unpredictable. On a small tmpfs, changes that add data are refused
+# below 64 MiB free (src/base/disk_marks.h).
 
-# The mounts of a test's machines may hide the build directory.
+# The library is copied, because the mounts of a test's machines may hide the build directory.
 cp "$builddir/tests/tools/free_space.so" "$work" || die "make daemon-programs builds free_space.so"
 
 with_dictated_space() {
