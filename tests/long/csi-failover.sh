@@ -4,12 +4,13 @@
 #
 #     ONLY="others moves"     runs these of the parts quiet, renamed, others and moves
 #     FAULTS="power port"     the fail-overs of the part moves: power, link, freeze, port or shutdown; eleven by default
-#     LIMIT_S=20              fails if a new pod has its volume later. It suits only a quiet machine.
+#     LIMIT_S=20              fails if a new pod needs more seconds to get its volume. Use it only on a quiet machine.
 set -euo pipefail
 . "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
 csi_cluster_start 1 2
 
-# Machine 3 watches because of a setting, and machine 1 as a server of k3s. Machine 2 is an agent.
+# Two plug-ins run the fail-over: that of machine 3 because of this setting, and that of machine 1 because the machine
+# is a k3s server. Machine 2 is only a k3s agent.
 echo RGKVFS_KUBECONFIG=/root/.kube/config >"$work/3/root/etc/default/rgkvfs-plugin"
 on 3 systemctl restart rgkvfs-plugin
 admin_config 1
@@ -26,7 +27,7 @@ shut_down() {
     on "$1" systemctl poweroff || true # The shutdown may end the command, too.
     wait_until 180 has_ended "${pid[$1]}" && unset "pid[$1]"
 }
-# strike FAULT MACHINE, mend FAULT MACHINE. A machine without power sends no reset.
+# strike FAULT MACHINE, mend FAULT MACHINE. A power cut takes the link down first, so that no TCP reset is sent.
 strike() {
     case $1 in
     power) ip link set "v$2" down && halt "$2" ;;
@@ -62,7 +63,8 @@ is_logged_once() { [ "$(n_logged "$1")" = 1 ]; }
 
 # ---- the database ----
 
-# The client stays with its server through the fault, so a commit that a fenced server confirms is missed later.
+# The client stays connected to the old server through the fault. If that server confirms a commit after it was fenced,
+# a later check finds the row missing.
 n_clients=0
 client_start() {
     local server first=$((++n_clients * 1000000))
@@ -119,7 +121,7 @@ fail_over() {
 
 # ---- what moves nothing ----
 
-# moves_nothing UID TAINTS: the wait lets a lease run out, and a move follow.
+# moves_nothing UID TAINTS: the sleep is long enough for a lease to expire, and for a wrong move to follow.
 moves_nothing() {
     local n
     sleep 12
@@ -165,7 +167,7 @@ part_renamed() {
     step "a new client commits" client_start
     uid=$(uid_of db)
     kubectl delete --timeout=120s pod/job >/dev/null
-    sleep 12 # The release starts a ping, which has a lease for its reply.
+    sleep 12 # The release of the pod's volume starts a ping, whose reply may take as long as a lease.
     step "the end of the older pod moves nothing" moves_nothing "$uid" "$taints"
     fail_over power
 }

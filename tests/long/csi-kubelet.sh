@@ -1,6 +1,6 @@
 #!/bin/bash
 # The CSI driver with the programs of Kubernetes itself, and containerd on two nodes. The script plays the sidecars.
-# RGKVFS_KUBERNETES is as for plugin-kubelet.sh, and also has grpcurl.
+# RGKVFS_KUBERNETES is as for plugin-kubelet.sh, and that directory must also have grpcurl.
 set -euo pipefail
 . "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
 csi_cluster_start 1 2
@@ -17,7 +17,7 @@ collects_statistics() {
         [ "$(on 1 curl -sS http://127.0.0.1:10255/metrics | grep '^csi_operations_seconds_count.*VolumeStats' |
             grep -o 'grpc_status_code="[^"]*"')" = 'grpc_status_code="OK"' ]
 }
-# reports PATTERN: the statistics for the path of the pod `one` match it.
+# reports PATTERN: the statistics for the path of the pod `one` match PATTERN.
 reports() {
     local path
     path=/var/lib/kubelet/pods/$(kubectl get pod/one -o 'jsonpath={.metadata.uid}')/volumes/kubernetes.io~csi/pvc-own
@@ -57,7 +57,7 @@ step "the volume grows" csi_control ControllerExpandVolume \
 step "for the running pod" wait_until 60 inside 1 one 'df -k /data | grep -qw 2097152'
 step "and in the statistics" reports total:2147483648,
 
-# ---- ReadWriteOncePod: nodeName passes the scheduler by ----
+# ---- ReadWriteOncePod: nodeName bypasses the scheduler ----
 
 pod rival copy busybox "mountPath: /data" "nodeName: kv2"
 step "a second pod is refused" wait_until 120 has_event rival "ReadWriteOncePod"
@@ -88,7 +88,8 @@ for name in front back old; do
     step "and reads" inside 2 "$name-far" 'grep -qx first /data/log'
     step "another one starts beside the writer" starts "$name-near" "$name, readOnly: true" 1
 done
-# The kubelet has one back-off for all pods of a volume, so these pods would delay the readers of their node.
+# The kubelet has one back-off for all pods of a volume, so these refused pods come last. They would delay the readers
+# on their node.
 for name in front back old; do pod "$name-second" $name busybox "mountPath: /data" "nodeName: kv2"; done
 for name in front back old; do
     step "$name: a second writer learns the owner" wait_until 120 has_event "$name-second" "owned by a mount on kv1"

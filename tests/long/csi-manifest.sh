@@ -26,7 +26,7 @@ claim_gets() {
 
 kubectl create -f - >/dev/null <<<"{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: local-path},
     provisioner: rancher.io/local-path}"
-sleep 1 # Kubernetes keeps the time of a creation in seconds, and this class is the older one, as in k3s.
+sleep 1 # Creation times are in seconds, and local-path must be older than our class, as in k3s.
 step "a cluster without the snapshot CRDs accepts it" apply
 step "a second time changes nothing" stays
 step "the class is not the default one" claim_gets ""

@@ -2,7 +2,7 @@
 # Debian's needrestart runs after libssl was replaced, by hand and by apt. Mounts of units, of fstab and of the plug-in
 # must get the new library, and no program or container may notice.
 set -euo pipefail
-if [ -z "${RGKVFS_UPDATE_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The machine cannot download.
+if [ -z "${RGKVFS_UPDATE_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The test's machine cannot download packages.
     RGKVFS_UPDATE_DEBS=$(mktemp -d)
     export RGKVFS_UPDATE_DEBS
     trap 'rm -rf "$RGKVFS_UPDATE_DEBS"' EXIT

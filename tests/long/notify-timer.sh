@@ -1,6 +1,6 @@
 #!/bin/bash
 # The timer of rgkv-notify(7) on a system with systemd: the manual's recipe, a mount that is gone, a node that is gone,
-# and a command that fails. A script stands for mail(1), and delivers from a child as that does.
+# and a command that fails. A script stands in for mail(1). Like mail(1), it delivers from a child process.
 # shellcheck disable=SC2016 # the machine's shell expands it
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")

@@ -90,7 +90,8 @@ step "Docker runs PostgreSQL" postgres_start
 step "Podman runs Redis" redis_start
 step "the writer runs" writer_start
 
-# The clients run here, so that no event ends them. They find a machine by the file that names its first process.
+# The clients' loops run outside the machines, so that no event ends them. A reboot changes a machine's first process,
+# so they read its pid from the machine's file `pid`.
 redis() { on 2 timeout 20 redis-cli "$@"; }
 store_postgres() { sql 1 "insert into t values ($1)"; }
 store_redis() { [ "$(redis sadd t "$1")" = 1 ]; }
@@ -142,7 +143,7 @@ redis_exits() { on 2 podman logs cache 2>&1 | { grep -c "ready to exit" || true;
 
 # ---- the events ----
 
-# Both functions set a variable, because a subshell would draw the same numbers again.
+# draw and shuffle return their results in variables, because a subshell would draw the same numbers again.
 draw() { local choices=("$@") && drawn=${choices[RANDOM % $#]}; }
 shuffle() { draw "1 2 3" "1 3 2" "2 1 3" "2 3 1" "3 1 2" "3 2 1" && read -ra order <<<"$drawn"; }
 starts_up() { power_on "$1" && echo "${pid[$1]}" >"$work/$1/pid"; }

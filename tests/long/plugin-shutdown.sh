@@ -1,6 +1,7 @@
 #!/bin/bash
-# A machine with the real kubelet and containerd is shut down without a drain. Both leave the pods running, as k3s does.
-# Each container must get one SIGTERM, and save its state. RGKVFS_KUBERNETES is as for csi-kubelet.sh.
+# A machine with the real kubelet and containerd is shut down without a drain. The two programs leave the pods running
+# when they stop, as k3s does. Each container must get one SIGTERM, and save its state. RGKVFS_KUBERNETES is as for
+# csi-kubelet.sh.
 set -euo pipefail
 . "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
 csi_cluster_start 1
