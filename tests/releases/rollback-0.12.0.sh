@@ -1,5 +1,6 @@
 #!/bin/bash
-# Mounts of release 0.12.0 know no rollbacks. They can neither start nor write to a volume whose rollback is unfinished.
+# Mounts of release 0.12.0 know no rollbacks. If a volume's rollback is unfinished, they can neither mount that volume
+# nor write to it.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/lib/rollback-lib.sh" || exit 1

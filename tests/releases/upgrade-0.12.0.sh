@@ -1,5 +1,5 @@
 #!/bin/bash
-# A cluster of release 0.12.0 is upgraded node by node under four busy volumes, and one node is rolled back on the way.
+# A cluster of release 0.12.0 is upgraded node by node under four busy volumes, and one node is downgraded on the way.
 # The mount of the volume `old` stays old, and that of `new` is new. `early` is upgraded in place before the nodes, and
 # `late` after them. Of the shared mounts, `a` stays old and `b` is new. See also upgrade-plugin-0.12.0.sh.
 #
@@ -31,7 +31,8 @@ upgrade_in_place() {
     check_same "it runs the new release" "$(cat "$work/$1/.ctrl/version")" "$(cat "$work/b/.ctrl/version")"
 }
 
-# upgrade_with_unsent VOLUME: the nodes stand still, so the new program must send what the old one has accepted.
+# upgrade_with_unsent VOLUME: the nodes are frozen during the upgrade in place, so the new program must send the changes
+# that the old program has accepted.
 upgrade_with_unsent() {
     local i file
     own old "$1"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A cluster of release 0.13.0 is upgraded node by node, and one node is rolled back on the way. The old driver has made
-# the claim db, which an old mount keeps busy, and a snapshot of it. The busy volume `new` has a new mount. Of the
+# A cluster of release 0.13.0 is upgraded node by node, and one node is downgraded on the way. The old CSI driver has
+# made the claim db, which an old mount keeps busy, and a snapshot of it. The busy volume `new` has a new mount. Of the
 # shared mounts, `a` stays old and `b` is new.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The plug-in of release 0.12.0 is upgraded under running containers, and then the node. Machine 2 stays old, and takes
-# turns with machine 1 at the volumes of both releases.
+# The plug-in of release 0.12.0 is upgraded under running containers, and then the node. Machine 2 stays old, and the
+# two machines take turns using the volumes that each release has created.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
