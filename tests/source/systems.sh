@@ -1,5 +1,5 @@
 #!/bin/sh
-# configure refuses a system that cannot work, with the reason. Options of the compiler stand in for each system.
+# configure refuses a system that cannot work, with the reason. Compiler options simulate each such system.
 set -eu
 source=$(cd "${top_srcdir:-.}" && pwd)
 work=$(mktemp -d)
