@@ -1,5 +1,6 @@
 #!/bin/bash
-# `rgkvfs backup --config`, which the timer runs: the command gets the file's variables, and the cluster shows mistakes.
+# `rgkvfs backup --config`, which the timer runs: the command gets the file's variables, and a mistake in the file shows
+# in the cluster's state.
 # shellcheck disable=SC2016 # the commands of the backups expand their own variables
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/volume-lib.sh" || exit 1
@@ -10,7 +11,7 @@ join_all 101 || exit 1
 m=$work/a file=$work/rgkvfs-backup
 export SEEN=$work/seen
 
-# configure LINE…: the lines follow that of the mount, and the cluster forgets its last backup.
+# configure LINE…: writes the mount's variable and these lines to the file, and clears the record of the last backup.
 configure() {
     printf '%s\r\n' "export RGKVFS_BACKUP_MOUNT=$m # all files" "$@" >"$file"
     rm -f "$SEEN"

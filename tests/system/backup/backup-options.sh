@@ -1,7 +1,7 @@
 #!/bin/bash
 # Types the recipes of rgkv-backup(7), and finds the volumes as they were: with limits and options, and removable.
-# Each tool backs up the cluster that the one before has restored. Only RGKVFS_FULL=1 adds restic and borg, whose keys
-# take seconds.
+# Each tool backs up the cluster that the previous tool has restored. Only RGKVFS_FULL=1 adds restic and borg, whose
+# keys take seconds.
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
 limit 240
 has rsync "a backup" && has curl "the plug-in's requests" && has setfattr "attributes" || exit 77
@@ -58,13 +58,14 @@ succeeds create replaced && rmdir $kv/replaced && mkdir $kv/{replaced,adopted,pl
     succeeds create adopted && succeeds create db size=20M && succeeds create open private=false &&
     succeeds create shared shared=true size=30M && succeeds create gone size=40M && succeeds create over ||
     die "no volumes"
-sed -i -E 's/, "cluster": "[0-9a-f]+"//' $kv/.volumes/{open,replaced} # Release 0.12.0 writes such records.
+sed -i -E 's/, "cluster": "[0-9a-f]+"//' $kv/.volumes/{open,replaced} # Records of release 0.12.0 name no cluster.
 echo data | tee $kv/{db,gone}/file >/dev/null
 head -c 2M /dev/urandom >$kv/over/file
 setfattr -n user.rgkv.max -v 1M $kv/over $kv/plain
 setfattr -n user.rgkv.snapshots -v off $kv/db || die "no snapshots=off"
 succeeds remove gone
-sed -i -E 's/("delete_logged_s": )[0-9]+/\1999999999/' $kv/.volumes/.removed-gone-* # The cluster has run for long.
+# As in a cluster that has run for long.
+sed -i -E 's/("delete_logged_s": )[0-9]+/\1999999999/' $kv/.volumes/.removed-gone-*
 describe >"$work/original"
 check "the description has a limit and a mark" grep -q '^db .* limit=20971520 private=true' "$work/original"
 

@@ -1,5 +1,6 @@
 #!/bin/bash
-# A backup saves no half volume: it waits for a running rollback, and fails for an interrupted one, but saves the rest.
+# A backup never saves a volume that is half rolled back. It waits for a running rollback. After an interrupted rollback
+# it saves all other files, and fails.
 . "${top_srcdir:-.}/tests/lib/rollback-lib.sh" || exit 1
 has rsync "a backup" || exit 77
 limit 240
@@ -26,7 +27,7 @@ check_same "and keeps its whole copy of the volume" "$(states_in "$far/db") $(fi
 check "a command that notices nothing fails, too" exits 65 "the backup lacks db" "$rgkvfs" backup "$m" -- true
 check "the cluster has recorded the failure" grep -q "status 65" "$m/.ctrl/status"
 
-# ---- a running one ----
+# ---- a running rollback ----
 
 stop_midway db@old
 copies >"$work/backup.log" 2>&1 &
@@ -38,7 +39,7 @@ check "which ends" wait $tracer
 check "the backup then succeeds" wait $backup
 check_same "with the whole volume" "$(states_in "$far/db")" old
 
-# ---- a volume that is removed with its mark ----
+# ---- a volume that is removed while its rollback is unfinished ----
 
 owning db fill newer
 interrupt db@old

@@ -1,6 +1,6 @@
 #!/bin/bash
-# rgkvfs notify with a warning that flickers, a full disk and a command that hangs. Plain files stand for the mount.
-# With RGKVFS_FULL=1 the script also waits out the two minutes of a command.
+# rgkvfs notify with a warning that flickers, a full disk and a command that hangs. Plain files stand in for the mount.
+# With RGKVFS_FULL=1 the script also waits for the command's time limit of two minutes.
 # shellcheck disable=SC2016 # The command's shell expands it.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 300
@@ -20,7 +20,7 @@ run() {
     echo "$?$(sed 's/^/ /' sent)"
 }
 
-# ---- the second look ----
+# ---- a changed warning is read twice ----
 
 calm >$state
 check_same "the first run reports" "$(run)" "0 sound: calm"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# rgkvfs notify with the settings of rgkv-notify(7). A script stands for mail(1), and post_sink.py for the web service.
-# test_fuse_notify.c has the rules for what is a change.
+# rgkvfs notify with the settings of rgkv-notify(7). A script stands in for mail(1), and post_sink.py for the web
+# service. test_fuse_notify.c has the rules for what is a change.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 150
 cluster_start 3
@@ -11,7 +11,7 @@ mkdir "$work/bin"
 printf '#!/bin/sh\n{ echo "Subject: $2"; cat; } >>%s/posts\n' "$work" >"$work/bin/mail"
 chmod +x "$work/bin/mail"
 
-# settings N: the Nth file of the manual, with this test's mount.
+# settings N: writes the manual's Nth settings file, and adds this test's mount.
 settings() {
     awk -v n="$1" '/^END$/ { on = 0 } on; /^cat > / { on = !--n }' "$top_srcdir/man/rgkv-notify.7.md" >"$work/settings"
     printf 'export RGKVFS_NOTIFY_MOUNT="%s" # a comment\r\n' "$work/a" >>"$work/settings"

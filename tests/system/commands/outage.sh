@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every command ends in an outage, with its own status and reason, also on a `hard` mount. All run at once, on four
-# clusters: without a majority, dead, frozen, and sound below a stopped mount. RGKVFS_FULL=1 also waits for a `replace`
-# that the outage meets on its way.
+# clusters: one without a majority, a dead one, a frozen one, and a sound one whose mount's process is stopped.
+# RGKVFS_FULL=1 adds a `replace` that is still running when the outage begins.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 240
 cd "$work" || exit 1
@@ -21,7 +21,8 @@ cluster() {
     "$rgkvfs" join 101 ${controllers//,/ } "./$1" 2>/dev/null && settled "$1" && mkdir "$1/dir" || die "no cluster $1"
 }
 
-# start NAME STATUSES TEXT WORD…: rgkvfs must end with one of these statuses, and print the text. Both are patterns.
+# start NAME STATUSES TEXT WORD…: rgkvfs must end with one of these statuses, and print the text. STATUSES and TEXT are
+# patterns.
 names=() jobs=()
 declare -A statuses texts
 start() {
@@ -70,7 +71,7 @@ start_all() {
     start "$1-help" 0 "join" help "$m"
 }
 
-# A new command belongs in start_all, unless it asks no mount or waits by design.
+# A new command belongs in start_all, unless it uses no mount or waits by design.
 without_mount=(init connect token plugin upgrade umount notify going-down)
 for name in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' "$top_srcdir/fuse/cli/command/table.c"); do
     check "$name is tried" grep -qw "$name" <<<"$(declare -f start_all) ${without_mount[*]}"
@@ -128,7 +129,7 @@ start inside 2 "$down" nodes
 start inside-check 2 "down" check
 cd .. || exit 1
 check_fails "a lookup times out" stat soft/missing
-start given-up 2 "line 2: .*nothing was applied" txn ./soft # The mount gives it up because of that lookup.
+start given-up 2 "line 2: .*nothing was applied" txn ./soft # That time-out makes the mount give the txn up.
 
 wait "${jobs[@]}"
 for name in "${names[@]}"; do check "$name" ended_well "$name"; done

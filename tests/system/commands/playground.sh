@@ -97,7 +97,7 @@ for pid in "${pids[@]}"; do wait_until 30 process_gone "$pid"; done
 check "a start after all processes have died" start
 check "it finds the data, too" lines_are kv/count 1000
 
-# After a reboot, a pid file may name another program. This one also keeps the mount busy.
+# After a reboot, a pid file may name another program. This sleep is that program, and also keeps the mount busy.
 sleep 400 4<kv/count &
 stranger=$!
 echo $stranger >"$data/7501.pid"

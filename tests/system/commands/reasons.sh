@@ -1,6 +1,6 @@
 #!/bin/bash
-# A command prints its own reason, whatever other programs do on the mount. It notices a lost output, and it does not
-# depend on how its caller handles SIGCHLD.
+# A command prints its own reason, whatever other programs do on the mount. It notices a failed write of its output, and
+# it does not depend on how its caller handles SIGCHLD.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 120
 one_group
@@ -29,7 +29,7 @@ done
 for name in status check health nodes machines help; do
     said=$("$rgkvfs" "$name" "$m" 2>&1 >/dev/full)
     status=$?
-    case $name$status in check1 | health1) continue ;; esac # A new cluster may be degraded, which is no success.
+    case $name$status in check1 | health1) continue ;; esac # Status 1 means that the new cluster is still degraded.
     check_same "$name to a full disk" "$status ${said%%written*}" "3 rgkvfs: the standard output cannot be "
 done
 exec {closed}> >(:)

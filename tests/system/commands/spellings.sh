@@ -1,6 +1,6 @@
 #!/bin/bash
-# How a command may be written, its help, and the reason that it gives for a refusal. Plain files stand for the mount,
-# and the commands run as nobody, so that init, connect and plugin stop after they have parsed their arguments.
+# How a command may be written, its help, and the reason that it gives for a refusal. Plain files stand in for the
+# mount, and the commands run as nobody, so that init, connect and plugin stop after they have parsed their arguments.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 120
 [ "$(id -u)" = 0 ] || skip "this needs root"

@@ -54,7 +54,7 @@ says 0 "shop/data" 1 volume list
 for words in "snapshot shop/data@x" "remove shop/data"; do
     says 3 "for a claim, write the NAME" 1 volume $words
 done
-says 1 "belongs to a claim" 1 plugin remove db # An engine's prune takes the same way.
+says 1 "belongs to a claim" 1 plugin remove db # A prune by Docker or Podman runs the same code.
 create INVALID_ARGUMENT block 8 "volume_capabilities { block {} access_mode { mode: SINGLE_NODE_WRITER } }"
 create INVALID_ARGUMENT typo 8 "$once $(parameter kep 0)"
 replies_with "knows keep"
@@ -121,7 +121,7 @@ check_same "a copy is what its own claim asks" "$(described copy) $(get 1 copy/f
 create OK twin 16 "$once $(parameter keep 0) $(from volume db)"
 check_same "a clone has the present files" "$(get 1 twin/file)" second
 
-# The mount and the record play a copy that another machine is making.
+# This mount and this record simulate a clone that another machine is still copying.
 rival=.staging-0123456789abcdef-0
 mount_volume volume=$rival
 put 1 .volumes/$rival '{"name": "slow"}'
@@ -190,7 +190,7 @@ for name in friday "$long"; do run 1 volume remove "back@$name"; done
 for id in db@monday db@monday twin@tuesday back@friday; do gives OK DeleteSnapshot "snapshot_id: '$id'"; done
 check_same "no snapshot and no record is left" "$(snapshots)$(on 1 ls -A $kv/.volumes | grep snapshot)" ""
 
-# A backup tool copies a snapshot each night, and deletes both.
+# Each night a backup tool clones a snapshot, and then deletes the clone and the snapshot.
 traces() { on 1 ls -A $kv $kv/.volumes && snapshots; }
 before=$(traces)
 for night in $(seq "$([ -n "${RGKVFS_FULL:-}" ] && echo 30 || echo 1)"); do
@@ -208,7 +208,8 @@ gives OK DeleteSnapshot "snapshot_id: 'renamed@dropped'"
 gives OK ListSnapshots
 replies_with 'size_bytes: 8388608 snapshot_id: "db@dropped"'
 
-# A share without a mount is that of a dead machine, unless its mount is just starting.
+# A share records that a machine uses a shared volume. A share prevents the deletion while it is new, since its mount
+# may be starting, or while the volume is mounted. Otherwise a dead machine has left the share behind.
 create OK web 8 "$many $(parameter keep 0)"
 put 1 .volumes/web@dead@1 '{}'
 delete FAILED_PRECONDITION web

@@ -8,7 +8,7 @@ mkdir "$work/bin"
 printf '#!/bin/sh\necho "$@" "$(cat)" >>%s/k3s.log\n' "$work" >"$work/bin/k3s"
 chmod +x "$work/bin/k3s"
 PATH=$work/bin:$PATH
-other=${holder[3]} # It gets a cluster of its own.
+other=${holder[3]} # Machine 3 gets a cluster of its own.
 unset 'holder[3]'
 plugins_start
 holder[3]=$other
@@ -47,7 +47,7 @@ aside() { csi_files=$work/csi-$1 "${@:2}" & }
 
 check "the node has an id" answers OK 2 NodeGetInfo
 check_same "its host name" "$csi_reply" 'node_id: "kv2"'
-# The fail-over names a ping by a hash of the id.
+# The name of the fail-over's ping file has a hash of the node's id.
 ping=.volumes/.ping-5341aba436c11a47
 on 2 hostname attic
 check "a renamed machine is pinged by its id" put 1 $ping '{}'
@@ -109,7 +109,7 @@ is_read_only() {
 check "readonly counts" is_read_only "" "readonly: true" "mount_flags: 'rw'"
 check "as does a reader's mode" is_read_only SINGLE_NODE_READER_ONLY
 check "and a flag" is_read_only "" "" "mount_flags: 'ro'"
-# A remount would not reach the copy in a namespace that receives the host's mounts.
+# The bind must have its flags from the start: a later remount would not reach its copy in a slave mount namespace.
 on 1 mount --make-shared /var/lib
 nsenter --target "${holder[1]}" --mount unshare --mount --propagation slave sh -c ": >$work/slave; exec sleep 1000" &
 slave=$!

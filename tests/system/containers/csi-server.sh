@@ -88,7 +88,7 @@ check "the driver ends without its socket" wait_until 30 process_gone "$csi_pid"
 
 # ---- settings ----
 
-# Both failing probes take their time, so they run together.
+# The two failing probes are slow, so they run at the same time.
 csi_start 1 "$work/keyless.sock" 10.0.0.1 -o "key=$work/file"
 (csi_files=$work/background csi_call "$work/keyless.sock" Probe; echo "$csi_status") >"$work/probed" &
 prober=$!

@@ -56,7 +56,7 @@ check "and reads" reads 2 db far first
 check "a writer gets a claim that begins with ReadOnlyMany" publish OK 1 back first $readers
 check "and writes" writes 1 back first
 
-# The records of release 0.13.0 have no modes, like those of these volumes.
+# These volumes have no access modes in their records, like the volumes of release 0.13.0.
 for name in old wide blind; do succeeds 1 Create "$(with_options $name '{"shared":"true"}')"; done
 persistent old '"ReadWriteOnce", "ReadOnlyMany"'
 persistent wide '"ReadWriteOnce", "ReadWriteMany"'

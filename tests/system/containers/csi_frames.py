@@ -233,7 +233,7 @@ def unfinished_requests_are_bounded(c: Connection) -> None:
     streams = []
     for _ in range(STREAMS_MAX - 1):
         streams.append(c.start(body[:-1], ends=False))
-        assert c.delete(b"db").status() == NOT_FOUND  # The server has widened the window before this reply.
+        assert c.delete(b"db").status() == NOT_FOUND  # This reply comes after the server has widened the window.
     for stream in streams[:2]:
         c.send(DATA, END_STREAM, stream, body[-1:])
         assert c.finish(stream).status() == NOT_FOUND

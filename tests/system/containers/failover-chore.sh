@@ -1,6 +1,6 @@
 #!/bin/bash
 # The fail-over of pods with a real store, and a script in place of Kubernetes. tests/long/csi-failover.sh has the real
-# one, and test_failover* the decisions.
+# Kubernetes, and the unit tests test_failover* cover the decisions.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 limit 200
@@ -8,7 +8,8 @@ machines_make 2
 on 1 mount --mkdir -t tmpfs tmpfs /var/lib/rgkv
 with_dictated_space plugins_start
 
-# Each request is a line in `requests`, and its body a file. A deletion notes who owns the volume at that moment.
+# Each request is a line in `requests`, and its body goes to a file. A deletion notes who owns the volume at that
+# moment.
 api=$work/api
 mkdir "$api"
 cat >"$api/k3s" <<END

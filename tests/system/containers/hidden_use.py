@@ -32,5 +32,5 @@ def use(way: str, volume: str, flag: str) -> None:
     pathlib.Path(way).write_text("kept")
 
 
-# Only a further thread has the namespace, as in `docker cp` of Docker 26.
+# Only a second thread is in the mount namespace, as in `docker cp` of Docker 26.
 concurrent.futures.ThreadPoolExecutor().submit(use, *sys.argv[1:]).result()

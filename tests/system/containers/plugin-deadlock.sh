@@ -1,5 +1,6 @@
 #!/bin/bash
-# Two machines start a container with two volumes, and each gets one of them first. One machine must give way.
+# Two machines each start a container with the same two volumes, and get them in opposite order. One machine must give
+# way.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
 limit 120
 machines_make 2

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Private volumes: each way from the root of a mount is closed to ordinary users, and root's ways stay open.
+# Private volumes: ordinary users reach them by no path from the root of a mount, and root keeps its access.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
 command -v setfattr >/dev/null || skip "there is no setfattr"
 limit 240
@@ -15,7 +15,7 @@ user() { on 1 $as_user sh -ec "$1"; }
 mount_at() {
     root "mkdir -p $1; $rgkvfs 10.0.0.1 $1 -o allow_other,$2" >>"$work/node1.log" 2>&1 || die "no mount with $2"
 }
-# Root's read leaves the names in the kernel.
+# Root reads first, so that the user's read finds the names in the kernel's dentry cache.
 is_closed() {
     check_same "root reads $1" "$(root "cat $1/config")" password
     check_errno EACCES "a user does not read $1" user "cat $1/config"
@@ -67,7 +67,7 @@ wait $!
 check "a watch of the root has the directory" grep -q ' app$' "$work/events"
 check_fails "but no name in it" grep secret "$work/events"
 
-# ---- root's ways ----
+# ---- mounts and binds that root makes ----
 
 mount_at /mnt/prefix prefix=app
 is_open /mnt/prefix

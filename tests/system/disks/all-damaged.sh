@@ -32,7 +32,7 @@ term() { sed -n 's/^rgkv_raft_term{.*group="101".*} //p' "$work/a/.ctrl/metrics"
 is_sound() { "$rgkvfs" check "$work/a" >/dev/null; }
 state_has() { "$rgkvfs" status "$work/a" | grep -- "$1" >/dev/null; }
 
-# A node starts with empty caches.
+# Restarts each node, which empties its caches.
 mount_start a hard || exit 1
 for i in 1 2 3; do
     wait_until 30 is_sound || die "the cluster is not sound"

@@ -11,7 +11,8 @@ mounted[node1]=1
 volume_on host v v
 v=$work/v
 append() { dd if=/dev/urandom of="$v/kept" bs=1M count=1 oflag=append conv=notrunc,fsync status=none 2>/dev/null; }
-# A shorter log frees a few MiB long before the file's space returns, so a write that succeeds proves nothing.
+# Checks df, because a successful write proves nothing: trimming the log frees a few MiB long before the deleted file's
+# space returns.
 has_room_of_file() { [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 230 ]; }
 
 head -c 200M /dev/urandom >"$v/large"

@@ -1,10 +1,11 @@
 #!/bin/bash
-# One of three machines has a small disk. Beside a dead machine that disk decides: programs get ENOSPC, and can delete
-# (V12). Beside two sound machines it runs full and lags, and comes back by itself once files are deleted (P95).
+# One of three machines has a small disk. While another machine is dead, the small disk limits the cluster: programs get
+# ENOSPC, and can delete (V12). While both other machines are sound, the small disk runs full and its member lags. That
+# member catches up by itself once files are deleted (P95).
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 400
-for i in 1 2; do small_disk $i 320m; done # They end up so short of room that deleted files go after 10 s (P29).
+for i in 1 2; do small_disk $i 320m; done # These disks get so full that deleted files are freed after 10 s (P29).
 small_disk 3 140m
 nodes_start 3
 mount_start a && join_all 101 || exit 1

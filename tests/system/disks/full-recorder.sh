@@ -1,6 +1,6 @@
 #!/bin/bash
-# df follows deletions. On full disks, a recorder on a volume and one on a shared mount delete their oldest files until
-# df shows room, and then write into that room at once.
+# df follows deletions. On full disks, a video recorder on a volume and one on a shared mount delete their oldest files
+# until df shows room, and then write into that room at once.
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 300
@@ -20,7 +20,7 @@ nothing_returns() { ! grep -q disk_free_soon "$work/a/.ctrl/nodes"; }
 room_is_below() { [ "$(room_mib "$1")" -lt "$2" ]; }
 within() { [ "$1" -ge "$2" ] && [ "$1" -le "$3" ] || { echo "  $1 is not within $2 and $3"; return 1; }; }
 
-# clean_up DIRECTORY MIB: prints the number of files that went until df showed so much room.
+# clean_up DIRECTORY MIB: deletes old files until df shows MIB free, and prints how many were deleted.
 clean_up() {
     local file deleted=0
     for file in "$1"/old*; do
@@ -31,7 +31,7 @@ clean_up() {
     echo "$deleted"
 }
 
-# Another program fills the disks up to 2 MiB below the low-water mark. It also takes what the logs give back.
+# Another program fills the disks up to 2 MiB below the low-water mark. It also takes the space that log trimming frees.
 fill_disks() {
     local i spare_kib
     for i in 1 2 3; do

@@ -1,6 +1,6 @@
 #!/bin/bash
-# With healing on, damaged copies repair themselves: one that rgkvfs verify finds, and the controller's copy, which its
-# node meets at a start. A program appends all the time.
+# With healing on, damaged copies repair themselves: one that rgkvfs verify finds, and the controller's copy, whose node
+# finds the damage when it starts. A program appends all the time.
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 limit 240
 
@@ -25,7 +25,7 @@ damage() {
     done
 }
 
-# A node writes its table's files when it stops.
+# Restarts a follower so that it has table files to damage: a node flushes its table when it stops.
 follower=$(($(leader_of 101) % 3 + 1))
 node_kill "$follower" TERM
 node_again "$follower"

@@ -26,7 +26,7 @@ def stays_fenced(a: str, b: str, number: int) -> None:
     os.rename(f"{top_a}/{old}/f", f"{top_a}/{new}/f")
     holder.must(fcntl.flock, fcntl.LOCK_UN)
     holder.must(fcntl.flock, fcntl.LOCK_EX)
-    holder.do(os.fsync)  # It succeeds only if a slow run has let the mount send the page before the loss.
+    holder.do(os.fsync)  # May succeed, if a slow run has let the mount send the page before the lock was lost.
     equal(read(f"{top_a}/{new}/f")[:1], b"n")
     holder.kill()
 

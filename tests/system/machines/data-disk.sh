@@ -89,7 +89,8 @@ step "and writes there" stores_in 2 "/srv/my data"
 
 recipe() { block "$page#Moving the data" 1 | sed "1s|/srv/rgkv|'$1'|"; }
 moves() { on "$1" bash -ec "$(recipe "$2")"; }
-# interrupted I DIR TEXT [COMMAND]: the command ends before its first line with that text, after COMMAND has succeeded.
+# interrupted I DIR TEXT [COMMAND]: runs rgkvd-move-data up to its first line with TEXT. There the script runs COMMAND,
+# which must succeed, and exits.
 interrupted() {
     local status=0 cut
     cut=$(text=$3 line="${4:-:}; exit 9" awk 'index($0, ENVIRON["text"]) && !n++ { print ENVIRON["line"] } 1' \

@@ -73,7 +73,7 @@ step "needrestart may restart no mount" test "rgkvd.service rgkvfs-plugin.servic
 builddir=$build rgkvfs=''
 . "$source/tests/lib/csi-lib.sh"
 csi_on="on 1" target=$k0s/pods/uid/mount
-# The pod's unit has no order, like the scope of a container. Its last write comes after the signal.
+# The pod's unit is not ordered after any mount, like the scope of a container. Its last write comes after SIGTERM.
 start_pod() {
     on 1 sh -ec "rgkvfs volume create db >/dev/null; mkdir -p ${target%/*} /data" &&
         csi_call $k0s/plugins_registry/rgkvfs.sock NodePublishVolume "volume_id: 'db' target_path: '$target'

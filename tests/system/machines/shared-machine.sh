@@ -1,6 +1,6 @@
 #!/bin/bash
-# Two nodes run under the host name beta, and count as one machine (P93). Healing leaves the second one out, it can take
-# the place of the first, and an administrator who gives both a vote is told so.
+# Two nodes run under the host name beta, and count as one machine (P93). Healing leaves the second node out, but that
+# node can take the place of the first. If an administrator gives both nodes a vote, the status says so.
 . "${top_srcdir:-.}/tests/lib/spares-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/hosts-lib.sh" || exit 1
 limit 300

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Shuts all machines down with poweroff: three nodes, with PostgreSQL and Redis on volumes of the first, and a machine
-# without a node whose service writes to a shared mount as it ends. The long form adds more orders, a minute apart.
+# without a node whose service writes to a shared mount as it ends. RGKVFS_FULL=1 adds other sequences of shutdowns,
+# each spread over a minute.
 set -euo pipefail
 . "$(dirname "$0")/../../lib/machines-lib.sh"
 for program in psql redis-server; do command -v $program >/dev/null || skip "there is no $program"; done
@@ -56,7 +57,7 @@ needed_no_recovery() { [ "$(grep -c 'system was shut down at' "$(root 1)/var/log
 
 # ---- the machines ----
 
-# The console is a file, and the journal outlives the boot.
+# Redirects the machine's console to a file, and makes its journal persistent.
 watch() {
     on "$1" sh -ec ': >/var/log/console; ln -sf /var/log/console /dev/console
         mkdir -p /var/log/journal; journalctl --flush'
@@ -97,7 +98,7 @@ if is_on 2 2>/dev/null; then held=2 gone=3; else held=3 gone=2; fi
 step "because it leaves a majority" journal_has $gone "the cluster keeps its majority"
 step "the console of the other one names the owner" wait_until 60 shows $held "s for kv1 (owns a volume)"
 step "and so does its journal" wait_until 60 journal_has $held "s for kv1 (owns a volume)"
-sleep 16 # TimeoutStopSec= of the node is over.
+sleep 16 # This is longer than the node's TimeoutStopSec=.
 step "the databases still write" write
 
 touch "$(root 4)/gate"
@@ -110,7 +111,7 @@ done
 rm "$(root 4)/gate"
 come_back
 
-# Each order has a minute between its first and its last poweroff. Machine 4 goes while there is a majority.
+# Each order has a minute between its first and its last poweroff. Machine 4 shuts down while there is a majority.
 orders=("2 3 4 1" "4 1 2 3" "1 4 3 2")
 [ -n "${RGKVFS_FULL:-}" ] || orders=()
 for order in "${orders[@]}"; do

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Types rgkv-tutorial(7) on three systems with systemd, and compares the output of each command with the page.
-# In the page, `kvN# ` begins a command, and `...` stands for any lines. Two of its sentences switch a machine.
+# In the page, `kvN# ` begins a command, and `...` stands for any lines. The page's sentences "Cut the power of kv1."
+# and "Switch kv1 on again." are carried out, too.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/../../lib/machines-lib.sh"
@@ -23,7 +24,7 @@ output_is_as_shown() {
     [[ $(comparable "$work/said" && echo end) == ${pattern}end ]]
 }
 
-# Status 1 is a refusal or a degraded cluster, which the output shows. Others mean a time-out, or no mount.
+# Status 1 is a refusal or a degraded cluster, which the output shows. A higher status means a time-out, or no mount.
 prints_as_shown() {
     local status=0
     on "$machine" timeout 90 bash -c "${command/rgkv1-TOKEN/$token}" </dev/null >"$work/said" 2>&1 || status=$?

@@ -126,7 +126,7 @@ on 2 sh -ec 'systemctl stop quick; systemctl stop --no-block slow; rm /gate'
 step "the unit of a volume removes its dead mount" wait_until 60 logged 2 "$mount" "is not empty"
 step "and tries again" wait_until 60 has_failed_twice
 step "its service is down meanwhile" test "$(property 2 "$db" MainPID)" = 0
-# The next attempt lasts, because the node is frozen.
+# The mount's next attempt hangs, because the node is frozen.
 on 1 systemctl kill --signal=STOP rgkvd
 on 2 rm /srv/my-db/obstacle
 waits_for_node() { on 2 sh -c 'ss -Htnp | grep "pid=$0,"' "$(property 2 "$mount" MainPID)"; }
@@ -143,7 +143,8 @@ on 2 systemctl start "$db"
 
 # ---- a shutdown behind a tunnel ----
 
-# The units have the order of wg-quick@.service. Each notes at its end what of ours still runs.
+# The tunnels' units are ordered like wg-quick@.service. When a tunnel stops, it records each rgkvd and rgkvfs that
+# still runs.
 tunnels=(wg-quick@wg0 tailscaled zerotier-one openvpn@a openvpn-client@a openvpn-server@a nebula)
 tunnels_start() {
     local name

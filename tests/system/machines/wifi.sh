@@ -1,5 +1,5 @@
 #!/bin/bash
-# Machines with a cable and Wi-Fi in one subnet lose their wired addresses while the switch is off, as under
+# Machines with a cable and Wi-Fi in one subnet lose their wired addresses while the network switch is off, as under
 # NetworkManager. Their nodes move to Wi-Fi, and return afterwards. Machines 1 to 3 are one cluster, and 4 is another.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
@@ -30,7 +30,7 @@ start() {
     disown
     wait_until 30 grep -q 'ready on' "$work/node$1.log" || die "node $1 is not ready"
 }
-# is_at I HOST: the node listens there, and has stored that.
+# is_at I HOST: the node listens there, and has stored that address.
 is_at() {
     [ "$(nsenter --net="/run/netns/n$1" ss -Hltn | awk '{ print $4 }')" = "$net.$2:7400" ] &&
         grep -qaF "$net.$2:7400" "$work/node$1/manifest"

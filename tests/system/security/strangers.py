@@ -1,4 +1,4 @@
-"""strangers.py HOST:PORT COUNT: opens so many connections, prints a line, and keeps them until it is killed.
+"""strangers.py HOST:PORT COUNT: opens COUNT connections, prints a line, and keeps them until it is killed.
 
 No connection authenticates. A third of them send single bytes of a TLS handshake all the time."""
 import contextlib

@@ -1,6 +1,7 @@
 #!/bin/bash
 # One sick machine of three never stops the others. SQLite commits on a volume, a program appends on a shared mount, and
-# both mounts read old files. A cell is named SICKNESS/ROLE/COMPANY, and has a cluster of its own (sick-lib.sh).
+# both mounts read old files. Each case of the matrix, a cell, is named SICKNESS/ROLE/COMPANY, and has a cluster of its
+# own (sick-lib.sh). COMPANY is one of:
 #
 #   alone   Programs see no error and no pause above 15 s. The state names the machine and the cause.
 #   dead    Another machine is dead. Programs may wait or fail, but the state names both machines and the cause.
@@ -66,7 +67,7 @@ sick_seconds=8
 successes() { grep -c ' ok$' "$work/$1.steps"; }
 has_succeeded() { [ "$(successes "$1")" -ge "$2" ]; }
 
-# go_on PROGRAM…: each has five further successes.
+# go_on PROGRAM…: waits until each program has succeeded five more times.
 go_on() {
     local program
     declare -A wanted
@@ -77,14 +78,15 @@ go_on() {
     done
 }
 
-# The lines of the state: all since the sickness began, and the present ones.
+# The recorded lines of the cluster's state: all since the sickness began, and those of the latest sample.
 states() { tail -n "+$((sound_lines + 1))" "$work/states"; }
 present_state() { tac "$work/states" | sed '/^[0-9.]* first /q'; }
 
 naming_cause() { grep -F "${node_addr[$sick]}" | grep -E "${cause_of[$sickness]}"; }
 naming_dead() { grep -E "${node_addr[$dead]} has been silent|silent:[^;]* ${node_addr[$dead]}"; }
 
-# Where no write can succeed, the cluster is down. A repair can end between two looks, but its warning stays.
+# Where no write can succeed, the cluster is down. A repair can begin and end between two samples of the state, but its
+# warning stays.
 state_names_cause() {
     case $sickness/$company in
     eio/dead | hang/dead | log/dead) present_state | grep ' first down: ' | naming_cause ;;
@@ -93,7 +95,7 @@ state_names_cause() {
     esac && { [ "$company" = alone ] || present_state | naming_dead; }
 }
 
-# Prints the first lines, each with its second, unless only its numbers have changed.
+# Prints the first line of each recorded state with its time, unless only the numbers in that line have changed.
 print_history() {
     states | sed -n 's/^\([0-9.]*\) first /\1 /p' |
         awk '{ text = $0; gsub(/[0-9.]+%? /, "", text) } text != last { print "at " $0 } { last = text }'

@@ -32,7 +32,7 @@ work = Path(sys.argv[2])
 
 
 class WrongData(Exception):
-    """Unlike an error, this is never allowed."""
+    """A read has returned wrong bytes. Unlike an I/O error, this is never allowed."""
 
 
 def old_path(mount: str, number: int) -> Path:
@@ -103,7 +103,7 @@ def run_sqlite() -> None:
 
 
 def run_reader(name: str, mount: str) -> None:
-    """It begins with the sickness, so that no cache has the old files."""
+    """Starts reading only when the sickness begins, so that no cache has the old files."""
     while not (work / "sick").exists() and not (work / "stop").exists():
         time.sleep(0.05)
     repeat(name, READ_PERIOD_S, lambda number: read_old(mount, number))
@@ -133,7 +133,7 @@ def run() -> None:
 
 
 def audit_writes(name: str, stored: list[int]) -> None:
-    """A write that has failed may be stored or not."""
+    """Each acknowledged write must be stored once and in order. A failed write may be stored or not."""
     steps = [text.split(maxsplit=2) for text in (work / f"{name}.steps").read_text().splitlines()]
     acknowledged = {int(number) for number, _, outcome in steps if outcome == "ok"}
     if lost := acknowledged - set(stored):

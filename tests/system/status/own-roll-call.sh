@@ -1,5 +1,6 @@
 #!/bin/bash
-# A node without a majority asks itself for its page. Its log does not take that for a forwarder.
+# A node without a majority makes a roll call for its health page, and connects to itself, too. The node must not take
+# that connection for a forwarder, and log a refusal.
 . "${top_srcdir:-.}/tests/lib/http-lib.sh" || exit 1
 limit 90
 node_options+=(--tcp-needs-key)

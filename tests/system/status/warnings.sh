@@ -23,7 +23,7 @@ mount_start a allow_other || exit 1
 join_group 101 1 2 3 && settled a || exit 1
 soon "status shows the free space" 0 $'\nfree    [0-9.]+ .iB of ' "$rgkvfs" status "$m"
 
-# Each shard gets more limits than one page holds.
+# Each shard gets more directories with limits than one page of a reply holds.
 mkdir "$m"/idle-{1..160} && setfattr -n user.rgkv.max -v 1M "$m"/idle-*
 limited ledger 4M
 volume_on alpha v ledger

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A data directory of release 0.12.0 (commit 6760b08a) opens with all that the one of 0.8.0 has, and with a volume whose
-# owner has died. make-release-data.sh made release-0.12.0.tar.gz.
+# A data directory of release 0.12.0 (commit 6760b08a) can be opened. It has all that release-0.8.0.sh checks, and a
+# volume whose owner has died. make-release-data.sh made release-0.12.0.tar.gz.
 . "${top_srcdir:-.}/tests/lib/own-net.sh" # The node needs the address that it had.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/release-lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A data directory of release 0.13.0 (commit 07f1d2c1) opens with all that the one of 0.8.0 has, and with a claim of
-# Kubernetes that has two snapshots and a dead owner. make-release-data.sh made release-0.13.0.tar.gz.
+# A data directory of release 0.13.0 (commit 07f1d2c1) can be opened. It has all that release-0.8.0.sh checks, and a
+# Kubernetes claim with two snapshots and a dead owner. make-release-data.sh made release-0.13.0.tar.gz.
 . "${top_srcdir:-.}/tests/lib/own-net.sh" # The node needs the address that it had.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/release-lib.sh"
@@ -8,7 +8,7 @@
 limit 200
 v=$work/v
 
-# check_volume DIRECTORY STATE TABLE: the file `state` names the moment.
+# check_volume DIRECTORY STATE TABLE: the file `state` tells which version of the volume DIRECTORY shows.
 check_volume() {
     check_same "$1: the names and the state" "$(cd "$1" && echo *) $(cat "$1/state")" "reserved state table $2"
     check "$1: the table" cmp "$work/$3" "$1/table"

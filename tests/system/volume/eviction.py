@@ -29,7 +29,8 @@ def page_out(pid: int, start: int, end: int) -> None:
 
 
 class Pages:
-    """The files below `top` that the processes have open or mapped. They are opened now, since an outage stops that."""
+    """The files below `top` that the processes have open or mapped. The constructor opens the files, because open()
+    would not succeed during an outage."""
 
     def __init__(self, top: str, pids: Iterable[int]) -> None:
         self.mappings: list[tuple[int, int, int]] = []
@@ -49,7 +50,7 @@ class Pages:
                     self.files.append(os.open(path, os.O_RDONLY))
 
     def evict(self) -> None:
-        """Like the kernel, this ignores a failed write-back. It closes the files."""
+        """Writes the pages back, evicts them and closes the files. Like the kernel, it ignores a failed write-back."""
         for fd in self.files:
             libc.sync_file_range(fd, ctypes.c_int64(0), ctypes.c_int64(0), SYNC_FILE_RANGE_WRITE_AND_WAIT)
         for mapping in self.mappings:

@@ -32,7 +32,7 @@ class SQLite:
             self.db.execute("insert into big values (randomblob(?))", (GROWTH_BYTES,))
 
     def contents(self) -> str:
-        """The count, and then the ids."""
+        """Returns the stored count of commits, and then their ids."""
         return " ".join(str(value) for value, in self.db.execute("select n from total union all select id from t"))
 
     def check(self) -> None:
@@ -72,7 +72,8 @@ class LMDB:
 
 class Mapper:
     """Writes only through mappings of allocated ranges. A commit is a line in `index`, and is synced. `heap` grows in
-    pieces that are never synced, like the output of a linker; each has a line `+`. `scratch` is only its memory."""
+    pieces that are never synced, like the output of a linker; each piece has a line `+` in `index`. `scratch`
+    serves as the program's working memory, and is never synced."""
 
     def __init__(self, directory: str) -> None:
         index, scratch, self.heap = (os.open(f"{directory}/{name}", os.O_RDWR | os.O_CREAT, 0o600)

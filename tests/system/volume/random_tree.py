@@ -1,9 +1,9 @@
 """Random trees for the tests of rollbacks and clones.
 
-    random_tree.py change DIRECTORY SEED COUNT     makes so many random changes; an empty directory gets a tree
+    random_tree.py change DIRECTORY SEED COUNT     makes COUNT random changes; an empty directory gets a tree
     random_tree.py describe DIRECTORY              prints all that a copy must keep, one line for each name
-    random_tree.py fill DIRECTORY COUNT            makes so many small files
-    random_tree.py churn DIRECTORY COUNT CHANGES   changes, removes and adds some of those
+    random_tree.py fill DIRECTORY COUNT            makes COUNT small files
+    random_tree.py churn DIRECTORY COUNT CHANGES   changes, removes and adds some of the files of `fill`
 """
 import errno
 import hashlib
@@ -65,7 +65,7 @@ class Changes:
         self.write(self.file(), 0, self.random.choice(SIZES + [20 * UNIT]), self.random.choice(SIZES))
 
     def overwrite_unseen(self) -> None:
-        """Keeps the size and the times, by which rsync would judge."""
+        """Overwrites a byte but keeps the size and the times, so rsync would miss the change."""
         path = self.file()
         before = os.stat(path)
         self.write(path, 0, before.st_size // 2, min(before.st_size, 1))

@@ -1,6 +1,6 @@
 #!/bin/bash
-# What is bound into a volume stays bound. The kernel detaches it when a name on its path becomes invalid, and kernels
-# differ in that. So CI also runs this script in tests/vm.sh.
+# A bind mount inside a volume stays mounted. The kernel detaches such a mount when a name on its path becomes invalid,
+# and kernels differ in that. So CI also runs this script in tests/vm.sh.
 . "${top_srcdir:-.}/tests/lib/volume-cases-lib.sh" || exit 1
 limit 90
 one_group

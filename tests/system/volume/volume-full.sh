@@ -29,8 +29,8 @@ check_errno ENOSPC "fallocate checks the disks of a majority" fallocate -l 400M 
 check "and takes no room there" fallocate -l 100M "$v/range"
 sync "$work"/v?
 
-# The cluster pauses while the disks fill, so each volume queues all that it was promised. These disks really fill,
-# because the promised changes must fit.
+# The cluster pauses while the disks fill, so each volume queues changes for all the space that it was promised. These
+# disks are really filled, because the test must show that those changes fit.
 for i in 1 2 3; do node_stop "$i"; done
 for disk in "$work"/node[23]; do
     fallocate -l $(($(df --output=avail -m "$disk" | tail -n 1) - 62))M "$disk/filler" || die "no filler"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# An idle volume's mount sleeps between its renewals.
+# An idle volume's mount sleeps between the renewals of its lease.
 . "${top_srcdir:-.}/tests/lib/volume-cases-lib.sh" || exit 1
 limit 60
 one_group
@@ -9,7 +9,8 @@ pid=$(mount_pid v)
 sleeps() { awk '$1 == "voluntary_ctxt_switches:" { print $2 }' "/proc/$pid/status"; }
 now_ms() { date +%s%3N; }
 
-# A second has 2.5 renewals with their replies, and less than 2 replies of the controller. Load makes wake-ups rarer.
+# Each second the mount wakes for 2.5 renewals, for their replies, and for fewer than 2 replies of the controller. Load
+# only makes wake-ups rarer, so it cannot fail the check.
 sleep 1
 began_ms=$(now_ms)
 before=$(sleeps)

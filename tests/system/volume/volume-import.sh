@@ -118,7 +118,7 @@ check_fails "users cannot enter the hidden directory" as_user ls "$m"/.staging-*
 check_same "the mount is not on the host" "$(grep -c /run/rgkvfs/import /proc/self/mountinfo)" 0
 echo more >>small/f
 check "a source that changes fails the import" ends changing 1 "small/f has another size"
-# A write through a mapping may change no time. Here the writer sets the time back.
+# A write through a mapping may leave the file's mtime unchanged. The test simulates that by setting the mtime back.
 head -c 600K /dev/urandom >small/table && truncate -s 1T small/sparse && echo end >>small/sparse
 ln small/table small/table2 && cp small/f small/punched && truncate -s 9M small/punched
 echo middle | dd of=small/punched bs=1M seek=4 conv=notrunc status=none
@@ -178,7 +178,7 @@ export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}detect_leaks=0 # LeakSanitize
 mkdir "$m/.volumes/aside"
 for ((step = 1; step < 200; step++)); do
     killed_at "$step" "$rgkvfs" volume import small "k$step" size=1M "$m" && break
-    mv "$m"/.volumes/.staging-* "$m/.volumes/aside" # Their purge would use up the next run's steps.
+    mv "$m"/.volumes/.staging-* "$m/.volumes/aside" # Else the next run would spend its steps on purging them.
     [ -e "$m/k$step" ] || continue
     check "a volume that has appeared is whole" is_copy small "k$step"
     check_same "and has its limit" "$(field "k$step" limit)" 1048576
@@ -222,7 +222,7 @@ wait_until 30 is_full || die "the disk is not full"
 check "an import fails on full disks" exits 1 "full" import small no
 check_same "and leaves a running one alone" "$(hidden | wc -l)" 2
 { kill -KILL "$importer" && wait "$importer"; } 2>/dev/null
-sleep 10 # Full disks do not show that the lease has ended.
+sleep 10 # Waits for the lease to expire. On full disks the cluster does not show the expiry.
 check "the next one fails, too" exits 1 "full" import small no
 check_same "but it erases the leftover" "$(hidden)" ""
 cd / || exit 1

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The owner of a volume reads from the follower on its own machine (V14), and from the leader while that one is frozen
-# or dead. Each node has a network namespace, and this script's is the router between them.
+# The owner of a volume reads from the follower on its own machine (V14), and from the leader while that follower is
+# frozen or dead. Each node has a network namespace, and this script's namespace is the router between them.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
@@ -23,7 +23,8 @@ measure() {
     echo "$1: $sent bytes on the links for $bytes bytes read"
 }
 
-# A loaded machine stalls a few reads, which then go to the leader, too. Over a thin link the leader wins none of them.
+# A loaded machine stalls a few reads, which then go to the leader, too. The link is throttled, so that the leader's
+# reply never arrives first.
 reads_locally() {
     tc qdisc add dev v$own root tbf rate 8mbit burst 16k limit 64k || skip "no tbf here"
     measure "$1"

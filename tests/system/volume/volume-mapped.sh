@@ -1,5 +1,6 @@
 #!/bin/bash
-# A program's mapped memory in a volume is never set back: not by a limit, an outage, a time-out or an abort (V10).
+# A program's mapped memory in a volume never reverts to older contents, even after a limit, an outage, a time-out or an
+# abort (V10).
 . "${top_srcdir:-.}/tests/lib/volume-cases-lib.sh" || exit 1
 limit 180
 one_group

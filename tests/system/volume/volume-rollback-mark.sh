@@ -1,5 +1,6 @@
 #!/bin/bash
-# The plug-in starts no volume whose rollback is unfinished, `status` names the command, and the volume can be deleted.
+# The plug-in starts no volume whose rollback is unfinished, `status` names the command that finishes the rollback, and
+# the volume can be deleted.
 . "${top_srcdir:-.}/tests/lib/plugin-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
 has strace "an interrupted rollback" || exit 77
@@ -10,7 +11,7 @@ with_dictated_space plugins_start
 
 is_marked() { run 1 volume list "$1" && grep -q "does not start" "$work/out"; }
 evict() { run 1 evict "$1" /mnt/kv; } # That saves the wait for the lease.
-# interrupt NAME: a rollback writes its line about the undo when the mark stands, and is killed there.
+# interrupt NAME: kills a rollback as it prints its line about the undo. By then the volume is marked as unfinished.
 interrupt() {
     ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 on 1 sh -c 'strace -o /dev/null -P /run/marked -e trace=write \
         -e inject=write:signal=KILL:when=1 "$@" >/run/marked' - "$rgkvfs" volume rollback "$1@good" 2>/dev/null
@@ -38,7 +39,8 @@ check "the volume gets a limit" run 1 volume set web size=1M
 check "the command goes on" run 1 volume rollback web@good
 check "which ends the warning" wait_until 30 eval '! status_has web@good'
 
-# A full disk logs no silence, so the dead command keeps a lease that looks fresh in the store.
+# On a full disk the cluster cannot record that an owner is silent, so the killed command's lease still looks fresh in
+# the store.
 on 1 sh -c 'for file in /mnt/kv/web/*; do echo bad >$file; done'
 interrupt web # The dead command stays the owner.
 dictate_free 12 "$(data_of 1)"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A recorder with snapshots=off, and a database with a snapshot of its own: neither kind of snapshot holds the
-# recorder's old data, also after a move, a change of leaders and a removal.
+# A video recorder's volume has snapshots=off, and a database has a snapshot of its own. Neither that snapshot nor the
+# scheduled ones hold the recorder's old data, also after a move, a change of leaders and a removal.
 . "${top_srcdir:-.}/tests/lib/state-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 300
@@ -17,11 +17,11 @@ is_newer_than() { [[ $(newest) > $1 ]]; }
 warns() { grep -q snapshots_not_off "$m/.ctrl/json/state"; }
 is_calm() { ! warns; }
 replace() { rm -f "$1" && head -c "$2" /dev/urandom >"$1" && sync "$1"; }
-# The second snapshot has surely begun after the call.
+# Waits for two scheduled snapshots, because only the second has surely begun after the call.
 await_schedule() {
     wait_until 60 is_newer_than "$(newest)" && wait_until 60 is_newer_than "$(newest)" || die "the schedule is stuck"
 }
-# Each call adds 100 KiB of the database.
+# Each call adds 100 KiB to the database's old data that snapshots hold.
 held=0
 only_the_database_is_held() {
     replace "$work/cam/film" 4M && replace "$work/db/table" 100K || die "the volumes cannot be written"
@@ -69,7 +69,7 @@ await_schedule
 only_the_database_is_held "a move and new leaders"
 check_same "an old scheduled snapshot still lacks only the recorder" "$(ls "$first")" db
 
-# Some of these names share the recorder's shard.
+# Some of the files note-* below share the recorder's shard.
 check "nothing warns" is_calm
 touch "$m"/note-{a..t}
 soon "status names a neighbour" 0 "keep cam in spite of snapshots=off, because it shares shard [0-3] with note-" \

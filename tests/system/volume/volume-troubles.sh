@@ -1,7 +1,8 @@
 #!/bin/bash
-# Six programs on volumes keep each commit through each trouble, free space and go on (volume_troubles.py). A cell is
-# named TROUBLE/OPTIONS/PROGRAM. The short form has one set of options for each trouble. RGKVFS_FULL=1 runs all cells,
-# and a full ext4 as the control. ONLY='limit/*/sqlite' runs the cells that match. NODES=3 gives each row three nodes.
+# Six programs on volumes keep each commit through each trouble, free space and go on (volume_troubles.py). A cell of
+# the matrix is named TROUBLE/OPTIONS/PROGRAM. The short form has one set of options for each trouble. RGKVFS_FULL=1
+# runs all cells, and a full ext4 as the control. ONLY='limit/*/sqlite' runs the cells that match. NODES=3 gives each
+# row three nodes.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
@@ -18,7 +19,7 @@ ip link set lo up
 chmod 755 "$work" # The programs run as another user.
 ulimit -c 0       # Databases abort when their disk fails.
 install -m 644 "$top_srcdir/tests/system/volume/mapped_stores.py" "$work"
-# The unit has this nice value. Without it a compaction starves on a busy machine, and holds a part of the reserve.
+# rgkvd.service has this nice value. Without it a compaction starves on a busy machine, and holds a part of the reserve.
 node_options=(--snapshot-bytes 4M --nice -10)
 
 # run_row TROUBLE OPTIONS PROGRAM…: on a new cluster, whose nodes have small disks.

@@ -43,7 +43,7 @@ mount_pids+=("$(pgrep -n -f -- "rgkvfs $controllers $work/fstab ")")
 check "mount(8) keeps the options that systemd reads" says 0 _netdev findmnt --mtab "$work/fstab"
 check_fails "another user cannot unmount it with the helper" as 4242 /sbin/umount.fuse.rgkvfs "$work/fstab"
 
-# The device of this namespace is open to all, whatever the mode of the machine's is.
+# This namespace gets a /dev/fuse that all users can open, whatever the mode of the machine's own device is.
 mknod -m 666 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse || die "no device for another user"
 user=65534
 install -d -o $user own home

@@ -51,7 +51,7 @@ def signal_all(pids: list[int], number: int) -> None:
 
 
 def read_at_once(volume: Path, nodes: list[int], flags: int) -> None:
-    """The nodes stand still until all reads have left the mount."""
+    """Checks that reads run concurrently: the nodes stay frozen until the mount has sent all reads."""
     fd, data = cold_file(volume, 4, flags)
     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_RANDOM)
     offsets = [(DEPTH - i) * 24 * PAGE for i in range(DEPTH)]
