@@ -1,4 +1,5 @@
-/* Fixes the free space that a node sees, for LD_PRELOAD. On a real disk it jumps whenever the node deletes files.
+/* A library for LD_PRELOAD that dictates the free space that a node sees. Real free space jumps whenever the node
+ * deletes files.
  *
  * While a directory has a file `free-space`, statvfs() of that directory and of all paths below reports the file's size
  * as free. The disk is then as large as its data plus that size. Scripts use tests/lib/free-space-lib.sh. */
