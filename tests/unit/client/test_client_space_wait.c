@@ -1,4 +1,4 @@
-/* Changes that find the disks full while space is on its way: on a shared mount, and on a volume. */
+/* Changes that find the disks full while space is about to be freed: on a shared mount, and on a volume. */
 #include "tests/unit/volume_rig.h"
 
 #include "kv/volume/batch.h"
@@ -86,7 +86,8 @@ static struct volume_call on_name(enum volume_op op, const char *name)
     return (struct volume_call){op, .ino = w->root, .name = bytes_str(name), .mode = S_IFREG};
 }
 
-/* The reply to the last creation promises no room, so the write is checked. */
+/* Starts a write on full disks. The reply to the last creation promises no room, so the write must wait for the
+ * leader's check of the space. */
 static int begin_write(void **state)
 {
     static const uint8_t data[VOLUME_IO_BYTES_MAX];

@@ -7,7 +7,7 @@
 
 static struct buf why;
 
-/* Each error has a sentence. */
+/* Asserts that `why` has a message exactly if `err` is an error. */
 static enum rgkv_err checked(enum rgkv_err err)
 {
     assert_int_equal(err != RGKV_OK, why.len != 0);
@@ -31,7 +31,7 @@ static void a_plain_name_is_its_own_id(void **state)
     assert_string_equal(id, "pvc-0b5a7c1e-3f52-4d7e-9a11-5c2f6e8d9b70");
 }
 
-/* The digest is that of sha256sum. A later release must find the same volume. */
+/* The expected digest comes from sha256sum. It must never change, since a later release must find the same volume. */
 static void other_names_get_valid_and_different_ids(void **state)
 {
     char longest[129] = "", ids[9][CLAIM_ID_MAX + 1];

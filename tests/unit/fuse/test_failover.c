@@ -21,7 +21,8 @@ static void a_pod_leaves_a_dead_machine_after_seven_requests(void **state)
     assert_in_range(w.n_requests, SWEEPS(600) - 1, SWEEPS(600));
 }
 
-/* Two pods share one volume, and one of them has a second. False: the move had fewer steps. */
+/* Moves two pods that share a volume, with an accident at step `at`. One pod also has a second volume. Returns false if
+ * the move had fewer steps, so that no accident happened. */
 static bool survives(enum accident accident, unsigned at, unsigned n_engines)
 {
     begin(n_engines);
@@ -189,7 +190,7 @@ static void nothing_is_fenced_while_kubernetes_is_silent(void **state)
     w.lacks_kubernetes = true;
     run(300);
     assert_untouched();
-    assert_in_range(w.n_requests, 1, 2 * 12); /* The machine's rounds and the sweeps pause alike. */
+    assert_in_range(w.n_requests, 1, 2 * 12); /* The rounds for the dead machine and the sweeps both back off. */
     assert_int_equal(n_lines("must wait"), 2);
     w.lacks_kubernetes = false;
     run(65);

@@ -31,7 +31,7 @@ static void an_owner_gets_a_full_lease_after_an_outage(void **state)
     assert_true(has_moved("db"));
 }
 
-/* A real cluster does not even record the silence: failover-chore.sh. */
+/* A real cluster with full disks does not even record that the owner is silent. failover-chore.sh tests that. */
 static void full_disks_move_nothing_until_they_have_room(void **state)
 {
     begin(1);

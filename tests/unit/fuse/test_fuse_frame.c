@@ -177,11 +177,11 @@ static void a_reason_counts_only_if_no_line_was_lost(void **state)
 {
     assert_reason("T0 a / EIO b\n" EARLIER, EARLIER OWN, ERRLOG_LINES_MAX - 2, 500, "the reason\n");
     assert_reason("", OWN, 1, 2, "the reason\n");
-    assert_reason(EARLIER, OWN, 0, 1, "the reason\n"); /* It was cleared before the call. */
-    /* The own line was displaced. */
+    assert_reason(EARLIER, OWN, 0, 1, "the reason\n"); /* The log was cleared before the call. */
+    /* Later lines have pushed the command's own line out of the log. */
     assert_reason(EARLIER, FOREIGN, ERRLOG_LINES_MAX - 1, ERRLOG_LINES_MAX + 1, "");
     assert_reason("", FOREIGN, ERRLOG_LINES_MAX - 1, ERRLOG_LINES_MAX + 1, "");
-    assert_reason("", FOREIGN, 0, 2, ""); /* The own line was cleared. */
+    assert_reason("", FOREIGN, 0, 2, ""); /* The command's own line was cleared. */
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, release)

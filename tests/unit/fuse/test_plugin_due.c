@@ -1,4 +1,4 @@
-/* Which containers the plug-in starts, by the records of their engine. */
+/* Which containers the plug-in starts, judged by the container engine's records. */
 #include "tests/unit/unit.h"
 
 #include "fuse/plugin/docker/due.h"

@@ -130,7 +130,7 @@ static void growth_ends_first_then_overwrites_then_accepted_changes(void **state
     assert_int_equal(reserve(0, 3 * MIB), RGKV_NO_SPACE);
     disk_has(disk_mark_bytes(0, MARK_RESERVE));
     assert_int_equal(write_page(MIB), RGKV_NO_SPACE);
-    assert_int_equal(write_page(0), RGKV_BUSY); /* A compaction may be the cause. */
+    assert_int_equal(write_page(0), RGKV_BUSY); /* A compaction may hold the space, so the refusal is not final yet. */
     ticks_for(&node, RESERVE_WAIT_US + TICK_US);
     assert_int_equal(write_page(0), RGKV_NO_SPACE);
     assert_int_equal(send_write(false), RGKV_OK);
@@ -199,7 +199,8 @@ static void save_all(void)
         collect(&node);
 }
 
-/* Its megabyte is in the table, and the table in memory gives its whole size for any range. */
+/* Deletes the value "k" after its megabyte has been saved to the table. The tests' in-memory table reports its whole
+ * size for any key range. */
 static void remove_large_value(void)
 {
     save_all();

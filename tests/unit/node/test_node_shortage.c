@@ -214,7 +214,7 @@ static void a_copy_is_deleted_although_its_write_waits_for_space(void **state)
     }
     assert_int_equal(node.asked[NODE_DELETE_REPLICA], 1);
     unsigned commits = node.asked[NODE_COMMIT];
-    step(&node, (struct node_input){.kind = NODE_COMMITTED, .replica = 1}); /* Its last try has found space. */
+    step(&node, (struct node_input){.kind = NODE_COMMITTED, .replica = 1}); /* The last try to commit found space. */
     step(&node, (struct node_input){.kind = NODE_REPLICA_DELETED, .replica = 1});
     collect(&node);
     assert_int_equal(node.asked[NODE_COMMIT], commits);
