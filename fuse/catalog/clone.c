@@ -31,7 +31,7 @@ static enum rgkv_err find_source(struct clone *k, const char *snapshot, struct b
     return registry_check_unmarked(k->volume, &d, why);
 }
 
-/* The record of a removed volume has that of the volume inside. A plain directory has none. */
+/* Reads `shared`. A removed volume's record nests the original one under "volume". A plain directory has no record. */
 static enum rgkv_err read_sharing(struct clone *k, struct buf *why)
 {
     json_t *record = NULL;
@@ -42,7 +42,7 @@ static enum rgkv_err read_sharing(struct clone *k, struct buf *why)
     return err == RGKV_NOT_FOUND ? RGKV_OK : err;
 }
 
-/* The number finds a removed volume, too. */
+/* Looks the source up by inode number, which also finds a removed volume. */
 static enum rgkv_err read_options(struct clone *k, struct buf *why)
 {
     uint8_t room[KEY_NUMBER_BYTES];
@@ -90,7 +90,7 @@ static enum rgkv_err fill_from_now(struct clone *k, struct buf *why)
         err = FAILURE(why, RGKV_BUSY, "another directory has just got the source's name");
     if (!err)
         err = fill(k, why);
-    if (err != RGKV_UNREACHABLE) /* clone_purge() makes up for a failure. */
+    if (err != RGKV_UNREACHABLE) /* If the drop fails, clone_purge() repeats it. */
         (void)!snapshots_drop(k->c, k->volume, k->staging.dir, &unused);
     buf_release(&unused);
     return err;
@@ -154,7 +154,7 @@ static void drop_if_left(struct cluster *c, const json_t *snapshot, struct buf *
     if (registry_stat(c, name, &unused, why) != RGKV_NOT_FOUND)
         return;
     enum rgkv_err err = snapshots_drop(c, json_get_string(snapshot, "volume"), name, why);
-    if (err && err != RGKV_NOT_FOUND && err != RGKV_NOT_PERMITTED) /* Another machine does it. */
+    if (err && err != RGKV_NOT_FOUND && err != RGKV_NOT_PERMITTED) /* Left to another machine. */
         local_log("the snapshot of an unfinished clone cannot be dropped yet: %s", buf_string(why));
 }
 

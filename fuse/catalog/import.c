@@ -68,7 +68,7 @@ static enum rgkv_err find_source(struct run *r, struct buf *why)
     return FAILURE(why, RGKV_INVALID, " cannot be imported: %s", cause);
 }
 
-/* Readers see each step of a rollback, so the copy would be half a volume. */
+/* Refuses a source with a rollback marker: its files are half rolled back, and the copy would be, too. */
 static enum rgkv_err check_source_whole(struct run *r, struct buf *why)
 {
     struct stat st;
@@ -80,8 +80,8 @@ static enum rgkv_err check_source_whole(struct run *r, struct buf *why)
     return is_top ? registry_check_unmarked(name, &d, why) : RGKV_OK;
 }
 
-/* Unmounts on the host still arrive, or this namespace would keep other volumes for days. A read-only bind keeps the
- * source's access times; the copy does not depend on it. */
+/* MS_SLAVE lets the host's unmounts propagate; otherwise this namespace would keep other volumes mounted for days. The
+ * read-only bind only preserves the source's access times, so its failure is ignored. */
 static enum rgkv_err enter_namespace(const struct run *r, struct buf *why)
 {
     const unsigned long read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
@@ -170,13 +170,13 @@ static enum rgkv_err start_mount(struct run *r, struct buf *why)
 static enum rgkv_err check_room(const struct run *r, struct buf *why)
 {
     struct statvfs fs;
-    if (statvfs(COPY, &fs) || fs.f_blocks <= 1) /* The disks have not reported yet. */
+    if (statvfs(COPY, &fs) || fs.f_blocks <= 1) /* The nodes have not reported their disks yet. */
         return RGKV_OK;
-    uint64_t room = ((uint64_t)fs.f_bavail + 1) * fs.f_frsize; /* A limit's rest is rounded down to blocks. */
+    uint64_t room = ((uint64_t)fs.f_bavail + 1) * fs.f_frsize; /* statfs rounds the free space down to blocks. */
     return check_fits(r->tree.bytes, room, "the cluster has room for only", why);
 }
 
-/* A volume's mount takes the mark only for its root. */
+/* Sets the private flags directly in the store, because a volume's mount accepts that flag only for its root. */
 static enum rgkv_err mark_private_dirs(struct run *r, struct buf *why)
 {
     struct buf key = {0};
@@ -229,7 +229,7 @@ static int run_cp(struct run *r, int errors)
     if (!child) {
         dup2(errors, STDERR_FILENO);
         setenv("LC_ALL", "C", 1);
-        if (chdir(COPY)) /* Its messages then have no private path. */
+        if (chdir(COPY)) /* Keeps COPY's path out of cp's messages. */
             _exit(PROGRAM_NOT_RUN);
         program_exec(PROGRAM_ARGV("cp", "-axT", r->source, "."));
     }
@@ -247,7 +247,8 @@ static int run_cp(struct run *r, int errors)
     return program_wait(child);
 }
 
-/* Returns the number of lines about devices, which the survey has named. import_tree_compare() finds a lost pipe. */
+/* Reports cp's errors, but only counts those about devices, which the survey has reported. Returns that count. If such
+ * a line is about a FIFO, import_tree_compare() finds the FIFO missing. */
 static uint64_t relay_errors(struct run *r, FILE *errors)
 {
     uint64_t devices = 0;
@@ -302,7 +303,7 @@ static enum rgkv_err prepare(struct run *r, struct buf *why)
 {
     if (geteuid())
         return FAILURE(why, RGKV_NOT_PERMITTED, "only root can keep the owners of files: run the import with sudo");
-    enum rgkv_err err = cluster_check_format(r->c, FORMAT_RESERVES, "imports", why); /* The staging is private. */
+    enum rgkv_err err = cluster_check_format(r->c, FORMAT_RESERVES, "imports", why); /* For the private flag. */
     if (!err)
         err = find_source(r, why);
     if (!err)

@@ -9,12 +9,12 @@
 #include "fuse/catalog/spec.h"
 #include "fuse/host/cluster.h"
 
-#define IMPORT_REPORT_US 500000u /* Between two reports of progress, and before the first one. */
+#define IMPORT_REPORT_US 500000u /* Before each report of progress, also the first. */
 
 struct import {
     const char *directory, *name;
     struct spec spec;                  /* A `uid` or `gid` that is not 0 replaces that of the top directory. */
-    bool force;                        /* Devices and other file systems are left out. Else they prevent the import. */
+    bool force;                        /* True: skip devices and other file systems. False: they fail the import. */
     const volatile sig_atomic_t *stop; /* The import ends once this is not 0. */
     void (*report)(void *arg, const struct progress *p);
     void (*report_comparison)(void *arg, const struct progress *p); /* The comparison follows the copy. */
@@ -22,9 +22,9 @@ struct import {
     void *arg;
 };
 
-/* The calling thread must be root's, and stays in the new namespace. After an error there is no volume, unless the
- * sentence says that it may still appear. INVALID: the source is no directory. EXISTS, NO_SPACE, CANCELLED. IO: files
- * cannot be copied, or have changed meanwhile. */
+/* The calling thread must run as root, and stays in the new namespace. After an error there is no volume, unless `why`
+ * says that it may still appear. INVALID: the source is no directory. EXISTS, NO_SPACE, CANCELLED. IO: files cannot be
+ * copied, or have changed meanwhile. */
 MUST_USE enum rgkv_err import_run(struct cluster *c, const struct import *job, struct buf *why);
 
 #endif

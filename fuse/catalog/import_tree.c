@@ -109,7 +109,7 @@ static void compare_attribute(struct import_tree *t, const char *from, const cha
         import_tree_note(t, &t->failures, from, ": its attribute %s cannot be copied: %s", name, strerror(errno));
 }
 
-/* SELinux labels every file, and a volume's label is an option of its mount. */
+/* Skips the SELinux label: every file has one, and a volume gets its label from a mount option. */
 static void compare_attributes(struct import_tree *t, const char *from, const char *to)
 {
     char names[XATTR_LIST_MAX];
@@ -121,7 +121,7 @@ static void compare_attributes(struct import_tree *t, const char *from, const ch
             compare_attribute(t, from, to, names + at);
 }
 
-/* Only a mount of the whole cluster lists the mark. */
+/* Asks for the private flag by name, because listxattr(2) shows it only on a mount of the whole cluster. */
 static void find_unlisted_mark(struct import_tree *t, const FTSENT *e)
 {
     char value[sizeof PRIVATE_VALUE];
@@ -203,7 +203,7 @@ static bool piece_compared(void *arg, uint64_t piece_bytes)
 }
 
 /* The kernel refuses a read lease while the file is open or mapped for writing. A writer that comes during the lease
- * causes a signal, so that must be one which is ignored. */
+ * causes a signal, so F_SETSIG chooses one that is ignored by default. */
 static bool has_writer(const char *path)
 {
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);

@@ -10,12 +10,12 @@ enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const str
     enum rgkv_err err = staging_begin(c, name, s, NULL, &staging, why);
     if (!err)
         err = staging_finish(c, &staging, why);
-    if (err != RGKV_UNREACHABLE) /* The chore erases a leftover, and an engine must not wait twice. */
+    if (err != RGKV_UNREACHABLE) /* No second timeout: staging_purge() erases a leftover. */
         staging_end(c, &staging);
     return err;
 }
 
-/* NOT_FOUND: no shard is better than that of the name. */
+/* NOT_FOUND: the name hashes to the best shard already, so no staging is needed. */
 static enum rgkv_err create_in_empty_shard(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
 {
     uint32_t shard;
@@ -27,7 +27,7 @@ static enum rgkv_err create_in_empty_shard(struct cluster *c, const char *name, 
     return manage_create_whole(c, name, s, why);
 }
 
-/* The transaction of registry_create() decides all races: it finds a rival's volume, or takes the name from it. */
+/* The transaction of registry_create() decides all races: it finds a concurrently created volume, or wins the name. */
 enum rgkv_err manage_create(struct cluster *c, const char *name, const struct spec *s, enum registry_existing existing,
                             struct buf *why)
 {
@@ -50,8 +50,8 @@ static enum rgkv_err put_sharing(struct cluster *c, const char *name, bool share
     return err;
 }
 
-/* A mount reads the record again when it has become a user (attach.c). So it sees the change, or the second check sees
- * the mount. */
+/* Checks for users before and after the change. A mount reads the record again after it has become a user (attach.c).
+ * So either the mount sees the change, or the second check sees the mount. */
 static enum rgkv_err set_sharing(struct cluster *c, const char *name, bool shared, struct buf *why)
 {
     struct registry_entry e;

@@ -8,7 +8,7 @@
  * no other volume's data. */
 MUST_USE enum rgkv_err manage_create(struct cluster *c, const char *name, const struct spec *s,
                                      enum registry_existing existing, struct buf *why);
-/* Makes a volume that appears with all of the spec, or not at all (staging.h). It adopts nothing. EXISTS, FENCED. */
+/* Creates a volume atomically, with all options of `s` (staging.h). It adopts no existing directory. EXISTS, FENCED. */
 MUST_USE enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const struct spec *s, struct buf *why);
 /* Gives a top-level directory the options that the spec names, except for its owner. Only a change of `shared` needs a
  * volume that nobody uses. NOT_FOUND. NO_DATA: the directory is no volume. BUSY. */

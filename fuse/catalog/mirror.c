@@ -12,9 +12,9 @@
 #define VOLUME_CACHE_BYTES (32u << 20)
 #define DIFFERENCES_BYTES (16u << 20)
 #define REPORT_US 200000u
-#define FROZEN_US (5 * REPORT_US)           /* The timer ends each turn of the loop much sooner. */
+#define FROZEN_US (5 * REPORT_US)           /* A longer turn of the loop means that the process was stopped. */
 #define OWNER_CHECK_US 2000000u             /* The store has logged the silence of a dead owner by then. */
-#define DEAD_OWNER_US (2 * LEASE_EXPIRY_US) /* An owner that is still there has been silent only for moments. */
+#define DEAD_OWNER_US (2 * LEASE_EXPIRY_US) /* The longest wait for an owner's lease to end. */
 
 struct listener {
     void (*counted)(void *arg, uint64_t names);          /* It may be NULL. */
@@ -29,7 +29,7 @@ struct mirror_target {
     struct net_driver driver; /* The volume's requests have even ids, and the mirror's odd ones. */
     uv_timer_t wakeup;
     struct volume *volume;
-    struct mirror *mirror;       /* Between two calls it is NULL or surveyed. */
+    struct mirror *mirror;       /* Between two calls: NULL, or with a finished survey. */
     struct mirror_source source; /* Of `mirror`, without its name. */
     uint64_t n_reads;            /* The requests of all mirrors. */
     uint64_t earlier_reads;      /* Those of earlier mirrors, whose replies are ignored. */
@@ -38,7 +38,7 @@ struct mirror_target {
 
     bool (*has_ended)(const struct mirror_target *t); /* NULL unless the loop runs for this target. */
     uint64_t advanced_us;                             /* The time of the last result. */
-    uint64_t stored;                                  /* The volume's count at that time. */
+    uint64_t stored;                                  /* volume_status.stored at that time. */
     bool stalled;                                     /* A wait has failed, so the release does not wait again. */
     struct {
         bool done;
@@ -111,7 +111,7 @@ static uint64_t deadline_us(void *arg) { return volume_deadline_us(((struct mirr
 
 /* ---- waiting ---- */
 
-/* An owner whose renewals are confirmed gives the queue its time to report full disks. */
+/* True after a timeout without progress. A confirmed owner waits longer, so that its queue can report full disks. */
 static bool has_stalled(struct mirror_target *t)
 {
     const struct volume_status s = status_of(t);
@@ -150,7 +150,7 @@ static enum rgkv_err wait_until(struct mirror_target *t, bool (*has_ended)(const
     while (!has_ended(t) && !t->stalled) {
         uv_run(&t->cluster->loop, UV_RUN_ONCE);
         report_progress(t);
-        if (clock_boot_us() - turn_us > FROZEN_US) /* The process was stopped, and has not heard the cluster yet. */
+        if (clock_boot_us() - turn_us > FROZEN_US) /* The process was stopped: restart the timeout. */
             t->advanced_us = clock_boot_us();
         turn_us = clock_boot_us();
         t->stalled = !has_ended(t) && has_stalled(t);

@@ -22,7 +22,7 @@ static enum rgkv_err list_all(struct cluster *c, struct volume_list *l, struct b
     return err;
 }
 
-/* A credential for one directory may not list the others. */
+/* Reads one directory, for a credential that is confined to it and may not list the others. */
 static enum rgkv_err list_one(struct cluster *c, const char *name, struct volume_list *l, struct buf *why)
 {
     const struct kv_request q = {.op = KV_VOLUME_STAT, .key = bytes_str(name), .data = VOLUME_WITH_MARKS};
@@ -79,7 +79,7 @@ static enum rgkv_err read_kind(struct cluster *c, const char *name, struct overv
     return RGKV_OK;
 }
 
-/* The rows and the records are sorted alike. */
+/* Merges the rows with the names of the records: both are sorted by name. */
 static enum rgkv_err read_kinds(struct cluster *c, struct overview *o, struct buf *why)
 {
     json_t *names = NULL;
@@ -115,7 +115,7 @@ static enum rgkv_err read_removed(struct cluster *c, const char *name, const str
     return err;
 }
 
-/* The other reads would wait for a silent group, so an incomplete overview lacks their results. */
+/* If a group does not answer, removed volumes and snapshots are left out, because reading them would wait for it. */
 static enum rgkv_err read_rest(struct cluster *c, const char *name, struct overview *o, struct buf *why)
 {
     size_t n;

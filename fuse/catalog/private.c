@@ -43,7 +43,7 @@ enum rgkv_err private_set(struct cluster *c, const char *name, bool is_private, 
     return cluster_forgive(err, err == RGKV_NO_DATA, why);
 }
 
-/* A group gets its format a moment after the cluster. This request waits for that, and makes nothing private. */
+/* A group upgrades its format a moment after the cluster. This request waits for that upgrade, and changes nothing. */
 enum rgkv_err private_prepare(struct cluster *c, const char *name, struct buf *why)
 {
     enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);

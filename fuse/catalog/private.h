@@ -1,4 +1,4 @@
-/* Makes volumes private (kv/private.h). Only an extended attribute of the directory says so, not the record. */
+/* Makes volumes private (kv/private.h). The private flag is an xattr of the directory, not a field of the record. */
 #ifndef RGKV_FUSE_CATALOG_PRIVATE_H
 #define RGKV_FUSE_CATALOG_PRIVATE_H
 

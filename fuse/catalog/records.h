@@ -6,7 +6,7 @@
  *     .removed-NAME-TIME   The top-level directory of the same name was the volume NAME (removal.h).
  *     .staging-RANDOM      The top-level directory of the same name is to become a volume (staging.h).
  *     .snapshot-NAME       The snapshot of that name outlives its volume (lasting.h).
- *     .ping-HASH           The machine whose name has that hash is to delete it (kubernetes/failover_engine.h).
+ *     .ping-HASH           The machine with that name's hash replies by deleting it (kubernetes/failover_engine.h).
  *     .defaults            What new volumes get without an option (private.h).
  *
  * The programs of all releases share these files, so a field keeps its meaning. */
@@ -18,7 +18,7 @@
 #include "fuse/host/origin.h"
 
 MUST_USE enum rgkv_err records_prepare(struct cluster *c, struct buf *why); /* Makes the directory if needed. */
-/* Gives the time in the log of the records' shard, which a wrong wall clock cannot advance. It costs a log entry. */
+/* Gives the log time of the records' shard, which a wrong wall clock cannot advance. It costs a log entry. */
 MUST_USE enum rgkv_err records_time(struct cluster *c, uint64_t *ret_logged_s, struct buf *why);
 /* Gives a sorted array of the names that begin with `prefix`. */
 MUST_USE enum rgkv_err records_list(struct cluster *c, const char *prefix, json_t **ret_names, struct buf *why);
@@ -40,7 +40,7 @@ MUST_USE enum rgkv_err records_put_if_free(struct cluster *c, const char *name, 
 MUST_USE enum rgkv_err records_replace_if_free(struct cluster *c, const char *name, uint64_t version, json_t *record,
                                                struct buf *why);
 MUST_USE enum rgkv_err records_delete_if_free(struct cluster *c, const char *name, struct buf *why);
-/* The same without a result. A record without its directory means nothing, so a failure does no harm. */
+/* Like records_delete_if_free(), but ignores errors: a leftover record without its directory does no harm. */
 void records_drop_if_free(struct cluster *c, const char *name);
 
 /* Sends a change as cluster_ask_kv() does, stamped with the present time. OWNED: a mount owns the target's volume. */

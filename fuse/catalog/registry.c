@@ -214,7 +214,7 @@ enum rgkv_err registry_set_options(struct cluster *c, const char *name, const st
     return err ? err : set_snapshots(c, name, s, why);
 }
 
-/* The number of the directory comes last, so that the next call completes a creation that has failed half-way. */
+/* Writes the directory's inode number last. A record without it is `unfinished`, so the next call completes it. */
 static enum rgkv_err finish(struct cluster *c, const char *name, const struct registry_entry *e, struct buf *why)
 {
     json_t *record = registry_record(e);
@@ -223,7 +223,7 @@ static enum rgkv_err finish(struct cluster *c, const char *name, const struct re
     return err;
 }
 
-/* A user who got into a directory before its mark would stay there, so both are made in one step. */
+/* Creates the directory and its private flag in one transaction: a user who entered before the flag would stay in. */
 static enum rgkv_err make_directory(struct cluster *c, const char *name, const struct spec *s, json_t *record,
                                     struct buf *why)
 {

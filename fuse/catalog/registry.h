@@ -7,7 +7,7 @@
 #include "kv/volume/protocol.h"
 
 struct top_dir {
-    uint64_t cluster;               /* The id of the cluster in which `ino` holds. */
+    uint64_t cluster;               /* The id of the cluster to which `ino` belongs. */
     uint64_t ino, bytes, max_bytes; /* `max_bytes` is 0 if the directory has no limit. */
     uint64_t used_bytes;            /* What counts against the limit. */
     struct {
@@ -23,13 +23,13 @@ struct registry_entry {
     struct top_dir dir;
     bool shared;
     bool adopted;    /* The directory existed before the volume. */
-    bool unfinished; /* The volume's creation has stopped before it set the options. The next one completes it. */
+    bool unfinished; /* The creation was interrupted before it set the options. registry_create() completes it. */
     uint64_t created_s;
     struct volume_claim claim;
 };
 
 MUST_USE enum rgkv_err registry_stat(struct cluster *c, const char *name, struct top_dir *ret_d, struct buf *why);
-/* NOT_PERMITTED: the directory has the mark of a rollback, and `why` names the command that goes on. */
+/* NOT_PERMITTED: the directory has a rollback marker, and `why` names the command that resumes the rollback. */
 MUST_USE enum rgkv_err registry_check_unmarked(const char *name, const struct top_dir *d, struct buf *why);
 /* Ends the ownership with that fencing token. It does nothing for the token 0. */
 MUST_USE enum rgkv_err registry_end_owner(struct cluster *c, const char *name, uint64_t token, struct buf *why);
@@ -40,7 +40,7 @@ MUST_USE enum rgkv_err registry_check_no_owner(struct cluster *c, const char *na
 MUST_USE enum rgkv_err registry_find(struct cluster *c, const char *name, struct registry_entry *ret_e,
                                      struct buf *why);
 static inline bool registry_is_absent(enum rgkv_err err) { return err == RGKV_NOT_FOUND || err == RGKV_NO_DATA; }
-/* What registry_create() does to an existing volume. Engines repeat its first options on each machine and pod. */
+/* What registry_create() does to an existing volume. Container engines repeat the creation for each machine and pod. */
 enum registry_existing {
     EXISTING_STAYS,   /* Nothing is written, so the call needs neither space nor the secret. */
     EXISTING_CHANGES, /* The volume gets the size and the privacy that the spec names. */
@@ -53,7 +53,7 @@ MUST_USE enum rgkv_err registry_create(struct cluster *c, const char *name, cons
 
 /* NOT_PERMITTED: an option needs the cluster secret, or an upgrade of the cluster. */
 MUST_USE enum rgkv_err registry_check_options(const struct cluster *c, const struct spec *s, struct buf *why);
-/* Gives the top-level directory the limit and the marks that the spec names. */
+/* Applies the `size=`, `private=` and `snapshots=` of the spec to the top-level directory. */
 MUST_USE enum rgkv_err registry_set_options(struct cluster *c, const char *name, const struct spec *s, struct buf *why);
 
 json_t *registry_record(const struct registry_entry *e);

@@ -1,4 +1,4 @@
-/* Removes volumes. A removal has two steps, because `volume prune` on one machine means all machines.
+/* Removes volumes. A removal has two steps, because `volume prune` on one machine removes the volumes of all machines.
  *
  *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ expired ──an hour──▶ deleted
  *          ◀─restore──
@@ -15,8 +15,8 @@
 /* BUSY: a machine uses the volume. `force` overrides the machines that share it, but never a live owner. NOT_PERMITTED:
  * the directory existed before the volume. */
 MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why);
-/* Removes the volume without a way back, and deletes it. That can take hours; removal_purge() goes on after an
- * interruption. It works on full disks, too. The errors are those of removal_remove(). */
+/* Removes the volume without a way back, and deletes it. That can take hours; removal_purge() resumes an interrupted
+ * deletion. It works on full disks, too. The errors are those of removal_remove(). */
 MUST_USE enum rgkv_err removal_discard(struct cluster *c, const char *name, struct buf *why);
 /* `removed` is a volume's name or NAMESPACE/CLAIM, which mean its last removal, or the name of the removed directory.
  * `name` NULL: the volume gets its former name. NOT_FOUND, EXISTS, INVALID. */

@@ -33,7 +33,7 @@ enum rgkv_err rename_unshared(struct cluster *c, const char *name, const char *t
     return err;
 }
 
-/* A plain directory must not inherit a record that an interrupted command has left. */
+/* Reserves the name with `record`. For a plain directory (NULL) it deletes any leftover record of that name. */
 static enum rgkv_err claim_name(struct cluster *c, const char *name, json_t *record, struct buf *why)
 {
     enum rgkv_err err = record ? records_put_if_free(c, name, record, why) : records_delete_if_free(c, name, why);

@@ -8,7 +8,8 @@
 MUST_USE enum rgkv_err rename_volume(struct cluster *c, const char *name, const char *new_name, struct buf *why);
 /* Renames only the directory. NOT_FOUND, EXISTS. */
 MUST_USE enum rgkv_err rename_directory(struct cluster *c, const char *from, const char *to, struct buf *why);
-/* The same, but a directory with shares gets its name back: BUSY. A refusal also deletes the record of the new name. */
+/* Like rename_directory(), but if a machine shares the volume (shares.h), it undoes the rename and returns BUSY. After
+ * any error but UNREACHABLE it deletes the record of `to`, unless that name is in use. */
 MUST_USE enum rgkv_err rename_unshared(struct cluster *c, const char *name, const char *to, struct buf *why);
 
 #endif

@@ -4,9 +4,9 @@
 
 #include "fuse/catalog/records.h"
 
-/* Some records hold only where they were written. Their field "place" names that cluster and its RECORDS_DIR. */
+/* Stores in the field "place" the cluster's id and the inode number of RECORDS_DIR, for restored_is_foreign(). */
 MUST_USE enum rgkv_err restored_put_place(struct cluster *c, json_t *record, struct buf *why);
-/* Tells whether the record was written in another place. One without the field was not. */
+/* Tells whether the record's "place" differs from the present one. A record without that field is not foreign. */
 MUST_USE enum rgkv_err restored_is_foreign(struct cluster *c, const json_t *record, bool *ret_is, struct buf *why);
 
 #endif

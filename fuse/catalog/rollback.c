@@ -13,7 +13,7 @@
 #include "kv/usage/names.h"
 #include "loop/clock.h"
 
-#define UNDO_NAMES_MAX 100u /* For the rollbacks of one second. */
+#define UNDO_NAMES_MAX 100u /* Limits the undo snapshots with one timestamp. */
 
 /* ---- room ---- */
 
@@ -58,7 +58,7 @@ static uint64_t room_on(const json_t *nodes, const char *addr)
     return UINT64_MAX;
 }
 
-/* The undo keeps all that the rollback removes, so nothing becomes free. Writes need room on a majority (V12). */
+/* The undo snapshot keeps all removed data, so the rollback frees nothing. Writes need room on a majority (V12). */
 static enum rgkv_err check_disks(struct cluster *c, uint32_t shard, uint64_t write_bytes, struct buf *why)
 {
     const struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = STATUS_JSON_NODES};
@@ -98,7 +98,7 @@ static enum rgkv_err check_room(struct cluster *c, struct rollback *r, uint32_t 
     return err || force ? err : check_disks(c, shard, cost.write_bytes, why);
 }
 
-/* ---- the mark ---- */
+/* ---- the rollback marker ---- */
 
 static struct marked_snapshot marked(const struct volume_snapshot *s)
 {
@@ -107,7 +107,7 @@ static struct marked_snapshot marked(const struct volume_snapshot *s)
     return m;
 }
 
-/* NULL clears the mark. */
+/* NULL clears the marker. */
 static enum rgkv_err store_mark(struct rollback *r, const struct rollback_mark *mark, struct buf *why)
 {
     struct buf data = {0};
@@ -127,7 +127,7 @@ static void name_the_undo(const struct rollback *r, struct buf *why)
 
 /* ---- the steps ---- */
 
-/* The names in a mark mean its snapshots, even if a newer one has got such a name. */
+/* A name in the rollback marker resolves to the marker's snapshot id, even if a newer snapshot has that name. */
 static enum rgkv_err find_source(struct cluster *c, struct rollback *r, const char *snapshot, struct buf *why)
 {
     const struct marked_snapshot *known = !strcmp(snapshot, r->mark.undo.name) ? &r->mark.undo : &r->mark.source;
@@ -148,8 +148,8 @@ static enum rgkv_err check_unshared(struct cluster *c, const char *name, struct 
     return err;
 }
 
-/* Appends who owns the volume. Only the mark distinguishes a rollback from a mount, and a rollback sets the mark only
- * after it has read the snapshot. So without a mark the owner may be either. */
+/* Appends who owns the volume. Only the rollback marker distinguishes a rollback from a mount, and a rollback sets the
+ * marker only after it has read the snapshot. So without a marker the owner may be either. */
 static void explain_owner(struct cluster *c, const char *name, const char *cause, struct buf *why)
 {
     struct buf unused = {0};
@@ -167,7 +167,7 @@ static void explain_owner(struct cluster *c, const char *name, const char *cause
     buf_release(&unused);
 }
 
-/* The sentences of a take say only "it". */
+/* Puts the volume's name before the message of mirror_take(), which lacks it. */
 static enum rgkv_err own(struct cluster *c, struct rollback *r, struct buf *why)
 {
     struct buf cause = {0};
@@ -185,7 +185,7 @@ static enum rgkv_err own(struct cluster *c, struct rollback *r, struct buf *why)
     return err;
 }
 
-/* Only the owner changes the mark, so the second look at it is final. */
+/* Reads the rollback marker again as the owner. Only the owner changes the marker, so that read is final. */
 static enum rgkv_err take(struct cluster *c, struct rollback *r, const struct top_dir *seen, struct buf *why)
 {
     struct top_dir d;
@@ -215,7 +215,7 @@ static enum rgkv_err take_undo(struct cluster *c, struct rollback *r, struct buf
     return err;
 }
 
-/* A shared mount adds its share and then looks for the mark, so one of the two sees the other (shares.h). */
+/* A shared mount adds its share and then checks the marker. We do the reverse, so one sees the other (shares.h). */
 static enum rgkv_err set_mark(struct cluster *c, struct rollback *r, struct buf *why)
 {
     struct buf unused = {0};
@@ -253,7 +253,7 @@ enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *sn
     return err ? err : set_mark(c, ret_r, why);
 }
 
-/* Another command may have taken the volume over, and the advice to go on would then destroy newer data. */
+/* Checks the marker first: if another command has taken over, the advice to resume would destroy newer data. */
 static void explain_failure(const struct rollback *r, enum rgkv_err err, struct buf *why)
 {
     struct buf unused = {0};

@@ -1,10 +1,10 @@
 /* Makes a top-level directory equal to one of its snapshots, in place.
  *
- *     rollback_begin: take, check the room, take the undo, set the mark ──▶ rollback_finish: walk, clear the mark
+ *     rollback_begin: own, check space, snapshot for undo, set the marker ──▶ rollback_finish: copy, clear it
  *                                    rollback_end follows in each case
  *
- * No mount can own or write to the directory while the mark stands (kv/volume/rollback_mark.h). A later rollback takes
- * the mark over, with any snapshot, and keeps its undo. */
+ * No mount can own or write to the directory while it has the rollback marker (kv/volume/rollback_mark.h). A later
+ * rollback may resume with any snapshot, and keeps the first undo snapshot. */
 #ifndef RGKV_FUSE_CATALOG_ROLLBACK_H
 #define RGKV_FUSE_CATALOG_ROLLBACK_H
 
@@ -22,18 +22,18 @@ struct walk_observer { /* Each function may be NULL. mirror.h says when they are
 struct rollback {
     struct cluster *cluster; /* Borrowed. */
     struct walk_observer observer;
-    const char *name; /* The directory's. Borrowed. */
+    const char *name; /* The directory's name. Borrowed. */
     struct mirror_target *target;
     struct volume_snapshot source;
     struct rollback_mark mark;
-    bool resumes; /* An earlier rollback has left its mark. */
+    bool resumes; /* An earlier rollback has left its marker. */
 };
 
-/* Changes no file. `force` skips the check of the disks, which goes by an upper bound. BUSY: the directory is in use.
- * NOT_FOUND. NOT_PERMITTED: the snapshot is no source (snapshots_find). QUOTA. NO_SPACE. */
+/* Changes no file. `force` skips the check for disk space, which uses an upper bound. BUSY: the directory is in use.
+ * NOT_FOUND. NOT_PERMITTED: the snapshot cannot be copied (snapshots_find). QUOTA. NO_SPACE. */
 MUST_USE enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *snapshot, bool force,
                                       struct walk_observer observer, struct rollback *ret_r, struct buf *why);
-/* After an error the mark may stand, and `why` names the commands that end it. */
+/* After an error the rollback marker may remain, and `why` names the commands that resume or undo the rollback. */
 MUST_USE enum rgkv_err rollback_finish(struct rollback *r, struct buf *why);
 void rollback_end(struct rollback *r); /* Releases the directory. A zeroed struct is fine. */
 

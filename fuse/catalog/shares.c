@@ -12,7 +12,7 @@
 #include "fuse/host/local.h"
 #include "loop/clock.h"
 
-#define ANNOUNCED_S 60 /* A mount is in the controller's inventory so long after its share. */
+#define ANNOUNCED_S 60 /* The controller lists a mount at most this long after its share was written. */
 
 bool shares_is_noted(const char *name) { return file_exists(LOCAL_SHARES_DIR, name); }
 
@@ -85,7 +85,7 @@ static enum rgkv_err list(struct cluster *c, const char *name, json_t **ret_shar
     return records_list(c, prefix, ret_shares, why);
 }
 
-/* A damaged share counts. */
+/* Removes the shares that a restore has copied from the array. A damaged share stays, and counts as a user. */
 static enum rgkv_err drop_foreign(struct cluster *c, json_t *shares, struct buf *why)
 {
     for (size_t i = json_array_size(shares); i--;) {

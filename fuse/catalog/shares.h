@@ -10,7 +10,7 @@
 #include "fuse/catalog/records.h"
 
 bool shares_is_noted(const char *name); /* True if the local disk notes a share, so the cluster may have it. */
-/* The caller of these two holds the slot's lock. shares_add() writes nothing if the cluster has such a share. */
+/* The caller of these two holds the slot's lock (attach/slot.h). shares_add() skips the write if nothing changes. */
 MUST_USE enum rgkv_err shares_add(struct cluster *c, const char *name, bool has_writing_pod, struct buf *why);
 MUST_USE enum rgkv_err shares_withdraw(struct cluster *c, const char *name, struct buf *why);
 

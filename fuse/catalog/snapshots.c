@@ -29,7 +29,7 @@ struct search {
 
 static bool is_missing(enum rgkv_err err) { return err == RGKV_NOT_FOUND || err == RGKV_NOT_DIR; }
 
-/* A credential for one directory may not learn of the others' snapshots. */
+/* A credential for one directory may not see other directories' snapshots, so its request names the directory. */
 static enum rgkv_err read_list(struct search *s, struct buf *why)
 {
     struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_ALL_SNAPSHOTS};
@@ -107,7 +107,7 @@ size_t snapshots_split(struct cluster *c, const char *word)
     return first;
 }
 
-/* An own snapshot goes before the cluster's, and a newer one before an older one. */
+/* Prefers the directory's own snapshot to a cluster-wide one, and a newer snapshot to an older one. */
 static bool choose(const struct search *s, const char *name, struct fs_snapshot *ret_f)
 {
     struct fs_snapshot_entry e;
@@ -150,7 +150,7 @@ static enum rgkv_err refuse_name(const struct search *s, const char *name, struc
     return RGKV_NOT_FOUND;
 }
 
-/* Gives the name and the mark that the directory of an own snapshot has today. "": it is gone. */
+/* Gives the present name and rollback marker of the directory of an own snapshot. "": the directory is gone. */
 static enum rgkv_err find_present(struct cluster *c, const struct fs_snapshot *f,
                                   char ret_name[static KEY_COMPONENT_BYTES_MAX + 1], struct rollback_mark *ret_mark,
                                   struct buf *why)
@@ -226,7 +226,8 @@ static void take_old_name(void *arg, const struct kv_dirent *d)
         (void)snprintf(v->directory, sizeof v->directory, "%.*s", (int)d->name.len, (const char *)d->name.data);
 }
 
-/* A credential for one directory may not list the shard, and to it a newer directory looks empty (fs_snapshot.h). */
+/* Treats an empty directory as missing from the snapshot. A credential for one directory may not list the shard, and
+ * sees a directory that is newer than the snapshot as empty (fs_snapshot.h). */
 static enum rgkv_err check_not_newer(struct cluster *c, struct volume_snapshot *v, struct buf *why)
 {
     enum rgkv_err err = ask_directory(c, v, KV_LIST, why);
@@ -247,7 +248,7 @@ static enum rgkv_err locate_by_number(struct cluster *c, struct volume_snapshot 
     return err ? err : stat_directory(c, v, why);
 }
 
-/* A renamed directory has stayed in the shard of its first name. */
+/* Searches all shards, because a renamed directory stays in the shard of its first name. */
 static enum rgkv_err locate_by_name(struct cluster *c, struct volume_snapshot *v, struct buf *why)
 {
     uint32_t first = kv_key_shard(bytes_str(v->directory), c->view.nshards);
@@ -328,8 +329,8 @@ enum rgkv_err snapshots_find_to_read(struct cluster *c, const char *word, struct
 }
 
 /* Accepts a snapshot that a recovery has flagged as incomplete. The snapshot was complete when the rollback set its
- * mark. If the mark has survived the recovery, so have all earlier changes of its shard. So that shard still has all
- * its data of the snapshot. */
+ * marker. If the marker has survived the recovery, so have all earlier changes of its shard. So that shard still has
+ * all its data of the snapshot. */
 enum rgkv_err snapshots_find_marked(struct cluster *c, const char *volume, uint64_t id, struct volume_snapshot *ret_s,
                                     struct buf *why)
 {
@@ -390,7 +391,7 @@ enum rgkv_err snapshots_take(struct cluster *c, const char *volume, const char *
     return err ? err : snapshots_find(c, volume, f.name, ret_s, why);
 }
 
-/* The record comes first, so that no purge finds the snapshot without it. */
+/* Writes the record first, so that no purge takes the snapshot for an ordinary one and drops it. */
 enum rgkv_err snapshots_take_lasting(struct cluster *c, const char *volume, const char *name, struct buf *why)
 {
     struct volume_snapshot s;
@@ -404,7 +405,7 @@ enum rgkv_err snapshots_take_lasting(struct cluster *c, const char *volume, cons
     return err;
 }
 
-/* Users know the snapshots of a removed or deleted directory by its former name, also if that is in use again. */
+/* Also accepts the former name of a removed or deleted directory, even if a new directory has that name. */
 static enum rgkv_err choose_to_drop(const struct search *s, const char *name, struct fs_snapshot *ret_f,
                                     struct rollback_mark *ret_mark, struct buf *why)
 {

@@ -1,8 +1,8 @@
-/* The snapshots of a top-level directory, which need not be a volume: its own, and the cluster's that have it.
+/* The snapshots of a top-level directory, which need not be a volume: its own, and the cluster's that contain it.
  *
  * A directory's own snapshots belong to its shard and inode number. So they follow it through a rename, a removal and
- * a restore, and a new directory of the same name has none. While no directory has the name `volume`, it means the
- * one that had it in the snapshot. Each error leaves a sentence in `why`. */
+ * a restore, and a new directory of the same name has none. While no directory has the name `volume`, that name means
+ * the directory that had the name in the snapshot. Each error leaves a sentence in `why`. */
 #ifndef RGKV_FUSE_CATALOG_SNAPSHOTS_H
 #define RGKV_FUSE_CATALOG_SNAPSHOTS_H
 
@@ -13,8 +13,8 @@
 /* Appends VOLUME@NAME as one safe word for a shell. */
 void snapshots_print_name(const char *volume, const char *name, struct buf *out);
 
-/* True if a directory has the name, or a deleted one with snapshots had it. Most names with "@" are none, so a silent
- * group gets only a short time, and then counts as no. So does a refusal. */
+/* True if a directory has the name, or a deleted directory with snapshots had it. Most names with "@" are no
+ * directories, so the timeout is short. A timeout or a refusal gives false. */
 bool snapshots_knows(struct cluster *c, const char *volume);
 /* Returns the length of VOLUME in VOLUME@NAME. Both may contain "@": the longest known VOLUME wins, or else the
  * shortest. `word` must have an "@" after its first byte. */
@@ -44,17 +44,17 @@ MUST_USE enum rgkv_err snapshots_take_lasting(struct cluster *c, const char *vol
  * directory. NOT_PERMITTED: it is incomplete, has left the directory out, or was taken during a rollback. */
 MUST_USE enum rgkv_err snapshots_find(struct cluster *c, const char *volume, const char *name,
                                       struct volume_snapshot *ret_s, struct buf *why);
-/* The same for the word VOLUME@NAME, but an incomplete snapshot that has the directory is found, too. */
+/* Like snapshots_find() for the word VOLUME@NAME, but accepts an incomplete snapshot that contains the directory. */
 MUST_USE enum rgkv_err snapshots_find_to_read(struct cluster *c, const char *word, struct volume_snapshot *ret_s,
                                               struct buf *why);
-/* Does snapshots_find() for an id in the mark of the volume's rollback. An incomplete snapshot is found, too. */
+/* Like snapshots_find() for an id from the volume's rollback marker, but accepts an incomplete snapshot. */
 MUST_USE enum rgkv_err snapshots_find_marked(struct cluster *c, const char *volume, uint64_t id,
                                              struct volume_snapshot *ret_s, struct buf *why);
 /* Drops one of the directory's own snapshots. NOT_FOUND. NOT_PERMITTED: it is the cluster's. BUSY: an unfinished
  * rollback needs it. */
 MUST_USE enum rgkv_err snapshots_drop(struct cluster *c, const char *volume, const char *name, struct buf *why);
 /* Drops the own snapshots of the directory, before it is deleted. A missing directory is no error. Lasting ones
- * (lasting.h) stay, and become orphans. So do all without the cluster secret. */
+ * (lasting.h) stay, and become orphans. Without the cluster secret, all snapshots stay. */
 MUST_USE enum rgkv_err snapshots_drop_all(struct cluster *c, const char *directory, struct buf *why);
 
 /* Gives an array of objects, oldest first, which the caller owns. `volume` NULL: the own snapshots of all directories.
@@ -66,7 +66,7 @@ MUST_USE enum rgkv_err snapshots_drop_all(struct cluster *c, const char *directo
  *     "own", "incomplete", "orphan" (the directory is gone) */
 MUST_USE enum rgkv_err snapshots_list(struct cluster *c, const char *volume, struct bytes entries, json_t **ret_list,
                                       struct buf *why);
-/* Gives only those that clones have taken (base/staging_name.h). It asks only the groups of their directories. */
+/* Lists only the temporary snapshots of clones (base/staging_name.h). It asks only the groups of their directories. */
 MUST_USE enum rgkv_err snapshots_list_temporary(struct cluster *c, json_t **ret_list, struct buf *why);
 /* Gives an array with the other top-level names in the shard of `s`, whose old data the snapshot holds, too. */
 MUST_USE enum rgkv_err snapshots_neighbours(struct cluster *c, const struct volume_snapshot *s, json_t **ret_names,
@@ -76,7 +76,7 @@ MUST_USE enum rgkv_err snapshots_neighbours(struct cluster *c, const struct volu
 
 /* Gives the own snapshots of all directories, oldest first. The caller frees the array. */
 MUST_USE enum rgkv_err snapshots_all(struct cluster *c, struct fs_snapshot **ret_all, size_t *ret_n, struct buf *why);
-/* These two do snapshots_find() and snapshots_drop() for one of those. */
+/* Like snapshots_find() and snapshots_drop(), for a snapshot from snapshots_all(). */
 MUST_USE enum rgkv_err snapshots_locate(struct cluster *c, const struct fs_snapshot *f, struct volume_snapshot *ret_s,
                                         struct buf *why);
 MUST_USE enum rgkv_err snapshots_drop_exactly(struct cluster *c, const struct fs_snapshot *f, struct buf *why);

@@ -33,7 +33,7 @@ struct volume_claim {
     bool is_discarded;   /* keep=0 */
     bool lacks_failover; /* failover=false */
     char name[320];      /* NAMESPACE/CLAIM, or "". */
-    char options[64];    /* The class's other parameters in a fixed form, for comparisons. */
+    char options[64];    /* The StorageClass's other parameters, normalized. */
     char source[448];    /* The id of the volume or the snapshot that it was copied from, or "". */
     struct claim_modes modes;
 };
@@ -42,8 +42,8 @@ struct spec {
     enum { SPEC_DEFAULT, SPEC_OWNED, SPEC_SHARED } sharing;
     enum { SPEC_AS_CLUSTER, SPEC_PRIVATE, SPEC_PUBLIC } privacy;
     enum { SPEC_SNAPSHOTS_STAY, SPEC_SNAPSHOTS_ON, SPEC_SNAPSHOTS_OFF } snapshots; /* The scheduled ones. */
-    uint64_t max_bytes; /* 0: none is given. */
-    bool unlimited;     /* size=none */
+    uint64_t max_bytes;                                                            /* 0: none is given. */
+    bool unlimited;                                                                /* size=none */
     uint32_t uid, gid;
     struct volume_claim claim;
 };

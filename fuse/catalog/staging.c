@@ -37,7 +37,7 @@ static uint32_t shard_of(const struct cluster *c, const char *name)
     return kv_key_shard(bytes_str(name), c->view.nshards);
 }
 
-/* Appends the first number with which the name belongs to the shard. */
+/* Gives STEM-N, with the lowest N for which that name hashes to the shard. */
 static void name_in_shard(const struct cluster *c, const char *stem, uint32_t shard, char *ret_name, size_t size)
 {
     unsigned n = 0;
@@ -61,7 +61,7 @@ static enum rgkv_err find_empty_shard(struct cluster *c, uint32_t first, uint32_
     return RGKV_NOT_FOUND;
 }
 
-/* The name's own shard redirects each first lookup. Within one group, the volume depends on no further machines. */
+/* Stays in the group of the name's shard, which redirects each first lookup. So the volume needs no second group. */
 enum rgkv_err staging_choose_shard(struct cluster *c, const char *name, uint32_t *ret_shard, struct buf *why)
 {
     uint32_t own = shard_of(c, name), first = 0;
@@ -109,8 +109,8 @@ static bool is_full(struct cluster *c, uint32_t shard, struct buf *why)
     return store_change(c, (struct kv_request){.op = KV_MKDIR, .key = bytes_str(key.text)}, why) == RGKV_NO_SPACE;
 }
 
-/* Full disks do not log an owner's silence, so only a take finds a dead one. With room, a take could get in the way of
- * the last rename. Returns the new token, or 0. */
+/* With full disks the cluster cannot log an owner's silence, so only taking the ownership detects a dead owner.
+ * Otherwise no take is tried, because it could disturb the final rename. Returns the new token, or 0. */
 static uint64_t take_if_full(struct cluster *c, const char *dir, struct buf *why)
 {
     const struct kv_request take = {.op = KV_VOLUME_TAKE, .key = bytes_str(dir), .data = bytes_str("purge")};
@@ -138,7 +138,7 @@ static enum rgkv_err purge_if_left(struct cluster *c, const char *dir, struct bu
     json_decref(record);
     if ((err = records_time(c, &logged_s, why)))
         return err;
-    bool is_of_backup = until_s > logged_s + UNOWNED_S; /* It has the time of another cluster. */
+    bool is_of_backup = until_s > logged_s + UNOWNED_S; /* Restored from another cluster. */
     bool is_left = d.owner.token || logged_s > until_s || is_of_backup;
     return is_left ? erase(c, dir, why) : RGKV_OK;
 }
@@ -237,7 +237,7 @@ enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct sp
 {
     struct spec hidden = *spec;
     uint32_t shard = in_shard ? *in_shard : 0;
-    hidden.privacy = SPEC_AS_CLUSTER; /* That leaves the mark alone. */
+    hidden.privacy = SPEC_AS_CLUSTER; /* Skip `private=`: the directory stays private until it is complete. */
     *ret_s = (struct staging){.name = name,
                               .entry = {.shared = spec->sharing == SPEC_SHARED, .claim = spec->claim},
                               .is_private = spec->privacy == SPEC_PRIVATE};
@@ -270,8 +270,8 @@ enum rgkv_err staging_seal(struct cluster *c, struct staging *s, struct buf *why
     return err == RGKV_NOT_FOUND || (!err && !d.owner.token) ? fail_as_erased(s, why) : err;
 }
 
-/* A record without a directory may be that of a rival between its record and its rename, who may have been killed. The
- * rival must not get the name with our record, so its directory goes first. */
+/* A record without a directory may belong to a concurrent command that has not done its rename yet, or was killed. That
+ * command must not get the name with our record, so its staging directory is condemned first. */
 static enum rgkv_err put_record(struct cluster *c, const struct staging *s, json_t *record, struct buf *why)
 {
     json_t *old = NULL;

@@ -21,8 +21,8 @@ struct staging {
     bool is_private;
 };
 
-/* Gives the shard for a new volume: that of its name if it has no directory, else another such shard of the same group,
- * else that of its name again. */
+/* Chooses the shard for a new volume: the shard that its name hashes to if that shard is empty, else another empty
+ * shard of the same group. If the group has no empty shard, the name's shard is used. */
 MUST_USE enum rgkv_err staging_choose_shard(struct cluster *c, const char *name, uint32_t *ret_shard, struct buf *why);
 
 /* EXISTS: the cluster's root has that name. */
@@ -35,10 +35,10 @@ MUST_USE enum rgkv_err staging_check_no_rival(struct cluster *c, const char *nam
  * an upgrade, or the limit needs the cluster secret. Call staging_purge() first, because leftovers take room. */
 MUST_USE enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct spec *spec,
                                      const uint32_t *in_shard, struct staging *ret_s, struct buf *why);
-/* Says that all is stored. The caller must still own the directory. FENCED: it was taken for a leftover. */
+/* Records that the copy is complete. The caller must still own the directory. FENCED: it was erased as a leftover. */
 MUST_USE enum rgkv_err staging_seal(struct cluster *c, struct staging *s, struct buf *why);
-/* Lets the volume appear. A directory that stays empty needs no owner and no seal. EXISTS: the name was taken
- * meanwhile. FENCED. UNREACHABLE: the volume may still appear. */
+/* Renames the directory to the volume's name. A directory that stays empty needs no owner and no seal. EXISTS: the name
+ * was taken meanwhile. FENCED. UNREACHABLE: the volume may still appear. */
 MUST_USE enum rgkv_err staging_finish(struct cluster *c, struct staging *s, struct buf *why);
 /* Erases the directory unless it has become the volume. A failure leaves a leftover. A zeroed struct is fine. */
 void staging_end(struct cluster *c, struct staging *s);
