@@ -32,7 +32,7 @@ struct run {
     const char *mount; /* An absolute path. */
     uint64_t id;
     struct lease lease; /* From the last renewal before the command. */
-    struct buf halves;  /* The directories that the snapshot withholds, for a message. */
+    struct buf halves;  /* Names of the half rolled back directories, for a message. */
 };
 
 /* ---- the lease ---- */
@@ -82,7 +82,8 @@ static int status_of_refusal(uint32_t period_s, int error, const char *why)
 
 static void renew_now(struct run *r) { r->lease = renew(&(struct lease_source){.context = r}); }
 
-/* Fills in `halves`. Returns true if a later snapshot may have fewer. The command meets any other error itself. */
+/* Fills in `halves`. Returns true if a rollback is still running, so that a later snapshot may be complete. Other
+ * errors are ignored here: the backup command gets them itself. */
 static bool find_halves(struct run *r)
 {
     struct patience p;
@@ -135,7 +136,7 @@ static struct supervised_end run_command(struct run *r, char *const *command)
 {
     if (!enter_new_snapshot(r))
         return (struct supervised_end){.status = EX_TEMPFAIL};
-    if (!command) /* Without the snapshot, the record would blame that. */
+    if (!command) /* Only now, or the failure would be recorded as one of the snapshot. */
         return (struct supervised_end){.status = EX_CONFIG};
     if (r->lease.state != LEASE_HELD) {
         guard_complain("the cluster does not confirm this run, so the command is not started");
@@ -204,7 +205,7 @@ static int run_job(const struct job *j)
 
 /* ---- --config ---- */
 
-/* A shell would run a comment with success, and that would count as a backup. */
+/* False for only blank lines and comments: a shell would run those with success, which would count as a backup. */
 static bool has_command(const char *text)
 {
     for (struct bytes rest = bytes_str(text ? text : ""), line; (line = bytes_take_word(&rest, "\n")).len;) {

@@ -16,7 +16,7 @@ static bool shows_all_files(struct bytes options)
     return false;
 }
 
-/* The record speaks for the whole cluster. And `rsync --delete` of one directory would empty a backup of all. */
+/* Demands a mount of all files: the backup is recorded for the whole cluster, and `rsync --delete` would empty it. */
 bool backup_mount_check(const char *mount, struct buf *why)
 {
     struct buf options = {0};
@@ -33,7 +33,7 @@ bool backup_mount_check(const char *mount, struct buf *why)
     return !why->len;
 }
 
-/* Takes the reasons. */
+/* Appends the first reason to `why`, and releases `reasons`. */
 static int explain(int error, struct buf *reasons, struct buf *why)
 {
     struct bytes rest = buf_bytes(reasons), first = bytes_take_word(&rest, "\n");

@@ -4,12 +4,12 @@
 
 #include "ctrl/backup/backup.h"
 
-/* Returns false, and a sentence in `why`, unless `mount` is a running mount of all files that has the file `backup`. */
+/* Returns false, and a sentence in `why`, unless `mount` is a running mount of all files with .ctrl/backup. */
 bool backup_mount_check(const char *mount, struct buf *why);
 
 /* These return 0, or an errno as rgkvfs-ctrl(5) has them. They then append its reason to `why`, which may be NULL. */
 int backup_mount_send(const char *mount, const struct backup_command *k, struct buf *why);
-int backup_mount_enter_snapshot(const char *mount, struct buf *why); /* Takes it, and makes it the working directory. */
+int backup_mount_enter_snapshot(const char *mount, struct buf *why); /* Takes the snapshot, and enters it. */
 int backup_mount_drop_snapshot(const char *mount, struct buf *why);
 
 /* Looks a name of the snapshot up. EBUSY: a rollback was changing that directory. EUCLEAN: its rollback is interrupted.

@@ -36,7 +36,7 @@ static void on_timer(uv_timer_t *timer)
         net_client_ask_node(n->cluster.client, n->roll_call.machines[i].addr, &m);
 }
 
-/* A machine whose only mounts are in /etc/fstab has no file that names the cluster. */
+/* Falls back to the mount table: a machine whose only mounts are in /etc/fstab has no settings file. */
 static void find_mounted_cluster(struct target *t)
 {
     struct mount_table table = mount_table_open();

@@ -32,7 +32,7 @@ static int run_into(int fd, const char *const *argv)
     return program_wait(child);
 }
 
-/* `check` ends in time whatever has happened to the mount, and asks the cluster itself if there is none. */
+/* Runs `rgkvfs check`, which returns in time even if the mount hangs, and asks the cluster directly without a mount. */
 static void look(const char *mount, struct notice *ret_n)
 {
     char block[4096];
@@ -57,8 +57,8 @@ static void sign(struct notice *n, bool is_first)
                host, is_first ? " The next one comes when something changes." : "");
 }
 
-/* Runs the command in a session of its own, so that its children can be killed with it. After a normal end they stay,
- * because mail(1) leaves the delivery to one. The signals stay blocked, so that the result is still recorded. */
+/* Runs the command in a session of its own, so that its children can be killed with it. After a normal exit they live
+ * on, because mail(1) delivers in a child. The signals stay blocked, so that the result is still recorded. */
 static enum rgkv_err run_command(int input, const char *const *command, struct buf *why)
 {
     static const int numbers[] = {SIGCHLD, SIGALRM, SIGTERM, SIGINT, SIGHUP};
@@ -79,7 +79,7 @@ static enum rgkv_err run_command(int input, const char *const *command, struct b
     while (number == SIGCHLD && !program_has_ended(child))
         sigwait(&watched, &number);
     alarm(0);
-    if (number != SIGCHLD) { /* No wait follows: a process that is in a call to a hung mount does not end. */
+    if (number != SIGCHLD) { /* No wait: a process that is blocked in a hung mount would not end. */
         kill(child, SIGKILL);
         kill(-child, SIGKILL);
         return FAILURE(why, RGKV_IO, "the command was killed %s; the next run tries again",
@@ -92,7 +92,7 @@ static enum rgkv_err run_command(int input, const char *const *command, struct b
                   : RGKV_OK;
 }
 
-/* The text is in a file, so a command need not read it. */
+/* The standard input is a memfd and no pipe, so a command that does not read it blocks nothing. */
 static enum rgkv_err deliver(struct notice *n, const char *const *command, struct buf *why)
 {
     enum rgkv_err err;
@@ -125,7 +125,7 @@ static bool find_change(const char *mount, uint64_t last, struct notice *ret_n)
     return ret_n->fingerprint != last && !ret_n->is_premature;
 }
 
-/* A command that fails may have reached somebody. So the next run reports even a return to the old state. */
+/* Records NOTICE_UNSENT first: a failing command may still have delivered, so the next run must report any state. */
 static enum rgkv_err report(struct notify_record *record, struct notice *n, const char *const *command, struct buf *why)
 {
     bool is_first = record->fingerprint == NOTICE_NEVER_SENT;

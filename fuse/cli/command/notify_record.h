@@ -17,7 +17,7 @@ struct notify_record {
 
 /* Also takes a lock, which keeps two runs from sending the same report. Close the record after an error, too. */
 MUST_USE enum rgkv_err notify_record_open(struct notify_record *ret_r, struct buf *why);
-bool notify_record_write(struct notify_record *r, uint64_t fingerprint); /* False sets errno. */
+bool notify_record_write(struct notify_record *r, uint64_t fingerprint); /* False: errno has the cause. */
 void notify_record_close(struct notify_record *r);
 
 #endif

@@ -41,7 +41,7 @@ static bool has_text(const struct problems *list, struct bytes text)
     return false;
 }
 
-/* A warning that is also in `printed` has its advice there. */
+/* Skips the text of a warning that is in `printed`, where it stands with its advice. */
 static void add_warnings(struct notice *n, const json_t *warnings, const struct problems *printed, struct buf *details)
 {
     size_t total = json_array_size(warnings);
@@ -81,7 +81,7 @@ static void add_state(struct notice *n, const json_t *state, struct buf *details
     count_problems(n, json_object_get(state, "problems"));
     ctrl_print_problems(&list, &page);
     struct bytes rest = buf_bytes(&page);
-    (void)bytes_take_field(&rest, '\n'); /* That is the summary. */
+    (void)bytes_take_field(&rest, '\n'); /* Skip the summary line. */
     buf_put(details, rest);
     add_warnings(n, json_object_get(state, "warnings"), &list, details);
     buf_release(&page);

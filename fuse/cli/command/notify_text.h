@@ -8,13 +8,13 @@
 #define NOTICE_UNSENT 1
 
 struct notice {
-    /* It covers the state, and the kind and the subject of each problem and warning. It covers no text, so
-     * figures that grow are no change. A problem that leaves the cluster sound counts only as a warning.
-     * The lower half is that of the warnings, and the upper half that of all else. */
+    /* A hash of the state, and of the kind and the subject of each problem and warning. It omits the texts, so a
+     * growing figure is no change. A problem that leaves the cluster sound counts only as a warning. The lower 32 bits
+     * cover the warnings, and the upper 32 bits all else. */
     uint64_t fingerprint;
     bool is_premature;  /* A new leader has not heard of all nodes yet. */
     const char *state;  /* "sound", "degraded", "down" or "unknown" */
-    struct buf summary; /* One line without its end. */
+    struct buf summary; /* One line without a newline. */
     struct buf text;    /* Its first line is the summary. */
 };
 

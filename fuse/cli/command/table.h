@@ -18,7 +18,7 @@ struct command {
     bool dead_mount;      /* The command also works on a mount whose process has ended. */
     bool without_ctrl;    /* The command also works on a mount with -o ctrl=none. */
 
-    /* It prints the help in place of the three texts, or is NULL. `word` follows the command, and may be NULL. */
+    /* Prints the help instead of `operands`, `summary` and `details`; or NULL. `word` is the next word, or NULL. */
     void (*help)(const char *word);
     void (*prepare)(const struct invocation *in); /* It runs before anything is printed or read. It may be NULL. */
     /* The command without a mount (unmounted.h), or NULL. Such a command has ARG_CLUSTER. */

@@ -15,7 +15,7 @@
 #define HELPER "umount.fuse.rgkvfs"
 #define UMOUNT "/bin/umount"
 #define WORDS_MAX 16
-#define WAIT_US 30000000u /* In all. systemd gives an unmount 90 seconds. */
+#define WAIT_US 30000000u /* For all waits together. systemd gives an unmount 90 seconds. */
 #define CONNECT_AGAIN_MS 20
 
 enum { UMOUNT_USAGE = 1, UMOUNT_FAILURE = 32 };
@@ -29,7 +29,7 @@ struct unmounting {
 
 bool umount_helper_is(const char *program) { return !strcmp(basename(program), HELPER); }
 
-/* The path is canonical already, and only root may say so. */
+/* Only root may pass -c, which tells umount(8) that the path is canonical already. */
 static int run_umount(const struct unmounting *u)
 {
     const char *argv[WORDS_MAX + 3] = {UMOUNT, getuid() ? "-i" : "-ic"}, **end = argv + 2;
@@ -52,7 +52,7 @@ static bool flags_allow_waiting(char **flags)
     return true;
 }
 
-/* The later ones are binds. The volume stays mounted without them, so an outage must not keep them. */
+/* Later mounts of the device are binds. The volume stays mounted without them, so their unmount need not wait. */
 static bool is_first_mount(const struct unmounting *u)
 {
     struct mount_entry e;
@@ -102,7 +102,7 @@ static enum unmount_outcome await_stored(const struct unmounting *u, int fd)
     return (enum unmount_outcome)outcome;
 }
 
-/* A program may have made changes since the first wait. */
+/* Waits again after the unmount, because a program may have made changes since the first wait. */
 static int unmount_and_await_rest(const struct unmounting *u)
 {
     int fd = connect_to_volume(u), code = run_umount(u);

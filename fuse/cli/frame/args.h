@@ -48,7 +48,7 @@ struct invocation {
     const char *mount; /* The mount point that was given or found. The parser does not set it. */
     char **words;      /* The operands. The parser ends them with NULL. */
     int n_words;
-    int n_before_dashes; /* So many operands stand before "--", or all if there is none. */
+    int n_before_dashes; /* The number of operands before "--"; all, if there is no "--". */
     unsigned given;      /* The ARG_ bits of the options that were given. */
 
     bool json;

@@ -4,7 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LIMIT_S 30u /* It equals the default time-out of a mount, whose own sentence says more. */
+#define LIMIT_S 30u /* As a mount's default timeout, so that the mount's better message is seen. */
 #define GRACE_S 10u /* A mount ends a call 3 s after the signal, and one system call may make several. */
 #define STATUS_DOWN 2
 #define END_SIGNAL SIGQUIT /* Of the signals that end a call, people send this one least. */
@@ -20,7 +20,7 @@ void patience_set_statuses(int reading, int changing)
     statuses[PATIENCE_CHANGES] = changing;
 }
 
-/* The seconds are counted one by one, so a stop of any length costs only one. */
+/* Waits second by second, so that a SIGSTOP of any length uses up only one second. */
 static bool ends_within(struct patience *p, uint64_t seconds)
 {
     for (struct timespec until; seconds; seconds--) {
@@ -41,7 +41,7 @@ static void *keep_time(void *arg)
         return NULL;
     p->expired = true;
     sigaction(END_SIGNAL, &(struct sigaction){.sa_handler = on_signal}, &p->action);
-    for (unsigned i = 0; i < GRACE_S; i++) { /* The caller may have gone on to its next call. */
+    for (unsigned i = 0; i < GRACE_S; i++) { /* Repeated: the caller may be in its next call. */
         pthread_kill(p->caller, END_SIGNAL);
         if (ends_within(p, 1))
             return NULL;

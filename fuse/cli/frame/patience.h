@@ -28,7 +28,7 @@ struct patience {
     pthread_t caller, timer;
     bool has_timer;
     sem_t ended;
-    atomic_bool expired;     /* It stays valid after the end. */
+    atomic_bool expired;     /* Still valid after patience_end(). */
     struct sigaction action; /* The signal's action before the expiry. */
 };
 

@@ -15,7 +15,7 @@
 #define EXACT_EINTR_RELEASE "0.4.1" /* An older mount replies EINTR also for a change that it has sent. */
 
 struct path {
-    char text[PATH_MAX + 1]; /* A path that is cut is still too long for the kernel. */
+    char text[PATH_MAX + 1]; /* So that a truncated path fails with ENAMETOOLONG. */
 };
 
 static struct path path_of(const char *mount, const char *name)
@@ -41,7 +41,7 @@ int reply_probe(const char *mount, const char *name)
     return patience_end(&p, access(path_of(mount, name).text, F_OK) ? errno : 0);
 }
 
-/* EINTR also follows a Ctrl-Z. */
+/* Retries after EINTR unless the time limit has expired, because Ctrl-Z causes EINTR, too. */
 static int read_file(const char *path, const struct patience *p, struct buf *out)
 {
     char block[BLOCK_BYTES];
@@ -136,7 +136,7 @@ struct bytes reply_line(struct bytes text, const char *name, const char *value)
 
 /* ---- the file `error` ---- */
 
-/* The count comes first here, and last after the call. So it covers each line that is new. */
+/* Reads the count before the log; reply_read_reasons() reads it after the log. So the counts span all new lines. */
 struct error_log reply_mark_log(const char *mount)
 {
     struct error_log log = {.failures = read_number(mount, "mount/stats", "failures_recorded")};
@@ -154,8 +154,8 @@ void reply_read_reasons(const char *mount, const struct error_log *before, struc
 }
 
 /* Finds the lines that are new, and returns false if some may be missing. A full log drops its oldest lines, and
- * anybody may clear it. So all are there if it still begins with a tail of `before`. Otherwise the count must show it,
- * and the log must not be full, since warnings are not counted. */
+ * anybody may clear it. No line is missing if the log still begins with a tail of `before`. Otherwise the log must have
+ * a line for each counted failure, and must not be full, since warnings are not counted. */
 static bool find_new_lines(const struct error_log *before, const struct error_log *after, struct bytes *ret_lines)
 {
     struct bytes tail = buf_bytes(&before->text), all = buf_bytes(&after->text);
@@ -212,8 +212,8 @@ static void read_own_reasons(int fd, struct buf *out)
     buf_put(out, bytes_of(block, (size_t)MAX(n, 0)));
 }
 
-/* A command has no handlers but that of its time limit. The mount also says "interrupted" for a call that it gives up
- * behind another one. */
+/* Here "interrupted" means a timeout: a command catches only the signal of its time limit. The mount also uses that
+ * word for a call that it gives up behind another one. */
 void reply_explain_silence(int number, struct buf *reason)
 {
     static const char word[] = "interrupted;";

@@ -82,7 +82,7 @@ static bool is_in_rgkvfs(const char *dir)
     return (mountpoint_probe(dir, &there) || mountpoint_probe(dirname(copy), &there)) && there.rgkvfs;
 }
 
-/* systemd gives all files of the directory to the service's user, so it must have no others. */
+/* The directory must be empty, because systemd changes the owner of all its files to the service's user. */
 static enum rgkv_err check_usable(const char *dir, const char *mountpoint, struct buf *why)
 {
     struct data_disk d;
@@ -132,7 +132,7 @@ static enum rgkv_err add_to_fstab(const char *dir, struct buf *why)
     return err;
 }
 
-/* The line comes before the mount: after an interruption data_dir_open() does the rest. */
+/* Writes /etc/fstab before it mounts, so that data_dir_open() can finish after an interruption. */
 enum rgkv_err data_dir_bind(const char *dir, struct buf *why)
 {
     if (!dir[0])

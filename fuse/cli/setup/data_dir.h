@@ -10,6 +10,6 @@ MUST_USE enum rgkv_err data_dir_open(struct host *h, struct buf *why);
 MUST_USE enum rgkv_err data_dir_choose(const char *given, const char *mountpoint, char ret_dir[static PATH_MAX],
                                        struct buf *why);
 MUST_USE enum rgkv_err data_dir_bind(const char *dir, struct buf *why); /* Takes the result of data_dir_choose(). */
-void data_dir_print(void);                                              /* Says where the data goes, and the room. */
+void data_dir_print(void);                                              /* Prints the data's path and free space. */
 
 #endif

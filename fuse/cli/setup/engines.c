@@ -34,7 +34,7 @@ static enum rgkv_err write_drop_in(const char *dir, const char *lines, struct bu
     return err;
 }
 
-/* Podman does not search for plug-ins, and by default gives up before a dead owner has lost its volume. */
+/* Podman does not search for plug-ins, and its default timeout is shorter than the lease of a dead owner. */
 static enum rgkv_err configure_podman(struct buf *why)
 {
     static const char lines[] = "[engine]\nvolume_plugin_timeout = 120\n\n"
@@ -42,8 +42,8 @@ static enum rgkv_err configure_podman(struct buf *why)
     return write_drop_in(PODMAN_DIR, lines, why);
 }
 
-/* dockerd loads a plug-in at its first use, and Swarm gives a volume's task to no machine that has not loaded it. So a
- * standby lists the volumes at each start of dockerd. */
+/* dockerd loads a plug-in at its first use, and Swarm gives a volume's task to no machine that has not loaded it. So
+ * each start of dockerd lists the volumes, which loads it. */
 static enum rgkv_err configure_docker(struct buf *why)
 {
     static const char lines[] = "[Service]\nExecStartPost=-timeout 30 docker " DOCKER_HOST " volume ls --quiet\n";
@@ -73,7 +73,7 @@ void engines_offer_plugin(void)
 
 /* ---- the CSI driver ---- */
 
-/* The directory is written into units, where most other characters have a meaning. */
+/* Allows only plain characters: the path is written into unit files, where most others have a meaning. */
 enum rgkv_err engines_check_kubelet_dir(const char *dir, struct buf *why)
 {
     const size_t bytes_max = sizeof((struct sockaddr_un){0}).sun_path - sizeof("/" KUBELET_SOCKET);

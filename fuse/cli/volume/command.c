@@ -52,7 +52,7 @@ static enum rgkv_err refuse_verb(const char *word, struct buf *why)
     return RGKV_INVALID;
 }
 
-/* No name has a slash, and no option has one before its "=". */
+/* Takes the last word as the mount point if it is a path: no name has a slash, and no option has one before its "=". */
 static void take_mount(const struct verb *v, struct invocation *in)
 {
     const char *last = in->n_words ? in->words[in->n_words - 1] : "";

@@ -101,13 +101,13 @@ static enum rgkv_err connect_like(const char *mount, struct cluster *c, struct b
     return err ? err : cluster_check_format(c, FORMAT_VOLUMES, "volumes", why);
 }
 
-/* Mounts of one cluster with one key leave no choice. Those without control files do not count. */
+/* Picks the first mount if all have the same cluster and key. Mounts without control files do not count. */
 static bool find_among_equals(char ret_path[static PATH_MAX])
 {
     struct origin first = {0};
     struct buf unused = {0};
     struct mount_table table = mount_table_open();
-    bool are_equal = !command_mount_covers("any"); /* The working directory's mount was the choice. */
+    bool are_equal = !command_mount_covers("any"); /* Inside a mount, no other one may be picked. */
     for (struct mount_entry e; are_equal && mount_table_next(&table, &e);) {
         struct origin o = {0};
         if (!e.rgkvfs || binds_is_of_plugin(&e) || !command_mount_exists(e.path))

@@ -1,4 +1,3 @@
-/* The verb import. */
 #include "fuse/catalog/import.h"
 
 #include <stdio.h>
@@ -35,7 +34,7 @@ static enum rgkv_err import(struct verb_call *call, struct buf *why)
     json_decref(options);
     if (err || (err = verb_connect(call, why)))
         return err;
-    if (job.spec.privacy == SPEC_AS_CLUSTER) /* The source's parents may have kept users out. */
+    if (job.spec.privacy == SPEC_AS_CLUSTER) /* Its parents may have protected the source. */
         job.spec.privacy = SPEC_PRIVATE;
     call->title = "copying the files";
     job.stop = stop_signal_catch();

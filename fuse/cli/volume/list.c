@@ -22,7 +22,7 @@ static int width_of(struct bytes cell)
     return width;
 }
 
-/* Takes the lines, whose cells end with tabs. A head alone is not printed. */
+/* Prints and releases `lines`, whose cells are separated by tabs. A table without rows is not printed. */
 static void print_table(struct buf *lines, size_t n_rows, struct buf *out)
 {
     int widths[COLUMNS_MAX] = {0};
@@ -169,7 +169,7 @@ static void put_snapshot(const json_t *s, struct buf *out)
     buf_release(&name);
 }
 
-/* No row leads to the snapshots of removed and deleted volumes, so the list of all volumes names them. */
+/* `only_rowless`: only the snapshots of removed and deleted volumes, which have no row in the list of all volumes. */
 static void print_snapshots(const json_t *snapshots, bool only_rowless, struct buf *out)
 {
     struct buf lines = {0};

@@ -1,4 +1,3 @@
-/* The verbs create, set, rename, remove and restore. */
 #include <stdio.h>
 
 #include "base/size.h"
@@ -22,7 +21,7 @@ static enum rgkv_err parse_options(char *const *words, struct spec *ret_s, struc
     return err;
 }
 
-/* The options are set, so a failure of this request is none of the verb. */
+/* Ignores a failure of its request, because the options are set already. */
 static void warn_of_limit(struct verb_call *call, const char *name, uint64_t max_bytes)
 {
     struct buf text = {0};

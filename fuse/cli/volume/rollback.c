@@ -1,4 +1,3 @@
-/* The verbs rollback and clone. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -50,7 +49,7 @@ static void print_done(const char *name, const char *what, const char *source)
     buf_release(&line);
 }
 
-/* Without it, a command of the advice could reach another cluster. */
+/* Tells the user to add the mount point to a suggested command, which could otherwise reach another cluster. */
 static void name_the_mount(const struct verb_call *call, struct buf *why)
 {
     const struct bytes command = bytes_str("rgkvfs volume ");

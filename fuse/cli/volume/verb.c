@@ -36,7 +36,7 @@ enum rgkv_err verb_parse_ref(const char *word, enum ref_form form, struct volume
     return RGKV_INVALID;
 }
 
-/* The whole word may be a directory's name. No guess chooses between two directories. */
+/* Takes the whole word as a name if such a directory exists. INVALID: both readings name a directory. */
 static enum rgkv_err prefer_directory(struct cluster *c, const char *word, struct volume_ref *ref, struct buf *why)
 {
     struct volume_ref whole = {0};
