@@ -3,7 +3,7 @@
 
 #include "fuse/core/call/call.h"
 
-/* The group that holds the shard of its name. 0: none does, the shard is moving, or it is not about one name. */
+/* The group that holds the shard of the call's path. 0: no group does, the shard is moving, or the call has no key. */
 static uint64_t asked_group(const struct call *c)
 {
     const struct client *client = net_client_engine(c->m->client);

@@ -19,8 +19,8 @@ const struct carried *carried_find(const char *name)
 
 const struct carried *carried_at(size_t i) { return i < ARRAY_LEN(all) ? &all[i] : NULL; }
 
-/* A restore through a mount of the directory itself keeps that directory, and so its origins. The mounts of containers
- * have ctrl=none, and take nothing even from a privileged one. */
+/* A restore through a mount of the directory itself keeps that directory, so it must not set the origins. The mounts of
+ * containers have ctrl=none, and accept none of these attributes, even from a privileged container. */
 bool carried_is_taken(const struct mount *m, const struct inode *n, const struct carried *k, struct bytes value)
 {
     const struct inode *root = m->inodes.root;

@@ -8,7 +8,7 @@
 
 #include "fuse/core/call/call.h"
 
-#define CARRIED_NONE "none" /* The value of one that went after it was listed. Setting it changes nothing. */
+#define CARRIED_NONE "none" /* The value of an attribute that was removed after its listing. Setting it does nothing. */
 
 struct carried {
     const char *name, *stored;

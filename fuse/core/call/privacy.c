@@ -9,8 +9,8 @@
 
 #define FORGET_MS 10u /* The kernel reports within moments that it has forgotten a directory. */
 
-/* The kernel names no user on a mount that allows idmapping. Otherwise it is right, also about a thread that acts for
- * another user. */
+/* Prefers the request's uid, which is right even for a thread that acts for another user. On a mount that allows
+ * idmapping the kernel sends no uid, so the thread's own counts. */
 static struct identity caller_of(const struct call *c)
 {
     struct identity user = identity_of_thread(call_thread(c), c->uid, fuse_req_ctx(c->req)->gid);
@@ -34,8 +34,8 @@ bool privacy_reads_trusted(const struct call *c)
     return reads;
 }
 
-/* Copying programs fail at a name that the kernel does not let them read. A restore through a mount of the directory
- * itself would remove a listed mark that its backup lacks. */
+/* Lists the flag only to callers that may read it, because copying programs fail at an unreadable attribute. A mount of
+ * the directory itself hides the flag: a restore there would remove a listed flag that its backup lacks. */
 bool privacy_lists_mark(const struct call *c, const struct kv_attr *a)
 {
     return attr_is_private(a) && inode_is_top(c->m->inodes.root) && privacy_reads_trusted(c);
@@ -46,7 +46,7 @@ bool privacy_lists_mark(const struct call *c, const struct kv_attr *a)
  * After a failed lookup the kernel drops the name for everybody. Binds of the directory go on, but getcwd(3) fails in
  * it until root has looked the name up again. So the mount does that for a directory that the kernel still holds. */
 
-/* A grandchild waits for the reply. With the mount's descriptors it would keep a dead mount's connection open. */
+/* The lookup runs in a grandchild, which closes all descriptors: they would keep a dead mount's connection open. */
 static void look_up(const char *path)
 {
     pid_t pid = fork();

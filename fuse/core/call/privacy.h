@@ -1,12 +1,12 @@
 /* A mount of the whole cluster lets only root look up a private directory (kv/private.h). Nothing inside is checked, so
- * root's binds work for all users. The kernel shares its names among users, so such a name never gets a timeout. */
+ * root's binds work for all users. The kernel shares dentries among users, so it may not cache this one. */
 #ifndef RGKV_FUSE_CALL_PRIVACY_H
 #define RGKV_FUSE_CALL_PRIVACY_H
 
 #include "fuse/core/call/call.h"
 #include "kv/private.h"
 
-/* Nobody else gets into root's own mount. */
+/* Root's mount without allow_other needs no check, because no other user can enter it. */
 static inline bool privacy_is_enforced(const struct mount *m)
 {
     return inode_is_top(m->inodes.root) && (m->options->allow_other || m->uid);
@@ -22,7 +22,7 @@ bool privacy_admits(const struct identity *user); /* Root, and users whose capab
  * the mount has at that name, or NULL. */
 MUST_USE bool privacy_refuses(struct call *c, struct inode *known);
 bool privacy_reads_trusted(const struct call *c); /* True if the caller may read the attributes trusted.*. */
-/* True if the caller's listxattr shows the mark, so that a backup has it. */
+/* True if the caller's listxattr shows the private flag, so that a backup includes the flag. */
 bool privacy_lists_mark(const struct call *c, const struct kv_attr *a);
 
 #endif

@@ -57,7 +57,7 @@ static void run_name(const struct dir_run *run, uint32_t index, struct buf *ret_
         at = next_name(at, ret_name);
 }
 
-/* Finds the first name that is not below `name`. True: it is that name. */
+/* Finds the first name that is not below `name`. True: the run has `name` itself. */
 static bool run_search(const struct dir_run *run, struct bytes name, uint32_t *ret_index)
 {
     const uint8_t *at = run->names.data;
@@ -151,7 +151,7 @@ static void split(struct dir_offsets *t, struct dir_run *run, uint32_t index)
     enter(t, higher);
 }
 
-/* The serial numbers wrap, so a run must be forgotten before its numbers come again. */
+/* Offsets wrap around, so a run must be forgotten before its offsets are used again. */
 static bool is_too_old(const struct dir_offsets *t, const struct dir_run *run)
 {
     return (t->last + DIR_OFFSET_MAX - run->first) % DIR_OFFSET_MAX > DIR_OFFSET_MAX / 2;
