@@ -15,7 +15,7 @@
 enum rgkv_err controller_connect(struct controller *k) { return settings_connect(&k->cluster, REQUEST_US, k->why); }
 
 /* Each name locks one byte of the same file, so no file is left over. The sidecars have one leader, so calls on two
- * machines are rare. The store's transactions keep volumes whole then, too. */
+ * machines are rare. The store's transactions make such calls safe, too. */
 enum rgkv_err controller_lock(struct controller *k, const char *kind, const char *name)
 {
     uint64_t hash = hash64_seeded(bytes_str(name), hash64(bytes_str(kind)));

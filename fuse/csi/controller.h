@@ -8,7 +8,7 @@
 #include "fuse/csi/call.h"
 #include "fuse/plugin/kubernetes/claim.h"
 
-#define CONTROLLER_COPY_US 30000000u /* The timeout of a request during work that outlasts its caller. */
+#define CONTROLLER_COPY_US 30000000u /* The timeout of a request during a copy, which outlasts its caller. */
 
 struct controller {
     struct csi_call *call;
@@ -27,7 +27,7 @@ MUST_USE enum rgkv_err controller_require(struct controller *k, const char *valu
 /* Any text may be given as an id. NOT_FOUND, also for a directory that is no volume. */
 MUST_USE enum rgkv_err controller_find_volume(struct controller *k, const char *id, struct registry_entry *ret_e);
 MUST_USE enum rgkv_err controller_no_volume(struct controller *k, const char *id); /* Says so, and gives NOT_FOUND. */
-/* Gives the snapshot with that id, and the size that a copy needs, or 0. NOT_FOUND. NOT_PERMITTED: it is no source. */
+/* Gives the snapshot with that id, and the size that a copy needs, or 0. NOT_FOUND. NOT_PERMITTED: it is unusable. */
 MUST_USE enum rgkv_err controller_find_snapshot(struct controller *k, const char *id, struct volume_snapshot *ret_s,
                                                 uint64_t *ret_bytes);
 

@@ -35,7 +35,7 @@ static bool has_id(const struct fs_snapshot *f, const char *id)
     return text_starts(id, f->scope.directory) && id[len] == '@' && !strcmp(id + len + 1, f->name);
 }
 
-/* Only an administrator can give two snapshots one id, with two volumes that had the same name. */
+/* NOT_PERMITTED: the id is ambiguous. Only an administrator can cause that, with two volumes that had the same name. */
 static enum rgkv_err find(struct controller *k, const char *id, struct fs_snapshot *ret_f)
 {
     struct catalog c;
@@ -56,7 +56,7 @@ static enum rgkv_err find(struct controller *k, const char *id, struct fs_snapsh
                    "one with rgkvfs volume remove VOLUME@SNAPSHOT");
 }
 
-/* The size of an administrator's snapshot is not known. */
+/* Gives 0 for a snapshot that the driver did not take, because its size is not recorded. */
 static enum rgkv_err read_size(struct controller *k, const struct fs_snapshot *f, uint64_t *ret_bytes)
 {
     *ret_bytes = 0;
@@ -167,7 +167,7 @@ enum rgkv_err controller_create_snapshot(struct controller *k)
 
 /* ---- DeleteSnapshot ---- */
 
-/* The record goes last, so a repetition deletes it after an interruption. */
+/* Deletes the record last, so that a repeated call finishes an interrupted one. */
 enum rgkv_err controller_delete_snapshot(struct controller *k)
 {
     const char *id = ((const Csi__V1__DeleteSnapshotRequest *)k->call->request)->snapshot_id, *at = strchr(id, '@');

@@ -215,7 +215,7 @@ enum rgkv_err controller_expand_volume(struct controller *k)
 
 /* ---- ValidateVolumeCapabilities ---- */
 
-/* The sentence says why the volume does not fit. */
+/* After false, `why` says why the volume does not fit. */
 static bool fits(const Csi__V1__ValidateVolumeCapabilitiesRequest *q, const struct registry_entry *e, struct buf *why)
 {
     json_t *parameters = CSI_MAP(q, parameters);
@@ -258,7 +258,7 @@ enum rgkv_err controller_validate_volume(struct controller *k)
 
 /* ---- ListVolumes ---- */
 
-/* The records are sorted by name. A page reads only its own, and the first one of the next page. */
+/* The names are sorted. A page reads only its own records, and the first record of the next page. */
 static enum rgkv_err reply_with_page(struct controller *k, const json_t *names, const char *after, size_t max)
 {
     Csi__V1__ListVolumesResponse response = CSI__V1__LIST_VOLUMES_RESPONSE__INIT;

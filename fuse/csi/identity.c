@@ -30,7 +30,7 @@ static enum grpc_status get_plugin_capabilities(struct csi_call *call)
     return csi_reply(call, &response.base);
 }
 
-/* A sidecar waits while the driver is not ready, and exits after an error. So only what needs a person is an error. */
+/* A sidecar waits while the driver is not ready, and exits after an error. So an outage is only "not ready". */
 static enum grpc_status probe(struct csi_call *call)
 {
     Csi__V1__BoolValue ready = CSI__V1__BOOL_VALUE__INIT;

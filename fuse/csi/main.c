@@ -88,7 +88,7 @@ static enum rgkv_err parse(int argc, char **argv, struct command_line *line, str
     return err;
 }
 
-/* Probe reports a key file that cannot be read. */
+/* False if the key file cannot be read: the call Probe reports that. */
 static bool has_only_credential(const struct settings *s)
 {
     char path[KEY_PATH_BYTES];
@@ -111,7 +111,7 @@ static enum rgkv_err serve(struct command_line *line, struct buf *why)
         err = local_prepare(why);
     if (!err)
         err = settings_load(&settings, why);
-    /* The sidecars could win their election here, and then make no volume. Their pod waits for the directory. */
+    /* Sidecars could win their election here and then fail to create volumes. Without the socket their pod waits. */
     if (!err && line->sidecars && has_only_credential(&settings)) {
         local_log("the driver serves no sidecars, because this machine has only a credential");
         line->sidecars = NULL;

@@ -43,8 +43,8 @@ static bool is_text(struct bytes text)
     return true;
 }
 
-/* protobuf-c checks no string, and "db\0x" would be "db" after it. Our messages have only strings, messages and
- * varints, and none contains its own type, so the recursion is as deep as the .proto file. */
+/* Validates the strings, because protobuf-c does not: "db\0x" would become "db". Our messages have only strings,
+ * messages and varints, and none contains its own type, so the .proto file bounds the recursion. */
 static bool check_fields(struct bytes message, const ProtobufCMessageDescriptor *type, struct buf *why)
 {
     for (struct reader r = reader_of(message); r.rest.len;) {

@@ -33,7 +33,7 @@ static enum rgkv_err parse_flag(struct bytes flag, struct pod_bind *b, struct bu
             b->attributes |= known[i].attribute;
             return RGKV_OK;
         }
-    struct bytes name = bytes_take_word(&flag, "="); /* The value may be a password. */
+    struct bytes name = bytes_take_word(&flag, "="); /* Print no value: it may be a password. */
     buf_printf(why, "mountOptions cannot have ");
     quote_name(why, name);
     buf_printf(why, "%s", flag.len ? " with a value" : "");
@@ -82,7 +82,7 @@ static enum grpc_status status_of(enum rgkv_err err)
     return registry_is_absent(err) ? GRPC_NOT_FOUND : csi_status_of(err);
 }
 
-/* A mount that fails leaves only a sentence, which names the owner. */
+/* Asks the cluster, because a failed mount leaves only a message, and no error code. */
 static bool has_other_owner(const char *name)
 {
     struct cluster c;

@@ -43,7 +43,7 @@ static const struct csi_method *const methods[SERVICES] = {
 
 enum { ENDPOINT, SIDECARS, SOCKETS };
 
-/* A socket has so many services from the start of the table. */
+/* Each socket serves this many services, from the start of the table. */
 static const size_t n_services[SOCKETS] = {[ENDPOINT] = SERVICES, [SIDECARS] = CONTROLLER + 1};
 
 /* ---- calls ---- */
@@ -52,7 +52,7 @@ struct connection {
     struct grpc_session *session; /* NULL: the struct is free. */
     int fd;
     struct buf out;
-    size_t sent; /* So many bytes of `out` have left. */
+    size_t sent; /* The bytes of `out` that are written. */
 };
 
 struct server {
@@ -176,7 +176,7 @@ struct watched {
     struct pollfd signals, listeners[SOCKETS], connections[CONNECTIONS_MAX], workers[WORKERS_MAX];
 };
 
-/* A peer that does not read its replies is not heard either, which bounds its output. */
+/* Does not read from a peer while its replies are unsent, which bounds the output buffer. */
 static void await_events(struct server *s, struct watched *ret_w)
 {
     ret_w->signals = (struct pollfd){s->signals, POLLIN};
@@ -231,7 +231,7 @@ static enum rgkv_err renew_endpoint(struct server *s, const char *endpoint, stru
     return listener_open(endpoint, &s->listeners[ENDPOINT], why);
 }
 
-/* The sockets stay after the end. The kubelet would otherwise take the driver off its node's CSINode object. */
+/* The sockets are not removed at exit, or the kubelet would take the driver off its node's CSINode object. */
 enum rgkv_err csi_serve(const char *endpoint, const char *sidecars, struct buf *why)
 {
     struct server s = {.signals = program_watch_signals(), .listeners = {-1, -1}};

@@ -12,7 +12,7 @@ struct grpc_stream {
     enum { STREAM_READING, STREAM_CALLED, STREAM_REPLIED } state;
     bool is_post, is_grpc;
     struct buf path, body, reply;
-    size_t sent; /* So many bytes of the reply have left. */
+    size_t sent; /* The bytes of `reply` that are sent. */
     struct grpc_request request;
 };
 
@@ -43,7 +43,7 @@ static ssize_t give_reply(nghttp2_session *http, int32_t id, uint8_t *to, size_t
     return nghttp2_submit_trailer(http, id, &trailer, 1) ? NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE : (ssize_t)len;
 }
 
-/* An error has only headers. A client that does not speak gRPC would take the HTTP status 200 for a success. */
+/* An error has only headers. A client that does not speak gRPC gets HTTP status 415, as 200 would mean success. */
 void grpc_reply(struct grpc_stream *stream, enum grpc_status status, struct bytes content)
 {
     nghttp2_session *http = stream->session->http;

@@ -5,7 +5,7 @@
 
 #include "fuse/csi/message.h"
 
-#define GRPC_STREAMS_MAX 32u /* A client holds further calls back. */
+#define GRPC_STREAMS_MAX 32u /* Per connection. A client queues further calls. */
 /* Limit for the total size of one connection's unfinished requests. A request that exceeds it is refused. */
 #define GRPC_UNFINISHED_BYTES_MAX (128u << 10)
 

@@ -1,5 +1,5 @@
-/* A reply in the pipe is a status byte, a 32-bit length, and the response or the sentence. The pipe's end is no sign
- * of a complete reply: the process may be killed, or leave a child that has the pipe. */
+/* A reply in the pipe is a status byte, a 32-bit length, and the response or the sentence. EOF does not delimit the
+ * reply: the process may be killed, or leave a child that keeps the pipe open. */
 #include "fuse/csi/worker.h"
 
 #include <fcntl.h>
@@ -43,7 +43,7 @@ _Noreturn static void run(const struct csi_method *method, const void *request, 
 
 /* ---- the server's side ---- */
 
-/* The outcome is unknown, or a repeated call may succeed. */
+/* Replies UNAVAILABLE, because the outcome is unknown, or a repeated call may succeed. */
 static void fail(struct grpc_stream *stream, const char *method, const char *sentence)
 {
     local_log("%s failed: %s", method, sentence);

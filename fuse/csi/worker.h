@@ -13,7 +13,7 @@ struct worker {
     struct grpc_stream *stream; /* NULL: the call has its reply, or was cancelled. */
     int pipe;                   /* It is open while there is a stream. */
     const char *method;
-    struct buf reply; /* So much has arrived. */
+    struct buf reply; /* The part that has arrived. */
 };
 
 /* Starts the process with a free struct. Each failure becomes the stream's reply. */
