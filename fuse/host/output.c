@@ -30,7 +30,7 @@ static void read_all(int fd, struct buf *out)
         buf_put(out, bytes_of(piece, (size_t)n));
 }
 
-/* Files in memory take any size without a reader, which pipes do not. */
+/* Uses memfds, because a pipe would block the child until somebody reads it. */
 int output_exchange(const char *const *argv, struct bytes input, uint64_t limit_us, struct buf *out, struct buf *errors)
 {
     int streams[STREAMS], status = -1;

@@ -16,7 +16,7 @@ void private_store_ward_off(const struct config *c, const struct options *o)
 {
     struct mounted there = {0};
     (void)mountpoint_probe(o->mountpoint, &there);
-    if (is_unit(c) && !there.rgkvfs) /* The directory of another mount is not this machine's alone. */
+    if (is_unit(c) && !there.rgkvfs) /* The attribute would go to that mount's cluster. */
         (void)setxattr(o->mountpoint, MARK, "", 0, XATTR_CREATE);
 }
 
@@ -33,7 +33,7 @@ bool private_store_is_unmarked(const char *mountpoint)
     return !there.rgkvfs && !is_immutable(mountpoint) && getxattr(mountpoint, MARK, NULL, 0) < 0 && errno == ENODATA;
 }
 
-/* Returns a file that only a machine of a cluster has, or NULL. A purge leaves the first two. */
+/* Returns a file that only a machine of a cluster has, or NULL. Purging the package leaves the first two. */
 static const char *cluster_file(void)
 {
     static const char *const paths[] = {SETUP_KEY_FILE, "/var/lib/private/rgkv", SETUP_NODE_FILE};
@@ -43,8 +43,9 @@ static const char *cluster_file(void)
     return NULL;
 }
 
-/* A store that has data was wanted once. But it may be left from the time before the cluster, so it opens on a marked
- * directory only if the source asks for it. Some people make each of their mount points immutable. */
+/* Describes in `out` why the mount point seems to be a cluster's. An existing store may predate the cluster, so it
+ * overrides the attribute only if the source asks for it. The immutable flag alone does not refuse an existing store,
+ * because some people make all their mount points immutable. */
 static bool find_evidence(const struct config *c, const struct options *o, bool exists, struct buf *out)
 {
     const char *file = cluster_file();

@@ -1,4 +1,4 @@
-/* Keeps a private store off the mount point of a cluster: programs would take its empty directory for their files.
+/* Keeps a private (embedded) store off a cluster's mount point, where programs would find their files gone.
  *
  * A directory is known as such a mount point by the attribute user.rgkvfs.cluster, which the unit's mount sets, or by
  * the immutable flag, which init and connect set. Older releases left no attribute, so a unit without controllers also
@@ -12,7 +12,7 @@
 /* Marks the mount point of a cluster that the unit is about to mount. A directory that takes no attribute stays as it
  * is. */
 void private_store_ward_off(const struct config *c, const struct options *o);
-/* True if the directory lacks that mark although it could have one: no unit has mounted a cluster there yet. */
+/* True if the directory could have user.rgkvfs.cluster but lacks it: no unit has mounted a cluster there yet. */
 bool private_store_is_unmarked(const char *mountpoint);
 /* For options that name no controllers. `exists`: the store has data already. INVALID with the cause and the remedy. */
 MUST_USE enum rgkv_err private_store_check(const struct config *c, const struct options *o, bool exists,

@@ -31,7 +31,7 @@ bool program_has_systemd(void);
 /* Blocks SIGCHLD and the signals that ask for an end. Returns a non-blocking signalfd(2) for them, or -1 with errno. */
 int program_watch_signals(void);
 void program_unblock_signals(void); /* For a child. */
-/* Sets this process's oom_score_adj. A lower value needs a capability, and the old one stays without it. */
+/* Sets this process's oom_score_adj. Lowering it needs a capability; without one, the old value stays. */
 void program_set_oom_score(const char *adjustment);
 
 #endif

@@ -16,7 +16,7 @@
 #define LOCK_TRIES 100u
 #define LOCK_PAUSE_MS 10
 
-/* Any user may hold libmount's lock, so the wait has an end. */
+/* Gives up after a second, because any user may hold libmount's lock. */
 static bool take_lock(int fd)
 {
     for (unsigned i = 0; i < LOCK_TRIES; i++) {
