@@ -11,7 +11,7 @@
 #include "loop/notify.h"
 
 #define ATTEMPT_US 5000000u
-#define UNIT_VARIABLE "RGKVFS_WAITS_AT_BOOT" /* Another unit could hold up the logins. */
+#define UNIT_VARIABLE "RGKVFS_WAITS_AT_BOOT" /* Only our unit sets it: another could delay logins. */
 
 static bool is_booting(void)
 {
@@ -19,7 +19,7 @@ static bool is_booting(void)
     return program_has_systemd() && (output_is(state, "initializing") || output_is(state, "starting"));
 }
 
-/* systemd does not pass the option nofail on. Without that option, logins would wait for the mount. */
+/* Reads /etc/fstab, because systemd does not pass nofail on. Without nofail, logins would wait for the mount. */
 static bool is_optional_in_fstab(const struct options *o)
 {
     char path[PATH_MAX];

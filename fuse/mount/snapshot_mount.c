@@ -21,7 +21,7 @@ static enum rgkv_err set_root(struct cluster *c, struct mount *m, struct buf *wh
     return RGKV_OK;
 }
 
-/* A directory may have "@" in its name. But a new, empty one would pass for the snapshot. */
+/* Refuses volume=VOLUME@SNAPSHOT unless such a directory exists: a new, empty one would pass for the snapshot. */
 static enum rgkv_err check_volume(struct cluster *c, const char *name, struct buf *why)
 {
     bool is_snapshot = registry_stat(c, name, &(struct top_dir){0}, why) &&

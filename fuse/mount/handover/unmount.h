@@ -2,8 +2,8 @@
  * control files are gone after it. So a command connects to a socket (socket.h) first, and sends a packet of one byte:
  *
  *     UNMOUNT_AWAIT_END      UNMOUNT_IN_USE comes at once if the kernel still has the file system.
- *     UNMOUNT_AWAIT_STORED   UNMOUNT_DONE comes when the changes so far are stored, and UNMOUNT_FAILED if the volume is
- *                            lost meanwhile. UNMOUNT_LOST: it was lost before. Release 0.12.0 takes this for AWAIT_END.
+ *     UNMOUNT_AWAIT_STORED   UNMOUNT_DONE comes when the changes so far are stored, and UNMOUNT_FAILED if the ownership
+ *                            ends meanwhile. UNMOUNT_LOST: it ended before. Release 0.12.0 takes this for AWAIT_END.
  *
  * At its end the mount replies UNMOUNT_DONE or UNMOUNT_FAILED on all connections, also on those without a packet.
  *
