@@ -18,7 +18,7 @@
 #define ATTACH_US 50000000u
 #define OWNER_WAIT_US (WAIT_S_DEFAULT * 1000000ull)
 #define DEADLOCK_CHECK_US 700000u
-#define DEADLOCK_CHECKS 3u /* In a row. A container that has all its volumes starts meanwhile. */
+#define DEADLOCK_CHECKS 3u /* In a row, so that a container that has all its volumes can start meanwhile. */
 
 struct attach {
     struct slot slot;
@@ -86,8 +86,8 @@ static bool holds_unused_volume(const struct attach *a)
     return holds;
 }
 
-/* Engines mount the volumes of a container one by one, in any order. So two machines may each hold a volume for which
- * the other waits. The one with the greater host name gives way. */
+/* Container engines mount the volumes of a container one by one, in any order. So two machines may each hold a volume
+ * for which the other waits. The machine with the greater host name gives way. */
 static bool should_give_way(struct attach *a)
 {
     char host[HOST_NAME_MAX + 1] = "";
@@ -133,7 +133,7 @@ static enum rgkv_err check_same_volume(struct attach *a, struct buf *why)
     enum rgkv_err err = known_find(&a->cluster, a->slot.volume, &now, why);
     if (!err && now.dir.ino == a->volume.dir.ino && now.shared != a->volume.shared)
         return FAILURE(why, RGKV_BUSY, "the volume %s got another shared= while it was being mounted", a->slot.volume);
-    if (!err && now.dir.ino == a->volume.dir.ino) /* A rollback sets its mark, and then looks for shares. */
+    if (!err && now.dir.ino == a->volume.dir.ino) /* A rollback sets its marker, then looks for shares. */
         return registry_check_unmarked(a->slot.volume, &now.dir, why);
     if (err && !registry_is_absent(err))
         return err;
@@ -157,7 +157,7 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
                        "the last mount of the volume %s has not ended yet: it is still in use, or "
                        "waits for the cluster to store its changes",
                        s->volume);
-    shared_end(s); /* The volume of that name may have one owner by now. */
+    shared_end(s); /* The volume may no longer be shared. */
     enum rgkv_err err = settings_connect(&a->cluster, SETTINGS_REQUEST_US, why);
     if (!err && (err = known_find(&a->cluster, s->volume, &a->volume, why)) == RGKV_NOT_FOUND)
         removal_suggest_restore(&a->cluster, s->volume, why);

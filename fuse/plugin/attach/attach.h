@@ -7,7 +7,7 @@
 struct attach_user {
     const char *id; /* Any UTF-8. */
     bool counted;   /* True: each attach of this ID needs its own release_user(). False: one release undoes all. */
-    int connection; /* The engine's socket. The attach is cancelled when the engine closes it. -1: there is none. */
+    int connection; /* The container engine's socket, whose close cancels the attach. -1: there is none. */
     bool needs_shared;
 };
 

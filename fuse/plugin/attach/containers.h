@@ -1,5 +1,5 @@
-/* Finds the processes of the containers that use volumes, in their mount tables (binds.h). No engine is asked, and no
- * file system gets a request. A volume is named by the source of its mount, which no other mount has. */
+/* Finds the processes of the containers that use volumes, in their mount tables (binds.h). No container engine is
+ * asked, and no file system gets a request. A volume is named by the source of its mount, which no other mount has. */
 #ifndef RGKV_FUSE_PLUGIN_ATTACH_CONTAINERS_H
 #define RGKV_FUSE_PLUGIN_ATTACH_CONTAINERS_H
 

@@ -71,7 +71,7 @@ static bool have_common_address(const struct addr_list *a, const struct addr_lis
     return false;
 }
 
-/* An address serves one cluster, so the usual case needs no request, and holds during an outage. */
+/* A common address implies the same cluster. So the usual case needs no request, and works during an outage. */
 enum rgkv_err readdress_check_cluster(const char *name, struct buf *why)
 {
     const struct note n = load(name);

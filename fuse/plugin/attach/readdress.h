@@ -11,8 +11,8 @@
 /* Records the addresses and the cluster's id for the slot's next mount. The caller holds the slot's lock. IO. */
 MUST_USE enum rgkv_err readdress_note(const struct slot *s, const struct addr_list *controllers, uint64_t cluster,
                                       struct buf *why);
-/* CONFLICT: the volume's mount is of another cluster than this process's settings. It connects only if the two have no
- * address in common, and then also has the errors of settings_connect(). */
+/* Checks that the volume's running mount belongs to the configured cluster; CONFLICT if not. If they share no
+ * controller address, it connects and compares the cluster ids, and may fail as settings_connect() does. */
 MUST_USE enum rgkv_err readdress_check_cluster(const char *name, struct buf *why);
 /* True where that check gives CONFLICT. `c` is from settings_connect(). */
 bool readdress_is_foreign(const char *name, const struct cluster *c);

@@ -1,10 +1,10 @@
 /* Ends the mount of a volume after its last user on this machine. Names must be valid.
  *
- * The engines report each user, but the count goes wrong when an engine is killed, or when the plug-in is down at an
- * Unmount. So a counted user keeps a mount only for a minute, which bridges the start of a container. While the user's
- * engine runs, each access to the volume renews that minute. After it, the kernel is asked whether the mount is unused
- * (unused.h). That test takes the mount point away for an instant, in which Podman could not restart a container. So
- * the test is skipped while a mount table shows a use (containers.h). */
+ * Container engines report each user, but the count goes wrong when an engine is killed, or when the plug-in is down at
+ * an Unmount. So a counted user keeps a mount only for a minute, which bridges the start of a container. While the
+ * user's engine runs, each access to the volume renews that minute. After it, the kernel is asked whether the mount is
+ * unused (unused.h). That test takes the mount point away for an instant, in which Podman could not restart a
+ * container. So the test is skipped while a mount table shows a use (containers.h). */
 #ifndef RGKV_FUSE_PLUGIN_ATTACH_RELEASE_H
 #define RGKV_FUSE_PLUGIN_ATTACH_RELEASE_H
 

@@ -16,7 +16,7 @@ struct settings {
 
 /* Checks and stores the server's controller addresses and mount options. Either text may be "". INVALID, IO. */
 MUST_USE enum rgkv_err settings_store(const char *controllers, const char *options, struct buf *why);
-/* Does the same, once, for only this process and those that it forks. The stored settings stay. INVALID. */
+/* Like settings_store(), but only for this process and its forks, and only once. The stored settings stay. INVALID. */
 MUST_USE enum rgkv_err settings_override(const char *controllers, const char *options, struct buf *why);
 MUST_USE enum rgkv_err settings_load(struct settings *ret_s, struct buf *why); /* INVALID: no cluster is known. */
 /* Connects as cluster_open_within() does, and checks the format. */

@@ -54,6 +54,6 @@ bool slot_await_release(const struct slot *s, uint64_t until_us); /* False: the 
 /* Gives the source (NAME@RANDOM) of the present or the last mount. False: the slot records no mount. */
 bool slot_source(const struct slot *s, char ret_source[static NAME_MAX + 1]);
 bool slot_is_mounted(const struct slot *s); /* True if a mount with that source is at the mount point. */
-bool slot_serves(const struct slot *s);     /* True if mounted, with a supervisor that neither stops nor releases. */
+bool slot_serves(const struct slot *s);     /* True if mounted, and the supervisor is not ending the mount. */
 
 #endif

@@ -13,7 +13,7 @@
 
 /* Starts a supervisor for the slot's file `order`. Returns when that process has locked `running`, or has ended. IO. */
 MUST_USE enum rgkv_err supervisor_start(const struct slot *s, struct buf *why);
-/* Asks the supervisor to end its mount if the kernel has no use for it (unused.h), and waits for the answer until
+/* Asks the supervisor to end its mount if nothing uses it (unused.h), and waits for the answer until
  * `until_us`. True: the mount point is gone. The caller holds the slot's lock. */
 bool supervisor_release(const struct slot *s, bool counts_accesses, uint64_t until_us);
 /* The supervisor's main function. It returns when the mount has ended. IO: the mount has failed. */

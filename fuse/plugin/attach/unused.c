@@ -9,9 +9,9 @@
 #include "fuse/host/local.h"
 #include "fuse/host/mount_table.h"
 
-#define DESCRIPTORS_MAX 1024 /* A mount opens its connection before it has many others. */
+#define DESCRIPTORS_MAX 1024 /* The search ends here: a mount opens /dev/fuse early. */
 
-/* Returns a copy of the process's /dev/fuse, or -1. Calls of a dead mount would hang while that is open. */
+/* Returns a duplicate of the process's /dev/fuse, or -1. Close it soon: it would make calls to a dead mount hang. */
 static int borrow_connection(pid_t pid)
 {
     struct stat fuse, st;
@@ -50,7 +50,7 @@ static unsigned long flags_of(struct bytes words)
     return flags;
 }
 
-/* The sixth field of a line has the flags, and the last one the options, of which SELinux demands the same again. */
+/* Reads the mount's flags (field 6) and options (the last field) from mountinfo. SELinux demands the same options. */
 static struct remount remount_of(const char *path)
 {
     struct remount r = {0};
@@ -69,7 +69,7 @@ static struct remount remount_of(const char *path)
     return r;
 }
 
-/* For a connection that has a file system, mount(2) makes no new one. */
+/* If the connection is alive, mount(2) with its descriptor attaches the existing file system again. */
 static enum unused_result put_back_if_alive(const char *path, int connection, struct remount *r)
 {
     if (poll(&(struct pollfd){.fd = connection}, 1, 0) > 0)
@@ -83,7 +83,7 @@ static enum unused_result put_back_if_alive(const char *path, int connection, st
     return UNUSED_DETACHED;
 }
 
-/* rmdir(2) detaches the copies of the mount point, which every later mount namespace has without using them. */
+/* rmdir(2) detaches the unused copies of the mount that newer mount namespaces have inherited. */
 enum unused_result unused_unmount(const char *path, pid_t process, bool counts_accesses)
 {
     struct remount r = remount_of(path);

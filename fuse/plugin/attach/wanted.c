@@ -29,7 +29,7 @@ static int lock_directory(void)
 void wanted_note(const char *name, bool by_podman_restart)
 {
     struct buf why = {0};
-    int dir = spec_name_is_valid(name) ? lock_directory() : -1; /* No engine's container has a writer's slot. */
+    int dir = spec_name_is_valid(name) ? lock_directory() : -1; /* Skips a writer's slot: only pods use it. */
     if (dir < 0)
         return;
     const struct wanted old = wanted_of(name);

@@ -1,5 +1,5 @@
-/* A volume is *wanted* if a container of this machine may be down for lack of it. resume.h starts such containers.
- * Each wanted volume has a file in /run. Names must be valid. */
+/* A volume is *wanted* if a container of this machine may be down because the volume was unavailable. resume.h starts
+ * such containers. Each wanted volume has a file in /run. Names must be valid. */
 #ifndef RGKV_FUSE_PLUGIN_ATTACH_WANTED_H
 #define RGKV_FUSE_PLUGIN_ATTACH_WANTED_H
 
@@ -13,6 +13,6 @@ struct wanted {
 
 struct wanted wanted_of(const char *name);
 void wanted_note(const char *name, bool by_podman_restart); /* A failure is logged. */
-void wanted_drop(const char *name, uint64_t before_us);     /* It does nothing if the last note is not that old. */
+void wanted_drop(const char *name, uint64_t before_us);     /* Only if the last note is older than `before_us`. */
 
 #endif

@@ -12,7 +12,7 @@
 #define COMMAND(e, ...)                                                                                                \
     ((e) == ENGINE_DOCKER ? PROGRAM_ARGV(LIMIT, DOCKER, __VA_ARGS__) : PROGRAM_ARGV(LIMIT, PODMAN, __VA_ARGS__))
 
-/* In the state "start" dockerd takes no commands yet, so each request is its own. */
+/* In the state "start" dockerd takes no commands yet, so each request to the plug-in comes from dockerd itself. */
 bool engine_is_starting(enum engine e)
 {
     const char *unit = e == ENGINE_DOCKER ? "docker.service" : "podman-restart.service";
@@ -20,7 +20,7 @@ bool engine_is_starting(enum engine e)
            output_is(PROGRAM_ARGV("systemctl", "show", "--property=SubState", "--value", unit), "start");
 }
 
-/* `ids` has one in each line. */
+/* `ids` has one container id per line. */
 static json_t *inspect(enum engine e, char *ids)
 {
     struct buf argv = {0}, text = {0};
@@ -38,7 +38,7 @@ static json_t *inspect(enum engine e, char *ids)
     return all;
 }
 
-/* The socket of dockerd would start it, and a Podman that nobody uses may not work. */
+/* Checks files only: a connection to dockerd's socket would start dockerd, and an unused Podman may not work. */
 static bool is_in_use(enum engine e)
 {
     if (e == ENGINE_DOCKER)
@@ -70,8 +70,8 @@ bool engine_podman_events(uint64_t since_us, struct buf *out)
                         out);
 }
 
-/* Podman leaves a container's monitor in the caller's unit, where a restart of the plug-in would kill it. The order is
- * for the shutdown: podman-restart.service stops the container, and then the plug-in gets its Unmount. */
+/* Runs Podman in its own scope, or a restart of the plug-in would kill the container's monitor. The ordering is for the
+ * shutdown: podman-restart.service stops the container, and then the plug-in gets its Unmount. */
 bool engine_start(enum engine e, const char *id)
 {
     if (e == ENGINE_DOCKER || !program_has_systemd())

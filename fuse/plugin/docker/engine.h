@@ -1,4 +1,4 @@
-/* Docker and Podman of this machine's root, through their commands. Each command has a time limit. */
+/* Controls root's Docker and Podman through their commands. Each command has a time limit. */
 #ifndef RGKV_FUSE_PLUGIN_DOCKER_ENGINE_H
 #define RGKV_FUSE_PLUGIN_DOCKER_ENGINE_H
 

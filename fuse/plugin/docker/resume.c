@@ -11,16 +11,16 @@
 
 #define ASK_US 3000000u
 #define FREE_S 3u             /* A restart of the owner's container frees the volume for a moment. */
-#define RECORDED_US 20000000u /* An engine has recorded its failure so long after a note. */
+#define RECORDED_US 20000000u /* An engine records its failure within this time after wanted_note(). */
 #define CHECK_S 2u
-#define BUSY_CHECKS_MAX 10u  /* The engines are then asked whether a container still waits. */
-#define FRUITLESS_PAUSE_S 8u /* The engines' commands are too costly for each round. */
+#define BUSY_CHECKS_MAX 10u  /* After so many checks, ask the engines whether a container still waits. */
+#define FRUITLESS_PAUSE_S 8u /* After a round that started nothing: the engines' commands are costly. */
 
 struct round {
     struct cluster cluster;
     json_t *names; /* The wanted volumes. */
-    json_t *busy;  /* Its keys are those of them that were not available at the last check. */
-    json_t *kept;  /* Its keys are the volumes for which a container still waits. */
+    json_t *busy;  /* A set: the wanted volumes that were unavailable at the last check. */
+    json_t *kept;  /* A set: the volumes for which a container still waits. */
     bool has_started, is_incomplete;
 };
 
@@ -46,7 +46,7 @@ static bool is_available(struct round *r, const char *name)
     return !err && resume_is_available(name, &e);
 }
 
-/* `volume` is the wanted one of the container, or of the container that it needs. */
+/* `volume` is a wanted volume of the container itself (`is_own`), or of a container that it depends on. */
 static bool is_due(struct round *r, enum engine e, const json_t *container, const char *volume, bool is_own)
 {
     struct buf events = {0};
@@ -74,7 +74,7 @@ static bool start(struct round *r, enum engine e, const json_t *container)
     return runs;
 }
 
-/* All volumes become wanted, so that a refusal of any of them has the promise. */
+/* Notes all the container's volumes as wanted, so that a refusal of any of them ends with DUE_PROMISE. */
 static bool start_if_available(struct round *r, enum engine e, const json_t *container, const json_t *volumes)
 {
     json_t *volume;

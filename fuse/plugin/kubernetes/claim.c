@@ -203,7 +203,7 @@ enum rgkv_err claim_size(struct claim_range r, uint64_t source, uint64_t *ret_si
     return RGKV_OK;
 }
 
-/* A first limit would shrink a volume that has none. */
+/* A volume without a limit keeps none, because a first limit would shrink it. */
 enum rgkv_err claim_grow(struct claim_range r, uint64_t size, uint64_t *ret_size, struct buf *why)
 {
     uint64_t wanted;

@@ -28,7 +28,7 @@ static json_t *own_host(void)
 
 static void stop_loop(uv_timer_t *timer) { uv_stop(timer->loop); }
 
-/* The client keeps its connections meanwhile. */
+/* Runs the loop while it sleeps, so that the client keeps its connections. */
 static void sleep_for(struct cluster *c, uint64_t sleep_us)
 {
     uv_timer_t timer;
@@ -87,7 +87,7 @@ static enum rgkv_err ping(struct cluster *c, const char *name, json_t **ret_reco
     return (err == RGKV_DAMAGED ? records_put : records_add)(c, name, *ret_record, why);
 }
 
-/* KV_VOLUME_END would also end an owner that has returned since the listing. A take ends only a silent one. */
+/* Takes and releases the volume, which evicts only a silent owner. KV_VOLUME_END would also evict one that is back. */
 static enum rgkv_err fence(struct cluster *c, const char *volume, struct buf *why)
 {
     json_t *host = own_host();
@@ -100,7 +100,7 @@ static enum rgkv_err fence(struct cluster *c, const char *volume, struct buf *wh
 
 /* ---- the watch ---- */
 
-/* The engine has no wall clock. */
+/* Adds the times to an Event, because failover_engine.c has no wall clock. */
 static void stamp(json_t *event)
 {
     struct buf now = {0};
@@ -141,7 +141,7 @@ struct space_watch {
 };
 
 /* Logs when the disks become full, and when they have room again. With full disks the cluster cannot record an owner's
- * silence, so the engine would miss a dead machine without noticing. */
+ * silence, so the fail-over would miss a dead machine without noticing. */
 static void watch_space(struct cluster *c, struct space_watch *w)
 {
     struct buf unused = {0};

@@ -5,14 +5,14 @@
 #include "fuse/plugin/kubernetes/failover_pods.h"
 #include "kv/lock/protocol.h"
 
-#define LIST_US 2000000u       /* Between two listings, … */
-#define LIST_SILENT_US 250000u /* … and while a lease is running out. */
+#define LIST_US 2000000u       /* Between two listings of the volumes. */
+#define LIST_SILENT_US 250000u /* The same while a lease is running out. */
 #define SILENT_US 2000000u     /* After this silence of an owner, its machine is pinged. */
 #define REPLY_US 5000000u      /* The time that a machine has for its reply. */
-#define PAUSE_MIN_US 1000000u  /* Between two rounds for one machine. The pause doubles … */
-#define PAUSE_MAX_US 60000000u /* … up to this. */
-#define SWEEP_US 60000000u     /* Between two searches for what no running engine has seen. */
-#define REVISIT_US 600000000u  /* Between two visits to what has been wrong for long. */
+#define PAUSE_MIN_US 1000000u  /* The first pause between two rounds for one machine. */
+#define PAUSE_MAX_US 60000000u /* The pause doubles up to this. */
+#define SWEEP_US 60000000u     /* Between two sweeps. */
+#define REVISIT_US 600000000u  /* Between two visits to a node that stays tainted or not Ready. */
 #define SUSPECT_US 30000000u   /* A machine is pinged for so long after it has released a volume. */
 #define TRIES_MAX 3u           /* Of a taint or an Event, in one round. */
 static_assert(SILENT_US + LIST_US + REPLY_US <= LEASE_EXPIRY_US, "the ping does not delay a fail-over");
@@ -25,9 +25,9 @@ struct machine {
     bool has_replied; /* The outcome of the last ping. */
     bool may_be_tainted;
     uint64_t suspect_until_us; /* 0: nothing suggests a shutdown. */
-    json_t *renewal;           /* The time in its kubelet's lease, as first read after a reply, or NULL. */
+    json_t *renewal;           /* renewTime of its kubelet's Lease, as first read after a reply; or NULL. */
     uint64_t due_us, pause_us;
-    json_t *logged; /* A set of lines. */
+    json_t *logged; /* The keys of the lines that log_once() has logged. */
 };
 
 /* One visit to Kubernetes for one machine. It fetches each part of the view when it needs it. */
@@ -56,8 +56,8 @@ struct failover {
     bool is_listed;  /* False: `volumes` is too old for a decision. */
     struct machine *machines;
     size_t n_machines, cap_machines, at;
-    json_t *unwell;      /* By the name of each node that a sweep has suspected: the set `logged` of its machine. */
-    uint64_t revisit_us; /* Until then, a sweep looks only for other nodes. */
+    json_t *unwell;      /* For each node that a sweep found tainted or not Ready: its machine's `logged`. */
+    uint64_t revisit_us; /* Until then, a sweep acts only if it finds a node that `unwell` lacks. */
     struct round round;
     enum step step; /* The effect that is under way. */
     json_t **part;  /* The place for the reply to STEP_GET. */
@@ -87,7 +87,7 @@ static struct machine *watch(struct failover *f, const char *host)
     return &f->machines[f->n_machines++];
 }
 
-/* A shutdown releases the volumes, so it leaves no silent owner. */
+/* Pings the machine for SUSPECT_US. This detects a shutdown, which releases the volumes and leaves no silent owner. */
 static void suspect(struct failover *f, uint64_t now_us, const char *host)
 {
     struct machine *m = watch(f, host);
@@ -147,7 +147,7 @@ static void log_outcome(struct failover *f, const struct machine *m, const char 
     json_decref(text);
 }
 
-/* An outage may have cut the owner off, too, so it gets a full lease after the volume's return to the listing. */
+/* An outage may have cut the owner off, too. So an owner is dead only after its volume was listed for a full lease. */
 static enum failover_owner owner_state(uint64_t silence_us, uint64_t listed_for_us)
 {
     if (silence_us < SILENT_US)
@@ -170,7 +170,7 @@ static void take_listing(struct failover *f, uint64_t now_us, json_t *listing)
         if (*KUBE_TEXT(old, "host") && strcmp(KUBE_TEXT(old, "host"), host) != 0)
             suspect(f, now_us, KUBE_TEXT(old, "host"));
         struct machine *m = owner == OWNER_SILENT || owner == OWNER_DEAD ? watch(f, host) : NULL;
-        if (owner == OWNER_SILENT) { /* Another engine may taint and fence before the next listing. */
+        if (owner == OWNER_SILENT) { /* Another machine may taint and fence before our next listing. */
             m->may_be_tainted = true;
             m->due_us = m->pause_us = 0;
             replace(&m->renewal, NULL);
@@ -214,13 +214,13 @@ static bool get(struct failover *f, json_t **part, const char *prefix, const cha
 
 static const char *node_name(const struct failover *f) { return KUBE_TEXT(f->round.view.node, "metadata", "name"); }
 
-/* The Node has its resourceVersion, so the request fails after any other change. */
+/* The body includes the Node's resourceVersion, so the request fails if the Node has changed meanwhile. */
 static bool set_taint(struct failover *f, bool is_tainted)
 {
     return request(f, STEP_TAINT, "/api/v1/nodes/", node_name(f), failover_with_taint(f->round.view.node, is_tainted));
 }
 
-/* The text names no fence: the machine may have released the volume, or never have had it. */
+/* The text does not mention fencing: the machine may have released the volume, or never have owned it. */
 static json_t *describe_move(const struct failover *f, const json_t *verdict)
 {
     return json_sprintf("the machine %s does not answer rgkvfs, and its pod cannot write to the volume %s, so the pod "
@@ -244,7 +244,7 @@ static bool announce(struct failover *f, const json_t *verdict)
 
 /* ---- a round: each function returns true if it has emitted an effect ---- */
 
-/* Counts a change. `key` is a name or a UID. */
+/* How often this round has tried the step. `key` is a name or a UID. */
 static uint64_t tries_of(const struct round *r, enum step step, const char *key)
 {
     return json_get_count(json_array_get(r->tries, step), key);
@@ -366,7 +366,8 @@ static bool visit_dead_node(struct failover *f, uint64_t now_us)
         if (failover_moves(&r->view, verdict) && !tries_of(r, STEP_DELETE, KUBE_TEXT(names, "uid")))
             return move_pod(f, now_us, verdict);
     }
-    /* The other nodes may have failed since the taint, or another engine has tainted one at the same time. */
+    /* Never leave the last usable node tainted. It can have become the last since we tainted it, by other failures or
+     * by another machine's fail-over. */
     return failover_is_tainted(r->view.node) && failover_is_last_node(&r->view) ? set_taint(f, false) : leave_node(r);
 }
 
@@ -383,7 +384,7 @@ static bool visit_returned_node(struct failover *f)
     return strcmp(renewal, json_string_value(m->renewal)) != 0 ? set_taint(f, false) : leave_node(r);
 }
 
-/* Forgets the nodes that are well or gone. Returns true if the sweep has a node to suspect. */
+/* Forgets the nodes that are deleted, or Ready and untainted. Returns true if the sweep has a node to suspect. */
 static bool update_unwell(struct failover *f, uint64_t now_us)
 {
     json_t *unwell = json_object(), *node;
@@ -401,7 +402,7 @@ static bool update_unwell(struct failover *f, uint64_t now_us)
     return has_work;
 }
 
-/* The machine is forgotten between two visits, so the node keeps the lines that were logged. */
+/* The struct machine is freed between two visits, so `unwell` keeps its set `logged`, and no line is logged twice. */
 static void suspect_node(struct failover *f, uint64_t now_us)
 {
     const char *host = f->round.view.host;
@@ -454,7 +455,7 @@ void failover_print_ping_name(const char *host, struct buf *out)
     buf_printf(out, ".ping-%016" PRIx64, hash64(bytes_str(host)));
 }
 
-/* A ping that waits costs a read. A new one costs two changes, so a machine that answers gets them less and less. */
+/* Checking a pending ping costs a read, a new ping two writes. So a machine that answers is pinged ever less often. */
 static bool visit_machine(struct failover *f, uint64_t now_us)
 {
     const struct machine *m = current(f);
@@ -503,7 +504,7 @@ const struct failover_effect *failover_next(struct failover *f, uint64_t now_us)
 
 /* ---- replies ---- */
 
-/* False: the outcome is open. Another engine may have replaced a ping that was answered. */
+/* False: the outcome is still open. A different record counts as a reply: another machine has pinged again since. */
 static bool take_ping(struct machine *m, uint64_t now_us, enum rgkv_err err, json_t *record)
 {
     if (!m->ping || (err && err != RGKV_NOT_FOUND)) {
@@ -619,7 +620,7 @@ void failover_reply(struct failover *f, uint64_t now_us, enum rgkv_err err, json
     why = *why || !err ? why : rgkv_err_sentence(err);
     if (f->step == STEP_LIST)
         log_outcome(f, f->machines, "list the volumes", err, why);
-    if (f->step == STEP_PING) /* NOT_FOUND is a reply, and EXISTS is the ping of another engine. */
+    if (f->step == STEP_PING) /* NOT_FOUND is a reply, and EXISTS is another machine's ping. */
         log_outcome(f, current(f), "ping the machine ", err == RGKV_NOT_FOUND || err == RGKV_EXISTS ? RGKV_OK : err,
                     why);
     f->is_listed &= f->step == STEP_PING || f->step == STEP_RECORD || f->step == STEP_GET;

@@ -7,15 +7,15 @@
  *
  * A *ping* is a record that the machine's plug-in deletes. It distinguishes a killed mount from a dead machine, and
  * shows when a machine reaches the cluster again. A shutdown leaves no silent owner, so a release starts pings, too.
- * A *sweep* lists the nodes at the start and every minute. It does the same for a node that has become tainted or not
- * Ready, and every ten minutes for one that stays so.
+ * A *sweep* lists the nodes at the start and every minute. It pings a node that has become tainted or not Ready, and
+ * again every ten minutes while the node stays so.
  *
  * A node is known by the host name at its registration, and an owner by the host name at its mount. These differ after
  * the machine is renamed, so an owner whose name matches no node may be on any node. When such an owner dies, all nodes
  * are pinged.
  *
- * The taint is the only lasting state. A pod on a tainted node moves even if its volumes have no owner any more, so any
- * engine can finish the work of another. Each change has a precondition, so several engines can run at once. */
+ * The taint is the only lasting state. A pod on a tainted node moves even if its volumes have no owner any more, so one
+ * machine's fail-over can finish another's. Each change has a precondition, so several can run at once. */
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_FAILOVER_ENGINE_H
 #define RGKV_FUSE_PLUGIN_KUBERNETES_FAILOVER_ENGINE_H
 
@@ -25,7 +25,7 @@ enum failover_action {
     FAILOVER_SLEEP,   /* For `sleep_us`. */
     FAILOVER_LIST,    /* The reply has {"host", "silence_us"} by the name of each volume, and {} without an owner. */
     FAILOVER_READ,    /* The reply is the record `target`. NOT_FOUND. */
-    FAILOVER_PING,    /* The same, but a missing record is made, with a content that no earlier one had. */
+    FAILOVER_PING,    /* Like FAILOVER_READ, but creates a missing record, with a unique content. */
     FAILOVER_FENCE,   /* Ends the ownership of the volume `target`, unless the owner has its lease at that moment. */
     FAILOVER_REQUEST, /* kubectl_request() with `verb`, the path `target`, and `body`. */
     FAILOVER_DELETE,  /* kubectl_delete_pod() with `pod`, at once. */
@@ -38,7 +38,7 @@ struct failover_effect {
     json_t *body;
     struct kubectl_pod pod;
     uint64_t sleep_us;
-    bool is_idle; /* Of a sleep: no lease is running out, so other work delays nothing. */
+    bool is_idle; /* For a sleep: no lease is running out, so the caller may do other work. */
 };
 
 struct failover *failover_new(void);

@@ -111,7 +111,7 @@ static bool meets(const json_t *rule, const json_t *value)
     return is_listed == has_text(rule, "operator", "In");
 }
 
-/* The name is the only field that a term can have. An empty term matches nothing. */
+/* matchFields can only test the node's name. An empty term matches nothing. */
 static bool matches_term(const json_t *node, const json_t *term)
 {
     const json_t *on_labels = KUBE_AT(term, "matchExpressions"), *on_fields = KUBE_AT(term, "matchFields"), *rule;
@@ -167,7 +167,7 @@ static bool has_node(const struct failover_view *v, const json_t *pod,
 
 /* ---- volumes ---- */
 
-/* A released volume still names its claim, and a new claim may have that name. */
+/* Skips volumes that are not Bound: a released volume still names its claim, and a new claim may have that name. */
 json_t *failover_claims(const json_t *persistent_volumes)
 {
     json_t *claims = json_object(), *pv;
@@ -234,7 +234,7 @@ static bool container_writes(const json_t *container, const char *name)
     return find(KUBE_AT(container, "volumeDevices"), "name", name);
 }
 
-/* True if the pod can change something there that outlives it. An unknown kind of volume counts as storage. */
+/* True if the pod can write to the volume, and the volume is storage. An unknown kind of volume counts as storage. */
 static bool needs_fence(const json_t *pod, json_t *volume)
 {
     static const char *const harmless[] = {"emptyDir", "configMap", "secret", "projected", "downwardAPI", "image"};
@@ -273,7 +273,7 @@ bool kube_only_reads(const json_t *pod, const char *claim)
 /* The first reason counts. */
 #define STAY(verdict, ...) (KUBE_AT(verdict, "stays") ? (void)0 : json_put(verdict, "stays", json_sprintf(__VA_ARGS__)))
 
-/* A pod that has not started yet may be about to, unless Kubernetes misses its node, too. */
+/* A pod that has not started counts only if its node is not Ready either, because it may be about to start. */
 static bool is_left_behind(const struct failover_view *v, const json_t *pod)
 {
     return v->is_gone && (has_text(KUBE_AT(pod, "status"), "phase", "Running") ||
@@ -327,7 +327,7 @@ static const char *controller_kind_of(const json_t *pod)
     return "";
 }
 
-/* The scheduler's binding leaves no managed field, so such a field is from the pod's template. */
+/* True if the pod's template sets nodeName. The scheduler's binding leaves no entry in managedFields. */
 static bool names_its_node(const json_t *pod)
 {
     json_t *manager;
@@ -364,7 +364,7 @@ static void judge_pod(const struct failover_view *v, const json_t *pod, json_t *
     size_t i;
     json_array_foreach(KUBE_AT(pod, "spec", "volumes"), i, volume)
         has_lasting_volume |= judge_volume(v, pod, volume, verdict);
-    if (!is_terminating(pod)) /* Such a pod waits for its dead kubelet, so it goes even if it has no successor. */
+    if (!is_terminating(pod)) /* A terminating pod waits for its dead kubelet, so it needs no successor. */
         judge_successor(v, pod, has_lasting_volume, verdict);
     if ((KUBE_AT(verdict, "dead") || !failover_is_tainted(v->node)) && !has_node(v, pod, takes_pod))
         STAY(verdict, "no other node with the CSI driver is schedulable for it");
@@ -389,7 +389,7 @@ static const char *kept_volume_of(const struct failover_view *v, const json_t *v
     return NULL;
 }
 
-/* The pods of a node share the mount of a volume, so a pod that stays keeps its neighbours, and they keep theirs. */
+/* A node's pods share a volume's mount. So if one pod stays, all pods that share its volumes stay, transitively. */
 static void keep_neighbours(const struct failover_view *v, json_t *verdicts)
 {
     json_t *kept = json_object(), *verdict, *name;
@@ -424,8 +424,8 @@ json_t *failover_judge(const struct failover_view *v)
     return verdicts;
 }
 
-/* Another pod of a tainted node is fenced already, or has come too late for a mount. A pod that has not passed the
- * scheduler has the node in its template, so each successor would be deleted, too. */
+/* On a tainted node, pods that are not stranded move too: they are fenced already, or came too late for a mount. A pod
+ * that bypassed the scheduler stays: its template names the node, so each successor would be deleted, too. */
 bool failover_moves(const struct failover_view *v, const json_t *verdict)
 {
     if (KUBE_AT(verdict, "stays"))

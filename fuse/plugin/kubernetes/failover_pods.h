@@ -27,7 +27,7 @@ enum failover_owner {
 /* What is known about one node. */
 struct failover_view {
     const char *host;
-    bool is_gone; /* The machine has left a ping without a reply for as long as a lease. */
+    bool is_gone; /* The machine has not answered a ping for the length of a lease. */
     json_t *node;
     json_t *nodes, *csi_nodes, *pods; /* Arrays of objects. The pods are those of the node. */
     json_t *claims;                   /* From failover_claims(). */
@@ -37,7 +37,7 @@ struct failover_view {
 
 json_t *failover_claims(const json_t *persistent_volumes); /* Indexes the bound ones by NAMESPACE/CLAIM. */
 enum failover_owner failover_owner_of(const struct failover_view *v, const char *volume);
-const char *failover_host_of(const struct failover_view *v, const json_t *node); /* "": it lacks the driver. */
+const char *failover_host_of(const struct failover_view *v, const json_t *node); /* "": it has no driver. */
 bool failover_is_tainted(const json_t *node);
 bool failover_is_well(const json_t *node);                        /* True if it is Ready, and lacks our taint. */
 json_t *failover_with_taint(const json_t *node, bool is_tainted); /* Returns a copy. */
@@ -50,7 +50,7 @@ bool failover_is_last_node(const struct failover_view *v);        /* True if no 
  *     "dead"     One of them whose owner is dead, if there is any.
  *     "stranded" Present if there is such a volume, or if the pod is left without a mount on a machine that is gone.
  *     "stays"    The reason for which the pod must stay, if there is any.
- *     "unread"   A volume that `records` lacks. No verdict holds while one has this field. */
+ *     "unread"   A volume that `records` lacks. While any verdict has this field, all are provisional. */
 json_t *failover_judge(const struct failover_view *v);
 /* True if the pod is to be deleted, as soon as the node has the taint and the verdict has no dead owner. */
 bool failover_moves(const struct failover_view *v, const json_t *verdict);

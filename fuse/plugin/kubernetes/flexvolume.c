@@ -60,7 +60,7 @@ static enum rgkv_err run(bool mounts, const char *dir, const char *options_text,
     return err;
 }
 
-/* The kubelet reads the standard error as a part of the reply. */
+/* Discards the standard error, because the kubelet reads it as a part of the reply. */
 bool flexvolume_call(int argc, char *const *argv)
 {
     struct buf why = {0}, text = {0};

@@ -37,7 +37,7 @@ static bool is_valid_target(const char *target)
            strcmp(last, "/..") != 0;
 }
 
-/* Each target has one byte of a common file, so no lock file must be removed. The caller closes `*ret_lock`. */
+/* Locks the target's byte of one common file, so that no lock files need removal. The caller closes `*ret_lock`. */
 static enum rgkv_err lock_target(const char *target, int *ret_lock, struct buf *why)
 {
     if (!is_valid_target(target))
@@ -161,7 +161,7 @@ static enum rgkv_err mount_bind(const struct pod_bind *b, const struct slot *s, 
     return err;
 }
 
-/* The slot's lock keeps a second target and a new mount away. */
+/* Holds the slot's lock, so that no other target is bound and the mount is not replaced meanwhile. */
 static enum rgkv_err bind_attached(const struct pod_bind *b, const struct pod_grant *g, struct buf *why)
 {
     char source[NAME_MAX + 1];

@@ -9,7 +9,7 @@
 
 #include "fuse/catalog/spec.h"
 
-/* The files have these numbers. */
+/* These numbers are stored in the pod files, so they must not change. */
 enum pod_access {
     POD_ACCESS_MACHINE, /* The pods of this machine may share the volume. */
     POD_ACCESS_ALONE,   /* The volume may have no second target on this machine. */
@@ -43,8 +43,8 @@ MUST_USE enum rgkv_err pods_bind(const struct pod_bind *b, struct buf *why);
 MUST_USE enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why);
 bool pods_is_bound(const char *target, const char *volume);
 
-/* Deletes the pods whose volume has died or was lost. The kubelet mounts only once for a pod, so it would restart the
- * containers on the dead mount for ever. */
+/* Deletes the pods whose mount has died or has lost its ownership. The kubelet mounts only once for a pod, so it would
+ * restart the containers on the dead mount for ever. */
 void pods_tidy(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* Keeps a claim without ReadWriteMany to one writing machine, although its volume is shared for the sake of readers.
  *
  * The writing pods of such a claim get the mount of the writer's slot (slot.h), which owns the volume. So a second
- * machine waits, a dead writer loses the volume with its lease, and the store refuses the writes of a former owner.
+ * machine waits, a dead writer's ownership ends with its lease, and the store refuses the writes of a former owner.
  * Readers get the shared mount, also on the writer's machine, so a reader never keeps the ownership. */
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_WRITER_H
 #define RGKV_FUSE_PLUGIN_KUBERNETES_WRITER_H
