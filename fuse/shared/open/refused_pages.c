@@ -17,9 +17,9 @@ struct refused_pages {
     struct refused_page *pages;
     int number;                  /* The errno of the last failure, */
     uint64_t version;            /* and the file's version then. */
-    uint64_t lock_call;          /* The first call after a lock that no read has followed yet; or 0. */
-    uint64_t lost_from, lost_to; /* This range has all pages for which there was no room. */
-    bool superseded;             /* Copies gave way to another version. */
+    uint64_t lock_call;          /* The first call id after a lock; 0 once a read has checked the version. */
+    uint64_t lost_from, lost_to; /* Covers all pages whose copy did not fit. */
+    bool superseded;             /* Copies were dropped for another version of the file. */
 };
 
 static struct refused_page *page_at(const struct refused_pages *r, uint64_t offset)
@@ -121,7 +121,7 @@ void refused_pages_follow_lock(struct inode *n)
         n->refused->lock_call = n->refused->m->last_call + 1;
 }
 
-/* A copy would hide the changes of the lock's last holder, and the next write-back would undo them. */
+/* Drops the copies if the version has changed. They would hide the last lock holder's changes, and then undo them. */
 static void follow_lock(struct refused_pages *r, struct call *c, uint64_t version)
 {
     r->lock_call = 0;
