@@ -29,7 +29,7 @@ static void ask_for_setting(struct carried_call *c, const struct carried *k, cal
 
 /* ---- listxattr ----
  *
- * Only attributes that say something are listed, because rsync fails if its target cannot store one. */
+ * Only attributes that have a value are listed, because rsync fails if its target cannot store one. */
 
 static void probe(struct carried_call *c);
 
@@ -45,7 +45,7 @@ static void probed(struct call *call, const struct client_effect *e)
         call_reply_err(call, e->err, e->why);
 }
 
-/* Only a record asks for the origins. */
+/* Lists the origins only for a directory that has a volume's record, because nothing else reads them. */
 static void ask_for_record(struct carried_call *c)
 {
     struct buf key = {0};
@@ -104,7 +104,7 @@ static void setting_replied(struct call *call, const struct client_effect *e)
         xattr_reply(call, size, e->reply->data);
 }
 
-/* The directory itself is the newest origin of its copy. A restore in place has stored it already. */
+/* Prepends the directory itself, as the newest origin of its copy, unless a restore in place has stored it already. */
 static void origins_replied(struct call *call, const struct client_effect *e)
 {
     struct carried_call *c = (struct carried_call *)call;

@@ -1,9 +1,9 @@
-/* The backup's snapshot shows no half volume.
+/* The backup's snapshot hides half rolled back volumes.
  *
- * A directory with the mark of a rollback is listed, but its lookup fails: with EBUSY if a later snapshot may have it
+ * A directory with a rollback marker is listed, but its lookup fails: with EBUSY if a later snapshot may have it
  * whole, and otherwise with EUCLEAN. Each tool then saves the rest and fails, and `rsync --delete` keeps its older
  * copy. Directories that nobody wants must not fail a backup. So an unfinished import or clone is not listed, and a
- * volume that was removed with the mark is empty. */
+ * volume that was removed with the marker is empty. */
 #include "base/removed_volume.h"
 #include "base/staging_name.h"
 #include "fuse/virtual/snapshot/internal.h"
