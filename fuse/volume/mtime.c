@@ -1,20 +1,20 @@
-/* FUSE can ask for the pages only by dropping them, so files that cannot have a writable mapping are spared. */
+/* FUSE can flush dirty pages only by invalidating them, so this is done only for files that may be mapped writable. */
 #include "fuse/volume/mtime.h"
 
 #include "fuse/core/call/later.h"
 #include "fuse/core/call/notifier.h"
 #include "fuse/volume/setid.h"
 
-/* The caller holds the file's lock. A notification about a name in the first lane may wait for that. */
+/* The caller holds the inode lock, and a dentry invalidation in the first lane may wait for that lock. */
 #define PAGES_LANE 0u
 
 /* A notification cannot be cancelled, so it has its own call. */
 struct page_wait {
     struct call call;
-    uint64_t setattr; /* The id of a call that may have ended. */
+    uint64_t setattr; /* The id of the waiting call, which may have ended. */
 };
 
-/* The kernel sends no page during a truncation. */
+/* False for a truncation, during which the kernel writes back no page. */
 static bool needs_pages(const struct volume_mount *vm, const struct volume_call *c)
 {
     struct volume_stat file;
