@@ -1,4 +1,4 @@
-/* The background requests of the owner and the pinner, each from its creation to its reply. Zeroed memory is an empty
+/* The background requests of owner.c and pinner.c, each from its creation to its reply. Zeroed memory is an empty
  * list. The caller frees `at`. */
 #ifndef RGKV_CLIENT_CALL_LIST_H
 #define RGKV_CLIENT_CALL_LIST_H
