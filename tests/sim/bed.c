@@ -282,6 +282,15 @@ void group_start(struct sim *s, const uint64_t *gids)
             machine_up(s, (unsigned)(3 + 3 * (*gids - BED_FIRST_GROUP) + i));
 }
 
+void small_pieces(struct sim *s)
+{
+    s->chunk_bytes = 1000;
+    for (unsigned machine = s->n_controllers; machine < s->n_machines; machine++) {
+        machine_down(s, machine);
+        machine_up(s, machine);
+    }
+}
+
 unsigned leader_machine(const struct sim *s, uint64_t gid)
 {
     struct node_replica_info i;
@@ -487,7 +496,7 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
     s->host_names = what->host_names;
-    s->upgrades.on = what->old_release;
+    s->upgrades.on = what->old_release || what->oldest_release; /* `installed` 0 is the oldest. */
     for (unsigned i = 0; what->old_release && i < s->n_machines; i++)
         s->machines[i].installed = SIM_RELEASES - 2;
     if (what->as_daemons)
@@ -527,7 +536,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair,
                                        scenarios_holes, scenarios_pages, scenarios_scopes,
                                        scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
-                                       scenarios_sick};
+                                       scenarios_sick, scenarios_watches};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

@@ -1,54 +1,59 @@
 #!/bin/sh
-# Switches on each known bug of src/base/mutant.h, and prints the run that catches it. A survivor is a hole in the checks.
-#     check-mutants.sh [NAME…]      MUTANT_SEEDS=A..B, MUTANT_SECONDS=S, MUTANT_JOBS=N
-# A mutant first gets the run that tests/sim/mutants names for it. After a miss the search follows, with short runs first: that
-# run with other seeds, the scenarios, the seeds, and the seeds for twice as long.
-# It is caught only if the simulator names a failed seed: a run that ends in any other way says nothing about the bug.
+# Switches on each known bug of src/base/mutant.h. The run that tests/sim/mutants names for the bug must catch it with
+# one of 200 seeds, and must pass with that seed and no mutant.
+#     check-mutants.sh [NAME...]      MUTANT_JOBS=N
+# RGKVFS_FULL=1 demands 5 catches among 50 seeds. Whatever a run's true share of catches is, the chance that it passes
+# this test and misses with 200 seeds after a change of the product is below 1 in 10,000.
 set -eu
 sim=${top_builddir:-.}/rgkv-sim-mutants
-hints=$(dirname "$0")/mutants
-seeds=${MUTANT_SEEDS:-1..2000}
-seconds=${MUTANT_SECONDS:-15}
+runs=$(dirname "$0")/mutants
+catches_wanted=1 last_seed=200
+[ -z "${RGKVFS_FULL:-}" ] || catches_wanted=5 last_seed=50
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT
 [ -x "$sim" ] || { echo "there is no $sim"; exit 2; }
 
-# An endless loop is caught, too: by its CPU time, for a busy machine is no bug. The simulator says which seed it was.
-run() {
-    (ulimit -S -t 1500 && exec "$sim" --first --mutant "$@") >"$out" 2>&1
-}
+# An endless loop is caught by its processor time, because a busy machine is no bug.
+run() (
+    # shellcheck disable=SC3045 # dash and bash have these options.
+    ulimit -S -t 1500 && exec "$sim" --first --mutant "$@" >"$out" 2>&1
+)
 
-try() {
-    hint=$(sed -n "s/^$1  *//p" "$hints")
-    for what in ${hint:+"$hint" "$hint --seeds 1..300"} "--scenario all --seeds 1..3" "--seeds $seeds --seconds $seconds" \
-        "--scenario all --seeds 4..12" "--seeds $seeds --seconds $((seconds * 2))"; do
-        status=0
-        run "$1" $what || status=$?
-        [ $status = 0 ] || break
+# Only a failed seed is a catch: a run that ends in another way says nothing about the bug. An ASSERT names its seed.
+catch() {
+    options=$(sed -n "s/^$1  *//p" "$runs")
+    [ -n "$options" ] || { echo "$1 has no line in $runs"; return 1; }
+    catches=0 seed=0
+    while [ $catches -lt $catches_wanted ] && [ "$seed" -lt $last_seed ]; do
+        # shellcheck disable=SC2086 # The options are several words.
+        run "$1" $options --seeds $((seed + 1))..$last_seed && break
+        seed=$(sed -n 's/^replay: .*--seeds \([0-9]*\) .*/\1/p' "$out" | head -n 1)
+        [ -n "$seed" ] || { tail -n 5 "$out"; echo "$1 BROKEN: the simulator fails, but names no seed"; return 1; }
+        how=$(grep -m 1 'bug:' "$out" || sed -n 's/^.*seed [0-9]* .*at [0-9.]* s: //p' "$out" | head -n 1)
+        echo "$1 caught by $options --seeds $seed: $how" | cut -c 1-220
+        catches=$((catches + 1))
     done
-    [ $status != 0 ] || { echo "$1 SURVIVED seeds $seeds"; return; }
-    # A failed ASSERT prints its seed, too.
-    replay=$(sed -n 's/^replay: rgkv-sim \(.*\) --verbose$/\1/p' "$out" | head -n 1)
-    how=$(grep -m 1 'bug:' "$out" || sed -n 's/^.*seed [0-9]* .*at [0-9.]* s: //p' "$out" | head -n 1)
-    if [ $status != 1 ] || [ -z "$replay" ]; then
-        tail -n 5 "$out"
-        echo "$1 BROKEN: no seed fails, and the simulator ended with $status"
-    elif ! run none $replay; then
-        echo "$1 BROKEN: $replay fails without a mutant, too"
-    else
-        echo "$1 caught by $replay: $how" | cut -c 1-220
-        [ "$what" = "$hint" ] || echo "$1 needed a search: write that run into $hints"
-    fi
+    [ $catches != $catches_wanted ] || return 0
+    echo "$1 TOO RARE: $options catches it with $catches of $last_seed seeds. Write a scenario for it."
+    return 1
 }
 
-if [ "${1:-}" = --one ]; then
-    try "$2"
-    exit
-fi
-names=${*:-$("$sim" --mutants | cut -f 1)}
-[ -n "$names" ] || { echo "$sim knows no mutants"; exit 2; }
-echo "$names" | xargs -n 1 -P "${MUTANT_JOBS:-$(nproc)}" sh "$0" --one | tee "$out"
-all=$(echo "$names" | wc -w)
-caught=$(grep -c '^[a-z0-9_]* caught by ' "$out" || true)
+replay_without_mutant() {
+    run none "$@" || { tail -n 5 "$out"; echo "BROKEN: $* fails without a mutant, too"; return 1; }
+}
+
+in_parallel() { xargs -r -L 1 -P "${MUTANT_JOBS:-$(nproc)}" sh "$0" "$1"; }
+
+case ${1:-} in
+--catch) catch "$2"; exit ;;
+--replay) shift; replay_without_mutant "$@"; exit ;;
+esac
+[ $# != 0 ] || set -- "$("$sim" --mutants | cut -f 1 | cat - "$runs" | sed '/^#/d; s/ .*//' | sort -u)"
+all=$(echo "$@" | wc -w)
+status=0
+printf '%s\n' "$@" | in_parallel --catch >"$out" || status=1
+cat "$out"
+sed -n 's/^[a-z0-9_]* caught by \([^:]*\):.*/\1/p' "$out" | sort -u | in_parallel --replay || status=1
+caught=$(awk -v n=$catches_wanted '$2 == "caught" && ++catches[$1] == n' "$out" | wc -l)
 echo "$caught of $all mutants caught"
-[ "$caught" = "$all" ]
+[ $status = 0 ] && [ "$caught" = "$all" ]

@@ -1,7 +1,8 @@
 /* rgkv-sim [--seeds A..B] [--seconds S] [--twice] [--verbose] [--first]: runs seeds, prints a summary; a failure prints how to replay
  * it (--first: and ends the run). Many seeds in which something that is counted never happened have failed, too. --moves N: instead, a crash at every Nth step of a shard's move, of everybody who takes part. --scenario WHICH: instead, the scenarios of that number (S5, P19), or "all", with
  * each seed (scenario.h). rgkv-sim-mutants also takes --mutant NAME (one known bug, see base/mutant.h) and --mutants (their list).
- * --locks-and-volumes runs only those seeds of the range that have both kinds of mounts: about one in 41. */
+ * --locks-and-volumes runs only those seeds of the range that have both kinds of mounts: about one in 41.
+ * --with WORKLOAD, which may be repeated, makes every seed choose that workload (streams.c lists them). */
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -19,6 +20,7 @@ struct options {
     uint64_t first, last, fault_us;
     unsigned moves_stride;     /* 0: seeds are run */
     const char *scenario;      /* NULL: none */
+    char with[128];            /* The options --with, for the replay. */
     bool twice, verbose, only_first, locks_and_volumes;
 };
 
@@ -68,6 +70,11 @@ static bool parse(int argc, char **argv, struct options *o)
             o->only_first = true;
         } else if (strcmp(argv[i], "--locks-and-volumes") == 0) {
             o->locks_and_volumes = true;
+        } else if (strcmp(argv[i], "--with") == 0 && i + 1 < argc) {
+            size_t len = strlen(o->with);
+            if (!sim_insist_on(argv[++i]))
+                return false;
+            snprintf(o->with + len, sizeof(o->with) - len, " --with %s", argv[i]);
         } else if (strcmp(argv[i], "--mutants") == 0) {
             mutants_print();
         } else if (strcmp(argv[i], "--mutant") == 0 && i + 1 < argc) {
@@ -154,10 +161,10 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
     return never;
 }
 
-/* A fault that is never there tries nothing, and nothing fails. Seeds with locks lack the workloads that exclude them. */
+/* A fault that is never there tries nothing, and nothing fails. Chosen workloads exclude others. */
 static bool idle(const struct options *o, uint64_t seeds, const char *never, const struct coverage *coverage)
 {
-    if (seeds < IDLE_SEEDS || o->fault_us < IDLE_FAULT_US || o->locks_and_volumes)
+    if (seeds < IDLE_SEEDS || o->fault_us < IDLE_FAULT_US || o->locks_and_volumes || o->with[0])
         return false;
     if (never)
         printf("idle: in %llu seeds there were no %s\n", (unsigned long long)seeds, never);
@@ -170,8 +177,8 @@ static void print_failure(const struct sim *s, const struct options *o)
     printf("seed %llu fails at %.6f s: %s\n", (unsigned long long)s->seed, (double)s->now_us / 1e6, s->failure);
     for (unsigned i = 0; i < lines; i++)
         printf("    %s\n", s->ring[(s->ring_at - lines + i) % SIM_RING]);
-    printf("replay: rgkv-sim --seeds %llu --seconds %llu --verbose\n", (unsigned long long)s->seed,
-           (unsigned long long)(o->fault_us / 1000000));
+    printf("replay: rgkv-sim --seeds %llu --seconds %llu%s --verbose\n", (unsigned long long)s->seed,
+           (unsigned long long)(o->fault_us / 1000000), o->with);
 }
 
 /* A bug that an ASSERT found: say which seed it was, before the process ends. */
@@ -216,7 +223,7 @@ int main(int argc, char **argv)
     uint64_t seeds = 0, failed = 0, hash, again;
     if (!parse(argc, argv, &o)) {
         fprintf(stderr, "usage: rgkv-sim [--seeds A..B] [--seconds S] [--twice] [--verbose] [--first] [--moves N] [--scenario WHICH]\n"
-                        "                [--locks-and-volumes]\n");
+                        "                [--locks-and-volumes] [--with WORKLOAD]...\n");
         return 2;
     }
     mallopt(M_MMAP_THRESHOLD, 1 << 30); /* memory goes from one seed to the next, and not back to the kernel */

@@ -39,6 +39,7 @@ struct segment_places {
      * behind: of those that a full disk refused.) */
     uint64_t settled;
     uint64_t last_entries; /* Where the last batch with entries begins, or 0. */
+    uint64_t last_body;    /* The middle of that batch's body, or 0. */
 };
 
 static struct segment_places places_in(struct vfs *v, const char *path)
@@ -56,8 +57,13 @@ static struct segment_places places_in(struct vfs *v, const char *path)
     v->ops->close(f);
     if (!err && wal_segment_header_decode(buf_bytes(&file), &header, &seed) == RGKV_OK) {
         wal_scan_init(&scan, buf_bytes(&file), seed, header.first_sequence);
-        for (uint64_t at = scan.next.offset; wal_scan_next(&scan, &found) == WAL_BATCH; at = scan.next.offset)
-            places = (struct segment_places){at, found.n_records ? at : places.last_entries};
+        for (uint64_t at = scan.next.offset; wal_scan_next(&scan, &found) == WAL_BATCH; at = scan.next.offset) {
+            places.settled = at;
+            if (!found.n_records)
+                continue;
+            places.last_entries = at;
+            places.last_body = at + WAL_BATCH_HEADER_BYTES + found.body.len / 2;
+        }
     }
     buf_release(&file);
     return places;
@@ -114,6 +120,8 @@ static uint64_t batch_offset(struct vfs *v, const char *path, enum damaged_batch
     struct segment_places places = places_in(v, path);
     if (which == BATCH_OF_LAST_ENTRY)
         return places.last_entries;
+    if (which == BODY_OF_LAST_ENTRY)
+        return places.last_body;
     return places.settled > WAL_SEGMENT_HEADER_BYTES ? WAL_SEGMENT_HEADER_BYTES : 0;
 }
 

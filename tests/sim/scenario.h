@@ -27,12 +27,13 @@ struct scenario {
     bool one_founder;          /* Machine 0 alone founds the controller. */
     bool host_names;           /* The machines are host0, host1, …, so the inventory runs. */
     bool old_release;          /* The release before this one founds the cluster. */
+    bool oldest_release;       /* Likewise the first release. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
 extern const struct scenario scenarios_pages[], scenarios_repair[];
-extern const struct scenario scenarios_sick[];
+extern const struct scenario scenarios_sick[], scenarios_watches[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[];
 
@@ -80,6 +81,7 @@ unsigned shards_at(const struct sim *s, uint64_t gid);                /* that it
 
 void group_crash(struct sim *s, const uint64_t *gids);
 void group_start(struct sim *s, const uint64_t *gids);
+void small_pieces(struct sim *s); /* Snapshots and moving shards are sent 1,000 bytes at a time. Restarts all groups' machines. */
 void machine_down(struct sim *s, unsigned machine);
 void machine_up(struct sim *s, unsigned machine);
 unsigned leader_machine(const struct sim *s, uint64_t gid); /* 0: the controller's; UINT_MAX: nobody leads */

@@ -1,6 +1,7 @@
 /* Frames are held back, or a copy arrives long after the original, at the moment when that would do harm. Random faults
  * hardly ever build these situations. Each scenario checks that it has built its own. */
 #include "tests/sim/bed.h"
+#include "tests/sim/calls.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -517,6 +518,266 @@ static void late_first_entry(struct sim *s)
     within(s, 20000, all_answered, "the reads are answered");
 }
 
+static bool only_follower_campaigns(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return !is_of_group(p) || p->msg.raft.message.kind != RAFT_PRE_VOTE || from == s->bed->late.follower;
+}
+
+/* The new leader has committed a put, but an earlier entry waits for its slow disk. The put's key is in memory. */
+static void slow_apply(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    keys_leave_memory(s, GROUP);
+    if (s->failed)
+        return;
+    late->leader = leader_machine(s, GROUP);
+    late->follower = 3 + (late->leader + 1) % 3;
+    key_put(s, 1, 10);
+    pass(s, 500);
+    sickness_delay_reads(s, &s->machines[late->follower], 3000000);
+    key_append(s, 0);
+    key_put(s, 1, 10);
+    late->passes = only_follower_campaigns;
+    replace_leader(s);
+    key_check(s, 1);
+    late->passes = NULL;
+    sickness_cure(s, &s->machines[late->follower]);
+}
+
+/* ---- elections ---- */
+
+static bool follower_gets_no_entries(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return to != s->bed->late.follower || entries_are_lost(s, from, to, p);
+}
+
+/* The invariant durable_check_handover sees an early handover. No later append shows the gap to the follower. */
+static void handover_to_lagging_follower(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = follower_gets_no_entries;
+    key_put(s, 0, 10);
+    transfer(s, GROUP, replica_of(s, late->follower).member);
+    pass(s, 1000);
+    check(s, leader_machine(s, GROUP) == late->leader, "the leader stays");
+    late->passes = NULL;
+    within(s, 3000, truth_caught_up, "the follower gets the lost entry");
+}
+
+static bool lagging_follower_campaigns(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    bool asks_for_vote = is_of_group(p) && p->msg.raft.message.kind == RAFT_VOTE;
+    if (asks_for_vote && from != s->bed->late.follower)
+        return false;
+    return only_follower_campaigns(s, from, to, p) && follower_gets_no_entries(s, from, to, p);
+}
+
+static void lagging_candidate(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = lagging_follower_campaigns;
+    key_put(s, 0, 10);
+    machine_down(s, late->leader);
+    pass(s, 5000);
+    check(s, !has_leader(s), "a member that lacks a committed entry is not elected");
+    late->passes = NULL;
+}
+
+static bool has_recorded(struct sim *s) { return s->bed->late.parcel; }
+
+static bool records_rival(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (is_of_group(p) && from != s->bed->late.leader && from != s->bed->late.follower)
+        record(s, from, to, p);
+    return true;
+}
+
+static bool records_vote_reply(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (is_of_group(p) && p->msg.raft.message.kind == RAFT_VOTE_REPLY)
+        record(s, from, to, p);
+    return true;
+}
+
+/* Pre-votes seldom leave two candidates in one term. So a frame of the third member is turned into its request. */
+static void second_candidate(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    uint64_t leader = replica_of(s, late->leader).member;
+    if (log_of(s, late->follower)->vote != leader)
+        late->follower = 3 + (late->leader + 2) % 3;
+    check(s, log_of(s, late->follower)->vote == leader, "the follower has voted for the leader");
+    late->passes = records_rival;
+    within(s, 5000, has_recorded, "the third member sends a frame");
+    if (s->failed)
+        return;
+    late->passes = records_vote_reply;
+    pass(s, 10); /* The original arrives. */
+    struct node_replica_info voter = replica_of(s, late->follower);
+    struct msg_raft *m = &late->parcel->msg.raft;
+    m->envelope.to = voter.member;
+    m->message = (struct raft_message){.kind = RAFT_VOTE, .from = m->envelope.from, .to = voter.member};
+    m->message.term = m->message.log_term = log_of(s, late->follower)->term;
+    m->message.log_index = last_index(s, late->follower);
+    late->to = late->follower;
+    deliver_again(s);
+    check(s, late->parcel && late->parcel->msg.raft.message.rejected, "the second candidate is refused");
+    late->passes = NULL;
+}
+
+/* The other follower becomes the next leader. */
+static bool holds_append(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    const struct bed_late *late = &s->bed->late;
+    const struct raft_message *m = &p->msg.raft.message;
+    if (!is_of_group(p))
+        return true;
+    if (from == late->leader && to == late->follower && m->n_entries)
+        record(s, from, to, p);
+    return from != late->leader && to != late->leader && (from != late->follower || m->kind != RAFT_PRE_VOTE);
+}
+
+/* An invariant sees a member that follows the wrong leader. */
+static void append_of_deposed_leader(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = holds_append;
+    appenders_start(s, 10000);
+    within(s, 20000, has_other_leader, "another leader is elected");
+    pass(s, 100);
+    deliver_again(s);
+    late->passes = NULL;
+    appenders_stop(s);
+}
+
+static bool appends_are_empty(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    struct raft_message *m = &p->msg.raft.message;
+    while (is_of_group(p) && m->kind == RAFT_APPEND && m->n_entries)
+        blob_unref(m->entries[--m->n_entries].payload);
+    return true;
+}
+
+/* All members have the old leader's last entries, but none gets the new leader's first. Invariants see a commit of the
+ * old entries, and a change of the members. */
+static void first_entry_is_not_stored(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    struct ctrl_command add = {.op = CTRL_ADD_MEMBER, .gid = GROUP};
+    if (!idle_group(s))
+        return;
+    late->passes = nothing_commits;
+    appenders_start(s, 10000);
+    pass(s, 50);
+    late->passes = appends_are_empty;
+    machine_down(s, late->leader);
+    machine_up(s, late->leader);
+    within(s, 20000, has_leader, "a leader is elected");
+    memcpy(add.addr, s->machines[LEARNER].addr, sizeof(add.addr));
+    check(s, !bed_command(s, &add), "a member is added");
+    pass(s, 1000);
+    late->passes = NULL;
+    appenders_stop(s);
+}
+
+static uint64_t commit_index(const struct sim *s, unsigned machine)
+{
+    struct raft_status status;
+    raft_status(replica_of(s, machine).raft, &status);
+    return status.commit;
+}
+
+static bool holds_acknowledgement(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    const struct raft_message *m = &p->msg.raft.message;
+    unsigned leader = s->bed->late.leader;
+    if (is_of_group(p) && m->kind == RAFT_APPEND_REPLY && !m->rejected && m->log_index > commit_index(s, leader))
+        record(s, from, to, p);
+    return !is_of_group(p) || to != leader;
+}
+
+/* A follower's acknowledgement reaches the leader only over the connection of a controller's machine. */
+static void foreign_acknowledgement(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = holds_acknowledgement;
+    uint64_t commit = commit_index(s, late->leader);
+    appenders_start(s, 10000);
+    pass(s, 50);
+    late->from = 0;
+    deliver_again(s);
+    check(s, commit_index(s, late->leader) == commit, "the acknowledgement commits nothing");
+    late->passes = NULL;
+    appenders_stop(s);
+}
+
+/* Caller 1 reaches no other member than the first leader. */
+static bool caller_stays_with_leader(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return from != SIM_MACHINES_MAX + 1 || to < 3 || to == s->bed->late.leader;
+}
+
+static bool both_are_cut_off(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    unsigned leader = s->bed->late.leader;
+    return is_of_group(p) ? from != leader && to != leader : caller_stays_with_leader(s, from, to, p);
+}
+
+/* The old leader applies other callers' appends at the indexes for which caller 1 waits. */
+static void replaced_entries(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = both_are_cut_off;
+    appenders_start(s, 10000);
+    appenders_progress(s, 20);
+    late->passes = caller_stays_with_leader;
+    pass(s, 500);
+    late->passes = NULL;
+    appenders_stop(s);
+}
+
+static bool third_member_alone_logs(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return holds_append(s, from, to, p) && follower_gets_no_entries(s, from, to, p);
+}
+
+/* The first leader's files have its truncated entries before those that replaced them. It leads again, and reads these
+ * indexes for a follower that has been absent since. */
+static void truncated_entries_in_files(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = third_member_alone_logs;
+    appenders_start(s, 10000);
+    within(s, 20000, has_other_leader, "another leader is elected");
+    machine_down(s, late->follower);
+    late->passes = NULL;
+    appenders_stop(s);
+    check(s, !transfer(s, GROUP, replica_of(s, late->leader).member), "the first leader leads again");
+    for (unsigned i = 0; i < 30; i++) {
+        key_put(s, 0, 10000);
+        pass(s, 100);
+    }
+    machine_up(s, late->follower);
+    pass(s, 3000);
+    check(s, s->counts.log_reads && !s->counts.installs, "the follower gets entries from the leader's files");
+}
+
 /* ---- steps of a cross-shard rename ---- */
 
 static void name_in_shard(const struct sim *s, uint32_t shard, char name[NAME_BYTES])
@@ -626,6 +887,159 @@ static void rename_of_old_client(struct sim *s)
     s->bed->late.passes = NULL;
     expect(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
     expect(s, 3, KV_RENAME, file, target, RGKV_OK);
+}
+
+static bool rename_waits(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (p->msg.kind != MSG_KV_REQUEST || p->msg.kv_request.request.op != KV_RENAME_TARGET)
+        return true;
+    record(s, from, to, p);
+    return false;
+}
+
+/* The append names the file by its number and by a name that it no longer has. The rename has copied the value. */
+static void write_during_rename(struct sim *s)
+{
+    char dir[NAME_BYTES], to[NAME_BYTES], old[2 * NAME_BYTES], from[2 * NAME_BYTES];
+    struct call rename = {0}, append = {0};
+    name_in_shard(s, 0, dir);
+    name_in_shard(s, 1, to);
+    snprintf(old, sizeof(old), "%s/old", dir);
+    snprintf(from, sizeof(from), "%s/new", dir);
+    join(s, GIDS(GROUP));
+    settled(s);
+    within(s, 20000, has_newest_format, "the group has the newest format");
+    expect(s, 1, KV_MKDIR, dir, "", RGKV_OK);
+    expect(s, 1, KV_PUT, old, "", RGKV_OK);
+    struct kv_request q = {.op = KV_APPEND, .key = bytes_str(old), .data = bytes_str("x")};
+    q.flags = KV_IF_INO | KV_MUST_EXIST;
+    q.ino = s->bed->request_attr.ino;
+    expect(s, 1, KV_RENAME, old, from, RGKV_OK);
+    s->bed->late.passes = rename_waits;
+    struct kv_request moving = {.op = KV_RENAME, .key = bytes_str(from), .key2 = bytes_str(to)};
+    call_begin(s, call_caller_new(s, NULL), &rename, &moving, 0);
+    pass(s, 1000);
+    check(s, s->bed->late.parcel, "the rename has begun");
+    call_begin(s, call_caller_new(s, NULL), &append, &q, 0);
+    pass(s, 1000);
+    check(s, append.busy, "the append waits for the rename");
+    s->bed->late.passes = NULL;
+    pass(s, 10000);
+    check(s, !rename.busy && !rename.err && !append.busy && !append.err, "both succeed");
+    expect(s, 1, KV_STAT, to, "", RGKV_OK);
+    check(s, s->bed->request_attr.size == 1, "the renamed file has the appended byte");
+    call_release(&rename);
+    call_release(&append);
+}
+
+/* ---- copies of a client's request ---- */
+
+/* The later appends have told the shard that it may forget the result of the first. */
+static void old_request(struct sim *s)
+{
+    if (!idle_group(s))
+        return;
+    record_next(s, KV_APPEND);
+    for (unsigned i = 0; i < 3; i++)
+        key_append(s, 0);
+    deliver_again(s);
+    key_check(s, 0);
+}
+
+static bool results_are_lost(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return p->msg.kind != MSG_KV_REPLY;
+}
+
+/* The put is applied, and its reply is lost. Then the group has no leader, so every other copy is refused. */
+static void refusals_after_lost_reply(struct sim *s)
+{
+    struct call put = {0};
+    if (!idle_group(s))
+        return;
+    struct sim_caller *c = call_caller_new(s, NULL);
+    struct kv_request q = {.op = KV_PUT, .key = bytes_str("first"), .mode = 0644};
+    check(s, !call_and_wait(s, c, &put, &q), "the client finds the leader");
+    q.key = bytes_str("second");
+    s->bed->late.passes = results_are_lost;
+    call_begin(s, c, &put, &q, 8000000);
+    pass(s, 100);
+    s->bed->late.passes = group_is_silent;
+    pass(s, 9000);
+    check(s, !put.busy && put.err == RGKV_UNKNOWN, "the outcome of the put is unknown");
+    s->bed->late.passes = NULL;
+    expect(s, 1, KV_STAT, "second", "", RGKV_OK);
+    call_release(&put);
+}
+
+static bool records_command(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (p->msg.kind == MSG_ADMIN_REQUEST && to == leader_machine(s, 0))
+        record(s, from, to, p);
+    return true;
+}
+
+static void old_command(struct sim *s)
+{
+    if (!idle_group(s))
+        return;
+    join(s, GIDS(GROUP + 1));
+    s->bed->late.passes = records_command;
+    leave(s, GIDS(GROUP + 1));
+    join(s, GIDS(GROUP + 1));
+    deliver_again(s);
+    config_is_balanced(s, GIDS(GROUP, GROUP + 1));
+}
+
+/* ---- the copy of a moving shard ---- */
+
+#define COPIED_FILES 40u
+
+static bool delays_pieces(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (p->msg.kind == MSG_PULL_REPLY && p->msg.pull_reply.rows.len) {
+        record(s, from, to, p);
+        s->network.slow_us[from][to] = 100000;
+    }
+    return true;
+}
+
+/* Sends one request for each file of the directory. Each file has 500 bytes. */
+static void for_each_file(struct sim *s, const char *dir, enum kv_op op, enum rgkv_err want)
+{
+    static const uint8_t value[500];
+    char path[2 * NAME_BYTES];
+    for (unsigned i = 0; i < COPIED_FILES; i++) {
+        snprintf(path, sizeof(path), "%s/f%u", dir, i);
+        struct kv_request q = {.op = op, .key = bytes_str(path), .mode = 0644};
+        q.data = op == KV_PUT ? bytes_of(value, sizeof(value)) : BYTES_EMPTY;
+        if (bed_request(s, 1, &q) != want)
+            sim_fail(s, "%s %s does not give %s", kv_op_name(op), path, rgkv_err_name(want));
+    }
+}
+
+/* The destination has the first files, and the other pieces come slowly. */
+static void late_pieces(struct sim *s)
+{
+    char dir[NAME_BYTES];
+    name_in_shard(s, 0, dir);
+    small_pieces(s);
+    join(s, GIDS(GROUP, GROUP + 1));
+    settled(s);
+    within(s, 20000, has_newest_format, "the group has the newest format");
+    expect(s, 1, KV_MKDIR, dir, "", RGKV_OK);
+    uint64_t ino = s->bed->request_attr.ino;
+    for_each_file(s, dir, KV_PUT, RGKV_OK);
+    s->bed->late.passes = delays_pieces;
+    move(s, 0, GROUP + 1);
+    within(s, 5000, has_recorded, "the source sends a piece");
+    pass(s, 500);
+    check(s, leader_has(s, 0, KV_SERVING), "the source still serves the shard");
+    for_each_file(s, dir, KV_DELETE, RGKV_OK);
+    settled(s);
+    for_each_file(s, dir, KV_STAT, RGKV_NOT_FOUND);
+    for_each_file(s, dir, KV_PUT, RGKV_OK);
+    check(s, s->bed->request_attr.ino > ino + COPIED_FILES, "new files get new inode numbers");
 }
 
 /* ---- the logged time ---- */
@@ -758,6 +1172,20 @@ const struct scenario scenarios_late[] = {
     {"L16", "An old release gives up at the entry of a newer format", 6, -1, late_format, true, .old_release = true},
     {"L17", "A leader with an old view removes no member", 9, -1, old_view_and_new_member, true},
     {"L18", "A short append commits no entry of a deposed leader", 6, -1, short_append, true},
+    {"L19", "A new leader's read waits for the entries that it has not applied", 6, -1, slow_apply, true},
+    {"L20", "A follower that lags gets no handover, but the lost entry", 6, -1, handover_to_lagging_follower, true},
+    {"L21", "A member that lacks a committed entry is not elected", 6, -1, lagging_candidate, true},
+    {"L22", "The second candidate of a term gets no vote", 6, -1, second_candidate, true},
+    {"L23", "A late append of a deposed leader is refused", 6, -1, append_of_deposed_leader, true},
+    {"L24", "Commits and changes of members wait for a leader's first entry", 9, -1, first_entry_is_not_stored, true},
+    {"L25", "No node acknowledges for another node's member", 6, -1, foreign_acknowledgement, true},
+    {"L26", "A write by number waits for the file's cross-shard rename", 6, -1, write_during_rename, true},
+    {"L27", "A late copy of an answered request is not executed", 6, -1, old_request, true},
+    {"L28", "Refused copies do not make an unanswered request fail", 6, -1, refusals_after_lost_reply, true},
+    {"L29", "A late copy of an administrator's command is not executed", 9, -1, old_command, true},
+    {"L30", "A deposed leader answers nobody with another entry's result", 6, -1, replaced_entries, true},
+    {"L31", "Truncated entries are not read from the log's files", 6, 50000, truncated_entries_in_files, true},
+    {"L32", "A file that is deleted while its shard is copied stays deleted", 9, -1, late_pieces},
     {"P63-late", "A late probe marks no table that has caught up", 6, 1000, late_probe, true},
     {0},
 };

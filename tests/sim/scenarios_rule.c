@@ -199,6 +199,55 @@ static void B27(struct sim *s)
     keys_check_append(s);
 }
 
+/* Only old formats send a whole table in chunks. The end of the scenario compares the members' rows. */
+static void B28(struct sim *s)
+{
+    small_pieces(s);
+    join(s, GIDS(100));
+    settled(s);
+    keys_choose(s, 1);
+    machine_down(s, 5);
+    for (unsigned round = 0; round < 10; round++)
+        keys_put(s, 1000);
+    pass(s, 2000);
+    machine_up(s, 5);
+    pass(s, 3000);
+    check(s, s->counts.installs && s->counts.chunks > 2, "the member has installed a snapshot of several chunks");
+}
+
+/* A simulated disk holds only logs. Large entries fill a segment soon. */
+static void write_until_trim(struct sim *s, const struct sim_machine *m)
+{
+    for (unsigned i = 0; i < 2000; i++) {
+        uint64_t used = vfs_mem_used(m->disk);
+        key_put(s, 0, 8000);
+        if (vfs_mem_used(m->disk) < used)
+            return;
+    }
+    sim_fail(s, "%s does not trim its log", m->addr);
+}
+
+/* The power fails just after a log was trimmed. The log must still have what the table has lost. */
+static void B24(struct sim *s)
+{
+    join(s, GIDS(100));
+    settled(s);
+    keys_choose(s, 1);
+    keys_put(s, 10);
+    s->faults_on = true; /* Only then some saves and flushes are slow. */
+    for (unsigned round = 0; round < 8 && !s->failed; round++) {
+        struct sim_machine *m = &s->machines[3 + draw(s, 3)];
+        struct node_replica_info i;
+        m->slow_disk = draw(s, 2); /* More entries are applied during a flush. */
+        write_until_trim(s, m);
+        m->slow_disk = false;
+        machine_crash(s, m);
+        machine_up(s, m->index);
+        pass(s, 1000);
+        check(s, m->node && node_replica_info(m->node, 0, &i) && i.raft, "the member starts again");
+    }
+}
+
 /* A source that is dead for ever: its shards wait until it is given up; then they begin empty, at revisions above the old ones. */
 static bool none_of_100(struct sim *s) { return replicas_of(s, 100) == 0; }
 static void P19(struct sim *s)
@@ -444,6 +493,8 @@ const struct scenario scenarios_rule[] = {
     {"B30", "A destination that is prepared for an earlier move", 12, 4000, B30},
     {"P17", "A piece of a shard is logged twice", 12, 4000, P17},
     {"B27", "A snapshot overtakes entries that wait to be applied", 12, 4000, B27},
+    {"B28", "A snapshot in chunks arrives whole", 6, 1000, B28, .oldest_release = true},
+    {"B24", "A power cut follows the trimming of a log", 6, 6000, B24},
     {"P19", "A group that is given up", 9, 4000, P19},
     {"P21", "The last group leaves", 9, 4000, P21},
     {"P30", "A controller that is alone", 9, 4000, P30},

@@ -32,7 +32,7 @@ void sickness_fill(struct sim *s, struct sim_machine *m);        /* Others take 
 bool sickness_damage_rows(struct sim *s, struct sim_machine *m, uint64_t gid, const char *text);
 bool sickness_damage_table(struct sim *s, struct sim_machine *m, uint64_t gid); /* Its next opening gives DAMAGED. */
 /* Flips a bit that the next opening reads. Also false if the log has no such batch. */
-enum damaged_batch { BATCH_BEFORE_OTHERS, BATCH_OF_LAST_ENTRY };
+enum damaged_batch { BATCH_BEFORE_OTHERS, BATCH_OF_LAST_ENTRY, BODY_OF_LAST_ENTRY };
 bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid, enum damaged_batch which);
 
 void sickness_cure(struct sim *s, struct sim_machine *m); /* Of all but a damaged log. */

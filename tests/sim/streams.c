@@ -20,8 +20,27 @@ void sim_streams_init(struct sim *s)
 #undef X
 }
 
+static struct {
+    const char *name;
+    bool is_always_true;
+} choices[] = {{"has caches"}, {"has credentials"},  {"has files"},
+               {"has usage"},  {"has verification"}, {"has watches"}};
+
+bool sim_insist_on(const char *workload)
+{
+    for (unsigned i = 0; i < ARRAY_LEN(choices); i++)
+        if (strcmp(choices[i].name + strlen("has "), workload) == 0) {
+            choices[i].is_always_true = true;
+            return true;
+        }
+    return false;
+}
+
 bool sim_one_in(uint64_t seed, const char *name, unsigned n)
 {
+    for (unsigned i = 0; i < ARRAY_LEN(choices); i++)
+        if (choices[i].is_always_true && strcmp(choices[i].name, name) == 0)
+            return true;
     struct prng p = stream_of(seed, name, 0);
     return prng_chance(&p, 1, n);
 }

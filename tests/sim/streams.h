@@ -32,4 +32,7 @@ bool sim_one_in(uint64_t seed, const char *name, unsigned n);
 uint64_t sim_between(const struct sim *s, const char *name, uint64_t min, uint64_t max);    /* Both are included. */
 uint64_t sim_below(const struct sim *s, const char *name, uint64_t number, uint64_t below); /* For each number. */
 
+/* From now on the choice "has WORKLOAD" is true for every seed. False: streams.c does not list that choice. */
+bool sim_insist_on(const char *workload);
+
 #endif

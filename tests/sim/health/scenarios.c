@@ -128,7 +128,7 @@ static void damaged_table(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_TAB
 static void damaged_log(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_LOG); }
 
 /* Two machines have the last write. One returns with a flipped bit in it, beside the machine that has missed it. */
-static void damaged_last_write(struct sim *s)
+static void damaged_last_write(struct sim *s, enum damaged_batch where)
 {
     group_with_keys(s);
     struct sim_machine *damaged = after_leader(s, hits_leader(s) ? 0 : 1);
@@ -138,7 +138,7 @@ static void damaged_last_write(struct sim *s)
     pass(s, 1500);
     machine_down(s, damaged->index);
     machine_down(s, whole->index);
-    check(s, sickness_damage_log(s, damaged, GROUP, BATCH_OF_LAST_ENTRY), "the log has entries");
+    check(s, sickness_damage_log(s, damaged, GROUP, where), "the log has entries");
     machine_up(s, damaged->index);
     machine_up(s, ignorant->index);
     pass(s, 10000);
@@ -146,6 +146,9 @@ static void damaged_last_write(struct sim *s)
     machine_up(s, whole->index);
     keys_check(s);
 }
+
+static void damaged_last_header(struct sim *s) { damaged_last_write(s, BATCH_OF_LAST_ENTRY); }
+static void damaged_last_value(struct sim *s) { damaged_last_write(s, BODY_OF_LAST_ENTRY); }
 
 /* ---- reads ---- */
 
@@ -251,6 +254,24 @@ static void equally_slow_disks(struct sim *s)
     cure_all(s);
 }
 
+/* The simulated disk never reports the end of a deleted replica's read. */
+static void deleted_during_read(struct sim *s)
+{
+    group_with_keys(s);
+    struct sim_machine *m = after_leader(s, 1);
+    sickness_delay_reads(s, m, 3000000);
+    key_append(s, 0);
+    join(s, GIDS(GROUP + 1));
+    leave(s, GIDS(GROUP));
+    pass(s, 2500);
+    check(s, m->sickness.met_us && !replicas_of(s, GROUP), "the replica is deleted during a read");
+    sickness_cure(s, m);
+    join(s, GIDS(GROUP));
+    settled(s);
+    pass(s, NOTICED_US / 1000);
+    check(s, is_sound(s), "the state is sound");
+}
+
 /* Any read or write would meet the sickness. */
 static void idle_disks(struct sim *s)
 {
@@ -280,6 +301,8 @@ const struct scenario scenarios_sick[] = {
     {"I9", "A read waits for the silent member that may have the row", 6, 2000, silent_member_may_have_the_row},
     {"I10", "Equally slow disks make nobody sick", 6, 2000, equally_slow_disks},
     {"I11", "An idle cluster leaves its disks alone", 6, 2000, idle_disks},
-    {"I12", "A bit that flips in a log's last write loses no acknowledged write", 6, 2000, damaged_last_write},
+    {"I12", "A bit that flips in a log's last write loses no acknowledged write", 6, 2000, damaged_last_header},
+    {"I13", "A bit that flips in the value of a log's last write is found", 6, 2000, damaged_last_value},
+    {"I14", "The read of a deleted replica is no sign of a hanging disk", 9, 2000, deleted_during_read},
     {0},
 };

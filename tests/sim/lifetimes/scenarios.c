@@ -60,14 +60,18 @@ static void leader_dies(struct sim *s)
     lifetimes_sim_end(s);
 }
 
+/* A jump costs the leader its lead, so only a write that arrives just then logs the leader's time. */
 static void clocks_jump(struct sim *s)
 {
     struct mortal_file *f = create(begin(s), 20);
+    keys_choose(s, 1);
     s->lifetimes->calm_us = UINT64_MAX;
     for (unsigned round = 0; round < 3; round++) {
         pass(s, 2000);
+        appenders_start(s, 10000);
         for (unsigned machine = 3; machine < 6; machine++)
-            machine_suspend(s, &s->machines[machine], 1000, (4 + draw(s, 600)) * US_PER_S);
+            machine_suspend(s, &s->machines[machine], 5000, (4 + draw(s, 600)) * US_PER_S);
+        appenders_stop(s);
     }
     pass(s, 8000);
     check(s, !f->removed_us, "the file outlives the jumps");

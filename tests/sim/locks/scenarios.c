@@ -120,6 +120,17 @@ static uint64_t locked_group(const struct cast *c) { return group_of(c->holder->
 
 static enum dir draw_dir(struct sim *s) { return draw(s, 2) ? DIR_ROOT : DIR_A; }
 
+/* A new cluster needs a moment for its format. A file that is opened earlier has only local locks. */
+static void await_lock_format(const struct sim_mount *m)
+{
+    for (unsigned ms = 0; ms < TAKEOVER_MS; ms++) {
+        const struct ctrl_view *v = client_view(m->caller->client);
+        if (!v || v->format >= FORMAT_LOCKS)
+            return;
+        pass(m->sim, 1);
+    }
+}
+
 /* DIR_C is in another group than the file. The holder has locked the file, and has written and read it. */
 static struct cast begin(struct sim *s, enum dir dir, uint64_t timeout_us)
 {
@@ -138,6 +149,8 @@ static struct cast begin(struct sim *s, enum dir dir, uint64_t timeout_us)
     settled(s);
     for (enum dir new = DIR_A; new < DIRS; new ++)
         write_ends(c.rival, (struct change){.kind = WRITE_MKDIR, .to.dir = new}, RGKV_OK, "a directory is made");
+    await_lock_format(first);
+    await_lock_format(second);
     open_file(c.rival, c.name);
     open_file(c.holder, c.name);
     lock(c.rival, FLOCK);
@@ -611,6 +624,24 @@ static void late_refusal(struct sim *s)
     mounts_end(s);
 }
 
+/* The new program repeats the unanswered request, although the call has failed because of the lost lock. */
+static void upgrade_after_loss(struct sim *s)
+{
+    struct cast c = begin(s, DIR_ROOT, 0);
+    open_file(c.bystander, (struct name){DIR_C, 0});
+    cut_off_far_group(s, &c, true);
+    call_begin(c.bystander, LOCK_CALL_WAIT, FLOCK);
+    lose_locks(s, &c);
+    if (s->failed)
+        return;
+    mount_upgrade(c.holder->mount);
+    check(s, s->counts.mount_upgrades, "the mount is upgraded");
+    pass(s, 100);
+    cut_off_far_group(s, &c, false);
+    call_ends(c.bystander, TAKEOVER_MS, EIO, "the call from before the loss fails");
+    mounts_end(s);
+}
+
 /* Only the claim of another mount tells the shard where the file was. */
 static void removed_neighbour(struct sim *s)
 {
@@ -775,5 +806,6 @@ const struct scenario scenarios_locks[] = {
     {"K31", "A removed name fences nothing", 9, -1, name_outside_goes, true},
     {"K32", "A lost lock waits for a rename to another shard", 9, -1, rename_outlasts_lease, true},
     {"K33", "The refusal of an old request fails no later lock call", 9, -1, late_refusal, true},
+    {"K34", "A mount with a lost lock is upgraded while a first claim is open", 9, -1, upgrade_after_loss, true},
     {0},
 };

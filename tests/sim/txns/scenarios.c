@@ -546,6 +546,28 @@ static void watched_rotation(struct sim *s)
     check(s, s->counts.watch_events, "the watches have had events");
 }
 
+static enum rgkv_err check_value(struct sim *s, const char *value)
+{
+    struct buf data = {0};
+    struct txn_line line = {.verb = TXN_IF_VALUE, .number = 1, .key = bytes_str("f"), .data = bytes_str(value)};
+    txn_caller_put(&data, &(struct txn_caller){0});
+    txn_line_put(&data, &line);
+    enum rgkv_err err = bed_request(s, 2, &(struct kv_request){.op = KV_TXN, .data = buf_bytes(&data)});
+    buf_release(&data);
+    return err;
+}
+
+static void prefix_of_value(struct sim *s)
+{
+    struct kv_request put = {.op = KV_PUT, .key = bytes_str("f"), .data = bytes_str("12"), .mode = 0644};
+    join(s, GIDS(BED_FIRST_GROUP));
+    settled(s);
+    pass(s, 2000);
+    check(s, !bed_request(s, 2, &put), "the file is made");
+    check(s, check_value(s, "12") == RGKV_OK, "the condition holds for the whole value");
+    check(s, check_value(s, "1") != RGKV_OK, "the condition fails for a prefix");
+}
+
 const struct scenario scenarios_txns[] = {
     {"X1", "A transaction happens once although a leader dies at any step", 12, 4000, kill_at_each_step},
     {"X2", "Steps that come late and twice do no harm", 12, -1, late_and_twice},
@@ -563,5 +585,6 @@ const struct scenario scenarios_txns[] = {
     {"X14", "Only the coordinator's leader decides", 12, -1, forged_decision},
     {"X15", "A file that is due to expire waits for its reservation", 12, -1, reserved_files_expire},
     {"X16", "Two renames at one name are two events", 6, -1, watched_rotation},
+    {"X17", "A condition on a value does not hold for a longer value", 6, -1, prefix_of_value},
     {0},
 };
