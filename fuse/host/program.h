@@ -1,6 +1,6 @@
 /* Runs other programs. They end with this process, so that none works beside a repeated command. */
-#ifndef RGKV_FUSE_SETUP_PROGRAM_H
-#define RGKV_FUSE_SETUP_PROGRAM_H
+#ifndef RGKV_FUSE_HOST_PROGRAM_H
+#define RGKV_FUSE_HOST_PROGRAM_H
 
 #include <limits.h>
 #include <sys/types.h>

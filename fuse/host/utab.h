@@ -5,8 +5,8 @@
  * own. So it does not replace the line of mount(8), and does no harm if a killed mount leaves it behind.
  *
  * Both functions do nothing for an ordinary user. They block for up to a second while the file is locked. */
-#ifndef RGKV_FUSE_MOUNT_UTAB_H
-#define RGKV_FUSE_MOUNT_UTAB_H
+#ifndef RGKV_FUSE_HOST_UTAB_H
+#define RGKV_FUSE_HOST_UTAB_H
 
 #include "base/bytes.h"
 

@@ -86,7 +86,7 @@ static void completed(struct call *call, const struct client_effect *e)
         lookup_found(c, &e->reply->attr);
 }
 
-/* A listing says only that a file has several names, and not that a directory is private. */
+/* A listing lacks the exact link count and the private flag, so hard links and directories need a STAT. */
 static void lookup_scanned(struct snap_scan *s)
 {
     struct lookup_call *c = (struct lookup_call *)s;
