@@ -523,7 +523,8 @@ static bool only_follower_campaigns(struct sim *s, unsigned from, unsigned to, s
     return !is_of_group(p) || p->msg.raft.message.kind != RAFT_PRE_VOTE || from == s->bed->late.follower;
 }
 
-/* The new leader has committed a put, but an earlier entry waits for its slow disk. The put's key is in memory. */
+/* The new leader has committed a put, but cannot apply it yet: an earlier append waits for a slow read of the table.
+ * The key's old value is in memory, so a read that did not wait for the put would return that old value. */
 static void slow_apply(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -553,7 +554,8 @@ static bool follower_gets_no_entries(struct sim *s, unsigned from, unsigned to, 
     return to != s->bed->late.follower || entries_are_lost(s, from, to, p);
 }
 
-/* The invariant durable_check_handover sees an early handover. No later append shows the gap to the follower. */
+/* The follower misses an entry, so the leader must not hand over to it; durable_check_handover() checks that. Then the
+ * follower must get the entry, although no further write reveals the gap. */
 static void handover_to_lagging_follower(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -605,7 +607,8 @@ static bool records_vote_reply(struct sim *s, unsigned from, unsigned to, struct
     return true;
 }
 
-/* Pre-votes seldom leave two candidates in one term. So a frame of the third member is turned into its request. */
+/* With pre-votes, a term seldom has two candidates. So the test forges the second candidate: it rewrites a recorded
+ * frame of the third member into a vote request. */
 static void second_candidate(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -633,7 +636,8 @@ static void second_candidate(struct sim *s)
     late->passes = NULL;
 }
 
-/* The other follower becomes the next leader. */
+/* Cuts the leader off, and records its append to late->follower. That follower cannot campaign, so the third member
+ * becomes the next leader. */
 static bool holds_append(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
 {
     const struct bed_late *late = &s->bed->late;
@@ -645,7 +649,7 @@ static bool holds_append(struct sim *s, unsigned from, unsigned to, struct sim_p
     return from != late->leader && to != late->leader && (from != late->follower || m->kind != RAFT_PRE_VOTE);
 }
 
-/* An invariant sees a member that follows the wrong leader. */
+/* The old leader's append arrives after the next election. An invariant fails if the follower obeys the old leader. */
 static void append_of_deposed_leader(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -668,8 +672,8 @@ static bool appends_are_empty(struct sim *s, unsigned from, unsigned to, struct 
     return true;
 }
 
-/* All members have the old leader's last entries, but none gets the new leader's first. Invariants see a commit of the
- * old entries, and a change of the members. */
+/* All members have the old leader's last entries, but no follower gets the new leader's first entry. Invariants fail if
+ * the new leader commits the old entries or changes the members meanwhile. */
 static void first_entry_is_not_stored(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -706,7 +710,8 @@ static bool holds_acknowledgement(struct sim *s, unsigned from, unsigned to, str
     return !is_of_group(p) || to != leader;
 }
 
-/* A follower's acknowledgement reaches the leader only over the connection of a controller's machine. */
+/* A follower's acknowledgement reaches the leader only over the connection of machine 0, which does not run that
+ * member. The leader must ignore the acknowledgement. */
 static void foreign_acknowledgement(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -735,7 +740,8 @@ static bool both_are_cut_off(struct sim *s, unsigned from, unsigned to, struct s
     return is_of_group(p) ? from != leader && to != leader : caller_stays_with_leader(s, from, to, p);
 }
 
-/* The old leader applies other callers' appends at the indexes for which caller 1 waits. */
+/* The old leader logs the appends of caller 1 while it is cut off, and the new leader replaces these entries. The old
+ * leader then applies other callers' appends at the same indexes, and must not give their results to caller 1. */
 static void replaced_entries(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -755,8 +761,9 @@ static bool third_member_alone_logs(struct sim *s, unsigned from, unsigned to, s
     return holds_append(s, from, to, p) && follower_gets_no_entries(s, from, to, p);
 }
 
-/* The first leader's files have its truncated entries before those that replaced them. It leads again, and reads these
- * indexes for a follower that has been absent since. */
+/* The first leader's uncommitted entries are truncated, but stay in its log files, before the entries that replace
+ * them. When it leads again, it reads these indexes from the files for a follower that was down. It must send the
+ * replacements, not the truncated entries. */
 static void truncated_entries_in_files(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
@@ -897,7 +904,8 @@ static bool rename_waits(struct sim *s, unsigned from, unsigned to, struct sim_p
     return false;
 }
 
-/* The append names the file by its number and by a name that it no longer has. The rename has copied the value. */
+/* The append names the file by its inode number and an outdated path. The cross-shard rename has already copied the
+ * value, so the append must wait for the rename, or the appended byte would be lost. */
 static void write_during_rename(struct sim *s)
 {
     char dir[NAME_BYTES], to[NAME_BYTES], old[2 * NAME_BYTES], from[2 * NAME_BYTES];
@@ -934,7 +942,8 @@ static void write_during_rename(struct sim *s)
 
 /* ---- copies of a client's request ---- */
 
-/* The later appends have told the shard that it may forget the result of the first. */
+/* A copy of the first append arrives after later appends have told the shard to forget its result. The shard must not
+ * execute the copy. */
 static void old_request(struct sim *s)
 {
     if (!idle_group(s))
@@ -951,7 +960,8 @@ static bool results_are_lost(struct sim *s, unsigned from, unsigned to, struct s
     return p->msg.kind != MSG_KV_REPLY;
 }
 
-/* The put is applied, and its reply is lost. Then the group has no leader, so every other copy is refused. */
+/* The put is applied, and its reply is lost. Then the group has no leader, so all retries are refused. The client must
+ * report UNKNOWN, because the refusals say nothing about the first attempt. */
 static void refusals_after_lost_reply(struct sim *s)
 {
     struct call put = {0};
@@ -1018,7 +1028,8 @@ static void for_each_file(struct sim *s, const char *dir, enum kv_op op, enum rg
     }
 }
 
-/* The destination has the first files, and the other pieces come slowly. */
+/* The pieces of a moving shard arrive slowly. All files are deleted at the source when the destination has copied only
+ * the first of them. No file may come back after the move. */
 static void late_pieces(struct sim *s)
 {
     char dir[NAME_BYTES];

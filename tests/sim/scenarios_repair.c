@@ -100,7 +100,8 @@ static void end(struct sim *s)
     appenders_stop(s);
 }
 
-/* Only a check meets this damage, and only until the next call. Returns the member. */
+/* Damages the machine's replica, and returns the member's id. No client reads the damaged row, so only verification
+ * finds the damage, and only at the member that was damaged last. */
 static uint64_t rot(struct sim *s, unsigned machine)
 {
     check(s, s->failed || sickness_damage_rows(s, &s->machines[machine], GROUP, "no such row"), "it has a replica");
@@ -146,7 +147,8 @@ static void healing_is_off(struct sim *s)
     end(s);
 }
 
-/* The second damage is younger than the run that found the first one. */
+/* A second copy is damaged after verification has found the first. The repair must not trust that older result: no
+ * majority is sound any more, so no copy may be deleted. */
 static void two_of_three(struct sim *s)
 {
     begin(s, GIDS(GROUP), 0);

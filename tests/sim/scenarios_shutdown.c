@@ -1,8 +1,10 @@
-/* Machines shut down (client/shutdown/stop_hold.h). Each runs the steps of its units:
+/* Machines shut down (client/shutdown/stop_hold.h). Each machine goes through the steps of its systemd units:
  *
  *     RUNNING ──poweroff──▶ UNMOUNTING ──its last change is stored──▶ HOLDING ──the verdict──▶ STOPPING ──▶ OFF
  *
- * The checks compare each verdict with the phases of all machines. Sets of machines have a bit for each. */
+ * While a machine unmounts, it sends all nodes a *notice* that it still needs the cluster. Its *hold* then delays the
+ * stop of its own node, and ends with a *verdict*. The checks compare each verdict with the phases of all machines.
+ * A set of machines is a bit mask. */
 #include <limits.h>
 #include <stdio.h>
 
@@ -17,7 +19,7 @@
 #define ROUNDS 6u
 #define SECOND_US UINT64_C(1000000)
 #define ALL_OFF_US (10 * SECOND_US)
-#define NOTICE_DELAY_US SECOND_US /* A younger notice need not have arrived. */
+#define NOTICE_DELAY_US SECOND_US /* A notice may take this long to reach the nodes. */
 #define VOLUME "db"
 #define ON(machine) (1u << (machine))
 
@@ -26,15 +28,15 @@ enum phase { RUNNING, UNMOUNTING, HOLDING, STOPPING, OFF };
 struct system {
     enum phase phase;
     uint64_t poweroff_us;    /* UINT64_MAX: never. */
-    uint64_t programs_us;    /* Its programs take so long to end. */
-    struct sim_caller *line; /* The connections of its notice and its hold. */
+    uint64_t programs_us;    /* Time that the machine's programs need to end. */
+    struct sim_caller *line; /* Sends the machine's notices and the requests of its hold. */
     struct stop_hold hold;
     enum hold_verdict verdict;
 };
 
 struct site {
     struct sim *s;
-    unsigned voters[2]; /* Of the controller and of the group. */
+    unsigned voters[2]; /* Sets of machines: [0] of the controller, [1] of the group. */
     struct system systems[MACHINES_MAX];
     struct sim_caller *mount; /* It owns the volume. */
     struct call renewal, release;
@@ -267,7 +269,8 @@ static void one_reboots(struct sim *s)
     run_until_off(s, ON(i), ALL_OFF_US);
 }
 
-/* The holds of all but the owner's machine begin within a few ticks. check_verdict() judges them. */
+/* All machines but the owner's begin their holds within a few ticks. check_verdict() checks that they do not all stop
+ * and leave the owner without a majority. */
 static void others_race(struct sim *s)
 {
     for (unsigned i = 0; i < s->n_machines; i++)
@@ -278,7 +281,8 @@ static void others_race(struct sim *s)
     check(s, run_until_off(s, everybody(s), 30 * SECOND_US), "all machines follow the owner");
 }
 
-/* All but the owner's machine shut down. False: none of them has to wait. */
+/* Shuts down all machines but the owner's, and checks that majorities stay for the owner. Does nothing and returns
+ * false if the owner's machine alone is a majority of the controller and of the group. */
 static bool others_wait(struct sim *s)
 {
     unsigned others = everybody(s) & ~ON(site.owner);
@@ -310,7 +314,8 @@ static void set_room(struct sim *s, unsigned set, uint64_t bytes)
             vfs_mem_set_capacity(s->machines[i].disk, bytes ? vfs_mem_used(s->machines[i].disk) + bytes : 0);
 }
 
-/* A voter's disk is full to the last byte. The others go first, and the owner still stores its last change. */
+/* One voter's disk is full to the last byte, so that voter cannot acknowledge writes. The machines that shut down first
+ * must leave a majority without it, so that the owner can still store its last change. */
 static void one_disk_is_full(struct sim *s)
 {
     unsigned full = ON(1 + draw(s, 2));
@@ -326,7 +331,8 @@ static void one_disk_is_full(struct sim *s)
     set_room(s, full, 0);
 }
 
-/* A leader whose disk is below its low-water mark logs no silence. */
+/* A leader whose disk is below its low-water mark does not log that the owner is silent. The holds must still stop
+ * waiting for the dead owner. */
 static void owner_dies_unlogged(struct sim *s)
 {
     set_room(s, everybody(s), DISK_LOW_WATER_BYTES / 2);

@@ -1,9 +1,9 @@
 #include "store/table_mem.h"
 #include "tests/sim/sim.h"
 
-#define RECHECK_US 250000u  /* What hangs notices the cure within this time. */
-#define CACHED_US 1000000u  /* A fetched row stays cached for so long, */
-#define CACHED_FOR_READS 8u /* and for so many slow reads, because one request needs several. */
+#define RECHECK_US 250000u  /* A hanging job notices the cure within this time. */
+#define CACHED_US 1000000u  /* A fetched row stays cached for this time plus CACHED_FOR_READS slow reads. */
+#define CACHED_FOR_READS 8u /* One request needs several rows, so the first must outlast the other reads. */
 
 static struct sickness_scope current;
 
@@ -52,7 +52,7 @@ void sickness_fill(struct sim *s, struct sim_machine *m)
 {
     fall_sick(s, m, "the disk is full")->full = true;
     sickness_keep_full(m);
-    sickness_meet(s, m); /* A node measures its free space. */
+    sickness_meet(s, m); /* The node measures its free space, so it notices without a write. */
 }
 
 bool sickness_has_damaged(const struct sim *s, uint64_t member)
@@ -215,7 +215,7 @@ static uint64_t delay_of(struct sim_machine *m, const struct sim_event *e)
                                         : k->write_us;
     }
     default:
-        return 0; /* A save goes to the table's memory. */
+        return 0; /* SIM_SAVED, too, has no delay: a save goes only to the table's memory. */
     }
 }
 

@@ -1,8 +1,9 @@
-/* Lasting sicknesses of a machine's disk. A sickness outlives the process, and ends with sickness_cure() or with the
- * loss of the disk. Damage belongs to one replica's table or log, so it also ends when that is deleted or replaced.
+/* A *sickness* is a lasting fault of a machine's disk. It outlives the process, and ends with sickness_cure() or with
+ * the loss of the disk. *Damage* belongs to one replica's table or log, so it also ends when that table or log is
+ * deleted or replaced. A node *meets* a sickness when one of its reads or writes runs into the fault.
  *
- * Only the product meets the sickness of a table: the simulator's checks still read all rows. A node keeps recent rows
- * in memory and then does not read its table, so a scenario calls keys_leave_memory() first.
+ * Only the product's reads of a table fail or wait: the simulator's checks still read all rows. A node serves recent
+ * rows from memory without reading its table, so a scenario calls keys_leave_memory() first.
  * The controller keeps its state in memory, so its table never makes a read wait. */
 #ifndef RGKV_TESTS_SIM_SICKNESS_H
 #define RGKV_TESTS_SIM_SICKNESS_H
@@ -20,23 +21,25 @@ struct sim_stored;
 
 /* ---- for scenarios ---- */
 
-/* Each read or write of the disk takes `us` longer. A loop that reads an uncached row stands still for as long. */
+/* Each read or write of the disk takes `us` longer. If the node's event loop itself reads an uncached row, the whole
+ * node pauses for that time. */
 void sickness_delay_reads(struct sim *s, struct sim_machine *m, uint64_t us);
 void sickness_delay_writes(struct sim *s, struct sim_machine *m, uint64_t us);
 void sickness_fail_reads(struct sim *s, struct sim_machine *m);  /* Reading or opening any table gives IO. */
 void sickness_fail_writes(struct sim *s, struct sim_machine *m); /* Writing or syncing any log gives IO. */
-void sickness_fill(struct sim *s, struct sim_machine *m);        /* Others take every byte that becomes free. */
+void sickness_fill(struct sim *s, struct sim_machine *m); /* The disk stays full even if the node deletes files. */
 
 /* These damage the machine's replica of group `gid`, and return false if it has none. */
 /* Reading a row whose key contains `text` gives DAMAGED, whether the row exists or not. "": all rows. */
 bool sickness_damage_rows(struct sim *s, struct sim_machine *m, uint64_t gid, const char *text);
 bool sickness_damage_table(struct sim *s, struct sim_machine *m, uint64_t gid); /* Its next opening gives DAMAGED. */
-/* Flips a bit that the next opening reads. Also false if the log has no such batch. */
+/* Flips a bit in the batch `which`, so that the next opening of the log finds it. Also returns false if the log has no
+ * such batch. */
 enum damaged_batch { BATCH_BEFORE_OTHERS, BATCH_OF_LAST_ENTRY, BODY_OF_LAST_ENTRY };
 bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid, enum damaged_batch which);
 
-void sickness_cure(struct sim *s, struct sim_machine *m); /* Of all but a damaged log. */
-bool sickness_is_damaged(const struct sim_machine *m);    /* One of its tables or logs still is. */
+void sickness_cure(struct sim *s, struct sim_machine *m); /* Ends all faults except a damaged log. */
+bool sickness_is_damaged(const struct sim_machine *m);    /* True if a table or log is still damaged. */
 
 /* ---- for the simulator ---- */
 
@@ -52,7 +55,7 @@ struct damage { /* Of one replica. */
     bool rows, table, log;
     char text[32];
 };
-struct damaged_members { /* All whose replica has ever been damaged. */
+struct damaged_members { /* The members whose replica has ever been damaged. */
     unsigned n;
     uint64_t ids[SICKNESS_MEMBERS_MAX];
 };
@@ -64,12 +67,14 @@ struct sickness_scope {
     struct sim_machine *machine;
     enum table_reader reader;
 };
-/* Says who reads tables from now on. Returns the scope before, which the caller restores with another call. */
+/* Sets who reads tables from now on: a check of the simulator, or a node's event loop or thread pool. Returns the
+ * previous scope, which the caller restores with another call. */
 struct sickness_scope sickness_enter(struct sickness_scope scope);
 void sickness_meet(const struct sim *s, struct sim_machine *m); /* Sets met_us, unless it is set. */
 void sickness_watch(struct table *t);                           /* Called for each new table in memory. */
 
-bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e); /* True: it comes again later. */
+/* Returns true if a slow or hanging disk delays the event `e`. A copy of the event is then scheduled for later. */
+bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e);
 enum rgkv_err sickness_open_error(const struct sim_machine *m, const struct sim_stored *st);
 void sickness_keep_full(struct sim_machine *m); /* Called before the node learns its free space. */
 

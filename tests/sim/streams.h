@@ -1,8 +1,9 @@
-/* All random numbers of a run. Each stream and each choice comes from the seed and a fixed name, so a new draw or a new
- * workload changes no other stream and no choice. The order of events still depends on all workloads.
+/* All random numbers of a run. A *stream* is a generator, and a *choice* is a single value. Each is derived from the
+ * seed and a fixed name, so a new draw or a new workload changes no other stream and no choice. The order of events
+ * still depends on all workloads.
  *
- * A workload keeps a sim_stream() in its own state, or has a line in SIM_STREAMS. A name must never change.
- * checks/streams.sh checks that no stream has two users, and that some seeds keep their meaning. */
+ * A workload keeps a sim_stream() in its own state, or has an entry in SIM_STREAMS. A name must never change.
+ * checks/streams.sh checks that no stream has two users, and that some seeds keep their parameters and first faults. */
 #ifndef RGKV_TESTS_SIM_STREAMS_H
 #define RGKV_TESTS_SIM_STREAMS_H
 
@@ -30,9 +31,9 @@ struct prng sim_stream(const struct sim *s, const char *name, uint64_t number);
 /* Choices: the parameters of a run. The same arguments always give the same result. */
 bool sim_one_in(uint64_t seed, const char *name, unsigned n);
 uint64_t sim_between(const struct sim *s, const char *name, uint64_t min, uint64_t max);    /* Both are included. */
-uint64_t sim_below(const struct sim *s, const char *name, uint64_t number, uint64_t below); /* For each number. */
+uint64_t sim_below(const struct sim *s, const char *name, uint64_t number, uint64_t below); /* One per `number`. */
 
-/* From now on the choice "has WORKLOAD" is true for every seed. False: streams.c does not list that choice. */
+/* Makes the choice "has WORKLOAD" true for every seed. Returns false if streams.c does not list that choice. */
 bool sim_insist_on(const char *workload);
 
 #endif

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A seed keeps its meaning: see tests/sim/streams.h.
+# A seed keeps its parameters, workloads and faults when the simulator changes: see tests/sim/streams.h.
 set -eu
 sim=$(cd "${top_builddir:-.}" && pwd)/rgkv-sim
 cd "${top_srcdir:-.}/tests/sim"
@@ -12,14 +12,15 @@ echo "$users" | grep -qx 'network network.c' || fail "the search for streams is 
 shared=$(echo "$users" | cut -d ' ' -f 1 | uniq -d)
 [ -z "$shared" ] || fail "these streams have several users: $shared"
 
-# The checker of histories has a fixed seed, and scenarios may step through their cases by the seed.
+# Only streams.c may create a generator or compute with the seed. The exceptions: the linearizability checker has a
+# fixed seed, and scenarios may choose their case by the seed.
 if grep -rnE --include='*.[ch]' 'prng_init|\bs->seed *[%^&|/*+]|&s->seed' . |
     grep -vE '^\./(streams|linear|.*scenarios)\.c:'; then
     fail "these lines must take their numbers from streams.h"
 fi
 
 # The parameters and workloads of a seed, and the kinds and gaps of its first faults. A new workload adds its name to
-# some of these lines. Any other difference means that all recorded seeds have lost their meaning.
+# some of these lines. Any other difference means that a seed from a bug report no longer repeats its faults.
 while read -r seed expected; do
     plan=$("$sim" --seeds "$seed" --seconds 3 --verbose 2>&1 | sed -n 's/^ *[0-9.]* plan: //p' | head -n 3 | xargs)
     read -r faults

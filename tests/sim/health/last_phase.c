@@ -1,15 +1,17 @@
-/* The last phase of a seed. It follows all other checks, so it changes nothing that those see.
+/* The last phase of a seed. It runs after all other checks, so its faults cannot disturb them.
  *
- *   1. In some seeds one machine falls sick, at times with a new address. If one could fail, the calls must go on.
- *   2. If the state lets N machines fail, N are killed, and the calls must go on.
- *   3. Otherwise some sick seeds lose another machine. Calls may then wait, and state.c expects the state to say so.
- *   4. Unless data is damaged, the calls work again after the cure. */
+ *   1. In some seeds one machine falls sick, sometimes after it got a new address. If the state said that one machine
+ *      may fail, the calls must go on.
+ *   2. If the state now lets N machines fail, N are killed, and the calls must go on.
+ *   3. Otherwise some seeds kill another machine beside the sick one. Calls may then wait, and state.c checks that the
+ *      state is not sound meanwhile.
+ *   4. If calls wait in step 3 and no data is damaged, all machines are cured and booted, and calls must work again. */
 #include "tests/sim/health/model.h"
 
 #define SICK_ONE_IN 2u
 #define MOVES_ONE_IN 5u
 #define OUTAGE_ONE_IN 3u
-#define STEADY_US 3000000u /* "For some seconds". */
+#define STEADY_US 3000000u /* The state counts as a promise once it has lasted this long. */
 #define SETTLE_US 6000000u
 #define ROUND_MAX_US (PROBE_STEPS * (uint64_t)PAUSE_MAX_US)
 #define STEP_US 500000u
@@ -78,7 +80,7 @@ static bool is_member(const struct sim_machine *m, uint64_t gid)
     return false;
 }
 
-/* A running machine other than `but`, or NULL. It is a member of the group if possible, and often the leader. */
+/* Returns a running machine other than `but`, or NULL. Prefers members of group `gid`, sometimes the leader. */
 static struct sim_machine *draw_machine(struct sim *s, struct prng *p, uint64_t gid, const struct sim_machine *but)
 {
     struct sim_machine *best = NULL;
@@ -95,7 +97,7 @@ static struct sim_machine *draw_machine(struct sim *s, struct prng *p, uint64_t 
     return best;
 }
 
-/* The controller, or a group that a probe calls. */
+/* Returns 0 for the controller, or the id of a group that a probe calls. */
 static uint64_t draw_group(struct sim *s, struct prng *p)
 {
     const struct sim_health *h = s->health;
@@ -139,7 +141,7 @@ static void move_machine(struct sim *s, struct sim_machine *m)
     probes_must_work(s, "one machine has a new address, and one may fail");
     machine_kill(s, m);
     machine_move(m);
-    h->prober->wanted[m->index] = false; /* The client wanted the former address. */
+    h->prober->wanted[m->index] = false; /* The probes' client must ask to connect to the new address. */
     machine_boot(s, m);
     h->moved_us = s->now_us;
     s->counts.new_addresses++;
@@ -156,7 +158,7 @@ static void fall_sick(struct sim *s, struct sim_machine *m, enum trouble trouble
     probes_must_work(s, tolerated ? "only one machine is sick, and one may fail" : NULL);
     trouble_begin(s, m, trouble, gid);
     probes_run(s, STEADY_US);
-    if (!m->sickness.met_us) { /* No promise covers this trouble. */
+    if (!m->sickness.met_us) { /* The node has not met the fault, so the state need not show it. */
         sickness_cure(s, m);
         return;
     }
@@ -187,7 +189,9 @@ void health_last_phase(struct sim *s)
 {
     struct prng p = sim_stream(s, "last_phase", 0);
     struct sim_machine *sick = NULL;
-    for (unsigned i = 0; i < s->n_callers; i++) /* The checks of mounts know no sickness. The gates' clients stay. */
+    /* Stop the workloads' clients, because the checks of mounts do not allow for sick disks. Callers with `on_done`,
+     * such as the gates' clients, keep running. */
+    for (unsigned i = 0; i < s->n_callers; i++)
         s->callers[i].outage.dead |= !s->callers[i].on_done;
     probes_begin(s);
     if (!s->health->n_probes)
@@ -209,7 +213,8 @@ void health_last_phase(struct sim *s)
         s->counts.kills_beside_sick += sick && sick->sickness.met_us;
         kill_machines(s, &p, may_fail, gid, sick);
         run_round(s, "only as many machines were killed as the state allowed");
-        probes_run(s, sick ? STEADY_US : 0); /* A leader counts on a silent member's room for a moment. */
+        /* Keep probing: a leader counts on a killed member's free space for a moment, so NO_SPACE comes late. */
+        probes_run(s, sick ? STEADY_US : 0);
     } else if (sick && prng_chance(&p, 1, OUTAGE_ONE_IN)) {
         probes_must_work(s, NULL);
         kill_machines(s, &p, 1, gid, sick);

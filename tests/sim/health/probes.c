@@ -1,4 +1,5 @@
-/* One probe for each group that holds a shard. Each name is new, so every member has to read its table for it. */
+/* A probe writes, reads and deletes a file in a loop. Up to PROBES_MAX groups that hold a shard get one probe each.
+ * Each file has a new name, which no cache knows, so every member has to read its table. */
 #include <stdio.h>
 
 #include "tests/sim/health/model.h"

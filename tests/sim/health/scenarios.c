@@ -14,7 +14,7 @@
 
 static struct sim_machine *member(struct sim *s, unsigned i) { return &s->machines[FIRST_MACHINE + i % MEMBERS]; }
 
-/* The leader for 0, and the followers for 1 and 2. */
+/* Returns the leader's machine for n = 0, and a follower's machine for n = 1 or 2. */
 static struct sim_machine *after_leader(struct sim *s, unsigned n)
 {
     unsigned leader = leader_machine(s, GROUP);
@@ -99,7 +99,7 @@ static void group_with_probes(struct sim *s)
     probes_must_work(s, "two of three machines are sound");
 }
 
-/* No client reads at a follower, so its slow reads stay unnoticed. */
+/* Slow reads are always given to the leader: no client reads at a follower, so the state would not show them there. */
 static void passing_sicknesses(struct sim *s)
 {
     group_with_probes(s);
@@ -127,7 +127,8 @@ static void damaged_rows(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_ROWS
 static void damaged_table(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_TABLE); }
 static void damaged_log(struct sim *s) { damage_of_kind(s, TROUBLE_DAMAGED_LOG); }
 
-/* Two machines have the last write. One returns with a flipped bit in it, beside the machine that has missed it. */
+/* Two of three machines have the last write. One of the two restarts with a flipped bit in that write, together with
+ * the machine that missed the write. They are a majority, but must elect no leader, or the write would be lost. */
 static void damaged_last_write(struct sim *s, enum damaged_batch where)
 {
     group_with_keys(s);
@@ -165,7 +166,8 @@ static void reads_wait_for_hanging_disks(struct sim *s)
     within(s, PAUSE_MAX_US / 1000, all_keys_answered, "the reads are answered after the cure");
 }
 
-/* One follower returns with old values just when the leader needs help. The bed compares every answer. */
+/* A follower returns with old values just when the leader's reads hang or fail. No read may return an old value; the
+ * test bed compares every answer with what was written. */
 static void sick_leader_beside_stale_follower(struct sim *s)
 {
     group_with_keys(s);
@@ -209,7 +211,7 @@ static void same_row_damaged_everywhere(struct sim *s)
     cure_all(s);
 }
 
-/* The reads come all at once. */
+/* Each member has a different damaged row, so no single leader can serve all the concurrent reads. */
 static void different_rows_damaged(struct sim *s)
 {
     group_with_keys(s);
@@ -254,7 +256,8 @@ static void equally_slow_disks(struct sim *s)
     cure_all(s);
 }
 
-/* The simulated disk never reports the end of a deleted replica's read. */
+/* A replica is deleted during a read, and the simulated disk never reports the end of that read. The node must not
+ * conclude that its disk hangs. */
 static void deleted_during_read(struct sim *s)
 {
     group_with_keys(s);
@@ -272,7 +275,7 @@ static void deleted_during_read(struct sim *s)
     check(s, is_sound(s), "the state is sound");
 }
 
-/* Any read or write would meet the sickness. */
+/* A delay of 1 microsecond detects the use of a disk: any read or write sets `met_us`. */
 static void idle_disks(struct sim *s)
 {
     group_with_keys(s);

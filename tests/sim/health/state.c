@@ -94,7 +94,8 @@ static void sample(struct sim *s)
 
 /* ---- checks ---- */
 
-/* Only the line that announces a new address names the former one, too. */
+/* Each address in the status's first line must belong to a machine. A former address is allowed just after a machine
+ * has changed its address, and while the line announces that change. */
 static void check_addresses(struct sim *s)
 {
     const struct sim_health *h = s->health;
@@ -131,7 +132,7 @@ static void check_wait(struct sim *s, const struct sim_caller *c, uint64_t since
                  (double)(s->now_us - since_us) / 1e6, now->line, (double)(s->now_us - now->state_since_us) / 1e6);
 }
 
-/* No node meets the trouble of a client's own links. */
+/* Nodes cannot notice a cut or stalled link of a client, so the state promises nothing about that client's calls. */
 static bool has_sound_links(const struct sim *s, const struct sim_caller *c)
 {
     const struct sim_network *n = &s->network;

@@ -60,7 +60,8 @@ static void leader_dies(struct sim *s)
     lifetimes_sim_end(s);
 }
 
-/* A jump costs the leader its lead, so only a write that arrives just then logs the leader's time. */
+/* A jump of the clock must not count towards a TTL. The leader steps down soon after a jump, so appends run meanwhile:
+ * only a write that arrives just then puts the leader's time into the log. */
 static void clocks_jump(struct sim *s)
 {
     struct mortal_file *f = create(begin(s), 20);

@@ -120,7 +120,7 @@ static uint64_t locked_group(const struct cast *c) { return group_of(c->holder->
 
 static enum dir draw_dir(struct sim *s) { return draw(s, 2) ? DIR_ROOT : DIR_A; }
 
-/* A new cluster needs a moment for its format. A file that is opened earlier has only local locks. */
+/* Waits until the new cluster has reached FORMAT_LOCKS, because a file that is opened earlier gets only local locks. */
 static void await_lock_format(const struct sim_mount *m)
 {
     for (unsigned ms = 0; ms < TAKEOVER_MS; ms++) {
@@ -624,7 +624,8 @@ static void late_refusal(struct sim *s)
     mounts_end(s);
 }
 
-/* The new program repeats the unanswered request, although the call has failed because of the lost lock. */
+/* The bystander's lock request is still unanswered when the mount loses its locks, which fails the bystander's call.
+ * After an upgrade in place the new program repeats that request. The call must still end with EIO. */
 static void upgrade_after_loss(struct sim *s)
 {
     struct cast c = begin(s, DIR_ROOT, 0);

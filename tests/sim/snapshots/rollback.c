@@ -1,10 +1,11 @@
-/* The tenant's rollback, with the real volume engine and the real mirror.
+/* The tenant's rollback, with the real volume engine and the real mirror. The *source* is the snapshot to restore. The
+ * *undo* is a snapshot taken just before the rollback. The *mark* is the rollback marker on the directory (V15).
  *
- *     undo ──▶ take ──▶ survey ──▶ mark ──▶ walk ──▶ clear and release ──▶ a snapshot proves the tree
- *                ▲                  killed, or failed                      │
- *                └───────── the mark is probed ◀───────────────────────────┘
+ *     take the undo ──▶ own the volume ──▶ survey ──▶ mark ──▶ walk ──▶ clear and release ──▶ compare with the source
+ *                             ▲                                               │ killed or failed, in any step
+ *                             └─── check that the mark keeps others out ◀─────┘
  *
- * A source that fails gives way to the undo. */
+ * If the source was dropped or has left the directory out, the next attempt restores the undo instead. */
 #include <limits.h>
 #include <stdio.h>
 
@@ -47,7 +48,8 @@ void rollback_release(struct rollback *r)
     r->volume = NULL;
 }
 
-/* The process ends, but its frames may still arrive. The next step replaces the engine, which may be draining now. */
+/* Simulates the end of the rollback's process, whose frames may still arrive. The client engine may be inside
+ * caller_drain() now, so rollback_go_on() replaces it later. */
 static void end_attempt(struct sim *s, const char *cause)
 {
     struct tenant *t = tenant_of(s);
@@ -80,7 +82,8 @@ static void begin_survey(struct sim *s)
     r->phase = ROLLBACK_SURVEYING;
 }
 
-/* Only the tenant drops the undo. */
+/* The source may have been dropped, or may have left the directory out. The undo must never be missing: only the tenant
+ * drops it, and not during a rollback. */
 static void mirror_failed(struct sim *s, const struct mirror_status *m)
 {
     struct tenant *t = tenant_of(s);
@@ -93,7 +96,7 @@ static void mirror_failed(struct sim *s, const struct mirror_status *m)
     end_attempt(s, rgkv_err_name(m->err));
 }
 
-/* Returns true if it has begun something. */
+/* Begins the attempt's next phase, or ends the attempt. Returns false if the attempt has to wait. */
 static bool advance(struct sim *s)
 {
     struct tenant *t = tenant_of(s);
@@ -212,7 +215,7 @@ static void write_refused(struct sim *s, const struct client_effect *e)
     if (tenant_draw(tenant_of(s), 3))
         attempt(s, e);
     else
-        tenant_take(s, 2, attempt); /* That may drop the source, too. */
+        tenant_take(s, 2, attempt); /* This drops the older s2, which may be the source. */
 }
 
 static void take_refused(struct sim *s, const struct client_effect *e)
@@ -225,7 +228,8 @@ static void take_refused(struct sim *s, const struct client_effect *e)
     tenant_ask(s, (struct kv_request){.op = KV_PUT, .key = bytes_str(path), .mode = 0644}, write_refused);
 }
 
-/* Without its owner, no batch of the killed attempt can clear the mark any more. */
+/* Tests that the mark keeps others out, but only if the volume has no owner. Until then a late batch of the killed
+ * attempt could still clear the mark. */
 static void stat_replied(struct sim *s, const struct client_effect *e)
 {
     struct tenant *t = tenant_of(s);

@@ -1,5 +1,6 @@
-/* Snapshots of one directory (P82), and directories that the schedule leaves out (P83). The database is in the first
- * shard and group. The recorder is in the last shard, and in the second group. */
+/* Snapshots of one directory (P82), and directories that scheduled snapshots leave out (P83). The directory `db`, a
+ * database, is in the first shard and the first group. The directory `cam`, a camera's video recorder, is in the last
+ * shard and the second group. */
 #include <limits.h>
 #include <stdio.h>
 
@@ -10,7 +11,9 @@
 
 #define FIRST_GROUP 100u
 #define SECOND_GROUP 101u
-#define REPORT_MS 10000u /* A round of the controller's list, and a hurried one for each prefetch of a cold table. */
+/* Time for the controller to learn what the groups' snapshots hold. It asks every 2 s, and repeats the question sooner
+ * while a group has to prefetch uncached rows for its answer. */
+#define REPORT_MS 10000u
 
 /* ---- steps, which do nothing after a failure ---- */
 
@@ -58,7 +61,8 @@ static void command(struct sim *s, enum ctrl_op op, const struct fs_snapshot_sco
           "a snapshot is taken or dropped");
 }
 
-/* The period is long, so the schedule takes one snapshot at once, and no other. */
+/* Keeps one snapshot per period. With a long period the schedule takes one snapshot at once, and no other in this
+ * run. */
 static void set_schedule(struct sim *s, uint32_t period_s)
 {
     const struct ctrl_command c = {.op = CTRL_SNAPSHOT_SCHEDULE, .snapshot.schedule = {1, {{period_s, 1}}}};

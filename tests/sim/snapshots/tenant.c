@@ -1,5 +1,5 @@
-/* The tenant has one request in flight, without a deadline. Its changes may fail in any way, because the copies at the
- * barriers are the model. */
+/* The tenant has one request in flight, without a deadline. Its changes may fail in any way: the checks do not predict
+ * the tree, but compare each snapshot with a full copy that is made at the snapshot's barrier (copies.c). */
 #include "tests/sim/snapshots/tenant.h"
 
 #include <stdio.h>
@@ -42,7 +42,7 @@ static void done(struct sim *s, const struct client_effect *e)
     then(s, e);
 }
 
-/* The event names the caller, because that of a machine would wait while the machine stands still. */
+/* The event belongs to the tenant's caller, because an event of a machine is deferred while that machine is paused. */
 void tenant_later(struct sim *s, uint64_t delay_us)
 {
     unsigned who = SIM_MACHINES_MAX + tenant_of(s)->caller->index;
@@ -78,7 +78,7 @@ static void renamed(struct sim *s, const struct client_effect *e)
     tenant_pause(s, e);
 }
 
-/* Most of the time, the last four names are those of directories. */
+/* The last four paths are for directories, and the others for files. One draw in 12 ignores that, to mix the types. */
 static void draw_path(struct tenant *t, bool of_directory, char path[static 32])
 {
     static const char *const below[] = {"a", "b", "c", "d/a", "d/b", "e/a", "d/e/a", "d", "e", "d/e", "e/d"};
@@ -86,7 +86,7 @@ static void draw_path(struct tenant *t, bool of_directory, char path[static 32])
     snprintf(path, 32, "%s/%s", t->names[t->at], below[i]);
 }
 
-/* Older formats get the first three only. */
+/* Before FORMAT_ROLLBACK, only the first three operations are used. */
 static void change(struct sim *s)
 {
     static const enum kv_op ops[] = {KV_PUT,   KV_MKDIR,   KV_APPEND,    KV_PUT,       KV_RENAME,       KV_DELETE,
@@ -208,7 +208,7 @@ static void dropped(struct sim *s, const struct client_effect *e)
         command(s, CTRL_SNAPSHOT_TAKE, taken);
 }
 
-/* tenant_end() passes no `then`, and only drops. */
+/* If `then` is NULL, an existing snapshot is only dropped. tenant_end() relies on that. */
 void tenant_take(struct sim *s, unsigned name, tenant_then *then)
 {
     struct tenant *t = tenant_of(s);
@@ -234,7 +234,8 @@ static bool is_own(const struct tenant *t, uint64_t id)
     return false;
 }
 
-/* A group drops a snapshot a moment after the controller. Until then the snapshot stays what it was. */
+/* A group drops a snapshot a moment after the controller. So the read of a dropped snapshot may give STALE, or still
+ * the unchanged content. */
 static void directory_read(struct sim *s, const struct client_effect *e)
 {
     struct tenant *t = tenant_of(s);

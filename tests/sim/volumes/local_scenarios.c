@@ -1,4 +1,4 @@
-/* Local reads (V14). A *probe* is one local read that is sent to a chosen machine, past the client engine. */
+/* Local reads (V14). A *probe* is one local read that bypasses the client engine, so the test chooses the machine. */
 #include <limits.h>
 
 #include "ctrl/verify/record.h"
@@ -29,7 +29,7 @@ static unsigned follower_of(struct sim *s, uint64_t gid)
     return s->failed ? first : first + (leader - first + 1 + draw(s, 2)) % 3;
 }
 
-/* Clients still reach it. */
+/* Cuts or restores the links between the machine and all other nodes. Clients still reach the machine. */
 static void cut_from_nodes(struct sim *s, unsigned machine, bool cut)
 {
     for (unsigned i = 0; i < s->n_machines; i++)
@@ -80,7 +80,8 @@ static bool is_served(struct sim *s, unsigned machine, const struct owner *o)
     return !prober.err;
 }
 
-/* Unlike bed_request() it returns before a heartbeat can have spread the commit. */
+/* Unlike bed_request(), this returns right after the reply, before a heartbeat can have told the followers of the
+ * commit. */
 static struct kv_attr request(struct sim *s, const struct owner *o, const struct kv_request *q, const char *what)
 {
     struct call call = {0};
@@ -167,7 +168,8 @@ static void replica_lags(struct sim *s)
     cut_from_nodes(s, leader, false);
 }
 
-/* The source's follower never hears of the move. */
+/* One follower of the source group is cut off, and never hears of the move. It must refuse reads that need a batch
+ * which the target group has stored. */
 static void shard_moves(struct sim *s)
 {
     struct owner source = begin_with_probes(s), target = source;
@@ -246,7 +248,8 @@ static void replica_is_faulty(struct sim *s)
     check(s, is_served(s, follower, &o), "it serves once a run has found it sound");
 }
 
-/* The survivor lacks the last batch. */
+/* Two of three members are lost, and the survivor lacks the last batch. The group is recovered from the survivor, and
+ * must never serve a read that needs the lost batch. The recovery also ends the old owner's token. */
 static void majority_is_lost(struct sim *s)
 {
     struct owner old = begin_with_probes(s), lost = old;
@@ -336,7 +339,7 @@ static void local_node_fails(struct sim *s)
     struct node_replica_info r = {0};
     quicken(s);
     m->caller->local_machines = 1u << follower;
-    mount_upgrade_in_place(m); /* It connects anew. */
+    mount_upgrade_in_place(m); /* Reconnects, so that `local_machines` takes effect. */
     owner_calls(m, (struct model_call){{VOLUME_CREATE, .mode = S_IFREG | 0644}, .created = FILE_SLOT});
     write_and_sync(m, "one");
     read_often(m, 3, US_PER_S, "the owner finds its node");

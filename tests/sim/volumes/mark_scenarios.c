@@ -1,4 +1,5 @@
-/* The mark of a rollback (V15). One caller sends the requests of the rollback, and another one tries to get past it. */
+/* The rollback marker (V15). One caller sets and clears the marker as a rollback does. Another caller tries to take and
+ * change the volume meanwhile. */
 #include "kv/volume/batch.h"
 #include "kv/volume/protocol.h"
 #include "tests/sim/bed.h"
@@ -12,7 +13,7 @@ static enum rgkv_err ask(struct sim *s, unsigned caller, enum kv_op op, const ch
     return bed_request(s, caller, &(struct kv_request){.op = op, .key = bytes_str(key), .mode = 0755});
 }
 
-/* NULL clears the mark. The volume has no owner afterwards. */
+/* Sets the marker, or clears it if `mark` is NULL. The volume has no owner afterwards. */
 static void store_mark(struct sim *s, const struct rollback_mark *mark)
 {
     uint8_t key[KEY_NUMBER_BYTES];

@@ -1,4 +1,4 @@
-/* The watching mount among few files, so that each of its watches meets changes. */
+/* Runs the mount of watches.h on only a few files, so that each of its watches gets events. */
 #include <stdio.h>
 
 #include "tests/sim/bed.h"
@@ -23,7 +23,7 @@ static void put_any_file(struct sim *s)
     change(s, KV_PUT, path);
 }
 
-/* Only a shard of many pieces changes while it is copied. */
+/* Makes the shard large enough to move in many pieces, so that files change while the shard is copied. */
 static void add_ballast(struct sim *s)
 {
     static const uint8_t value[1000];
@@ -35,7 +35,7 @@ static void add_ballast(struct sim *s)
     }
 }
 
-/* Frames have very different delays, so an event could overtake the recall of its file. */
+/* Frames have very different delays, so a watch event that is sent too early can overtake the recall of a lease. */
 static void files_change_during_moves(struct sim *s)
 {
     s->watches = watches_new(s);
@@ -51,7 +51,7 @@ static void files_change_during_moves(struct sim *s)
     s->groups[0].n = 6;
     s->n_groups = 1;
     s->network.delay_max_us = 20000;
-    s->faults_on = true; /* Only then the mount is disturbed, and changes its credential. */
+    s->faults_on = true; /* Lets the workload freeze, cut off and upgrade the mount, and change its credential. */
     watches_begin(s);
     for (unsigned round = 0; round < MOVES && !s->failed; round++) {
         move(s, kv_key_shard(bytes_str("top"), s->nshards), BED_FIRST_GROUP + round % 2);
