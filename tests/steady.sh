@@ -1,10 +1,10 @@
 #!/bin/bash
 # make check-steady: runs each new or changed test script ten times beside two busy loops, to find a flaky one before
-# it lands. A script also counts as changed if a Python module of its folder is, and the script names that module.
+# it lands. A script also counts as changed if it names a changed Python module of its folder.
 #
-#   tests/steady.sh [SCRIPT…]      default: what differs from the commit SINCE, uncommitted and new files included
+#   tests/steady.sh [SCRIPT…]      default: all changes since HEAD forked from SINCE, also uncommitted ones
 #
-# SINCE defaults to the upstream branch. RUNS=N changes the ten. The log of each failed run stays in the build
+# SINCE defaults to the upstream branch. RUNS sets the number of runs. The log of each failed run stays in the build
 # directory, in steady/. A skipped run counts as failed.
 set -euo pipefail
 export top_srcdir=${top_srcdir:-.} top_builddir=${top_builddir:-.build/dev}

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs one test for `make check`, or one stage of CI, and then prints its wall time and its processor time.
-# tests/summary.sh lists these lines. The processor time lacks processes that nobody has waited for.
+# tests/summary.sh lists these lines. The processor time counts only descendants that were reaped.
 #
 #   tests/timed.sh COMMAND [ARGUMENT…]
 now_ms() { date +%s%3N; }

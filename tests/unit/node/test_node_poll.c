@@ -1,8 +1,8 @@
-/* When a node concludes from its polls that no controller leads. */
+/* Tests when a node logs that no controller leads. The controller's leader holds a node's long poll for a second. */
 #include "tests/unit/node_outside.h"
 
-#define REPORT_GAP_US 200000u /* Shorter than a controller holds a poll, so each report replaces a held poll. */
-#define REPORTS 50u           /* Together they take twice the silence that the node logs. */
+#define REPORT_GAP_US 200000u /* Below that second, so each report replaces a held poll. */
+#define REPORTS 50u           /* Together they take twice the time after which the node logs a silence. */
 
 static void report_often(struct outside *w, bool controller_holds_polls)
 {
