@@ -9,12 +9,13 @@
 #define BEAT_US 50000u
 
 static struct outside node;
-static unsigned appends_to_small, rooms_to_small, wishes, must_go;
+static unsigned appends_to_small, rooms_to_small, wishes, must_go, handovers;
 
 static void count(struct outside *w, uint64_t conn, const struct msg *m)
 {
     appends_to_small += m->kind == MSG_RAFT && m->raft.envelope.to == 2 && m->raft.message.kind == RAFT_APPEND;
     rooms_to_small += m->kind == MSG_ROOM && m->room.envelope.to == 2 && !m->room.fits;
+    handovers += m->kind == MSG_RAFT && m->raft.message.kind == RAFT_TIMEOUT_NOW;
     wishes += m->kind == MSG_ROOM && m->room.fits;
     if (m->kind == MSG_POLL && m->poll.has_report)
         must_go = ctrl_report_metric(&m->poll.report, 1, CTRL_METRIC_COPY_MUST_GO);
@@ -27,15 +28,20 @@ static void own_disk_has(uint64_t free_bytes)
     step(&node, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = free_bytes, .disk_total = DISK_BYTES});
 }
 
-static int setup(void **state)
+static void start_in_format(uint32_t format)
 {
     node = member_of_three();
-    node.manifest.format = FORMAT_NEWEST;
+    node.manifest.format = format;
     node.watch = count;
-    appends_to_small = rooms_to_small = wishes = must_go = 0;
+    appends_to_small = rooms_to_small = wishes = must_go = handovers = 0;
     start(&node);
     own_disk_has(AMPLE_BYTES);
     one_entry_is_committed(&node);
+}
+
+static int setup(void **state)
+{
+    start_in_format(FORMAT_NEWEST);
     return 0;
 }
 
@@ -149,6 +155,24 @@ static void a_member_whose_disk_fits_the_data_gets_a_snapshot(void **state)
     assert_non_null(replica()->passes);
 }
 
+/* No member completes a handover here. The old format pauses for 30 s after an attempt, and the new one for 5 s. */
+static void a_full_leader_hands_over_again_soon_after_an_upgrade(void **state)
+{
+    stop(&node);
+    start_in_format(FORMAT_BOOT_EPOCHS - 1);
+    lead_after(&node, TERM - 1);
+    beat(1000000, AMPLE_BYTES, true);
+    own_disk_has(MIB);
+    beat(1000000, AMPLE_BYTES, true);
+    assert_true(handovers > 0);
+    handovers = 0;
+    beat(10000000, AMPLE_BYTES, true);
+    assert_int_equal(handovers, 0);
+    view_learn_format(node.n, FORMAT_NEWEST);
+    beat(6000000, AMPLE_BYTES, true);
+    assert_true(handovers > 0);
+}
+
 /* ---- the follower, whose files take 200 MiB ---- */
 
 static void leader_has(uint64_t data_bytes, uint64_t us)
@@ -232,6 +256,7 @@ int main(void)
         TEST(a_member_without_room_gets_entries_only_while_it_is_needed),
         TEST(a_member_that_has_room_again_gets_entries),
         TEST(a_member_whose_disk_fits_the_data_gets_a_snapshot),
+        TEST(a_full_leader_hands_over_again_soon_after_an_upgrade),
         TEST(a_follower_wants_a_snapshot_once_the_data_fits),
         TEST(a_marked_follower_wants_its_next_pass),
         TEST(a_copy_without_a_free_byte_must_go_once_the_data_fits),
