@@ -426,6 +426,24 @@ static void with_commit_each_a_change_returns_once_it_is_stored(void **state)
     assert_false(o.done);
 }
 
+static void a_refused_take_reports_its_own_cause(void **state)
+{
+    static const enum rgkv_err causes[] = {RGKV_NO_SPACE, RGKV_CROSS_SHARD};
+    struct world *w = *state;
+    for (unsigned i = 0; i < ARRAY_LEN(causes); i++) {
+        w->volume = volume_new(w->cluster->c, &(struct volume_options){.name = "v", .host = "host"}, w->now_us);
+        world_take_effects(w);
+        flight_deliver(w, flight_of(w, KV_STAT));
+        unsigned take = flight_of(w, KV_VOLUME_TAKE);
+        w->flights[take]->executed = true;
+        w->flights[take]->reply.err = causes[i];
+        flight_deliver(w, take);
+        assert_int_equal(world_status(w).state, VOLUME_REFUSED);
+        assert_int_equal(world_status(w).err, causes[i]);
+        world_crash(w);
+    }
+}
+
 static void calls_wait_without_a_lease_and_fail_after_its_loss(void **state)
 {
     struct world *w = *state;
@@ -721,6 +739,7 @@ int main(void)
         TEST(a_removed_file_keeps_its_data_until_it_is_forgotten),
         TEST(a_sync_waits_only_for_the_changes_of_its_file),
         TEST(with_commit_each_a_change_returns_once_it_is_stored),
+        TEST(a_refused_take_reports_its_own_cause),
         TEST(calls_wait_without_a_lease_and_fail_after_its_loss),
         TEST(a_refused_batch_loses_the_volume),
         TEST(the_write_beyond_the_limit_fails_and_leaves_nothing),
