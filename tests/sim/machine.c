@@ -473,7 +473,7 @@ void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const st
     struct sim_caller *c = from < SIM_MACHINES_MAX ? NULL : &s->callers[from - SIM_MACHINES_MAX];
     if (c && c->key && !(msg = gate_admit(s, m, c, msg)))
         return;
-    if (c && c->key)
+    if (c && c->key && s->credentials)
         credentials_admitted(s, m, c);
     if (m->node && msg->kind == MSG_KV_REQUEST)
         coverage_received(&s->counts.coverage, &msg->kv_request.request);
