@@ -1,9 +1,9 @@
-#!/bin/sh
+#!/bin/bash
 # Runs `make distcheck` as an ordinary user, as a packager would. Root does it as `nobody`, in a copy of the sources.
 #
 #   tests/distcheck.sh [BUILD_DIRECTORY]
 #
-# The simulator is built, but runs only its shortest check. RGKVFS_FULL=1 runs all of `make check`.
+# The short form runs only the `library_tests` of tiers.mk, without optimisation. RGKVFS_FULL=1 runs all of `make check`.
 set -eu
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -18,8 +18,7 @@ if [ "$(id -u)" = 0 ]; then
     chown -R nobody "$work"
     as_user="setpriv --reuid nobody --regid nogroup --clear-groups"
 fi
-selection=simulator_tests=tests/sim/checks/streams.sh
-[ -z "${RGKVFS_FULL:-}" ] || selection=
-# -O1 without -g compiles faster, and the simulator is still quick.
+options=('TESTS=$(library_tests)' 'DISTCHECK_CONFIGURE_FLAGS=-q --disable-dependency-tracking CFLAGS="-O0 -g0"')
+[ -z "${RGKVFS_FULL:-}" ] || options=('DISTCHECK_CONFIGURE_FLAGS=-q CFLAGS="-O1 -g0"')
 $as_user env -i PATH=/usr/bin:/bin HOME="$work" sh -c \
-    './configure -q && make -s -j"$(nproc)" distcheck DISTCHECK_CONFIGURE_FLAGS="-q CFLAGS=-O1" $1' sh "$selection"
+    './configure -q --disable-dependency-tracking && make -s -j"$(nproc)" distcheck "$@"' sh "${options[@]}"

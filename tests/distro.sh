@@ -84,7 +84,7 @@ inside() {
 cp -L /etc/resolv.conf "$system/etc/resolv.conf"
 copy_source
 quickly=()
-! $basic || quickly=(nice env CFLAGS=-O0 CPPFLAGS=-U_FORTIFY_SOURCE)
+! $basic || quickly=(nice env CFLAGS="-O0 -g0" CPPFLAGS=-U_FORTIFY_SOURCE enable_dependency_tracking=no)
 step "quickstart.sh" inside "${quickly[@]}" sh -exc 'sh /src/fuse/quickstart.sh /mnt/kv
     echo one >/mnt/kv/file && echo two >>/mnt/kv/file
     test "$(paste -s /mnt/kv/file)" = "$(printf "one\ttwo")"
@@ -96,4 +96,4 @@ fi
 step "packages" inside nice sh /src/tests/packages.sh --basic
 step "mounts" inside sh -c 'cd /src/.build/quickstart && status=0 &&
     { make -s -k check-basic || status=$?; } && sh /src/tests/summary.sh . "$status"'
-step "distcheck.sh" inside nice sh /src/tests/distcheck.sh /src/.build/quickstart
+step "distcheck.sh" inside nice bash /src/tests/distcheck.sh /src/.build/quickstart

@@ -38,6 +38,10 @@ $(unit_tests:=.log): %.log: %
 TOPIC = *
 simulator_tests = $(call in_source,tests/sim/checks/*.sh)
 TESTS += $(simulator_tests) $(unit_tests) $(call in_source,tests/source/*.sh) man/check-man.sh
+# What depends on the system's libraries, or on the data files of the tarball. tests/distcheck.sh runs these.
+library_folders = fuse http loop net rgkvd server store tls wire
+library_tests = $(basename $(notdir $(call in_source,$(library_folders:%=tests/unit/%/test_*.c)))) \
+	$(filter replay_%,$(check_PROGRAMS)) tests/sim/checks/streams.sh man/check-man.sh
 smoke_tests = $(call in_source,tests/smoke/*.sh)
 system_tests = $(call in_source,tests/system/$(TOPIC)/*.sh) $(if $(filter *,$(TOPIC)),$(bench_tests))
 # The short forms of these benchmarks are tests.

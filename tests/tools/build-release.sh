@@ -7,8 +7,8 @@ set -eu
 repository=$(cd "$(dirname "$0")/../.." && pwd)
 commit=$(awk -v release="${1:-}" '$1 == release { print $2 }' "$repository/tests/releases/commits")
 [ -n "$commit" ] || { echo "usage: $0 RELEASE DIRECTORY [CFLAGS]; see tests/releases/commits" >&2; exit 2; }
-cflags=-O0
-[ "$1" != 0.1.0 ] || cflags="-O0 -include stdio.h" # One of its files lacks this header.
+cflags="-O0 -g0"
+[ "$1" != 0.1.0 ] || cflags="$cflags -include stdio.h" # One of its files lacks this header.
 has_commit() { git -C "$repository" cat-file -e "$commit^{commit}" 2>/dev/null; }
 
 has_commit || git -C "$repository" fetch --quiet --unshallow || true
