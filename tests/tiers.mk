@@ -66,7 +66,8 @@ check-upgrades: daemon-programs old-releases
 	@$(MAKE) $(run_tests) TESTS='$(release_tests)'
 check-long: daemon-programs old-releases
 	@export RGKVFS_FULL=1; status=0; \
-	$(MAKE) -k lint check-mutants check-sanitizers || status=1; \
+	$(MAKE) -k lint check-mutants || status=1; \
+	$(MAKE) sanitized-programs && $(MAKE) -C sanitizers $(run_tests) TESTS=tests/some-seeds.sh || status=1; \
 	$(MAKE) check TESTS='$(TESTS) $(smoke_tests) $(system_tests) $(release_tests) $(long_tests)' && exit $$status
 # SCRIPTS names the scripts; the default is those that are new or changed.
 check-steady: daemon-programs
