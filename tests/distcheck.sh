@@ -3,7 +3,7 @@
 #
 #   tests/distcheck.sh [BUILD_DIRECTORY]
 #
-# The short form runs only the `library_tests` of tiers.mk, without optimisation. RGKVFS_FULL=1 runs all of `make check`.
+# The short form runs only the `library_tests` of tiers.mk, unoptimised. RGKVFS_FULL=1 runs all of `make check`.
 set -eu
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
