@@ -66,6 +66,8 @@ check_c() {
         printf "%s\n" "$out"
         exit 1'
 }
+check_c & # The other checks mostly use one core.
+c_checks=$!
 # The comparison ignores the spaces before a comment and in "} *name": releases of clang-format differ there.
 plain() { sed 's|  */\*| /*|; s|} \* |} *|'; }
 for file in $(grep '\.[ch]$' "$work/new" || true); do
@@ -73,7 +75,6 @@ for file in $(grep '\.[ch]$' "$work/new" || true); do
     clang-format "$file" | plain | cmp -s - "$work/as_is" ||
         { echo "$file has another layout: clang-format -i $file"; bad=1; }
 done
-check_c || bad=1
 if LC_ALL=C.UTF-8 xargs -r grep -Hn '.\{121\}' <"$work/new" | grep .; then
     echo "these lines have more than 120 columns"
     bad=1
@@ -102,6 +103,7 @@ if find src fuse tests man -name '*.orig' -o -name '*.rej' -o -name '*~' | grep 
 fi
 
 sh man/check-man.sh || [ $? = 77 ] || bad=1
+wait $c_checks || bad=1
 [ "$bad" = 0 ] || exit 1
 echo "lint: $(wc -l <"$work/new") new files of $(wc -l <"$work/all"), $(wc -l <"$work/analysed") of them analysed," \
     "and the manual: nothing to say"
