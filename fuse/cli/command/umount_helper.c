@@ -29,7 +29,7 @@ struct unmounting {
 
 bool umount_helper_is(const char *program) { return !strcmp(basename(program), HELPER); }
 
-/* Only root may pass -c, which tells umount(8) that the path is canonical already. */
+/* -c keeps umount(8) from resolving the path again. Only root may pass that option. */
 static int run_umount(const struct unmounting *u)
 {
     const char *argv[WORDS_MAX + 3] = {UMOUNT, getuid() ? "-i" : "-ic"}, **end = argv + 2;
