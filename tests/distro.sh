@@ -16,6 +16,7 @@ if [ $# = 0 ] || [ $# -gt 2 ]; then
 fi
 name=$1
 source=$(cd "$(dirname "$0")/.." && pwd)
+. "$source/tests/lib/chroot-lib.sh"
 skip() { echo "SKIP: $*"; exit 77; }
 [ "$(id -u)" = 0 ] || skip "a chroot wants root"
 command -v debootstrap >/dev/null || skip "debootstrap is not installed"
@@ -38,15 +39,6 @@ step() {
     return $status
 }
 
-bootstrap() {
-    mkdir -p "$system/etc/dpkg/dpkg.cfg.d"
-    echo force-unsafe-io >"$system/etc/dpkg/dpkg.cfg.d/no-sync" # Its syncs would delay the nodes of other tests.
-    nice debootstrap --variant=minbase "$name" "$system" >"$system/debootstrap.log" 2>&1 ||
-        { tail -n 5 "$system/debootstrap.log"; return 1; }
-    rm -f "$system/debootstrap.log"
-    : >"$system/.made"
-}
-
 # Copies the files that git tracks, with uncommitted changes. An unpacked tarball is copied whole.
 copy_source() {
     rm -rf "$system/src"
@@ -58,30 +50,9 @@ copy_source() {
     fi
 }
 
-# inside COMMAND…: runs it with that system as the root. The root is a mount point, because tests make namespaces there.
-# Processes that the command leaves behind end with it.
-inside() {
-    # shellcheck disable=SC2016
-    unshare --mount --pid --fork --kill-child --propagation private bash -c '
-        set -e
-        system=$1
-        shift
-        mount --bind "$system" "$system"
-        cd "$system"
-        mount --rbind /dev dev
-        mount --rbind /sys sys
-        mount -t proc proc proc
-        mount -t tmpfs tmpfs run
-        pivot_root . mnt
-        umount -l /mnt
-        cd /
-        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
-            CI="${CI:-}" ${RGKVFS_FULL:+RGKVFS_FULL=1} "$@"
-    ' inside "$system" "$@"
-}
+inside() { chroot_run "$system" "$@"; }
 
-[ -e "$system/.made" ] || step "debootstrap" bootstrap
-cp -L /etc/resolv.conf "$system/etc/resolv.conf"
+[ -e "$system/.made" ] || step "debootstrap" chroot_bootstrap "$name" "$system"
 copy_source
 quickly=()
 ! $basic || quickly=(nice env CFLAGS="-O0 -g0" CPPFLAGS=-U_FORTIFY_SOURCE enable_dependency_tracking=no)

@@ -15,6 +15,7 @@
 #
 # tests/tools/lab.sh offers the same by hand.
 
+! declare -F machines_start >/dev/null || return 0 # Another library has included this file.
 skip() { echo "SKIP: $*"; exit 77; }
 [ "$(id -u)" = 0 ] || skip "wants root"
 for file in /lib/systemd/systemd /dev/fuse; do [ -e "$file" ] || skip "there is no $file"; done
@@ -26,6 +27,7 @@ fi
 work=/run/rgkvfs-machines
 source=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 declare -A pid
+declare -a lower # By machine: the system below its overlay, if that is not this system.
 n_machines=3
 
 remove_cgroups() { find "$1" -depth -type d -delete; }
@@ -77,10 +79,12 @@ network() {
     done
 }
 
-overlay() {
-    mkdir -p "$work/$1"/{upper,work,root}
-    mount -t overlay overlay -o "lowerdir=/,upperdir=$work/$1/upper,workdir=$work/$1/work" "$work/$1/root"
+# mount_overlay LOWER DIRECTORY: mounts DIRECTORY/root.
+mount_overlay() {
+    mkdir -p "$2"/{upper,work,root}
+    mount -t overlay overlay -o "lowerdir=$1,upperdir=$2/upper,workdir=$2/work" "$2/root"
 }
+overlay() { mount_overlay "${lower[$1]:-/}" "$work/$1"; }
 
 # An overlay on this system's root, without the services that are enabled here, and without what rgkvfs has left here.
 disk() {
@@ -102,6 +106,7 @@ disk() {
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id" # without one systemd would enable everything
 }
 
+# Each line of $work/binds-MACHINE names a directory of this system, and the path at which the machine gets it.
 # shellcheck disable=SC2016 # the inner shell expands it
 boot() {
     local cgroup
@@ -121,11 +126,12 @@ boot() {
         mkdir dev/pts dev/shm
         mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
         ln -s pts/ptmx dev/ptmx
+        [ ! -e "$2" ] || while read -r from to; do mount --mkdir --bind "$from" ".$to"; done <"$2"
         pivot_root . mnt
         umount -l /mnt
         mount --make-rshared / # systemd does this itself, except in a container
         exec env -i container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd
-    ' boot "$work/$1/root" </dev/null >"$work/$1/console" 2>&1 &
+    ' boot "$work/$1/root" "$work/binds-$1" </dev/null >"$work/$1/console" 2>&1 &
     wait_until 10 pgrep -P $! || return 1
     pid[$1]=$(pgrep -P $!)
     disown $! # Bash would print the whole command when the machine loses power.
