@@ -294,9 +294,9 @@ static void a_certificate_with_a_key_of_an_unknown_kind_is_refused(void **state)
     struct peer p = peer_begin(i, "TLS_AES_128_GCM_SHA256");
     X509 *leaf = SSL_get_certificate(p.ssl);
     uint8_t *public_key = OPENSSL_zalloc(ED25519_BYTES);
-    assert_int_equal(X509_PUBKEY_set0_param(X509_get_X509_PUBKEY(leaf), OBJ_txt2obj("1.2.3.4", 1), V_ASN1_UNDEF, NULL,
-                                            public_key, ED25519_BYTES),
-                     1);
+    X509_PUBKEY *info = (X509_PUBKEY *)X509_get_X509_PUBKEY(leaf); /* OpenSSL 4 returns a const pointer. */
+    ASN1_OBJECT *unknown = OBJ_txt2obj("1.2.3.4", 1);
+    assert_int_equal(X509_PUBKEY_set0_param(info, unknown, V_ASN1_UNDEF, NULL, public_key, ED25519_BYTES), 1);
     assert_true(X509_sign(leaf, SSL_get_privatekey(p.ssl), NULL) > 0);
     shake_hands(&p);
     assert_int_equal(to_tls_may_fail(&p), RGKV_NOT_PERMITTED);
