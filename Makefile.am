@@ -81,6 +81,7 @@ help:
 	@echo 'make check-timing                the benchmarks that have limits, such as the 10 s of a takeover; on a quiet machine'
 	@echo 'make bench-everyday              a short form of the speed table, beside MooseFS and GlusterFS; as root'
 	@echo 'make deb                         packages for Debian'
+	@echo 'make bundle                      one archive with all libraries, for other distributions'
 	@echo 'make tag                         the tag of the release, for git describe'
 	@echo 'make install                     programs, manual, systemd units, completions'
 	@echo 'tests/README.md says which test is for what.'

@@ -2,9 +2,6 @@
 # Builds the Debian packages rgkvd and rgkvfs with dpkg-dev alone, without a network. `make deb` calls it:
 #
 #   deb.sh SOURCE VERSION OUTPUT        in a build directory; the .deb files go to OUTPUT
-#
-# The programs are those of the build directory, so nothing is compiled again. A second configuration below OUTPUT
-# installs them, and makes the units and manual pages for Debian's paths.
 set -euo pipefail
 
 # The packages need the libraries of the system that built them, so the version names it: 0.7.0+deb12, +ubuntu24.04.
@@ -15,6 +12,7 @@ distribution() (
 )
 
 source=$(realpath "$1") version=$2+$(distribution) output=$3
+. "$source/.package/stage.sh"
 command -v dpkg-shlibdeps >/dev/null || { echo "make deb needs dpkg-dev" >&2; exit 1; }
 mkdir -p "$output"
 output=$(realpath "$output")
@@ -26,44 +24,28 @@ export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$source" log -1 --format
 
 # ---- installed below $all, then shared out ----
 
-mkdir -p "$build"
-programs=(rgkvd rgkvfs rgkvfs-csi) driver=--enable-csi
-if [ ! -e rgkvfs-csi ]; then
-    programs=(rgkvd rgkvfs) driver=--disable-csi
-    echo "This build has no CSI driver, so the packages get none. See rgkvfs-csi(8)." >&2
-fi
-cp "${programs[@]}" "$build"
-cd "$build"
-"$source/configure" -q --prefix=/usr --sysconfdir=/etc --localstatedir=/var --disable-dependency-tracking $driver \
-    --with-systemdsystemunitdir=/usr/lib/systemd/system --with-mounthelperdir=/usr/sbin --with-updatehookdir=/etc
+stage "$build" --prefix=/usr --with-systemdsystemunitdir=/usr/lib/systemd/system --with-mounthelperdir=/usr/sbin
 all=$build/all
-rm -rf "$all" "$build/rgkvd.pkg" "$build/rgkvfs.pkg"
-env -u MAKEFLAGS make -s "${programs[@]/#/--assume-old=}" install-deb DESTDIR="$all" >/dev/null
+rm -rf "$build/rgkvd.pkg" "$build/rgkvfs.pkg"
 
 # `make install` has other names for its hooks, because dpkg would stop and ask about a file that it finds in /etc.
 find "$all/etc" -name '*rgkvfs-local*' | while read -r path; do mv "$path" "${path%-local*}${path##*-local}"; done
 find "$all/usr/sbin" -lname /usr/sbin/rgkvfs -exec ln -sfn rgkvfs {} \;
 
-# The node's files have its name in their paths. All others are the mount's.
-find "$all" ! -type d -printf '%P\n' | while read -r path; do
-    case /$path in
-    */rgkvd*) package=rgkvd ;;
-    *) package=rgkvfs ;;
-    esac
-    mkdir -p "$build/$package.pkg/$(dirname "$path")"
-    mv "$all/$path" "$build/$package.pkg/$path"
+for package in rgkvd rgkvfs; do
+    find "$all" ! -type d -printf '%P\n' | files_of $package | while read -r path; do
+        mkdir -p "$build/$package.pkg/$(dirname "$path")"
+        mv "$all/$path" "$build/$package.pkg/$path"
+    done
 done
 
 # ---- what only packages have ----
 
-# A script gets the names of its package's units for @units@, and the text of functions.sh for the line that reads it.
 for package in rgkvd rgkvfs; do
     root=$build/$package.pkg
     mkdir -p "$root/DEBIAN"
-    units=$(find "$root/usr/lib/systemd/system" -maxdepth 1 -type f -printf '%P\n' | sort | paste -sd' ')
     for script in postinst prerm postrm; do
-        sed -e "s/@units@/$units/" -e "/^\. functions\.sh$/{r $source/.package/functions.sh" -e 'd;}' \
-            "$source/.package/$package.$script" >"$root/DEBIAN/$script"
+        maintainer_script $package $script "$root" /usr >"$root/DEBIAN/$script"
         chmod 755 "$root/DEBIAN/$script"
     done
     [ ! -d "$root/etc" ] || find "$root/etc" -type f -printf '/etc/%P\n' | sort >"$root/DEBIAN/conffiles"

@@ -1,11 +1,13 @@
 # shellcheck shell=sh
-# Functions for the maintainer scripts. Each script sets $package, and $units to the names of that package's unit files.
+# Functions for the maintainer scripts, which the bundle runs, too. Each script sets $package, and $units to the names of
+# that package's unit files.
 # shellcheck disable=SC2154
 
 stopped=/var/lib/$package.stopped # The units that ran when the package was removed.
 
 has_systemd() { [ -d /run/systemd/system ]; }
 reload_systemd() { ! has_systemd || systemctl --system daemon-reload || true; }
+invoke() { "$(command -v deb-systemd-invoke || echo systemctl)" "$@"; }
 say() { printf '%s: %s\n' "$package" "$*"; }
 
 # Stops all units but two kinds: instances of templates, which are mounts, and timers, which no later installation would
@@ -22,14 +24,15 @@ stop_units() {
     for unit; do
         if systemctl -q is-active "$unit" && [ "$(systemctl is-enabled "$unit")" != static ]; then echo "$unit"; fi
     done >>"$stopped"
-    deb-systemd-invoke stop "$@" || true
+    invoke stop "$@" || true
 }
 
 # Starts what the removal of the package has stopped, and names the enabled units that still do not run.
 resume_units() {
     has_systemd || return 0
     if [ -e "$stopped" ]; then
-        xargs -r deb-systemd-invoke start <"$stopped" || true
+        # shellcheck disable=SC2046 # No such unit has a space in its name.
+        [ ! -s "$stopped" ] || invoke start $(cat "$stopped") || true
         rm -f "$stopped"
     fi
     find_links -printf '%f\n' | sort -u | while read -r unit; do

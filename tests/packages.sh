@@ -1,19 +1,21 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --basic | --vm | --arm64]
+#   tests/packages.sh [--build-only | --pack | --basic | --vm | --arm64]
 #
-# The options: only for building; for the quick tests as well; only for tests/vm.sh; only for tests/arm64.sh.
+# The options: only for building; for packing as well; for the quick tests as well; only for tests/vm.sh; only for tests/arm64.sh.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
+pack_packages="dpkg-dev patchelf" # for `make deb` and `make bundle`
 driver_packages="libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler" # configure leaves rgkvfs-csi out without them.
 basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
-test_packages="dpkg-dev lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
+test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck pyflakes3 mypy curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static"
 case ${1:-} in
 --build-only) want=$packages && [ "$(id -u)" != 0 ] || want="$packages $driver_packages" ;;
+--pack) want="$packages $driver_packages $pack_packages" ;;
 --basic) want="$packages $driver_packages $basic_packages" ;;
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
 --arm64) want="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user" ;;
@@ -49,8 +51,9 @@ fi
 apt-get update -q >/dev/null
 installed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package}\n' | sed -n 's/^installed //p'; }
 before=$(installed)
+case ${1:-} in --build-only | --pack) ;; *) exec >/dev/null ;; esac # fuse/build.sh shows the progress.
 # shellcheck disable=SC2086
-apt-get install -q -y --no-install-recommends $missing >/dev/null
+apt-get install -q -y --no-install-recommends $missing
 
 # Nor may the next boot start one. The units of systemd itself stay as they are.
 command -v systemctl >/dev/null || exit 0
