@@ -15,28 +15,8 @@ source=$(cd "$(dirname "$0")/.." && pwd)
 build=${RGKVFS_BUILD:-$source/.build/quickstart}
 say() { echo "quickstart: $*"; }
 
-# `make deb` packs these programs, so they are hardened like Debian's own.
-configure() {
-    "$source/configure" CFLAGS="${CFLAGS:--g -O2 -fstack-protector-strong}" \
-        CPPFLAGS="${CPPFLAGS:--U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2}" LDFLAGS="${LDFLAGS:--Wl,-z,relro,-z,now}"
-}
-
-install_and_build() {
-    sh "$source/tests/packages.sh" --build-only &&
-        { [ -x "$source/configure" ] || (cd "$source" && autoreconf -fi); } &&
-        cd "$build" &&
-        { [ -f Makefile ] || configure; } &&
-        make -j"$(nproc)" rgkvd rgkvfs
-}
-
 say "installing packages and building in $build (a few minutes the first time)"
-mkdir -p "$build"
-log=$build/quickstart.log
-if ! (install_and_build) >"$log" 2>&1; then
-    cat "$log" >&2
-    say "the build failed; the output above is also in $log" >&2
-    exit 1
-fi
+sh "$source/fuse/build.sh" rgkvd rgkvfs
 [ -z "$cluster" ] || exec sh "$source/fuse/playground.sh" "$build" "$mountpoint"
 
 if [ "$(stat -f -c %T "$mountpoint" 2>/dev/null)" = fuseblk ] || grep -qs " $mountpoint fuse" /proc/mounts; then

@@ -10,7 +10,7 @@ unset MAKEFLAGS MFLAGS MAKELEVEL XDG_DATA_HOME
 # A clone whose build is finished. Any user can read it.
 mkdir -p "$work"/{home,fuse,tests,.build/quickstart}
 chmod 755 "$work"
-cp "$top_srcdir"/fuse/{quickstart,playground}.sh "$work/fuse"
+cp "$top_srcdir"/fuse/{build,quickstart,playground}.sh "$work/fuse"
 cp "$rgkvd" "$rgkvfs" "$work/.build/quickstart"
 echo 'rgkvd rgkvfs:' >"$work/.build/quickstart/Makefile"
 touch "$work/tests/packages.sh" "$work/configure" && chmod +x "$work/configure"

@@ -1,0 +1,58 @@
+#!/bin/sh
+# Installs the packages that the build needs (Debian 12 or 13, as root), and builds in .build/quickstart. It shows the
+# progress, and the whole output only after a failure.
+#
+#   sh fuse/build.sh TARGET…     targets of make, such as deb or bundle     (RGKVFS_BUILD=DIR: another build directory)
+set -eu
+case ${1:--} in -*) echo "usage: sh fuse/build.sh TARGET..., such as deb or bundle" >&2 && exit 2 ;; esac
+source=$(cd "$(dirname "$0")/.." && pwd)
+build=${RGKVFS_BUILD:-$source/.build/quickstart}
+log=$build/quickstart.log
+
+# `make deb` packs these programs, so they are hardened like Debian's own.
+configure() {
+    echo "progress: configuring"
+    "$source/configure" CFLAGS="${CFLAGS:--g -O2 -fstack-protector-strong}" \
+        CPPFLAGS="${CPPFLAGS:--U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2}" LDFLAGS="${LDFLAGS:--Wl,-z,relro,-z,now}"
+}
+
+install_and_build() {
+    case $* in *deb* | *bundle*) needs=--pack ;; *) needs=--build-only ;; esac
+    sh "$source/tests/packages.sh" $needs &&
+        { [ -x "$source/configure" ] || (cd "$source" && autoreconf -fi); } &&
+        cd "$build" &&
+        { [ -f Makefile ] || configure; } &&
+        echo "files: $(make -n "$@" 2>/dev/null | grep -c '"  CC  ')" &&
+        make -j"$(nproc)" "$@" &&
+        echo "built"
+}
+
+# Copies its input to the log, and prints a line for each tenth of the work. Fails unless the last line is "built".
+show_progress() {
+    total=0 count=0 last=
+    while IFS= read -r line; do
+        printf '%s\n' "$line" >>"$log"
+        last=$line
+        case $line in
+        "progress: "*) echo "  ${line#* }" ;;
+        "files: "*) total=${line#* } count=0 ;;
+        [0-9]*" upgraded, "*) total=${line#*, } total=$((2 * ${total%% *})) count=0 ;;
+        "Get:"* | "Setting up "*) advance "installing packages" ;;
+        "  CC  "*) advance compiling ;;
+        *"/.package/"*".sh' "*) echo "  packing" ;;
+        esac
+    done
+    [ "$last" = built ]
+}
+advance() {
+    count=$((count + 1))
+    [ $count -le $total ] && [ $((count * 10 / total)) != $(((count - 1) * 10 / total)) ] || return 0
+    echo "  $1: $((count * 100 / total)) %"
+}
+
+mkdir -p "$build"
+: >"$log"
+install_and_build "$@" 2>&1 | show_progress && exit
+cat "$log" >&2
+echo "the build failed; the output above is also in $log" >&2
+exit 1

@@ -1,0 +1,132 @@
+# shellcheck shell=sh
+# The first part of install.sh, which changes nothing: it asks all machines for their facts, and decides what each gets.
+# `check` sets $newcomers and $sponsor, or ends the command with all refusals.
+
+is_newer() { [ "$1" != "$2" ] && [ "$(printf '%s\n' "$1" "$2" | sort -V | tail -n 1)" = "$1" ]; }
+report() { for i in $machines; do facts "$i" "$1" | sed "s/^/$2$(fact "$i" name): /"; done; }
+end_if_refused() {
+    [ -n "$(report refusal '')" ] || return 0
+    report refusal 'install.sh: ' >&2
+    echo "install.sh: nothing was changed." >&2
+    exit 1
+}
+
+# A machine may be named twice, or be this one, so that the same command works on each machine of a cluster.
+look() {
+    distinct=
+    for i in $machines; do
+        echo "Checking $(fact "$i" name)."
+        if reach "$i"; then
+            ask "$i" look "$mountpoint" "$data" || refuse "$i" "its checks have failed, as the lines above say"
+        fi
+        for other in $distinct; do
+            has "$i" identity && [ "$(fact "$i" identity)" = "$(fact "$other" identity)" ] && continue 2
+        done
+        distinct="$distinct $i"
+    done
+    machines=$distinct
+}
+
+# Sets the fact `kind` to packages or bundle. A machine keeps /usr/local once it has rgkvfs there, which hides packages.
+choose_kind() {
+    processor=$(fact "$1" processor)
+    if has 0 builds && [ "$processor $(fact "$1" system)" = "$(fact 0 processor) $(fact 0 system)" ] &&
+        ! has "$1" in_usr_local; then
+        set_fact "$1" kind packages
+    elif [ -e "$work/given-$processor" ] || { has 0 builds && [ "$processor" = "$(fact 0 processor)" ]; }; then
+        set_fact "$1" kind bundle
+    elif has 0 builds; then
+        refuse "$1" "its processor is $processor, and this machine builds for $(fact 0 processor). $recipe"
+    else
+        refuse "$1" "it needs a bundle for $processor, and only Debian 12, Ubuntu 24.04 or later can build one. $recipe"
+    fi
+    ! is_newer "$(fact "$1" release)" "$version" ||
+        refuse "$1" "it has release $(fact "$1" release), and this clone has the older $version. Update the clone"
+}
+recipe='"Building the bundle elsewhere" in man/rgkv-install.7.md has a command for that; then add --bundle FILE'
+
+# Sets $newcomers, which have no role yet, and $sponsor, whose cluster they join. A sponsor among them founds a cluster.
+choose_sponsor() {
+    newcomers=$(those_with newcomer) sponsor=0
+    if has 0 founding || { has 0 cluster && ! has 0 newcomer; }; then return; fi
+    if [ "$newcomers" = "$(those_with identity)" ] && [ -z "$(those_with joining)" ]; then
+        set_fact 0 founding yes
+        return
+    fi
+    members=$(for i in $(those_with cluster); do has "$i" newcomer || echo "$i"; done)
+    sponsor=$(echo "$members" | head -n 1)
+    [ -n "$mountpoint" ] && [ -n "$newcomers" ] || return 0
+    # shellcheck disable=SC2086
+    if [ -z "$members" ]; then
+        refuse 0 "some machines are set up already, but none runs a node that could admit $(names $newcomers)." \
+            "Name such a host, too. For a new cluster, type the command on a new machine, and name only new ones"
+    elif [ "$(for i in $members; do fact "$i" cluster; done | sort -u | wc -l)" != 1 ]; then
+        refuse 0 "it has no node, and $(names $members) belong to several clusters. Name the hosts of only one"
+    elif has 0 blank && [ "$newcomers" != 0 ]; then
+        refuse 0 "it is in no cluster, but $(names $members) is. For a new cluster, name only new machines." \
+            "To join that cluster, name only its members first, and add the other hosts by a second command"
+    fi
+}
+
+# Sets the fact `address` of the machines whose ports are checked. Each uses its route to the sponsor, as connect does.
+find_addresses() {
+    first_host=$(echo "$newcomers" | grep -vx 0 | head -n 1)
+    if ! has "$sponsor" address; then
+        [ -n "$first_host" ] || return 0
+        ask 0 route "$(fact "$first_host" ssh_address || fact "$first_host" first_address)"
+    fi
+    has "$sponsor" address || return 0
+    for i in $newcomers; do has "$i" address || ask "$i" route "$(fact "$sponsor" address)"; done
+}
+
+# True for the members of the sponsor's cluster, and for the machines that are to join it.
+is_in_cluster() {
+    [ -n "$sponsor" ] || return
+    has "$1" newcomer || { has "$1" cluster && [ "$(fact "$1" cluster)" = "$(fact "$sponsor" cluster)" ]; }
+}
+
+check_ports() {
+    [ -n "$newcomers" ] && [ -n "$sponsor" ] || return 0
+    find_addresses
+    peers=$(for i in $(those_with address); do ! is_in_cluster "$i" || echo "$i"; done)
+    [ "$(echo "$peers" | wc -l)" -gt 1 ] || return 0
+    echo "Checking port 7400 between the machines."
+    for i in $peers; do has "$i" node || { listeners="$listeners $i" && ask "$i" listen "$(fact "$i" address)"; }; done
+    for i in $peers; do
+        for other in $peers; do
+            [ "$i" != "$other" ] && { has "$i" newcomer || has "$other" newcomer; } || continue
+            address=$(fact "$other" address)
+            run "$i" knock "$address" ||
+                set_fact "$other" obstacle "$(fact "$i" name) cannot connect to it at $address." \
+                    "Open that TCP port in its firewall: \"Firewalls\" in man/rgkv-setup.7.md has the commands"
+        done
+    done
+    end_listeners
+}
+end_listeners() {
+    for i in $listeners; do run "$i" unlisten || true; done
+    listeners=
+}
+
+# An obstacle keeps a machine from joining. Without --cluster it is only a warning: the machine may become a client.
+check() {
+    look
+    for i in $(those_with processor); do ! has 0 processor || choose_kind "$i"; done
+    if [ -z "$(report refusal '')" ]; then
+        choose_sponsor
+        check_ports
+    fi
+    for i in $(those_with mounted); do
+        has "$i" founding ||
+            set_fact "$i" obstacle "$mountpoint is mounted already. Unmount it; its files are not copied"
+    done
+    for i in $machines; do
+        facts "$i" obstacle | while read -r text; do
+            set_fact "$i" "$([ -n "$mountpoint" ] && echo refusal || echo warning)" "$text"
+        done
+    done
+    end_if_refused
+    report warning 'Warning for '
+    report remount 'After the upgrade, remount on '
+    report goes_first 'Upgraded before its node, on '
+}

@@ -1,0 +1,161 @@
+# shellcheck shell=sh
+# Runs on each machine of install.sh, as root: the steps that change it. Each can be repeated. A step that takes several
+# commands first puts a mark into $state, by which the next run of install.sh knows that it must finish the step.
+
+fail() { echo "$(uname -n): $*" >&2 && exit 1; }
+
+# A step of an interrupted install.sh may still run.
+lock() {
+    exec 9>/run/rgkvfs-install.lock
+    flock -n 9 || { echo "Waiting for an earlier install.sh on this machine." && flock 9; }
+}
+
+mark() { mkdir -p $state && echo "${2:-}" >>"$state/$1" && sync "$state/$1" $state || exit; }
+unmark() {
+    rm -rf "${state:?}/$1"
+    rmdir $state 2>/dev/null || true
+}
+
+# to_the_end COMMAND…: runs a command that should not be cut short, in a session of its own. It shows the last line of
+# the output now and then, and all lines after a failure.
+to_the_end() {
+    log=$state/files/log
+    { setsid -w "$@"; echo $? >$log.status; } >$log 2>&1 &
+    tenths=0
+    while kill -0 $! 2>/dev/null; do
+        sleep 0.1
+        tenths=$((tenths + 1))
+        [ $((tenths % 100)) != 0 ] || tr '\r' '\n' <$log | grep . | tail -n 1
+    done
+    [ "$(cat $log.status)" = 0 ] || { cat $log >&2 && return 1; }
+    grep -E ': upgraded from|: warning:' $log || true
+}
+
+# ---- installing and upgrading ----
+
+prepare() {
+    lock
+    check_spare
+    rm -rf $state/files
+    mkdir -p $state/files
+}
+
+begin_upgrade() {
+    lock
+    check_spare
+    mark upgrading "$([ -z "$(node_sockets)" ] || echo node)"
+}
+
+# needrestart would restart other services of this machine. apt's lists may be missing or outdated.
+install_package() {
+    export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+    echo "Installing the package $1."
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    to_the_end sh -c '
+        apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"; }
+        install() { apt install --reinstall --allow-downgrades --no-install-recommends --no-remove "$0"; }
+        install || { dpkg --configure --pending; apt update; install; }' "$state/files/$1.deb" ||
+        fail "apt cannot install the package $1"
+}
+
+# The mounts go first, because a new node may refuse an old mount. apt can take long, so the cluster is asked again.
+install_packages() {
+    begin_upgrade
+    install_package rgkvfs
+    check_spare
+    install_package rgkvd
+}
+
+install_bundle() {
+    tar -C $state/files -xzf $state/files/bundle.tar.gz --strip-components 1 || fail "the bundle cannot be unpacked"
+    begin_upgrade
+    echo "Installing the bundle."
+    to_the_end sh $state/files/bundle.sh install || fail "the bundle cannot be installed"
+}
+
+# The checks have named the mounts that need a remount.
+mounts_are_upgraded() {
+    lines=$(rgkvfs upgrade --outdated 2>&1)
+    echo "$lines" | grep ': upgraded from'
+    why=$(echo "$lines" | sed -n '/it needs a remount/!s/^rgkvfs: //p' | head -n 1 | tr -d '\n')
+    [ -z "$why" ]
+}
+
+# finish RELEASE. The installation has restarted the node, unless the start has failed or a policy has forbidden it.
+finish() {
+    lock
+    [ "$(installed_release)" = "$1" ] || fail "release $1 is installed, but does not run: $(rgkvfs --version 2>&1)"
+    if grep -qs node $state/upgrading; then
+        if ! [ "/proc/$(node_pid)/exe" -ef "$(command -v rgkvd)" ]; then
+            check_spare
+            systemctl restart rgkvd.service || fail "the node does not start: see journalctl -u rgkvd"
+        fi
+        await_node "$1"
+    elif systemctl -q is-enabled rgkvd.service && ! systemctl -q is-active rgkvd.service; then
+        echo "The node was stopped, and stays so. To start it: systemctl start rgkvd"
+    fi
+    for _ in 1 2 3; do mounts_are_upgraded && break; done
+    [ -z "$why" ] || fail "a mount still runs the old program: $why"
+    unmark files
+    unmark upgrading
+}
+
+# ---- setting up ----
+
+# Leaves out what init and connect suggest to type, above all the token. Its last line is the exit status.
+set_up() {
+    { "$@" 2>&1; echo "status $?"; } | {
+        while IFS= read -r line; do
+            case $line in
+            "status "*) return "${line#* }" ;;
+            '' | *rgkv1-* | "Run this as root"* | "Keep the line"* | "For volumes in"*) ;;
+            *) printf '%s\n' "$line" ;;
+            esac
+        done
+        return 1
+    }
+}
+
+# init MOUNTPOINT DATA ADDRESS. A node that was given no address follows the address of its machine, so ADDRESS is used
+# only if init cannot choose.
+init() {
+    lock
+    mark founding
+    address=$3
+    set -- rgkvfs init ${2:+--data "$2"} "$1"
+    output=$(set_up "$@") && status=0 || status=$?
+    case $status:$address:$output in
+    0:* | *::*) printf '%s\n' "$output" ;;
+    *"several addresses"*) set_up "$@" --address "$address" && status=0 ;;
+    *) printf '%s\n' "$output" ;;
+    esac
+    [ $status = 0 ] || { ! is_blank || unmark founding; exit 1; }
+    unmark founding
+}
+
+# Tokens need the new format, to which a cluster changes a moment after its last upgrade.
+has_token() { token=$(rgkvfs token --ttl 600 2>&1) || { why=$token && return 1; }; }
+token() {
+    patiently 10 has_token >&2 || fail "$why"
+    fact token "$token"
+}
+
+# connect MOUNTPOINT DATA TOKEN
+connect() {
+    lock
+    mark joining
+    printf '%s\n' "$3" | set_up rgkvfs connect ${2:+--data "$2"} - "$1" || { ! is_blank || unmark joining; exit 1; }
+    unmark joining
+}
+
+# k0s and MicroK8s keep their kubelet's directory elsewhere.
+enable_plugin() {
+    lock
+    set --
+    for directory in /var/lib/k0s/kubelet /var/snap/microk8s/common/var/lib/kubelet; do
+        [ -d /var/lib/kubelet/plugins_registry ] || [ ! -d $directory ] || set -- $directory
+    done
+    rgkvfs plugin enable "$@"
+}
+
+show_state() { rgkvfs status --cluster; }
