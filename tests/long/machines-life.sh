@@ -1,5 +1,5 @@
 #!/bin/bash
-# The life of a cluster on six systems with systemd: the README's three commands, then a re-addressed, a reinstalled, a
+# The life of a cluster on six systems with systemd: the manual's three commands, then a re-addressed, a reinstalled, a
 # dead and a cloned machine, and 3 → 5 → 3 machines, after which all first ones are gone. Machine 6 only mounts, and
 # appends all the time. Each command is killed at random points before it may finish; SEED repeats those points.
 set -euo pipefail
@@ -43,11 +43,11 @@ voters() {
 
 # ---- three commands ----
 
-readme() { typed README.md "$1\$ " | sed "s/.*rgkvfs //; s/ *#.*//; s/TOKEN/${token:-}/"; }
+manual() { typed "man/rgkv-setup.7.md#Three commands" "rgkvfs $1" | sed "s/rgkvfs //; s/TOKEN/${token:-}/"; }
 # shellcheck disable=SC2046 # the words of the command
-types_readme() { interrupted "$1" $(readme "$2"); }
+types_manual() { interrupted "$1" $(manual "$2"); }
 step "a private store with a file" on 1 sh -ec 'mkdir -p /mnt/kv; rgkvfs /mnt/kv; echo hello >/mnt/kv/greeting'
-step "init" types_readme 1 first
+step "init" types_manual 1 init
 token=$(grep -om 1 'rgkv1-[^ ]*' "$work/said")
 step "a client connects" connect 6 --client
 step "it runs no node" on 6 sh -c '! systemctl -q is-active rgkvd'
@@ -56,10 +56,10 @@ on 6 touch /root/acknowledged
 on 6 sh -ec 'i=0; until [ -e /run/stop ]; do
     i=$((i + 1)); echo $i >>/mnt/kv/log; echo $i >>/root/acknowledged; sleep 0.05; done' </dev/null &
 writer=$!
-step "the second machine connects" types_readme 2 second
+step "the second machine connects" types_manual 2 connect
 step "it has no vote" eventually has_role non-voter 2
 step "status says that writes rest on one disk" eventually status_says "one disk"
-step "the third machine connects" types_readme 3 third
+step "the third machine connects" types_manual 3 connect
 step "it says how many may fail" said "(1|[Oo]ne) machine may fail"
 voters 1 2 3
 step "none of three can be removed" refuses 1 remove kv3
