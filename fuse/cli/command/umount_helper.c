@@ -13,7 +13,6 @@
 #include "fuse/host/program.h"
 
 #define HELPER "umount.fuse.rgkvfs"
-#define UMOUNT "/bin/umount"
 #define WORDS_MAX 16
 #define WAIT_US 30000000u /* For all waits together. systemd gives an unmount 90 seconds. */
 #define CONNECT_AGAIN_MS 20
@@ -32,7 +31,7 @@ bool umount_helper_is(const char *program) { return !strcmp(basename(program), H
 /* -c keeps umount(8) from resolving the path again. Only root may pass that option. */
 static int run_umount(const struct unmounting *u)
 {
-    const char *argv[WORDS_MAX + 3] = {UMOUNT, getuid() ? "-i" : "-ic"}, **end = argv + 2;
+    const char *argv[WORDS_MAX + 3] = {UMOUNT_PROGRAM, getuid() ? "-i" : "-ic"}, **end = argv + 2;
     for (char **flag = u->flags; *flag; flag++)
         *end++ = *flag;
     *end++ = "--";

@@ -28,10 +28,17 @@ int unmount_report(const char *path, int code, const char *sentence)
     return code;
 }
 
-/* fusermount3 prints its own errors. */
+/* Both programs print their own errors. A system that has only the bundle may lack fusermount3, which root does not
+ * need. */
 static int run_fusermount(const char *path)
 {
-    int status = program_wait(program_start(PROGRAM_LOUD, PROGRAM_ARGV("fusermount3", "-u", "--", path)));
+    const char *const *fusermount = PROGRAM_ARGV("fusermount3", "-u", "--", path);
+    pid_t child = program_fork();
+    if (!child) {
+        (void)execvp(fusermount[0], (char *const *)fusermount);
+        program_exec(getuid() ? fusermount : PROGRAM_ARGV(UMOUNT_PROGRAM, "-ic", "--", path));
+    }
+    int status = program_wait(child);
     return !status ? COMMAND_OK : status == PROGRAM_NOT_RUN ? COMMAND_WRONG : COMMAND_REFUSED;
 }
 
