@@ -28,7 +28,7 @@ static enum rgkv_err enable(const struct invocation *in, struct buf *why)
     if (err == RGKV_PENDING)
         puts("This machine has no systemd. Run this now, and at each boot before the engine:\n\n    rgkvfs plugin &");
     else if (!err)
-        puts("The plug-in runs. Make a volume with: docker volume create -d rgkvfs NAME");
+        puts("The plug-in runs. Make a volume with: docker volume create --driver rgkvfs NAME");
     return err && err != RGKV_PENDING ? err : engines_start_csi(kubelet_dir, why);
 }
 
