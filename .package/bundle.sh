@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs or removes the bundle of rgkvfs, as dpkg does with its packages. Each command can be repeated.
+# Installs or removes the bundle of rgkvfs, as dpkg does with its packages. An interrupted command can be repeated.
 #
 #   sh bundle.sh install       in the unpacked archive. It restarts a running node, and upgrades the mounts in place
 #   sh bundle.sh remove        stops the node, the plug-in and the CSI driver; mounts go on
@@ -8,20 +8,22 @@ set -eu
 umask 022
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 here=$(cd "$(dirname "$0")" && pwd)
-home=/usr/local/lib/rgkvfs # It has the libraries, and a copy of this script with its files.
+libdir=/usr/local/lib/rgkvfs # It has the libraries, and a copy of this script with its files.
 own_files="bundle.sh release rgkvd.postinst rgkvd.prerm rgkvd.postrm rgkvfs.postinst rgkvfs.prerm rgkvfs.postrm"
 
 say() { echo "rgkvfs: $*"; }
 fail() { say "$*" >&2; exit 1; }
 paths_in() { cut -d ' ' -f 2 "$@"; }
-run_scripts() { for package in rgkvfs rgkvd; do sh "$here/$package.$1" "$2" "${3:-}"; done; }
+run_scripts() { for package in rgkvfs rgkvd; do sh "$here/$package.$1" "$2"; done; }
 installed_version() { rgkvd --version 2>/dev/null | sed 's/.* //'; }
+
+is_own_directory() { case $1 in *rgkv* | *.service.d) ;; *) false ;; esac; }
 
 # The packages may have replaced a link of ours by one of theirs.
 delete_files() {
     while read -r path; do
         case $path:$(readlink "$path" || true) in /sbin/*:/usr/local/* | /usr/local/* | /etc/*) rm -f "$path" ;; esac
-        case ${path%/*} in *rgkv* | *.service.d) rmdir -p "${path%/*}" 2>/dev/null || true ;; esac
+        while path=${path%/*} && is_own_directory "$path" && rmdir "$path" 2>/dev/null; do :; done
     done
 }
 
@@ -44,20 +46,21 @@ is_wanted() {
     esac
 }
 
+# `leftovers` lists each file that an earlier or an interrupted installation may have left.
 # All files are on the disk before the first one is renamed, so a full disk or a power cut leaves whole programs.
 copy_files() {
-    mkdir -p $home /usr/local/sbin
-    paths_in "$here/contents" >>$home/leftovers
-    [ ! -e $home/contents ] || paths_in $home/contents >>$home/leftovers
-    rm -f $home/contents
+    mkdir -p $libdir /usr/local/sbin
+    paths_in "$here/contents" >>$libdir/leftovers
+    [ ! -e $libdir/contents ] || paths_in $libdir/contents >>$libdir/leftovers
+    rm -f $libdir/contents
     wanted=$(paths_in "$here/contents" | while read -r path; do ! is_wanted "$path" || echo "$path"; done)
-    for file in $own_files; do cp "$here/$file" $home; done
+    for file in $own_files; do cp "$here/$file" $libdir; done
     for path in $wanted; do
         mkdir -p "${path%/*}"
         rm -f "$path~"
         cp -P --preserve=mode "$here/files$path" "$path~"
     done
-    sync -f $home
+    sync -f $libdir
     for path in $wanted; do mv -f "$path~" "$path"; done
     # shellcheck disable=SC2086 # No path has a space.
     ! command -v restorecon >/dev/null || restorecon $wanted || true
@@ -97,12 +100,13 @@ install() {
     copy_files
     drop_packages
     link_helpers
-    run_scripts postinst configure "$before"
-    grep -vxF "$(paths_in "$here/contents")" $home/leftovers | delete_files
+    sh "$here/rgkvfs.postinst" configure "$before"
     rgkvfs upgrade --outdated || true # This finds the mounts of the packages, whose program had another path.
-    cp "$here/contents" $home         # It marks the installation as complete.
-    rm $home/leftovers
-    sync -f $home
+    sh "$here/rgkvd.postinst" configure "$before"
+    grep -vxF "$(paths_in "$here/contents")" $libdir/leftovers | delete_files
+    cp "$here/contents" $libdir # Only a complete installation has this file.
+    rm $libdir/leftovers
+    sync -f $libdir
     say "release $version is installed. Its libraries get no updates from this system: see rgkv-install(7)"
 }
 
@@ -113,10 +117,10 @@ remove() {
         fail "the packages are installed, too, and need the settings: type remove instead of purge"
     fi
     [ ! -e /usr/local/lib/systemd/system/rgkvd.service ] || run_scripts prerm remove
-    { paths_in $home/contents "$here/contents" || true; cat $home/leftovers || true; } 2>/dev/null | sed 'p; s/$/~/' |
-        delete_files
+    { paths_in $libdir/contents "$here/contents" || true; cat $libdir/leftovers || true; } 2>/dev/null |
+        sed 'p; s/$/~/' | delete_files
     run_scripts postrm "$action"
-    rm -rf $home
+    rm -rf $libdir
     say "the bundle is removed"
 }
 

@@ -82,6 +82,5 @@ echo "$version $processor" >"$top/release"
 done) >"$top/contents"
 chmod -R u=rwX,go=rX "$top"
 tar -C "$output/build" --owner=0 --group=0 --numeric-owner --sort=name -czf "$output/$name.new" "$name"
-rm -f "$output"/rgkvfs-*.tar.gz
 mv "$output/$name.new" "$output/$name.tar.gz"
 echo "the bundle is $output/$name.tar.gz"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the packages that the build needs (Debian 12 or 13, as root), and builds in .build/quickstart. It shows the
+# Installs the packages that the build needs (with apt, as root), and builds in .build/quickstart. It shows the
 # progress, and the whole output only after a failure.
 #
 #   sh fuse/build.sh TARGET…     targets of make, such as deb or bundle     (RGKVFS_BUILD=DIR: another build directory)
@@ -12,16 +12,20 @@ log=$build/quickstart.log
 # `make deb` packs these programs, so they are hardened like Debian's own.
 configure() {
     echo "progress: configuring"
+    [ -x "$source/configure" ] && [ -e "$source/Makefile.in" ] || (cd "$source" && autoreconf -fi) || return
     "$source/configure" CFLAGS="${CFLAGS:--g -O2 -fstack-protector-strong}" \
         CPPFLAGS="${CPPFLAGS:--U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2}" LDFLAGS="${LDFLAGS:--Wl,-z,relro,-z,now}"
 }
 
+# The quick start of an ordinary user may have run configure before the libraries of the CSI driver were installed.
+find_driver() { ! grep -qx 'S\["CSI_TRUE"\]="#"' config.status || { ./config.status --recheck && ./config.status; }; }
+
 install_and_build() {
     case $* in *deb* | *bundle*) needs=--pack ;; *) needs=--build-only ;; esac
     sh "$source/tests/packages.sh" $needs &&
-        { [ -x "$source/configure" ] || (cd "$source" && autoreconf -fi); } &&
         cd "$build" &&
         { [ -f Makefile ] || configure; } &&
+        { [ $needs != --pack ] || find_driver; } &&
         echo "files: $(make -n "$@" 2>/dev/null | grep -c '"  CC  ')" &&
         make -j"$(nproc)" "$@" &&
         echo "built"
@@ -38,6 +42,7 @@ show_progress() {
         "files: "*) total=${line#* } count=0 ;;
         [0-9]*" upgraded, "*) total=${line#*, } total=$((2 * ${total%% *})) count=0 ;;
         "Get:"* | "Setting up "*) advance "installing packages" ;;
+        "This build has no CSI driver"*) echo "$line" ;;
         "  CC  "*) advance compiling ;;
         *"/.package/"*".sh' "*) echo "  packing" ;;
         esac

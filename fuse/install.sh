@@ -27,7 +27,7 @@ A HOST is what you type after ssh, such as second or admin@10.0.0.2. It needs ro
 
   --cluster MOUNTPOINT   also make the new machines a cluster, or add them to this machine's, and mount it there
   --data DIR             the new nodes keep their data in this new or empty directory
-  --bundle FILE          a bundle that was built elsewhere, for the machines with its processor
+  --bundle FILE          a bundle that was built elsewhere, for the machines that need one for its processor
 
 You can interrupt the command and type it again. man/rgkv-install.7.md has the details.
 TEXT
@@ -81,7 +81,9 @@ parse() {
 assign_files() {
     mkdir "$work/$1"
     if [ "$(fact "$1" kind)" = packages ]; then
-        for package in rgkvd rgkvfs; do ln -s "$build/deb/${package}_$version+"*.deb "$work/$1/$package.deb"; done
+        for package in rgkvd rgkvfs; do # Packages of the system's former release may still be there.
+            ln -s "$(ls -t "$build/deb/${package}_$version+"*.deb | head -n 1)" "$work/$1/$package.deb"
+        done
         set_fact "$1" wanted "$(for file in "$work/$1"/*.deb; do dpkg-deb -I "$file" md5sums; done | md5sum)"
         return
     fi
@@ -113,14 +115,14 @@ build_all() {
 # ---- the changes ----
 
 stop() {
-    cat >&2 <<TEXT
-install.sh: this has stopped at $(fact "$1" name), and has not touched the later machines. $2
-Remove the cause that is named above, and type the same command again: it continues there.
-TEXT
+    echo "install.sh: stopped at $(fact "$1" name). Remove the cause above, and type the same command again." >&2
     exit 1
 }
-mixed='Old and new releases work together,
-and "Going back" in man/rgkv-upgrade.7.md shows how to return to the old one.'
+stop_upgrade() {
+    ! has "$1" release || echo "The later machines are unchanged. Old and new releases work together;" \
+        '"Going back" in man/rgkv-upgrade.7.md shows how to return to the old one.' >&2
+    stop "$1"
+}
 
 # A machine whose upgrade was interrupted, or whose node is down, comes first: the cluster may need it before it can
 # spare another. Machines without a node come last.
@@ -147,21 +149,21 @@ install_on() {
 # The token travels only through pipes, and soon expires.
 join() {
     echo "== $(fact "$1" name): joining the cluster"
-    token=$(run "$sponsor" token | sed -n 's/^fact token //p') && [ -n "$token" ] || stop "$sponsor" ""
-    run "$1" connect "$mountpoint" "$data" "$token" || stop "$1" ""
+    token=$(run "$sponsor" token | sed -n 's/^fact token //p') && [ -n "$token" ] || stop "$sponsor"
+    run "$1" connect "$mountpoint" "$data" "$token" || stop "$1"
 }
 
 set_up() {
     [ -n "$sponsor" ] || return 0
     if has 0 founding; then
         echo "== $(fact 0 name): making the cluster"
-        run 0 init "$mountpoint" "$data" "$(fact 0 address || true)" || stop 0 ""
+        run 0 init "$mountpoint" "$data" "$(fact 0 address || true)" || stop 0
     fi
     for i in $newcomers; do has "$i" founding || join "$i"; done
     for i in $(those_with engine); do
         is_in_cluster "$i" && ! has "$i" plugin || continue
         echo "== $(fact "$i" name): enabling the plug-in for $(fact "$i" engine)"
-        run "$i" enable_plugin || stop "$i" ""
+        run "$i" enable_plugin || stop "$i"
     done
 }
 
@@ -182,18 +184,22 @@ suggest() { printf '  %-58s %s\n' "$1" "$2"; }
 conclude() {
     show_states
     echo
-    for i in $machines; do
-        [ -z "$mountpoint" ] || is_in_cluster "$i" ||
+    for i in ${mountpoint:+$machines}; do
+        if ! is_in_cluster "$i"; then
             echo "$(fact "$i" name) keeps its role: it is a client, is removed or stopped, or is in another cluster."
+        elif ! has "$i" newcomer && ! has "$i" mounted; then
+            printf '%s\n' "$(fact "$i" name) was set up before, and keeps its mounts. It has none at $mountpoint."
+        fi
     done
-    report remount 'Still to remount on '
+    list_facts remount 'Still to remount on '
     # shellcheck disable=SC2046
     [ -z "$(those_with kind bundle)" ] || echo "The bundle's libraries get no updates from the system on" \
         "$(names $(those_with kind bundle)): see rgkv-install(7)."
     echo "Release $version is installed. What to type next:"
-    if [ -n "$mountpoint" ]; then
+    if [ -n "$mountpoint" ] && { has 0 newcomer || has 0 mounted; }; then
         suggest "echo hello > $(quote "$mountpoint/greeting")" "as root; each machine can read it"
-        [ -z "$(those_with engine)" ] || suggest "docker volume create -d rgkvfs db" "a volume, also with podman"
+        engine=$(facts 0 engine | grep -x -m 1 -e docker -e podman) &&
+            suggest "$engine volume create --driver rgkvfs db" "a volume for a container"
     fi
     [ -z "$shown" ] || suggest "rgkvfs status" "the state, and what to do"
     [ -n "$mountpoint" ] || [ -z "$newcomers" ] ||
@@ -202,18 +208,23 @@ conclude() {
 }
 
 clean_up() {
+    status=$?
     end_listeners
-    leave
+    close_connections
     rm -rf "$work"
+    case $status in 0 | 2 | 130) exit $status ;; *) exit 1 ;; esac
 }
 
 listeners=
 work=$(mktemp -d /tmp/rgkvfs-install.XXXXXX) # The path of a socket of ssh must be short.
 trap clean_up EXIT
-trap 'echo "install.sh: interrupted. Type the same command again to continue." >&2; exit 130' INT TERM HUP
+exec 7>&2 # A trap runs under the redirections of the command that it interrupts.
+trap 'echo "install.sh: interrupted. Type the same command again to continue." >&7; exit 130' INT TERM HUP
 parse "$@"
+exec 8<"$source/fuse/install.sh" # Two runs would restart two nodes at once.
+flock -n 8 || { echo "Waiting for another install.sh of this clone." && flock 8; }
 check
 build_all
-for i in $(order); do install_on "$i" || stop "$i" "$(! has "$i" release || echo "$mixed")"; done
+for i in $(order); do install_on "$i" || stop_upgrade "$i"; done
 [ -z "$mountpoint" ] || set_up
 conclude

@@ -3,22 +3,20 @@
 # `check` sets $newcomers and $sponsor, or ends the command with all refusals.
 
 is_newer() { [ "$1" != "$2" ] && [ "$(printf '%s\n' "$1" "$2" | sort -V | tail -n 1)" = "$1" ]; }
-report() { for i in $machines; do facts "$i" "$1" | sed "s/^/$2$(fact "$i" name): /"; done; }
+list_facts() { for i in $machines; do facts "$i" "$1" | sed "s/^/$2$(fact "$i" name): /"; done; }
 end_if_refused() {
-    [ -n "$(report refusal '')" ] || return 0
-    report refusal 'install.sh: ' >&2
+    [ -n "$(list_facts refusal '')" ] || return 0
+    list_facts refusal 'install.sh: ' >&2
     echo "install.sh: nothing was changed." >&2
     exit 1
 }
 
 # A machine may be named twice, or be this one, so that the same command works on each machine of a cluster.
-look() {
+collect_facts() {
     distinct=
     for i in $machines; do
         echo "Checking $(fact "$i" name)."
-        if reach "$i"; then
-            ask "$i" look "$mountpoint" "$data" || refuse "$i" "its checks have failed, as the lines above say"
-        fi
+        ! reach "$i" || ask "$i" look "$mountpoint" "$data"
         for other in $distinct; do
             has "$i" identity && [ "$(fact "$i" identity)" = "$(fact "$other" identity)" ] && continue 2
         done
@@ -27,7 +25,8 @@ look() {
     machines=$distinct
 }
 
-# Sets the fact `kind` to packages or bundle. A machine keeps /usr/local once it has rgkvfs there, which hides packages.
+# Sets the fact `kind` to packages or bundle. Programs in /usr/local precede those of packages in PATH, so a machine
+# that has rgkvfs there always gets the bundle.
 choose_kind() {
     processor=$(fact "$1" processor)
     if has 0 builds && [ "$processor $(fact "$1" system)" = "$(fact 0 processor) $(fact 0 system)" ] &&
@@ -48,6 +47,9 @@ recipe='"Building the bundle elsewhere" in man/rgkv-install.7.md has a command f
 # Sets $newcomers, which have no role yet, and $sponsor, whose cluster they join. A sponsor among them founds a cluster.
 choose_sponsor() {
     newcomers=$(those_with newcomer) sponsor=0
+    for i in $(those_with founding | grep -vx 0); do
+        refuse "$i" "it was interrupted while it made a cluster. Type the command again on that machine"
+    done
     if has 0 founding || { has 0 cluster && ! has 0 newcomer; }; then return; fi
     if [ "$newcomers" = "$(those_with identity)" ] && [ -z "$(those_with joining)" ]; then
         set_fact 0 founding yes
@@ -61,9 +63,10 @@ choose_sponsor() {
         refuse 0 "some machines are set up already, but none runs a node that could admit $(names $newcomers)." \
             "Name such a host, too. For a new cluster, type the command on a new machine, and name only new ones"
     elif [ "$(for i in $members; do fact "$i" cluster; done | sort -u | wc -l)" != 1 ]; then
-        refuse 0 "it has no node, and $(names $members) belong to several clusters. Name the hosts of only one"
+        refuse 0 "it runs no member of a cluster, and $(names $members) belong to several clusters." \
+            "Name the hosts of only one"
     elif has 0 blank && [ "$newcomers" != 0 ]; then
-        refuse 0 "it is in no cluster, but $(names $members) is. For a new cluster, name only new machines." \
+        refuse 0 "it is new, but a cluster runs on $(names $members) already. For a new cluster, name only new hosts." \
             "To join that cluster, name only its members first, and add the other hosts by a second command"
     fi
 }
@@ -96,7 +99,7 @@ check_ports() {
         for other in $peers; do
             [ "$i" != "$other" ] && { has "$i" newcomer || has "$other" newcomer; } || continue
             address=$(fact "$other" address)
-            run "$i" knock "$address" ||
+            run "$i" probe_port "$address" ||
                 set_fact "$other" obstacle "$(fact "$i" name) cannot connect to it at $address." \
                     "Open that TCP port in its firewall: \"Firewalls\" in man/rgkv-setup.7.md has the commands"
         done
@@ -110,14 +113,19 @@ end_listeners() {
 
 # An obstacle keeps a machine from joining. Without --cluster it is only a warning: the machine may become a client.
 check() {
-    look
+    newcomers='' sponsor=''
+    collect_facts
     for i in $(those_with processor); do ! has 0 processor || choose_kind "$i"; done
-    if [ -z "$(report refusal '')" ]; then
+    if [ -z "$(list_facts refusal '')" ]; then
         choose_sponsor
         check_ports
     fi
-    for i in $(those_with mounted); do
-        has "$i" founding ||
+    if [ -n "$sponsor" ] && [ -n "$newcomers" ] && has "$sponsor" insecure; then
+        set_fact "$sponsor" obstacle "its cluster has no secret, so it has no tokens for new machines." \
+            "Follow \"Give a cluster a secret\" in man/rgkv-upgrade.7.md first"
+    fi
+    for i in $(those_with mounted); do # init takes a private store over, but connect does not.
+        ! has "$i" blank || has "$i" founding ||
             set_fact "$i" obstacle "$mountpoint is mounted already. Unmount it; its files are not copied"
     done
     for i in $machines; do
@@ -126,7 +134,7 @@ check() {
         done
     done
     end_if_refused
-    report warning 'Warning for '
-    report remount 'After the upgrade, remount on '
-    report goes_first 'Upgraded before its node, on '
+    list_facts warning 'Warning for '
+    list_facts remount 'After the upgrade, remount on '
+    list_facts goes_first 'Upgraded before its node, on '
 }

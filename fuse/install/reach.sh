@@ -30,7 +30,7 @@ call_ssh() {
     ssh -T -o ControlMaster=auto -o ControlPersist=30m -o ControlPath="$work/$1.ssh" -o RemoteCommand=none \
         -o ConnectTimeout=30 -o ServerAliveInterval=15 ${3:+-O "$3"} -- "$(fact "$1" name)" ${2:+"$2"}
 }
-leave() {
+close_connections() {
     for each in ${machines:-}; do [ ! -S "$work/$each.ssh" ] || call_ssh "$each" "" exit 2>/dev/null || true; done
     [ -z "${terminal:-}" ] || stty "$terminal" </dev/tty
 }
@@ -67,7 +67,7 @@ run() (
 
 # ask MACHINE FUNCTION ARGUMENT…: the same, and it keeps the facts that the function prints.
 ask() {
-    run "$@" >"$work/answer" || return
+    run "$@" >"$work/answer" || { refuse "$1" "a check has failed, or the connection broke. Try again" && return; }
     sed -n 's/^fact //p' "$work/answer" | printable >>"$work/$1.facts"
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Runs on each machine of install.sh, as root: the steps that change it. Each can be repeated. A step that takes several
-# commands first puts a mark into $state, by which the next run of install.sh knows that it must finish the step.
+# commands first puts a marker file into $state, which tells the next run of install.sh to finish the step.
 
 fail() { echo "$(uname -n): $*" >&2 && exit 1; }
 
@@ -10,15 +10,15 @@ lock() {
     flock -n 9 || { echo "Waiting for an earlier install.sh on this machine." && flock 9; }
 }
 
-mark() { mkdir -p $state && echo "${2:-}" >>"$state/$1" && sync "$state/$1" $state || exit; }
-unmark() {
+put_marker() { mkdir -p $state && echo "${2:-}" >>"$state/$1" && sync "$state/$1" $state || exit; }
+forget() {
     rm -rf "${state:?}/$1"
     rmdir $state 2>/dev/null || true
 }
 
-# to_the_end COMMAND…: runs a command that should not be cut short, in a session of its own. It shows the last line of
-# the output now and then, and all lines after a failure.
-to_the_end() {
+# run_detached COMMAND…: runs a command that should not be cut short, in a session of its own. It shows the last line
+# of the output now and then, and all lines after a failure.
+run_detached() {
     log=$state/files/log
     { setsid -w "$@"; echo $? >$log.status; } >$log 2>&1 &
     tenths=0
@@ -35,15 +35,15 @@ to_the_end() {
 
 prepare() {
     lock
-    check_spare
+    check_restart
     rm -rf $state/files
     mkdir -p $state/files
 }
 
 begin_upgrade() {
     lock
-    check_spare
-    mark upgrading "$([ -z "$(node_sockets)" ] || echo node)"
+    check_restart
+    put_marker upgrading "$([ -z "$(node_sockets)" ] || echo node)"
 }
 
 # needrestart would restart other services of this machine. apt's lists may be missing or outdated.
@@ -51,7 +51,7 @@ install_package() {
     export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
     echo "Installing the package $1."
     # shellcheck disable=SC2016 # The inner shell expands it.
-    to_the_end sh -c '
+    run_detached sh -c '
         apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"; }
         install() { apt install --reinstall --allow-downgrades --no-install-recommends --no-remove "$0"; }
         install || { dpkg --configure --pending; apt update; install; }' "$state/files/$1.deb" ||
@@ -62,20 +62,20 @@ install_package() {
 install_packages() {
     begin_upgrade
     install_package rgkvfs
-    check_spare
+    check_restart
     install_package rgkvd
 }
 
 install_bundle() {
-    tar -C $state/files -xzf $state/files/bundle.tar.gz --strip-components 1 || fail "the bundle cannot be unpacked"
     begin_upgrade
+    tar -C $state/files -xzf $state/files/bundle.tar.gz --strip-components 1 || fail "the bundle cannot be unpacked"
     echo "Installing the bundle."
-    to_the_end sh $state/files/bundle.sh install || fail "the bundle cannot be installed"
+    run_detached sh $state/files/bundle.sh install || fail "the bundle cannot be installed"
 }
 
 # The checks have named the mounts that need a remount.
 mounts_are_upgraded() {
-    lines=$(rgkvfs upgrade --outdated 2>&1)
+    lines=$(rgkvfs upgrade --outdated 2>&1) || [ $? = 1 ] || lines="rgkvfs: rgkvfs upgrade has crashed"
     echo "$lines" | grep ': upgraded from'
     why=$(echo "$lines" | sed -n '/it needs a remount/!s/^rgkvfs: //p' | head -n 1 | tr -d '\n')
     [ -z "$why" ]
@@ -84,10 +84,12 @@ mounts_are_upgraded() {
 # finish RELEASE. The installation has restarted the node, unless the start has failed or a policy has forbidden it.
 finish() {
     lock
-    [ "$(installed_release)" = "$1" ] || fail "release $1 is installed, but does not run: $(rgkvfs --version 2>&1)"
+    for program in rgkvd rgkvfs; do
+        [ "$(release_of $program)" = "$1" ] || fail "$program does not report release $1: $($program --version 2>&1)"
+    done
     if grep -qs node $state/upgrading; then
         if ! [ "/proc/$(node_pid)/exe" -ef "$(command -v rgkvd)" ]; then
-            check_spare
+            check_restart
             systemctl restart rgkvd.service || fail "the node does not start: see journalctl -u rgkvd"
         fi
         await_node "$1"
@@ -96,14 +98,14 @@ finish() {
     fi
     for _ in 1 2 3; do mounts_are_upgraded && break; done
     [ -z "$why" ] || fail "a mount still runs the old program: $why"
-    unmark files
-    unmark upgrading
+    forget files
+    forget upgrading
 }
 
 # ---- setting up ----
 
-# Leaves out what init and connect suggest to type, above all the token. Its last line is the exit status.
-set_up() {
+# without_hints COMMAND…: runs init or connect, hides its hints and its token, and returns its exit status.
+without_hints() {
     { "$@" 2>&1; echo "status $?"; } | {
         while IFS= read -r line; do
             case $line in
@@ -120,32 +122,32 @@ set_up() {
 # only if init cannot choose.
 init() {
     lock
-    mark founding
+    put_marker founding
     address=$3
     set -- rgkvfs init ${2:+--data "$2"} "$1"
-    output=$(set_up "$@") && status=0 || status=$?
-    case $status:$address:$output in
-    0:* | *::*) printf '%s\n' "$output" ;;
-    *"several addresses"*) set_up "$@" --address "$address" && status=0 ;;
+    output=$(without_hints "$@") && status=0 || status=$?
+    case $status:${address:+known}:$output in
+    [!0]*:known:*"several addresses"*) without_hints "$@" --address "$address" && status=0 ;;
     *) printf '%s\n' "$output" ;;
     esac
-    [ $status = 0 ] || { ! is_blank || unmark founding; exit 1; }
-    unmark founding
+    [ $status = 0 ] || { ! is_blank || forget founding; exit 1; }
+    forget founding
 }
 
 # Tokens need the new format, to which a cluster changes a moment after its last upgrade.
 has_token() { token=$(rgkvfs token --ttl 600 2>&1) || { why=$token && return 1; }; }
 token() {
-    patiently 10 has_token >&2 || fail "$why"
-    fact token "$token"
+    retry_until_stalled 10 has_token >&2 || fail "$why"
+    report token "$token"
 }
 
 # connect MOUNTPOINT DATA TOKEN
 connect() {
     lock
-    mark joining
-    printf '%s\n' "$3" | set_up rgkvfs connect ${2:+--data "$2"} - "$1" || { ! is_blank || unmark joining; exit 1; }
-    unmark joining
+    put_marker joining
+    printf '%s\n' "$3" | without_hints rgkvfs connect ${2:+--data "$2"} - "$1" ||
+        { ! is_blank || forget joining; exit 1; }
+    forget joining
 }
 
 # k0s and MicroK8s keep their kubelet's directory elsewhere.

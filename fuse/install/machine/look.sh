@@ -7,11 +7,11 @@ begin() {
     export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin
     umask 022
     cd /
-    state=/var/lib/rgkvfs-install # It has the copied files, and a mark for each step that has begun but not ended.
+    state=/var/lib/rgkvfs-install # It has the copied files, and a marker file for each unfinished step.
     port=7400
 }
 
-fact() { printf 'fact %s\n' "$*"; }
+report() { printf 'fact %s\n' "$*"; }
 has_program() { command -v "$1" >/dev/null; }
 is_older() { [ "$1" != "$2" ] && [ "$(printf '%s\n' "$1" "$2" | sort -V | head -n 1)" = "$1" ]; }
 host_of() { printf '%s\n' "$1" | sed 's/^\[\(.*\)\]:[0-9]*$/\1/; s/^\([^:]*\):[0-9]*$/\1/'; }
@@ -24,72 +24,70 @@ need_room() {
     directory=$2
     until [ -e "$directory" ]; do directory=$(dirname "$directory"); done
     free=$(df -Pm "$directory/" | awk 'NR == 2 { print $4 }')
-    [ "$free" -ge "$3" ] || fact "$1" "the file system of $2 has only $free MiB free, and $3 MiB are needed. $4"
+    [ "$free" -ge "$3" ] || report "$1" "the file system of $2 has only $free MiB free, and $3 MiB are needed. $4"
 }
 
 check_system() {
     kernel=$(uname -r | cut -d . -f 1,2)
-    [ "$(getconf LONG_BIT)" = 64 ] || fact refusal "its system has 32 bits. Install one with 64 bits"
+    [ "$(getconf LONG_BIT)" = 64 ] || report refusal "its system has 32 bits. Install one with 64 bits"
     if is_older "$kernel" 5.10; then
-        fact refusal "its kernel is Linux $kernel, and 5.10 or later is needed. Install a newer kernel"
+        report refusal "its kernel is Linux $kernel, and 5.10 or later is needed. Install a newer kernel"
     elif is_older "$kernel" 6.1; then
-        fact warning "its kernel is Linux $kernel. rgkvfs is tested on 6.1 and later"
+        report warning "its kernel is Linux $kernel. rgkvfs is tested on 6.1 and later"
     fi
     if [ ! -d /run/systemd/system ]; then
-        fact refusal "it does not run systemd. Install by hand there: see \"Installing\" in man/rgkv-setup.7.md"
+        report refusal "it does not run systemd. Install by hand there: see \"Installing\" in man/rgkv-setup.7.md"
     elif [ "$(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')" -lt 249 ]; then
-        fact refusal "its systemd is older than release 249. Upgrade the system"
+        report refusal "its systemd is older than release 249. Upgrade the system"
     fi
     (: </dev/fuse) 2>/dev/null && [ -c /dev/fuse ] ||
-        fact refusal "/dev/fuse cannot be opened. Type modprobe fuse there, or give the container that device"
+        report refusal "/dev/fuse cannot be opened. Type modprobe fuse there, or give the container that device"
     need_room refusal /usr/local 200 "Free some space"
     need_room refusal $state 200 "Free some space"
 }
 
 # ---- what is installed ----
 
-installed_release() {
-    for program in rgkvd rgkvfs; do $program --version; done 2>/dev/null | sed 's/.* //' | sort -V | tail -n 1
-}
+release_of() { "$1" --version 2>/dev/null | sed 's/.* //'; }
 
 report_installation() {
     # shellcheck source=/dev/null
-    fact system "$(. /etc/os-release && echo "${ID:-} ${VERSION_ID:-${VERSION_CODENAME:-}}")"
-    fact processor "$(uname -m)"
-    ! has_program apt-get || is_older "$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)" 2.36 || fact builds yes
-    fact release "$(installed_release)"
-    [ ! -e /usr/local/sbin/rgkvfs ] && [ ! -e /usr/local/sbin/rgkvd ] || fact in_usr_local yes
-    [ ! -e /usr/local/lib/rgkvfs/contents ] || fact bundle "$(md5sum </usr/local/lib/rgkvfs/contents)"
+    report system "$(. /etc/os-release && echo "${ID:-} ${VERSION_ID:-${VERSION_CODENAME:-}}")"
+    report processor "$(uname -m)"
+    ! has_program apt-get || is_older "$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)" 2.36 || report builds yes
+    report release "$({ release_of rgkvd; release_of rgkvfs; } | sort -V | tail -n 1)"
+    [ ! -e /usr/local/sbin/rgkvfs ] && [ ! -e /usr/local/sbin/rgkvd ] || report in_usr_local yes
+    [ ! -e /usr/local/lib/rgkvfs/contents ] || report bundle "$(md5sum </usr/local/lib/rgkvfs/contents)"
     [ "$(dpkg-query -W -f '${db:Status-Status} ' rgkvd rgkvfs 2>/dev/null)" != "installed installed " ] ||
-        fact packages "$(for package in rgkvd rgkvfs; do dpkg-query --control-show $package md5sums; done | md5sum)"
-    [ ! -e $state/upgrading ] || fact upgrading yes
+        report packages "$(for package in rgkvd rgkvfs; do dpkg-query --control-show $package md5sums; done | md5sum)"
+    [ ! -e $state/upgrading ] || report upgrading yes
 }
 
 # Mounts have had a socket for upgrades since 0.8.0. Releases before 0.12.0 let root mount without a key file, which a
 # newer node refuses.
 report_mounts() {
     keyless=
-    if is_older "$(installed_release)" 0.12.0 && [ -n "$(node_sockets)" ] && [ ! -e /etc/rgkvfs/key ] &&
-        ! node_words | grep -qx -e --insecure; then
+    if is_older "$(release_of rgkvd)" 0.12.0 && [ -n "$(node_sockets)" ] && [ ! -e /etc/rgkvfs/key ] &&
+        ! is_insecure; then
         keyless=yes
     fi
     awk '/ - fuse\.rgkvfs / && !seen[$3]++ { user = $0; sub(/.*user_id=/, "", user); print $3, user + 0, $5 }' \
         /proc/self/mountinfo | while read -r device user path; do
         if [ -S "/run/rgkvfs/$device" ] || [ -S "/tmp/rgkvfs-$user/$device" ]; then
-            [ "$keyless$user" != yes0 ] || fact goes_first "$path, because it may have no key file"
+            [ "$keyless$user" != yes0 ] || report goes_first "$path, because it may have no key file"
         elif [ "$keyless$user" = yes0 ]; then
-            fact refusal "the old mount $path cannot be upgraded in place, and the new node refuses it without a key" \
-                "file. Unmount it first, or copy the cluster's key to /etc/rgkvfs/key and remount it"
+            report refusal "the old mount $path cannot be upgraded in place, and the new node refuses it" \
+                "without a key file. Unmount it first, or copy the cluster's key to /etc/rgkvfs/key and remount it"
         else
-            fact remount "$path cannot be upgraded in place. End its programs, and mount it again"
+            report remount "$path cannot be upgraded in place. End its programs, and mount it again"
         fi
     done
 }
 
 report_engines() {
-    for engine in docker podman k3s k0s microk8s kubelet nomad; do ! has_program $engine || fact engine $engine; done
-    [ ! -d /var/lib/kubelet/plugins_registry ] || fact engine kubelet
-    ! systemctl -q is-enabled rgkvfs-plugin.service 2>/dev/null || fact plugin yes
+    for engine in docker podman k3s k0s microk8s kubelet nomad; do ! has_program $engine || report engine $engine; done
+    [ ! -d /var/lib/kubelet/plugins_registry ] || report engine kubelet
+    ! systemctl -q is-enabled rgkvfs-plugin.service 2>/dev/null || report plugin yes
 }
 
 # ---- the role ----
@@ -104,43 +102,42 @@ is_blank() {
 }
 
 is_empty() { [ ! -e "$1" ] || { [ -d "$1" ] && [ -z "$(find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ]; }; }
+is_mounted() { findmnt -rn -t fuse.rgkvfs --mountpoint "$1" >/dev/null; }
 
-# check_newcomer MOUNTPOINT DATA. The quick start's mount is no obstacle for the founder, whose init takes it over.
+# check_newcomer MOUNTPOINT DATA
 check_newcomer() {
     unlisten
     [ -z "$(ss -Hltn "sport = :$port")" ] ||
-        fact obstacle "a program listens on port $port already. End it: ss -ltnp sport = :$port names it"
+        report obstacle "a program listens on port $port already. End it: ss -ltnp sport = :$port names it"
     [ -n "$1" ] || return 0
     need_room obstacle "${2:-/var/lib/rgkv}" 1024 "Free some space, or name another disk with --data"
-    if findmnt -rn -t fuse.rgkvfs -o TARGET --mountpoint "$1" >/dev/null; then
-        fact mounted yes
-    elif ! is_empty "$1"; then
-        fact obstacle "the mount point $1 is no empty directory. Choose another one, or move its files away"
-    fi
+    is_mounted "$1" || is_empty "$1" ||
+        report obstacle "the mount point $1 is not an empty directory. Choose another one, or move its files away"
     [ -n "$2" ] && [ ! -e $state/founding ] && [ ! -e $state/joining ] || return 0
-    [ -d "$(dirname "$2")" ] || fact obstacle "--data: there is no directory $(dirname "$2"). Mount its disk"
-    is_empty "$2" || fact obstacle "--data: $2 is no empty directory. Name a new one"
-    case $2/ in "${1%/}"/*) fact obstacle "--data: $2 is in the mount point. Name a directory of a disk" ;; esac
+    [ -d "$(dirname "$2")" ] || report obstacle "--data: there is no directory $(dirname "$2"). Mount its disk"
+    is_empty "$2" || report obstacle "--data: $2 is not an empty directory. Name a new one"
+    case $2/ in "${1%/}"/*) report obstacle "--data: $2 is in the mount point. Name a directory of a disk" ;; esac
 }
 
 # look MOUNTPOINT DATA: both may be empty.
 look() {
-    fact identity "$(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/pid)"
-    missing=$(for tool in awk bash findmnt flock getconf getent gzip ip ss tar timeout unshare; do
+    report identity "$(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/pid)"
+    missing=$(for tool in awk bash find findmnt flock getconf getent gzip ip ss tar timeout unshare xargs; do
         has_program $tool || printf ' %s' $tool
     done)
-    [ -z "$missing" ] || { fact refusal "these programs are missing. Install them:$missing" && return; }
+    [ -z "$missing" ] || { report refusal "these programs are missing. Install them:$missing" && return; }
     check_system
     report_installation
     [ -d /run/systemd/system ] || return 0
     report_mounts
     report_engines
     report_node
-    fact first_address "$(ip -o address show scope global | sort -s -k 3,3 | sed -n '1s/.* inet6* \([^/ ]*\).*/\1/p')"
-    for step in founding joining; do [ ! -e $state/$step ] || { fact $step yes && fact newcomer yes; }; done
+    [ -z "$1" ] || ! is_mounted "$1" || report mounted yes
+    report first_address "$(ip -o address show scope global | sort -s -k 3,3 | sed -n '1s/.* inet6* \([^/ ]*\).*/\1/p')"
+    for step in founding joining; do [ ! -e $state/$step ] || { report $step yes && report newcomer yes; }; done
     is_blank || return 0
-    fact blank yes
-    fact newcomer yes
+    report blank yes
+    report newcomer yes
     check_newcomer "$@"
 }
 
@@ -150,9 +147,9 @@ look() {
 route() {
     own=$(ip route get "$(resolve "$1" | head -n 1)" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/\1/p')
     case $own in
-    '') fact obstacle "it has no route to $1. All machines of a cluster must reach each other directly" ;;
-    *:*) fact address "[$own]:$port" ;;
-    *) fact address "$own:$port" ;;
+    '') report obstacle "it has no route to $1. All machines of a cluster must reach each other directly" ;;
+    *:*) report address "[$own]:$port" ;;
+    *) report address "$own:$port" ;;
     esac
 }
 
@@ -164,9 +161,9 @@ listen() {
         [ -z "$(ss -Hltn "sport = :$port")" ] || return 0
         sleep 0.1
     done
-    fact obstacle "nothing can listen at $1. journalctl -u rgkvfs-install-port says why"
+    report obstacle "nothing can listen at $1. journalctl -u rgkvfs-install-port says why"
 }
 unlisten() { systemctl stop rgkvfs-install-port.service 2>/dev/null || true; }
 
 # shellcheck disable=SC2016 # bash expands it.
-knock() { timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$(host_of "$1")" "${1##*:}" 2>/dev/null; }
+probe_port() { timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$(host_of "$1")" "${1##*:}" 2>/dev/null; }

@@ -7,6 +7,7 @@ node_words() {
     { tr '\0' ' ' <"/proc/$(node_pid)/cmdline"; grep -hv '^ *#' /etc/default/rgkvd; } 2>/dev/null | tr -s "=\"' \r" '\n'
 }
 word_after() { node_words | grep -x -A 1 -e "$1" | tail -n 1; }
+is_insecure() { node_words | grep -qx -e --insecure; }
 
 # Prints the addresses at which the node listens for peers. There is none while the node is down, or waits for its disk.
 node_sockets() {
@@ -30,7 +31,7 @@ read_view() {
         status=$?
         grep -sH "" machines
         rgkvfs status --json /tmp/view | tr -d " \n" | grep -o "\"survives\":{[^}]*" | tr ",{" "\n\n" |
-            sed "s/^/spare:/"
+            sed "s/^/can_lose:/"
         cd / && umount /tmp/view
         exit $status' "$socket" "${key:+,key=$key}" 2>&1)
 }
@@ -65,12 +66,13 @@ judge() {
         { split("", m); group = "" }
         /^groups\// { split($1, path, "/"); group = path[2] }
         group != "" { for (i = 2; i <= NF; i++) if (split($i, pair, "=") == 2) m[pair[1]] = pair[2] }
-        { keeps_up = m["state"] ~ /^(leader|follower)$/ && !("done_bytes" in m) }'"$1"
+        { keeps_up = m["state"] ~ /^(leader|follower)$/ && !("done_bytes" in m) }'"$1" ||
+        echo "awk has failed"
 }
 
-# patiently SECONDS FUNCTION: repeats the function, which sets $why when it fails, until it succeeds. It shows $why, and
-# gives up when that has not changed for so long.
-patiently() {
+# retry_until_stalled SECONDS FUNCTION: repeats the function until it succeeds. A failure must set $why. This shows
+# $why, and gives up when that has not changed for so long.
+retry_until_stalled() {
     last_why='' changed=$(date +%s) shown=$changed
     until "$2"; do
         now=$(date +%s)
@@ -85,31 +87,32 @@ patiently() {
 
 report_node() {
     if [ -z "$(node_sockets)" ]; then
-        ! systemctl -q is-enabled rgkvd.service 2>/dev/null || fact node_is_down yes
+        ! systemctl -q is-enabled rgkvd.service 2>/dev/null || report node_is_down yes
         return
     fi
-    fact node yes
+    report node yes
     program=$(readlink "/proc/$(node_pid)/exe")
     case ${program%" (deleted)"} in
     /usr/sbin/rgkvd | /usr/bin/rgkvd | */usr*local/sbin/rgkvd | */usr*local/bin/rgkvd) ;;
-    *) fact refusal "its service rgkvd runs $program, which this command does not replace. Upgrade it by hand" ;;
+    *) report refusal "its service rgkvd runs $program, which this command does not replace. Upgrade it by hand" ;;
     esac
     if ! has_program rgkvfs; then
-        fact refusal "it has a node, but no program rgkvfs to ask the cluster. Install that package, or upgrade by hand"
-    elif ! patiently 10 find_node >/dev/null; then
-        fact refusal "$why. Mend that, or stop the node (systemctl stop rgkvd) to upgrade it without this check"
+        report refusal "it has a node, but no program rgkvfs to ask the cluster. Install that package first"
+    elif ! retry_until_stalled 10 find_node >/dev/null; then
+        report refusal "$why. Mend that, or stop the node first (systemctl stop rgkvd): a stopped node needs no check"
     elif ! echo "$view" | grep -q "^machines:.* role=removed .* node=$node"; then
-        fact cluster "$(echo "$view" | sed -n 's/^status:cluster \([0-9a-f]*\).*/\1/p')"
-        fact address "$address"
+        report cluster "$(echo "$view" | sed -n 's/^status:cluster \([0-9a-f]*\).*/\1/p')"
+        report address "$address"
+        ! is_insecure || report insecure yes
     fi
 }
 
-# A group of one or two voters cannot spare any, so its pause is accepted. "Can lose" also knows sick machines, but is 0
-# as well if this node is the one that fails.
-can_be_spared() {
+# A group of one or two voters pauses at any restart, so it is not checked. `can_lose` also counts full and sick disks.
+# It is ignored if this node's own member lags, because that member may be the reason for a 0.
+can_restart() {
     find_node || return
     why=$(judge '
-        /^spare:/ { split($0, word, /[":]+/); can_lose[word[2]] = word[3] }
+        /^can_lose:/ { split($0, word, /[":]+/); can_lose[word[2]] = word[3] }
         m["role"] != "voter" { next }
         { voters[group]++ }
         m["node"] == node { votes[group] = keeps_up; next }
@@ -126,8 +129,8 @@ can_be_spared() {
     [ -z "$why" ]
 }
 
-check_spare() {
-    [ -z "$(node_sockets)" ] || patiently 15 can_be_spared ||
+check_restart() {
+    [ -z "$(node_sockets)" ] || retry_until_stalled 15 can_restart ||
         fail "the cluster cannot spare this machine now: $why. rgkvfs status says what to do"
 }
 
@@ -156,6 +159,7 @@ has_caught_up() {
 await_node() {
     release=$1 goals=
     sleep 1
-    patiently 60 has_caught_up || fail "the node does not catch up: $why. See journalctl -u rgkvd and rgkvfs status"
+    retry_until_stalled 60 has_caught_up ||
+        fail "the node does not catch up: $why. See journalctl -u rgkvd and rgkvfs status"
     echo "The node runs $release, and has caught up."
 }

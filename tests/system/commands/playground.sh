@@ -13,7 +13,7 @@ chmod 755 "$work"
 cp "$top_srcdir"/fuse/{build,quickstart,playground}.sh "$work/fuse"
 cp "$rgkvd" "$rgkvfs" "$work/.build/quickstart"
 echo 'rgkvd rgkvfs:' >"$work/.build/quickstart/Makefile"
-touch "$work/tests/packages.sh" "$work/configure" && chmod +x "$work/configure"
+touch "$work/tests/packages.sh"
 awk '/^## / { inside = $0 == "## A cluster on this machine" } inside && /^```/ { code = !code; next } code' \
     "$top_srcdir/README.md" | sed "s|/mnt/kv|$work/kv|g" >"$work/lines"
 cd "$work" || exit 1
