@@ -69,9 +69,10 @@ check-long: daemon-programs old-releases
 	$(MAKE) -k lint check-mutants || status=1; \
 	$(MAKE) sanitized-programs && $(MAKE) -C sanitizers $(run_tests) TESTS=tests/some-seeds.sh || status=1; \
 	$(MAKE) check TESTS='$(TESTS) $(smoke_tests) $(system_tests) $(release_tests) $(long_tests)' && exit $$status
-# SCRIPTS names the scripts; the default is those that are new or changed.
+# SCRIPTS on the command line names the scripts; the default is those that are new or changed. Automake has a variable of
+# that name, too, for the scripts that it installs.
 check-steady: daemon-programs
-	@$(AM_TESTS_ENVIRONMENT) bash '$(top_srcdir)/tests/steady.sh' $(SCRIPTS)
+	@$(AM_TESTS_ENVIRONMENT) bash '$(top_srcdir)/tests/steady.sh' $(if $(filter command,$(origin SCRIPTS)),$(SCRIPTS))
 lint:
 	@top_srcdir='$(top_srcdir)' sh '$(top_srcdir)/tests/lint.sh'
 check-lint:

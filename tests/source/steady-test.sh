@@ -1,6 +1,14 @@
 #!/bin/sh
 # tests/steady.sh finds the changed scripts of a made-up repository, and notices one that fails once in ten runs.
+# `make check-steady` gives it no scripts but those of the command line.
 set -eu
+arguments() {
+    env -u MAKEFLAGS make -n -s -C "${top_builddir:-.}" -o daemon-programs check-steady "$@" |
+        sed -n "s|.*/tests/steady.sh' *\(.*\)|[\1]|p"
+}
+given="$(arguments) $(arguments SCRIPTS='a.sh b.sh')"
+[ "$given" = "[] [a.sh b.sh]" ] || { echo "FAIL: without and with SCRIPTS, make check-steady passes $given"; exit 1; }
+
 steady=$(realpath "${top_srcdir:-.}/tests/steady.sh")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
