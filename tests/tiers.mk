@@ -53,6 +53,11 @@ daemon-programs: all $(check_DATA) key_shard $(filter tests/%,$(check_PROGRAMS))
 old_releases = $(patsubst %,releases/%/rgkvfs,$(shell cut -d ' ' -f 1 '$(top_srcdir)/tests/releases/commits'))
 $(old_releases):
 	@sh '$(top_srcdir)/tests/tools/build-release.sh' $(notdir $(@D)) $(@D)
+# The packages and the bundle of tests/lib/install-lib.sh. They are not in deb/, which `make deb` may replace meanwhile.
+packed-for-tests/made: $(packed)
+	@DPKG_DEB_COMPRESSOR_LEVEL=0 bash '$(top_srcdir)/.package/deb.sh' '$(top_srcdir)' '$(PACKAGE_VERSION)' $(@D)/deb
+	@bash '$(top_srcdir)/.package/make-bundle.sh' '$(top_srcdir)' '$(PACKAGE_VERSION)' $(@D)/bundle
+	@touch $@
 
 check-unit: $(unit_tests)
 	@$(MAKE) $(run_tests) TESTS='$(unit_tests)'

@@ -1,6 +1,7 @@
 # Machines of several distributions with a running sshd, on top of machines-lib.sh. None has rgkvfs. Bash, as root.
 #
 #     with_debian13=true                        # only for that kind: the first run downloads the system
+#     with_network() { …; }                     # optional: it runs after that download, while there is a network
 #     . "$(dirname "$0")/../lib/distros-lib.sh"
 #     distros_start debian12 debian13 bare      # kv1, kv2 and kv3
 #     share_build 1 DIRECTORY                   # reboots kv1 with that build directory and its sources
@@ -32,6 +33,7 @@ make_trixie() (
 # The machines' namespaces have no way to the Internet, so this comes before machines-lib.sh.
 if ${with_debian13:-false} && [ -z "${RGKVFS_INSIDE:-}" ] && [ "$(id -u)" = 0 ]; then
     make_trixie || { echo "SKIP: Debian 13 cannot be downloaded"; exit 77; }
+    ! declare -F with_network >/dev/null || with_network || exit 1
 fi
 . "$(dirname "${BASH_SOURCE[0]}")/machines-lib.sh"
 for program in sshd ssh sudo openssl; do command -v $program >/dev/null || skip "there is no $program"; done
@@ -76,6 +78,7 @@ distro_disk() {
     disk "$1" && add_users "$1" && add_ssh "$1" || return 1
     rm -f "$root"/etc/{hosts,resolv.conf} "$root/usr/local/bin/docker" "$root"/root/.{bashrc,bash_profile,profile}
     rm -f "$root/var/lib/man-db/auto-update" # Updating the man-db index takes long.
+    rm -rf "$root"/var/lib/apt/lists/* # apt would read them at each start, and has no network to use them.
     cp "$work/hosts" "$root/etc/hosts"
     ln -sfn /dev/null "$root/etc/systemd/system/systemd-modules-load.service" # It would change this system's kernel.
     case ${kinds[$1]} in

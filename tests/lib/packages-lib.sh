@@ -42,15 +42,16 @@ replace_libssl='cd /usr/lib/*-linux-gnu/ossl-modules/.. && cp libssl.so.3 new &&
 
 writers=()
 # shellcheck disable=SC2016 # the machine's shell expands it
-appends='log=$0/log$1; exec >>$log; i=0
-    until [ -e /run/stop ]; do i=$((i + 1)); echo $i || exit; sleep 0.1; done; seq $i | cmp - $log >&2'
+appends='log=$0/log$1; exec >>"$log"; i=0
+    until [ -e /run/stop ]; do i=$((i + 1)); echo $i || exit; sleep 0.1; done; seq $i | cmp - "$log" >&2'
+# start_writer DIRECTORY [MACHINE]
 start_writer() {
-    on 1 sh -c "$appends" "$1" ${#writers[@]} </dev/null &
+    on "${2:-1}" sh -c "$appends" "$1" ${#writers[@]} </dev/null &
     writers+=($!)
-    wait_until 30 on 1 test -s "$1/log$((${#writers[@]} - 1))"
+    wait_until 30 on "${2:-1}" test -s "$1/log$((${#writers[@]} - 1))"
 }
 writers_end_well() {
-    local writer
-    on 1 touch /run/stop
+    local writer i
+    for i in "${!pid[@]}"; do on "$i" touch /run/stop; done
     for writer in "${writers[@]}"; do wait "$writer" || return 1; done
 }

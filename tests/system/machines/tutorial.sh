@@ -1,16 +1,16 @@
 #!/bin/bash
-# Types rgkv-tutorial(7) on three systems with systemd, and compares the output of each command with the page.
+# Types rgkv-tutorial(7) on three systems with systemd, and compares the output of each command with the page. kv2 is
+# no Debian, so it runs the bundle.
 # In the page, `kvN# ` begins a command, and `...` stands for any lines. The page's sentences "Cut the power of kv1."
 # and "Switch kv1 on again." are carried out, too.
 set -euo pipefail
-build=$(realpath "${top_builddir:-.build/dev}")
-. "$(dirname "$0")/../../lib/machines-lib.sh"
-machines_start 3
-step "make install" install_build "$build"
+. "$(dirname "$0")/../../lib/install-lib.sh"
+distros_start debian12 bare debian12
+step "kv1 has a clone" add_clone
 
-# Removes what differs between runs: the token, leaders, sizes, times, and whether the dead owner's lease still holds.
+# Removes what differs between runs: leaders, sizes, times, and whether the dead owner's lease still holds.
 comparable() {
-    sed -E 's/rgkv1-[^ ]+/rgkv1-TOKEN/; s/(:7400)\*/\1/g; s/ +[0-9]+ B / N B /; s/silent for [0-9]+ s/silent for N s/
+    sed -E 's/(:7400)\*/\1/g; s/ +[0-9]+ B / N B /; s/silent for [0-9]+ s/silent for N s/
         s/which has .* free/which has N free/
         /^rgkvfs: volume db: it is owned by a mount on kv1; waiting for up to 60 s$/d' "$1"
 }
@@ -26,8 +26,9 @@ output_is_as_shown() {
 
 # Status 1 is a refusal or a degraded cluster, which the output shows. A higher status means a time-out, or no mount.
 prints_as_shown() {
-    local status=0
-    on "$machine" timeout 90 bash -c "${command/rgkv1-TOKEN/$token}" </dev/null >"$work/said" 2>&1 || status=$?
+    local status=0 seconds=90 directory=/
+    [[ $command != "sh fuse/"* ]] || seconds=600 directory=$clone
+    on "$machine" env -C "$directory" timeout $seconds bash -c "$command" </dev/null >"$work/said" 2>&1 || status=$?
     [ $status -le 1 ] && output_is_as_shown
 }
 
@@ -41,10 +42,9 @@ type_command() {
         echo "FAIL: the output begins with: $(head -n 1 "$work/said")"
         return 1
     }
-    [ -n "$token" ] || token=$(grep -om 1 'rgkv1-[^ ]*' "$work/said")
 }
 
-token='' command='' n_typed=0
+command='' n_typed=0
 page=$source/man/rgkv-tutorial.7.md
 while IFS= read -r -u 3 line; do
     if [ -n "$command" ] && [[ $line == '```' || $line == kv?"# "* ]]; then

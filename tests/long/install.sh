@@ -1,0 +1,273 @@
+#!/bin/bash
+# fuse/install.sh on Debian 12, Debian 13 and a system without apt: upgrades of old releases, an interruption at each
+# step, power cuts, the roles of machines, and removal. Each part has its own machines.
+#
+#     tests/long/install.sh [PART]      upgrade, old_mounts, roles, power_cuts, sigint or sigkill; the default is all
+#
+# RGKVFS_OLD_PACKAGES=DIR keeps the packages of old releases for the next time, and RGKVFS_TRIXIE=DIR keeps Debian 13.
+set -euo pipefail
+if [ $# = 0 ]; then
+    status=0
+    for part in upgrade old_mounts roles power_cuts sigint sigkill; do
+        echo "==== $part"
+        "$0" $part || status=$?
+        [ $status = 0 ] || exit $status
+    done
+    exit
+fi
+
+old=$(realpath -m "${RGKVFS_OLD_PACKAGES:-${top_builddir:-.build/dev}/old-packages}")
+with_debian13=true
+with_network() {
+    local pack release directory
+    pack=$(dirname "$0")/../tools/build-release-debs.sh
+    for release in 0.4.1 0.13.0; do
+        directory=releases/$release
+        [ ! -d "$old/$release" ] || continue
+        make -s -C "${top_builddir:-.build/dev}" $directory/rgkvfs &&
+            "$pack" $release "$old/$release" --build "${top_builddir:-.build/dev}/$directory" || return 1
+    done
+    [ -d "$old/0.13.0-debian13" ] || "$pack" 0.13.0 "$old/0.13.0-debian13" --system "$RGKVFS_TRIXIE"
+}
+. "$(dirname "$0")/../lib/install-lib.sh"
+. "$(dirname "$0")/../lib/busy-postgres-lib.sh"
+
+start() {
+    distros_start "$@"
+    step "kv1 has a clone" add_clone
+}
+quietly() { "$@" </dev/null >"$work/said" 2>&1 || { cat "$work/said" && return 1; }; }
+# install_old DIRECTORY MACHINE
+install_old() { cp "$old/$1"/*.deb "$work/$2/root/root/" && quietly on "$2" sh -c 'dpkg -i /root/rgkv*.deb'; }
+# connect MACHINE OPTION…
+connect() { quietly on "$1" rgkvfs connect "${@:2}" "$(on 1 rgkvfs token)" /mnt/kv; }
+greet() { on "$1" sh -c 'echo hello >/mnt/kv/greeting'; }
+reads_greeting() { [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]; }
+has_role() { on 1 grep "^machine 10\.0\.0\.$1:7400 .*role=$2 " /mnt/kv/.ctrl/machines; }
+
+# ---- upgrades of old releases ----
+
+runs_this_release() {
+    on "$1" grep -q "^10\.0\.0\.$1:7400 .* version=$version " /mnt/kv/.ctrl/nodes &&
+        [ "$(on "$1" "/proc/$(mount_of "$1")/exe" --version)" = "rgkvfs $version" ]
+}
+# Here the real Makefile packs.
+installs_from_build_directory() {
+    local clone=$source before_install=(env "RGKVFS_BUILD=$build")
+    installs "$@"
+}
+has_no_package() { ! on "$1" dpkg-query -W -f '${Package} ${Status}\n' | grep ^rgkv; }
+
+upgrade() {
+    local i before
+    start debian12 debian13 debian12 bare
+    step "kv1 has the build directory" share_build 1 "$build"
+    for i in 1 3; do step "kv$i has 0.13.0" install_old 0.13.0 $i; done
+    step "kv2 has Debian 13's packages of 0.13.0" install_old 0.13.0-debian13 2
+    step "a cluster" runs rgkvfs init /mnt/kv
+    for i in 2 3; do step "kv$i joins" connect $i; done
+    step "the plug-in" quietly on 3 rgkvfs plugin enable
+    step "a busy database on kv3" busy_postgres_start 3
+    step "a program on kv2 keeps a file open" start_writer /mnt/kv 2
+    before=$(for i in 1 2 3; do mount_of $i; done)
+
+    step "the upgrade" installs_from_build_directory kv2 kv3
+    step "names both releases" said "kv2: upgrading from 0.13.0 to $version (bundle)"
+    for i in 1 2 3; do step "kv$i runs this release" runs_this_release $i; done
+    step "the mounts are the same processes" test "$(for i in 1 2 3; do mount_of $i; done)" = "$before"
+    for i in 1 3; do step "kv$i has the packages" has_packages $i; done
+    step "kv2 has the bundle" has_bundle 2
+    step "and no package any more" has_no_package 2
+    step "a second run" installs_from_build_directory kv2 kv3
+    step "packs nothing" said_not packing
+    step "and skips each machine" test "$(grep -c 'has this build already' "$work/said")" = 3
+    step "the database has noticed nothing" busy_postgres_end
+    step "kv2 loses power, and boots" eval 'writers_end_well && halt 2 && power_on_with_sshd 2'
+    step "its node and its mount start from the bundle" wait_until 120 runs_this_release 2
+    step "the database is removed" quietly on 3 sh -ec 'podman rm -f db; podman volume rm db'
+
+    step "a machine without apt is added" installs_from_build_directory --cluster /mnt/kv kv4
+    step "with the plug-in" has_plugin 4
+    step "a busy database runs from its bundle" busy_postgres_start 4
+    step "the clone gets another build" use_build second
+    step "the upgrade of all four" installs kv2 kv3 kv4
+    for i in 1 2 3; do step "kv$i runs that build" runs_build second $i; done
+    step "the database has noticed nothing" busy_postgres_end
+}
+
+old_mounts() {
+    start debian12 debian12
+    step "kv2 has 0.4.1" install_old 0.4.1 2
+    step "with a node and a mount" quietly on 2 sh -ec '
+        echo RGKVD_OPTIONS=\"--listen 10.0.0.2:7400 --controllers 10.0.0.2:7400\" >/etc/default/rgkvd
+        echo RGKVFS_CONTROLLERS=10.0.0.2:7400 >/etc/default/rgkvfs
+        mkdir /mnt/kv
+        systemctl enable --now rgkvd rgkvfs@mnt-kv
+        echo "101 10.0.0.2:7400" >/mnt/kv/.ctrl/join
+        cat /mnt/kv/.ctrl/settled'
+    step "a program keeps a file open" start_writer /mnt/kv 2
+    step "the upgrade" installs kv2
+    step "names the remount before the first change" \
+        grep -q "^After the upgrade, remount on kv2: /mnt/kv " <(sed '/^== /,$d' "$work/said")
+    step "and at the end" said "Still to remount on kv2: /mnt/kv "
+    step "the old mount has gone on working" writers_end_well
+    step "the remount" on 2 systemctl restart rgkvfs@mnt-kv
+    step "kv2 runs this release" runs_this_release 2
+    step "a second run" installs kv2
+    step "names no remount" said_not remount
+}
+
+# ---- roles ----
+
+n_logins() { on "$1" journalctl --no-pager -u ssh | grep -c Accepted; }
+identity_of() { on "$1" sh -c 'md5sum /etc/rgkvfs/key /etc/default/rgkv*; systemctl is-enabled rgkvd; true'; }
+identities() { for i in 4 5 6; do identity_of $i; done; }
+
+roles() {
+    local i before logins
+    start debian12 debian13 bare debian12 bare debian12
+    step "three systems make a cluster" installs --cluster /mnt/kv kv2 admin@kv3
+    step "with three voters" is_sound
+    step "kv1 has the packages" has_packages 1
+    for i in 2 3; do step "kv$i has the bundle" has_bundle $i; done
+    step "kv2 has no engine, and no plug-in" eval '! has_plugin 2'
+    step "kv2 writes" greet 2
+    logins=$(n_logins 2)
+
+    step "a host is added" installs --cluster /mnt/kv kv4
+    step "as a spare" wait_until 60 has_role 4 spare
+    step "and reads the file" reads_greeting 4
+    step "it is removed from the cluster" runs rgkvfs remove 10.0.0.4
+    step "and listed so" wait_until 60 has_role 4 removed
+    step "two more get only the programs" installs kv5 kv6
+    step "and no node" eval '! daemons 5 && ! daemons 6'
+    step "kv5 becomes a client" connect 5 --client
+    step "kv6 makes another cluster" quietly on 6 rgkvfs init /mnt/kv
+
+    before=$(identities)
+    step "the clone gets another build" use_build second
+    step "all but kv2 are named" installs --cluster /mnt/kv kv3 kv4 kv5 kv6
+    for i in 4 5 6; do step "kv$i is said to keep its role" said "kv$i keeps its role"; done
+    step "their keys and settings are as before" test "$(identities)" = "$before"
+    step "kv4 is still removed" wait_until 60 has_role 4 removed
+    step "the client reads, and has no node" eval 'reads_greeting 5 && ! on 5 pgrep -x rgkvd'
+    step "its mount has the new build" test "$(on 5 tail -n 1 "/proc/$(mount_of 5)/exe")" = second
+    step "kv6 has its own files" on 6 test -d /mnt/kv/.ctrl -a ! -e /mnt/kv/greeting
+    for i in 1 3 6; do step "kv$i runs the new build" runs_build second $i; done
+    step "kv2 has seen no login" test "$(n_logins 2)" = "$logins"
+    for i in 4 5 6; do halt $i; done
+
+    step "kv1 is reinstalled" eval 'reset 1 && add_clone'
+    step "the first command is typed again" installs --cluster /mnt/kv kv2 admin@kv3
+    step "kv1 makes no new cluster" said_not "making the cluster"
+    step "and reads the file" reads_greeting 1
+    step "it replaces its former self" runs rgkvfs replace 10.0.0.1:7400 10.0.0.1:7400
+    step "the cluster has three voters again" is_sound
+
+    step "the bundle of kv3 is removed" quietly on 3 sh /usr/local/lib/rgkvfs/bundle.sh remove
+    step "the command installs it again" installs kv3
+    step "and the node returns with its data" is_sound
+    step "the packages are purged" quietly on 1 apt-get -y purge rgkvd rgkvfs
+    for i in 2 3; do
+        step "the bundle of kv$i is purged" quietly on $i sh /usr/local/lib/rgkvfs/bundle.sh purge
+        step "none of its files is left" has_no_file_of_bundle $i
+    done
+    for i in 1 2 3; do
+        step "kv$i has no settings" has_no_settings $i
+        step "and no file of install.sh" has_no_unfinished_step $i
+        step "but its data" on $i test -s /var/lib/rgkv/manifest
+    done
+}
+
+# ---- interruptions ----
+
+has_finished() {
+    step "the cluster has three voters" is_sound
+    step "no step is unfinished" all has_no_unfinished_step
+    step "kv1 writes" greet 1
+    step "all machines read" all reads_greeting
+}
+
+# cut_power MACHINE PROGRAM CONDITION ARGUMENT…: the machine loses power when install.sh makes it start the program, if
+# the shell's condition holds then. It boots again after install.sh has ended.
+cut_power() {
+    local disk=$work/$1/root installer
+    mkdir "$disk/opt/held" && mv "$disk/usr/bin/$2" "$disk/opt/held/" || return 1
+    printf '#!/bin/sh\nif %s; then : >/opt/held/reached; exec sleep infinity; fi\nexec /opt/held/%s "$@"\n' "$3" "$2" |
+        install /dev/stdin "$disk/usr/bin/$2"
+    ends_with 1 "${@:4}" &
+    installer=$!
+    wait_until 600 test -e "$disk/opt/held/reached" && halt "$1" && wait $installer &&
+        said "this has stopped at kv$1" && mv "$disk/opt/held/$2" "$disk/usr/bin/" && rm -r "$disk/opt/held" &&
+        power_on_with_sshd "$1"
+}
+
+# shellcheck disable=SC2016 # The machine's shell expands the conditions.
+power_cuts() {
+    local setup=(--cluster /mnt/kv kv2 kv3)
+    local between_programs='[ "$2" = /usr/local/sbin/rgkvfs~ ]' in_dpkg='[ "$DPKG_MAINTSCRIPT_PACKAGE" = rgkvd ]'
+    start debian12 bare debian12
+    step "kv2 loses power with a part of the bundle" cut_power 2 mv "$between_programs" "${setup[@]}"
+    step "kv3 loses power while dpkg runs" cut_power 3 systemctl "$in_dpkg" "${setup[@]}"
+    step "kv2 loses power while it joins" cut_power 2 systemctl 'echo "$*" | grep -q "rgkvfs@mnt-kv"' "${setup[@]}"
+    step "the same command finishes" installs "${setup[@]}"
+    has_finished
+
+    step "a program on kv1 keeps a file open" start_writer /mnt/kv
+    step "the clone gets another build" use_build second
+    step "kv2 loses power between its two programs" cut_power 2 mv "$between_programs" kv2 kv3
+    step "kv3 loses power while dpkg upgrades its node" cut_power 3 systemctl "$in_dpkg" kv2 kv3
+    step "the same command finishes" installs kv2 kv3
+    step "all run the new build" all runs_build second
+    step "no write has failed" writers_end_well
+    has_finished
+}
+
+# Prints the steps of the last watched run, each once, with half of its duration.
+list_steps() { awk '{ seconds = $1; $1 = "" } !seen[$0]++ { print seconds / 2 $0 }' "$root/opt/steps/log"; }
+
+# interrupt_each SIGNAL ARGUMENT…: each run gets one step of $work/steps further, and is interrupted in its middle.
+interrupt_each() {
+    local seconds name
+    while read -r -u 3 seconds name; do
+        step "SIG$1 after $seconds s of \"$name\"" interrupt "$1" "$name" "$seconds" "${@:2}"
+        [ ! -s "$root/etc/rgkvfs/key" ] || md5sum <"$root/etc/rgkvfs/key" >>"$work/secrets"
+    done 3<"$work/steps"
+    step "the same command finishes" installs "${@:2}"
+    step "the cluster was never replaced" test "$(sort -u "$work/secrets")" = "$(md5sum <"$root/etc/rgkvfs/key")"
+}
+has_steps() {
+    local name
+    list_steps >"$work/steps"
+    for name; do grep -q " $name\$" "$work/steps" || { echo "there is no step $name" && return 1; }; done
+}
+
+# interruptions SIGNAL KIND
+interruptions() {
+    local before
+    start debian12 "$2" debian12
+    step "an installation" watching_steps installs --cluster /mnt/kv kv2 admin@kv3
+    step "shows its steps" has_steps "kv1 look" "kv2 copy bundle.tar.gz" "kv3 install_packages" "kv1 init" "kv3 connect"
+    step "all machines are reinstalled" eval 'all reset && add_clone'
+    interrupt_each "$1" --cluster /mnt/kv kv2 admin@kv3
+    has_finished
+
+    step "the clone gets another build" use_build second
+    step "an upgrade" watching_steps installs kv2 admin@kv3
+    step "shows its steps" has_steps "kv1 install_packages" "kv2 install_bundle" "kv3 finish"
+    step "the clone gets a third build" use_build third
+    step "a program on each machine keeps a file open" all start_writer /mnt/kv
+    before=$(all mount_of)
+    interrupt_each "$1" kv2 admin@kv3
+    step "all run that build" all runs_build third
+    step "the mounts are the same processes" test "$(all mount_of)" = "$before"
+    step "no write has failed" writers_end_well
+    has_finished
+}
+
+case $1 in
+upgrade | old_mounts | roles | power_cuts) "$1" ;;
+sigint) interruptions INT debian13 ;;
+sigkill) interruptions KILL bare ;;
+*) echo "there is no part $1" && exit 2 ;;
+esac
