@@ -132,8 +132,15 @@ roles() {
     for i in 2 3; do step "kv$i has the bundle" has_bundle $i; done
     step "kv2 has no engine, and no plug-in" eval '! has_plugin 2'
     step "kv2 writes" greet 2
-    logins=$(n_logins 2)
 
+    step "kv1 is reinstalled" eval 'reset 1 && add_clone'
+    step "the first command is typed again" installs --cluster /mnt/kv kv2 admin@kv3
+    step "kv1 makes no new cluster" said_not "making the cluster"
+    step "and reads the file" reads_greeting 1
+    step "it replaces its former self" runs rgkvfs replace 10.0.0.1:7400 10.0.0.1:7400
+    step "the cluster has three voters again" is_sound
+
+    logins=$(n_logins 2)
     step "a host is added" installs --cluster /mnt/kv kv4
     step "as a spare" wait_until 60 has_role 4 spare
     step "and reads the file" reads_greeting 4
@@ -156,13 +163,6 @@ roles() {
     for i in 1 3 6; do step "kv$i runs the new build" runs_build second $i; done
     step "kv2 has seen no login" test "$(n_logins 2)" = "$logins"
     for i in 4 5 6; do halt $i; done
-
-    step "kv1 is reinstalled" eval 'reset 1 && add_clone'
-    step "the first command is typed again" installs --cluster /mnt/kv kv2 admin@kv3
-    step "kv1 makes no new cluster" said_not "making the cluster"
-    step "and reads the file" reads_greeting 1
-    step "it replaces its former self" runs rgkvfs replace 10.0.0.1:7400 10.0.0.1:7400
-    step "the cluster has three voters again" is_sound
 
     step "the bundle of kv3 is removed" quietly on 3 sh /usr/local/lib/rgkvfs/bundle.sh remove
     step "the command installs it again" installs kv3
@@ -198,7 +198,7 @@ cut_power() {
     ends_with 1 "${@:4}" &
     installer=$!
     wait_until 600 test -e "$disk/opt/held/reached" && halt "$1" && wait $installer &&
-        said "this has stopped at kv$1" && mv "$disk/opt/held/$2" "$disk/usr/bin/" && rm -r "$disk/opt/held" &&
+        said "stopped at kv$1." && mv "$disk/opt/held/$2" "$disk/usr/bin/" && rm -r "$disk/opt/held" &&
         power_on_with_sshd "$1"
 }
 
