@@ -119,8 +119,8 @@ stop() {
     exit 1
 }
 stop_upgrade() {
-    ! has "$1" release || echo "The later machines are unchanged. Old and new releases work together;" \
-        '"Going back" in man/rgkv-upgrade.7.md shows how to return to the old one.' >&2
+    ! has "$1" release || echo "The later machines are not upgraded yet. Old and new releases work" \
+        'together, and "Going back" in man/rgkv-upgrade.7.md shows how to return to the old one.' >&2
     stop "$1"
 }
 
@@ -153,18 +153,40 @@ join() {
     run "$1" connect "$mountpoint" "$data" "$token" || stop "$1"
 }
 
-set_up() {
-    [ -n "$sponsor" ] || return 0
+upgrade_all() { for i in $(order); do has "$i" newcomer || install_on "$i" || stop_upgrade "$i"; done; }
+
+add_newcomers() {
+    for i in $newcomers; do install_on "$i" || stop "$i"; done
+    [ -n "$mountpoint" ] || return 0
     if has 0 founding; then
         echo "== $(fact 0 name): making the cluster"
         run 0 init "$mountpoint" "$data" "$(fact 0 address || true)" || stop 0
     fi
     for i in $newcomers; do has "$i" founding || join "$i"; done
+}
+
+enable_plugins() {
     for i in $(those_with engine); do
         is_in_cluster "$i" && ! has "$i" plugin || continue
-        echo "== $(fact "$i" name): enabling the plug-in for $(fact "$i" engine)"
+        echo "== $(fact "$i" name): enabling the plug-in for $(facts "$i" engine | head -n 1)"
         run "$i" enable_plugin || stop "$i"
     done
+}
+
+has_tokens() {
+    for i in $(those_with cluster); do ! is_in_cluster "$i" || ! is_newer 0.12.0 "$(fact "$i" release)" || return; done
+}
+
+# New machines join first if they can: one of them may replace a dead machine, without which no other can be spared.
+change_all() {
+    if [ -n "$mountpoint" ] && has_tokens; then
+        add_newcomers
+        upgrade_all
+    else
+        upgrade_all
+        add_newcomers
+    fi
+    [ -z "$mountpoint" ] || enable_plugins
 }
 
 # ---- the end ----
@@ -225,6 +247,5 @@ exec 8<"$source/fuse/install.sh" # Two runs would restart two nodes at once.
 flock -n 8 || { echo "Waiting for another install.sh of this clone." && flock 8; }
 check
 build_all
-for i in $(order); do install_on "$i" || stop_upgrade "$i"; done
-[ -z "$mountpoint" ] || set_up
+change_all
 conclude

@@ -60,8 +60,9 @@ choose_sponsor() {
     [ -n "$mountpoint" ] && [ -n "$newcomers" ] || return 0
     # shellcheck disable=SC2086
     if [ -z "$members" ]; then
-        refuse 0 "some machines are set up already, but none runs a node that could admit $(names $newcomers)." \
-            "Name such a host, too. For a new cluster, type the command on a new machine, and name only new ones"
+        others=$(for i in $machines; do has "$i" blank || echo "$i"; done)
+        refuse 0 "a key, data or settings of rgkvfs are on $(names $others), but no named machine runs a node that" \
+            "could admit $(names $newcomers). Name such a host, too. For a new cluster, use only new machines"
     elif [ "$(for i in $members; do fact "$i" cluster; done | sort -u | wc -l)" != 1 ]; then
         refuse 0 "it runs no member of a cluster, and $(names $members) belong to several clusters." \
             "Name the hosts of only one"

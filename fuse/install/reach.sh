@@ -50,7 +50,10 @@ as_root() (
     login) as_user "$machine" "$@" ;;
     sudo) as_user "$machine" sudo -n "$@" ;;
     password) { eval "printf '%s\n' \"\$password_$machine\"" && cat; } | as_user "$machine" sudo -k -S --prompt= "$@" ;;
-    esac
+    esac && exit
+    status=$?
+    [ $status != 255 ] || echo "$(fact "$machine" name): the connection of ssh has broken" >&2
+    exit $status
 )
 
 # run MACHINE FUNCTION ARGUMENT…: calls a function of the scripts for machines, as root. Only their last line runs
@@ -91,10 +94,11 @@ find_root() {
         set_fact "$1" root login
     elif ! has "$1" sudo; then
         refuse "$1" "the user is not root, and there is no sudo. $remedy"
-    elif as_user "$1" sudo -n -k true </dev/null 2>/dev/null; then
+    elif as_user "$1" sudo -n -k true </dev/null 2>"$work/errors"; then
         set_fact "$1" root sudo
     elif ! ask_password "$1" 2>/dev/null; then
-        refuse "$1" "sudo wants a password, and there is no terminal to ask for it. $remedy without a password"
+        refuse "$1" "sudo refuses ($(last_error)), and there is no terminal to ask for a password." \
+            "$remedy without a password"
     else
         set_fact "$1" root password
         as_root "$1" true </dev/null 2>"$work/errors" || refuse "$1" "sudo refuses ($(last_error)). $remedy"
@@ -104,10 +108,11 @@ find_root() {
 # reach MACHINE: logs in and finds a way to become root, or records a refusal and fails.
 reach() {
     # shellcheck disable=SC2016 # The machine's shell expands it.
-    if ! echo 'echo "fact user $(id -u)"; echo "fact sudo $(command -v sudo)"; set -- $SSH_CONNECTION
+    if ! echo 'echo; echo "fact user $(id -u)"; echo "fact sudo $(command -v sudo)"; set -- $SSH_CONNECTION
         case ${3:-} in 127.* | *:*) ;; *) echo "fact ssh_address $3" ;; esac' |
         as_user "$1" sh -s >"$work/answer" 2>"$work/errors"; then
-        refuse "$1" "ssh cannot log in ($(last_error)). Make \"ssh $(fact "$1" name) true\" work first." \
+        refuse "$1" "ssh cannot log in ($(last_error))." \
+            "Make \"ssh $(fact "$1" name) true\" work, or leave the host out." \
             ${SUDO_USER:+"Under sudo, ssh has the keys of root: type this command without sudo to use your own."}
         return 1
     fi

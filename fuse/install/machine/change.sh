@@ -46,7 +46,8 @@ begin_upgrade() {
     put_marker upgrading "$([ -z "$(node_sockets)" ] || echo node)"
 }
 
-# needrestart would restart other services of this machine. apt's lists may be missing or outdated.
+# needrestart would restart other services of this machine. apt's lists may be missing or outdated. After a
+# power cut, apt refuses all work until dpkg has finished what it had begun.
 install_package() {
     export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
     echo "Installing the package $1."
@@ -54,7 +55,13 @@ install_package() {
     run_detached sh -c '
         apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"; }
         install() { apt install --reinstall --allow-downgrades --no-install-recommends --no-remove "$0"; }
-        install || { dpkg --configure --pending; apt update; install; }' "$state/files/$1.deb" ||
+        install && exit
+        for package in $(dpkg-query -W -f "\${db:Status-Abbrev} \${Package}\n" rgkvd rgkvfs | sed -n "s/^..R //p"); do
+            dpkg --unpack "${0%/*}/$package.deb"
+        done
+        dpkg --force-confold --configure --pending
+        apt update
+        install' "$state/files/$1.deb" ||
         fail "apt cannot install the package $1"
 }
 

@@ -11,7 +11,7 @@ begin() {
     port=7400
 }
 
-report() { printf 'fact %s\n' "$*"; }
+report() { printf '\nfact %s\n' "$*"; } # The login shell may have printed half a line.
 has_program() { command -v "$1" >/dev/null; }
 is_older() { [ "$1" != "$2" ] && [ "$(printf '%s\n' "$1" "$2" | sort -V | head -n 1)" = "$1" ]; }
 host_of() { printf '%s\n' "$1" | sed 's/^\[\(.*\)\]:[0-9]*$/\1/; s/^\([^:]*\):[0-9]*$/\1/'; }
