@@ -1,17 +1,15 @@
 #!/bin/bash
 # fuse/install.sh on Debian 12, Debian 13 and a system without apt: upgrades of old releases, an interruption at each
-# step, power cuts, the roles of machines, and removal. Each part has its own machines.
+# step, power cuts, the roles of machines, and removal. Without an argument all parts run, each on new machines.
 #
-#     tests/long/install.sh [PART]      upgrade, old_mounts, roles, power_cuts, sigint or sigkill; the default is all
+#     tests/long/install.sh [PART]      upgrade, container, old_mounts, roles, power_cuts, sigint or sigkill
 #
 # RGKVFS_OLD_PACKAGES=DIR keeps the packages of old releases for the next time, and RGKVFS_TRIXIE=DIR keeps Debian 13.
 set -euo pipefail
 if [ $# = 0 ]; then
-    status=0
-    for part in upgrade old_mounts roles power_cuts sigint sigkill; do
+    for part in upgrade container old_mounts roles power_cuts sigint sigkill; do
         echo "==== $part"
-        "$0" $part || status=$?
-        [ $status = 0 ] || exit $status
+        "$0" $part
     done
     exit
 fi
@@ -84,14 +82,28 @@ upgrade() {
     step "the database has noticed nothing" busy_postgres_end
     step "kv2 loses power, and boots" eval 'writers_end_well && halt 2 && power_on_with_sshd 2'
     step "its node and its mount start from the bundle" wait_until 120 runs_this_release 2
-    step "the database is removed" quietly on 3 sh -ec 'podman rm -f db; podman volume rm db'
-
     step "a machine without apt is added" installs_from_build_directory --cluster /mnt/kv kv4
-    step "with the plug-in" has_plugin 4
-    step "a busy database runs from its bundle" busy_postgres_start 4
+    step "and runs this release" runs_this_release 4
+}
+
+# A bare machine lacks some libraries of Podman and psql, and the Perl that Debian's /usr/bin/psql needs.
+complete_engine() {
+    local psql
+    psql=$(find /usr/lib/postgresql -name psql | sort -V | tail -n 1)
+    ln -s "$psql" "$work/$1/root/usr/local/bin/psql" &&
+        ldd /usr/bin/{podman,crun,conmon} "$psql" | grep -o '/[^ ]* (' | cut -d ' ' -f 1 | sort -u |
+        while read -r library; do [ -e "$work/$1/root$library" ] || cp "$library" "$work/$1/root$library" || exit; done
+}
+
+container() {
+    start debian12 bare
+    step "kv2 can run Podman" complete_engine 2
+    step "a cluster of two" installs --cluster /mnt/kv kv2
+    step "kv2 has the bundle" has_bundle 2
+    step "a busy database on a volume of its plug-in" busy_postgres_start 2
     step "the clone gets another build" use_build second
-    step "the upgrade of all four" installs kv2 kv3 kv4
-    for i in 1 2 3; do step "kv$i runs that build" runs_build second $i; done
+    step "the upgrade" installs kv2
+    step "both run that build" all runs_build second
     step "the database has noticed nothing" busy_postgres_end
 }
 
@@ -133,12 +145,12 @@ roles() {
     step "kv2 has no engine, and no plug-in" eval '! has_plugin 2'
     step "kv2 writes" greet 2
 
-    step "kv1 is reinstalled" eval 'reset 1 && add_clone'
+    step "kv1 is reinstalled, and has another build" eval 'reset 1 && add_clone && use_build second'
     step "the first command is typed again" installs --cluster /mnt/kv kv2 admin@kv3
     step "kv1 makes no new cluster" said_not "making the cluster"
     step "and reads the file" reads_greeting 1
-    step "it replaces its former self" runs rgkvfs replace 10.0.0.1:7400 10.0.0.1:7400
     step "the cluster has three voters again" is_sound
+    for i in 1 2 3; do step "kv$i runs that build" runs_build second $i; done
 
     logins=$(n_logins 2)
     step "a host is added" installs --cluster /mnt/kv kv4
@@ -152,15 +164,15 @@ roles() {
     step "kv6 makes another cluster" quietly on 6 rgkvfs init /mnt/kv
 
     before=$(identities)
-    step "the clone gets another build" use_build second
+    step "the clone gets a third build" use_build third
     step "all but kv2 are named" installs --cluster /mnt/kv kv3 kv4 kv5 kv6
     for i in 4 5 6; do step "kv$i is said to keep its role" said "kv$i keeps its role"; done
     step "their keys and settings are as before" test "$(identities)" = "$before"
     step "kv4 is still removed" wait_until 60 has_role 4 removed
     step "the client reads, and has no node" eval 'reads_greeting 5 && ! on 5 pgrep -x rgkvd'
-    step "its mount has the new build" test "$(on 5 tail -n 1 "/proc/$(mount_of 5)/exe")" = second
+    step "its mount has the new build" test "$(on 5 tail -n 1 "/proc/$(mount_of 5)/exe")" = third
     step "kv6 has its own files" on 6 test -d /mnt/kv/.ctrl -a ! -e /mnt/kv/greeting
-    for i in 1 3 6; do step "kv$i runs the new build" runs_build second $i; done
+    for i in 1 3 6; do step "kv$i runs the new build" runs_build third $i; done
     step "kv2 has seen no login" test "$(n_logins 2)" = "$logins"
     for i in 4 5 6; do halt $i; done
 
@@ -266,7 +278,7 @@ interruptions() {
 }
 
 case $1 in
-upgrade | old_mounts | roles | power_cuts) "$1" ;;
+upgrade | container | old_mounts | roles | power_cuts) "$1" ;;
 sigint) interruptions INT debian13 ;;
 sigkill) interruptions KILL bare ;;
 *) echo "there is no part $1" && exit 2 ;;

@@ -28,9 +28,10 @@ on 2 sh -ec 'mount --bind /etc/hostname /dev/fuse
 on 3 sh -ec 'mount -t tmpfs -o size=1M tmpfs /usr/local; mv /usr/bin/sudo /root'
 step "one run has all refusals, and changes nothing" refuses "${setup[@]}" stranger asked@kv2 admin@kv3 kv2 kv3
 step "an unknown host key" said "stranger: ssh cannot log in (Host key verification failed"
-step "no terminal for a password" said "asked@kv2: sudo wants a password, and there is no terminal"
+step "no terminal for a password" \
+    said "asked@kv2: sudo refuses (sudo: a password is required), and there is no terminal"
 step "no root" said "admin@kv3: the user is not root, and there is no sudo"
-step "a mount point with files" said "kv1: the mount point $kv is no empty directory"
+step "a mount point with files" said "kv1: the mount point $kv is not an empty directory"
 step "no /dev/fuse" said "kv2: /dev/fuse cannot be opened"
 step "a newer release" said "kv2: it has release 99.0.0, and this clone has the older $version"
 step "no room" said "kv3: the file system of /usr/local has only 1 MiB free"
