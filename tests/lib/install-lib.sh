@@ -97,11 +97,12 @@ interrupt() {
 mount_of() { on "$1" pgrep -f -P 1 'rgkvfs .*/mnt/'; }
 daemons() { on "$1" pgrep -x -P 1 rgkvd && on "$1" pgrep -x -P 1 rgkvfs; }
 
-# runs_build NAME MACHINE
+# runs_build NAME MACHINE. The supervisor of a volume keeps its program, as rgkv-upgrade(7) says.
 runs_build() {
     local ids id
     ids=$(daemons "$2") || { echo "kv$2 lacks a node or a mount" && return 1; }
     for id in $ids; do
+        [[ $(on "$2" ps -o args= "$id") != *" plugin supervise "* ]] || continue
         [ "$(on "$2" tail -n 1 "/proc/$id/exe" | tr -d '\0')" = "$1" ] ||
             { echo "this has another build: $(on "$2" ps -o args= "$id")" && return 1; }
     done

@@ -103,6 +103,7 @@ container() {
     step "a busy database on a volume of its plug-in" busy_postgres_start 2
     step "the clone gets another build" use_build second
     step "the upgrade" installs kv2
+    step "includes the volume's mount" said "/run/rgkvfs-volumes/db: upgraded from"
     step "both run that build" all runs_build second
     step "the database has noticed nothing" busy_postgres_end
 }
