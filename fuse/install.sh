@@ -27,7 +27,7 @@ A HOST is what you type after ssh, such as second or admin@10.0.0.2. It needs ro
 
   --cluster MOUNTPOINT   also make the new machines a cluster, or add them to this machine's, and mount it there
   --data DIR             the new nodes keep their data in this new or empty directory
-  --bundle FILE          a bundle that was built elsewhere, for the machines that need one for its processor
+  --bundle FILE          a bundle that was built elsewhere, for the machines with its processor
 
 You can interrupt the command and type it again. man/rgkv-install.7.md has the details.
 TEXT
@@ -94,19 +94,14 @@ assign_files() {
 }
 
 build_all() {
-    targets=$(for i in $machines; do
-        case $(fact "$i" kind) in
-        packages) echo deb/made ;;
-        *) [ -e "$work/given-$(fact "$i" processor)" ] || echo bundle/made ;;
-        esac
-    done | sort -u)
+    targets=$(for i in $machines; do facts "$i" target; done | sort -u)
     if [ -n "$targets" ]; then
         echo "Building release $version in $build. The first time, that takes some minutes."
         if [ "$(id -u)" != 0 ] && ! sh "$source/tests/packages.sh" --pack 2>/dev/null; then
             as_root 0 sh "$source/tests/packages.sh" --pack </dev/null
         fi
         # shellcheck disable=SC2086
-        sh "$source/fuse/build.sh" $targets
+        sh "$source/fuse/build.sh" $targets || exit 1
         build=$(realpath "$build")
     fi
     for i in $machines; do assign_files "$i"; done

@@ -25,15 +25,24 @@ collect_facts() {
     machines=$distinct
 }
 
-# Sets the fact `kind` to packages or bundle. Programs in /usr/local precede those of packages in PATH, so a machine
-# that has rgkvfs there always gets the bundle.
+# Programs in /usr/local precede those of packages in PATH, so packages do not fit a machine that has rgkvfs there.
+packages_fit() {
+    has 0 builds && ! has "$1" in_usr_local &&
+        [ "$(fact "$1" processor) $(fact "$1" system)" = "$(fact 0 processor) $(fact 0 system)" ]
+}
+
+# Sets the facts `kind`, to packages or bundle, and `target`, if make must build that. A bundle of --bundle saves the
+# build, but replaces no packages that fit.
 choose_kind() {
     processor=$(fact "$1" processor)
-    if has 0 builds && [ "$processor $(fact "$1" system)" = "$(fact 0 processor) $(fact 0 system)" ] &&
-        ! has "$1" in_usr_local; then
+    if packages_fit "$1" && { has "$1" release || [ ! -e "$work/given-$processor" ]; }; then
         set_fact "$1" kind packages
-    elif [ -e "$work/given-$processor" ] || { has 0 builds && [ "$processor" = "$(fact 0 processor)" ]; }; then
+        set_fact "$1" target deb/made
+    elif [ -e "$work/given-$processor" ]; then
         set_fact "$1" kind bundle
+    elif has 0 builds && [ "$processor" = "$(fact 0 processor)" ]; then
+        set_fact "$1" kind bundle
+        set_fact "$1" target bundle/made
     elif has 0 builds; then
         refuse "$1" "its processor is $processor, and this machine builds for $(fact 0 processor). $recipe"
     else
@@ -43,6 +52,15 @@ choose_kind() {
         refuse "$1" "it has release $(fact "$1" release), and this clone has the older $version. Update the clone"
 }
 recipe='"Building the bundle elsewhere" in man/rgkv-install.7.md has a command for that; then add --bundle FILE'
+
+# The quick start, typed as root, leaves files that an ordinary user cannot replace.
+check_build_directory() {
+    [ -n "$(those_with target)" ] || return 0
+    directory=$build
+    until [ -e "$directory" ]; do directory=$(dirname "$directory"); done
+    [ -w "$directory" ] || refuse 0 "you cannot write to $directory, where the build goes." \
+        "Type the command as root, or first: sudo chown -R $(id -un) $(quote "$source")"
+}
 
 # Sets $newcomers, which have no role yet, and $sponsor, whose cluster they join. A sponsor among them founds a cluster.
 choose_sponsor() {
@@ -117,6 +135,7 @@ check() {
     newcomers='' sponsor=''
     collect_facts
     for i in $(those_with processor); do ! has 0 processor || choose_kind "$i"; done
+    check_build_directory
     if [ -z "$(list_facts refusal '')" ]; then
         choose_sponsor
         check_ports
@@ -127,7 +146,8 @@ check() {
     fi
     for i in $(those_with mounted); do # init takes a private store over, but connect does not.
         ! has "$i" blank || has "$i" founding ||
-            set_fact "$i" obstacle "$mountpoint is mounted already. Unmount it; its files are not copied"
+            set_fact "$i" obstacle "$mountpoint is mounted already. Unmount it." \
+                "\"From one machine to three\" in man/rgkv-setup.7.md shows how to copy its files later"
     done
     for i in $machines; do
         facts "$i" obstacle | while read -r text; do

@@ -101,7 +101,11 @@ find_root() {
             "$remedy without a password"
     else
         set_fact "$1" root password
-        as_root "$1" true </dev/null 2>"$work/errors" || refuse "$1" "sudo refuses ($(last_error)). $remedy"
+        for tries_left in 2 1 0; do
+            ! as_root "$1" true </dev/null 2>"$work/errors" || return 0
+            [ $tries_left = 0 ] || { echo "sudo refuses. Try again." >&2 && ask_password "$1"; }
+        done
+        refuse "$1" "the password is wrong, or sudo refuses the user ($(last_error)). $remedy"
     fi
 }
 

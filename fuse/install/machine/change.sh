@@ -4,12 +4,6 @@
 
 fail() { echo "$(uname -n): $*" >&2 && exit 1; }
 
-# A step of an interrupted install.sh may still run.
-lock() {
-    exec 9>/run/rgkvfs-install.lock
-    flock -n 9 || { echo "Waiting for an earlier install.sh on this machine." && flock 9; }
-}
-
 put_marker() { mkdir -p $state && echo "${2:-}" >>"$state/$1" && sync "$state/$1" $state || exit; }
 forget() {
     rm -rf "${state:?}/$1"
@@ -25,7 +19,7 @@ run_detached() {
     while kill -0 $! 2>/dev/null; do
         sleep 0.1
         tenths=$((tenths + 1))
-        [ $((tenths % 100)) != 0 ] || tr '\r' '\n' <$log | grep . | tail -n 1
+        [ $((tenths % 100)) != 0 ] || echo "Still working. The last line: $(tr '\r' '\n' <$log | grep . | tail -n 1)"
     done
     [ "$(cat $log.status)" = 0 ] || { cat $log >&2 && return 1; }
     grep -E ': upgraded from|: warning:' $log || true
@@ -100,6 +94,8 @@ finish() {
             systemctl restart rgkvd.service || fail "the node does not start: see journalctl -u rgkvd"
         fi
         await_node "$1"
+    elif [ -n "$(node_sockets)" ]; then # It was down before, and its cluster may need the later machines.
+        ! retry_until_stalled 5 find_node || await_node "$1"
     elif systemctl -q is-enabled rgkvd.service && ! systemctl -q is-active rgkvd.service; then
         echo "The node was stopped, and stays so. To start it: systemctl start rgkvd"
     fi

@@ -5,6 +5,7 @@
 begin() {
     set -u
     export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin
+    unset SUDO_UID SUDO_USER
     umask 022
     cd /
     state=/var/lib/rgkvfs-install # It has the copied files, and a marker file for each unfinished step.
@@ -16,6 +17,12 @@ has_program() { command -v "$1" >/dev/null; }
 is_older() { [ "$1" != "$2" ] && [ "$(printf '%s\n' "$1" "$2" | sort -V | head -n 1)" = "$1" ]; }
 host_of() { printf '%s\n' "$1" | sed 's/^\[\(.*\)\]:[0-9]*$/\1/; s/^\([^:]*\):[0-9]*$/\1/'; }
 resolve() { getent ahosts -- "$(host_of "$1")" | awk '!seen[$1]++ { print $1 }'; }
+
+# A step of an interrupted install.sh may still run.
+lock() {
+    exec 9>/run/rgkvfs-install.lock
+    flock -n 9 || { echo "Waiting for an earlier install.sh on $(uname -n)." >&2 && flock 9; }
+}
 
 # ---- the system ----
 
@@ -30,10 +37,10 @@ need_room() {
 check_system() {
     kernel=$(uname -r | cut -d . -f 1,2)
     [ "$(getconf LONG_BIT)" = 64 ] || report refusal "its system has 32 bits. Install one with 64 bits"
-    if is_older "$kernel" 5.10; then
-        report refusal "its kernel is Linux $kernel, and 5.10 or later is needed. Install a newer kernel"
+    if is_older "$kernel" 5.14; then # On 5.10 a volume leaves setuid on a file that is opened with O_TRUNC.
+        report refusal "its kernel is Linux $kernel, and 5.14 or later is needed. Install a newer kernel"
     elif is_older "$kernel" 6.1; then
-        report warning "its kernel is Linux $kernel. rgkvfs is tested on 6.1 and later"
+        report warning "its kernel is Linux $kernel. rgkvfs is tested only on 6.1 and later, so prefer a newer kernel"
     fi
     if [ ! -d /run/systemd/system ]; then
         report refusal "it does not run systemd. Install by hand there: see \"Installing\" in man/rgkv-setup.7.md"
@@ -126,6 +133,7 @@ look() {
         has_program $tool || printf ' %s' $tool
     done)
     [ -z "$missing" ] || { report refusal "these programs are missing. Install them:$missing" && return; }
+    lock
     check_system
     report_installation
     [ -d /run/systemd/system ] || return 0

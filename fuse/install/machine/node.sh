@@ -18,7 +18,7 @@ node_sockets() {
 # ---- the view ----
 
 # Sets $view to lines "FILE:LINE" of the control files. The machine may have no mount of its node's cluster, so this
-# makes one, in namespaces that end with it.
+# makes one, in namespaces that end with it. It waits for the mount to end, or status would list a silent mount.
 read_view() {
     key=$(word_after --key)
     [ -n "$key" ] || key=$(word_after RGKVFS_KEY)
@@ -33,6 +33,7 @@ read_view() {
         rgkvfs status --json /tmp/view | tr -d " \n" | grep -o "\"survives\":{[^}]*" | tr ",{" "\n\n" |
             sed "s/^/can_lose:/"
         cd / && umount /tmp/view
+        for _ in $(seq 40); do grep -qs "(rgkvfs) [^Z]" /proc/[0-9]*/stat && sleep 0.05 || break; done
         exit $status' "$socket" "${key:+,key=$key}" 2>&1)
 }
 
@@ -59,14 +60,15 @@ find_node() {
 }
 field() { echo "$own" | sed -n "s/.* $1=\([^ ]*\).*/\1/p"; }
 
-# judge PROGRAM [VARIABLE=VALUE]: runs an awk program over the view. For a line of a member it has `group`, and the
-# fields in `m`.
+# judge PROGRAM [VARIABLE=VALUE]: runs an awk program over the view. For a line of a member it has `group`, the
+# fields in `m`, and `lag` in MiB.
 judge() {
     echo "$view" | awk -v node="$node" -v "${2:-unused=}" '
         { split("", m); group = "" }
         /^groups\// { split($1, path, "/"); group = path[2] }
         group != "" { for (i = 2; i <= NF; i++) if (split($i, pair, "=") == 2) m[pair[1]] = pair[2] }
-        { keeps_up = m["state"] ~ /^(leader|follower)$/ && !("done_bytes" in m) }'"$1" ||
+        { lag = (m["total_bytes"] - m["done_bytes"]) / 2^20 }
+        { keeps_up = m["state"] ~ /^(leader|follower)$/ && lag <= 8 }'"$1" ||
         echo "awk has failed"
 }
 
@@ -117,7 +119,7 @@ can_restart() {
         { voters[group]++ }
         m["node"] == node { votes[group] = keeps_up; next }
         keeps_up { others[group]++; next }
-        { lacks[group] = lacks[group] ", " m["addr"] " is " ("done_bytes" in m ? "far behind" : m["state"]) }
+        { lacks[group] = lacks[group] ", " m["addr"] " is " (lag > 8 ? "far behind" : m["state"]) }
         END {
             for (group in votes) {
                 if (voters[group] < 3) continue
@@ -146,8 +148,7 @@ has_caught_up() {
     why=$(judge '
         BEGIN { n = split(goals, word, ":"); for (i = 1; i < n; i += 2) goal[word[i]] = word[i + 1] }
         m["node"] != node || m["change"] == "leaving" { next }
-        "done_bytes" in m { left = (m["total_bytes"] - m["done_bytes"]) / 2^20 }
-        "done_bytes" in m { printf "group %s has %.0f MiB to go\n", group, left; next }
+        lag > 8 { printf "group %s has %.0f MiB to go\n", group, lag; next }
         !keeps_up { print "the member of group " group " is " m["state"]; next }
         { left = goal[group] - m["applied"] }
         left > 0 { printf "group %s has %.0f entries to go\n", group, left }
