@@ -119,9 +119,11 @@ stop_upgrade() {
     stop "$1"
 }
 
-# A machine whose upgrade was interrupted, or whose node is down, comes first: the cluster may need it before it can
-# spare another. Machines without a node come last.
-order() { for rank in upgrading node_is_down node identity; do those_with $rank; done | awk '!seen[$0]++'; }
+# A machine whose upgrade was interrupted, or whose node is down or sick, comes first: the cluster may need it
+# before it can spare another. Machines without a node come last.
+order() {
+    for rank in upgrading node_is_down node_is_sick node identity; do those_with $rank; done | awk '!seen[$0]++'
+}
 
 install_on() {
     name=$(fact "$1" name) kind=$(fact "$1" kind)
@@ -138,7 +140,7 @@ install_on() {
         done
         run "$1" "install_$kind" || return
     fi
-    run "$1" finish "$version"
+    run "$1" finish "$version" || { [ $? = 3 ] && set_fact "$1" postponed yes; }
 }
 
 # The token travels only through pipes, and soon expires.
@@ -212,6 +214,9 @@ conclude() {
     # shellcheck disable=SC2046
     [ -z "$(those_with kind bundle)" ] || echo "The bundle's libraries get no updates from the system on" \
         "$(names $(those_with kind bundle)): see rgkv-install(7)."
+    # shellcheck disable=SC2046
+    [ -z "$(those_with postponed)" ] || { echo "install.sh: mounts on $(names $(those_with postponed)) wait for their" \
+        "cluster, and still run the old program. Start the nodes, and type the same command again." >&2 && exit 1; }
     echo "Release $version is installed. What to type next:"
     if [ -n "$mountpoint" ] && { has 0 newcomer || has 0 mounted; }; then
         suggest "echo hello > $(quote "$mountpoint/greeting")" "as root; each machine can read it"

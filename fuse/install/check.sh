@@ -95,7 +95,9 @@ find_addresses() {
     first_host=$(echo "$newcomers" | grep -vx 0 | head -n 1)
     if ! has "$sponsor" address; then
         [ -n "$first_host" ] || return 0
-        ask 0 route "$(fact "$first_host" ssh_address || fact "$first_host" first_address)"
+        ask 0 route "$(for name in ssh_ipv4 default_address ssh_ipv6 first_address; do
+            ! fact "$first_host" $name || break
+        done)"
     fi
     has "$sponsor" address || return 0
     for i in $newcomers; do has "$i" address || ask "$i" route "$(fact "$sponsor" address)"; done
@@ -114,15 +116,19 @@ check_ports() {
     [ "$(echo "$peers" | wc -l)" -gt 1 ] || return 0
     echo "Checking port 7400 between the machines."
     for i in $peers; do has "$i" node || { listeners="$listeners $i" && ask "$i" listen "$(fact "$i" address)"; }; done
+    set -f # An IPv6 address has brackets.
     for i in $peers; do
-        for other in $peers; do
-            [ "$i" != "$other" ] && { has "$i" newcomer || has "$other" newcomer; } || continue
-            address=$(fact "$other" address)
-            run "$i" probe_port "$address" ||
-                set_fact "$other" obstacle "$(fact "$i" name) cannot connect to it at $address." \
-                    "Open that TCP port in its firewall: \"Firewalls\" in man/rgkv-setup.7.md has the commands"
+        # shellcheck disable=SC2046
+        ask "$i" probe_ports $(for other in $(has "$i" newcomer && echo "$peers" || echo "$newcomers"); do
+            [ "$i" = "$other" ] || facts "$other" address
+        done)
+        for address in $(facts "$i" cannot_reach); do
+            set_fact "$(those_with address "$address" | head -n 1)" obstacle \
+                "$(fact "$i" name) cannot connect to it at $address." \
+                "Open that TCP port in its firewall: \"Firewalls\" in man/rgkv-setup.7.md has the commands"
         done
     done
+    set +f
     end_listeners
 }
 end_listeners() {

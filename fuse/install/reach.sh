@@ -21,7 +21,7 @@ facts() { sed -n "s/^$2 //p" "$work/$1.facts"; }
 fact() { facts "$1" "$2" | tail -n 1 | grep .; } # It fails if the machine has no such fact.
 has() { grep -q "^$2 ." "$work/$1.facts"; }
 # those_with NAME [VALUE]: prints the numbers of the machines that have this fact.
-those_with() { for each in $machines; do ! grep -qx "$1 ${2:-..*}" "$work/$each.facts" || echo "$each"; done; }
+those_with() { for each in $machines; do ! facts "$each" "$1" | grep -qx ${2:+-F} "${2:-..*}" || echo "$each"; done; }
 
 # ---- commands ----
 
@@ -113,7 +113,7 @@ find_root() {
 reach() {
     # shellcheck disable=SC2016 # The machine's shell expands it.
     if ! echo 'echo; echo "fact user $(id -u)"; echo "fact sudo $(command -v sudo)"; set -- $SSH_CONNECTION
-        case ${3:-} in 127.* | *:*) ;; *) echo "fact ssh_address $3" ;; esac' |
+        case ${3:-} in 127.* | ::1 | fe80:*) ;; *:*) echo "fact ssh_ipv6 $3" ;; *) echo "fact ssh_ipv4 $3" ;; esac' |
         as_user "$1" sh -s >"$work/answer" 2>"$work/errors"; then
         refuse "$1" "ssh cannot log in ($(last_error))." \
             "Make \"ssh $(fact "$1" name) true\" work, or leave the host out." \

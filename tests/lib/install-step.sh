@@ -18,7 +18,7 @@ case $* in
 *-s)
     script=$(cat)
     exec <<<"$script"
-    step=$(sed -nE '$s/^\{ begin; +(probe_port [^ ;]*|[a-z_]*).*/\1/p' <<<"$script")
+    step=$(sed -nE '$s/^\{ begin; +([a-z_]*).*/\1/p' <<<"$script")
     ;;
 *) step=sudo ;;
 esac

@@ -2,12 +2,13 @@
 # fuse/install.sh on Debian 12, Debian 13 and a system without apt: upgrades of old releases, an interruption at each
 # step, power cuts, the roles of machines, and removal. Without an argument all parts run, each on new machines.
 #
-#     tests/long/install.sh [PART]      upgrade, container, old_mounts, roles, power_cuts, sigint or sigkill
+#     tests/long/install.sh [PART]      upgrade, container, old_mounts, roles, refusals, troubles, power_cuts,
+#                                       sigint or sigkill
 #
 # RGKVFS_OLD_PACKAGES=DIR keeps the packages of old releases for the next time, and RGKVFS_TRIXIE=DIR keeps Debian 13.
 set -euo pipefail
 if [ $# = 0 ]; then
-    for part in upgrade container old_mounts roles power_cuts sigint sigkill; do
+    for part in upgrade container old_mounts roles refusals troubles power_cuts sigint sigkill; do
         echo "==== $part"
         "$0" $part
     done
@@ -192,6 +193,69 @@ roles() {
     done
 }
 
+# ---- unusual machines ----
+
+refusals() {
+    start debian12 debian12 debian12
+    on 2 sh -c 'mkdir /var/lib/rgkvfs-install && touch /var/lib/rgkvfs-install/founding'
+    step "no second machine makes a cluster" ends_with 1 --cluster /mnt/kv kv2 kv3
+    step "while the init of another is unfinished" said "kv2: it was interrupted while it made a cluster"
+    on 2 rm -r /var/lib/rgkvfs-install
+
+    chmod 755 "$root/root"
+    before_install=(runuser -u admin --)
+    step "a user does not build in root's clone" ends_with 1
+    step "and is told what to type" said "sudo chown -R admin $clone"
+    before_install=()
+
+    step "kv1 has the programs" installs
+    step "and a cluster without a secret" quietly on 1 sh -ec '
+        echo RGKVD_OPTIONS=\"--controllers 10.0.0.1 --insecure\" >/etc/default/rgkvd; systemctl enable --now rgkvd'
+    step "which admits no host" ends_with 1 --cluster /mnt/kv kv2
+    step "as the checks say" eval 'said "kv1: its cluster has no secret" && said "nothing was changed"'
+}
+
+use_ipv6() { ip -n "m$1" address flush dev eth0 && ip -n "m$1" address add "fd00::$1/64" dev eth0 nodad; }
+has_full_disk() { on 1 rgkvfs status --json | grep '"disk_full"'; }
+
+troubles() {
+    local i reader hosts=(admin@kv2 kv3) bundle
+    start debian12 debian12 debian12
+    bundle=(--bundle "$clone/.build/quickstart/bundle/${unpacked##*/}.tar.gz")
+    step "the machines have only IPv6" all use_ipv6
+    for i in 1 2 3; do echo "fd00::$i kv$i"; done >"$root/etc/hosts"
+    ip -n m1 link add vpn type veth && ip -n m1 address add 172.16.0.1/24 dev vpn && ip -n m1 link set vpn up
+    echo 'printf "half a line"' >"$work/2/root/home/admin/.bashrc"
+    on 3 mount -t tmpfs -o size=1100M tmpfs /srv
+    step "a cluster, although kv1 has a stray IPv4 address" \
+        installs "${bundle[@]}" --cluster /mnt/kv --data /srv/rgkv "${hosts[@]}"
+    step "has the address that leads to the hosts" said "Making a cluster at [fd00::1]:7400"
+    step "--bundle has saved the build" eval 'said_not Building && all has_bundle'
+
+    on 3 sh -c 'cat /dev/zero >/srv/filler' 2>/dev/null || true
+    step "the disk of kv3 is full" wait_until 60 has_full_disk
+    step "the clone gets another build" use_build second
+    step "no sound machine is restarted" ends_with 1 "${bundle[@]}" admin@kv2
+    step "and the full one is named" said "[fd00::3]:7400 has the problem disk_full"
+    step "the upgrade stops, also if the full machine is named" ends_with 1 "${bundle[@]}" "${hosts[@]}"
+    step "the full machine is upgraded first" grep -q "^== kv3: upgrading" <(grep -m 1 ^== "$work/said")
+    step "and was not refused" said_not "kv3: the cluster cannot spare"
+    on 3 rm /srv/filler
+    step "with room again, the upgrade ends" eval 'is_sound && installs "${bundle[@]}" "${hosts[@]}"'
+
+    for i in 1 2 3; do on $i systemctl stop rgkvd; done
+    on 1 mkdir /mnt/kv/waits &
+    reader=$!
+    step "a program waits for the stopped cluster" wait_until 30 on 1 grep waits /mnt/kv/.ctrl/mount/inflight
+    step "the clone gets a third build" use_build third
+    step "the upgrade cannot end" ends_with 1 "${bundle[@]}" "${hosts[@]}"
+    step "but reaches all machines" eval 'said "kv3: upgrading" && said "mounts on kv1 wait for their cluster"'
+    for i in 1 2 3; do on $i systemctl start rgkvd; done
+    step "the program goes on" wait $reader
+    step "the same command finishes" installs "${bundle[@]}" "${hosts[@]}"
+    step "all run that build" all runs_build third
+}
+
 # ---- interruptions ----
 
 has_finished() {
@@ -279,7 +343,7 @@ interruptions() {
 }
 
 case $1 in
-upgrade | container | old_mounts | roles | power_cuts) "$1" ;;
+upgrade | container | old_mounts | roles | refusals | troubles | power_cuts) "$1" ;;
 sigint) interruptions INT debian13 ;;
 sigkill) interruptions KILL bare ;;
 *) echo "there is no part $1" && exit 2 ;;

@@ -83,6 +83,7 @@ mounts_are_upgraded() {
 }
 
 # finish RELEASE. The installation has restarted the node, unless the start has failed or a policy has forbidden it.
+# The exit status is 3 if the node is down and a mount waits for the cluster, which may need the later machines.
 finish() {
     lock
     for program in rgkvd rgkvfs; do
@@ -96,10 +97,13 @@ finish() {
         await_node "$1"
     elif [ -n "$(node_sockets)" ]; then # It was down before, and its cluster may need the later machines.
         ! retry_until_stalled 5 find_node || await_node "$1"
-    elif systemctl -q is-enabled rgkvd.service && ! systemctl -q is-active rgkvd.service; then
+    elif systemctl -q is-enabled rgkvd.service && [ "$(systemctl is-active rgkvd.service)" = inactive ]; then
         echo "The node was stopped, and stays so. To start it: systemctl start rgkvd"
+    elif systemctl -q is-enabled rgkvd.service; then
+        echo "The node does not serve, as before. journalctl -u rgkvd says why."
     fi
     for _ in 1 2 3; do mounts_are_upgraded && break; done
+    case $(node_sockets):$why in :*"a call still waits"*) echo "$why" && exit 3 ;; esac
     [ -z "$why" ] || fail "a mount still runs the old program: $why"
     forget files
     forget upgrading
@@ -121,13 +125,17 @@ without_hints() {
     }
 }
 
-# init MOUNTPOINT DATA ADDRESS. A node that was given no address follows the address of its machine, so ADDRESS is used
-# only if init cannot choose.
+# init MOUNTPOINT DATA ADDRESS. A node that was given no address follows the address of its machine. So init gets
+# ADDRESS only if it could choose another one, or finds several.
 init() {
     lock
     put_marker founding
     address=$3
     set -- rgkvfs init ${2:+--data "$2"} "$1"
+    case $(host_of "$address") in
+    '' | "$(default_address)" | "$(own_addresses)") ;;
+    *) set -- "$@" --address "$address" ;;
+    esac
     output=$(without_hints "$@") && status=0 || status=$?
     case $status:${address:+known}:$output in
     [!0]*:known:*"several addresses"*) without_hints "$@" --address "$address" && status=0 ;;

@@ -141,7 +141,8 @@ look() {
     report_engines
     report_node
     [ -z "$1" ] || ! is_mounted "$1" || report mounted yes
-    report first_address "$(ip -o address show scope global | sort -s -k 3,3 | sed -n '1s/.* inet6* \([^/ ]*\).*/\1/p')"
+    report default_address "$(default_address)"
+    report first_address "$(own_addresses | head -n 1)"
     for step in founding joining; do [ ! -e $state/$step ] || { report $step yes && report newcomer yes; }; done
     is_blank || return 0
     report blank yes
@@ -151,9 +152,13 @@ look() {
 
 # ---- the port ----
 
+source_toward() { ip route get "$1" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/\1/p'; } # It sends nothing.
+default_address() { source_toward 192.0.2.1; }
+own_addresses() { ip -o address show scope global | sort -s -k 3,3 | sed 's/.* inet6* \([^/ ]*\).*/\1/'; }
+
 # route ADDRESS: reports the address of this machine that leads there.
 route() {
-    own=$(ip route get "$(resolve "$1" | head -n 1)" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/\1/p')
+    own=$(source_toward "$(resolve "$1" | head -n 1)")
     case $own in
     '') report obstacle "it has no route to $1. All machines of a cluster must reach each other directly" ;;
     *:*) report address "[$own]:$port" ;;
@@ -173,5 +178,12 @@ listen() {
 }
 unlisten() { systemctl stop rgkvfs-install-port.service 2>/dev/null || true; }
 
-# shellcheck disable=SC2016 # bash expands it.
-probe_port() { timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$(host_of "$1")" "${1##*:}" 2>/dev/null; }
+# probe_ports ADDRESS…
+probe_ports() {
+    for address; do
+        # shellcheck disable=SC2016 # bash expands it.
+        timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$(host_of "$address")" "${address##*:}" 2>/dev/null ||
+            report cannot_reach "$address" &
+    done
+    wait
+}

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Runs on each machine of install.sh, as root: what the cluster says about the node of this machine's service rgkvd. It
-# uses only the control files that every release has.
+# works with every release.
 
 node_pid() { systemctl show -P MainPID rgkvd.service; }
 node_words() {
@@ -30,11 +30,18 @@ read_view() {
         cd /tmp/view/.ctrl && grep -H "" nodes groups/*/members && grep -H "^cluster " status
         status=$?
         grep -sH "" machines
-        rgkvfs status --json /tmp/view | tr -d " \n" | grep -o "\"survives\":{[^}]*" | tr ",{" "\n\n" |
-            sed "s/^/can_lose:/"
+        rgkvfs status --json /tmp/view | tr -d " \n" | sed "s/^/json:/" && echo
         cd / && umount /tmp/view
         for _ in $(seq 40); do grep -qs "(rgkvfs) [^Z]" /proc/[0-9]*/stat && sleep 0.05 || break; done
-        exit $status' "$socket" "${key:+,key=$key}" 2>&1)
+        exit $status' "$socket" "${key:+,key=$key}" 2>&1) || return
+    view=$(summarize_json && echo "$view" | grep -v ^json:)
+}
+
+# Prints the lines "can_lose GROUP N" and "sick ADDRESS KIND". Release 0.1.0 reports neither, and 0.4.1 only the first.
+summarize_json() {
+    echo "$view" | grep -o '"survives":{[^}]*' | tr ',{' '\n\n' | sed -n 's/^"\(.*\)":\(..*\)/can_lose \1 \2/p'
+    echo "$view" | grep -oE '"kind":"(disk_(fails|hangs|full)|replica_[a-z_]*)","state":"degraded","machine":"[^"]*' |
+        awk -F '"' '{ print "sick", $12, $4 }'
 }
 
 is_own_address() {
@@ -65,6 +72,7 @@ field() { echo "$own" | sed -n "s/.* $1=\([^ ]*\).*/\1/p"; }
 judge() {
     echo "$view" | awk -v node="$node" -v "${2:-unused=}" '
         { split("", m); group = "" }
+        /^sick / { sick[$2] = $3 }
         /^groups\// { split($1, path, "/"); group = path[2] }
         group != "" { for (i = 2; i <= NF; i++) if (split($i, pair, "=") == 2) m[pair[1]] = pair[2] }
         { lag = (m["total_bytes"] - m["done_bytes"]) / 2^20 }
@@ -106,28 +114,29 @@ report_node() {
         report cluster "$(echo "$view" | sed -n 's/^status:cluster \([0-9a-f]*\).*/\1/p')"
         report address "$address"
         ! is_insecure || report insecure yes
+        ! echo "$view" | grep -qF "sick $address " || report node_is_sick yes
     fi
 }
 
-# A group of one or two voters pauses at any restart, so it is not checked. `can_lose` also counts full and sick disks.
-# It is ignored if this node's own member lags, because that member may be the reason for a 0.
+# The other voters of each group must be a majority. If this node's member works, they must also be able to store
+# writes. A group of one or two voters pauses at any restart, so it is not checked.
 can_restart() {
     find_node || return
     why=$(judge '
-        /^can_lose:/ { split($0, word, /[":]+/); can_lose[word[2]] = word[3] }
+        /^can_lose / { can_lose[$2] = $3 }
         m["role"] != "voter" { next }
-        { voters[group]++ }
-        m["node"] == node { votes[group] = keeps_up; next }
-        keeps_up { others[group]++; next }
-        { lacks[group] = lacks[group] ", " m["addr"] " is " (lag > 8 ? "far behind" : m["state"]) }
+        { voters[group]++; trouble = m["addr"] in sick ? sick[m["addr"]] : lag > 8 ? "far behind" : m["state"] }
+        { works = keeps_up && !(m["addr"] in sick) }
+        m["node"] == node { own_works[group] = works; next }
+        { voting[group] += keeps_up; working[group] += works }
+        !works { troubles[group] = troubles[group] ", " m["addr"] " is " trouble }
         END {
-            for (group in votes) {
-                if (voters[group] < 3) continue
-                has_sick = votes[group] && group in can_lose && can_lose[group] + 0 < 1
-                if (2 * others[group] <= voters[group] || has_sick)
-                    print "group " group " needs this node" lacks[group]
+            for (group in own_works) {
+                has_no_margin = 2 * working[group] <= voters[group] || (group in can_lose && can_lose[group] + 0 < 1)
+                if (voters[group] >= 3 && (2 * voting[group] <= voters[group] || (own_works[group] && has_no_margin)))
+                    print "group " group " needs this node" troubles[group]
             }
-        }' | sort | head -n 1)
+        }' | sort | head -n 1 | sed 's/ is \([a-z]*_\)/ has the problem \1/g')
     [ -z "$why" ]
 }
 
