@@ -121,7 +121,7 @@ static bool trusts_user(void *arg, uid_t user)
     struct client_key *k = arg;
     if (geteuid() != 0 || k->named || k->identity)
         return false;
-    if (!k->keyed)
+    if (!k->keyed || k->lacks_node_user)
         k->node_user = user;
     return k->keyed && user == k->node_user && misses_key(k);
 }
@@ -182,6 +182,8 @@ void client_key_archive(struct archive *a, struct client_key *k)
     if (archive_number(a, 4, k->identity != NULL) && archive_is_loading(a))
         archive_check(a, identity(k, &loaded) && loaded, "the mount's key file cannot be read any more");
     ARCHIVE_NUMBER(a, 5, k->node_user);
+    /* Release 0.8.0 saves no user. Such a mount learns the user at its next connection, as a new mount does. */
+    k->lacks_node_user = !archive_number(a, ARCHIVE_OPTIONAL, !k->lacks_node_user) && !k->node_user;
     if (loaded && k->keyed)
         note_accepted(k);
 }
@@ -221,6 +223,7 @@ void client_key_received(struct client_key *k, const char *addr, const struct co
     struct buf why = {0};
     if (m->kind == MSG_HELLO && m->hello.node) {
         k->keyed |= m->hello.client != 0;
+        k->lacks_node_user = false;
         if (k->identity && conn_node(c))
             note_accepted(k);
         buf_release(&k->trouble);

@@ -26,6 +26,7 @@ struct client_key {
     bool distrusts_forwarders;     /* see net_client_options */
     bool nodes_give_proof;         /* the cluster has FORMAT_RECOVERY */
     uid_t node_user;               /* the other user whose node has admitted us without a key; 0: none */
+    bool lacks_node_user;          /* an older program has handed over, and no node has answered since */
     struct key_text text;          /* the file's content at the last read */
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */
