@@ -35,7 +35,7 @@ TEXT
 
 add_host() {
     case $1 in
-    '' | -* | *@-* | *@ | *[!A-Za-z0-9_.@:-]*) wrong "\"$1\" is no name of a host. For a port, use ~/.ssh/config" ;;
+    '' | -* | *@-* | *@ | *[!A-Za-z0-9_.@:-]*) wrong "\"$1\" is not a host name. For a port, use ~/.ssh/config" ;;
     esac
     machines="$machines $((${machines##* } + 1))"
     set_fact "${machines##* }" name "$1"
@@ -43,7 +43,7 @@ add_host() {
 
 add_bundle() {
     [ -r "$1" ] || wrong "--bundle needs a file, and cannot read \"$1\""
-    release=$(tar -xzOf - --wildcards '*/release' <"$1" 2>/dev/null) || wrong "$1 is no bundle of rgkvfs"
+    release=$(tar -xzOf - --wildcards '*/release' <"$1" 2>/dev/null) || wrong "$1 is not a bundle of rgkvfs"
     [ "${release% *}" = "$version" ] || wrong "$1 has release ${release% *}, but this clone has $version: build it anew"
     ln -sf "$(realpath -- "$1")" "$work/given-${release#* }"
 }
