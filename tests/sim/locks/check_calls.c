@@ -128,6 +128,8 @@ static void granted(struct program *p)
                                .dir = f->n_renames == p->call.n_renames && !f->spread_early ? f->dir : DIR_UNKNOWN,
                                .since_us = s->now_us,
                                .must_see = newest_foreign_write(p, i)};
+        if (span.type == LOCK_EXCLUSIVE && h->type != LOCK_EXCLUSIVE)
+            h->exclusive_us = s->now_us;
         h->type = MAX(h->type, span.type);
         if (session && !session->end)
             writes_overtake(p, i, span.type);
@@ -186,8 +188,9 @@ static void check_no_conflict(const struct program *p)
     for (const struct program *other = rival_after(p, NULL); other; other = rival_after(p, other))
         for (unsigned i = p->call.span.first; i <= p->call.span.last; i++) {
             const struct hold *h = &other->holds[i];
+            uint64_t conflicts_since_us = p->call.span.type == LOCK_SHARED ? h->exclusive_us : h->since_us;
             if (types_conflict(h->type, p->call.span.type) && h->session && !h->session->end &&
-                h->since_us < p->call.began_us && p->file->n_names)
+                conflicts_since_us < p->call.began_us && p->file->n_names)
                 FAIL(p, "its test finds no conflict, but m%u.%u holds position %u", other->mount->index, other->index,
                      i);
         }

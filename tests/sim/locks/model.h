@@ -119,7 +119,8 @@ struct hold {
     enum dir dir;            /* The directory whose files it protects. */
     bool passed;             /* Another mount has been granted a conflicting lock. */
     uint64_t since_us;
-    uint64_t must_see; /* The place of the newest write of another mount to the slot at the time of the grant. */
+    uint64_t exclusive_us; /* When it last became exclusive. */
+    uint64_t must_see;     /* The place of the newest write of another mount to the slot at the time of the grant. */
 };
 
 enum interrupt { INTERRUPT_NEVER, INTERRUPT_BEFORE_STATUS, INTERRUPT_AFTER_STATUS };
