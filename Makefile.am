@@ -49,6 +49,7 @@ include src/rgkvd/module.am
 include fuse/module.am
 include fuse/csi/module.am
 include src/ctrl/machines/module.am
+include src/ctrl/growth/module.am
 include src/ctrl/inventory/module.am
 include man/module.am
 include .package/module.am

@@ -23,4 +23,19 @@ static inline uint64_t disk_low_water_bytes(uint64_t total_bytes)
     return disk_mark_bytes(total_bytes, MARK_LOW_WATER);
 }
 
+/* Below so many free bytes, the status calls a disk nearly full. */
+static inline uint64_t disk_nearly_full_bytes(uint64_t total_bytes)
+{
+    return MAX(2 * DISK_LOW_WATER_BYTES, MIN(total_bytes / 20, 4ull << 30));
+}
+
+/* Below so many free bytes, new snapshots are refused. */
+static inline uint64_t disk_snapshot_reserve_bytes(uint64_t total_bytes) { return MIN(total_bytes / 10, 1ull << 30); }
+
+/* The steps of growth leave at least so many bytes free (P100). */
+static inline uint64_t disk_step_reserve_bytes(uint64_t total_bytes)
+{
+    return MAX(disk_nearly_full_bytes(total_bytes), disk_snapshot_reserve_bytes(total_bytes));
+}
+
 #endif

@@ -57,7 +57,8 @@
     X(PAGES, "0.13.0", "reads of a volume from its owner's machine; overwritten pages that free their space")          \
     X(ROLLBACK, "0.13.0", "snapshots of one volume; rollbacks and clones; volumes that schedules leave out")           \
     X(HEALTH, "0.14.0", "sick machines that give way; damaged copies that repair themselves; one vote for a machine")  \
-    X(RESTORES, "0.14.0", "rollbacks that always end; true sizes of held clones; schedules beside wrong clocks")
+    X(RESTORES, "0.14.0", "rollbacks that always end; true sizes of held clones; schedules beside wrong clocks")       \
+    X(GROWTH, "0.14.0", "machines that add room and speed; healing without a spare; moves that wait for room")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -272,6 +272,12 @@
     X(two_voters_rest,       "P80: an even number of voters stays")                                              \
     X(second_copy_on_machine, "P93: a successor is chosen on the machine of another member")                     \
     X(successor_votes_beside, "P93: a successor gets its vote before its predecessor on that machine loses one") \
+    X(growth_ignores_room, "P100: a step copies to a disk without room for it")                                  \
+    X(growth_doubles_machine, "P100: a step puts two copies on one machine")                                     \
+    X(drain_drops_member, "P100: a draining member leaves without a successor")                                  \
+    X(growth_while_degraded, "P101: data is balanced while a member is missing")                                 \
+    X(growth_undoes_command, "P102: balancing goes on after a command by hand")                                  \
+    X(move_ignores_room, "P103: a move begins although it cannot fit")                                           \
     X(heals_heard_member,    "P81: a member that its group hears is replaced")                                   \
     X(outage_counted,        "P81: silence counts while a group has no majority")                                \
     X(silence_forgotten,     "P81: a new leader counts silence from zero")                                       \

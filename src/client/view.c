@@ -147,6 +147,7 @@ static bool is_for_backups(const struct request *r)
 void view_start(struct client *c, struct request *r)
 {
     bool acknowledges = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_ACKNOWLEDGE;
+    bool sets_growth = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_GROWTH;
     if (r->kind == CLIENT_READ && ctrl_read_shows_directories(r->read, r->number) && c->view.format < FORMAT_MACHINES) {
         if (!c->has_view) {
             view_wait(c, r, UINT64_MAX);
@@ -154,7 +155,7 @@ void view_start(struct client *c, struct request *r)
         }
         r->number &= ~CTRL_READ_DIRECTORIES;
     }
-    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges || is_for_machines(r) || is_for_backups(r)) &&
+    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges || is_for_machines(r) || is_for_backups(r) || sets_growth) &&
         !c->has_view) {
         view_wait(c, r, UINT64_MAX);
         return;
@@ -172,6 +173,8 @@ void view_start(struct client *c, struct request *r)
         refuse_for_format(c, r, RECOVERY_NEEDS_UPGRADE);
     else if (is_for_machines(r) && c->view.format < FORMAT_MACHINES)
         refuse_for_format(c, r, MACHINES_NEED_UPGRADE);
+    else if (sets_growth && c->view.format < FORMAT_GROWTH)
+        refuse_for_format(c, r, GROWTH_NEEDS_UPGRADE);
     else if (is_for_backups(r) && c->view.format < FORMAT_APPLICATIONS)
         refuse_for_format(c, r, BACKUPS_NEED_UPGRADE);
     else if (r->kind == CLIENT_ADMIN)

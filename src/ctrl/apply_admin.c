@@ -2,6 +2,7 @@
  * result. None of them needs a group to be reachable: what is (placement) follows what is wanted later. */
 #include "base/mutant.h"
 #include "ctrl/backup/backup_apply.h"
+#include "ctrl/growth/record.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
@@ -56,8 +57,7 @@ static void join_check_room(const struct ctrl *c, const struct ctrl_command *k, 
                             k->groups[i].addrs[m], REPLICAS_MAX);
 }
 
-/* The incarnation that the group gets (P3): its old one if it still holds something, else the new config's number. A recovered
- * controller gives out config numbers again, so it adds the version of its recovery. */
+/* The incarnation that the group gets (P3): its old one if it still holds something, else a new one. */
 static uint64_t join_group(struct ctrl *c, const struct ctrl_join_group *join, uint64_t config_num)
 {
     const struct ctrl_group *known = ctrl_view_group(&c->view, join->gid);
@@ -65,8 +65,7 @@ static uint64_t join_group(struct ctrl *c, const struct ctrl_join_group *join, u
         return known->incarnation;
     if (known)
         ctrl_group_retire(c, join->gid);
-    uint64_t incarnation = config_num + c->view.recovery.version;
-    ctrl_group_found(c, join, incarnation);
+    uint64_t incarnation = ctrl_group_found(c, join, config_num)->incarnation;
     machines_group_edited(c, join->gid);
     return incarnation;
 }
@@ -145,6 +144,8 @@ static void admin_execute(struct ctrl *c, const struct ctrl_command *k, struct c
         ctrl_apply_verify(c, k, r);
     else if (k->op == CTRL_MACHINES)
         ctrl_apply_machines(c, k, r);
+    else if (k->op == CTRL_GROWTH)
+        ctrl_apply_growth(c, k, r);
     else if (k->op == CTRL_BACKUP)
         ctrl_apply_backup(c, k, r);
     else if (k->op == CTRL_JOIN)
@@ -175,6 +176,8 @@ void ctrl_apply_admin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
         return;
     }
     admin_execute(c, k, r);
+    if (!r->err)
+        growth_note_command(c, k);
     if (r->err != RGKV_PENDING)
         ctrl_results_record(c, k, r);
 }

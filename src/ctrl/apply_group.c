@@ -9,10 +9,11 @@ bool ctrl_group_idle(const struct ctrl *c, uint64_t gid)
     return !ctrl_view_group_holds(&c->view, gid) && !ctrl_drops_of(c, gid);
 }
 
-void ctrl_group_found(struct ctrl *c, const struct ctrl_join_group *join, uint64_t incarnation)
+/* A recovered controller gives out config numbers again, so the incarnation includes the version of its recovery. */
+struct ctrl_group *ctrl_group_found(struct ctrl *c, const struct ctrl_join_group *join, uint64_t config_num)
 {
     struct ctrl_group *g = ctrl_view_group_add(&c->view, join->gid);
-    g->incarnation = incarnation;
+    g->incarnation = config_num + c->view.recovery.version;
     g->n = join->n;
     for (unsigned i = 0; i < join->n; i++) {
         struct ctrl_member *m = &g->members[i];
@@ -21,6 +22,7 @@ void ctrl_group_found(struct ctrl *c, const struct ctrl_join_group *join, uint64
         addr_copy(m->addr, join->addrs[i]);
     }
     ctrl_rows_put_group(c, g);
+    return g;
 }
 
 void ctrl_bury_later(struct ctrl *c, const struct ctrl_tombstone *t)

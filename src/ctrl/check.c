@@ -134,6 +134,12 @@ static enum rgkv_err check_machines(const struct ctrl_command *c, struct buf *wh
     return err || c->machines.action != MACHINES_ADD_MEMBER ? err : check_node(c, why);
 }
 
+static enum rgkv_err check_growth(const struct ctrl_command *c, struct buf *why)
+{
+    bool is_admin = c->growth.action <= GROWTH_TURN_ON;
+    return is_admin == (c->op == CTRL_GROWTH) ? RGKV_OK : INVALID(why, "there is no such command");
+}
+
 static enum rgkv_err check_backup(const struct ctrl_command *c, struct buf *why)
 {
     struct buf unread = {0};
@@ -157,6 +163,8 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_SNAPSHOT_SCHEDULE: return check_snapshot(c, why);
     case CTRL_MACHINES:
     case CTRL_MACHINES_STEP: return check_machines(c, why);
+    case CTRL_GROWTH:
+    case CTRL_GROWTH_STEP: return check_growth(c, why);
     case CTRL_BACKUP: return check_backup(c, why);
     case CTRL_BACKUP_EXPIRE:
     case CTRL_REPAIR:

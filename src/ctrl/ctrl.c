@@ -1,4 +1,5 @@
 #include "ctrl/backup/backup_apply.h"
+#include "ctrl/growth/record.h"
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/repair/repair_apply.h"
@@ -110,6 +111,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_VERIFY:
     case CTRL_ACKNOWLEDGE:
     case CTRL_MACHINES:
+    case CTRL_GROWTH:
     case CTRL_BACKUP:
     case CTRL_ABANDON: ctrl_apply_admin(c, k, r); break;
     case CTRL_BIND: ctrl_apply_bind(c, k, r); break;
@@ -127,6 +129,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_FORMAT: apply_format(c, k, r); break;
     case CTRL_INVENTORY: ctrl_apply_inventory(c, k, r); break;
     case CTRL_MACHINES_STEP: ctrl_apply_machines(c, k, r); break;
+    case CTRL_GROWTH_STEP: ctrl_apply_growth(c, k, r); break;
     case CTRL_BACKUP_EXPIRE: ctrl_apply_backup(c, k, r); break;
     case CTRL_RENEW: ctrl_apply_renew(c, k, r); break;
     case CTRL_UNREACHABLE: ctrl_apply_unreachable(c, k, r); break;

@@ -22,6 +22,7 @@
 #include "base/bytes.h"
 #include "base/format.h"
 #include "ctrl/backup/backup.h"
+#include "ctrl/growth/command.h"
 #include "ctrl/machines/command.h"
 #include "ctrl/recovery.h"
 #include "ctrl/repair/command.h"
@@ -178,18 +179,22 @@ enum ctrl_op {
     CTRL_BACKUP_EXPIRE, /* of the controller's leader: it ends a run whose lease has expired */
     /* Since FORMAT_HEALTH: */
     CTRL_REPAIR, /* of the controller's leader: repair (repair/command.h) */
-    CTRL_OP_LAST = CTRL_REPAIR
+    /* Since FORMAT_GROWTH, with their fields in `growth` (growth/command.h): */
+    CTRL_GROWTH,      /* admin */
+    CTRL_GROWTH_STEP, /* of the controller's leader */
+    CTRL_OP_LAST = CTRL_GROWTH_STEP
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
 static inline bool ctrl_op_machines(enum ctrl_op op) { return op == CTRL_MACHINES || op == CTRL_MACHINES_STEP; }
+static inline bool ctrl_op_growth(enum ctrl_op op) { return op == CTRL_GROWTH || op == CTRL_GROWTH_STEP; }
 #define VERIFY_NEEDS_UPGRADE FORMAT_NEEDED("verification needs", FORMAT_SNAPSHOTS)
 /* The commands of an administrator that are logged, exactly once. */
 static inline bool ctrl_op_admin(enum ctrl_op op)
 {
     return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER ||
            op == CTRL_REMOVE_MEMBER || op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
-           op == CTRL_ACKNOWLEDGE || op == CTRL_MACHINES || op == CTRL_BACKUP ||
+           op == CTRL_ACKNOWLEDGE || op == CTRL_MACHINES || op == CTRL_BACKUP || op == CTRL_GROWTH ||
            (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
@@ -211,7 +216,7 @@ struct ctrl_command {
     uint64_t gid, member, node;
     union { /* The operation selects one member of each union. */
         uint64_t cluster;
-        uint64_t shares_machine; /* CTRL_BIND, MACHINES_ADD_MEMBER. 1: `node` is on the machine of the replaced member. */
+        uint64_t shares_machine; /* Of a replacement. 1: the successor is on the machine of the replaced member. */
     };
     union {
         uint64_t incarnation, next_epoch;
@@ -227,6 +232,7 @@ struct ctrl_command {
     struct machines_command machines;
     struct backup_command backup;
     struct repair_command repair;
+    struct growth_command growth;
 };
 /* What can be said without state. INVALID, RANGE; the sentence goes into `why` (may be NULL). */
 MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why);

@@ -17,12 +17,14 @@
  *   "s" shard                          placement: holder, epoch, target, active; after a recovery: in doubt, loss
  *   "t" gid incarnation member         tombstone: node
  *   "v"                                verification: verify/verify_record.c
+ *   "w"                                growth: growth/record.h
  *   TABLE_APPLIED_KEY                  the log position
  *
  * Numbers in keys are big-endian, so rows sort as the arrays in memory do. Addresses and sentences are a length byte and
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
 #include "base/array.h"
 #include "ctrl/backup/backup_rows.h"
+#include "ctrl/growth/record.h"
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/repair/repair_apply.h"
@@ -568,6 +570,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_MACHINE, 8, machines_load_record);
     if (!err)
         err = load_kind(c, ROW_POLICY, 0, machines_load_policy);
+    if (!err)
+        err = load_kind(c, ROW_GROWTH, 0, growth_load);
     if (!err)
         err = load_kind(c, 'r', 8, load_result);
     if (!err)

@@ -9,6 +9,7 @@
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
  *   backup/         the run and the outcome of backups
+ *   growth/         the steps that spread the data over all machines
  *   inventory/      host names, mounts and events
  *   machines/       copies, spares and healing
  *   repair/         damaged copies, and the orders to replace them
@@ -26,6 +27,7 @@
 #define RGKV_CTRL_STATE_H
 
 #include "ctrl/ctrl.h"
+#include "ctrl/growth/growth.h"
 #include "ctrl/inventory/inventory.h"
 #include "ctrl/machines/machines.h"
 #include "ctrl/repair/damages.h"
@@ -67,6 +69,7 @@ struct ctrl {
     unsigned n_unreachable;
     struct inventory inventory;
     struct machines machines;
+    struct growth growth;
     struct fs_snapshots snapshots;
     struct verify_record verification;
     struct damages damages;
@@ -124,7 +127,8 @@ void ctrl_config_install(struct ctrl *c, struct ctrl_config *next, struct ctrl_r
 
 /* A group that left but still holds, imports or must drop something is not idle (P3). */
 bool ctrl_group_idle(const struct ctrl *c, uint64_t gid);
-void ctrl_group_found(struct ctrl *c, const struct ctrl_join_group *join, uint64_t incarnation);
+/* Adds a group with unbound members, which joins with the config `config_num`. */
+struct ctrl_group *ctrl_group_found(struct ctrl *c, const struct ctrl_join_group *join, uint64_t config_num);
 void ctrl_group_retire(struct ctrl *c, uint64_t gid);
 
 /* true: this command was answered before; its result is in r. */

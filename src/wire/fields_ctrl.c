@@ -181,6 +181,31 @@ static void take_repair(struct body_in *in, struct repair_command *r)
 
 static_assert(sizeof(struct repair_command) <= sizeof(struct machines_command), "CTRL_COMMAND_BULK_MAX has room");
 
+/* ---- growth: u8 action, le64 version of the view, and the step ---- */
+
+#define GROWTH_FIXED_BYTES 9u
+
+static void put_growth(struct body_out *o, const struct growth_command *g)
+{
+    struct buf step = {0};
+    growth_step_put(&g->step, &step);
+    put_le(o, g->action, 1);
+    put_le(o, g->view_version, sizeof(uint64_t));
+    put_bulk(o, buf_bytes(&step));
+    buf_release(&step);
+}
+
+static void take_growth(struct body_in *in, struct growth_command *g)
+{
+    g->action = in_range(in, read_u8(&in->bulk), 0, GROWTH_ACTION_LAST);
+    g->view_version = read_le64(&in->bulk);
+    growth_step_read(&in->bulk, &g->step);
+    in_refuse(in, !in->bulk.ok);
+}
+
+static_assert(sizeof(struct growth_command) <= sizeof(struct machines_command) + sizeof(struct fs_snapshot_command),
+              "CTRL_COMMAND_BULK_MAX has room");
+
 /* ---- commands ---- */
 
 size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
@@ -197,6 +222,8 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
         bytes += BACKUP_FIXED_BYTES + strlen(c->backup.host);
     if (c->op == CTRL_REPAIR)
         bytes += REPAIR_FIXED_BYTES + c->repair.witnesses.n * sizeof(uint64_t);
+    if (ctrl_op_growth(c->op))
+        bytes += GROWTH_FIXED_BYTES + growth_step_bytes(&c->growth.step);
     return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);
 }
 
@@ -251,6 +278,8 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
         put_backup(o, &c->backup);
     if (c->op == CTRL_REPAIR)
         put_repair(o, &c->repair);
+    if (ctrl_op_growth(c->op))
+        put_growth(o, &c->growth);
 }
 
 static void take_join_group(struct body_in *in, struct ctrl_join_group *g)
@@ -316,6 +345,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
         take_backup(in, &c->backup);
     if (c->op == CTRL_REPAIR)
         take_repair(in, &c->repair);
+    if (ctrl_op_growth(c->op))
+        take_growth(in, &c->growth);
 }
 
 /* ---- members ---- */

@@ -135,7 +135,7 @@ static void as_machines_command(struct bytes text)
     struct ctrl_command c = {0};
     struct buf why = {0};
     enum rgkv_err err = machines_parse(text, &c, &why);
-    ASSERT(err || (c.op == CTRL_MACHINES && machines_action_is_admin(c.machines.action)));
+    ASSERT(err || c.op == CTRL_GROWTH || (c.op == CTRL_MACHINES && machines_action_is_admin(c.machines.action)));
     told(err, &why);
 }
 

@@ -28,6 +28,7 @@ struct machine_record {
     enum machine_phase phase;
     uint64_t successor;   /* The node that replaces this one in its groups, or 0. */
     bool successor_named; /* An administrator chose the successor. */
+    bool drains;          /* It has no successor, and its copies go to the machines that have room (growth/growth.h). */
     uint32_t silent_s;    /* How long it has been silent, without the time in which a majority was missing. */
 };
 

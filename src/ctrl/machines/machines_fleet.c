@@ -9,7 +9,9 @@
 struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us)
 {
     static const struct machines none;
-    return (struct fleet){v, p, p->machines.stored ? p->machines.stored : &none, now_us};
+    static const struct growth off;
+    return (struct fleet){v, p, p->machines.stored ? p->machines.stored : &none,
+                          p->growth.stored ? p->growth.stored : &off, now_us};
 }
 
 static void take_if_next(uint64_t node, uint64_t after, uint64_t *next)

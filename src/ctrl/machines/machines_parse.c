@@ -4,11 +4,12 @@
 #include "ctrl/machines/record.h"
 
 #define SPACES " \t\r\n"
-#define SYNTAX "write `remove HOST [force]`, `replace OLD NEW [force]`, `keep HOST`, `copies 3` or `heal 30m`"
+#define SYNTAX                                                                                                         \
+    "write `remove HOST [force]`, `replace OLD NEW [force]`, `keep HOST`, `copies 3`, `heal 30m` or `grow on`"
 
 static const char *const verbs[] = {
     [MACHINES_SET_COPIES] = "copies", [MACHINES_SET_HEAL] = "heal", [MACHINES_REMOVE] = "remove",
-    [MACHINES_REPLACE] = "replace",   [MACHINES_KEEP] = "keep",
+    [MACHINES_REPLACE] = "replace",   [MACHINES_KEEP] = "keep",     "grow",
 };
 
 static bool is(struct bytes word, const char *text) { return bytes_eq(word, bytes_str(text)); }
@@ -61,10 +62,22 @@ static enum rgkv_err parse_operands(struct bytes *text, struct machines_command 
     return err;
 }
 
+static enum rgkv_err parse_growth(struct bytes text, struct ctrl_command *ret_k, struct buf *why)
+{
+    struct bytes word = bytes_take_word(&text, SPACES);
+    if ((!is(word, "on") && !is(word, "off")) || bytes_take_word(&text, SPACES).len)
+        return FAILURE(why, RGKV_INVALID, "write `grow on` or `grow off`");
+    *ret_k =
+        (struct ctrl_command){.op = CTRL_GROWTH, .growth.action = is(word, "on") ? GROWTH_TURN_ON : GROWTH_TURN_OFF};
+    return RGKV_OK;
+}
+
 enum rgkv_err machines_parse(struct bytes text, struct ctrl_command *ret_k, struct buf *why)
 {
     struct ctrl_command k = {.op = CTRL_MACHINES};
     struct bytes verb = bytes_take_word(&text, SPACES);
+    if (is(verb, "grow"))
+        return parse_growth(text, ret_k, why);
     while (k.machines.action < ARRAY_LEN(verbs) && !is(verb, verbs[k.machines.action]))
         k.machines.action++;
     if (k.machines.action == ARRAY_LEN(verbs)) {

@@ -10,7 +10,11 @@
 #define PORT_OPEN_US (3 * US_PER_S)   /* A reply to a probe counts for so long. */
 #define PORT_CLOSED_US (8 * US_PER_S) /* The port is closed after so much probing without a reply. */
 
-void machines_watch_borrow(struct ctrl_plan *p, const struct machines *stored) { p->machines.stored = stored; }
+void machines_watch_borrow(struct ctrl_plan *p, const struct ctrl *c)
+{
+    p->machines.stored = ctrl_machines(c);
+    p->growth.stored = ctrl_growth(c);
+}
 
 static struct machine_watch *find(const struct machine_watches *watches, uint64_t node)
 {

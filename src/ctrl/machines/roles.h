@@ -2,6 +2,7 @@
 #ifndef RGKV_CTRL_MACHINES_ROLES_H
 #define RGKV_CTRL_MACHINES_ROLES_H
 
+#include "ctrl/growth/growth.h"
 #include "ctrl/machines/machines.h"
 #include "ctrl/plan/plan.h"
 
@@ -16,13 +17,14 @@ struct fleet {
     const struct ctrl_view *view;
     const struct ctrl_plan *plan;
     const struct machines *stored; /* The policy and the records. */
+    const struct growth *growth;
     uint64_t now_us;
     struct offered_spares offered; /* These spares count as taken. */
 };
 struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us); /* `p` is not NULL. */
 /* Returns the next higher node id among members, records and reports. Pass 0 for the first; 0 is the end. */
 uint64_t fleet_next(const struct fleet *f, uint64_t after_node);
-const char *fleet_addr(const struct fleet *f, uint64_t node); /* "" for an unknown node. */
+const char *fleet_addr(const struct fleet *f, uint64_t node);            /* "" for an unknown node. */
 bool fleet_share_machine(const struct fleet *f, uint64_t a, uint64_t b); /* As plan_share_machine(). */
 
 enum machine_role {
@@ -58,6 +60,9 @@ struct healing {
         HEALING_PORT_CLOSED, /* The port of `spare` is closed. */
         HEALING_DUE,         /* `spare` replaces it in `left_us`. */
         HEALING_RUNS,        /* `spare` is replacing it, perhaps on a command. A forced removal has no spare. */
+        /* With growth, if no spare can replace the machine: */
+        HEALING_DRAIN_DUE, /* It begins to drain in `left_us`. The other machines lack `needed_bytes`, if that is not 0. */
+        HEALING_DRAINS,    /* Its copies are going to the other machines. */
     } state;
     uint64_t spare; /* A node id. With HEALING_OFF it is a machine that `replace` would accept, or 0. */
     uint64_t left_us, needed_bytes;

@@ -23,7 +23,7 @@ struct machine_watches {
 
 struct plan_round;
 void machines_plan(struct plan_round *r);
-void machines_watch_borrow(struct ctrl_plan *p, const struct machines *stored);
+void machines_watch_borrow(struct ctrl_plan *p, const struct ctrl *c); /* The stored state of machines and growth. */
 
 /* A node reports over its own connection, so only a probe shows whether its port is open. If probes are due, this
  * returns the watches, and the caller probes those with probed_since_us. Else it returns NULL. */

@@ -85,7 +85,7 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     r.drops = ctrl_drops(c, &r.n_drops);
     unreachable_copy(p, c);
     round_begin(&r);
-    machines_watch_borrow(p, ctrl_machines(c));
+    machines_watch_borrow(p, c);
     machines_plan(&r); /* First, because any other command would make its step stale. */
     plan_format(&r);
     plan_recovery(&r);

@@ -5,7 +5,8 @@
 static struct plan_key key_of(const struct ctrl_command *k)
 {
     return (struct plan_key){k->op, k->gid, k->incarnation, k->member, k->node, k->shard, k->epoch,
-                             hash64(bytes_of(k->addr, strnlen(k->addr, sizeof(k->addr)))), k->machines.view_version};
+                             hash64(bytes_of(k->addr, strnlen(k->addr, sizeof(k->addr)))),
+                             ctrl_op_growth(k->op) ? k->growth.view_version : k->machines.view_version};
 }
 
 bool plan_ask(struct plan_round *r, const struct ctrl_command *k)

@@ -16,6 +16,7 @@
 #define RGKV_CTRL_PLAN_STATE_H
 
 #include "base/hash_table.h"
+#include "ctrl/growth/round.h"
 #include "ctrl/machines/watch.h"
 #include "ctrl/plan/plan.h"
 #include "ctrl/plan/plan_duplicates.h"
@@ -118,6 +119,7 @@ struct ctrl_plan {
     unsigned n_unreachable;
     struct plan_inventory inventory;
     struct machine_watches machines;
+    struct growth_watch growth;
     struct plan_paces paces;
     struct plan_contacts contacts;
     struct plan_probes probes;

@@ -45,6 +45,21 @@ static void advise_without_spare(const struct fleet *f, const struct status_mach
                                              : " To keep them all, connect another machine, and ask again.");
 }
 
+static void advise_drain(const struct fleet *f, const struct status_machine *m, struct healing h, struct problem *p)
+{
+    if (h.needed_bytes) {
+        buf_printf(&p->advice, " The other machines lack %s for its copies.", phrase_bytes(h.needed_bytes).text);
+        advise_token(p, " Make room, or connect another machine.");
+        return;
+    }
+    if (f->stored->policy.heal_s)
+        buf_printf(&p->advice,
+                   " Its copies go to the other machines in %s. To begin now, type:", phrase_duration(h.left_us).text);
+    else
+        buf_printf(&p->advice, " Healing is off. If its data is lost for ever, type:");
+    buf_printf(&p->commands, "rgkvfs remove %s\n", m->addr);
+}
+
 static void advise_healing(const struct fleet *f, const struct status_machine *m, struct healing h, struct problem *p)
 {
     const char *spare = fleet_addr(f, h.spare);
@@ -71,6 +86,13 @@ static void advise_healing(const struct fleet *f, const struct status_machine *m
         buf_printf(&p->advice, " It is being %s%s.", h.spare ? "replaced by " : "removed", spare);
         fleet_print_obstacle(f, m->node, &p->advice, &p->commands);
         return;
+    case HEALING_DRAIN_DUE:
+        advise_drain(f, m, h, p);
+        return;
+    case HEALING_DRAINS:
+        buf_printf(&p->advice, " Its copies go to the other machines.");
+        fleet_print_obstacle(f, m->node, &p->advice, &p->commands);
+        return;
     case HEALING_OFF:
         buf_printf(&p->advice, " Healing is off. If its data is lost for ever, type:");
         break;
@@ -90,7 +112,7 @@ void advise_replacement(struct status *s, const struct status_machine *m, struct
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     f.offered = s->offered;
     struct healing h = fleet_healing(&f, m->node);
-    if (has_policy(&f) || h.state == HEALING_RUNS)
+    if (has_policy(&f) || h.state == HEALING_RUNS || h.state == HEALING_DRAINS)
         advise_healing(&f, m, h, p);
     else
         advise_members(s, m, fleet_addr(&f, h.spare), p);

@@ -4,13 +4,9 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 
-/* A disk is nearly full below a twentieth of its size, within these bounds. */
-#define NEARLY_FULL_BYTES_MIN (2 * DISK_LOW_WATER_BYTES)
-#define NEARLY_FULL_BYTES_MAX (4ull << 30)
-
 static bool is_nearly_full(const struct ctrl_report *r)
 {
-    return r->disk_total && r->disk_free < MAX(NEARLY_FULL_BYTES_MIN, MIN(r->disk_total / 20, NEARLY_FULL_BYTES_MAX));
+    return r->disk_total && r->disk_free < disk_nearly_full_bytes(r->disk_total);
 }
 
 static void judge_disk(struct status *s, const struct plan_node *n)

@@ -209,6 +209,7 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
     put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
     put_counted(&rows, CTRL_METRIC_MACHINE_ID, 0, n->options.machine_id);
+    put_counted(&rows, CTRL_METRIC_KEPT_SPARE, 0, n->options.spare);
     put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
     put_disk_signs(n, of_replicas, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)

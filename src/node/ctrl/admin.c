@@ -66,6 +66,8 @@ static enum rgkv_err check(const struct ctrl_command *c, uint32_t format, struct
         err = RGKV_NOT_LEADER;
     if ((c->op == CTRL_ACKNOWLEDGE && format < FORMAT_RECOVERY) || (c->op == CTRL_MACHINES && format < FORMAT_MACHINES))
         err = RGKV_NOT_LEADER;
+    if (c->op == CTRL_GROWTH && format < FORMAT_GROWTH)
+        err = RGKV_NOT_LEADER;
     if ((c->op == CTRL_BACKUP && format < FORMAT_APPLICATIONS) || (c->snapshot.scope.ino && format < FORMAT_ROLLBACK))
         err = RGKV_NOT_LEADER;
     if (err)
@@ -376,7 +378,7 @@ void admin_elected(struct node *n, struct replica *r)
     r->plan = ctrl_plan_new(n->now_us);
     ctrl_plan_time(r->plan, replica_time_us(n, r), n->now_us);
     ctrl_plan_verification(r->plan)->record = ctrl_verification(r->ctrl);
-    machines_watch_borrow(r->plan, ctrl_machines(r->ctrl));
+    machines_watch_borrow(r->plan, r->ctrl);
     ctrl_plan_borrow_duplicates(r->plan, &n->identity.duplicates);
     ctrl_plan_borrow_addresses(r->plan, &n->identity.addresses);
 }

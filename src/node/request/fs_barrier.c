@@ -6,8 +6,7 @@
 #include "kv/snapshot/off.h"
 #include "node/internal.h"
 
-#define RESERVE_BYTES_MAX (1ull << 30) /* New snapshots need a tenth of the disk free, or this much. */
-#define DRAIN_US_MAX 3000000u          /* Commits go on if neither the barrier nor a CANCEL comes. */
+#define DRAIN_US_MAX 3000000u /* Commits go on if neither the barrier nor a CANCEL comes. */
 #define DROPS_AT_ONCE_MAX 32u
 
 static void reply(struct node *n, uint64_t conn, uint64_t request_id, const struct msg_fs_snapshot_reply *a)
@@ -73,7 +72,7 @@ static enum rgkv_err check_ready(struct node *n, struct replica *r, const struct
     enum rgkv_err err = leadership_room(n, r);
     if (err)
         return err == RGKV_NO_SPACE ? err : RGKV_MOVING;
-    return n->disk_free < MIN(n->disk_total / 10, RESERVE_BYTES_MAX) ? RGKV_NO_SPACE : RGKV_OK;
+    return n->disk_free < disk_snapshot_reserve_bytes(n->disk_total) ? RGKV_NO_SPACE : RGKV_OK;
 }
 
 static void probe(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)

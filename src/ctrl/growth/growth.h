@@ -1,0 +1,51 @@
+/* Growth: the cluster spreads its data over all its machines (since FORMAT_GROWTH; P100 to P102).
+ *
+ *     view, reports ──survey.h──▶ layout ──planner.h──▶ a step ──round.h──▶ CTRL_GROWTH_STEP ──record.h──▶ config
+ *                                   └──outlook.h──▶ status, and the refusals of `remove`
+ *
+ * A *step* only changes the config. The ordinary changes of members and moves of shards then copy the data. A machine
+ * *drains* if it departs without a successor, and steps take its copies to other machines. All other steps are called
+ * *balancing*. */
+#ifndef RGKV_CTRL_GROWTH_GROWTH_H
+#define RGKV_CTRL_GROWTH_GROWTH_H
+
+#include "ctrl/ctrl.h"
+
+enum growth_mode {
+    GROWTH_OFF, /* No balancing, and no machine begins to drain. A drain that has begun is finished. */
+    GROWTH_ON,
+    GROWTH_PAUSED, /* No balancing, because an administrator has placed something by hand. Machines still drain. */
+};
+
+/* One step runs in each slot. Empty shards have their own slot, so that they do not wait for a copy that takes hours. */
+enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_COUNT };
+
+static inline enum step_slot growth_slot_of(const struct growth_step *s)
+{
+    return s->reason == REASON_EMPTY_SHARDS ? SLOT_EMPTY_SHARDS : SLOT_DATA;
+}
+
+/* The stored state. */
+struct growth {
+    enum growth_mode mode;
+    uint64_t last_gid; /* Of the group that a step has founded last. */
+    struct growth_step running[SLOT_COUNT];
+};
+
+static inline bool ctrl_op_places_shards(enum ctrl_op op)
+{
+    return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE;
+}
+
+/* True for the commands by hand that balancing could undo. Balancing never changes the controller, which has gid 0. */
+static inline bool growth_is_paused_by(const struct ctrl_command *k)
+{
+    bool names_member =
+        k->op == CTRL_ADD_MEMBER || k->op == CTRL_REMOVE_MEMBER || k->op == CTRL_KEEP_MEMBER || k->op == CTRL_TRANSFER;
+    return ctrl_op_places_shards(k->op) || (names_member && k->gid);
+}
+
+const struct growth *ctrl_growth(const struct ctrl *c); /* The pointer lives as long as `c`. */
+const char *growth_mode_word(enum growth_mode mode);    /* "off", "on" or "paused" */
+
+#endif

@@ -1,0 +1,49 @@
+/* What growth does and could do, for the status and for commands. All functions are pure. */
+#ifndef RGKV_CTRL_GROWTH_OUTLOOK_H
+#define RGKV_CTRL_GROWTH_OUTLOOK_H
+
+#include "base/progress.h"
+#include "ctrl/machines/roles.h"
+
+/* Whether all copies of a machine would find room on the other machines. */
+struct drain_forecast {
+    enum drain_verdict {
+        DRAIN_UNKNOWN, /* A group has no leader, or has not reported its sizes yet. */
+        DRAIN_FITS,
+        DRAIN_LACKS_ROOM,    /* The other machines lack `missing_bytes`. */
+        DRAIN_LACKS_MACHINE, /* Some group has a member on every other usable machine already. */
+    } verdict;
+    uint64_t missing_bytes;
+};
+
+/* The forecast includes the machines that drain already. */
+struct drain_forecast growth_forecast_drain(const struct fleet *f, uint64_t node);
+
+/* Sizes are bytes of data, of which each takes `copies` bytes on the disks. Spares and departing machines do not count. */
+struct growth_outlook {
+    bool is_known; /* False while reports are missing. The other fields are then 0. */
+    unsigned machines;
+    uint64_t capacity_bytes, stored_bytes;
+    uint64_t group_bytes_max; /* The most that one group, and so one directory, can hold. */
+    uint32_t largest_shard;
+    uint64_t largest_shard_bytes;
+    uint64_t largest_node;            /* The node with the largest disk. */
+    struct drain_forecast after_loss; /* Of `largest_node`. */
+};
+
+/* It also works while growth is off, and then says what `grow on` would give. */
+struct growth_outlook growth_outlook(const struct fleet *f);
+
+/* Gives the part of the capacity that the cluster would lack without `node`. If that is 0, `why` gets a phrase like
+ * "it is kept as a spare". False: reports are missing. */
+bool growth_added_bytes(const struct fleet *f, uint64_t node, uint64_t *ret_bytes, struct buf *why);
+
+/* Appends a sentence about the running step, and a phrase like "to even out the disks". The progress has no bytes if
+ * it is not known. Returns the step, or NULL if none runs. */
+const struct growth_step *growth_describe_step(const struct fleet *f, struct buf *what, struct buf *reason,
+                                               struct progress *ret_progress);
+
+/* True if growth is on and has nothing to do: no step runs, is due, or waits for the end of growth_obstacle(). */
+bool growth_is_settled(const struct fleet *f);
+
+#endif

@@ -1,0 +1,19 @@
+/* Turns the view and the nodes' reports into the planner's input. */
+#ifndef RGKV_CTRL_GROWTH_SURVEY_H
+#define RGKV_CTRL_GROWTH_SURVEY_H
+
+#include "ctrl/machines/roles.h"
+
+struct layout;
+void growth_survey(const struct fleet *f, struct layout *ret_l); /* The caller releases the layout. */
+
+/* True if balancing may use the node: it is no spare, no dedicated controller, and does not depart. It may be silent. */
+bool growth_uses_node(const struct fleet *f, uint64_t node);
+
+/* True if the group has a leader, and no member is missing or sick. A full disk does not count as sick. */
+bool growth_group_is_whole(const struct fleet *f, const struct ctrl_group *g);
+
+/* Returns why nothing may be balanced now, as a phrase like "a recovery is open"; or NULL. It ignores the mode. */
+const char *growth_obstacle(const struct fleet *f);
+
+#endif
