@@ -26,7 +26,7 @@ enum step {
     STEP_ASK_WHY,
     STEP_RENEW,
     STEP_RELEASE,
-    STEP_NONE,
+    STEP_IDLE,
 };
 
 struct call {
@@ -140,7 +140,7 @@ void volume_lease_lose(struct volume_lease *l, const char *why)
     if (l->state != VOLUME_LEASE_OWNED && l->state != VOLUME_LEASE_RELEASING)
         return;
     say(l, why, BYTES_EMPTY);
-    enter(l, VOLUME_LEASE_LOST, STEP_NONE);
+    enter(l, VOLUME_LEASE_LOST, STEP_IDLE);
 }
 
 /* The token would keep the directory read-only for all other mounts. */
@@ -158,14 +158,14 @@ void volume_lease_release(struct volume_lease *l)
     if (l->state != VOLUME_LEASE_TAKING && l->state != VOLUME_LEASE_OWNED)
         return;
     l->why[0] = '\0';
-    enter(l, may_own ? VOLUME_LEASE_RELEASING : VOLUME_LEASE_RELEASED, may_own ? STEP_RELEASE : STEP_NONE);
+    enter(l, may_own ? VOLUME_LEASE_RELEASING : VOLUME_LEASE_RELEASED, may_own ? STEP_RELEASE : STEP_IDLE);
     l->call.id = take_id; /* The release must not overtake it. */
 }
 
 /* Otherwise a late take would leave the directory read-only for all other mounts. */
 static void give_up(struct volume_lease *l)
 {
-    enter(l, l->may_own ? VOLUME_LEASE_TAKING : VOLUME_LEASE_REFUSED, l->may_own ? STEP_RELEASE : STEP_NONE);
+    enter(l, l->may_own ? VOLUME_LEASE_TAKING : VOLUME_LEASE_REFUSED, l->may_own ? STEP_RELEASE : STEP_IDLE);
 }
 
 static void try_again(struct volume_lease *l, enum step step, uint64_t wait_us, uint64_t now_us)
@@ -209,7 +209,7 @@ static uint64_t timeout_us(enum step step)
 
 uint64_t volume_lease_deadline_us(const struct volume_lease *l)
 {
-    return l->call.id || l->step == STEP_NONE ? UINT64_MAX : l->due_us;
+    return l->call.id || l->step == STEP_IDLE ? UINT64_MAX : l->due_us;
 }
 
 bool volume_lease_next(struct volume_lease *l, uint64_t now_us, int64_t now_ns, struct volume_lease_request *ret_r)
@@ -382,12 +382,12 @@ static void released(struct volume_lease *l, const struct client_effect *done, u
         return;
     }
     if (l->state != VOLUME_LEASE_RELEASING) {
-        enter(l, l->state == VOLUME_LEASE_TAKING ? VOLUME_LEASE_REFUSED : l->state, STEP_NONE);
+        enter(l, l->state == VOLUME_LEASE_TAKING ? VOLUME_LEASE_REFUSED : l->state, STEP_IDLE);
         return;
     }
     if (done->err && done->err != RGKV_NOT_FOUND)
         say_failure(l, "the release is not confirmed: ", done);
-    enter(l, VOLUME_LEASE_RELEASED, STEP_NONE);
+    enter(l, VOLUME_LEASE_RELEASED, STEP_IDLE);
 }
 
 void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct client_effect *done, uint64_t now_us)
@@ -425,7 +425,7 @@ void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct clie
     case STEP_RELEASE:
         released(l, done, now_us);
         break;
-    case STEP_NONE:
+    case STEP_IDLE:
         break;
     }
     if (done->reply)
@@ -446,5 +446,5 @@ void volume_lease_archive(struct archive *a, struct volume_lease *l)
     bool owns = l->state == VOLUME_LEASE_OWNED;
     archive_check(a, owns || l->state == VOLUME_LEASE_LOST, "the volume is being taken or released");
     if (archive_is_loading(a))
-        enter(l, owns ? VOLUME_LEASE_OWNED : VOLUME_LEASE_LOST, owns ? STEP_RENEW : STEP_NONE);
+        enter(l, owns ? VOLUME_LEASE_OWNED : VOLUME_LEASE_LOST, owns ? STEP_RENEW : STEP_IDLE);
 }

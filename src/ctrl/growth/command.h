@@ -9,7 +9,7 @@
 #define STEP_SHARDS_MAX 64u
 
 /* The values of the enums in this file are stored. */
-enum step_kind {
+enum growth_step_kind {
     STEP_NONE,
     STEP_REPLACE, /* In group `gid`, a member on nodes[1] replaces the member on nodes[0]. */
     STEP_MOVE,    /* `shards` move to group `gid`. */
@@ -28,7 +28,7 @@ enum step_reason {
 };
 
 struct growth_step {
-    enum step_kind kind;
+    enum growth_step_kind kind;
     enum step_reason reason;
     uint64_t gid;
     uint8_t n_nodes, n_shards;
