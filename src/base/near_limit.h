@@ -24,6 +24,14 @@ struct near_limit {
     enum limit_level level;
 };
 
+/* The largest top-level directory of one shard. Its name takes the same path, for the warning that the shard nears the
+ * most that a group can hold (ctrl/status/judge_growth.c). */
+struct largest_directory {
+    uint32_t shard;
+    uint64_t used_bytes; /* 0: none is known. */
+    char name[KEY_COMPONENT_BYTES_MAX + 1];
+};
+
 /* A volume with a rollback marker. If its owner is dead or absent, a warning takes the path drawn above. */
 struct unfinished_rollback {
     char volume[KEY_COMPONENT_BYTES_MAX + 1], snapshot[UINT8_MAX + 1];

@@ -178,6 +178,8 @@ void ctrl_apply_admin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
     admin_execute(c, k, r);
     if (!r->err)
         growth_note_command(c, k);
+    if (!r->err && growth_is_paused_by(k) && c->growth.mode == GROWTH_PAUSED)
+        memcpy(r->why, GROWTH_PAUSE_WARNING, sizeof GROWTH_PAUSE_WARNING);
     if (r->err != RGKV_PENDING)
         ctrl_results_record(c, k, r);
 }

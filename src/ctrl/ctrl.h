@@ -240,7 +240,7 @@ MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct b
 struct ctrl_result {
     enum rgkv_err err;
     uint64_t config_num;           /* admin commands: the new config's number */
-    char why[160];                 /* a sentence for a person, "" if OK */
+    char why[160];                 /* a sentence for a person; if OK, a warning or "" */
     bool duplicate;
 };
 

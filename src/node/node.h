@@ -186,6 +186,7 @@ bool node_next(struct node *n, struct node_effect *ret_e);
 uint64_t node_deadline_us(const struct node *n); /* the next tick that would do something */
 /* The addresses at which a client in this process finds the controllers. Returns their number. */
 unsigned node_controllers(const struct node *n, char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX]);
+const struct ctrl_view *node_view(const struct node *n); /* Valid until the next input. Version 0: there is none yet. */
 
 /* Offline, in the manifest of a node that is down: the nodes at these addresses are lost for ever. At its next start each group that has no majority
  * without them goes on with what this node has, and they are refused if they come back. Its own address: what its disk had before it was set

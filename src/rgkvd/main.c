@@ -276,6 +276,7 @@ static struct server_options server_options(struct daemon *d)
         .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),
                  .logs_bytes = o->memory_bytes / 6, .rows_bytes = o->memory_bytes / 8,
                  .election_us = o->election_us, .heartbeat_us = o->heartbeat_us, .avoid_leading = o->avoid_leading,
+                 .spare = o->spare,
                  .manifest = &d->manifest},
     };
     memcpy(s.node.controllers, o->controllers, sizeof(o->controllers));

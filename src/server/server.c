@@ -687,6 +687,8 @@ unsigned server_controllers(const struct server *s, char ret_addrs[MEMBERS_MAX][
     return node_controllers(s->node, ret_addrs);
 }
 
+const struct ctrl_view *server_view(const struct server *s) { return node_view(s->node); }
+
 static void close_handle(void *handle)
 {
     if (!uv_is_closing(handle))

@@ -54,6 +54,7 @@ MUST_USE enum rgkv_err server_new(const struct server_options *o, struct server 
 const char *server_addr(const struct server *s);
 void server_set_address_gone(struct server *s, bool gone); /* The reports say that the machine has lost it. */
 unsigned server_controllers(const struct server *s, char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX]); /* node_controllers */
+const struct ctrl_view *server_view(const struct server *s);                                      /* node_view */
 /* The node has another key of its cluster now; taken. Connections with peers that it does not know any more begin anew. */
 void server_rekey(struct server *s, struct tls_identity *identity);
 bool server_blank(const struct server *s);        /* it belongs to no cluster yet */

@@ -19,7 +19,7 @@
 
 struct connect {
     struct invocation args;
-    bool client, fresh;
+    bool client, fresh, spare;
     struct token token;
     struct host host;
     struct services services;
@@ -34,11 +34,14 @@ static enum rgkv_err parse(struct connect *c, struct buf *why)
 {
     c->client = c->args.given & ARG_CLIENT;
     c->fresh = c->args.given & ARG_FRESH;
+    c->spare = c->args.given & ARG_SPARE;
     if (c->args.n_words != 2)
         return FAILURE(why, RGKV_INVALID, "write rgkvfs connect TOKEN MOUNTPOINT; - as TOKEN is the standard input");
     if (c->client && (c->args.address[0] || c->args.data))
         return FAILURE(why, RGKV_INVALID, "a client has no node, and so needs no %s",
                        c->args.data ? "--data" : "--address");
+    if (c->client && c->spare)
+        return FAILURE(why, RGKV_INVALID, "a client has no node, and so cannot be a spare");
     enum rgkv_err err = tokens_parse_word(c->args.words[0], &c->token, why);
     if (!err && c->token.kind == TOKEN_CLIENT && !c->client)
         return FAILURE(why, RGKV_NOT_PERMITTED, "the token is for clients only: add --client");
@@ -100,6 +103,11 @@ static enum rgkv_err check_nothing_is_replaced(const struct connect *c, struct b
                        c->client ? "has the cluster secret" : "is a client of the cluster");
     if (h->node.cluster && c->args.address[0] && strcmp(c->args.address, h->node.addr) != 0)
         return FAILURE(why, RGKV_EXISTS, "this machine has a node at %s already. " FRESH_ADVICE, h->node.addr);
+    if (c->spare && !host_node_is_spare(h) && host_node_is_configured(h) && host_has_data())
+        return FAILURE(why, RGKV_EXISTS,
+                       "this machine has connected without --spare. If it holds no files, add --spare to RGKVD_OPTIONS "
+                       "in " SETUP_NODE_FILE
+                       ", and restart rgkvd. Else run rgkvfs remove for it, and then add --fresh");
     return host_check_not_cloned(why);
 }
 
@@ -295,7 +303,9 @@ static enum rgkv_err store_key(struct connect *c, struct buf *why)
 
 static enum rgkv_err configure(struct connect *c, struct buf *why)
 {
-    enum rgkv_err err = host_configure_mount(&c->host, &c->reply.controllers, why);
+    enum rgkv_err err = c->spare ? host_configure_spare(&c->host, why) : RGKV_OK;
+    if (!err)
+        err = host_configure_mount(&c->host, &c->reply.controllers, why);
     if (err || c->client || (c->host.node.cluster && host_node_is_configured(&c->host)))
         return err;
     return host_configure_node(&c->host, c->args.address, &c->peers, why);
@@ -344,7 +354,7 @@ static int print_outcome(const struct connect *c)
         printf("%s is mounted. This machine has a credential, and stores no files.\n", c->services.mountpoint);
         return COMMAND_OK;
     }
-    int code = command_await_machine(c->services.mountpoint, c->host.node.addr);
+    int code = command_await_machine(c->services.mountpoint, c->host.node.addr, host_node_is_spare(&c->host));
     return host_check_not_cloned(&why) ? command_end(RGKV_EXISTS, &why) : code;
 }
 

@@ -6,12 +6,14 @@
 #include "base/format.h"
 #include "ctrl/machines/admin.h"
 #include "fuse/cli/command/files.h"
+#include "fuse/cli/command/growth_text.h"
 #include "fuse/cli/frame/progress_bar.h"
 #include "loop/clock.h"
 
 #define LOG_GAP_US 10000000u /* Without a terminal, progress is printed so often. */
 #define BLOCKED_US 10000000u /* An obstacle ends the wait if it lasts so long. */
 #define ABSENT_US 60000000u  /* So does a node that does not report, or a controller that does not reply. */
+#define FIGURES_US 10000000u /* A command waits so long for the reports that give the added room. */
 
 static bool next_machine(struct bytes *text, struct bytes *ret_line)
 {
@@ -32,7 +34,9 @@ struct wait {
     enum verdict (*judge)(struct wait *w, struct bytes text); /* It sets the next two members. */
     struct buf sentence;
     struct progress progress;
-    struct field node; /* The id of the departing machine, once it is known. */
+    struct field node;   /* The id of the departing machine, once it is known. */
+    bool is_kept_spare;  /* The arriving node runs with --spare. */
+    uint64_t arrived_us; /* The time at which that node first had its role, or 0. */
     enum verdict verdict;
     uint64_t since_us; /* The time at which the verdict has changed last. */
     uint64_t read_us;  /* The time at which the last read has ended. */
@@ -137,6 +141,13 @@ static const char *role_sentence(struct bytes text, struct bytes line)
                                             : "is a spare";
 }
 
+static bool awaits_figures(struct wait *w, struct bytes text, struct bytes own)
+{
+    if (!w->arrived_us)
+        w->arrived_us = w->read_us;
+    return growth_text_lacks_figures(text, own) && w->read_us < w->arrived_us + FIGURES_US;
+}
+
 /* An earlier identity of the machine seems to run until its last report has expired. */
 static enum verdict judge_arrival(struct wait *w, struct bytes text)
 {
@@ -156,15 +167,21 @@ static enum verdict judge_arrival(struct wait *w, struct bytes text)
         buf_printf(&w->sentence, "%s was removed: rgkvfs connect --fresh gives it a new identity", w->name);
         return WAIT_BLOCKED;
     }
-    enum verdict v = judge_line(w, own);
-    if (v == WAIT_DONE)
-        buf_printf(&w->sentence, "%s %s.\n", w->name, role_sentence(text, own));
-    return v;
+    bool has_share = growth_text_has_share(text, own);
+    enum verdict v = has_share ? WAIT_DONE : judge_line(w, own);
+    if (v != WAIT_DONE)
+        return v;
+    if (awaits_figures(w, text, own))
+        return WAIT_RUNS;
+    buf_printf(&w->sentence, "%s %s.\n", w->name,
+               has_share ? "is a member, and gets its share of the files in the background" : role_sentence(text, own));
+    growth_text_print_arrival(text, own, w->is_kept_spare, &w->sentence);
+    return WAIT_DONE;
 }
 
-int command_await_machine(const char *mount, const char *addr)
+int command_await_machine(const char *mount, const char *addr, bool is_kept_spare)
 {
-    return await(&(struct wait){.mount = mount, .name = addr, .judge = judge_arrival});
+    return await(&(struct wait){.mount = mount, .name = addr, .judge = judge_arrival, .is_kept_spare = is_kept_spare});
 }
 
 /* ---- a machine departs ---- */
@@ -232,12 +249,13 @@ int command_machines(const struct invocation *in)
     return code;
 }
 
+/* A setting that has no line is off. */
 static int print_setting(const struct invocation *in, const char *key)
 {
     struct buf text = {0};
     int code = read_machines(in->mount, &text);
     if (!code)
-        printf("%s\n", reply_field(buf_bytes(&text), key).text);
+        printf("%s\n", reply_has(buf_bytes(&text), key, NULL) ? reply_field(buf_bytes(&text), key).text : "off");
     buf_release(&text);
     return code;
 }
@@ -273,4 +291,20 @@ int command_copies(const struct invocation *in)
 int command_heal(const struct invocation *in)
 {
     return in->n_words ? submit(in, 1, "TIME|on|off") : print_setting(in, "heal");
+}
+
+int command_grow(const struct invocation *in)
+{
+    struct buf text = {0}, sentences = {0};
+    if (!in->n_words)
+        return print_setting(in, "grow");
+    int code = submit(in, 1, "on|off");
+    if (!code)
+        code = read_machines(in->mount, &text);
+    if (!code)
+        growth_text_print_setting(buf_bytes(&text), &sentences);
+    fputs(buf_string(&sentences), stdout);
+    buf_release(&text);
+    buf_release(&sentences);
+    return code;
 }

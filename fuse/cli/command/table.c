@@ -36,14 +36,15 @@ const struct command commands[] = {
     },
     {
         .name = "connect",
-        .operands = "[--client] [--fresh] [--data DIR] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
+        .operands = "[--client|--spare] [--fresh] [--data DIR] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
         .summary = "add this machine to a cluster, and mount it",
         .details = "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n\n"
                    "  --client                only mount, with a credential instead of the cluster secret\n"
+                   "  --spare                 keep the machine free for healing, although the cluster grows\n"
                    "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
                    "  --data DIR              keep the node's data in this new or empty directory\n"
                    "  --address HOST[:PORT]   the address at which the others reach this machine\n",
-        .syntax = ARG_CLIENT | ARG_FRESH | ARG_DATA | ARG_ADDRESS | SYNTAX_DASH,
+        .syntax = ARG_CLIENT | ARG_SPARE | ARG_FRESH | ARG_DATA | ARG_ADDRESS | SYNTAX_DASH,
         .own_operands = true,
         .run = command_connect,
     },
@@ -105,7 +106,7 @@ const struct command commands[] = {
     {
         .name = "remove",
         .operands = "HOST",
-        .summary = "take a machine out of the cluster; a spare takes its place",
+        .summary = "take a machine out of the cluster; other machines take its copies",
         .details = "HOST is a host name or an address. Only --force accepts fewer copies.\n"
                    "The cluster goes on if the command is interrupted; repeat it to see the progress.\n",
         .syntax = ARG_FORCE,
@@ -123,7 +124,7 @@ const struct command commands[] = {
     {
         .name = "heal",
         .operands = "[TIME|on|off]",
-        .summary = "show or set how soon a spare replaces a silent machine",
+        .summary = "show or set how soon a silent machine is replaced",
         .details = "TIME is like 90s, 30m or 2h; on means 30m. Use off during maintenance.\n",
         .run = command_heal,
     },
@@ -131,8 +132,19 @@ const struct command commands[] = {
         .name = "copies",
         .operands = "[3|5|off]",
         .summary = "show or set how many machines hold each file",
-        .details = "Further machines are spares. With off, the cluster adds no machine to a group.\n",
+        .details = "Without rgkvfs grow on, further machines are spares.\n"
+                   "With off, the cluster adds no machine to a group.\n",
         .run = command_copies,
+    },
+    {
+        .name = "grow",
+        .operands = "[on|off]",
+        .summary = "show or set whether each further machine adds room",
+        .details =
+            "With on, the cluster spreads the files over all its machines, and heals without a spare. No single\n"
+            "machine then holds all files. With off, everything stays where it is. After join, leave or move\n"
+            "the setting is paused, until the next on. See rgkv-growth(7).\n",
+        .run = command_grow,
     },
     {
         .name = "nodes",

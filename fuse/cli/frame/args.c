@@ -30,6 +30,7 @@ static const struct spelling {
     {ARG_DATA, "--data", required_argument},
     {ARG_CLIENT, "--client"},
     {ARG_FRESH, "--fresh"},
+    {ARG_SPARE, "--spare"},
     {ARG_TTL, "--ttl", required_argument},
     {ARG_AFTER, "--after", required_argument},
     {ARG_LIST, "--list"},

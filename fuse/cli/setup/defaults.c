@@ -95,6 +95,17 @@ bool defaults_has_option(const char *options, const char *name)
     return has;
 }
 
+bool defaults_has_flag(const char *options, const char *name)
+{
+    struct buf words = {0};
+    bool has = false;
+    config_text_split(bytes_str(options), &words);
+    for (struct bytes rest = buf_bytes(&words); rest.len && !has;)
+        has = bytes_eq(bytes_take_field(&rest, 0), bytes_str(name));
+    buf_release(&words);
+    return has;
+}
+
 static void begin_word(struct buf *out)
 {
     if (out->len)

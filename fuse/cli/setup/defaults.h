@@ -10,6 +10,7 @@ char *defaults_get(struct bytes file, const char *name);
 void defaults_set(struct bytes file, const char *name, struct bytes value, struct buf *out);
 
 bool defaults_has_option(const char *options, const char *name);
+bool defaults_has_flag(const char *options, const char *name); /* For an option without a value. */
 /* Appends the options of a node with another --listen and --controllers. NULL leaves either out. */
 void defaults_place_node(const char *options, const char *listen, const struct addr_list *controllers, struct buf *out);
 /* Returns the value of an option, or "". The caller frees it. */

@@ -164,6 +164,8 @@ bool host_node_is_configured(const struct host *h)
            defaults_has_option(h->node_options, "--advertise");
 }
 
+bool host_node_is_spare(const struct host *h) { return defaults_has_flag(h->node_options, "--spare"); }
+
 const char *host_evidence(const struct host *h)
 {
     if (host_has_data())
@@ -203,6 +205,17 @@ enum rgkv_err host_configure_node(const struct host *h, const char *address, con
                                   struct buf *why)
 {
     return place_node(h, address[0] ? address : "auto", controllers, why);
+}
+
+enum rgkv_err host_configure_spare(struct host *h, struct buf *why)
+{
+    struct buf options = {0};
+    if (host_node_is_spare(h))
+        return RGKV_OK;
+    buf_printf(&options, "%s --spare", h->node_options);
+    enum rgkv_err err = set_variable(SETUP_NODE_FILE, "RGKVD_OPTIONS", buf_bytes(&options), why);
+    buf_release(&options);
+    return err ? err : host_read(h, why);
 }
 
 enum rgkv_err host_unconfigure_node(const struct host *h, struct buf *why) { return place_node(h, NULL, NULL, why); }

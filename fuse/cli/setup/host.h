@@ -33,12 +33,15 @@ MUST_USE enum rgkv_err host_check_not_cloned(struct buf *why);
 /* Waits until the node belongs to a cluster, and then calls host_read(). */
 MUST_USE enum rgkv_err host_await_node(struct host *h, struct buf *why);
 bool host_node_is_configured(const struct host *h);
+bool host_node_is_spare(const struct host *h); /* The node's options have --spare. */
 /* Returns the path of a file that shows a set-up, or NULL on a blank machine. */
 const char *host_evidence(const struct host *h);
 
 /* `address` "" lets the node follow the machine's address. `controllers` may be NULL. */
 MUST_USE enum rgkv_err host_configure_node(const struct host *h, const char *address,
                                            const struct addr_list *controllers, struct buf *why);
+/* Adds --spare to the node's options, and calls host_read(). */
+MUST_USE enum rgkv_err host_configure_spare(struct host *h, struct buf *why);
 /* Sets only the variables that are unset. */
 MUST_USE enum rgkv_err host_configure_mount(const struct host *h, const struct addr_list *controllers, struct buf *why);
 /* Both remove only what names the machine or its cluster. */

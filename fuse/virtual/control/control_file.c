@@ -412,6 +412,8 @@ static void admin_done(struct call *call, const struct client_effect *e)
         reasons_refuse(&c->file->reasons, call, err, why);
         return;
     }
+    if (e->result->why[0])
+        reasons_warn(&c->file->reasons, call, e->result->why);
     join_warn(call, &c->command->command, &c->file->reasons);
     if (kind_of(c->file) == CONTROL_SCHEDULE)
         remember_rules(c->file, &c->command->command.snapshot.schedule);

@@ -13,7 +13,7 @@ static const struct help {
     {CONTROL_ERROR, NULL, "why the last commands failed, the newest last"},
     {CONTROL_MACHINES, NULL, "each machine with its role, and how many may fail"},
     {CONTROL_MACHINES, "replace OLD NEW",
-     "replaces a machine; also `remove HOST`, `keep HOST`, `copies 3`, `heal 30m`"},
+     "replaces a machine; also `remove HOST`, `keep HOST`, `copies 3`, `heal 30m`, `grow on`"},
     {CONTROL_JOINS, "101 HOST:PORT HOST:PORT HOST:PORT",
      "adds a group of nodes, with a number of your choice: it takes its share of the data"},
     {CONTROL_LEAVES, "101", "removes a group: its data moves to the others"},

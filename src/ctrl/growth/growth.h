@@ -11,6 +11,8 @@
 
 #include "ctrl/ctrl.h"
 
+#define GROWTH_PAUSE_WARNING "balancing is paused, so that it does not undo this command. To resume it: rgkvfs grow on"
+
 enum growth_mode {
     GROWTH_OFF, /* No balancing, and no machine begins to drain. A drain that has begun is finished. */
     GROWTH_ON,

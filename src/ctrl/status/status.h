@@ -10,6 +10,7 @@
 #ifndef RGKV_CTRL_STATUS_H
 #define RGKV_CTRL_STATUS_H
 
+#include "ctrl/growth/outlook.h"
 #include "ctrl/inventory/presence.h"
 #include "ctrl/machines/roles.h"
 #include "ctrl/plan/plan.h"
@@ -73,6 +74,9 @@ const char *cluster_state_word(enum cluster_state state);
     X(ROLLBACK_UNFINISHED, "rollback_unfinished", SOUND)                                                               \
     X(VOLUME_FULL, "volume_full", SOUND)                                                                               \
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
+    X(DRAIN_BLOCKED, "drain_blocked", SOUND)                                                                           \
+    X(DIRECTORY_LARGE, "directory_near_maximum", SOUND)                                                                \
+    X(GROWTH_PAUSED, "growth_paused", SOUND)                                                                           \
     X(DISK_UNRELIABLE, "disk_unreliable", SOUND)                                                                       \
     X(REPLICA_REPAIRED, "replica_repaired", SOUND)                                                                     \
     X(BACKUP_NEVER_SUCCEEDED, "backup_never_succeeded", SOUND)                                                         \
@@ -184,6 +188,7 @@ struct status {
     unsigned n_groups;
     const struct status_machine *least_free; /* Of those that are up and store files. NULL: none is known. */
     struct offered_spares offered;
+    struct growth_outlook outlook; /* Not known while growth is off. */
 };
 
 /* Judges the cluster. Only the controller's leader has a plan; without one the judgement rests on the view alone. */

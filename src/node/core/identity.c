@@ -224,6 +224,8 @@ enum rgkv_err identity_move(struct node *n, struct buf *why)
     return RGKV_OK;
 }
 
+const struct ctrl_view *node_view(const struct node *n) { return &n->view; }
+
 unsigned node_controllers(const struct node *n, char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX])
 {
     struct addr_list list = {0};

@@ -11,6 +11,7 @@ struct near_limits { /* The fullest comes first. */
     struct near_limit *all;
     unsigned n;
     struct unfinished_rollbacks unfinished;
+    struct largest_directory largest; /* Of the group's largest shard. */
 };
 
 struct limit_survey {
