@@ -67,6 +67,7 @@ struct ctrl_member {
     bool unsound;                  /* It is damaged, differs or is disputed (V14). Since FORMAT_PAGES */
     bool shares_machine;           /* Set on a member and its successor on another node of its machine, until one of the two
                                       is gone. Only one of them votes at a time (P93). Since FORMAT_HEALTH */
+    bool paced;                    /* JOINING for balancing, so its copy leaves time for programs. Since FORMAT_GROWTH */
 };
 struct ctrl_group {
     uint64_t gid, incarnation;

@@ -62,6 +62,7 @@ static const struct part shard_group_parts[] = {
     DISK_PARTS,
     PART(NULL, trim_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, returning_tick, NULL, NULL, NULL, NULL, NULL),
+    PART(NULL, NULL, NULL, NULL, NULL, NULL, table_sizes_release), /* node.c ticks it, also during a rebuild. */
     PART(NULL, NULL, NULL, NULL, NULL, NULL, prefetch_release),
 };
 

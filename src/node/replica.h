@@ -18,6 +18,7 @@
 #include "node/disk/prefetch.h"
 #include "node/disk/returning.h"
 #include "node/disk/save.h"
+#include "node/disk/table_sizes.h"
 #include "node/disk/trim.h"
 #include "node/health/disk_watch.h"
 #include "node/health/halt.h"
@@ -109,6 +110,7 @@ struct replica {
     struct compact compact;
     struct trim trim;
     struct replica_returning returning;
+    struct table_sizes table_sizes;
     struct prefetch prefetch;
     struct reads reads;
     struct members members;

@@ -5,6 +5,7 @@
 #include "base/hash_table.h"
 #include "kv/gc_forecast.h"
 #include "kv/kv.h"
+#include "kv/move/table_bytes.h"
 #include "loop/clock.h"
 #include "server/disk.h"
 #include "server/replica_files.h"
@@ -144,6 +145,19 @@ static enum rgkv_err measure_work(struct job *j)
     return warm_work(j);
 }
 
+static enum rgkv_err size_work(struct job *j)
+{
+    struct table *t = j->store->files.table;
+    uint32_t nshards = (uint32_t)j->number;
+    if (!t) /* An installation before this job has failed. */
+        return RGKV_IO;
+    uint64_t *buffered = mem_zalloc(nshards * sizeof(*buffered));
+    table_rocks_add_buffered(t, nshards, buffered);
+    table_bytes_measure(t, nshards, buffered, &j->sizes);
+    mem_free(buffered);
+    return RGKV_OK;
+}
+
 static enum rgkv_err chunk_read_work(struct job *j)
 {
     chunk_read(j->source);
@@ -214,6 +228,7 @@ static const struct row {
     {NODE_TRIM, DISK_BESIDE, NODE_TRIMMED, trim_work},
     {NODE_PREFETCH, DISK_BESIDE, NODE_PREFETCHED, warm_work},
     {NODE_MEASURE, DISK_BESIDE, NODE_MEASURED, measure_work},
+    {NODE_SIZE_TABLE, DISK_BESIDE, NODE_TABLE_SIZED, size_work},
     {NODE_COMPACT, DISK_ORDERED, NODE_COMPACTED, compact_work},
     {NODE_READ_LOG, DISK_ORDERED, NODE_LOG_READ, read_work},
     {NODE_RESET_LOG, DISK_ORDERED, NODE_COMPACTED, reset_work},

@@ -317,8 +317,23 @@ static struct table_iter *mem_iter_now(struct table *t, struct bytes from, struc
     return i;
 }
 
-/* A bound is enough; so the simulator sees trims that help nothing, too. */
-static uint64_t mem_range_bytes(struct table *t, struct bytes from, struct bytes to) { return of(t)->bytes; }
+/* An empty key is no bound. */
+static uint64_t bytes_between(const struct node *n, struct bytes from, struct bytes to)
+{
+    if (!n)
+        return 0;
+    if (from.len && bytes_cmp(row_key(n->row), from) < 0)
+        return bytes_between(n->higher, from, to);
+    if (to.len && bytes_cmp(row_key(n->row), to) >= 0)
+        return bytes_between(n->lower, from, to);
+    return row_bytes(n->row) + bytes_between(n->lower, from, BYTES_EMPTY) + bytes_between(n->higher, BYTES_EMPTY, to);
+}
+
+static uint64_t mem_range_bytes(struct table *t, struct bytes from, struct bytes to)
+{
+    return from.len || to.len ? bytes_between(of(t)->root, from, to) : of(t)->bytes;
+}
+
 static bool mem_has_garbage(struct table *t) { return of(t)->has_garbage; }
 
 static const struct table_ops mem_ops = {

@@ -4,7 +4,8 @@
  * changes but the last m are in files that its MANIFEST names. That proves a flush, and it bounds this list. Values are
  * not kept, because the database still answers reads after a write error.
  *
- * A record is the kind (1 byte), the key and the end of the range (each le32 and bytes). */
+ * A record is the kind (1 byte), the key and the end of the range (each le32 and bytes), and le32 the length of
+ * the value. */
 #include "store/table_rocks_internal.h"
 
 #include <stdlib.h>
@@ -22,6 +23,7 @@ static struct table_change next_record(struct reader *r)
     struct table_change c = {.kind = read_u8(r)};
     c.key = read_bytes(r, read_le32(r));
     c.end = read_bytes(r, read_le32(r));
+    c.value.len = read_le32(r);
     ASSERT(r->ok);
     return c;
 }
@@ -32,6 +34,7 @@ void table_rocks_unflushed_add(struct table_rocks *t, const struct table_change 
     buf_put_u8(&u->records, (uint8_t)c->kind);
     put_field(&u->records, c->key);
     put_field(&u->records, c->kind == TABLE_DELETE_RANGE ? c->end : BYTES_EMPTY);
+    buf_put_le32(&u->records, c->kind == TABLE_PUT ? (uint32_t)c->value.len : 0);
     u->written++;
 }
 
@@ -59,6 +62,21 @@ void table_rocks_unflushed_bound(struct table_rocks *t)
 {
     if (t->unflushed.records.len >= t->unflushed.pruned_bytes + PRUNE_STEP_BYTES)
         table_rocks_unflushed_prune(t);
+}
+
+void table_rocks_add_buffered(struct table *table, uint32_t nshards, uint64_t *shards)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    pthread_mutex_lock(&t->writing);
+    if (t->db && !t->stopped)
+        table_rocks_unflushed_prune(t);
+    for (struct reader r = reader_of(buf_bytes(&t->unflushed.records)); r.rest.len;) {
+        struct table_change c = next_record(&r);
+        uint32_t shard = c.key.len < 2 ? nshards : (uint32_t)c.key.data[0] << 8 | c.key.data[1];
+        if (c.kind == TABLE_PUT && shard < nshards)
+            shards[shard] += c.key.len + c.value.len;
+    }
+    pthread_mutex_unlock(&t->writing);
 }
 
 /* Range deletions come first, because a row in a deleted range may have been written again. */

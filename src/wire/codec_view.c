@@ -1,13 +1,15 @@
 /* The long poll: a node's report goes up, the newest view comes down.
  *
  * Both nest (replicas have shards, groups have members), so both are flattened: the outer rows carry how many of the
- * inner table's rows are theirs, in order. */
+ * inner table's rows are theirs, in order. The tables keep their shape for older releases, so the real sizes are in the
+ * bulk: for each replica that has them, le64 of its table and of each of its shards. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
 /* ---- POLL ---- */
 
 enum { TABLE_REPLICAS, TABLE_REPORT_SHARDS, TABLE_REPORT_MEMBERS, TABLE_METRICS };
+enum { REPLICA_CONFIGURED = 1, REPLICA_LOST = 2, REPLICA_HAS_SIZES = 4, REPLICA_FLAGS_ALL = 7 };
 static const struct ctrl_report no_report;
 
 static const struct ctrl_report *report_of(const struct msg *m) { return m->poll.has_report ? &m->poll.report : &no_report; }
@@ -45,16 +47,30 @@ static void put_report_shard(struct body_out *o, const struct ctrl_report_shard 
     put_row(o, TABLE_REPORT_SHARDS, (uint64_t[]){pair_of(s->shard, s->state), s->epoch, s->keys, s->bytes, s->progress});
 }
 
+static void put_size(struct body_out *o, uint64_t bytes)
+{
+    uint8_t room[sizeof(bytes)];
+    struct buf size = {.data = room, .cap = sizeof(room)};
+    buf_put_le64(&size, bytes);
+    put_bulk(o, buf_bytes(&size));
+}
+
 static void put_report_replica(struct body_out *o, const struct ctrl_report_replica *r, bool fits)
 {
     unsigned n_shards = fits ? r->n_shards : 0;
+    uint32_t flags = r->configured * REPLICA_CONFIGURED | r->lost * REPLICA_LOST | r->has_sizes * REPLICA_HAS_SIZES;
     put_row(o, TABLE_REPLICAS,
             (uint64_t[]){r->gid, r->incarnation, r->member, pair_of(fits && r->leader, n_shards), r->term, r->applied,
-                         r->leader_member, r->log_bytes, r->disk_bytes, pair_of(r->configured | (uint32_t)r->lost << 1, r->n_members)});
+                         r->leader_member, r->log_bytes, r->disk_bytes, pair_of(flags, r->n_members)});
     for (unsigned i = 0; i < r->n_members; i++)
         put_report_member(o, &r->members[i]);
     for (unsigned i = 0; i < n_shards; i++)
         put_report_shard(o, &r->shards[i]);
+    if (!r->has_sizes)
+        return;
+    put_size(o, r->table_bytes);
+    for (unsigned i = 0; i < n_shards; i++)
+        put_size(o, r->shards[i].table_bytes);
 }
 
 static void poll_encode(const struct msg *m, struct body_out *o)
@@ -100,6 +116,12 @@ static void take_report_member(struct body_in *in, struct ctrl_report_member *m)
     m->recent = in_bool(in, row[2] >> 32);
 }
 
+static uint64_t take_size(struct body_in *in)
+{
+    struct reader size = reader_of(take_bulk(in, sizeof(uint64_t), sizeof(uint64_t)));
+    return read_le64(&size);
+}
+
 /* The rows of shards that no replica took yet bound its number before any memory is taken. */
 static void take_report_replica(struct body_in *in, struct ctrl_report_replica *r)
 {
@@ -114,15 +136,19 @@ static void take_report_replica(struct body_in *in, struct ctrl_report_replica *
     r->leader_member = row[6];
     r->log_bytes = row[7];
     r->disk_bytes = row[8];
-    uint64_t flags = in_range(in, (uint32_t)row[9], 0, 3);
-    r->configured = flags & 1;
-    r->lost = flags & 2;
+    uint64_t flags = in_range(in, (uint32_t)row[9], 0, REPLICA_FLAGS_ALL);
+    r->configured = flags & REPLICA_CONFIGURED;
+    r->lost = flags & REPLICA_LOST;
+    r->has_sizes = flags & REPLICA_HAS_SIZES;
+    r->table_bytes = r->has_sizes ? take_size(in) : 0;
     r->n_members = (unsigned)in_range(in, row[9] >> 32, 0, MEMBERS_MAX);
     for (unsigned i = 0; i < r->n_members && in->ok; i++)
         take_report_member(in, &r->members[i]);
     struct ctrl_report_shard *shards = take_array(in, n, sizeof(*shards));
-    for (unsigned i = 0; shards && i < n; i++)
+    for (unsigned i = 0; shards && i < n; i++) {
         take_report_shard(in, &shards[i]);
+        shards[i].table_bytes = r->has_sizes ? take_size(in) : 0;
+    }
     r->shards = shards;
     r->n_shards = shards ? n : 0;
 }
@@ -184,7 +210,7 @@ const struct codec codec_poll = {
                          [TABLE_REPORT_SHARDS] = {.columns = 5, .rows_max = REPORT_SHARDS_MAX},
                          [TABLE_REPORT_MEMBERS] = {.columns = 3, .rows_max = REPLICAS_MAX * MEMBERS_MAX},
                          [TABLE_METRICS] = {.columns = 3, .rows_max = METRICS_PER_REPORT_MAX}}},
-    .bulk_max = ADDR_BYTES_MAX + 32,
+    .bulk_max = ADDR_BYTES_MAX + 32 + (REPLICAS_MAX + REPORT_SHARDS_MAX) * sizeof(uint64_t),
     .rows = poll_rows,
     .encode = poll_encode,
     .decode = poll_decode,

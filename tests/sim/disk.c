@@ -2,6 +2,7 @@
  * beside them. What a job has done is told by an event; who crashes in between may have done a part of it. */
 #include <stdio.h>
 
+#include "kv/move/table_bytes.h"
 #include "store/table_mem.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/verification.h"
@@ -10,6 +11,7 @@
 #define READS_OF_ONE_HELD 40u
 #define READ_HELD_US 3000000u
 #define READ_LOOK_US 1000u
+#define SIZING_US 2000u
 
 static uint64_t disk_time(struct sim *s, const struct sim_machine *m)
 {
@@ -265,15 +267,32 @@ void disk_tables_hold(struct sim_machine *m, bool hold)
     }
 }
 
-/* Nothing to do in memory, but it takes its time. */
+/* Nothing to do in memory, but it takes its time. The whole table counts, so that trims happen that help nothing. */
 static void trim(struct sim *s, struct sim_machine *m, const struct node_effect *e)
 {
     struct buf from = e->from, to = e->to;
     struct table *t = disk_stored(m, e->replica)->table;
-    bool took_more = to.len && (!e->number || t->ops->range_bytes(t, buf_bytes(&from), buf_bytes(&to)) > e->number);
+    bool took_more = to.len && (!e->number || t->ops->range_bytes(t, BYTES_EMPTY, BYTES_EMPTY) > e->number);
     buf_release(&from);
     buf_release(&to);
     sim_at(s, disk_time(s, m), (struct sim_event){.kind = SIM_TRIMMED, .who = m->index, .boot = m->boot, .replica = e->replica, .up = took_more});
+}
+
+static void sizing_begins(struct sim *s, const struct sim_machine *m, const struct node_effect *e)
+{
+    sim_at(s, SIZING_US, (struct sim_event){.kind = SIM_SIZED, .who = m->index, .boot = m->boot, .replica = e->replica,
+                                          .from = (unsigned)e->number});
+}
+
+static void sizing_ends(struct sim *s, struct sim_machine *m, const struct sim_event *e)
+{
+    const struct sim_stored *st = disk_stored(m, e->replica);
+    struct buf sizes = {0};
+    if (!st || !st->table) /* It was deleted, which the daemon does after the job. */
+        return;
+    table_bytes_measure(st->table, e->from, NULL, &sizes);
+    machine_step(s, m, &(struct node_input){.kind = NODE_TABLE_SIZED, .replica = e->replica, .sizes = buf_bytes(&sizes)});
+    buf_release(&sizes);
 }
 
 /* The table is in memory: what takes time is to say so. */
@@ -363,6 +382,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_SAVE: save_begin(s, m, disk_stored(m, e->replica), e); return true;
     case NODE_FLUSH: flush_begin(s, m, disk_stored(m, e->replica)); return true;
     case NODE_TRIM: trim(s, m, e); return true;
+    case NODE_SIZE_TABLE: sizing_begins(s, m, e); return true;
     case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
     case NODE_SNAPSHOT_READ: case NODE_RANGE: read_begin(s, m, e); return true;
@@ -583,6 +603,10 @@ void disk_event(struct sim *s, struct sim_machine *m, const struct sim_event *e)
     }
     if (e->kind == SIM_FLUSHED) {
         flushed_event(s, m, e);
+        return;
+    }
+    if (e->kind == SIM_SIZED) {
+        sizing_ends(s, m, e);
         return;
     }
     if (e->kind == SIM_TRIMMED) {

@@ -124,7 +124,7 @@ src/client/handover.c
     src/client/engine.h session shard window queue contact_wait contact
     src/ctrl/ctrl.h ctrl_view n_tombstones tombstones recovery founding_format
     src/ctrl/ctrl.h ctrl_group recovery
-    src/ctrl/ctrl.h ctrl_member non_voter unsound shares_machine
+    src/ctrl/ctrl.h ctrl_member non_voter unsound shares_machine paced
     src/ctrl/ctrl.h ctrl_shard recovery
 src/client/watch/watcher_archive.c
     src/client/watch/watcher.h watch_spec

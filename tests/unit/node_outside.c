@@ -1,6 +1,7 @@
 #include "tests/unit/node_outside.h"
 
 #include "kv/gc_forecast.h"
+#include "kv/move/table_bytes.h"
 
 #include "kv/machine.h"
 
@@ -145,6 +146,13 @@ static void carry_out(struct outside *w, struct node_effect *e)
         buf_release(&e->from);
         buf_release(&e->to);
         step(w, (struct node_input){.kind = NODE_MEASURED, .replica = e->replica, .sizes = buf_bytes(&sizes)});
+        buf_release(&sizes);
+        break;
+    }
+    case NODE_SIZE_TABLE: {
+        struct buf sizes = {0};
+        table_bytes_measure(w->tables[e->replica - 1], (uint32_t)e->number, NULL, &sizes);
+        step(w, (struct node_input){.kind = NODE_TABLE_SIZED, .replica = e->replica, .sizes = buf_bytes(&sizes)});
         buf_release(&sizes);
         break;
     }

@@ -16,6 +16,7 @@ struct ctrl_report_shard {
     uint64_t epoch;
     uint64_t keys, bytes;
     uint64_t progress;             /* of an import: a change says that it goes on */
+    uint64_t table_bytes;          /* Its real size (kv/move/table_bytes.h). 0 unless the replica `has_sizes`. */
 };
 /* Estimates the size of the rows of so many keys and bytes of values. */
 static inline uint64_t ctrl_row_bytes(uint64_t keys, uint64_t value_bytes) { return keys * 192 + value_bytes; }
@@ -37,6 +38,8 @@ struct ctrl_report_replica {
     struct ctrl_report_member members[MEMBERS_MAX];
     unsigned n_shards;             /* only of leaders; shards that are not KV_NONE */
     const struct ctrl_report_shard *shards;
+    bool has_sizes;                /* The table has been measured. Since FORMAT_GROWTH */
+    uint64_t table_bytes;          /* Of the whole table, with garbage. 0 unless `has_sizes`. */
 };
 struct ctrl_report {
     uint64_t node;                 /* node id */

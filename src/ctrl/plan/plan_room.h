@@ -24,4 +24,16 @@ struct plan_shortfall {
 struct plan_shortfall plan_move_shortfall(const struct ctrl_plan *p, const struct ctrl_view *v, uint32_t shard,
                                           uint64_t now_us);
 
+/* The copies under way at one moment, for judging many moves. It borrows `p` and `v`, and needs no release. */
+struct plan_room {
+    const struct ctrl_plan *p;
+    const struct ctrl_view *v;
+    uint64_t now_us;
+    uint64_t moving_bytes[GROUPS_MAX]; /* Table bytes that each group of the view has yet to receive. */
+};
+
+void plan_room_init(struct plan_room *room, const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us);
+void plan_room_add_move(struct plan_room *room, uint32_t shard, uint64_t gid); /* One that the view lacks so far. */
+struct plan_shortfall plan_room_shortfall(const struct plan_room *room, uint32_t shard); /* As plan_move_shortfall. */
+
 #endif

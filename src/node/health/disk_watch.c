@@ -28,6 +28,7 @@ static enum node_input_kind outcome_of(enum node_effect_kind kind)
     case NODE_TRIM: return NODE_TRIMMED;
     case NODE_PREFETCH: return NODE_PREFETCHED;
     case NODE_MEASURE: return NODE_MEASURED;
+    case NODE_SIZE_TABLE: return NODE_TABLE_SIZED;
     case NODE_COMPACT: case NODE_RESET_LOG: return NODE_COMPACTED;
     case NODE_READ_LOG: return NODE_LOG_READ;
     case NODE_SNAPSHOT_READ: return NODE_SNAPSHOT_READ_DONE;

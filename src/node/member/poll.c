@@ -38,7 +38,8 @@ static unsigned report_shards(const struct replica *r, struct ctrl_report_shard 
         uint64_t bytes = status.state == KV_IMPORTING ? status.import_bytes : status.bytes;
         if (status.state != KV_NONE)
             to[count++] = (struct ctrl_report_shard){.shard = s, .state = status.state, .epoch = status.epoch, .keys = status.keys,
-                                                     .bytes = bytes, .progress = status.import_steps + moves_steps(r, s)};
+                                                     .bytes = bytes, .progress = status.import_steps + moves_steps(r, s),
+                                                     .table_bytes = r->table_sizes.shards ? r->table_sizes.shards[s] : 0};
     }
     return count;
 }
@@ -50,6 +51,7 @@ static void report_replica(const struct node *n, const struct replica *r, struct
     *to = (struct ctrl_report_replica){
         .gid = r->desc.gid, .incarnation = r->desc.incarnation, .member = r->desc.member, .leader = replica_leads(n, r),
         .term = s.term, .applied = r->applied.index, .leader_member = s.leader, .log_bytes = s.log_bytes, .disk_bytes = r->disk_bytes,
+        .has_sizes = r->table_sizes.shards != NULL, .table_bytes = r->table_sizes.total_bytes,
     };
     if (to->leader)
         members_report(r, to);

@@ -1,0 +1,55 @@
+#include "node/disk/table_sizes.h"
+
+#include "kv/move/table_bytes.h"
+#include "node/internal.h"
+
+#define GAP_US 500000u
+#define GAP_PER_SHARD_US 2000u /* Each shard with data costs some lookups in the indexes of the table's files. */
+#define QUIET_ROUNDS_MAX 8u    /* The gap of an idle table doubles so often. */
+#define JOBS_MAX 2u            /* In one node. A job may wait for a save, and the logs need the other threads. */
+
+static unsigned jobs_in_flight(const struct node *n)
+{
+    unsigned jobs = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        jobs += n->replicas[i]->table_sizes.is_measuring;
+    return jobs;
+}
+
+void table_sizes_tick(struct node *n, struct replica *r)
+{
+    struct table_sizes *s = &r->table_sizes;
+    if (!r->desc.gid || !replica_votes(r) || n->view.format < FORMAT_GROWTH || n->stopping)
+        return;
+    s->is_stale |= !r->kv || r->applied.index != s->applied || r->compact.flushing;
+    if (s->is_measuring || n->now_us < (s->is_stale ? s->next_us : s->idle_next_us) || jobs_in_flight(n) >= JOBS_MAX)
+        return;
+    s->quiet_rounds = s->is_stale ? 0 : s->quiet_rounds;
+    s->is_measuring = true;
+    s->is_stale = false;
+    s->applied = r->applied.index;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_SIZE_TABLE, .replica = r->id, .number = r->desc.nshards});
+}
+
+void table_sizes_measured(struct node *n, struct replica *r, struct bytes sizes)
+{
+    struct table_sizes *s = &r->table_sizes;
+    s->is_measuring = false;
+    if (!replica_votes(r))
+        return;
+    if (!s->shards)
+        s->shards = mem_alloc(r->desc.nshards * sizeof(*s->shards));
+    uint64_t total_bytes = table_bytes_learn(r->kv, sizes, r->desc.nshards, s->shards), gap_us = GAP_US;
+    for (uint32_t shard = 0; shard < r->desc.nshards; shard++)
+        gap_us += s->shards[shard] ? GAP_PER_SHARD_US : 0;
+    s->quiet_rounds = total_bytes == s->total_bytes ? MIN(s->quiet_rounds + 1, QUIET_ROUNDS_MAX) : 0;
+    s->total_bytes = total_bytes;
+    s->next_us = n->now_us + gap_us;
+    s->idle_next_us = n->now_us + (gap_us << s->quiet_rounds);
+}
+
+void table_sizes_release(struct replica *r)
+{
+    mem_free(r->table_sizes.shards);
+    r->table_sizes = (struct table_sizes){0};
+}
