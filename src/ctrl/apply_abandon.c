@@ -40,7 +40,7 @@ static void leave_config(struct ctrl *c, uint64_t gid, struct ctrl_result *r)
     struct ctrl_config next;
     ctrl_config_next(c, &next);
     ctrl_config_remove(&next, gid);
-    ctrl_config_rebalance(&next);
+    ctrl_config_repair(c, &next);
     ctrl_config_install(c, &next, r);
 }
 

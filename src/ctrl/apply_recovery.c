@@ -105,7 +105,7 @@ static void adopt_into_config(struct ctrl *c, const struct ctrl_group *g, bool i
         ctrl_config_remove(&next, g->gid);
     ctrl_config_add(&next, &listed, g->incarnation);
     if (joins)
-        ctrl_config_rebalance(&next);
+        ctrl_config_repair(c, &next);
     ctrl_config_install(c, &next, r);
 }
 

@@ -61,3 +61,16 @@ void ctrl_config_rebalance(struct ctrl_config *c)
     ctrl_balance(c->shards, c->nshards, gids, c->n_groups);
     mem_free(gids);
 }
+
+void ctrl_config_repair(const struct ctrl *c, struct ctrl_config *next)
+{
+    if (!next->n_groups || (c->growth.mode == GROWTH_OFF && !c->growth.last_gid)) {
+        ctrl_config_rebalance(next);
+        return;
+    }
+    for (uint32_t s = 0; s < next->nshards; s++) {
+        uint64_t holder = c->view.shards[s].holder;
+        if (!ctrl_config_has(next, next->shards[s]))
+            next->shards[s] = ctrl_config_has(next, holder) ? holder : next->groups[s % next->n_groups].gid;
+    }
+}

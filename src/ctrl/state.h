@@ -69,7 +69,7 @@ struct ctrl {
     unsigned n_unreachable;
     struct inventory inventory;
     struct machines machines;
-    struct growth growth;
+    struct growth_state growth;
     struct fs_snapshots snapshots;
     struct verify_record verification;
     struct damages damages;
@@ -147,6 +147,9 @@ bool ctrl_config_has(const struct ctrl_config *c, uint64_t gid);
 void ctrl_config_add(struct ctrl_config *c, const struct ctrl_join_group *g, uint64_t incarnation);
 void ctrl_config_remove(struct ctrl_config *c, uint64_t gid);
 void ctrl_config_rebalance(struct ctrl_config *c);
+/* Assigns the shards after a group was lost or found again. Equal numbers of shards would not fit the groups of a cluster that
+ * has grown, so there only the shards without a group are assigned. */
+void ctrl_config_repair(const struct ctrl *c, struct ctrl_config *next);
 
 struct ctrl_group *ctrl_view_group_mut(struct ctrl_view *v, uint64_t gid);
 struct ctrl_group *ctrl_view_group_add(struct ctrl_view *v, uint64_t gid);

@@ -28,7 +28,7 @@ static inline enum step_slot growth_slot_of(const struct growth_step *s)
 }
 
 /* The stored state. */
-struct growth {
+struct growth_state {
     enum growth_mode mode;
     uint64_t last_gid; /* Of the group that a step has founded last. */
     struct growth_step running[SLOT_COUNT];
@@ -47,7 +47,7 @@ static inline bool growth_is_paused_by(const struct ctrl_command *k)
     return ctrl_op_places_shards(k->op) || (names_member && k->gid);
 }
 
-const struct growth *ctrl_growth(const struct ctrl *c); /* The pointer lives as long as `c`. */
-const char *growth_mode_word(enum growth_mode mode);    /* "off", "on" or "paused" */
+const struct growth_state *ctrl_growth(const struct ctrl *c); /* The pointer lives as long as `c`. */
+const char *growth_mode_word(enum growth_mode mode);          /* "off", "on" or "paused" */
 
 #endif

@@ -138,7 +138,7 @@ static void turn_off(struct ctrl *c, struct ctrl_result *r)
             cancel(c, &c->growth.running[slot], r);
 }
 
-static void pause_balancing(struct growth *g)
+static void pause_balancing(struct growth_state *g)
 {
     if (g->mode == GROWTH_ON && !MUTANT(growth_undoes_command))
         g->mode = GROWTH_PAUSED;

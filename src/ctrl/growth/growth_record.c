@@ -1,7 +1,7 @@
 #include "ctrl/growth/record.h"
 #include "ctrl/state.h"
 
-const struct growth *ctrl_growth(const struct ctrl *c) { return &c->growth; }
+const struct growth_state *ctrl_growth(const struct ctrl *c) { return &c->growth; }
 
 const char *growth_mode_word(enum growth_mode mode)
 {

@@ -16,6 +16,11 @@ struct drain_forecast {
     uint64_t missing_bytes;
 };
 
+static inline bool drain_can_begin(struct drain_forecast d)
+{
+    return d.verdict == DRAIN_FITS || d.verdict == DRAIN_LACKS_ROOM;
+}
+
 /* The forecast includes the machines that drain already. */
 struct drain_forecast growth_forecast_drain(const struct fleet *f, uint64_t node);
 
@@ -34,16 +39,18 @@ struct growth_outlook {
 /* It also works while growth is off, and then says what `grow on` would give. */
 struct growth_outlook growth_outlook(const struct fleet *f);
 
-/* Gives the part of the capacity that the cluster would lack without `node`. If that is 0, `why` gets a phrase like
- * "it is kept as a spare". False: reports are missing. */
-bool growth_added_bytes(const struct fleet *f, uint64_t node, uint64_t *ret_bytes, struct buf *why);
+/* Gives the part of the capacity that the cluster would lack without `node`. If that is 0, it returns a phrase like
+ * "it is kept as a spare"; else NULL. */
+struct layout;
+const char *growth_added_bytes(const struct fleet *f, const struct layout *l, uint64_t node, uint64_t *ret_bytes);
 
+struct progress growth_step_progress(const struct fleet *f, const struct growth_step *s); /* {0}: not known. */
 /* Appends a sentence about the running step, and a phrase like "to even out the disks". The progress has no bytes if
  * it is not known. Returns the step, or NULL if none runs. */
 const struct growth_step *growth_describe_step(const struct fleet *f, struct buf *what, struct buf *reason,
                                                struct progress *ret_progress);
 
-/* True if growth is on and has nothing to do: no step runs, is due, or waits for the end of growth_obstacle(). */
+/* True if no step runs. While growth is on, no step must be due either, and there must be no growth_obstacle(). */
 bool growth_is_settled(const struct fleet *f);
 
 #endif

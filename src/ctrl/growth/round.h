@@ -6,7 +6,7 @@
 
 /* What this leader has observed of the steps. Times are those of its own clock. */
 struct growth_watch {
-    const struct growth *stored; /* Borrowed from the controller's state machine. NULL: not known yet. */
+    const struct growth_state *stored; /* Borrowed from the controller's state machine. NULL: not known yet. */
     uint64_t next_round_us;
     struct slot_watch {
         uint64_t ran_us;           /* When a step last ran in the slot. */

@@ -4,6 +4,8 @@
 
 #include "ctrl/machines/roles.h"
 
+#define GROWTH_REST_US 1500000u /* So long after a step, the reports show its result. */
+
 struct layout;
 void growth_survey(const struct fleet *f, struct layout *ret_l); /* The caller releases the layout. */
 
@@ -15,5 +17,8 @@ bool growth_group_is_whole(const struct fleet *f, const struct ctrl_group *g);
 
 /* Returns why nothing may be balanced now, as a phrase like "a recovery is open"; or NULL. It ignores the mode. */
 const char *growth_obstacle(const struct fleet *f);
+
+/* True for some seconds while a node has no record, or its port is being probed. A plan without it would be poor. */
+bool growth_awaits_node(const struct fleet *f, const struct layout *l);
 
 #endif

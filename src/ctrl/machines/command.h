@@ -20,7 +20,7 @@ enum machines_action {
     MACHINES_KEEP,       /* name: cancels the removal or replacement of that machine. */
     /* The planner's steps. Each but the first applies only to the view that has `view_version`. */
     MACHINES_RECORD,      /* node, addr, silent_s */
-    MACHINES_ASSIGN,      /* node, addr, successor: a healing begins, or a machine gets another successor. */
+    MACHINES_ASSIGN,      /* node, addr, successor: a healing begins, or changes its successor. With 0 it drains. */
     MACHINES_CANCEL,      /* node */
     MACHINES_FINISH,      /* node: the machine has left its last group. */
     MACHINES_FORGET,      /* node */

@@ -7,6 +7,7 @@
 
 #define US_PER_S UINT64_C(1000000)
 #define STALLED_US (10 * US_PER_S) /* The planner stops waiting for a copy that has been stalled this long. */
+#define SUCCESSOR_TIMEOUT_US (300 * US_PER_S) /* A copy that has taken hours should outlive a reboot. */
 
 /* ---- machines_fleet.c: facts of this moment ---- */
 
@@ -71,6 +72,7 @@ struct candidate {
     uint64_t node; /* 0 with FIT_NEVER. */
     uint64_t needed_bytes;
 };
+bool fleet_is_dedicated_controller(const struct fleet *f, uint64_t node); /* No controller is in a data group. */
 /* These judge `node` as a further member of the group, or as the successor of `old` in the groups that `node` lacks. */
 struct candidate fleet_judge_member(const struct fleet *f, const struct ctrl_group *g, uint64_t node);
 struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint64_t node);

@@ -1,6 +1,7 @@
 #include <strings.h>
 
 #include "base/size.h"
+#include "ctrl/growth/outlook.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/internal.h"
 
@@ -162,7 +163,7 @@ static enum rgkv_err check_loss(const struct fleet *f, const struct seat *s, con
 }
 
 static enum rgkv_err check_seat(const struct fleet *f, const struct seat *s, const struct machines_command *k,
-                                struct buf *why)
+                                bool drains, struct buf *why)
 {
     const struct ctrl_group *g = &s->group;
     const struct ctrl_member *there = k->successor ? ctrl_member_on_node(g->members, g->n, k->successor) : NULL;
@@ -174,6 +175,8 @@ static enum rgkv_err check_seat(const struct fleet *f, const struct seat *s, con
         return RGKV_BUSY;
     if (!s->leader.replica && !k->force)
         return FAILURE(why, RGKV_BUSY, "%s has no majority: start its machines, or see rgkv-recovery(7)", name);
+    if (drains)
+        return RGKV_OK;
     if (!k->successor || (there && there->state != CTRL_MEMBER_LEAVING && there->replaces != s->member->id))
         return check_loss(f, s, k, why);
     if (s->member->state == CTRL_MEMBER_JOINING && (!s->member->non_voter || !fleet_sizes(f, g)))
@@ -185,8 +188,31 @@ static enum rgkv_err check_seat(const struct fleet *f, const struct seat *s, con
 
 /* ---- commands ---- */
 
+/* Force drops the machine's copies only if they find no room, or if the machine is draining already. */
+static enum rgkv_err choose_drain(const struct fleet *f, struct ctrl_command *k, bool *ret_drains, struct buf *why)
+{
+    const struct machine_record *m = machines_record(f->stored, k->node);
+    if (machine_departs(m) && !m->successor)
+        return RGKV_OK;
+    if (!fleet_has_majorities(f, k->node)) { /* check_seat() waits for the leader, or names the group without one. */
+        *ret_drains = !k->machines.force;
+        return RGKV_OK;
+    }
+    struct drain_forecast drain = growth_forecast_drain(f, k->node);
+    if (drain.verdict == DRAIN_UNKNOWN)
+        return RGKV_BUSY;
+    *ret_drains = drain.verdict == DRAIN_FITS;
+    k->machines.force &= !*ret_drains;
+    if (drain.verdict != DRAIN_LACKS_ROOM || k->machines.force)
+        return RGKV_OK;
+    buf_printf(why, "the other machines lack ");
+    size_print(why, drain.missing_bytes);
+    return FAILURE(why, RGKV_INVALID,
+                   " for its copies: free some space, connect a machine, or use force to go on with fewer copies");
+}
+
 /* Without a policy an idle node may be meant for something else, so it is no spare. */
-static enum rgkv_err choose_successor(const struct fleet *f, struct ctrl_command *k, struct buf *why)
+static enum rgkv_err choose_successor(const struct fleet *f, struct ctrl_command *k, bool *ret_drains, struct buf *why)
 {
     const struct machine_record *m = machines_record(f->stored, k->node);
     bool needed = false;
@@ -197,6 +223,8 @@ static enum rgkv_err choose_successor(const struct fleet *f, struct ctrl_command
     if (k->machines.successor || !needed || (!f->stored->policy.copies && !f->stored->policy.heal_s))
         return RGKV_OK;
     struct candidate c = fleet_best_successor(f, k->node);
+    if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF)
+        return choose_drain(f, k, ret_drains, why);
     k->machines.successor = c.fitness == FIT_NOW ? c.node : 0;
     return c.node ? check_fitness(f, c, &k->machines, why) : RGKV_OK;
 }
@@ -204,8 +232,8 @@ static enum rgkv_err choose_successor(const struct fleet *f, struct ctrl_command
 static enum rgkv_err check_departure(const struct fleet *f, struct ctrl_command *k, struct buf *why)
 {
     const struct machine_record *m = machines_record(f->stored, k->node);
-    bool replaces = k->machines.action == MACHINES_REPLACE, is_member = fleet_seats(f, k->node).all;
-    enum rgkv_err err = replaces ? RGKV_OK : choose_successor(f, k, why);
+    bool replaces = k->machines.action == MACHINES_REPLACE, is_member = fleet_seats(f, k->node).all, drains = false;
+    enum rgkv_err err = replaces ? RGKV_OK : choose_successor(f, k, &drains, why);
     if (err || (machine_departs(m) && m->successor == k->machines.successor)) /* The command is repeated. */
         return err;
     if (replaces && !is_member && fleet_phase(f, k->node) != MACHINE_REMOVED && fleet_report(f, k->node))
@@ -215,7 +243,7 @@ static enum rgkv_err check_departure(const struct fleet *f, struct ctrl_command 
     if (replaces && is_member)
         err = check_successor(f, k, why);
     for (struct seat s = {0}; !err && fleet_next_seat(f, k->node, &s);)
-        err = check_seat(f, &s, &k->machines, why);
+        err = check_seat(f, &s, &k->machines, drains, why);
     return err;
 }
 

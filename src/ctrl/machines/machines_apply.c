@@ -32,6 +32,14 @@ static void cancel(struct ctrl *c, uint64_t node, struct ctrl_result *r)
     machines_reactivate(c, node);
 }
 
+/* A command that is repeated neither begins nor ends a drain, unless it uses force. */
+static bool shall_drain(const struct ctrl *c, const struct machine_record *m, const struct machines_command *k)
+{
+    if (k->successor || k->force)
+        return false;
+    return machine_departs(m) && !m->successor ? m->drains : c->growth.mode != GROWTH_OFF;
+}
+
 static void order_departure(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct machine_record m = record_for(c, k);
@@ -40,13 +48,16 @@ static void order_departure(struct ctrl *c, const struct ctrl_command *k, struct
     for (unsigned i = 0; i < c->machines.n_records; i++)
         if (c->machines.records[i].successor == m.node)
             cancel(c, c->machines.records[i].node, r);
+    bool drained = m.drains;
+    m.drains = shall_drain(c, &m, &k->machines);
     if (k->op == CTRL_MACHINES)
         m.phase = MACHINE_LEAVING;
     else if (m.phase == MACHINE_ACTIVE)
         m.phase = MACHINE_HEALING;
     m.successor = k->machines.successor;
     m.successor_named = k->machines.action == MACHINES_REPLACE;
-    drop_successors(c, m.node, m.successor, r);
+    if (!drained || !m.drains)
+        drop_successors(c, m.node, m.successor, r);
     machines_store(c, &m);
 }
 

@@ -4,19 +4,31 @@
 #include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
+#include "ctrl/plan/plan_room.h"
 
 #define HEADROOM_PERCENT 10u
 
-/* Holes and clones count in the sizes of files, so the space in use on the leader's disk is the bound. */
-static uint64_t copy_bytes(const struct plan_leader *l)
+/* With growth the sizes are those of the tables. Else they are the sizes of the files, in which holes and clones count,
+ * so the space in use on the leader's disk is the bound. */
+static uint64_t copy_bytes(const struct fleet *f, const struct plan_leader *l)
 {
+    bool by_tables = f->growth->mode != GROWTH_OFF && plan_sizes_are_known(l);
     uint64_t bytes = 0;
     if (!l->replica)
         return 0;
     ARRAY_FOR_EACH(const struct ctrl_report_shard, s, l->replica->shards, l->replica->n_shards)
-        bytes += ctrl_row_bytes(s->keys, s->bytes);
+        bytes += by_tables ? plan_shard_table_bytes(l, s->shard) : ctrl_row_bytes(s->keys, s->bytes);
     const struct ctrl_report *r = &l->node->report;
     return r->disk_total ? MIN(bytes, r->disk_total - MIN(r->disk_total, r->disk_free)) : bytes;
+}
+
+/* The free space that a copy of `bytes` must leave. With growth the node may be receiving other groups, too. */
+static uint64_t kept_bytes(const struct fleet *f, const struct plan_node *n, uint64_t bytes)
+{
+    if (!n || !bytes || f->growth->mode == GROWTH_OFF)
+        return disk_low_water_bytes(n ? n->report.disk_total : 0);
+    return disk_step_reserve_bytes(n->report.disk_total) +
+           plan_incoming_bytes(f->plan, f->view, n->report.node, f->now_us);
 }
 
 static bool controllers_are_dedicated(const struct fleet *f)
@@ -27,7 +39,7 @@ static bool controllers_are_dedicated(const struct fleet *f)
     return true;
 }
 
-static bool is_dedicated_controller(const struct fleet *f, uint64_t node)
+bool fleet_is_dedicated_controller(const struct fleet *f, uint64_t node)
 {
     return ctrl_member_on_node(f->view->controllers, f->view->n_controllers, node) && controllers_are_dedicated(f);
 }
@@ -35,8 +47,7 @@ static bool is_dedicated_controller(const struct fleet *f, uint64_t node)
 static struct candidate judge(const struct fleet *f, uint64_t node, uint64_t bytes, unsigned seats, bool must_wait)
 {
     const struct plan_node *n = fleet_report(f, node);
-    uint64_t low_water = disk_low_water_bytes(n ? n->report.disk_total : 0);
-    struct candidate c = {FIT_NOW, node, bytes + bytes / 100 * HEADROOM_PERCENT + low_water};
+    struct candidate c = {FIT_NOW, node, bytes + bytes / 100 * HEADROOM_PERCENT + kept_bytes(f, n, bytes)};
     bool removed = fleet_phase(f, node) == MACHINE_REMOVED && !MUTANT(removed_admitted);
     if (!n || !n->report.addr[0] || n->format < f->view->format || removed || fleet_departs(f, node) ||
         fleet_seats(f, node).all + seats > REPLICAS_MAX)
@@ -54,11 +65,11 @@ struct candidate fleet_judge_member(const struct fleet *f, const struct ctrl_gro
 {
     struct plan_leader l = plan_leader(f->plan, g, f->now_us);
     if (fleet_member_beside(f, g, node, NULL) || fleet_predecessor(f, node) || fleet_takes_address(f, node) ||
-        is_dedicated_controller(f, node))
+        fleet_is_dedicated_controller(f, node))
         return (struct candidate){0};
     if (!g->gid && !controllers_are_dedicated(f) && !fleet_seats(f, node).data) /* It follows the files. */
         return (struct candidate){0};
-    return judge(f, node, copy_bytes(&l), 1, fleet_must_delete(f, node, g));
+    return judge(f, node, copy_bytes(f, &l), 1, fleet_must_delete(f, node, g));
 }
 
 struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint64_t node)
@@ -69,11 +80,16 @@ struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint
     for (struct seat s = {0}; fleet_next_seat(f, old, &s);) {
         if (ctrl_group_has_node(&s.group, node))
             continue;
-        bytes += copy_bytes(&s.leader);
+        bytes += copy_bytes(f, &s.leader);
         seats++;
         must_wait |= fleet_must_delete(f, node, &s.group);
     }
     return judge(f, node, bytes, seats, must_wait);
+}
+
+static bool is_kept_spare(const struct fleet *f, uint64_t node)
+{
+    return plan_metric(fleet_report(f, node), CTRL_METRIC_KEPT_SPARE) && !fleet_seats(f, node).data;
 }
 
 static bool is_better(const struct fleet *f, struct candidate a, struct candidate b, bool for_data)
@@ -84,6 +100,8 @@ static bool is_better(const struct fleet *f, struct candidate a, struct candidat
     struct seat_counts x = fleet_seats(f, a.node), y = fleet_seats(f, b.node);
     if (a_stalled_us != b_stalled_us)
         return a_stalled_us < b_stalled_us;
+    if (for_data && is_kept_spare(f, a.node) != is_kept_spare(f, b.node))
+        return is_kept_spare(f, b.node);
     if (for_data && x.data != y.data)
         return x.data < y.data;
     if (x.all != y.all)
@@ -111,7 +129,7 @@ static bool is_free_for(const struct fleet *f, uint64_t old, uint64_t node)
     for (unsigned i = 0; i < f->offered.n; i++)
         if (f->offered.nodes[i] == node)
             return false;
-    return !fleet_predecessor(f, node) && !is_dedicated_controller(f, node) && !fleet_would_double(f, old, node);
+    return !fleet_predecessor(f, node) && !fleet_is_dedicated_controller(f, node) && !fleet_would_double(f, old, node);
 }
 
 struct candidate fleet_best_successor(const struct fleet *f, uint64_t old)

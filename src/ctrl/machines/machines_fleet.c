@@ -9,7 +9,7 @@
 struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us)
 {
     static const struct machines none;
-    static const struct growth off;
+    static const struct growth_state off;
     return (struct fleet){v, p, p->machines.stored ? p->machines.stored : &none,
                           p->growth.stored ? p->growth.stored : &off, now_us};
 }

@@ -118,9 +118,25 @@ static struct ctrl_command replace(const struct survey *s, const struct ctrl_mem
     return k;
 }
 
+/* The steps of growth replace the members of data groups. The controller is small, so any machine will do for it. */
+static struct ctrl_command drain(const struct survey *s, const struct ctrl_member *m)
+{
+    if (s->g->gid || s->g->n == MEMBERS_MAX)
+        return no_step;
+    struct candidate c = fleet_best_member(s->f, s->g);
+    if (c.fitness == FIT_NOW)
+        return step(s, MACHINES_ADD_MEMBER, m->id, c.node);
+    c = fleet_best_successor(s->f, m->node); /* Only this finds a node on the member's own machine. */
+    return c.fitness == FIT_NOW ? replace(s, m, c.node) : no_step;
+}
+
 static struct ctrl_command depart(const struct survey *s, const struct ctrl_member *m)
 {
-    uint64_t successor = machines_record(s->f->stored, m->node)->successor;
+    const struct machine_record *record = machines_record(s->f->stored, m->node);
+    uint64_t successor = record->successor;
+    unsigned copies = s->f->stored->policy.copies;
+    if (record->drains && (!copies || s->g->n <= copies) && !MUTANT(drain_drops_member))
+        return drain(s, m);
     if (successor && !ctrl_group_has_node(s->g, successor))
         return replace(s, m, successor);
     if (s->n_ready && s->voters % 2)

@@ -1,10 +1,10 @@
 /* One round for machines. It proposes at most one decision, because each is planned for the present view. */
 #include "base/mutant.h"
+#include "ctrl/growth/outlook.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/machines/record.h"
 
-#define RECORDS_PER_SILENCE 60u               /* A change of the leader loses at most one such part. */
-#define SUCCESSOR_TIMEOUT_US (300 * US_PER_S) /* A copy that has taken hours should outlive a reboot. */
+#define RECORDS_PER_SILENCE 60u /* A change of the leader loses at most one such part. */
 
 static const struct ctrl_command no_step;
 
@@ -33,9 +33,12 @@ static void update_record(struct plan_round *r, const struct fleet *f, const str
 
 /* ---- decisions ---- */
 
+/* With growth, a machine without a fit successor drains. That begins even if only a part of its copies finds room. */
 static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct candidate c)
 {
     struct ctrl_command k = fleet_step(f, MACHINES_ASSIGN, node);
+    if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF)
+        return drain_can_begin(growth_forecast_drain(f, node)) ? k : no_step;
     k.machines.successor = c.node;
     return c.fitness == FIT_NOW ? k : no_step;
 }
@@ -73,7 +76,7 @@ static bool successor_has_failed(const struct fleet *f, const struct machine_rec
 static struct ctrl_command follow_departure(const struct fleet *f, const struct machine_record *m)
 {
     bool failed = successor_has_failed(f, m);
-    bool revocable = m->phase == MACHINE_HEALING || (m->phase == MACHINE_REPLACED && failed);
+    bool revocable = m->phase == MACHINE_HEALING || (m->phase == MACHINE_REPLACED && (failed || m->drains));
     if (revocable && fleet_hears(f, m->node) && !MUTANT(healing_not_cancelled))
         return fleet_step(f, MACHINES_CANCEL, m->node);
     return failed ? assign(f, m->node, fleet_best_successor(f, m->node)) : no_step;

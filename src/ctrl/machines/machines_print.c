@@ -1,5 +1,8 @@
 /* Commands wait until a machine's line has no `why`. So that field covers each moment between two steps, too. */
 #include "base/size.h"
+#include "ctrl/growth/outlook.h"
+#include "ctrl/growth/planner.h"
+#include "ctrl/growth/survey.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/snapshot/schedule.h"
@@ -30,6 +33,20 @@ static bool expects_voter(const struct fleet *f, const struct ctrl_group *g)
     return false;
 }
 
+static void say_drain(const struct fleet *f, uint64_t node, struct outlook *o)
+{
+    const struct growth_step *step = &f->growth->running[SLOT_DATA];
+    struct drain_forecast drain = step->kind ? (struct drain_forecast){0} : growth_forecast_drain(f, node);
+    if (drain.verdict == DRAIN_LACKS_MACHINE) {
+        buf_printf(&o->blocked, "cannot give up its copies: a group has no other healthy machine to go to");
+    } else if (drain.verdict == DRAIN_LACKS_ROOM) {
+        buf_printf(&o->blocked, "cannot give up its copies: the other machines lack ");
+        size_print(&o->blocked, drain.missing_bytes);
+    } else {
+        buf_printf(&o->why, "gives its copies to the other machines");
+    }
+}
+
 static void say_departure(const struct fleet *f, const struct machine_record *m, struct outlook *o)
 {
     char name[32];
@@ -40,12 +57,14 @@ static void say_departure(const struct fleet *f, const struct machine_record *m,
                        ctrl_group_name(s.group.gid, name), unbound->addr);
         else if (plan_stays_leaderless(f->plan, s.group.gid))
             buf_printf(&o->blocked, "cannot leave while %s has no majority", ctrl_group_name(s.group.gid, name));
-        else if (!m->successor && s.leader.replica && !expects_voter(f, &s.group) &&
+        else if (!m->successor && !m->drains && s.leader.replica && !expects_voter(f, &s.group) &&
                  !fleet_majority_remains(&s.leader, s.member->id))
             buf_printf(&o->blocked, "cannot leave while %s needs it for a majority",
                        ctrl_group_name(s.group.gid, name));
     }
-    if (!is_said(o) && m->successor)
+    if (!is_said(o) && m->drains)
+        say_drain(f, m->node, o);
+    else if (!is_said(o) && m->successor)
         buf_printf(&o->why, "is being replaced by %s", fleet_addr(f, m->successor));
     else if (!is_said(o))
         buf_printf(&o->why, "leaves its groups");
@@ -181,9 +200,16 @@ void fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sent
     }
 }
 
+static struct progress progress_of_drain(const struct fleet *f, uint64_t node)
+{
+    const struct machine_record *m = machines_record(f->stored, node);
+    const struct growth_step *step = &f->growth->running[SLOT_DATA];
+    return m && m->drains && step->reason == REASON_DRAIN ? growth_step_progress(f, step) : (struct progress){0};
+}
+
 static void print_seats(const struct fleet *f, uint64_t node, struct buf *out)
 {
-    struct progress sum = {0}, p;
+    struct progress sum = progress_of_drain(f, node), p;
     unsigned n = 0;
     for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
         print_gid(s.group.gid, n++ ? "," : " groups=", out);
@@ -202,7 +228,23 @@ static const char *state_word(const struct fleet *f, uint64_t node)
     return fleet_report(f, node) ? "up" : ctrl_plan_settled_in(f->plan, f->now_us) ? "silent" : "unheard";
 }
 
-static void print_machine(const struct fleet *f, uint64_t node, const char *host, struct buf *out)
+/* A new machine does not wait for its first group behind a step that may take hours. */
+static void print_added_room(const struct fleet *f, const struct layout *l, uint64_t node, struct outlook *o,
+                             struct buf *out)
+{
+    uint64_t bytes;
+    const char *none = growth_added_bytes(f, l, node, &bytes);
+    buf_printf(out, " adds_bytes=%lu", bytes);
+    if (none)
+        buf_printf(out, " adds_none=\"%s\"", none);
+    else if (!is_said(o) && !fleet_seats(f, node).data && !f->growth->running[SLOT_DATA].kind && !growth_obstacle(f) &&
+             (growth_awaits_node(f, l) || planner_balance(l).reason == REASON_NEW_MACHINE))
+        buf_printf(&o->why, "is about to get its first group");
+}
+
+/* `l` is empty if growth is off, or if reports are missing. */
+static void print_machine(const struct fleet *f, const struct layout *l, uint64_t node, const char *host,
+                          struct buf *out)
 {
     const struct machine_record *m = machines_record(f->stored, node);
     struct healing healing = fleet_report(f, node) ? (struct healing){0} : fleet_healing(f, node);
@@ -213,9 +255,11 @@ static void print_machine(const struct fleet *f, uint64_t node, const char *host
     buf_printf(out, " node=%016lx", node);
     if (m && m->successor)
         buf_printf(out, " successor=%016lx", m->successor);
-    if (healing.state == HEALING_DUE)
+    if (healing.state == HEALING_DUE || (healing.state == HEALING_DRAIN_DUE && f->stored->policy.heal_s))
         buf_printf(out, " heals_in_us=%lu", healing.left_us);
     say(f, node, &o);
+    if (l->n_disks)
+        print_added_room(f, l, node, &o, out);
     if (is_said(&o))
         buf_printf(out, " %s=\"%s\"", o.why.len ? "why" : "blocked", buf_string(o.why.len ? &o.why : &o.blocked));
     buf_printf(out, "\n");
@@ -271,13 +315,27 @@ static void print_strength(const struct fleet *f, struct buf *out)
         buf_printf(out, "may_fail unknown\n");
 }
 
+static void print_growth(const struct fleet *f, struct layout *ret_l, struct buf *out)
+{
+    buf_printf(out, "grow %s\n", growth_mode_word(f->growth->mode));
+    if (ctrl_plan_settled_in(f->plan, f->now_us)) {
+        growth_survey(f, ret_l);
+        buf_printf(out, "capacity_bytes %lu\n", layout_capacity_bytes(ret_l, 0));
+    }
+    buf_printf(out, "balance %s\n", growth_is_settled(f) ? "settled" : "busy");
+}
+
 void machines_print(const struct fleet *f, const struct inventory *names, struct buf *out)
 {
+    struct layout l = {0};
     print_policy(f->stored, out);
+    if (f->growth->mode != GROWTH_OFF)
+        print_growth(f, &l, out);
     for (uint64_t node = fleet_next(f, 0); node; node = fleet_next(f, node)) {
         bool gone = fleet_phase(f, node) == MACHINE_REMOVED ? !fleet_report(f, node) : fleet_is_superseded(f, node);
         if (!gone)
-            print_machine(f, node, inventory_host(names, node), out);
+            print_machine(f, &l, node, inventory_host(names, node), out);
     }
     print_strength(f, out);
+    layout_release(&l);
 }

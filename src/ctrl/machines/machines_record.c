@@ -72,6 +72,8 @@ void machines_load_policy(struct ctrl *c, struct reader *key, struct reader *val
 
 /* ---- records ---- */
 
+enum { RECORD_SUCCESSOR_NAMED = 1, RECORD_DRAINS = 2 /* Since FORMAT_GROWTH. */ };
+
 static unsigned record_at(const struct machines *all, uint64_t node)
 {
     return ARRAY_SEARCH(all->records, all->n_records, node, node);
@@ -130,7 +132,7 @@ void machines_store(struct ctrl *c, const struct machine_record *m)
         machines_forget(c, any_removed(&c->machines));
     put_record(&c->machines, m);
     buf_put_u8(&row, (uint8_t)m->phase);
-    buf_put_u8(&row, m->successor_named);
+    buf_put_u8(&row, (m->successor_named ? RECORD_SUCCESSOR_NAMED : 0) | (m->drains ? RECORD_DRAINS : 0));
     buf_put_le64(&row, m->successor);
     buf_put_le32(&row, m->silent_s);
     buf_put(&row, bytes_str(m->addr));
@@ -141,7 +143,9 @@ void machines_store(struct ctrl *c, const struct machine_record *m)
 void machines_load_record(struct ctrl *c, struct reader *key, struct reader *value)
 {
     struct machine_record m = {.node = read_be64(key), .phase = read_u8(value)};
-    m.successor_named = read_u8(value) != 0;
+    uint8_t flags = read_u8(value);
+    m.successor_named = flags & RECORD_SUCCESSOR_NAMED;
+    m.drains = flags & RECORD_DRAINS;
     m.successor = read_le64(value);
     m.silent_s = read_le32(value);
     struct bytes addr = read_bytes(value, MIN(value->rest.len, sizeof(m.addr) - 1));

@@ -1,3 +1,4 @@
+#include "ctrl/growth/outlook.h"
 #include "ctrl/machines/internal.h"
 
 const char *machine_role_word(enum machine_role role)
@@ -67,11 +68,19 @@ struct healing fleet_healing(const struct fleet *f, uint64_t node)
     };
     const struct machine_record *m = machines_record(f->stored, node);
     uint64_t heal_us = f->stored->policy.heal_s * US_PER_S;
+    uint64_t left_us = heal_us - MIN(heal_us, fleet_watch(f, node).silent_us);
+    if (m && m->drains)
+        return (struct healing){.state = HEALING_DRAINS};
     if (machine_departs(m))
         return (struct healing){.state = fleet_port_is_closed(f, m->successor) ? HEALING_PORT_CLOSED : HEALING_RUNS,
                                 .spare = m->successor};
     struct candidate c = fleet_best_successor(f, node);
     bool at_once = c.fitness >= FIT_SOON && c.node == fleet_reinstalled_as(f, node);
+    if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF && fleet_seats(f, node).all && !fleet_hears(f, node)) {
+        struct drain_forecast drain = growth_forecast_drain(f, node);
+        if (drain_can_begin(drain))
+            return (struct healing){HEALING_DRAIN_DUE, .left_us = left_us, .needed_bytes = drain.missing_bytes};
+    }
     if (!heal_us && !(at_once && f->stored->policy.copies))
         return (struct healing){.state = HEALING_OFF, .spare = c.fitness >= FIT_SOON ? c.node : 0};
     if (fleet_hears(f, node) || !fleet_seats(f, node).all)
@@ -79,7 +88,7 @@ struct healing fleet_healing(const struct fleet *f, uint64_t node)
     return (struct healing){
         .state = fleet_has_majorities(f, node) ? by_fitness[c.fitness] : HEALING_NO_MAJORITY,
         .spare = c.node,
-        .left_us = at_once ? 0 : heal_us - MIN(heal_us, fleet_watch(f, node).silent_us),
+        .left_us = at_once ? 0 : left_us,
         .needed_bytes = c.needed_bytes,
     };
 }

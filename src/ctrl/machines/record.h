@@ -1,7 +1,7 @@
 /* Changes of the stored state (machines.h), for the controller's state machine. Each function also writes its row.
  *
  *     ROW_POLICY          le32 copies, le32 healing time, u8 placed_by_hand, and a le64 for each manual group
- *     ROW_MACHINE node    u8 phase, u8 successor_named, le64 successor, le32 silence, and the address */
+ *     ROW_MACHINE node    u8 phase, u8 flags, le64 successor, le32 silence, and the address */
 #ifndef RGKV_CTRL_MACHINES_RECORD_H
 #define RGKV_CTRL_MACHINES_RECORD_H
 

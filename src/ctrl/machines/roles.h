@@ -17,7 +17,7 @@ struct fleet {
     const struct ctrl_view *view;
     const struct ctrl_plan *plan;
     const struct machines *stored; /* The policy and the records. */
-    const struct growth *growth;
+    const struct growth_state *growth;
     uint64_t now_us;
     struct offered_spares offered; /* These spares count as taken. */
 };

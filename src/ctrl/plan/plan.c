@@ -86,7 +86,8 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     unreachable_copy(p, c);
     round_begin(&r);
     machines_watch_borrow(p, c);
-    machines_plan(&r); /* First, because any other command would make its step stale. */
+    machines_plan(&r); /* These two come first, because any other command would make their steps stale. */
+    growth_round(&r);
     plan_format(&r);
     plan_recovery(&r);
     plan_slots(&r);

@@ -127,7 +127,7 @@ static bool order(struct ctrl *c, const struct ctrl_command *k)
     return true;
 }
 
-/* The machine leaves as after `rgkvfs remove`, so that it does not become a spare. */
+/* The machine leaves as after `rgkvfs remove`, so that it does not become a spare. Without a spare it drains. */
 static bool call_spare(struct ctrl *c, const struct ctrl_command *k)
 {
     struct ctrl_command remove = {.op = CTRL_MACHINES,
@@ -135,8 +135,8 @@ static bool call_spare(struct ctrl *c, const struct ctrl_command *k)
                                   .machines = {.action = MACHINES_REMOVE, .successor = k->repair.spare}};
     struct ctrl_result result = {0};
     addr_copy(remove.addr, k->addr);
-    if (!c->machines.policy.heal_s || !k->repair.spare || k->repair.spare == k->node ||
-        !damages_incidents(&c->damages, k->node, k->repair.wall_s) ||
+    if (!c->machines.policy.heal_s || (!k->repair.spare && c->growth.mode == GROWTH_OFF) ||
+        k->repair.spare == k->node || !damages_incidents(&c->damages, k->node, k->repair.wall_s) ||
         machine_departs(machines_record(&c->machines, k->node)) ||
         machine_departs(machines_record(&c->machines, k->repair.spare)))
         return false;

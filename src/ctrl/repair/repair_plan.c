@@ -1,6 +1,7 @@
 #include "ctrl/repair/repair_plan.h"
 
 #include "base/array.h"
+#include "ctrl/growth/outlook.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/verify/record.h"
@@ -225,7 +226,9 @@ static struct ctrl_command next_spare(const struct fleet *f, const struct copy_d
     const char *addr = fleet_addr(f, d->node);
     memcpy(k.addr, addr, strlen(addr));
     k.repair.spare = fleet_spare_for(f, d->node);
-    return k.repair.spare ? k : (struct ctrl_command){0};
+    bool drains =
+        !k.repair.spare && f->growth->mode != GROWTH_OFF && growth_forecast_drain(f, d->node).verdict == DRAIN_FITS;
+    return k.repair.spare || drains ? k : (struct ctrl_command){0};
 }
 
 struct ctrl_command repair_next_command(const struct fleet *f)

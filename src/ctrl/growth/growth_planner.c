@@ -1,0 +1,432 @@
+/* One rule places the data. A further byte costs fill³ on a disk, so the *strain* of a disk is limit × fill⁴ / 4. A byte
+ * on a draining disk costs far more than on any other. A step's *gain* is the strain that it takes off all disks:
+ *
+ *     replacing a member                            copies the group once
+ *     moving a shard to another group               copies the shard to each member
+ *     founding a group, and moving a shard there    the same
+ *
+ * Replacements are the cheapest, so shards move only if no replacement pays. Among the steps that pay, balancing takes
+ * the one with the most gain for each copied byte. Balancing ends, because each of these steps lowers the strain. The
+ * other steps give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
+#include "base/array.h"
+#include "base/mutant.h"
+#include "ctrl/growth/planner.h"
+#include "ctrl/plan/plan_room.h"
+
+#include <limits.h>
+
+#define GAIN_PER_BYTE_MIN 0.05 /* So no data moves while all disks are less than 37 % full. */
+#define WEIGHT_OF_MOVE                                                                                                 \
+    1.5 /* A moved byte also passes through the logs, so it counts more than a byte of a new member. */
+#define WEIGHT_OF_FOUNDING 2.0 /* Existing groups are preferred. */
+#define PRICE_LEAVING 10.0
+#define PRICE_DEAD 100.0
+#define STEP_COST_BYTES (1u << 20) /* Each step counts as copying so much more, so that tiny shards stay. */
+/* Steps are ranked as if each also copied this part of the source's group. So a large step goes before many small ones. */
+#define RANK_COST_PARTS 16.0
+#define MEMBER_SLACK_PARTS 16u /* A new member needs this part of its data as further room, for its log. */
+#define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
+#define NO_DISK UINT_MAX
+
+static const struct growth_step no_step;
+
+struct search {
+    const struct layout *l;
+    enum step_reason reason;
+    struct growth_step best;
+    double best_rank;
+};
+
+/* ---- the rule ---- */
+
+/* The strain that `bytes` add to the disk when it holds `base_bytes`. The factors avoid a difference of large numbers. */
+static double strain(const struct layout_disk *d, uint64_t base_bytes, uint64_t bytes)
+{
+    if (layout_disk_drains(d))
+        return (d->use == USE_DEAD ? PRICE_DEAD : PRICE_LEAVING) * (double)bytes;
+    double limit = (double)MAX(d->limit_bytes, STEP_COST_BYTES);
+    double before = (double)base_bytes / limit, after = (double)(base_bytes + bytes) / limit;
+    return (double)bytes * (before + after) * (before * before + after * after) / 4;
+}
+
+static double cost(const struct layout_disk *d, uint64_t bytes) { return strain(d, d->used_bytes, bytes); }
+static double relief(const struct layout_disk *d, uint64_t bytes) { return strain(d, d->used_bytes - bytes, bytes); }
+
+/* True if such a step is better than the best so far. The caller then stores the step. */
+static bool improves(struct search *s, const struct layout_group *source, double gain, double copied_bytes)
+{
+    double copied = copied_bytes + STEP_COST_BYTES;
+    double rank = gain / (copied + (double)source->bytes / RANK_COST_PARTS);
+    if (s->reason == REASON_DRAIN)
+        rank = gain; /* The largest copies go first, while there is the most room for them. */
+    else if (gain < GAIN_PER_BYTE_MIN * copied)
+        return false;
+    if (s->best.kind && rank <= s->best_rank)
+        return false;
+    s->best_rank = rank;
+    return true;
+}
+
+/* ---- what is allowed ---- */
+
+static bool takes_bytes(const struct search *s, const struct layout_disk *d, uint64_t needed_bytes)
+{
+    bool is_usable = d->use == USE_ALL || (d->use == USE_SPARE && s->reason == REASON_DRAIN);
+    return is_usable && d->is_healthy && (needed_bytes <= layout_room_bytes(d) || MUTANT(growth_ignores_room));
+}
+
+/* True if `disk` may join the group, in the place of the disk `replaced` or of NO_DISK. */
+static bool may_join(const struct search *s, const struct layout_group *g, unsigned disk, unsigned replaced,
+                     uint64_t needed_bytes)
+{
+    const struct layout_disk *d = &s->l->disks[disk];
+    unsigned groups_max = s->reason == REASON_DRAIN ? REPLICAS_MAX / 2 : PLANNER_GROUPS_PER_DISK_MAX;
+    for (unsigned i = 0; i < g->n && !MUTANT(growth_doubles_machine); i++)
+        if (g->disks[i] != replaced && s->l->disks[g->disks[i]].machine == d->machine)
+            return false;
+    return !layout_group_has_disk(g, disk) && d->n_groups < groups_max && takes_bytes(s, d, needed_bytes);
+}
+
+/* A disk of both groups needs the room too, because it holds the shard twice until the move ends. */
+static bool may_receive(const struct search *s, const struct layout_group *to, unsigned copies, uint64_t needed_bytes)
+{
+    if (!to->takes_shards || !to->is_measured || to->n < MAX(copies, s->l->copies))
+        return false;
+    for (unsigned i = 0; i < to->n; i++) {
+        const struct layout_disk *d = &s->l->disks[to->disks[i]];
+        for (unsigned k = 0; k < i; k++)
+            if (s->l->disks[to->disks[k]].machine == d->machine && !MUTANT(growth_doubles_machine))
+                return false;
+        if (!takes_bytes(s, d, needed_bytes))
+            return false;
+    }
+    return true;
+}
+
+static uint64_t member_needs_bytes(const struct layout_group *g) { return g->bytes + g->bytes / MEMBER_SLACK_PARTS; }
+
+/* The room that the disk lacks for a member of the group, once deleted data has freed its space. */
+static uint64_t shortfall(const struct layout_disk *d, const struct layout_group *g)
+{
+    uint64_t wanted = d->used_bytes + member_needs_bytes(g);
+    return wanted - MIN(wanted, d->limit_bytes);
+}
+
+/* True if the search may take data from the group: a drain from a group with a draining disk, balancing from the others. */
+static bool is_source(const struct search *s, const struct layout_group *g)
+{
+    bool drains = false;
+    for (unsigned i = 0; i < g->n; i++)
+        drains |= layout_disk_drains(&s->l->disks[g->disks[i]]);
+    return g->is_measured && !g->is_busy && drains == (s->reason == REASON_DRAIN);
+}
+
+/* ---- steps that copy data ---- */
+
+static void try_replacing(struct search *s, const struct layout_group *g, unsigned replaced)
+{
+    const struct layout_disk *old = &s->l->disks[replaced];
+    for (unsigned disk = 0; disk < s->l->n_disks; disk++) {
+        const struct layout_disk *d = &s->l->disks[disk];
+        if (may_join(s, g, disk, replaced, member_needs_bytes(g)) &&
+            improves(s, g, relief(old, g->bytes) - cost(d, g->bytes), (double)g->bytes))
+            s->best =
+                (struct growth_step){STEP_REPLACE, s->reason, g->gid, .n_nodes = 2, .nodes = {old->node, d->node}};
+    }
+}
+
+static void try_members(struct search *s)
+{
+    ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
+        for (unsigned i = 0; i < g->n && is_source(s, g); i++)
+            if (s->reason == REASON_DRAIN ? layout_disk_drains(&s->l->disks[g->disks[i]]) : g->n_shards > g->n_empty)
+                try_replacing(s, g, g->disks[i]);
+}
+
+/* The strain that `bytes` of the group `from` have on the disk after their move. */
+static double cost_after_move(const struct layout *l, const struct layout_group *from, unsigned disk, uint64_t bytes)
+{
+    return layout_group_has_disk(from, disk) ? relief(&l->disks[disk], bytes) : cost(&l->disks[disk], bytes);
+}
+
+static double gain_of_move(const struct layout *l, const struct layout_group *from, const struct layout_group *to,
+                           uint64_t bytes)
+{
+    double gain = 0;
+    for (unsigned i = 0; i < from->n; i++)
+        gain += relief(&l->disks[from->disks[i]], bytes);
+    for (unsigned i = 0; i < to->n; i++)
+        gain -= cost_after_move(l, from, to->disks[i], bytes);
+    return gain;
+}
+
+/* Fills up the new group `g` with the cheapest disks for `bytes` of the group `from`. False: there are too few. */
+static bool choose_founders(const struct search *s, struct layout_group *g, const struct layout_group *from,
+                            uint64_t bytes)
+{
+    const uint64_t needed_bytes = plan_move_needs_bytes(bytes) + LAYOUT_GROUP_BYTES;
+    while (g->n < s->l->copies) {
+        unsigned best = NO_DISK;
+        for (unsigned disk = 0; disk < s->l->n_disks; disk++)
+            if (may_join(s, g, disk, NO_DISK, needed_bytes) &&
+                (best == NO_DISK ||
+                 cost_after_move(s->l, from, disk, bytes) < cost_after_move(s->l, from, best, bytes)))
+                best = disk;
+        if (best == NO_DISK)
+            return false;
+        g->disks[g->n++] = best;
+    }
+    return s->l->n_groups && s->l->n_groups < GROUPS_MAX && g->n >= from->n;
+}
+
+static struct growth_step founding(const struct search *s, const struct layout_group *g)
+{
+    struct growth_step step = {STEP_FOUND, s->reason, layout_next_gid(s->l), .n_nodes = (uint8_t)g->n};
+    for (unsigned i = 0; i < g->n; i++)
+        step.nodes[i] = s->l->disks[g->disks[i]].node;
+    return step;
+}
+
+static void try_moving(struct search *s, const struct layout_shard *shard)
+{
+    const struct layout_group *from = &s->l->groups[shard->group];
+    const uint64_t bytes = shard->bytes;
+    struct layout_group founded = {0};
+    if (shard->is_empty || !is_source(s, from))
+        return;
+    ARRAY_FOR_EACH(const struct layout_group, to, s->l->groups, s->l->n_groups)
+        if (to != from && !to->is_busy && may_receive(s, to, from->n, plan_move_needs_bytes(bytes)) &&
+            improves(s, from, gain_of_move(s->l, from, to, bytes), WEIGHT_OF_MOVE * to->n * (double)bytes))
+            s->best = (struct growth_step){STEP_MOVE, s->reason, to->gid, .n_shards = 1, .shards = {shard->number}};
+    if (s->reason == REASON_DRAIN && s->best.kind)
+        return;
+    /* A drain keeps the shard on its other disks, because the free disks are needed for the drained copies. */
+    for (unsigned i = 0; s->reason == REASON_DRAIN && i < from->n; i++)
+        if (may_join(s, &founded, from->disks[i], NO_DISK, plan_move_needs_bytes(bytes) + LAYOUT_GROUP_BYTES))
+            founded.disks[founded.n++] = from->disks[i];
+    if (choose_founders(s, &founded, from, bytes) &&
+        improves(s, from, gain_of_move(s->l, from, &founded, bytes), WEIGHT_OF_FOUNDING * founded.n * (double)bytes)) {
+        s->best = founding(s, &founded);
+        s->best.shards[s->best.n_shards++] = shard->number;
+    }
+}
+
+/* The least room that `disk` lacks for a draining member. UINT64_MAX: it may replace none. */
+static uint64_t least_shortfall(const struct search *s, unsigned disk)
+{
+    const struct layout_disk *d = &s->l->disks[disk];
+    uint64_t least = UINT64_MAX;
+    ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
+        for (unsigned i = 0; i < g->n; i++)
+            if (layout_disk_drains(&s->l->disks[g->disks[i]]) && is_source(s, g) &&
+                may_join(s, g, disk, g->disks[i], 0))
+                least = MIN(least, shortfall(d, g));
+    return least;
+}
+
+/* Moves a member of a whole group off a disk, if a draining member then fits there. */
+static void try_making_room(struct search *s)
+{
+    for (unsigned disk = 0; disk < s->l->n_disks; disk++) {
+        uint64_t missing = least_shortfall(s, disk);
+        if (!missing) { /* The room is there once deleted data has freed its space. */
+            s->best = no_step;
+            return;
+        }
+        ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
+            if (g->bytes >= missing && layout_group_has_disk(g, disk) && !g->is_busy && may_receive(s, g, 1, 0))
+                try_replacing(s, g, disk);
+    }
+}
+
+/* Shards move only until the rest of their group fits on one disk. */
+struct growth_step planner_drain(const struct layout *l)
+{
+    struct search s = {l, REASON_DRAIN};
+    try_members(&s);
+    for (unsigned i = 0; !s.best.kind && i < l->n_shards; i++)
+        try_moving(&s, &l->shards[i]);
+    if (!s.best.kind)
+        try_making_room(&s);
+    return s.best;
+}
+
+/* Places the member on the disk with the most room, and returns the room that this disk lacks; or UINT64_MAX. */
+static uint64_t force_member(struct layout *l, const struct layout_group *g, unsigned replaced)
+{
+    const struct search s = {l, REASON_DRAIN};
+    const struct layout_disk *best = NULL;
+    for (unsigned disk = 0; disk < l->n_disks; disk++)
+        if (may_join(&s, g, disk, replaced, 0) &&
+            (!best || layout_room_bytes(&l->disks[disk]) > layout_room_bytes(best)))
+            best = &l->disks[disk];
+    if (!best)
+        return UINT64_MAX;
+    uint64_t missing = shortfall(best, g);
+    l->disks[best - l->disks].limit_bytes += missing;
+    layout_apply(l, &(struct growth_step){STEP_REPLACE, .gid = g->gid, .nodes = {l->disks[replaced].node, best->node}});
+    return missing;
+}
+
+/* A group with more members than copies loses its draining member without a step. */
+uint64_t planner_try_drains(struct layout *l)
+{
+    uint64_t sum = 0;
+    for (struct growth_step step; (step = planner_drain(l)).kind;)
+        layout_apply(l, &step);
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
+        for (unsigned i = 0; i < g->n && (!l->copies || g->n <= l->copies); i++) {
+            uint64_t missing = layout_disk_drains(&l->disks[g->disks[i]]) ? force_member(l, g, g->disks[i]) : 0;
+            if (missing == UINT64_MAX)
+                return missing;
+            sum += missing;
+        }
+    return sum;
+}
+
+/* ---- the number of groups ---- */
+
+static struct growth_step found_for_new_machine(const struct layout *l)
+{
+    const struct search s = {l, REASON_NEW_MACHINE};
+    for (unsigned disk = 0; disk < l->n_disks; disk++) {
+        struct layout_group g = {.n = 1, .disks = {disk}};
+        if (!l->disks[disk].n_groups && takes_bytes(&s, &l->disks[disk], plan_move_needs_bytes(STEP_COST_BYTES)) &&
+            choose_founders(&s, &g, &(struct layout_group){0}, LAYOUT_GROUP_BYTES))
+            return founding(&s, &g);
+    }
+    return no_step;
+}
+
+/* One for the first machines, and one for each further machine. Groups with data may exceed this number. */
+static unsigned groups_wanted(const struct layout *l)
+{
+    unsigned members = 0;
+    ARRAY_FOR_EACH(const struct layout_disk, d, l->disks, l->n_disks)
+        members += d->n_groups > 0;
+    return 1 + members - MIN(members, l->copies);
+}
+
+/* The room of the group's fullest disk, or 0 if the group may get no shards. */
+static uint64_t group_room_bytes(const struct layout *l, const struct layout_group *g)
+{
+    uint64_t room = UINT64_MAX;
+    for (unsigned i = 0; i < g->n; i++)
+        room = MIN(room, layout_room_bytes(&l->disks[g->disks[i]]));
+    return may_receive(&(struct search){l, REASON_EMPTY_SHARDS}, g, 1, STEP_COST_BYTES) ? room : 0;
+}
+
+/* True if the group has no data, is no machine's only group, and another group has at least half as much room. */
+static bool is_dispensable(const struct layout *l, const struct layout_group *g)
+{
+    if (g->n_shards != g->n_empty || !g->takes_shards || g->is_busy)
+        return false;
+    for (unsigned i = 0; i < g->n; i++)
+        if (l->disks[g->disks[i]].n_groups == 1)
+            return false;
+    ARRAY_FOR_EACH(const struct layout_group, other, l->groups, l->n_groups)
+        if (other != g && group_room_bytes(l, other) >= group_room_bytes(l, g) / 2)
+            return true;
+    return false;
+}
+
+/* Returns the group that retires next, or NULL. The choice stays the same while that group gives up its shards. */
+static const struct layout_group *surplus_group(const struct layout *l)
+{
+    const struct layout_group *surplus = NULL;
+    if (l->n_groups <= groups_wanted(l))
+        return NULL;
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
+        if ((!surplus || g->n_shards < surplus->n_shards) && is_dispensable(l, g))
+            surplus = g;
+    return surplus;
+}
+
+/* With as many machines as copies, all groups are on the same disks. One group then needs the fewest syncs. */
+static struct growth_step merge(const struct layout *l)
+{
+    struct search s = {l, REASON_FEWER_GROUPS, {STEP_MOVE, REASON_FEWER_GROUPS}};
+    const struct layout_group *to = NULL;
+    uint64_t needed_bytes = 0;
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
+        if (may_receive(&s, g, 1, 0) && (!to || g->bytes / STEP_COST_BYTES > to->bytes / STEP_COST_BYTES))
+            to = g;
+    if (!to)
+        return no_step;
+    s.best.gid = to->gid;
+    ARRAY_FOR_EACH(const struct layout_shard, shard, l->shards, l->n_shards) {
+        const struct layout_group *from = &l->groups[shard->group];
+        uint64_t more_bytes = shard->is_empty ? 0 : plan_move_needs_bytes(shard->bytes);
+        if (from == to || s.best.n_shards == STEP_SHARDS_MAX ||
+            !may_receive(&s, to, from->n, needed_bytes + more_bytes))
+            continue;
+        s.best.shards[s.best.n_shards++] = shard->number;
+        needed_bytes += more_bytes;
+    }
+    return s.best.n_shards ? s.best : no_step;
+}
+
+struct growth_step planner_balance(const struct layout *l)
+{
+    struct search s = {l, REASON_BALANCE, found_for_new_machine(l)};
+    if (s.best.kind)
+        return s.best;
+    try_members(&s);
+    if (s.best.kind)
+        return s.best;
+    for (unsigned i = 0; i < l->n_shards; i++)
+        try_moving(&s, &l->shards[i]);
+    if (s.best.kind)
+        return s.best;
+    const struct layout_group *surplus = surplus_group(l);
+    if (surplus && !surplus->n_shards)
+        return (struct growth_step){STEP_RETIRE, REASON_FEWER_GROUPS, surplus->gid};
+    return groups_wanted(l) == 1 ? merge(l) : no_step;
+}
+
+/* ---- empty shards ---- */
+
+/* A group's *quota* is its share of the empty shards, in proportion to its room. */
+struct quota {
+    const struct layout_group *group;
+    double shards, excess; /* `excess` is negative if the group has fewer. */
+};
+
+static struct growth_step give_empty_shards(const struct layout *l, struct quota from, struct quota to)
+{
+    struct growth_step step = {STEP_MOVE, REASON_EMPTY_SHARDS, to.group->gid};
+    bool is_far_off =
+        from.group->n_empty > from.shards * QUOTA_TOLERANCE || to.group->n_empty < to.shards / QUOTA_TOLERANCE;
+    if (from.shards > 0 && (!is_far_off || from.excess - to.excess < 2)) /* A smaller difference could swing back. */
+        return no_step;
+    unsigned count = (unsigned)MAX(1, MIN(MIN(from.excess, -to.excess), STEP_SHARDS_MAX));
+    ARRAY_FOR_EACH(const struct layout_shard, shard, l->shards, l->n_shards)
+        if (shard->is_empty && &l->groups[shard->group] == from.group && step.n_shards < count)
+            step.shards[step.n_shards++] = shard->number;
+    return step;
+}
+
+/* A group without a quota gives first. Groups of another size than `copies` were made by hand, and keep their shards. */
+struct growth_step planner_empty_shards(const struct layout *l)
+{
+    const struct layout_group *surplus = surplus_group(l);
+    struct quota from = {0}, to = {0};
+    double room = 0, empty = 0;
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups) {
+        room += g == surplus || g->n != l->copies ? 0 : (double)group_room_bytes(l, g);
+        empty += g->n == l->copies ? g->n_empty : 0;
+    }
+    if (room == 0 || groups_wanted(l) == 1)
+        return no_step;
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups) {
+        double shards = g == surplus ? 0 : empty * (double)group_room_bytes(l, g) / room;
+        struct quota q = {g, shards, g->n_empty - shards};
+        if (g->n != l->copies)
+            continue;
+        if (q.excess > 0 && (!from.group || (from.shards > 0 && (shards == 0 || q.excess > from.excess))))
+            from = q;
+        if (q.excess < to.excess)
+            to = q;
+    }
+    return from.group && to.group ? give_empty_shards(l, from, to) : no_step;
+}

@@ -1,0 +1,218 @@
+#include "base/array.h"
+#include "base/disk_marks.h"
+#include "base/mutant.h"
+#include "ctrl/growth/layout.h"
+#include "ctrl/growth/survey.h"
+#include "ctrl/machines/internal.h"
+#include "ctrl/machines/record.h"
+#include "ctrl/plan/plan_machines.h"
+#include "ctrl/plan/plan_room.h"
+
+#define LIMIT_MARGIN_PARTS 20u           /* Steps leave this part of a disk to the programs. */
+#define EMPTY_BYTES_MAX (64u << 10)      /* A shard without keys still has some rows of its own. */
+#define STALL_SHUNNED_US (60 * US_PER_S) /* After a copy to a node has stalled, steps choose other nodes for so long. */
+#define REPORTED_BYTES_MAX (UINT64_C(1) << 50) /* Larger figures in reports are cut, so that sums cannot overflow. */
+
+/* ---- disks ---- */
+
+/* A reinstalled machine must first replace its former self, which has the same address. */
+static enum disk_use use_of(const struct fleet *f, uint64_t node)
+{
+    const struct machine_record *m = machines_record(f->stored, node);
+    const struct plan_node *n = fleet_report(f, node);
+    if (m && m->drains)
+        return n ? USE_LEAVING : USE_DEAD;
+    if (fleet_phase(f, node) != MACHINE_ACTIVE)
+        return USE_NONE;
+    if (fleet_seats(f, node).data)
+        return USE_ALL;
+    if (!n || fleet_is_dedicated_controller(f, node))
+        return USE_NONE;
+    return plan_metric(n, CTRL_METRIC_KEPT_SPARE) || fleet_takes_address(f, node) ? USE_SPARE : USE_ALL;
+}
+
+bool growth_uses_node(const struct fleet *f, uint64_t node) { return use_of(f, node) == USE_ALL; }
+
+/* A step names its nodes by their records, so the record must have the node's present address. */
+static bool is_healthy(const struct fleet *f, uint64_t node)
+{
+    const struct plan_node *n = fleet_report(f, node);
+    const struct machine_record *m = machines_record(f->stored, node);
+    uint64_t stalled_at_us = fleet_watch(f, node).stalled_at_us;
+    return n && m && n->report.addr[0] && !strcmp(m->addr, n->report.addr) && n->format >= f->view->format &&
+           plan_node_signs(n).disk.wait_us < HEALTH_HANG_US && !fleet_port_is_closed(f, node) &&
+           !fleet_predecessor(f, node) && (!stalled_at_us || f->now_us >= stalled_at_us + STALL_SHUNNED_US);
+}
+
+static uint64_t less(uint64_t bytes, uint64_t taken) { return bytes - MIN(bytes, taken); }
+
+/* Tables and free space together stay the same while data comes and goes. Logs count like other programs' files. */
+static void measure(const struct fleet *f, const struct plan_node *n, struct layout_disk *d)
+{
+    uint64_t total = n->report.disk_total, reserve = disk_step_reserve_bytes(total);
+    uint64_t ours = MIN(MIN(n->report.disk_free + plan_node_table_bytes(n), total), REPORTED_BYTES_MAX);
+    d->size_bytes = less(ours, disk_low_water_bytes(total));
+    d->limit_bytes = less(ours, MAX(reserve, ours / LIMIT_MARGIN_PARTS));
+    if (!plan_node_signs(n).full)
+        d->free_bytes = less(n->report.disk_free, reserve + plan_incoming_bytes(f->plan, f->view, d->node, f->now_us));
+}
+
+/* Only the first node with the same id needs fleet_share_machine(), which is slow if all nodes are on one machine. */
+static unsigned machine_of(const struct fleet *f, const struct layout *l, uint64_t node)
+{
+    uint64_t id = plan_machine_id(f->plan, node, f->now_us);
+    ARRAY_FOR_EACH(const struct layout_disk, d, l->disks, l->n_disks) {
+        if (!id || plan_machine_id(f->plan, d->node, f->now_us) != id)
+            continue;
+        if (fleet_share_machine(f, node, d->node))
+            return d->machine;
+        break;
+    }
+    ARRAY_FOR_EACH(const struct layout_disk, d, l->disks, l->n_disks)
+        if (!strcmp(fleet_addr(f, d->node), fleet_addr(f, node)))
+            return d->machine;
+    return l->n_disks;
+}
+
+static void add_disk(const struct fleet *f, struct layout *l, uint64_t node)
+{
+    const struct plan_node *n = plan_node(f->plan, node);
+    struct layout_disk d = {node, machine_of(f, l, node), use_of(f, node), is_healthy(f, node)};
+    if (n)
+        measure(f, n, &d);
+    l->disks = array_insert(l->disks, &l->n_disks, sizeof(d), l->n_disks);
+    l->disks[l->n_disks - 1] = d;
+}
+
+/* ---- groups and shards ---- */
+
+static bool is_slow(enum ailment a) { return a == AILMENT_SLOW_READS || a == AILMENT_SLOW_WRITES; }
+
+bool growth_group_is_whole(const struct fleet *f, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        if (m->state != CTRL_MEMBER_IN)
+            continue;
+        enum ailment a = plan_member_ailment(f->plan, g, m->id, f->now_us);
+        if (!fleet_report(f, m->node) || (a != AILMENT_NONE && a != AILMENT_FULL && !is_slow(a)))
+            return false;
+    }
+    return plan_leader(f->plan, g, f->now_us).replica != NULL;
+}
+
+/* True while a member comes or goes, or is about to go for another reason than a drain. */
+static bool members_change(const struct fleet *f, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        const struct machine_record *record = machines_record(f->stored, m->node);
+        if ((m->state != CTRL_MEMBER_IN && !m->non_voter) || (machine_departs(record) && !record->drains))
+            return true;
+    }
+    return false;
+}
+
+static bool has_non_voter(const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->non_voter)
+            return true;
+    return false;
+}
+
+static void add_group(const struct fleet *f, struct layout *l, const struct ctrl_group *g,
+                      const struct plan_leader *leader)
+{
+    struct layout_group added = {.gid = g->gid,
+                                 .is_measured = plan_sizes_are_known(leader),
+                                 .is_busy = members_change(f, g) || g->n == MEMBERS_MAX,
+                                 .takes_shards = g->in_config && !has_non_voter(g) && growth_group_is_whole(f, g)};
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        struct layout_disk *d = layout_disk(l, m->node);
+        if (!d || m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g->members, g->n, m->id))
+            continue;
+        enum ailment a = plan_member_ailment(f->plan, g, m->id, f->now_us);
+        d->is_healthy &= a != AILMENT_DAMAGED && a != AILMENT_FAILING && !is_slow(a);
+        added.disks[added.n++] = (unsigned)(d - l->disks);
+    }
+    layout_add_group(l, added);
+}
+
+static void add_shard(const struct fleet *f, struct layout *l, uint32_t number, const struct plan_leader *leaders)
+{
+    const struct ctrl_shard *s = &f->view->shards[number];
+    const struct ctrl_group *holder = ctrl_view_group(f->view, s->holder),
+                            *wanted = ctrl_view_group(f->view, s->wanted);
+    if (wanted && wanted != holder)
+        l->groups[wanted - f->view->groups].n_shards++;
+    if (!holder)
+        return;
+    unsigned group = (unsigned)(holder - f->view->groups);
+    const struct ctrl_report_shard *reported = plan_shard(&leaders[group], number);
+    uint64_t bytes = MIN(plan_shard_table_bytes(&leaders[group], number), REPORTED_BYTES_MAX);
+    if (reported && s->active && !s->target && wanted == holder) {
+        layout_add_shard(l, (struct layout_shard){(uint16_t)number, group, bytes,
+                                                  !reported->keys && bytes <= EMPTY_BYTES_MAX});
+    } else {
+        layout_add_bytes(l, group, (int64_t)bytes);
+        l->groups[group].n_shards++;
+    }
+}
+
+void growth_survey(const struct fleet *f, struct layout *ret_l)
+{
+    struct plan_leader *leaders = mem_zalloc(f->view->n_groups * sizeof(*leaders));
+    *ret_l = (struct layout){.copies = f->stored->policy.copies, .last_gid = f->growth->last_gid};
+    for (uint64_t node = 0; (node = fleet_next(f, node));)
+        if (fleet_report(f, node) || fleet_seats(f, node).all)
+            add_disk(f, ret_l, node);
+    for (unsigned i = 0; i < f->view->n_groups; i++) {
+        leaders[i] = plan_leader(f->plan, &f->view->groups[i], f->now_us);
+        add_group(f, ret_l, &f->view->groups[i], &leaders[i]);
+    }
+    for (uint32_t shard = 0; shard < f->view->nshards; shard++)
+        add_shard(f, ret_l, shard, leaders);
+    layout_sort_shards(ret_l);
+    mem_free(leaders);
+}
+
+/* ---- obstacles ---- */
+
+static const char *obstacle_in(const struct fleet *f, const struct ctrl_group *g)
+{
+    const struct growth_step *running = &f->growth->running[SLOT_DATA];
+    const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    if (!leader.replica)
+        return "a group has no leader";
+    if (!growth_group_is_whole(f, g) && !MUTANT(growth_while_degraded))
+        return "a member is missing or sick";
+    if (has_non_voter(g))
+        return "a group has fewer voters than copies";
+    if (members_change(f, g) ? running->kind != STEP_REPLACE || running->gid != g->gid : fleet_group_step(f, g).op != 0)
+        return "the members of a group are changing";
+    return g->gid && !plan_sizes_are_known(&leader) ? "a group has not reported its sizes yet" : NULL;
+}
+
+const char *growth_obstacle(const struct fleet *f)
+{
+    const char *obstacle = NULL;
+    struct ctrl_group g;
+    if (ctrl_recovery_runs(f->view))
+        return "a recovery is open";
+    if (!f->stored->policy.copies)
+        return "copies is off";
+    if (!ctrl_plan_settled_in(f->plan, f->now_us))
+        return "the controller has a new leader";
+    for (unsigned i = 0; !obstacle && ctrl_view_group_at(f->view, i, &g); i++)
+        obstacle = obstacle_in(f, &g);
+    return obstacle;
+}
+
+bool growth_awaits_node(const struct fleet *f, const struct layout *l)
+{
+    ARRAY_FOR_EACH(const struct layout_disk, d, l->disks, l->n_disks) {
+        bool lacks_record = !machines_record(f->stored, d->node) && machines_can_store(f->stored, d->node);
+        if (d->use <= USE_SPARE && (fleet_port_is_unknown(f, d->node) || (lacks_record && l->copies)))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,80 @@
+/* The *layout* is the planner's model of a cluster: disks, groups and shards with their sizes in bytes. */
+#ifndef RGKV_CTRL_GROWTH_LAYOUT_H
+#define RGKV_CTRL_GROWTH_LAYOUT_H
+
+#include "ctrl/growth/command.h"
+
+/* A group counts as so much larger than its shards. Among empty disks, the one with the fewest groups is then cheapest. */
+#define LAYOUT_GROUP_BYTES (256u << 10)
+
+enum disk_use {
+    USE_ALL,     /* Every step may copy to the disk. */
+    USE_SPARE,   /* Only drains may copy to it. */
+    USE_NONE,    /* It is a dedicated controller, or its machine departs without a drain. */
+    USE_LEAVING, /* It drains, and its node runs. */
+    USE_DEAD,    /* It drains, and its node is silent. */
+};
+
+/* The disk of one node. Its *fill* is used_bytes / limit_bytes. */
+struct layout_disk {
+    uint64_t node;
+    unsigned machine; /* The index of the first disk on the same machine. */
+    enum disk_use use;
+    bool is_healthy;      /* Its node reports, is reachable and is not sick. */
+    uint64_t size_bytes;  /* The size of its tables at which writes are refused. */
+    uint64_t limit_bytes; /* No step makes its tables larger than this. */
+    uint64_t used_bytes;  /* The sum of its groups. */
+    uint64_t free_bytes;  /* The free space that a step may take now. Deleted data may still lower it. */
+    unsigned n_groups;
+};
+
+struct layout_group {
+    uint64_t gid;
+    unsigned n, disks[MEMBERS_MAX]; /* The members after the running changes, as indexes of disks. */
+    bool is_measured;               /* Its leader reports the sizes of the shards. */
+    bool is_busy;                   /* Its members are changing. */
+    bool takes_shards;              /* It is in the config, and no member is missing. */
+    uint64_t bytes;
+    unsigned n_shards; /* With the shards that are on their way to it. */
+    unsigned n_empty;  /* Without the shards that are moving. */
+};
+
+struct layout_shard {
+    uint16_t number;
+    unsigned group; /* The index of its holder. */
+    uint64_t bytes;
+    bool is_empty;
+};
+
+struct layout {
+    unsigned copies;
+    uint64_t last_gid;         /* Of the group that a step has founded last, or 0. */
+    struct layout_disk *disks; /* Sorted by node. */
+    struct layout_group *groups;
+    struct layout_shard *shards; /* Those that are not moving, the largest first. */
+    unsigned n_disks, n_groups, n_shards, shards_cap;
+};
+
+void layout_release(struct layout *l);
+struct layout_disk *layout_disk(const struct layout *l, uint64_t node); /* Or NULL. */
+uint64_t layout_next_gid(const struct layout *l);                       /* The id for a new group. */
+bool layout_group_has_disk(const struct layout_group *g, unsigned disk);
+static inline bool layout_disk_drains(const struct layout_disk *d)
+{
+    return d->use == USE_LEAVING || d->use == USE_DEAD;
+}
+uint64_t layout_room_bytes(const struct layout_disk *d); /* What a step may copy to the disk now. */
+
+/* These build a layout, and keep its sums. `g` has no shards yet. Sort the shards after the last one. */
+void layout_add_group(struct layout *l, struct layout_group g);
+void layout_add_bytes(struct layout *l, unsigned group, int64_t bytes);
+void layout_add_shard(struct layout *l, struct layout_shard s);
+void layout_sort_shards(struct layout *l);
+
+/* Changes the layout as if the planner's step had ended. It leaves `free_bytes` alone. */
+void layout_apply(struct layout *l, const struct growth_step *s);
+
+/* The most data that the disks with USE_ALL could hold, without the disk of `without_node`, which may be 0. */
+uint64_t layout_capacity_bytes(const struct layout *l, uint64_t without_node);
+
+#endif

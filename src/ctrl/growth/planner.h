@@ -1,0 +1,19 @@
+/* The planner: a layout in, the next step out. Each function returns a step of kind STEP_NONE if it has none.
+ *
+ * No step lowers the copies of a shard, gives a machine two members of a group, or exceeds a disk's room (P100). */
+#ifndef RGKV_CTRL_GROWTH_PLANNER_H
+#define RGKV_CTRL_GROWTH_PLANNER_H
+
+#include "ctrl/growth/layout.h"
+
+#define PLANNER_GROUPS_PER_DISK_MAX 8u /* Busy groups do not share their syncs. Only drains exceed this number. */
+
+struct growth_step planner_drain(const struct layout *l);        /* Takes a copy off a disk that drains. */
+struct growth_step planner_balance(const struct layout *l);      /* The other steps of SLOT_DATA. */
+struct growth_step planner_empty_shards(const struct layout *l); /* The steps of SLOT_EMPTY_SHARDS. */
+
+/* Applies all steps of the drains to `l`, and returns the room that is missing for the remaining copies. That is
+ * UINT64_MAX if some group has no machine to go to. */
+uint64_t planner_try_drains(struct layout *l);
+
+#endif
