@@ -42,6 +42,7 @@
 #include "fuse/shared/open/state.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/replaced.h"
+#include "fuse/mount/new_volume.h"
 #include "fuse/mount/reinvited.h"
 #include "fuse/mount/remount.h"
 #include "fuse/mount/session.h"
@@ -265,6 +266,7 @@ static void take_volume(struct program *p)
     if (!p->options.volume[0])
         return;
     daemon_end_with_parent(&p->daemon); /* A standby that was cancelled must not take the volume later. */
+    new_volume_place(&p->mount, named_key(p));
     volume_driver_start(&p->mount, p->options.embedded); /* The embedded node has ended with its last mount. */
     if (!volume_driver_take(&p->mount, &why))
         fail(p, EXIT_MOUNT, &why);

@@ -98,7 +98,7 @@ static enum rgkv_err fill_from_now(struct clone *k, struct buf *why)
 
 static enum rgkv_err build(struct clone *k, const char *name, struct buf *why)
 {
-    enum rgkv_err err = staging_begin(k->c, name, &k->spec, &k->source.shard, &k->staging, why);
+    enum rgkv_err err = staging_begin(k->c, name, &k->spec, k->source.shard, &k->staging, why);
     if (!err)
         err = mirror_take(k->c, k->staging.dir, false, &k->target, why);
     if (!err)

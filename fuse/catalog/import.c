@@ -16,6 +16,7 @@
 #include "base/quote.h"
 #include "base/size.h"
 #include "fuse/catalog/import_tree.h"
+#include "fuse/catalog/placing.h"
 #include "fuse/catalog/private.h"
 #include "fuse/catalog/staging.h"
 #include "fuse/host/files.h"
@@ -334,11 +335,15 @@ static enum rgkv_err fill(struct run *r, struct buf *why)
 enum rgkv_err import_run(struct cluster *c, const struct import *job, struct buf *why)
 {
     struct run r = {.c = c, .job = job, .tree = {.job = job, .source = r.source}};
+    uint32_t shard = 0;
     enum rgkv_err err = prepare(&r, why);
     if (!err)
         err = staging_purge(c, why);
     if (!err)
-        err = staging_begin(c, job->name, &job->spec, NULL, &r.staging, why);
+        err =
+            placing_choose_shard(c, job->name, (struct expected_size){r.tree.bytes, job->spec.max_bytes}, &shard, why);
+    if (!err)
+        err = staging_begin(c, job->name, &job->spec, shard, &r.staging, why);
     if (!err)
         err = fill(&r, why);
     if (!err)

@@ -1,13 +1,15 @@
 #include "fuse/catalog/manage.h"
 
 #include "base/format.h"
+#include "fuse/catalog/placing.h"
 #include "fuse/catalog/shares.h"
 #include "fuse/catalog/staging.h"
 
-enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
+static enum rgkv_err create_in_shard(struct cluster *c, const char *name, const struct spec *s, uint32_t shard,
+                                     struct buf *why)
 {
     struct staging staging = {0};
-    enum rgkv_err err = staging_begin(c, name, s, NULL, &staging, why);
+    enum rgkv_err err = staging_begin(c, name, s, shard, &staging, why);
     if (!err)
         err = staging_finish(c, &staging, why);
     if (err != RGKV_UNREACHABLE) /* No second timeout: staging_purge() erases a leftover. */
@@ -15,16 +17,23 @@ enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const str
     return err;
 }
 
+enum rgkv_err manage_create_whole(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
+{
+    uint32_t shard;
+    enum rgkv_err err = placing_choose_shard(c, name, (struct expected_size){.limit_bytes = s->max_bytes}, &shard, why);
+    return err ? err : create_in_shard(c, name, s, shard, why);
+}
+
 /* NOT_FOUND: the name hashes to the best shard already, so no staging is needed. */
 static enum rgkv_err create_in_empty_shard(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
 {
     uint32_t shard;
-    enum rgkv_err err;
-    if ((err = records_prepare(c, why)) || (err = staging_choose_shard(c, name, &shard, why)))
+    enum rgkv_err err = placing_choose_shard(c, name, (struct expected_size){.limit_bytes = s->max_bytes}, &shard, why);
+    if (err)
         return err;
     if (shard == kv_key_shard(bytes_str(name), c->view.nshards))
         return RGKV_NOT_FOUND;
-    return manage_create_whole(c, name, s, why);
+    return create_in_shard(c, name, s, shard, why);
 }
 
 /* The transaction of registry_create() decides all races: it finds a concurrently created volume, or wins the name. */

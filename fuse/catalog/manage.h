@@ -4,8 +4,8 @@
 
 #include "fuse/catalog/registry.h"
 
-/* As registry_create(), but a new volume gets a shard of its own if its group has an empty one. Its snapshots then hold
- * no other volume's data. */
+/* As registry_create(), but a new volume gets a shard of its own in a group with room (placing.h). Its snapshots then
+ * hold no other volume's data. */
 MUST_USE enum rgkv_err manage_create(struct cluster *c, const char *name, const struct spec *s,
                                      enum registry_existing existing, struct buf *why);
 /* Creates a volume atomically, with all options of `s` (staging.h). It adopts no existing directory. EXISTS, FENCED. */

@@ -1,12 +1,12 @@
 #include "fuse/catalog/staging.h"
 
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "fuse/catalog/erase.h"
 #include "fuse/catalog/private.h"
 #include "fuse/catalog/rename.h"
+#include "fuse/core/state/shard_choice.h"
 #include "fuse/host/local.h"
 #include "loop/clock.h"
 
@@ -30,55 +30,16 @@ static enum rgkv_err fail_as_existing(const char *name, struct buf *why)
     return FAILURE(why, RGKV_EXISTS, "the cluster has something with the name %s already", name);
 }
 
-/* ---- placement ---- */
+/* ---- erasure ---- */
 
 static uint32_t shard_of(const struct cluster *c, const char *name)
 {
     return kv_key_shard(bytes_str(name), c->view.nshards);
 }
 
-/* Gives STEM-N, with the lowest N for which that name hashes to the shard. */
-static void name_in_shard(const struct cluster *c, const char *stem, uint32_t shard, char *ret_name, size_t size)
-{
-    unsigned n = 0;
-    do
-        (void)snprintf(ret_name, size, "%s-%u", stem, n++);
-    while (shard_of(c, ret_name) != shard);
-}
-
-/* One reply covers the group's shards from `first` on. NOT_FOUND: each of them has a directory. */
-static enum rgkv_err find_empty_shard(struct cluster *c, uint32_t first, uint32_t *ret_shard, struct buf *why)
-{
-    enum rgkv_err err = cluster_ask_kv(c, (struct kv_request){.op = KV_VOLUME_LIST, .shard = first}, why);
-    if (err)
-        return err;
-    struct reader r = reader_of(buf_bytes(&c->reply.data));
-    for (struct volume_part p; volume_part_next(&r, &p);)
-        if (!p.entries.len && !p.resume.len && p.shard < c->view.nshards) {
-            *ret_shard = p.shard;
-            return RGKV_OK;
-        }
-    return RGKV_NOT_FOUND;
-}
-
-/* Stays in the group of the name's shard, which redirects each first lookup. So the volume needs no second group. */
-enum rgkv_err staging_choose_shard(struct cluster *c, const char *name, uint32_t *ret_shard, struct buf *why)
-{
-    uint32_t own = shard_of(c, name), first = 0;
-    while (c->view.shards[first].holder != c->view.shards[own].holder)
-        first++;
-    *ret_shard = own;
-    enum rgkv_err err = find_empty_shard(c, own, ret_shard, why);
-    if (err == RGKV_NOT_FOUND && first != own)
-        err = find_empty_shard(c, first, ret_shard, why);
-    return err == RGKV_NOT_FOUND ? RGKV_OK : err;
-}
-
-/* ---- erasure ---- */
-
 static void name_for_erasure(const struct cluster *c, const char *dir, char ret_name[static NAME_BYTES])
 {
-    name_in_shard(c, dir, shard_of(c, dir), ret_name, NAME_BYTES);
+    shard_name(dir, shard_of(c, dir), c->view.nshards, ret_name, NAME_BYTES);
 }
 
 /* After this rename the directory cannot become a volume any more. Within a shard it works on full disks. */
@@ -104,7 +65,7 @@ static enum rgkv_err erase(struct cluster *c, const char *dir, struct buf *why)
 static bool is_full(struct cluster *c, uint32_t shard, struct buf *why)
 {
     char missing[NAME_BYTES];
-    name_in_shard(c, STAGING_PREFIX "none", shard, missing, sizeof missing);
+    shard_name(STAGING_PREFIX "none", shard, c->view.nshards, missing, sizeof missing);
     const struct local_path key = local_path(missing, "room");
     return store_change(c, (struct kv_request){.op = KV_MKDIR, .key = bytes_str(key.text)}, why) == RGKV_NO_SPACE;
 }
@@ -219,10 +180,10 @@ enum rgkv_err staging_check_no_rival(struct cluster *c, const char *name, struct
 static enum rgkv_err make_directory(struct cluster *c, struct staging *s, const struct spec *spec, uint32_t shard,
                                     struct buf *why)
 {
-    char stem[32];
+    uint64_t random;
     json_t *record = NULL;
-    (void)snprintf(stem, sizeof stem, STAGING_PREFIX "%08x%08x", arc4random(), arc4random());
-    name_in_shard(c, stem, shard, s->dir, sizeof s->dir);
+    arc4random_buf(&random, sizeof random);
+    shard_hidden_name(STAGING_PREFIX, random, shard, c->view.nshards, s->dir);
     enum rgkv_err err = private_prepare(c, s->dir, why);
     if (!err)
         err = make_record(c, s->name, &record, why);
@@ -232,11 +193,10 @@ static enum rgkv_err make_directory(struct cluster *c, struct staging *s, const 
     return err ? err : registry_stat(c, s->dir, &s->entry.dir, why);
 }
 
-enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct spec *spec, const uint32_t *in_shard,
+enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct spec *spec, uint32_t shard,
                             struct staging *ret_s, struct buf *why)
 {
     struct spec hidden = *spec;
-    uint32_t shard = in_shard ? *in_shard : 0;
     hidden.privacy = SPEC_AS_CLUSTER; /* Skip `private=`: the directory stays private until it is complete. */
     *ret_s = (struct staging){.name = name,
                               .entry = {.shared = spec->sharing == SPEC_SHARED, .claim = spec->claim},
@@ -248,8 +208,6 @@ enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct sp
         err = records_prepare(c, why);
     if (!err && spec->privacy == SPEC_AS_CLUSTER)
         err = private_is_default(c, &ret_s->is_private, why);
-    if (!err && !in_shard)
-        err = staging_choose_shard(c, name, &shard, why);
     if (!err)
         err = make_directory(c, ret_s, spec, shard, why);
     if (!err && !(err = registry_set_options(c, ret_s->dir, &hidden, why)))

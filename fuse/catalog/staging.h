@@ -21,20 +21,16 @@ struct staging {
     bool is_private;
 };
 
-/* Chooses the shard for a new volume: the shard that its name hashes to if that shard is empty, else another empty
- * shard of the same group. If the group has no empty shard, the name's shard is used. */
-MUST_USE enum rgkv_err staging_choose_shard(struct cluster *c, const char *name, uint32_t *ret_shard, struct buf *why);
-
 /* EXISTS: the cluster's root has that name. */
 MUST_USE enum rgkv_err staging_check_name(struct cluster *c, const char *name, struct buf *why);
 /* ABORTED: a command with a live lease is filling a directory for the volume `name`. */
 MUST_USE enum rgkv_err staging_check_no_rival(struct cluster *c, const char *name, struct buf *why);
 
-/* Makes the directory for the volume `name`, with the options of `spec`. It lies in the shard with the
- * number `*in_shard`, or in a chosen one if that is NULL. EXISTS: the name is in use. NOT_PERMITTED: the cluster needs
- * an upgrade, or the limit needs the cluster secret. Call staging_purge() first, because leftovers take room. */
-MUST_USE enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct spec *spec,
-                                     const uint32_t *in_shard, struct staging *ret_s, struct buf *why);
+/* Makes the directory for the volume `name`, with the options of `spec`. It lies in `shard` (placing.h).
+ * EXISTS: the name is in use. NOT_PERMITTED: the cluster needs an upgrade, or the limit needs the cluster secret.
+ * Call staging_purge() first, because leftovers take room. */
+MUST_USE enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct spec *spec, uint32_t shard,
+                                     struct staging *ret_s, struct buf *why);
 /* Records that the copy is complete. The caller must still own the directory. FENCED: it was erased as a leftover. */
 MUST_USE enum rgkv_err staging_seal(struct cluster *c, struct staging *s, struct buf *why);
 /* Renames the directory to the volume's name. A directory that stays empty needs no owner and no seal. EXISTS: the name

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/catalog/placing.h"
 #include "fuse/catalog/registry.h"
 #include "fuse/core/state/copies.h"
 #include "fuse/core/state/space.h"
@@ -141,11 +142,12 @@ static enum rgkv_err read_space(const char *name, struct space *ret_s, struct bu
     enum rgkv_err err = settings_connect(&c, SETTINGS_REQUEST_US, why);
     if (!err)
         err = registry_stat(&c, name, &d, why);
+    uint64_t gid = err ? 0 : c.view.shards[c.reply.shard].holder;
     if (!err)
-        err = cluster_ask(&c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, why);
+        err = placing_read_disks(&c, why);
     if (!err) {
         *ret_s = (struct space){.max = d.max_bytes, .used = d.used_bytes};
-        (void)space_parse(buf_bytes(&c.reply.data), copies_of_view(&c.view), ret_s);
+        (void)space_parse(buf_bytes(&c.reply.data), copies_of_view(&c.view), gid, ret_s);
     }
     cluster_close(&c);
     return err;

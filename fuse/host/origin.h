@@ -7,7 +7,8 @@
 
 #include <inttypes.h>
 
-#define RECORDS_DIR ".volumes" /* catalog/records.h */
+#include "base/records_dir.h"
+
 #define ORIGINS_XATTR "security.rgkv.origins"
 #define ORIGIN_FORMAT "%016" PRIx64 ":%016" PRIx64 ";" /* The cluster's id, and the inode number. */
 #define ORIGIN_BYTES 34u

@@ -13,7 +13,6 @@
 #include "kv/lock/protocol.h"
 #include "loop/notify.h"
 
-#define DIRECTORY_MODE 0755u
 #define WAKEUP_MS 10u
 #define HEAP_KEPT_BYTES (12 << 20)     /* The blocks that one reader prefetches, and their replies. */
 #define HEAP_BLOCK_BYTES_MAX (2 << 20) /* A larger one gets a mapping of its own. */
@@ -113,6 +112,11 @@ static void keep_heap(void)
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX);
 }
 
+bool volume_driver_may_create(const struct options *o)
+{
+    return options_choice(o, "nocreate", NULL) <= 0 && !option_slip_in(o->volume);
+}
+
 void volume_driver_start(struct mount *m, bool evict)
 {
     static const struct net_driver_hooks hooks = {.turn = take_turn, .replied = replied, .deadline_us = deadline_us};
@@ -120,14 +124,13 @@ void volume_driver_start(struct mount *m, bool evict)
     (void)gethostname(host, sizeof host - 1);
     const struct volume_options o = {.name = m->options->volume,
                                      .host = host,
-                                     .mode = DIRECTORY_MODE,
+                                     .mode = VOLUME_DIRECTORY_MODE,
                                      .uid = m->uid,
                                      .gid = m->gid,
                                      .now_ns = mount_wall_ns(),
                                      .wait_us = m->options->wait_us,
                                      .evict = evict,
-                                     .must_exist = options_choice(m->options, "nocreate", NULL) > 0 ||
-                                                   option_slip_in(m->options->volume),
+                                     .must_exist = !volume_driver_may_create(m->options),
                                      .cache_bytes = m->options->cache_bytes};
     keep_heap();
     struct volume_mount *vm = m->volume = mem_alloc(sizeof *vm);

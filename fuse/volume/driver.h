@@ -13,6 +13,9 @@
 #include "base/archive.h"
 #include "fuse/core/state/mount.h"
 
+#define VOLUME_DIRECTORY_MODE 0755u
+
+bool volume_driver_may_create(const struct options *o); /* The mount makes the volume's directory if it is missing. */
 /* Sets m->volume, which begins to take the volume of m->options. `evict`: an earlier owner is surely dead. */
 void volume_driver_start(struct mount *m, bool evict);
 /* Runs the loop until the volume is taken. False: it is refused, and `why` has a sentence. */

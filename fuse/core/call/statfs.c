@@ -30,11 +30,21 @@ static void release(struct call *c)
     space_disks_release(&statfs_of(c)->disks);
 }
 
+/* Returns the group that holds the mounted directory, or 0 for a mount of the whole cluster. */
+static uint64_t mounted_group(const struct call *c)
+{
+    const struct ctrl_view *v = client_view(engine_of(c));
+    struct key dir;
+    if (!v || tree_key(c->m->inodes.root, &dir) || !dir.len)
+        return 0;
+    return v->shards[client_key_shard(engine_of(c), key_bytes_of(&dir))].holder;
+}
+
 /* Never reports a size of zero or zero free inodes, which installers take for a full disk. */
 static void reply_space(struct call *c)
 {
     uint64_t total_bytes, free_bytes;
-    space_count(&statfs_of(c)->disks, copies_of_view(client_view(engine_of(c))), &c->m->space);
+    space_count(&statfs_of(c)->disks, copies_of_view(client_view(engine_of(c))), mounted_group(c), &c->m->space);
     space_seen(&c->m->space, &total_bytes, &free_bytes);
     struct statvfs st = {.f_bsize = BLOCK_BYTES,
                          .f_frsize = BLOCK_BYTES,

@@ -1,4 +1,4 @@
-/* How much room the cluster has, for statfs: from the nodes' reports (the lines of /.ctrl/nodes). The room includes the
+/* How much room the cluster has, for statfs: from the nodes' reports (ctrl_print_disks()). The room includes the
  * space that deleted data will give back (node/disk/returning.h). Pure. */
 #ifndef RGKV_FUSE_SPACE_H
 #define RGKV_FUSE_SPACE_H
@@ -15,12 +15,13 @@ struct space {
 /* What statfs tells: the smaller of both rooms. */
 void space_seen(const struct space *s, uint64_t *ret_total, uint64_t *ret_free);
 
-/* The disks of the nodes that hold data. {0} is empty. */
+/* The disks of the nodes that hold data, or that growth may use. {0} is empty. */
 struct space_disks {
     struct space_disk *disks;
     unsigned n, room;
-    struct space_stamp *stamps;
-    unsigned n_stamps, stamps_room;
+    struct space_replica *replicas; /* Sorted by group. */
+    unsigned n_replicas, replicas_room;
+    unsigned growth_copies; /* The copies that growth keeps. 0: growth is off. */
 };
 bool space_disks_parse(struct bytes nodes, struct space_disks *d); /* False: it names no disk, and `d` is unchanged. */
 void space_disks_copy(const struct space_disks *d, struct space_disks *ret_copy);
@@ -29,10 +30,24 @@ void space_disks_release(struct space_disks *d);
 void space_disks_stamps(const struct space_disks *d, uint64_t gid, struct buf *out);
 void space_disks_add(struct space_disks *d, uint64_t gid, struct bytes reply); /* Takes the data of the reply. */
 
-/* Sets `total` and `free`, unless there is no disk. `copies` is the number of a group's members, at least 1. If each
- * node has all data, writes end when no majority of the members answers and has room, so the disk that completes that
- * majority counts. With more nodes, the sum is divided by `copies`. */
-void space_count(const struct space_disks *d, unsigned copies, struct space *ret_s);
-bool space_parse(struct bytes nodes, unsigned copies, struct space *ret_s); /* Both steps. False: nothing is set. */
+/* Sets `total` and `free` for the group `gid`, unless there is no disk. A group without reports, such as 0, stands for
+ * the whole cluster. `copies` is the number of a group's members, at least 1.
+ *
+ * If each node has all data, the disk that completes a majority with room counts, because writes end there. Otherwise
+ * only room for all copies counts: in the groups as they are, or for the whole cluster as growth can arrange them. */
+void space_count(const struct space_disks *d, unsigned copies, uint64_t gid, struct space *ret_s);
+/* Both steps. False: nothing is set. */
+bool space_parse(struct bytes nodes, unsigned copies, uint64_t gid, struct space *ret_s);
+
+struct group_room {
+    enum group_fill {
+        FILL_UNKNOWN,     /* No majority of the members reports. */
+        FILL_FULL,        /* The group refuses writes. */
+        FILL_NEARLY_FULL, /* Each majority has a nearly full disk. */
+        FILL_AMPLE,
+    } fill;
+    uint64_t bytes; /* The room on the fullest disk of the members that report. */
+};
+struct group_room space_of_group(const struct space_disks *d, unsigned members, uint64_t gid);
 
 #endif

@@ -6,7 +6,6 @@
 #include "ctrl/verify/verify_text.h"
 #include "fuse/catalog/records.h"
 #include "fuse/catalog/spec.h"
-#include "fuse/core/state/copies.h"
 #include "fuse/core/state/space.h"
 #include "fuse/host/local.h"
 #include "fuse/plugin/attach/settings.h"
@@ -140,23 +139,33 @@ struct space_watch {
     bool is_full;
 };
 
+static bool has_full_group(const struct ctrl_view *v, const struct space_disks *disks)
+{
+    ARRAY_FOR_EACH(const struct ctrl_group, g, v->groups, v->n_groups)
+        if (space_of_group(disks, g->n, g->gid).fill == FILL_FULL)
+            return true;
+    return false;
+}
+
 /* Logs when the disks become full, and when they have room again. With full disks the cluster cannot record an owner's
  * silence, so the fail-over would miss a dead machine without noticing. */
 static void watch_space(struct cluster *c, struct space_watch *w)
 {
     struct buf unused = {0};
-    struct space space = {0};
+    struct space_disks disks = {0};
     if (!c->client || clock_now_us() < w->due_us)
         return;
     w->due_us = clock_now_us() + SPACE_EVERY_US;
     c->timeout_us = SPACE_ASK_US;
     if (!cluster_ask(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, &unused) &&
-        space_parse(buf_bytes(&c->reply.data), copies_of_view(&c->view), &space) && w->is_full != !space.free) {
-        w->is_full = !space.free;
+        space_disks_parse(buf_bytes(&c->reply.data), &disks) &&
+        w->is_full != has_full_group(client_view(net_client_engine(c->client)), &disks)) {
+        w->is_full = !w->is_full;
         local_log("%s", w->is_full ? "the fail-over of pods must wait: the cluster's disks are full"
                                    : "the cluster's disks have room again for the fail-over of pods");
     }
     c->timeout_us = OUTAGE_US;
+    space_disks_release(&disks);
     buf_release(&unused);
 }
 

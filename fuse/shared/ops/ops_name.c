@@ -5,21 +5,13 @@
 #include "fuse/shared/open/attr.h"
 #include "kv/mode.h"
 #include "fuse/shared/open/handle.h"
-#include "fuse/shared/ops/ops.h"
+#include "fuse/shared/ops/top_mkdir.h"
 #include "fuse/shared/open/replaced.h"
 #include "fuse/shared/open/siblings.h"
 
-/* A name in a directory; the call's node is the directory. */
-struct name_call {
-    struct call call;
-    char name[KEY_COMPONENT_BYTES_MAX + 1];
-    mode_t mode;                   /* mknod */
-    absent_name *absent_in_root;   /* lookup */
-};
-
-static void *begin(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, struct key *ret_k)
+static void *begin(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, size_t bytes, struct key *ret_k)
 {
-    struct name_call *c = ops_begin_name(req, parent, name, op, sizeof *c, ret_k);
+    struct name_call *c = ops_begin_name(req, parent, name, op, bytes, ret_k);
     if (!c)
         return NULL;
     memcpy(c->name, name, strlen(name) + 1); /* the key was checked: it fits */
@@ -181,7 +173,7 @@ void fs_lookup_or(fuse_req_t req, fuse_ino_t parent, const char *name, absent_na
         return;
     }
     struct key k;
-    struct name_call *c = begin(req, parent, name, "lookup", &k);
+    struct name_call *c = begin(req, parent, name, "lookup", sizeof *c, &k);
     if (!c)
         return;
     c->absent_in_root = absent_in_root;
@@ -200,7 +192,7 @@ static void made_done(struct call *call, const struct client_effect *e)
         lookup_ask(c, KV_STAT, lookup_done);
 }
 
-static void ask_made(struct name_call *c, const struct key *k, struct kv_request *q, mode_t mode, call_done *done)
+static void describe_new(const struct name_call *c, const struct key *k, struct kv_request *q, mode_t mode)
 {
     const struct fuse_ctx *who = fuse_req_ctx(c->call.req);
     q->key = key_bytes_of(k);
@@ -209,6 +201,11 @@ static void ask_made(struct name_call *c, const struct key *k, struct kv_request
         attr_new_mode(c->call.node, who, q);
     q->uid = who->uid;
     q->gid = attr_new_gid(c->call.node, who);
+}
+
+static void ask_made(struct name_call *c, const struct key *k, struct kv_request *q, mode_t mode, call_done *done)
+{
+    describe_new(c, k, q, mode);
     call_ask(&c->call, q, done);
 }
 
@@ -238,7 +235,7 @@ void fs_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, 
         fuse_reply_err(req, EPERM);
         return;
     }
-    struct name_call *c = begin(req, parent, name, "mknod", &k);
+    struct name_call *c = begin(req, parent, name, "mknod", sizeof *c, &k);
     if (!c)
         return;
     c->mode = mode;
@@ -251,9 +248,15 @@ void fs_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, 
 void fs_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
 {
     struct key k;
-    struct name_call *c = begin(req, parent, name, "mkdir", &k);
-    if (c)
-        ask_made(c, &k, &(struct kv_request){.op = KV_MKDIR}, mode, made_done);
+    struct kv_request q = {.op = KV_MKDIR};
+    struct top_mkdir *c = begin(req, parent, name, "mkdir", sizeof *c, &k);
+    if (!c)
+        return;
+    describe_new(&c->named, &k, &q, mode);
+    if (inode_is_top(c->named.call.node))
+        top_mkdir_ask(c, &q, made_done);
+    else
+        call_ask(&c->named.call, &q, made_done);
 }
 
 void fs_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
@@ -263,7 +266,7 @@ void fs_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const cha
         fuse_reply_err(req, ENAMETOOLONG);
         return;
     }
-    struct name_call *c = begin(req, parent, name, "symlink", &k);
+    struct name_call *c = begin(req, parent, name, "symlink", sizeof *c, &k);
     if (c)
         ask_made(c, &k, &(struct kv_request){.op = KV_SYMLINK, .data = bytes_str(target)}, 0777, made_done);
 }
@@ -302,7 +305,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
 {
     struct key k;
     struct inode *n = inode_find(&mount_of(req)->inodes, ino);
-    struct name_call *c = n ? begin(req, parent, name, "link", &k) : NULL;
+    struct name_call *c = n ? begin(req, parent, name, "link", sizeof *c, &k) : NULL;
     if (!n) {
         fuse_reply_err(req, EPERM);
         return;

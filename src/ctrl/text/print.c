@@ -1,5 +1,7 @@
 /* Control files for programs: one thing a line, numbers as they are. */
 #include "base/json.h"
+#include "ctrl/growth/survey.h"
+#include "ctrl/plan/plan_room.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
@@ -118,15 +120,32 @@ static void print_stamps(const struct ctrl_report *r, struct buf *out)
     }
 }
 
-static void print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, bool with_stamps, struct buf *out)
+/* A machine is numbered by the line of its first node. */
+static void print_growth(const struct fleet *f, const struct status *s, const struct status_machine *m, struct buf *out)
 {
+    const struct status_machine *first = s->machines;
+    while (first < m && !fleet_share_machine(f, first->node, m->node))
+        first++;
+    buf_printf(out, " tables=%lu", plan_node_table_bytes(plan_node(f->plan, m->node)));
+    if (growth_uses_node(f, m->node))
+        buf_printf(out, " machine=%td", first - s->machines + 1);
+}
+
+static void print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, bool for_statfs, struct buf *out)
+{
+    const struct fleet f = p && for_statfs ? fleet_of(v, p, now_us) : (struct fleet){0};
+    enum growth_mode mode = f.growth ? f.growth->mode : GROWTH_OFF;
     struct status s;
+    if (mode != GROWTH_OFF)
+        buf_printf(out, "growth copies=%u\n", f.stored->policy.copies);
     status_init(&s, v, p, now_us);
     ARRAY_FOR_EACH(const struct status_machine, m, s.machines, s.n_machines) {
         buf_printf(out, "%s node=%016lx state=%s", m->addr, m->node, machine_word(m));
         if (m->report)
             print_report(m, out);
-        if (m->report && with_stamps)
+        if (m->report && mode == GROWTH_ON)
+            print_growth(&f, &s, m, out);
+        if (m->report && for_statfs)
             print_stamps(m->report, out);
         buf_printf(out, "\n");
     }

@@ -1,8 +1,12 @@
 #include "node/request/space.h"
 
+#include "base/records_dir.h"
 #include "kv/txn/steps.h"
 #include "node/core/list_guard.h"
 #include "node/internal.h"
+
+#define RECORD_BYTES_MAX 8192u            /* Of a record, or of a transaction with one. */
+#define KEPT_FOR_VOLUMES_BYTES (4u << 20) /* Records and redirects leave so much of the room for overwrites (V12). */
 
 /* An empty put that cannot create its file. */
 static bool only_empties(const struct kv_request *q)
@@ -47,6 +51,40 @@ static bool may_use_reserve(struct replica *r, const struct kv_request *q)
     return q->op == KV_PATCH && q->flags & KV_TRUNCATE && !q->data.len && !is_shorter(r, q, q->new_size);
 }
 
+static bool is_record(struct bytes key) { return bytes_starts(key, bytes_str(RECORDS_DIR "/")); }
+
+/* The lines of other shards are checked when their PREPARE arrives. */
+static bool adds_only_records(struct bytes txn, uint32_t shard)
+{
+    struct txn t;
+    struct txn_line l;
+    bool has_record = false;
+    for (bool valid = txn_parse(txn, &t); valid && txn_next(&t.lines, &l);) {
+        if (l.verb == TXN_PUT && is_record(l.key))
+            has_record = true;
+        else if (l.shard == shard && txn_verb_changes(l.verb))
+            return false;
+    }
+    return has_record;
+}
+
+/* True for the changes that a directory in another group needs here: its redirect, and its record as a volume. */
+static bool serves_other_group(const struct kv_request *q)
+{
+    struct txn_step step;
+    if (q->data.len > RECORD_BYTES_MAX)
+        return false;
+    if (q->op == KV_TXN)
+        return adds_only_records(q->data, q->shard);
+    if (q->op == KV_TXN_STEP)
+        return txn_step_parse(q->data, &step) && adds_only_records(step.txn, q->shard);
+    if (q->op == KV_RENAME_TARGET)
+        return q->target.type == KV_DIR;
+    if (q->op == KV_MKDIR)
+        return bytes_eq(q->key, bytes_str(RECORDS_DIR));
+    return q->op == KV_PUT && is_record(q->key) && !(q->flags & (KV_UPLOADED | KV_CLONE | KV_IF_INO));
+}
+
 enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_request *q)
 {
     if (q->op == KV_VOLUME_BATCH)
@@ -54,6 +92,9 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
     if (!may_grow(q))
         return RGKV_OK;
     enum rgkv_err err = leadership_room(n, r);
+    if (err == RGKV_NO_SPACE && n->view.n_groups > 1 && serves_other_group(q) &&
+        member_disks_room(n, r, MARK_RESERVE) > KEPT_FOR_VOLUMES_BYTES)
+        return RGKV_OK;
     return !err || may_use_reserve(r, q) ? RGKV_OK : err;
 }
 

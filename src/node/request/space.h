@@ -1,6 +1,6 @@
 /* Decides which changes a full disk refuses (P29). The `disk` column of kv/ops.h gives the rule. The exceptions are
- * changes that empty or shrink a file, and those that revoke a credential or the cluster's old key. The batches
- * of volumes have their own rules (volume_space.h). */
+ * changes that empty or shrink a file, those that revoke a credential or the cluster's old key, and those that a new
+ * directory in another group needs (P105). The batches of volumes have their own rules (volume_space.h). */
 #ifndef RGKV_NODE_SPACE_H
 #define RGKV_NODE_SPACE_H
 

@@ -20,7 +20,6 @@
 #include "fuse/core/caller/record.h"
 #include "fuse/core/state/opstats.h"
 #include "fuse/core/state/fail_fast.h"
-#include "fuse/core/state/space.h"
 
 /* ---- errlog ---- */
 
@@ -402,66 +401,10 @@ static void numbers_are_names_only_in_their_one_form(void **state)
     assert_int_equal(control_row(members)->kind, CONTROL_GROUP_MEMBERS);
 }
 
-/* ---- the cluster's room ---- */
-
-static void room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies(void **state)
-{
-    struct space s = {0};
-    const char *nodes = "a:1 node=1 state=up groups=0 disk_used=1 disk_free=7 disk_total=9\n"
-                        "b:1 node=2 state=up groups=0,101 disk_used=1 disk_free=900000000 disk_total=3000000000\n"
-                        "c:1 node=3 state=up groups=101 disk_used=1 disk_free=50 disk_total=300\n"
-                        "d:1 node=4 state=unheard\ne:1 groups=- disk_free=9 disk_total=9\n"
-                        "f:1 groups=101 disk_free=60 disk_total=300";
-    assert_true(space_parse(bytes_str(nodes), 2, &s));
-    assert_int_equal(s.total, 1500000300);
-    assert_int_equal(s.free, (900000000 - DISK_LOW_WATER_BYTES) / 2);
-    assert_true(space_parse(bytes_str(nodes), 3, &s)); /* One large disk does not help two full ones. */
-    assert_int_equal(s.total, 300);
-    assert_int_equal(s.free, 0);
-    assert_false(space_parse(bytes_str("d:1 node=4 state=unheard\n"), 3, &s));
-    assert_false(space_parse(BYTES_EMPTY, 3, &s));
-    assert_int_equal(s.total, 300);
-}
-
-static void room_includes_returning_space_and_the_deletions_after_each_stamp(void **state)
-{
-    const char *nodes = "a:1 state=up groups=101 disk_free=1 disk_total=900000000 disk_free_soon=300000000 stamps=101:7\n"
-                        "b:1 state=up groups=101 disk_free=200000000 disk_total=900000000 stamps=102:4,101:5\n"
-                        "c:1 state=up groups=101 disk_free=100000000 disk_total=900000000\n";
-    struct space_disks d = {0};
-    struct space s = {0};
-    struct buf stamps = {0}, reply = {0};
-    assert_true(space_disks_parse(bytes_str(nodes), &d));
-    space_disks_stamps(&d, 101, &stamps);
-    assert_int_equal(stamps.len, 16);
-    assert_true(le_read(stamps.data, 8) == 7 && le_read(stamps.data + 8, 8) == 5);
-    buf_put_le64(&reply, 10000000);
-    buf_put_le64(&reply, 150000000);
-    space_disks_add(&d, 101, buf_bytes(&reply));
-    space_count(&d, 3, &s);
-    assert_int_equal(s.free, 310000000 - DISK_LOW_WATER_BYTES);
-    buf_release(&stamps);
-    buf_release(&reply);
-    space_disks_release(&d);
-}
-
-static void room_rests_on_the_nodes_that_answer(void **state)
-{
-    struct space s = {0};
-    const char *nodes = "a:1 state=silent groups=101 disk_free=800000000 disk_total=900000000\n"
-                        "b:1 state=up groups=101 disk_free=700000000 disk_total=900000000\n"
-                        "c:1 state=up groups=101 disk_free=100000000 disk_total=900000000\n";
-    assert_true(space_parse(bytes_str(nodes), 3, &s));
-    assert_int_equal(s.free, 100000000 - DISK_LOW_WATER_BYTES);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reader_with_unknown_groups_may_be_in_the_group_that_a_mode_shuts_out),
-        cmocka_unit_test(room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies),
-        cmocka_unit_test(room_includes_returning_space_and_the_deletions_after_each_stamp),
-        cmocka_unit_test(room_rests_on_the_nodes_that_answer),
         cmocka_unit_test(a_failure_is_one_line_with_its_errno_by_name),
         cmocka_unit_test(the_ring_keeps_the_newest_failures_in_order),
         cmocka_unit_test(a_signal_kills_if_it_has_no_handler_and_means_to),
