@@ -1,6 +1,8 @@
-/* When a shard's move begins, ends and is given up (P13 to P17). */
+/* When a shard's move begins, ends and is given up (P13 to P17, P103). */
 #include "base/mutant.h"
-#include "ctrl/plan/plan_state.h"
+#include "ctrl/plan/plan_room.h"
+
+static bool fits(const struct plan_room *room, uint32_t shard) { return !plan_room_shortfall(room, shard).node || MUTANT(move_ignores_room); }
 
 /* ---- tracks ---- */
 
@@ -78,7 +80,7 @@ static bool move_stalled(const struct plan_round *r, uint32_t shard)
 }
 
 /* A refusal ends the move at once, because the shard may be frozen until then. */
-static enum plan_abort_reason abort_reason(const struct plan_round *r, uint32_t shard)
+static enum plan_abort_reason abort_reason(const struct plan_round *r, const struct plan_room *room, uint32_t shard)
 {
     static const enum plan_abort_reason of_refusal[CTRL_REFUSAL_COUNT] = {
         [CTRL_REFUSAL_ROWS] = PLAN_ABORT_ROWS, [CTRL_REFUSAL_CHECKSUM] = PLAN_ABORT_CHECKSUM, [CTRL_REFUSAL_DISK_FULL] = PLAN_ABORT_DISK_FULL};
@@ -89,6 +91,8 @@ static enum plan_abort_reason abort_reason(const struct plan_round *r, uint32_t 
         return of_refusal[refusal];
     if (r->now_us - t->heard_us > REPORT_FRESH_US)
         return PLAN_ABORT_TARGET_SILENT;
+    if (!fits(room, shard))
+        return PLAN_ABORT_DISK_FULL;
     if (!move_stalled(r, shard))
         return PLAN_ABORT_NONE;
     if (from && !from->leader.replica)
@@ -105,11 +109,11 @@ static void back_off(struct plan_track *t, enum plan_abort_reason reason, uint64
     t->aborts = (struct plan_aborts){.count = count, .target = t->target, .epoch = t->epoch, .reason = reason, .retry_us = now_us + wait_us};
 }
 
-static void moving_end(struct plan_round *r, uint32_t shard)
+static void moving_end(struct plan_round *r, const struct plan_room *room, uint32_t shard)
 {
     const struct ctrl_shard *s = &r->v->shards[shard];
     const struct ctrl_report_shard *told = plan_shard(&plan_round_group(r, s->target)->leader, shard);
-    enum plan_abort_reason reason = abort_reason(r, shard);
+    enum plan_abort_reason reason = abort_reason(r, room, shard);
     if (s->wanted != s->target && !ctrl_shard_revives(s)) {
         ask_shard(r, CTRL_ABORT, shard);
     } else if (told && told->state == KV_PREPARED && (told->epoch == s->epoch || MUTANT(commit_unprepared))) {
@@ -132,9 +136,11 @@ static void resting_end(struct plan_round *r, uint32_t shard)
 
 void plan_moves_end(struct plan_round *r)
 {
+    struct plan_room room;
+    plan_room_init(&room, r->p, r->v, r->now_us);
     for (uint32_t s = 0; s < r->v->nshards; s++)
         if (r->v->shards[s].target)
-            moving_end(r, s);
+            moving_end(r, &room, s);
         else
             resting_end(r, s);
 }
@@ -155,14 +161,26 @@ static bool may_begin(const struct plan_round *r, uint32_t shard)
     return (!s->holder || plan_source_answers(r, s->holder)) && r->p->tracks[shard].aborts.retry_us <= r->now_us;
 }
 
+static void add_proposed_moves(const struct plan_round *r, struct plan_room *room)
+{
+    for (const struct plan_asked *a = r->p->asked; a; a = a->hh.next)
+        if (a->key.op == CTRL_PREPARE && a->key.shard < r->v->nshards && r->v->shards[a->key.shard].epoch == a->key.epoch)
+            plan_room_add_move(room, (uint32_t)a->key.shard, a->key.gid);
+}
+
 void plan_moves_begin(struct plan_round *r)
 {
+    struct plan_room room;
+    plan_room_init(&room, r->p, r->v, r->now_us);
+    add_proposed_moves(r, &room);
     for (uint32_t s = 0; s < r->v->nshards; s++) {
-        if (!may_begin(r, s))
+        if (!may_begin(r, s) || !fits(&room, s))
             continue;
         const struct ctrl_shard *shard = &r->v->shards[s];
         struct ctrl_command k = {.op = CTRL_PREPARE, .shard = s, .epoch = shard->epoch, .gid = shard->wanted};
-        if (plan_ask(r, &k))
-            plan_round_group(r, shard->wanted)->moves += plan_move_weight(r, s);
+        if (!plan_ask(r, &k))
+            continue;
+        plan_round_group(r, shard->wanted)->moves += plan_move_weight(r, s);
+        plan_room_add_move(&room, s, shard->wanted);
     }
 }

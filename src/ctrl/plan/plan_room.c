@@ -5,6 +5,7 @@
 #define ESTIMATE_PARTS 8u /* A copy may take an eighth more than its original. */
 /* Rows are in the log before they are in the table. A log shrinks to about this as the disk fills (node/log/compact.c). */
 #define SHORT_LOG_BYTES (16u << 20)
+#define HEADROOM_BYTES (8u << 20) /* A move leaves so much above the low-water mark, or its own size if that is less. */
 
 bool plan_sizes_are_known(const struct plan_leader *l) { return l->replica && l->replica->has_sizes; }
 
@@ -129,15 +130,18 @@ struct plan_shortfall plan_room_shortfall(const struct plan_room *room, uint32_t
     struct plan_shortfall worst = {0};
     if (!g || g->gid == s->holder)
         return worst;
-    uint64_t bytes = s->target ? unsent_bytes(room, shard) : held_bytes(room, shard);
+    uint64_t bytes = held_bytes(room, shard);
+    if (!bytes ||
+        (s->target && unsent_bytes(room, shard) < PULL_CHUNK_BYTES)) /* The destination judges a last piece. */
+        return worst;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         const struct plan_node *n = plan_node_fresh(room->p, m->node, room->now_us);
-        if (!bytes || !n || !n->report.disk_total || m->state == CTRL_MEMBER_LEAVING)
+        if (!n || !n->report.disk_total || m->state == CTRL_MEMBER_LEAVING)
             continue;
         uint64_t incoming = incoming_bytes(room, m->node);
         uint64_t needed = s->target ? incoming : plan_move_needs_bytes(incoming + bytes);
         uint64_t usable = usable_bytes(n, plan_replica(n, g->gid, g->incarnation, m->id), s->target != 0);
-        needed += disk_low_water_bytes(n->report.disk_total);
+        needed += disk_low_water_bytes(n->report.disk_total) + MIN(bytes, HEADROOM_BYTES);
         if (needed > usable + worst.bytes)
             worst = (struct plan_shortfall){m->node, needed - usable};
     }
@@ -147,7 +151,8 @@ struct plan_shortfall plan_room_shortfall(const struct plan_room *room, uint32_t
 struct plan_shortfall plan_move_shortfall(const struct ctrl_plan *p, const struct ctrl_view *v, uint32_t shard,
                                           uint64_t now_us)
 {
-    struct plan_room room;
-    plan_room_init(&room, p, v, now_us);
+    struct plan_room room = {.p = p, .v = v, .now_us = now_us};
+    if (held_bytes(&room, shard)) /* The status asks for each of thousands of empty shards. */
+        plan_room_init(&room, p, v, now_us);
     return plan_room_shortfall(&room, shard);
 }

@@ -1,7 +1,9 @@
 #include "ctrl/status/moves.h"
 
 #include "ctrl/plan/plan_progress.h"
+#include "ctrl/plan/plan_room.h"
 #include "ctrl/status/judge.h"
+#include "ctrl/status/phrase.h"
 
 #define STUCK_NAMED_MAX 5u /* `status` is one page, and thousands of moves may fail for one reason. */
 
@@ -45,7 +47,13 @@ static unsigned slots_taken(const struct ctrl_group *g)
     return taken;
 }
 
-/* The conditions are those of the planner, in its order. */
+static void say_shortfall(const struct ctrl_plan *p, struct plan_shortfall missing, struct buf *out)
+{
+    buf_printf(out, "waits for room: %s lacks %s", plan_node(p, missing.node)->report.addr,
+               phrase_bytes(missing.bytes).text);
+}
+
+/* The conditions are those of the planner. */
 static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us,
                         struct buf *why)
 {
@@ -53,12 +61,15 @@ static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, ui
     const struct ctrl_group *to = ctrl_view_group(v, s->wanted);
     const struct plan_track *t = p && shard < p->n_tracks ? &p->tracks[shard] : NULL;
     struct plan_leader leader = leader_of(v, p, s->wanted, now_us);
+    struct plan_shortfall missing = p ? plan_move_shortfall(p, v, shard, now_us) : (struct plan_shortfall){0};
     if (to && !to->founded)
         buf_printf(why, "group %lu waits for its nodes: %u of %u are there", to->gid, slots_taken(to), to->n);
     else if (p && !leader.replica)
         buf_printf(why, "waiting for group %lu's leader", s->wanted);
     else if (p && s->holder && !leader_of(v, p, s->holder, now_us).replica)
         buf_printf(why, "group %lu does not answer: its shards wait", s->holder);
+    else if (missing.node)
+        say_shortfall(p, missing, why);
     else if (s->holder && plan_disk_full(&leader))
         buf_printf(why, "the disk of group %lu's leader is full", s->wanted);
     else if (t && t->aborts.retry_us > now_us)
@@ -128,7 +139,7 @@ static void say_abort_reason(const struct plan_track *t, struct buf *out)
         buf_printf(out, "the copy in group %lu had a wrong checksum", to);
         break;
     case PLAN_ABORT_DISK_FULL:
-        buf_printf(out, "the disk of group %lu's leader was full", to);
+        buf_printf(out, "the disk of a member of group %lu was too full", to);
         break;
     case PLAN_ABORT_TARGET_SILENT:
         buf_printf(out, "group %lu did not answer", to);
@@ -178,25 +189,40 @@ void status_move_init(struct status_move *m, const struct ctrl_view *v, const st
 
 void status_move_release(struct status_move *m) { buf_release(&m->why); }
 
+static void add_stuck_move(struct status *s, uint32_t number, struct plan_shortfall missing)
+{
+    const struct ctrl_shard *shard = &s->view->shards[number];
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL, "shard %u: its move from group %lu to group %lu ", number,
+                    shard->holder, shard->wanted);
+    if (missing.node) {
+        say_shortfall(s->plan, missing, &p->text);
+    } else {
+        buf_printf(&p->text, "was aborted %u times, the last time because ", aborts_of(s->view, s->plan, number));
+        say_abort_reason(&s->plan->tracks[number], &p->text);
+    }
+    if (!shard->holder || !ctrl_view_group(s->view, shard->holder)->in_config)
+        return;
+    buf_printf(&p->advice,
+               "The move %s. To leave the shard where it is:", missing.node ? "begins once it fits" : "is tried again");
+    buf_printf(&p->commands, "echo \"%u %lu\" > .ctrl/move\n", number, shard->holder);
+}
+
+/* While other moves run, they may still free the room that a waiting move lacks. */
 void judge_moves(struct status *s)
 {
     unsigned stuck = 0;
+    bool any_runs = false;
+    struct plan_room room;
+    plan_room_init(&room, s->plan, s->view, s->now_us);
+    for (uint32_t i = 0; i < s->view->nshards; i++)
+        any_runs |= s->view->shards[i].target != 0;
     for (uint32_t i = 0; i < s->view->nshards; i++) {
-        const struct ctrl_shard *shard = &s->view->shards[i];
-        unsigned aborts = aborts_of(s->view, s->plan, i);
-        if (aborts < ABORTS_ALARM || ++stuck > STUCK_NAMED_MAX)
-            continue;
-        struct problem *p =
-            problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL,
-                        "shard %u: its move from group %lu to group %lu was aborted %u times, the last time because ",
-                        i, shard->holder, shard->wanted, aborts);
-        say_abort_reason(&s->plan->tracks[i], &p->text);
-        if (!shard->holder || !ctrl_view_group(s->view, shard->holder)->in_config)
-            continue;
-        buf_printf(&p->advice, "The move is tried again. To leave the shard where it is:");
-        buf_printf(&p->commands, "echo \"%u %lu\" > .ctrl/move\n", i, shard->holder);
+        struct plan_shortfall missing = any_runs ? (struct plan_shortfall){0} : plan_room_shortfall(&room, i);
+        if ((missing.node || aborts_of(s->view, s->plan, i) >= ABORTS_ALARM) && ++stuck <= STUCK_NAMED_MAX)
+            add_stuck_move(s, i, missing);
     }
     if (stuck > STUCK_NAMED_MAX)
-        problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL, "%u moves in all were aborted repeatedly (see .ctrl/moves)",
-                    stuck);
+        problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL,
+                    "%u moves in all were aborted repeatedly or lack room (see .ctrl/moves)", stuck);
 }

@@ -31,6 +31,7 @@
 #define SILENCES_MAX 4u
 #define TIME_STANDS_US (SESSION_TTL_US / 4) /* a client uses it as long again before it asks anew: that must not be near the TTL (P5) */
 #define HELD_PULLS_MAX 64u
+#define YIELD_BYTES (4u << 20) /* A larger import pauses this far above the low-water mark of any member. */
 #define HURRY_FACTOR 4u /* A piece is so many times as large while writers wait for the copy. */
 
 static_assert(HURRY_FACTOR * PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES <= DATA_BYTES_MAX, "a destination takes such a piece");
@@ -261,6 +262,20 @@ static void pull_silent(struct pulling *p)
         memset(p->addr, 0, sizeof(p->addr));
 }
 
+/* The controller aborts a move whose room has gone, but its reports are a second old. Until then, and while the logs are
+ * being shortened, the copy leaves the last free space to other writers (P103). Later rounds may be of a frozen shard. */
+static bool yields_room(const struct node *n, const struct replica *r, const struct kv_shard_status *st)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    for (unsigned i = 0; st->import_round == 0 && st->import_bytes > YIELD_BYTES && i < c->n; i++) {
+        uint64_t id = c->members[i].id;
+        struct msg_disk d = id == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, id);
+        if (d.total_bytes && d.free_bytes < disk_low_water_bytes(d.total_bytes) + YIELD_BYTES && member_health(n, r, id).stores)
+            return true;
+    }
+    return false;
+}
+
 static void pull(struct node *n, struct replica *r, uint32_t s, const struct kv_shard_status *st)
 {
     struct pulling *p = pulling_of(r, s);
@@ -268,6 +283,10 @@ static void pull(struct node *n, struct replica *r, uint32_t s, const struct kv_
         return;
     if (n->now_us < p->call.due_us)
         return;
+    if (yields_room(n, r, st)) {
+        p->call.due_us = n->now_us + PULL_AGAIN_US;
+        return;
+    }
     if (p->waiting)
         pull_silent(p);
     pull_send(n, r, p, st->from);
