@@ -160,7 +160,7 @@ static void member_leaves(struct ctrl_member *m)
 {
     m->state = CTRL_MEMBER_LEAVING;
     m->replaces = 0;
-    m->non_voter = false;
+    m->non_voter = m->paced = false;
 }
 
 static unsigned count_voters(const struct ctrl_members *all)
@@ -261,6 +261,7 @@ void ctrl_apply_promoted(struct ctrl *c, const struct ctrl_command *k, struct ct
     }
     m->state = CTRL_MEMBER_IN;
     m->replaces = 0;
+    m->paced = false;
     ctrl_members_store(c, &all);
 }
 

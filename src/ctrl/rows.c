@@ -238,7 +238,7 @@ static void load_shard(struct ctrl *c, struct reader *key, struct reader *value)
 
 enum {
     FLAG_FOUNDING = 1, FLAG_JOINING = 2, FLAG_LEAVING = 4, FLAG_REPLACES = 8, FLAG_NON_VOTER = 16, FLAG_UNSOUND = 32,
-    FLAG_SHARES_MACHINE = 64, FLAGS_ALL = 127
+    FLAG_SHARES_MACHINE = 64, FLAG_PACED = 128
 };
 
 static uint8_t member_flags(const struct ctrl_member *m)
@@ -246,7 +246,7 @@ static uint8_t member_flags(const struct ctrl_member *m)
     return (uint8_t)((m->founding ? FLAG_FOUNDING : 0) | (m->state == CTRL_MEMBER_JOINING ? FLAG_JOINING : 0) |
                      (m->state == CTRL_MEMBER_LEAVING ? FLAG_LEAVING : 0) | (m->replaces ? FLAG_REPLACES : 0) |
                      (m->non_voter ? FLAG_NON_VOTER : 0) | (m->unsound ? FLAG_UNSOUND : 0) |
-                     (m->shares_machine ? FLAG_SHARES_MACHINE : 0));
+                     (m->shares_machine ? FLAG_SHARES_MACHINE : 0) | (m->paced ? FLAG_PACED : 0));
 }
 
 static void encode_member(struct buf *b, const struct ctrl_member *m)
@@ -290,12 +290,13 @@ static void decode_member(struct reader *r, struct ctrl_member *m)
     m->id = read_le64(r);
     m->node = read_le64(r);
     uint8_t flags = read_u8(r);
-    if (flags > FLAGS_ALL)
+    if (flags & FLAG_PACED && !(flags & FLAG_JOINING))
         r->ok = false;
     m->founding = flags & FLAG_FOUNDING;
     m->non_voter = flags & FLAG_NON_VOTER;
     m->unsound = flags & FLAG_UNSOUND;
     m->shares_machine = flags & FLAG_SHARES_MACHINE;
+    m->paced = flags & FLAG_PACED;
     m->state = flags & FLAG_JOINING ? CTRL_MEMBER_JOINING : flags & FLAG_LEAVING ? CTRL_MEMBER_LEAVING : CTRL_MEMBER_IN;
     m->replaces = flags & FLAG_REPLACES ? read_le64(r) : 0;
     read_text(r, m->addr, sizeof(m->addr));

@@ -1,6 +1,7 @@
 #include "node/parts.h"
 
 #include "node/cache/lease_holders.h"
+#include "node/ctrl/handover.h"
 #include "node/internal.h"
 
 /* Pending replies need none of these hooks: node/core/pending.h has their deadlines and their clean-up. */
@@ -37,7 +38,8 @@ struct part {
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
-    PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL),
+    PART(NULL, pacing_tick, NULL, pacing_deadline_us, NULL, NULL, NULL), /* After backlog. */
+    PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After pacing. */
     PART(NULL, pass_tick, NULL, pass_deadline_us, NULL, NULL, pass_free),
     PART(NULL, NULL, NULL, NULL, NULL, NULL, rebuild_release), /* node.c ticks it, since it outlasts the machine. */
     PART(NULL, NULL, trim_reclaim, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block this one's. */
@@ -71,6 +73,7 @@ static const struct part controller_parts[] = {
     PART(NULL, NULL, NULL, NULL, NULL, census_step_down, NULL), /* Before admin, which frees the plan. */
     PART(admin_elected, admin_tick, admin_view_changed, admin_deadline_us, NULL, admin_step_down, admin_release),
     PART(census_elected, census_tick, census_applied, NULL, NULL, NULL, NULL), /* After admin. */
+    PART(NULL, handover_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, fs_snapshots_tick, fs_snapshots_tick, fs_snapshots_deadline_us, NULL, fs_snapshots_step_down, NULL),
     PART(NULL, fs_snapshot_sync_tick, fs_snapshot_sync_tick, fs_snapshot_sync_deadline_us, NULL,
          fs_snapshot_sync_step_down, NULL),

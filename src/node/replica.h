@@ -2,6 +2,7 @@
 #ifndef RGKV_NODE_REPLICA_H
 #define RGKV_NODE_REPLICA_H
 
+#include "ctrl/growth/leaders.h"
 #include "node/cache/grants.h"
 #include "node/cache/holdback.h"
 #include "node/cache/streams.h"
@@ -32,6 +33,7 @@
 #include "node/log/backlog.h"
 #include "node/log/compact.h"
 #include "node/log/install.h"
+#include "node/log/pacing.h"
 #include "node/log/pass.h"
 #include "node/log/rebuild.h"
 #include "node/log/shortage.h"
@@ -135,12 +137,14 @@ struct replica {
     struct install install;
     struct rebuild rebuild;
     struct shortage shortage;
+    struct pacing pacing;
     struct withhold withhold;
     struct pass *passes; /* pass.c */
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */
     struct admin admin;
     struct pending_list handovers; /* handover.c */
+    struct leader_spread leaders;  /* handover.c */
     struct fs_snapshot_take take;
     struct fs_snapshot_sync sync;
     struct verifier verifier;

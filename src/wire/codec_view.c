@@ -243,9 +243,12 @@ static unsigned recoveries_sent(const struct ctrl_view *v)
 #define MARK_NON_VOTERS 0x6e6f6e766f746572ull
 #define MARK_UNSOUND 0x756e736f756e6420ull /* The unsound members follow in the same way. */
 #define MARK_SHARES_MACHINE 0x73686172696e6720ull /* These come after the founding format, where 0.13.0 expects no more marks. */
+#define MARK_PACED 0x7061636564202020ull /* These come last. Older mounts take them for tombstones, which they ignore. */
 
 static bool has_mark(const struct ctrl_member *m, uint64_t mark)
 {
+    if (mark == MARK_PACED)
+        return m->paced;
     return mark == MARK_SHARES_MACHINE ? m->shares_machine : mark == MARK_UNSOUND ? m->unsound : m->non_voter;
 }
 
@@ -294,7 +297,13 @@ static unsigned sharers_sent(const struct ctrl_view *v)
     return MIN(groups_marked(v, MARK_SHARES_MACHINE), VIEW_TOMBSTONES_MAX - older_marks_sent(v));
 }
 
-static unsigned marks_sent(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v); }
+/* A member whose mark has no room is copied at full speed. */
+static unsigned paced_sent(const struct ctrl_view *v)
+{
+    return MIN(groups_marked(v, MARK_PACED), VIEW_TOMBSTONES_MAX - older_marks_sent(v) - sharers_sent(v));
+}
+
+static unsigned marks_sent(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v) + paced_sent(v); }
 
 /* Tombstones over the limit wait until earlier ones were buried: nothing relies on seeing all. */
 static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - marks_sent(v)); }
@@ -380,6 +389,7 @@ static void put_view(struct body_out *o, const struct ctrl_view *v, const struct
     if (founding_sent(v))
         put_tombstone(o, &(struct ctrl_tombstone){.incarnation = MARK_FOUNDING, .member = v->founding_format});
     put_marked(o, v, MARK_SHARES_MACHINE, sharers_sent(v));
+    put_marked(o, v, MARK_PACED, paced_sent(v));
     for (unsigned i = 0, n = tombstones_sent(v); i < n; i++)
         put_tombstone(o, &v->tombstones[i]);
 }
@@ -471,6 +481,13 @@ static bool take_recovery(struct body_in *in, struct ctrl_view *v, const struct 
     return true;
 }
 
+static bool *flag_of(struct ctrl_member *m, uint64_t mark)
+{
+    if (mark == MARK_PACED)
+        return &m->paced;
+    return mark == MARK_SHARES_MACHINE ? &m->shares_machine : mark == MARK_UNSOUND ? &m->unsound : &m->non_voter;
+}
+
 /* False: it is a real tombstone. */
 static bool take_marked(struct body_in *in, struct ctrl_view *v, uint64_t mark, const struct ctrl_tombstone *t)
 {
@@ -483,7 +500,7 @@ static bool take_marked(struct body_in *in, struct ctrl_view *v, uint64_t mark, 
     in_refuse(in, !t->member || t->member >> n);
     for (unsigned i = 0; i < n; i++) {
         struct ctrl_member *m = &(g ? g->members : v->controllers)[i];
-        *(mark == MARK_SHARES_MACHINE ? &m->shares_machine : mark == MARK_UNSOUND ? &m->unsound : &m->non_voter) = t->member >> i & 1;
+        *flag_of(m, mark) = t->member >> i & 1;
     }
     return true;
 }
@@ -519,6 +536,7 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
         v->n_tombstones--;
     }
     take_all_marked(in, v, MARK_SHARES_MACHINE);
+    take_all_marked(in, v, MARK_PACED);
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

@@ -65,6 +65,14 @@ bench_settle() {
     at_most settled_s 19
 }
 
+bench_growth() {
+    run bench/growth.sh speed || return
+    at_least six_machines_percent 170
+    run bench/growth.sh steps || return
+    at_least replacement_percent 50
+    at_least move_percent 50
+}
+
 bench_large() {
     run system/raft/large.sh || return
     at_most loop_work_us $((full ? 20000 : 50000))
@@ -103,7 +111,7 @@ bench_lan() { run bench/lan.sh; }
 bench_terabytes() { RGKVFS_FULL=1 run bench/terabytes.sh; }
 
 [ $# != 0 ] || set -- takeover failover steady move-pause settle large strangers stuck upgrade cliffs mount keys \
-    snapshot-pause locks
+    snapshot-pause locks growth
 for name; do
     declare -F "bench_${name//-/_}" >/dev/null || { echo "no such benchmark: $name" && exit 2; }
 done

@@ -149,6 +149,9 @@ static void carry_out(struct outside *w, struct node_effect *e)
         buf_release(&sizes);
         break;
     }
+    case NODE_RANGE:
+        step(w, (struct node_input){.kind = NODE_RANGE_DONE, .replica = e->replica, .number = e->number, .err = range_job_run(e->range_job)});
+        break;
     case NODE_SIZE_TABLE: {
         struct buf sizes = {0};
         table_bytes_measure(w->tables[e->replica - 1], (uint32_t)e->number, NULL, &sizes);

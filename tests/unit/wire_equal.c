@@ -190,12 +190,13 @@ static bool admin_reply_eq(const struct msg_admin_reply *a, const struct msg_adm
 static bool replica_eq(const struct ctrl_report_replica *a, const struct ctrl_report_replica *b)
 {
     bool eq = EQ(gid) && EQ(incarnation) && EQ(member) && EQ(leader) && EQ(term) && EQ(applied) && EQ(leader_member) &&
-              EQ(log_bytes) && EQ(disk_bytes) && EQ(n_shards) && EQ(lost) && EQ(configured) && EQ(n_members);
+              EQ(log_bytes) && EQ(disk_bytes) && EQ(n_shards) && EQ(lost) && EQ(configured) && EQ(n_members) &&
+              EQ(has_sizes) && EQ(table_bytes);
     for (unsigned i = 0; eq && i < a->n_members; i++)
         eq = EQ(members[i].id) && EQ(members[i].behind) && EQ(members[i].voter) && EQ(members[i].recent);
     for (unsigned i = 0; eq && i < a->n_shards; i++)
         eq = EQ(shards[i].shard) && EQ(shards[i].state) && EQ(shards[i].epoch) && EQ(shards[i].keys) && EQ(shards[i].bytes) &&
-             EQ(shards[i].progress);
+             EQ(shards[i].progress) && EQ(shards[i].table_bytes);
     return eq;
 }
 
@@ -219,7 +220,7 @@ static bool members_eq(const struct ctrl_member *as, const struct ctrl_member *b
 {
     for (unsigned i = 0; i < n; i++) {
         const struct ctrl_member *a = &as[i], *b = &bs[i];
-        if (!(EQ(id) && EQ(node) && EQ(founding) && EQ(state) && EQ(shares_machine) && EQ_TEXT(addr)))
+        if (!(EQ(id) && EQ(node) && EQ(founding) && EQ(state) && EQ(shares_machine) && EQ(paced) && EQ_TEXT(addr)))
             return false;
     }
     return true;

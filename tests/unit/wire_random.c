@@ -554,7 +554,12 @@ static struct ctrl_report_replica random_report_replica(struct prng *p, struct a
     };
     for (unsigned i = 0; i < r.n_members; i++)
         r.members[i] = (struct ctrl_report_member){random_number(p), random_bool(p), random_bool(p), random_number(p)};
-    r.shards = random_report_shards(p, a, r.n_shards);
+    struct ctrl_report_shard *shards = random_report_shards(p, a, r.n_shards);
+    r.has_sizes = random_bool(p);
+    r.table_bytes = r.has_sizes ? random_number(p) : 0;
+    for (unsigned i = 0; r.has_sizes && i < r.n_shards; i++)
+        shards[i].table_bytes = random_number(p);
+    r.shards = shards;
     return r;
 }
 
@@ -620,6 +625,8 @@ static void random_view(struct prng *p, struct arena *a, struct ctrl_view *v)
         random_member(p, &v->controllers[i]);
     if (v->format >= FORMAT_HEALTH && v->n_controllers > 1 && v->n_tombstones + 2 <= VIEW_TOMBSTONES_MAX)
         v->controllers[0].shares_machine = v->controllers[v->n_controllers - 1].shares_machine = true;
+    if (v->format >= FORMAT_GROWTH && v->n_controllers && v->n_tombstones + 3 <= VIEW_TOMBSTONES_MAX)
+        v->controllers[0].paced = true;
     for (unsigned i = 0; i < v->n_groups; i++)
         random_group(p, (i ? v->groups[i - 1].gid : 0) + prng_between(p, 1, 1000), &v->groups[i]);
     for (unsigned i = 0; i < v->n_tombstones; i++)

@@ -29,6 +29,7 @@ static bool begin_replacement(struct ctrl *c, const struct ctrl_command *k, stru
     struct ctrl_member *m = old ? ctrl_members_add(c, &all, addr, old->id, r) : NULL;
     if (!m)
         return false;
+    m->paced = s->reason != REASON_DRAIN;
     ctrl_members_take_node(c, &all, m,
                            &(struct ctrl_command){.node = s->nodes[1], .shares_machine = k->shares_machine});
     ctrl_members_store(c, &all);

@@ -1,17 +1,20 @@
 /* An administrator wants a certain member to lead its group. The controller's leader tells the group's leader, again and again, until
- * the reports say that it is done, and then answers; nothing is logged, and doing it twice is as good as once. */
+ * the reports say that it is done, and then answers; doing it twice is as good as once. Only the pause of balancing is logged (P102). */
 #include "node/internal.h"
 
 #include <stdio.h>
 
+#include "ctrl/machines/roles.h"
 #include "ctrl/plan/plan_state.h"
 
 #define WAIT_US 2000000u
+#define PAUSE_AGAIN_US 300000u
 #define HANDOVERS_MAX 64u
 
 struct handover { /* An administrator's request that waits until `member` leads. */
     struct pending pending;
     uint64_t gid, member, give_up_us;
+    uint64_t pause_us; /* Earliest time to propose GROWTH_PAUSE again. */
 };
 
 struct aim {                   /* of one handover, as things are now */
@@ -93,13 +96,28 @@ static void request_transfer(struct node *n, struct replica *r, const struct han
         transfer(n, r, h->member);
 }
 
+/* Balancing would undo the transfer, so the reply waits until the pause is applied. */
+static bool awaits_pause(struct node *n, struct replica *r, struct handover *h)
+{
+    if (!h->gid || ctrl_growth(r->ctrl)->mode != GROWTH_ON)
+        return false;
+    if (n->now_us >= h->pause_us) {
+        h->pause_us = n->now_us + PAUSE_AGAIN_US;
+        replica_propose_ctrl(n, r, &(struct ctrl_command){.op = CTRL_GROWTH_STEP, .growth.action = GROWTH_PAUSE});
+    }
+    pending_set_deadline(n, &h->pending, n->now_us + TICK_US);
+    return true;
+}
+
 static bool advance(struct node *n, struct replica *r, struct pending *p)
 {
-    const struct handover *h = CONTAINER_OF(p, handover, pending);
+    struct handover *h = CONTAINER_OF(p, handover, pending);
     struct ctrl_result result = {.err = RGKV_NOT_LEADER};
     struct aim aim = {0};
     if (replica_is_leader(r))
         check(n, r, h, &aim, &result);
+    if (!result.err && awaits_pause(n, r, h))
+        return false;
     bool waits = result.err == RGKV_BUSY && !result.why[0];
     if (waits && n->now_us < h->give_up_us) {
         request_transfer(n, r, h, &aim);
@@ -127,4 +145,20 @@ void handover_request(struct node *n, uint64_t conn, const struct msg *m)
     *h = (struct handover){h->pending, c->gid, c->member, n->now_us + WAIT_US};
     if (advance(n, r, &h->pending))
         pending_free(n, &h->pending);
+}
+
+/* ---- spreading the leaders ---- */
+
+void handover_tick(struct node *n, struct replica *r)
+{
+    if (!r->plan || !replica_serves(n, r) || r->handovers.n || !ctrl_initialised(r->ctrl))
+        return;
+    const struct fleet f = fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
+    struct leader_transfer t = leaders_next_transfer(&r->leaders, &f);
+    if (!t.member)
+        return;
+    struct aim aim = {.incarnation = ctrl_view_group(f.view, t.gid)->incarnation};
+    aim.leader = ctrl_plan_leader(r->plan, f.view, t.gid, n->now_us, aim.addr);
+    node_event(n, "group %lu: member %lu shall lead, to spread the leaders", t.gid, t.member);
+    request_transfer(n, r, &(struct handover){.gid = t.gid, .member = t.member}, &aim);
 }

@@ -41,7 +41,9 @@ static uint64_t needed_after(const struct replica *r, const struct raft_status *
     const struct raft_config *c = raft_config(r->raft);
     for (unsigned i = 0; i < c->n; i++) {
         struct raft_peer_status peer;
-        if (c->members[i].id == s->id || !raft_peer_status(r->raft, c->members[i].id, &peer) || !peer.expected || peer.snapshotting)
+        if (c->members[i].id == s->id || !raft_peer_status(r->raft, c->members[i].id, &peer) || peer.snapshotting)
+            continue;
+        if (!peer.expected && !pacing_rests(&r->pacing, c->members[i].id))
             continue;
         if (peer.match == 0 || peer.match >= s->kept_index) /* 0: it has not said yet */
             index = MIN(index, peer.match);

@@ -16,6 +16,7 @@
 #include "node/internal.h"
 
 #define PROBE_GAP_US 100000u
+#define BURST_RANGES 4u       /* Between two rests of a paced pass (pacing.h). */
 #define REFUSED_US 2000000u   /* The pause before the next pass. */
 #define GIVE_UP_US 120000000u /* Without progress. A machine restarts in less. */
 
@@ -40,8 +41,10 @@ struct pass {
     uint64_t job_number; /* 0: no job runs. */
     uint64_t probes, probe_us;
     uint64_t give_up_us;
-    bool failed;  /* It only waits for give_up_us. */
-    bool dropped; /* It only waits for its job. */
+    unsigned burst_ranges; /* Ranges that a paced pass has read in this burst. */
+    uint64_t burst_us;     /* Start of the burst. It lies ahead during a rest. */
+    bool failed;           /* It only waits for give_up_us. */
+    bool dropped;          /* It only waits for its job. */
 };
 
 static struct offer *offer_of(struct pass *p, uint64_t number) { return &p->offers[number % RANGES_IN_FLIGHT]; }
@@ -161,9 +164,25 @@ static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uin
     run(n, r, p, RANGE_POSITION);
 }
 
+/* Counts the next range into the burst, or returns false if the pass must wait. */
+static bool burst_admits(const struct node *n, struct pass *p)
+{
+    if (p->burst_ranges == BURST_RANGES && p->first == p->end) {
+        p->burst_ranges = 0;
+        p->burst_us = n->now_us + pacing_rest_us(n->now_us - p->burst_us);
+    }
+    if (p->burst_ranges == BURST_RANGES || n->now_us < p->burst_us)
+        return false;
+    if (!p->burst_ranges++)
+        p->burst_us = n->now_us;
+    return true;
+}
+
 static void read_next(struct node *n, struct replica *r, struct pass *p)
 {
     if (p->job_number || p->end - p->first == RANGES_IN_FLIGHT || (p->end && !p->cursor.len))
+        return;
+    if (pacing_applies(n, r, p->peer) && !burst_admits(n, p))
         return;
     p->job.digests = !p->member_is_empty;
     p->job.range = &offer_of(p, p->end)->range;
@@ -271,6 +290,8 @@ static void tick_one(struct node *n, struct replica *r, struct pass *p)
         open_snapshot(n, r, p, peer.mark_index);
     else if (p->positioned && !p->failed && n->now_us >= p->probe_us)
         probe(n, r, p);
+    else if (p->burst_us && !p->failed)
+        read_next(n, r, p);
 }
 
 void pass_start(struct node *n, struct replica *r, uint64_t peer, uint64_t table_bytes)

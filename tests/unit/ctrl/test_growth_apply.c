@@ -89,6 +89,20 @@ static void a_stale_second_or_impossible_step_is_refused(void **state)
     assert_int_equal(step(GROWTH_BEGIN, replacement), RGKV_CONFLICT);
 }
 
+static void only_a_member_that_joins_for_balancing_is_paced(void **state)
+{
+    struct growth_step healing = replacement;
+    healing.reason = REASON_DRAIN;
+    assert_int_equal(step(GROWTH_BEGIN, healing), RGKV_OK);
+    assert_false(group(101)->members[3].paced);
+    teardown(state);
+    setup(state);
+    assert_int_equal(step(GROWTH_BEGIN, replacement), RGKV_OK);
+    assert_true(group(101)->members[3].paced);
+    assert_int_equal(step(GROWTH_CANCEL, replacement), RGKV_OK);
+    assert_false(group(101)->members[3].paced);
+}
+
 static void grow_off_leaves_each_shard_where_it_is(void **state)
 {
     step(GROWTH_BEGIN, founding);
@@ -148,6 +162,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_founded_group_gets_only_the_named_shards_and_only_by_moves),
         TEST(a_stale_second_or_impossible_step_is_refused),
+        TEST(only_a_member_that_joins_for_balancing_is_paced),
         TEST(grow_off_leaves_each_shard_where_it_is),
         TEST(a_cancelled_replacement_keeps_the_old_member),
         TEST(no_cancellation_undoes_a_move_by_hand),

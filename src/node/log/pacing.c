@@ -1,0 +1,58 @@
+#include "node/internal.h"
+
+#define REST_FACTOR 2u
+#define REST_US_MAX 1000000u
+#define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
+#define LOG_PARTS 4u          /* A copy hurries once the log takes such a part of the room that is left. */
+
+/* The log is kept during a copy, so a slow copy must not use up the disks. And once a voter fails, the copy heals. */
+bool pacing_applies(const struct node *n, const struct replica *r, uint64_t member)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    const struct ctrl_member *in_view = replica_member_in_view(n, r, member);
+    if (!in_view || !in_view->paced || !replica_is_leader(r))
+        return false;
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
+        if (m->voter && (m->id == member || !health_is_dependable(member_health(n, r, m->id))))
+            return false;
+    return r->disk_bytes < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
+}
+
+/* A burst takes longer while disks, links or processors are busy, and so does the rest. */
+uint64_t pacing_rest_us(uint64_t burst_us) { return MIN(REST_FACTOR * burst_us, REST_US_MAX); }
+
+/* A learner gets its vote only after a quick round (node/member/members.c), so the last entries are not paced. */
+static uint64_t member_to_pace(const struct node *n, const struct replica *r)
+{
+    ARRAY_FOR_EACH(const struct backlog, b, r->backlogs.items, r->backlogs.n)
+        if (b->progress.total_bytes - b->progress.done_bytes > INFLIGHT_BYTES_MAX && pacing_applies(n, r, b->member))
+            return b->member;
+    return 0;
+}
+
+/* A rest also ends once the writers have logged half as many entries as the burst had. So a member that could catch up
+ * at full speed also catches up with rests. */
+void pacing_tick(struct node *n, struct replica *r)
+{
+    struct pacing *p = &r->pacing;
+    struct raft_peer_status peer;
+    struct raft_status s;
+    uint64_t member = member_to_pace(n, r);
+    if (!member || !raft_peer_status(r->raft, member, &peer) || peer.snapshotting || !peer.match) {
+        *p = (struct pacing){0};
+        return;
+    }
+    raft_status(r->raft, &s);
+    if (!p->rest_until_us && peer.match + 1 >= peer.next)
+        p->rest_until_us = n->now_us + pacing_rest_us(n->now_us - p->began_us);
+    bool gains = peer.next > p->next + 2 * (s.last_index - p->last_index);
+    uint64_t until_us = p->rest_until_us ? p->rest_until_us : p->began_us + BURST_US_MAX;
+    p->rests = p->member == member && gains && n->now_us < until_us;
+    if (!p->rests)
+        *p = (struct pacing){.member = member, .began_us = n->now_us, .next = peer.next, .last_index = s.last_index};
+}
+
+uint64_t pacing_deadline_us(const struct node *n, const struct replica *r)
+{
+    return r->pacing.member ? n->now_us + TICK_US : UINT64_MAX;
+}

@@ -1,0 +1,23 @@
+/* The copy to a member that joins for balancing leaves most of the time to programs (P104). The leader sends a burst,
+ * waits for its acknowledgement, and then rests. pass.c does that for ranges, and this file for entries of the log. */
+#ifndef RGKV_NODE_PACING_H
+#define RGKV_NODE_PACING_H
+
+#include "node/node.h"
+
+/* One burst of entries, and the rest after it. A group has one paced member at most. */
+struct pacing {
+    uint64_t member; /* 0: no member is paced. */
+    uint64_t began_us;
+    uint64_t next, last_index; /* The member's next entry and the end of the log at that time. */
+    uint64_t rest_until_us;    /* 0: the burst is not acknowledged yet. */
+    bool rests;                /* The member gets no entries now (withhold.h). */
+};
+
+bool pacing_applies(const struct node *n, const struct replica *r, uint64_t member);
+uint64_t pacing_rest_us(uint64_t burst_us);
+static inline bool pacing_rests(const struct pacing *p, uint64_t member) { return p->rests && p->member == member; }
+void pacing_tick(struct node *n, struct replica *r);
+uint64_t pacing_deadline_us(const struct node *n, const struct replica *r);
+
+#endif
