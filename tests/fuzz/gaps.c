@@ -59,6 +59,8 @@ static bool is_logged_format(unsigned v) { return has_request(v, true); }
 static bool is_ctrl_read(unsigned v) { return v >= CTRL_READ_CONFIG && v < CTRL_READ_COUNT; }
 static bool is_ctrl_op(unsigned v) { return v >= CTRL_INIT && v <= CTRL_OP_LAST; }
 static bool is_machines_action(unsigned v) { return v <= MACHINES_ACTION_LAST; }
+static bool is_growth_action(unsigned v) { return v <= GROWTH_ACTION_LAST; }
+static bool is_step_kind(unsigned v) { return v <= STEP_KIND_LAST; }
 bool is_admin_request(enum ctrl_op op) { return ctrl_op_admin(op) || op == CTRL_TRANSFER; }
 static bool is_admin_op(unsigned v) { return is_ctrl_op(v) && is_admin_request(v); }
 
@@ -107,6 +109,8 @@ static bool is_kv_command(unsigned v)
     X(GROUP_SWITCH, CORPUS_COMMAND, is_format, "a group's switch to format")                                           \
     X(CTRL_COMMAND, CORPUS_COMMAND, is_ctrl_op, "an entry of enum ctrl_op")                                            \
     X(MACHINES_ACTION, CORPUS_COMMAND, is_machines_action, "an entry of enum machines_action")                         \
+    X(GROWTH_ACTION, CORPUS_COMMAND, is_growth_action, "an entry of enum growth_action")                               \
+    X(STEP_KIND, CORPUS_COMMAND, is_step_kind, "an entry of enum step_kind")                                           \
     X(CTRL_SWITCH, CORPUS_COMMAND, is_format, "the controller's switch to format")                                     \
     X(MANIFEST_FORMAT, CORPUS_MANIFEST, is_format, "a manifest of format")
 
@@ -186,6 +190,10 @@ void gaps_note_ctrl_command(const struct ctrl_command *c)
     note(TOPIC_CTRL_COMMAND, c->op);
     if (c->op == CTRL_MACHINES || c->op == CTRL_MACHINES_STEP)
         note(TOPIC_MACHINES_ACTION, c->machines.action);
+    if (ctrl_op_growth(c->op)) {
+        note(TOPIC_GROWTH_ACTION, c->growth.action);
+        note(TOPIC_STEP_KIND, c->growth.step.kind);
+    }
     if (c->op == CTRL_FORMAT)
         note(TOPIC_CTRL_SWITCH, c->epoch);
 }

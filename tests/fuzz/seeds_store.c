@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "ctrl/ctrl.h"
+#include "ctrl/growth/growth.h"
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/machines.h"
 #include "kv/kv.h"
@@ -313,6 +314,14 @@ static void write_machines(struct ctrl *c)
     buf_release(&changes);
 }
 
+static void write_growth(struct ctrl *c)
+{
+    struct growth_step step = {STEP_FOUND, REASON_BALANCE, .gid = 6, .n_nodes = 1, .n_shards = 1, .nodes = {7}};
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_GROWTH, .client = 1, .seq = 4, .born_us = 1, .growth.action = GROWTH_TURN_ON});
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_GROWTH_STEP, .growth = {GROWTH_BEGIN, ctrl_view(c)->version, step}});
+    ASSERT(ctrl_growth(c)->running[SLOT_DATA].kind == STEP_FOUND);
+}
+
 static void ctrl_seeds(const char *dir)
 {
     struct table *t = table_mem_new();
@@ -339,6 +348,10 @@ static void ctrl_seeds(const char *dir)
     buf_clear(&rows);
     rows_dump(t, &rows);
     seed_write(dir, "backup", 0, 1, buf_bytes(&rows));
+    write_growth(c);
+    buf_clear(&rows);
+    rows_dump(t, &rows);
+    seed_write(dir, "growth", 0, 1, buf_bytes(&rows));
     ctrl_free(c);
     t->ops->free(t);
     buf_release(&rows);

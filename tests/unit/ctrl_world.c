@@ -1,5 +1,6 @@
 #include "tests/unit/unit.h"
 
+#include "ctrl/growth/growth.h"
 #include "tests/unit/ctrl_world.h"
 
 #include <stdlib.h>
@@ -210,7 +211,8 @@ struct ctrl_result world_apply(struct world *w, struct ctrl_command k)
     struct ctrl_result r;
     k.time_us = ++w->index * 1000;
     assert_int_equal(ctrl_apply(w->c, &k, &r), RGKV_OK);
-    assert_true(r.err == RGKV_OK ? r.why[0] == 0 : r.why[0] != 0);
+    bool warns = ctrl_growth(w->c)->mode == GROWTH_PAUSED && !strcmp(r.why, GROWTH_PAUSE_WARNING);
+    assert_true(r.err == RGKV_OK ? r.why[0] == 0 || warns : r.why[0] != 0);
     return r;
 }
 

@@ -142,6 +142,13 @@ static bool verify_reply_eq(const struct msg_verify_reply *a, const struct msg_v
            memcmp(a->reading.digests, b->reading.digests, sizeof(a->reading.digests)) == 0;
 }
 
+static bool growth_step_eq(const struct growth_step *a, const struct growth_step *b)
+{
+    return EQ(kind) && EQ(reason) && EQ(gid) && EQ(n_nodes) && EQ(n_shards) &&
+           memcmp(a->nodes, b->nodes, a->n_nodes * sizeof(a->nodes[0])) == 0 &&
+           memcmp(a->shards, b->shards, a->n_shards * sizeof(a->shards[0])) == 0;
+}
+
 bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
 {
     bool eq = EQ(op) && EQ(time_us) && EQ(client) && EQ(seq) && EQ(born_us) && EQ(n_groups) && EQ(n_gids) && EQ(gid) &&
@@ -154,6 +161,7 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
          EQ(backup.exit_status) && EQ_TEXT(backup.host);
     eq = eq && EQ(repair.action) && EQ(repair.cause) && EQ(repair.wall_s) && EQ(repair.spare) && EQ(repair.check_id) &&
          EQ(repair.witnesses.n) && memcmp(a->repair.witnesses.ids, b->repair.witnesses.ids, a->repair.witnesses.n * sizeof(uint64_t)) == 0;
+    eq = eq && EQ(growth.action) && EQ(growth.view_version) && growth_step_eq(&a->growth.step, &b->growth.step);
     eq = eq && EQ(snapshot.scope.ino) && EQ(snapshot.scope.shard) && EQ_TEXT(snapshot.scope.directory);
     if (a->op == CTRL_SNAPSHOT_SCHEDULE)
         eq = eq && memcmp(&a->snapshot.schedule, &b->snapshot.schedule, sizeof(a->snapshot.schedule)) == 0;

@@ -462,6 +462,23 @@ static void random_repair_command(struct prng *p, struct ctrl_command *c)
         r->witnesses.ids[r->witnesses.n++] = random_number(p);
 }
 
+static void random_growth_command(struct prng *p, struct ctrl_command *c)
+{
+    struct growth_step *s = &c->growth.step;
+    c->growth = (struct growth_command){0};
+    if (!ctrl_op_growth(c->op))
+        return;
+    c->growth.action = prng_between(p, 0, GROWTH_ACTION_LAST);
+    c->growth.view_version = random_number(p);
+    s->kind = prng_between(p, 0, STEP_KIND_LAST);
+    s->reason = prng_between(p, 0, REASON_LAST);
+    s->gid = random_number(p);
+    for (unsigned n = random_count(p, MEMBERS_MAX); s->n_nodes < n;)
+        s->nodes[s->n_nodes++] = random_number(p);
+    for (unsigned n = random_count(p, STEP_SHARDS_MAX); s->n_shards < n;)
+        s->shards[s->n_shards++] = (uint16_t)random_u32(p);
+}
+
 void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *ret_c)
 {
     struct ctrl_command c = {
@@ -479,6 +496,7 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     random_machines_command(p, &c);
     random_backup_command(p, &c);
     random_repair_command(p, &c);
+    random_growth_command(p, &c);
     if (c.op == CTRL_INVENTORY)
         c.inventory = random_bytes(p, a, INVENTORY_CHANGES_BYTES_MAX);
     *ret_c = c;
@@ -494,12 +512,13 @@ static void random_admin_request(struct prng *p, struct arena *a, struct msg_adm
     else if (prng_below(p, 4) == 0)
         q->command.op = random_bool(p) ? CTRL_VERIFY : CTRL_MACHINES;
     else if (prng_below(p, 6) == 0)
-        q->command.op = CTRL_BACKUP;
+        q->command.op = random_bool(p) ? CTRL_BACKUP : CTRL_GROWTH;
     random_snapshot_command(p, &q->command);
     random_verify_command(p, &q->command);
     random_machines_command(p, &q->command);
     random_backup_command(p, &q->command);
     random_repair_command(p, &q->command);
+    random_growth_command(p, &q->command);
 }
 
 static void random_admin_reply(struct prng *p, struct msg_admin_reply *r)

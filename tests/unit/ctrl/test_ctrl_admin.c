@@ -1,6 +1,8 @@
 /* What administrators may ask for, what they are answered, and that it happens once. */
 #include "tests/unit/unit.h"
 
+#include "ctrl/growth/growth.h"
+#include "ctrl/machines/machines.h"
 #include "tests/unit/ctrl_world.h"
 
 #include <stdio.h>
@@ -418,11 +420,44 @@ static uint64_t any_member(struct prng *p, const struct ctrl_group *g, const str
     return *ret_m && prng_between(p, 0, 4) ? (*ret_m)->id : 0;
 }
 
+static struct growth_command any_growth(struct prng *p, const struct ctrl_view *v, uint64_t gid, const struct ctrl_member *m)
+{
+    struct growth_command g = {.action = prng_chance(p, 1, 2) ? GROWTH_BEGIN : prng_between(p, 0, GROWTH_ACTION_LAST)};
+    struct growth_step *s = &g.step;
+    g.view_version = v->version - prng_chance(p, 1, 10);
+    s->kind = prng_between(p, 0, STEP_KIND_LAST);
+    s->reason = prng_between(p, 0, REASON_LAST);
+    s->gid = prng_chance(p, 2, 3) ? gid : prng_between(p, 0, 9);
+    for (uint64_t n = prng_between(p, 0, prng_chance(p, 9, 10) ? 3 : MEMBERS_MAX); s->n_nodes < n;)
+        s->nodes[s->n_nodes++] = prng_between(p, 0, 12);
+    if (m && prng_chance(p, 3, 4) && s->kind == STEP_REPLACE) {
+        s->n_nodes = 2;
+        s->nodes[0] = m->node;
+        s->nodes[1] = prng_between(p, 0, 12);
+    }
+    for (uint64_t n = prng_between(p, 0, 2); s->n_shards < n;)
+        s->shards[s->n_shards++] = (uint16_t)prng_between(p, 0, v->nshards);
+    return g;
+}
+
+/* Steps of growth need a number of copies, and the records of their nodes. */
+static struct machines_command any_machines(struct prng *p, const struct ctrl_view *v, enum ctrl_op op)
+{
+    struct machines_command c = {.action = op == CTRL_MACHINES ? MACHINES_SET_COPIES : MACHINES_RECORD, .view_version = v->version};
+    if (prng_chance(p, 1, 3))
+        c.action = prng_between(p, 0, MACHINES_ACTION_LAST);
+    c.copies = (uint32_t)prng_between(p, 0, 5);
+    c.successor = prng_between(p, 0, 3);
+    return c;
+}
+
 /* Most fields fit the state, so that the command gets past its first refusals. */
 static struct ctrl_command any_command(struct prng *p, const struct ctrl_view *v, struct ctrl_join_group *join)
 {
     static const char *const addrs[] = {"a:1", "b:1", "c:1", "a:1 b:1 c:1", "a:1 a:1", "a b c d e f g h i", ""};
     struct ctrl_command k = {.op = (enum ctrl_op)prng_between(p, CTRL_INIT, CTRL_OP_LAST)};
+    if (prng_chance(p, 1, 4)) /* Few arbitrary steps fit the cluster. */
+        k.op = CTRL_GROWTH_STEP;
     const struct ctrl_member *m;
     struct ctrl_group g;
     assert_true(ctrl_view_group_at(v, (unsigned)prng_between(p, 0, v->n_groups), &g));
@@ -453,11 +488,28 @@ static struct ctrl_command any_command(struct prng *p, const struct ctrl_view *v
     k.repair = (struct repair_command){prng_below(p, REPAIR_ACTION_COUNT), prng_below(p, DAMAGE_CAUSE_COUNT), k.snapshot.time_s, k.node / 2};
     for (unsigned i = 0; i < g.n; i++)
         k.repair.witnesses.ids[k.repair.witnesses.n++] = g.members[i].id;
+    k.machines = any_machines(p, v, k.op);
+    k.growth = any_growth(p, v, k.gid, m);
+    if (k.op == CTRL_MACHINES_STEP && prng_chance(p, 3, 4))
+        snprintf(k.addr, sizeof(k.addr), "n%lu:1", k.node);
     return k;
+}
+
+static void dump_with_growth(const struct world *w, struct buf *out)
+{
+    const struct growth_state *g = ctrl_growth(w->c);
+    const struct machines *all = ctrl_machines(w->c);
+    world_dump(w, out);
+    ARRAY_FOR_EACH(const struct machine_record, m, all->records, all->n_records)
+        buf_printf(out, "machine %lu %d %d\n", m->node, m->phase, m->drains);
+    buf_printf(out, "growth %d %lu\n", g->mode, g->last_gid);
+    for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+        growth_step_put(&g->running[slot], out);
 }
 
 static void arbitrary_commands_stop_no_controller_and_leave_rows_that_say_the_same(void **state)
 {
+    bool has_run[STEP_KIND_LAST + 1] = {0};
     for (unsigned seed = 1; seed <= (getenv("RGKVFS_FULL") ? 3000 : 30); seed++) {
         struct ctrl_join_group join;
         struct buf before = {0}, after = {0};
@@ -465,17 +517,23 @@ static void arbitrary_commands_stop_no_controller_and_leave_rows_that_say_the_sa
         struct prng p;
         prng_init(&p, seed);
         world_init(&w, 3);
-        for (unsigned i = 0; i < 2000; i++)
+        for (unsigned i = 0; i < 3000; i++) {
             world_do(&w, any_command(&p, ctrl_view(w.c), &join));
+            has_run[ctrl_growth(w.c)->running[SLOT_DATA].kind] = true;
+        }
         assert_true(ctrl_view(w.c)->config_num > 0);
-        world_dump(&w, &before);
+        dump_with_growth(&w, &before);
         world_restart(&w);
-        world_dump(&w, &after);
+        dump_with_growth(&w, &after);
         assert_string_equal(buf_string(&before), buf_string(&after));
+        assert_true(bytes_eq(buf_bytes(&before), buf_bytes(&after)));
         buf_release(&before);
         buf_release(&after);
         world_release(&w);
     }
+    for (unsigned kind = 0; kind <= STEP_KIND_LAST; kind++)
+        if (!has_run[kind])
+            fail_msg("no step of kind %u has begun", kind);
 }
 
 int main(void)

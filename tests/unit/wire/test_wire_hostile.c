@@ -196,12 +196,13 @@ static void nobody_may_ask_for_the_controllers_own_commands(void **state)
 {
     for (uint64_t op = 0; op <= CTRL_OP_LAST; op++) {
         enum ctrl_op same_shape = ctrl_op_snapshot(op) ? CTRL_SNAPSHOT_TAKE : ctrl_op_verify(op) ? CTRL_VERIFY :
-                                  ctrl_op_machines(op) ? CTRL_MACHINES : op == CTRL_BACKUP ? CTRL_BACKUP : CTRL_JOIN;
+                                  ctrl_op_machines(op) ? CTRL_MACHINES : ctrl_op_growth(op) ? CTRL_GROWTH :
+                                  op == CTRL_BACKUP ? CTRL_BACKUP : CTRL_JOIN;
         const struct msg m = {.kind = MSG_ADMIN_REQUEST, .admin_request.command = {.op = same_shape, .verify.action = VERIFY_START}};
         bool admin = op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER || op == CTRL_REMOVE_MEMBER ||
                      op == CTRL_KEEP_MEMBER || op == CTRL_TRANSFER || op == CTRL_ABANDON || op == CTRL_ACKNOWLEDGE || op == CTRL_SNAPSHOT_TAKE ||
                      op == CTRL_SNAPSHOT_DROP || op == CTRL_SNAPSHOT_SCHEDULE || op == CTRL_VERIFY ||
-                     op == CTRL_MACHINES || op == CTRL_BACKUP;
+                     op == CTRL_MACHINES || op == CTRL_BACKUP || op == CTRL_GROWTH;
         assert_int_equal(with_number(&m, 0, op), admin ? RGKV_OK : RGKV_PROTOCOL);
     }
 }
