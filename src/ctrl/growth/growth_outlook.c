@@ -1,6 +1,5 @@
 #include "base/array.h"
 #include "ctrl/growth/outlook.h"
-#include "ctrl/growth/planner.h"
 #include "ctrl/growth/survey.h"
 #include "ctrl/machines/internal.h"
 
@@ -76,10 +75,20 @@ struct growth_outlook growth_outlook(const struct fleet *f)
         count_machines(&l, &o);
         o.largest_shard = l.n_shards ? l.shards[0].number : 0;
         o.largest_shard_bytes = l.n_shards ? l.shards[0].bytes : 0;
+        if (!f->growth->running[SLOT_DATA].kind)
+            o.blockage = planner_blockage(&l);
         o.after_loss = forecast(&l, o.largest_node);
     }
     layout_release(&l);
     return o.is_known ? o : (struct growth_outlook){0};
+}
+
+static bool has_data(const struct layout *l, const struct layout_disk *d)
+{
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
+        if (g->bytes > LAYOUT_GROUP_BYTES && layout_group_has_disk(g, (unsigned)(d - l->disks)))
+            return true;
+    return false;
 }
 
 const char *growth_added_bytes(const struct fleet *f, const struct layout *l, uint64_t node, uint64_t *ret_bytes)
@@ -101,6 +110,8 @@ const char *growth_added_bytes(const struct fleet *f, const struct layout *l, ui
         return "its disk is nearly full";
     if (!without)
         return "each machine holds a full copy until there are more machines than copies";
+    if (!has_data(l, d) && !f->growth->running[SLOT_DATA].kind && planner_blockage(l).node)
+        return "the other disks are too full to give up a directory: see rgkvfs status";
     *ret_bytes = layout_capacity_bytes(l, 0) - without;
     return *ret_bytes ? NULL : "the other machines have no room for the further copies";
 }

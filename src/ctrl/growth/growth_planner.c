@@ -35,6 +35,7 @@ struct search {
     enum step_reason reason;
     struct growth_step best;
     double best_rank;
+    const struct layout_group *roomy; /* Its disks count as having room. Only planner_blockage() sets it. */
 };
 
 /* ---- the rule ---- */
@@ -72,7 +73,9 @@ static bool improves(struct search *s, const struct layout_group *source, double
 static bool takes_bytes(const struct search *s, const struct layout_disk *d, uint64_t needed_bytes)
 {
     bool is_usable = d->use == USE_ALL || (d->use == USE_SPARE && s->reason == REASON_DRAIN);
-    return is_usable && d->is_healthy && (needed_bytes <= layout_room_bytes(d) || MUTANT(growth_ignores_room));
+    bool is_roomy = s->roomy && layout_group_has_disk(s->roomy, (unsigned)(d - s->l->disks));
+    return is_usable && d->is_healthy &&
+           (needed_bytes <= layout_room_bytes(d) || is_roomy || MUTANT(growth_ignores_room));
 }
 
 /* True if `disk` may join the group, in the place of the disk `replaced` or of NO_DISK. */
@@ -105,10 +108,10 @@ static bool may_receive(const struct search *s, const struct layout_group *to, u
 
 static uint64_t member_needs_bytes(const struct layout_group *g) { return g->bytes + g->bytes / MEMBER_SLACK_PARTS; }
 
-/* The room that the disk lacks for a member of the group, once deleted data has freed its space. */
-static uint64_t shortfall(const struct layout_disk *d, const struct layout_group *g)
+/* The room that the disk lacks for `needed_bytes`, once deleted data has freed its space. */
+static uint64_t shortfall(const struct layout_disk *d, uint64_t needed_bytes)
 {
-    uint64_t wanted = d->used_bytes + member_needs_bytes(g);
+    uint64_t wanted = d->used_bytes + needed_bytes;
     return wanted - MIN(wanted, d->limit_bytes);
 }
 
@@ -211,6 +214,19 @@ static void try_moving(struct search *s, const struct layout_shard *shard)
     }
 }
 
+static struct growth_step balance_data(const struct layout *l)
+{
+    struct search s = {l, REASON_BALANCE};
+    try_members(&s);
+    if (s.best.kind)
+        return s.best;
+    for (unsigned i = 0; i < l->n_shards; i++)
+        try_moving(&s, &l->shards[i]);
+    return s.best;
+}
+
+/* ---- drains ---- */
+
 /* The least room that `disk` lacks for a draining member. UINT64_MAX: it may replace none. */
 static uint64_t least_shortfall(const struct search *s, unsigned disk)
 {
@@ -220,7 +236,7 @@ static uint64_t least_shortfall(const struct search *s, unsigned disk)
         for (unsigned i = 0; i < g->n; i++)
             if (layout_disk_drains(&s->l->disks[g->disks[i]]) && is_source(s, g) &&
                 may_join(s, g, disk, g->disks[i], 0))
-                least = MIN(least, shortfall(d, g));
+                least = MIN(least, shortfall(d, member_needs_bytes(g)));
     return least;
 }
 
@@ -262,7 +278,7 @@ static uint64_t force_member(struct layout *l, const struct layout_group *g, uns
             best = &l->disks[disk];
     if (!best)
         return UINT64_MAX;
-    uint64_t missing = shortfall(best, g);
+    uint64_t missing = shortfall(best, member_needs_bytes(g));
     l->disks[best - l->disks].limit_bytes += missing;
     layout_apply(l, &(struct growth_step){STEP_REPLACE, .gid = g->gid, .nodes = {l->disks[replaced].node, best->node}});
     return missing;
@@ -368,20 +384,44 @@ static struct growth_step merge(const struct layout *l)
 
 struct growth_step planner_balance(const struct layout *l)
 {
-    struct search s = {l, REASON_BALANCE, found_for_new_machine(l)};
-    if (s.best.kind)
-        return s.best;
-    try_members(&s);
-    if (s.best.kind)
-        return s.best;
-    for (unsigned i = 0; i < l->n_shards; i++)
-        try_moving(&s, &l->shards[i]);
-    if (s.best.kind)
-        return s.best;
+    struct growth_step step = found_for_new_machine(l);
+    if (!step.kind)
+        step = balance_data(l);
+    if (step.kind)
+        return step;
     const struct layout_group *surplus = surplus_group(l);
     if (surplus && !surplus->n_shards)
         return (struct growth_step){STEP_RETIRE, REASON_FEWER_GROUPS, surplus->gid};
     return groups_wanted(l) == 1 ? merge(l) : no_step;
+}
+
+static bool receives(const struct layout *l, const struct growth_step *step, unsigned disk)
+{
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
+        if (g->gid == step->gid)
+            return layout_group_has_disk(g, disk);
+    for (unsigned i = 0; i < step->n_nodes; i++)
+        if (step->nodes[i] == l->disks[disk].node)
+            return true;
+    return false;
+}
+
+struct blockage planner_blockage(const struct layout *l)
+{
+    struct search s = {l, REASON_BALANCE};
+    struct blockage worst = {0};
+    uint64_t needed_bytes = 0;
+    for (unsigned i = l->n_shards; !s.best.kind && i-- > 0;) {
+        s.roomy = &l->groups[l->shards[i].group];
+        needed_bytes = plan_move_needs_bytes(l->shards[i].bytes) + LAYOUT_GROUP_BYTES;
+        try_moving(&s, &l->shards[i]);
+    }
+    for (unsigned disk = 0; s.best.kind && disk < l->n_disks; disk++) {
+        const struct layout_disk *d = &l->disks[disk];
+        if (receives(l, &s.best, disk) && shortfall(d, needed_bytes) > worst.missing_bytes)
+            worst = (struct blockage){d->node, shortfall(d, needed_bytes)};
+    }
+    return worst.node && !balance_data(l).kind ? worst : (struct blockage){0};
 }
 
 /* ---- empty shards ---- */

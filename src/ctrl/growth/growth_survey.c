@@ -46,11 +46,28 @@ static bool is_healthy(const struct fleet *f, uint64_t node)
 
 static uint64_t less(uint64_t bytes, uint64_t taken) { return bytes - MIN(bytes, taken); }
 
-/* Tables and free space together stay the same while data comes and goes. Logs count like other programs' files. */
-static void measure(const struct fleet *f, const struct plan_node *n, struct layout_disk *d)
+/* A replica that has just started has not measured its table yet, so it counts with the size of its group. */
+static uint64_t table_bytes(const struct fleet *f, const struct layout *l, const struct plan_node *n)
 {
+    uint64_t bytes = plan_node_table_bytes(n);
+    for (unsigned i = 0; i < l->n_groups; i++) {
+        const struct ctrl_group *g = &f->view->groups[i];
+        const struct ctrl_member *m = ctrl_member_on_node(g->members, g->n, n->report.node);
+        const struct ctrl_report_replica *r = m ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+        if (m && m->state == CTRL_MEMBER_IN && (!r || !r->has_sizes))
+            bytes += l->groups[i].bytes;
+    }
+    return bytes;
+}
+
+/* Tables and free space together stay the same while data comes and goes. Logs count like other programs' files. */
+static void measure(const struct fleet *f, const struct layout *l, struct layout_disk *d)
+{
+    const struct plan_node *n = plan_node(f->plan, d->node);
+    if (!n)
+        return;
     uint64_t total = n->report.disk_total, reserve = disk_step_reserve_bytes(total);
-    uint64_t ours = MIN(MIN(n->report.disk_free + plan_node_table_bytes(n), total), REPORTED_BYTES_MAX);
+    uint64_t ours = MIN(MIN(n->report.disk_free + table_bytes(f, l, n), total), REPORTED_BYTES_MAX);
     d->size_bytes = less(ours, disk_low_water_bytes(total));
     d->limit_bytes = less(ours, MAX(reserve, ours / LIMIT_MARGIN_PARTS));
     if (!plan_node_signs(n).full)
@@ -76,10 +93,7 @@ static unsigned machine_of(const struct fleet *f, const struct layout *l, uint64
 
 static void add_disk(const struct fleet *f, struct layout *l, uint64_t node)
 {
-    const struct plan_node *n = plan_node(f->plan, node);
     struct layout_disk d = {node, machine_of(f, l, node), use_of(f, node), is_healthy(f, node)};
-    if (n)
-        measure(f, n, &d);
     l->disks = array_insert(l->disks, &l->n_disks, sizeof(d), l->n_disks);
     l->disks[l->n_disks - 1] = d;
 }
@@ -171,6 +185,8 @@ void growth_survey(const struct fleet *f, struct layout *ret_l)
     }
     for (uint32_t shard = 0; shard < f->view->nshards; shard++)
         add_shard(f, ret_l, shard, leaders);
+    ARRAY_FOR_EACH(struct layout_disk, d, ret_l->disks, ret_l->n_disks)
+        measure(f, ret_l, d);
     layout_sort_shards(ret_l);
     mem_free(leaders);
 }

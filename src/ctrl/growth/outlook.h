@@ -3,6 +3,7 @@
 #define RGKV_CTRL_GROWTH_OUTLOOK_H
 
 #include "base/progress.h"
+#include "ctrl/growth/planner.h"
 #include "ctrl/machines/roles.h"
 
 /* Whether all copies of a machine would find room on the other machines. */
@@ -34,6 +35,7 @@ struct growth_outlook {
     uint64_t largest_shard_bytes;
     uint64_t largest_node;            /* The node with the largest disk. */
     struct drain_forecast after_loss; /* Of `largest_node`. */
+    struct blockage blockage;         /* {0} while a step runs. */
 };
 
 /* It also works while growth is off, and then says what `grow on` would give. */
@@ -41,7 +43,6 @@ struct growth_outlook growth_outlook(const struct fleet *f);
 
 /* Gives the part of the capacity that the cluster would lack without `node`. If that is 0, it returns a phrase like
  * "it is kept as a spare"; else NULL. */
-struct layout;
 const char *growth_added_bytes(const struct fleet *f, const struct layout *l, uint64_t node, uint64_t *ret_bytes);
 
 struct progress growth_step_progress(const struct fleet *f, const struct growth_step *s); /* {0}: not known. */

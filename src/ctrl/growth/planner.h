@@ -12,6 +12,14 @@ struct growth_step planner_drain(const struct layout *l);        /* Takes a copy
 struct growth_step planner_balance(const struct layout *l);      /* The other steps of SLOT_DATA. */
 struct growth_step planner_empty_shards(const struct layout *l); /* The steps of SLOT_EMPTY_SHARDS. */
 
+/* A disk that is in both groups of a move holds the shard twice for a while. So full disks can block their own relief. */
+struct blockage {
+    uint64_t node; /* The node that lacks the most room for the smallest move that would pay. */
+    uint64_t missing_bytes;
+};
+
+struct blockage planner_blockage(const struct layout *l); /* {0} if some data can move, or if no move would pay. */
+
 /* Applies all steps of the drains to `l`, and returns the room that is missing for the remaining copies. That is
  * UINT64_MAX if some group has no machine to go to. */
 uint64_t planner_try_drains(struct layout *l);

@@ -313,6 +313,23 @@ static void a_fourth_machine_relieves_three_that_are_90_percent_full(void **stat
     assert_true(largest_fill() < 0.73);
 }
 
+static void disks_without_room_for_a_second_copy_are_named(void **state)
+{
+    begin(3, NULL);
+    fill_shards(4, 20 * GIB);
+    assert_int_equal(planner_blockage(&t.l).node, 0);
+    connect_machine(100 * GIB);
+    settle();
+    struct blockage b = planner_blockage(&t.l);
+    assert_in_range(b.node, 1, 3);
+    assert_in_range(b.missing_bytes, 5 * GIB, 8 * GIB);
+    for (unsigned i = 0; i < 3; i++)
+        t.l.disks[i].limit_bytes += b.missing_bytes;
+    assert_int_equal(planner_blockage(&t.l).node, 0);
+    settle();
+    assert_true(t.l.disks[3].used_bytes >= 40 * GIB);
+}
+
 static void a_full_group_gives_up_its_empty_shards(void **state)
 {
     begin(3, NULL);
@@ -387,6 +404,7 @@ int main(void)
         TEST(three_machines_keep_one_group),
         TEST(an_empty_cluster_gives_each_new_machine_a_group_and_copies_no_data),
         TEST(a_fourth_machine_relieves_three_that_are_90_percent_full),
+        TEST(disks_without_room_for_a_second_copy_are_named),
         TEST(a_full_group_gives_up_its_empty_shards),
         TEST(two_disks_of_one_machine_get_no_two_copies),
         TEST(a_spare_gets_only_the_copies_of_a_drain),
