@@ -29,7 +29,7 @@ full=$(holder "$("$builddir/key_shard" "$shards" .volumes | cut -d ' ' -f 1)")
 roomy=$((3 - full))
 read -r home made mounted_name imported cloned renamed plain raced refused _ < <(
     "$builddir/key_shard" "$shards" v{0..99} |
-        awk -v gid="$full" 'NR == FNR { holder[$1] = $2; next } holder[$1] == gid { printf "%s ", $2 }' "$m/.ctrl/shards" -
+        awk -v gid="$full" 'NR == FNR { of[$1] = $2; next } of[$1] == gid { printf "%s ", $2 }' "$m/.ctrl/shards" -
 )
 
 leave_free 164 364
@@ -37,7 +37,8 @@ volume create "$home" || die "no volume"
 check_same "without growth a volume stays in its name's group" "$(group_of "$home")" "$full"
 mount_start prefix "hard,prefix=$home"
 check "a mount of the directory shows the room of its group" wait_until 30 shows_mib prefix 100
-echo "tenant write $made" >"$m/.ctrl/invite" && (umask 77 && cat "$m/.ctrl/invite" >"$work/tenant.key") || die "no invite"
+echo "tenant write $made" >"$m/.ctrl/invite" && (umask 77 && cat "$m/.ctrl/invite" >"$work/tenant.key") ||
+    die "no invite"
 
 # ---- each way to a new directory ----
 leave_free 50 364

@@ -34,6 +34,11 @@ read -r one other < <(names_in_shard 0 m 2 | xargs)
 volume_on alpha first "$one" hard
 volume_on alpha second "$other" hard
 check "so do those that mounts make" test "$(group_of "$one")" != "$(group_of "$other")"
+own=$(names_in_shard "$(shard_of "$one")" t 1)
+echo "tenant write $own" >"$m/.ctrl/invite" && (umask 77 && cat "$m/.ctrl/invite" >"$work/tenant.key") ||
+    die "no invite"
+volume_on bravo tenant "$own" "hard,key=$work/tenant.key"
+check_same "a credential for one directory makes it in the name's shard" "$(shard_of "$own")" "$(shard_of "$one")"
 
 # The command by hand keeps the planner from relieving group 101.
 echo "$(awk '$2 != 101 { print $1; exit }' "$m/.ctrl/shards") 101" >"$m/.ctrl/move" && settled a || die "no move"
