@@ -2,19 +2,21 @@
 # The speed of a growing cluster. Each machine is a network namespace whose link carries RATE in each direction.
 #
 #   growth.sh speed [RATE]          six writers in six volumes, on three machines and on six; default 40mbit
-#   growth.sh steps [RATE [KIB]]    a writer that syncs each KIB, while a member of its group is replaced and while its
-#                                   shard moves; default 200mbit and 4
+#   growth.sh steps [RATE [KIB]]    a writer that syncs each KIB, while a member of its group is replaced and while a
+#                                   shard leaves it; default 200mbit and 256. MOVED=db moves the writer's own shard
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/netns-lib.sh"
 limit 1500
 settle_s=400
 measure_s=12
+moved=${MOVED:-films}
 
 shape_links() {
     local i shape=(root tbf rate "$1" burst 64kb latency 20ms)
     for i in {1..6}; do
-        tc qdisc replace dev "v$i" "${shape[@]}" && tc -n "n$i" qdisc replace dev eth0 "${shape[@]}" || skip "no tbf here"
+        tc qdisc replace dev "v$i" "${shape[@]}" && tc -n "n$i" qdisc replace dev eth0 "${shape[@]}" ||
+            skip "no tbf here"
     done
 }
 
@@ -82,7 +84,7 @@ speed() {
     figure old_volumes_percent $((100 * rate / three))
 }
 
-attribute() { python3 -c 'import os, sys; print(int(os.getxattr(*sys.argv[1:])))' "$m/db" "user.rgkv.$1"; }
+attribute() { python3 -c 'import os, sys; print(int(os.getxattr(*sys.argv[1:])))' "$m/$moved" "user.rgkv.$1"; }
 member_joins() { grep -q 'change=joining' "$m/.ctrl/groups/101/members"; }
 member_has_joined() { ! member_joins; }
 shard_has_moved() { ! grep -q . "$m/.ctrl/moves"; }
@@ -105,11 +107,12 @@ measure_quiet() {
 
 # The small third disk makes the planner replace that member. A move by hand is copied like one of the planner.
 steps() {
-    block_kib=${2:-4}
+    block_kib=${2:-256}
     node_extra[3]=--avoid-leading
     start_three 4000 4000 550 4000
     mount_on 3 db
-    dd if=/dev/urandom of="$work/db/data" bs=1M count=250 conv=fsync status=none || die "the data is not stored"
+    [ "$moved" = db ] || mount_on 3 "$moved"
+    dd if=/dev/urandom of="$work/$moved/data" bs=1M count=250 conv=fsync status=none || die "the data is not stored"
     shape_links "${1:-200mbit}"
     measure_quiet
     node_again 4
@@ -119,7 +122,8 @@ steps() {
     grow off
     [ "$(data_groups | wc -l)" -gt 1 ] || join_group 102 1 2 4
     measure_quiet
-    echo "$(attribute shard) $(data_groups | grep -vx "$(attribute group)" | head -n 1)" >"$m/.ctrl/move" || die "no move"
+    echo "$(attribute shard) $(data_groups | grep -vx "$(attribute group)" | head -n 1)" >"$m/.ctrl/move" ||
+        die "the move is refused"
     measure_step move shard_has_moved
 }
 

@@ -2,7 +2,7 @@
  * of transfers leads from a node to another whose load is lower by two (an optimal semi-matching).
  *
  * Only the last transfer of a shortest chain is requested. That transfer evens out two loads or shortens the chain, so
- * transfers cannot circle. If leadership does not stay with a member, that member waits ever longer for its next turn. */
+ * transfers cannot circle. If leadership does not stay with a member, its next turns come ever later. */
 #include "ctrl/growth/leaders.h"
 
 #include "ctrl/growth/survey.h"

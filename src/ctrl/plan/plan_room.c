@@ -3,7 +3,7 @@
 #include "base/disk_marks.h"
 
 #define ESTIMATE_PARTS 8u /* A copy may take an eighth more than its original. */
-/* Rows are in the log before they are in the table. A log shrinks to about this as the disk fills (node/log/compact.c). */
+/* Rows pass through the log, which shrinks to about this as the disk fills (node/log/compact.c). */
 #define SHORT_LOG_BYTES (16u << 20)
 #define HEADROOM_BYTES (8u << 20) /* A move leaves so much above the low-water mark, or its own size if that is less. */
 

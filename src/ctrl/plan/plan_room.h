@@ -1,4 +1,4 @@
-/* The real sizes of shards and tables, and the room that disks have for copies (P103). Holes and clones do not count. */
+/* The real sizes of shards and tables, and the room for their copies (P103). Holes and clones do not count. */
 #ifndef RGKV_CTRL_PLAN_ROOM_H
 #define RGKV_CTRL_PLAN_ROOM_H
 

@@ -1,4 +1,4 @@
-/* A measurement is le64 the bytes of all files, and for each shard le64 its bytes in files and le64 those in buffers. */
+/* A measurement is le64 the bytes of all files, and for each shard le64 its bytes in files and in buffers. */
 #include "kv/move/table_bytes.h"
 
 #include "kv/move/move.h"

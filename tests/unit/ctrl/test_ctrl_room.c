@@ -1,5 +1,5 @@
-/* A move that cannot fit does not begin (P103). Group 1 on node 1 holds all shards. Group 2 is on nodes 2 and 3, and the
- * follower on node 3 has the small disk. */
+/* A move that cannot fit does not begin (P103). Group 1 on node 1 holds all shards. Group 2 is on nodes 2 and 3, and
+ * the follower on node 3 has the small disk. */
 #include "ctrl/plan/plan_room.h"
 #include "tests/unit/ctrl_world.h"
 #include "tests/unit/unit.h"
