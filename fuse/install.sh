@@ -224,6 +224,8 @@ conclude() {
             suggest "$engine volume create --driver rgkvfs db" "a volume for a container"
     fi
     [ -z "$shown" ] || suggest "rgkvfs status" "the state, and what to do"
+    [ -z "$mountpoint" ] || ! has 0 founding ||
+        suggest "man rgkv-growth" "a fourth machine adds room; then no machine holds all files"
     [ -n "$mountpoint" ] || [ -z "$newcomers" ] ||
         suggest "sh fuse/install.sh --cluster /mnt/kv HOST..." "put the new machines into a cluster"
     suggest "man rgkv-tutorial" "volumes, a dead machine, a restore"

@@ -102,6 +102,14 @@ groups:
         annotations:
           summary: A volume or directory holds more than 90% of its limit
           description: The output of `rgkvfs status` names it. Delete files there, or raise the limit.
+      - alert: RgkvfsDirectoryNearMaximum
+        expr: max without (instance, job) (rgkv_problems{kind="directory_near_maximum"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A directory takes 85% of the most that a group can hold
+          description: The output of `rgkvfs status` names it. Delete files there, or connect machines with larger disks.
       - alert: RgkvfsDiskUnreliable
         expr: max without (instance, job) (rgkv_problems{kind="disk_unreliable"}) > 0
         for: 5m

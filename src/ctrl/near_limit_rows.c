@@ -37,6 +37,13 @@ unsigned rollback_to_rows(const struct unfinished_rollback *u, uint32_t scope, s
     return rows_put((struct ctrl_report_metric){scope, CTRL_METRIC_ROLLBACK, 0, 1}, bytes_str(name), ret_rows, room);
 }
 
+unsigned largest_directory_to_rows(const struct largest_directory *d, uint32_t scope,
+                                   struct ctrl_report_metric *ret_rows, unsigned room)
+{
+    const struct ctrl_report_metric head = {scope, CTRL_METRIC_LARGEST_DIRECTORY, d->shard, d->used_bytes};
+    return rows_put(head, bytes_str(d->name), ret_rows, room);
+}
+
 /* Returns 0 behind the end of the name. */
 static uint8_t name_byte(const struct ctrl_report_metric *rows, unsigned n, size_t i)
 {
@@ -71,5 +78,15 @@ bool rollback_from_rows(const struct ctrl_report_metric *rows, unsigned n, struc
     *ret_u = (struct unfinished_rollback){0};
     memcpy(ret_u->volume, volume.data, volume.len);
     memcpy(ret_u->snapshot, snapshot.data, snapshot.len);
+    return true;
+}
+
+bool largest_directory_from_rows(const struct ctrl_report_metric *rows, unsigned n, struct largest_directory *ret_d)
+{
+    if (!n || rows->id != CTRL_METRIC_LARGEST_DIRECTORY || rows->label >= NSHARDS_MAX || !name_byte(rows, n, 0))
+        return false;
+    *ret_d = (struct largest_directory){.shard = (uint32_t)rows->label, .used_bytes = rows->value};
+    for (size_t i = 0; i + 1 < sizeof ret_d->name && name_byte(rows, n, i); i++)
+        ret_d->name[i] = (char)name_byte(rows, n, i);
     return true;
 }

@@ -3,6 +3,7 @@
  *     CTRL_METRIC_NEAR_LIMIT        label: the used bytes, and in bit 63 whether it is full; value: the limit
  *     CTRL_METRIC_NEAR_LIMIT_NAME   label and value: the next 16 bytes of the name, little-endian, padded with zeros
  *     CTRL_METRIC_ROLLBACK          begins an unfinished rollback instead. Its name is VOLUME/SNAPSHOT
+ *     CTRL_METRIC_LARGEST_DIRECTORY begins the largest directory of a shard. Label: the shard; value: the used bytes
  *
  * The name rows directly follow the first row. All rows have the scope of the group's replica. */
 #ifndef RGKV_CTRL_NEAR_LIMIT_ROWS_H
@@ -21,5 +22,10 @@ bool near_limit_from_rows(const struct ctrl_report_metric *rows, unsigned n, str
 unsigned rollback_to_rows(const struct unfinished_rollback *u, uint32_t scope, struct ctrl_report_metric *ret_rows,
                           unsigned room);
 bool rollback_from_rows(const struct ctrl_report_metric *rows, unsigned n, struct unfinished_rollback *ret_u);
+
+/* The same for the largest directory of a shard. */
+unsigned largest_directory_to_rows(const struct largest_directory *d, uint32_t scope,
+                                   struct ctrl_report_metric *ret_rows, unsigned room);
+bool largest_directory_from_rows(const struct ctrl_report_metric *rows, unsigned n, struct largest_directory *ret_d);
 
 #endif

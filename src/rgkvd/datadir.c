@@ -37,7 +37,8 @@ static enum rgkv_err make_and_lock(struct vfs *v, const char *dir, struct buf *w
 /* What a daemon may have left that died before its first manifest. */
 static bool harmless(const char *name)
 {
-    static const char *const names[] = {"lock", "manifest.tmp", "replicas", "lost+found", "lost-addresses", HEADROOM_NAME};
+    static const char *const names[] = {"lock", "manifest.tmp", "replicas", "lost+found", "lost-addresses",
+                                        "groups", "groups.tmp", HEADROOM_NAME};
     for (unsigned i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(name, names[i]) == 0)
             return true;

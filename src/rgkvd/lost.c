@@ -11,6 +11,7 @@
 #include "net/addr.h"
 #include "node/core/recovery.h"
 #include "rgkvd/datadir.h"
+#include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
 #include "store/smallfile.h"
 
@@ -104,6 +105,46 @@ static void print_consequences(const struct options *o, const struct manifest *m
                     "later, use that one. If a lost machine comes back after all, the data on its disk is refused.\n");
 }
 
+/* ---- the groups that this node lacks ---- */
+
+static bool has_replica(const struct manifest *m, uint64_t gid)
+{
+    ARRAY_FOR_EACH(const struct manifest_replica, r, m->replicas, m->n_replicas)
+        if (r->gid == gid)
+            return true;
+    return false;
+}
+
+static void print_lacking_group(const struct options *o, const struct known_group *g, struct buf *out)
+{
+    struct addr_list left = {0};
+    char name[32];
+    for (unsigned i = 0; i < g->members.n; i++)
+        if (!addr_listed(o->lost, o->n_lost, g->members.addrs[i]))
+            addr_list_add(&left, g->members.addrs[i]);
+    buf_printf(out, "  %-16s ", ctrl_group_name(g->gid, name));
+    if (!left.n)
+        buf_printf(out, "has NO COPY LEFT, so %s. It was on ", g->gid ? "its files are lost" : "no file can be used");
+    else if (2 * left.n > g->members.n)
+        buf_printf(out, "keeps its majority on ");
+    else
+        buf_printf(out, "has lost its majority: run --lost also on %s", left.n > 1 ? "one of " : "");
+    addr_list_print(left.n ? &left : &g->members, out);
+    buf_put_u8(out, '\n');
+}
+
+static void print_lacking(const struct options *o, const struct manifest *m, struct bytes groups, struct buf *out)
+{
+    const char *head = "This node lacks these groups, as it saw them last. See rgkv-recovery(7):\n";
+    for (struct known_group g; known_groups_next(&groups, &g);) {
+        if (has_replica(m, g.gid))
+            continue;
+        buf_printf(out, "%s", head);
+        print_lacking_group(o, &g, out);
+        head = "";
+    }
+}
+
 /* ---- the format ---- */
 
 static void warn_of_old_format(const struct manifest *m, const struct machines *others, struct buf *out)
@@ -126,7 +167,7 @@ static void warn_of_old_format(const struct manifest *m, const struct machines *
 /* A node of an older release stops when it meets the new format. */
 static void choose_format(const struct options *o, struct manifest *m, const struct machines *others, struct buf *out)
 {
-    if (o->upgraded)
+    if (o->upgraded || m->format >= FORMAT_RECOVERY)
         m->format = MAX(m->format, (uint32_t)FORMAT_RECOVERY);
     else if (others->n || !recovery_choose_format(m))
         warn_of_old_format(m, others, out);
@@ -137,7 +178,7 @@ static void choose_format(const struct options *o, struct manifest *m, const str
 /* The other machines share no group with this node, so the manifest has nothing to record about them. */
 static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct machines *others, struct buf *why)
 {
-    char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
+    char lost[OPTIONS_LOST_MAX][ADDR_BYTES_MAX];
     unsigned n = 0;
     for (unsigned i = 0; i < o->n_lost; i++)
         if (!machines_remove(others, o->lost[i]))
@@ -175,6 +216,8 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
                        o->data);
     struct manifest *m = mem_zalloc(sizeof(*m));
     struct machines others = {0};
+    struct buf groups = {0};
+    known_groups_load(v, o->data, &groups);
     enum rgkv_err err = datadir_open(v, o->data, m, why);
     if (!err && !m->n_epochs) {
         buf_printf(why, "%s",
@@ -186,16 +229,20 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         err = check_gone(o, why);
     if (!err && m->format < FORMAT_RECOVERY)
         err = machines_find(v, o->data, m, &others, why);
+    else if (!err)
+        machines_add_known(buf_bytes(&groups), m, &others);
     if (!err)
         err = give_up(o, m, &others, why);
-    if (!err)
+    if (!err) {
         print_consequences(o, m, out);
-    if (!err)
+        print_lacking(o, m, buf_bytes(&groups), out);
         choose_format(o, m, &others, out);
+    }
     if (!err && o->yes)
         err = save(v, o->data, m, why);
     if (!err)
         buf_printf(out, o->yes ? "Noted. Start the node now.\n" : "Nothing was changed. To do it, add --yes.\n");
+    buf_release(&groups);
     machines_release(&others);
     mem_free(m);
     return err;

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "base/array.h"
+#include "rgkvd/known_groups.h"
 #include "server/replica_files.h"
 
 #define TABLE_MEMORY_BYTES (64u << 20)
@@ -19,6 +20,13 @@ static void add(struct machines *found, const struct manifest *m, uint64_t node,
         return;
     found->addrs = mem_realloc(found->addrs, (found->n + 1) * sizeof(*found->addrs));
     snprintf(found->addrs[found->n++], ADDR_BYTES_MAX, "%s", addr);
+}
+
+void machines_add_known(struct bytes groups, const struct manifest *m, struct machines *found)
+{
+    for (struct known_group g; known_groups_next(&groups, &g);)
+        for (unsigned i = 0; i < g.members.n; i++)
+            add(found, m, 0, g.members.addrs[i]);
 }
 
 bool machines_remove(struct machines *found, const char *addr)

@@ -31,6 +31,7 @@
 #include "rgkvd/disk_wait.h"
 #include "rgkvd/holder.h"
 #include "rgkvd/keys.h"
+#include "rgkvd/known_groups.h"
 #include "rgkvd/log.h"
 #include "rgkvd/lost.h"
 #include "rgkvd/options.h"
@@ -50,6 +51,7 @@ struct daemon {
     struct keys keys;
     struct dissent dissent;
     struct address_watch address;
+    struct known_groups_writer groups;
     struct vfs *vfs;
     struct log *log;
     uv_loop_t loop;
@@ -81,6 +83,7 @@ static void sentence(struct buf *why)
 static void close_everything(struct daemon *d)
 {
     address_watch_close(&d->address);
+    known_groups_close(&d->groups);
     site_close(d->site);
     server_close(d->server);
     uv_close((uv_handle_t *)&d->on_term, NULL);
@@ -434,11 +437,13 @@ static int daemon_run(struct daemon *d)
     buf_release(&why);
     watch_signals(d);
     address_watch_start(&d->address, &d->loop, &d->options);
+    known_groups_start(&d->groups, &d->loop, d->server, d->vfs, d->options.data);
     if (d->keyed)
         uv_timer_start(&d->key_look, on_key_look, KEY_LOOK_MS, KEY_LOOK_MS);
     set_priority(d);
     announce_ready(d);
     uv_run(&d->loop, UV_RUN_DEFAULT);
+    known_groups_release(&d->groups);
     server_free(d->server);
     uv_loop_close(&d->loop);
     vfs_posix_free(d->vfs);

@@ -14,6 +14,8 @@ enum options_action {
     OPTIONS_HELP
 };
 
+#define OPTIONS_LOST_MAX 64u
+
 struct options {
     enum options_action action;
     char listen[ADDR_BYTES_MAX];    /* "" or "auto:PORT": self.h chooses it */
@@ -24,7 +26,7 @@ struct options {
     unsigned n_controllers;
     char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];
     unsigned n_lost;            /* of OPTIONS_LOST */
-    char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
+    char lost[OPTIONS_LOST_MAX][ADDR_BYTES_MAX];
     bool yes;
     bool upgraded;              /* Of OPTIONS_LOST: all machines that are left know FORMAT_RECOVERY. */
     uint32_t nshards;

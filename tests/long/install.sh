@@ -156,8 +156,11 @@ roles() {
 
     logins=$(n_logins 2)
     step "a host is added" installs --cluster /mnt/kv kv4
-    step "as a spare" wait_until 60 has_role 4 spare
+    step "and adds room" said "of room, so that the cluster can hold"
+    step "as a member" wait_until 60 has_role 4 voter
     step "and reads the file" reads_greeting 4
+    step "the grown cluster is upgraded" eval 'use_build grown && installs kv3 kv4'
+    step "also its fourth machine" runs_build grown 4
     step "it is removed from the cluster" runs rgkvfs remove 10.0.0.4
     step "and listed so" wait_until 60 has_role 4 removed
     step "two more get only the programs" installs kv5 kv6
@@ -260,6 +263,7 @@ troubles() {
 
 has_finished() {
     step "the cluster has three voters" is_sound
+    step "growth is on" test "$(on 1 rgkvfs grow /mnt/kv)" = on
     step "no step is unfinished" all has_no_unfinished_step
     step "kv1 writes" greet 1
     step "all machines read" all reads_greeting

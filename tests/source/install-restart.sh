@@ -45,6 +45,9 @@ expect has_caught_up "" "" "follower role=learner done_bytes=7 total_bytes=7" le
 expect has_caught_up "group 101 has 10 entries to go" "" "follower applied=40" leader
 expect has_caught_up "group 101 has 100 MiB to go" "" "$far" leader
 expect has_caught_up "the member of group 101 is silent" "" silent leader
+expect has_caught_up "group 101 has 100 MiB to go" "" "$far change=joining" leader
+view=$(echo "machines:grow on" && echo "$view")
+has_caught_up || { echo "FAIL: the upgrade waits for a step of growth: $why" && bad=1; }
 for own in " version=1 age_us=5" " version=2 age_us=2000000"; do
     expect has_caught_up "the node has not reported release 2 yet" "" follower leader
 done

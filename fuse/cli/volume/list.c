@@ -99,6 +99,23 @@ static void put_options(const struct overview_row *row, struct buf *out)
     buf_printf(out, out->len > begin ? "\n" : "-\n");
 }
 
+/* NULL: the group is not known. */
+static const struct ctrl_group *group_of(const struct volume_entry *e, const struct ctrl_view *v)
+{
+    return e->has_details && e->shard < v->nshards ? ctrl_view_group(v, v->shards[e->shard].holder) : NULL;
+}
+
+static void print_place(const struct ctrl_group *g, struct buf *out)
+{
+    if (!g)
+        return;
+    buf_printf(out, "\nGroup %" PRIu64 " holds it, on", g->gid);
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->state != CTRL_MEMBER_JOINING)
+            buf_printf(out, " %s", m->addr);
+    buf_put_u8(out, '\n');
+}
+
 static void print_directories(const struct overview *o, struct buf *out)
 {
     struct buf lines = {0};
@@ -138,13 +155,25 @@ static void print_rollbacks(const struct overview *o, struct buf *out)
         }
 }
 
-static json_t *row_json(const struct overview_row *row)
+static json_t *machines_json(const struct ctrl_group *g)
 {
+    json_t *all = json_array();
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->state != CTRL_MEMBER_JOINING)
+            json_add(all, json_text(bytes_str(m->addr)));
+    return all;
+}
+
+static json_t *row_json(const struct overview_row *row, const struct ctrl_view *v)
+{
+    const struct ctrl_group *g = group_of(&row->entry, v);
     json_t *o = volume_entry_json_detailed(&row->entry);
     bool known = row->kind != OVERVIEW_UNKNOWN;
     json_put(o, "volume", known ? json_boolean(row->kind != OVERVIEW_DIRECTORY) : json_null());
     json_put(o, "shared", known ? json_boolean(row->kind == OVERVIEW_SHARED) : json_null());
     json_put(o, "claim", row->claim ? json_incref(row->claim) : json_null());
+    json_put(o, "group", g ? json_count(g->gid) : json_null());
+    json_put(o, "machines", g ? machines_json(g) : json_null());
     return o;
 }
 
@@ -204,9 +233,11 @@ static void print_removed(const json_t *removed, struct buf *out)
 
 /* ---- the verb ---- */
 
-static void print_text(const struct overview *o, bool of_all, struct buf *out)
+static void print_text(const struct overview *o, const struct ctrl_view *v, bool of_all, struct buf *out)
 {
     print_directories(o, out);
+    if (!of_all && o->n_rows && v->n_groups > 1)
+        print_place(group_of(&o->rows[0].entry, v), out);
     print_rollbacks(o, out);
     print_snapshots(o->snapshots, of_all, out);
     print_removed(o->removed, out);
@@ -214,11 +245,11 @@ static void print_text(const struct overview *o, bool of_all, struct buf *out)
         buf_printf(out, "There is no volume. Make one with: rgkvfs volume create NAME\n");
 }
 
-static void print_json(const struct overview *o, struct buf *out)
+static void print_json(const struct overview *o, const struct ctrl_view *v, struct buf *out)
 {
     json_t *rows = json_array();
     ARRAY_FOR_EACH(const struct overview_row, row, o->rows, o->n_rows)
-        json_add(rows, row_json(row));
+        json_add(rows, row_json(row, v));
     json_print(json_pack("{sb so sO sO}", "complete", !o->list.n_silent, "volumes", rows, "snapshots", o->snapshots,
                          "removed", o->removed),
                out);
@@ -234,9 +265,9 @@ static enum rgkv_err run(struct verb_call *call, struct buf *why)
     if (!err && !(err = verb_connect(call, why)))
         err = overview_read(&call->cluster, name, &o, why);
     if (!err && call->in.json)
-        print_json(&o, &out);
+        print_json(&o, &call->cluster.view, &out);
     else if (!err)
-        print_text(&o, !name, &out);
+        print_text(&o, &call->cluster.view, !name, &out);
     (void)fputs(buf_string(&out), stdout);
     (void)fflush(stdout);
     if (!err && o.list.n_silent)
@@ -252,7 +283,8 @@ const struct verb verb_list = {
     .operands = "[--json] [NAME]",
     .summary = "list the volumes and other top-level directories, or one with its snapshots",
     .details = "USED counts against the limit: the bytes, and 1 KiB for each name. SNAPSHOTS is the removed and\n"
-               "replaced data that snapshots still hold; it does not count. Programs read --json.\n",
+               "replaced data that snapshots still hold; it does not count. If there are several groups, the\n"
+               "list of one NAME says which machines hold it. Programs read --json.\n",
     .words_max = 1,
     .syntax = ARG_JSON,
     .run = run,

@@ -126,11 +126,11 @@ without_hints() {
 }
 
 # init MOUNTPOINT DATA ADDRESS. A node that was given no address follows the address of its machine. So init gets
-# ADDRESS only if it could choose another one, or finds several.
+# ADDRESS only if it could choose another one, or finds several. Only a cluster that is founded here gets growth.
 init() {
     lock
     put_marker founding
-    address=$3
+    mountpoint=$1 address=$3
     set -- rgkvfs init ${2:+--data "$2"} "$1"
     case $(host_of "$address") in
     '' | "$(default_address)" | "$(own_addresses)") ;;
@@ -142,6 +142,7 @@ init() {
     *) printf '%s\n' "$output" ;;
     esac
     [ $status = 0 ] || { ! is_blank || forget founding; exit 1; }
+    rgkvfs grow on "$mountpoint" || fail "growth cannot be turned on"
     forget founding
 }
 

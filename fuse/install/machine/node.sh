@@ -27,9 +27,9 @@ read_view() {
     # shellcheck disable=SC2016 # The inner shell expands it.
     view=$(timeout -s KILL 40 unshare --mount --pid --fork --kill-child --mount-proc sh -c '
         mount -t tmpfs tmpfs /tmp && mkdir /tmp/view && rgkvfs "$0" /tmp/view -o "ro,timeout=5$1" || exit
-        cd /tmp/view/.ctrl && grep -H "" nodes groups/*/members && grep -H "^cluster " status
+        cd /tmp/view/.ctrl && grep -sH "" machines
+        grep -H "" nodes groups/*/members && grep -H "^cluster " status
         status=$?
-        grep -sH "" machines
         rgkvfs status --json /tmp/view | tr -d " \n" | sed "s/^/json:/" && echo
         cd / && umount /tmp/view
         for _ in $(seq 40); do grep -qs "(rgkvfs) [^Z]" /proc/[0-9]*/stat && sleep 0.05 || break; done
@@ -146,7 +146,8 @@ check_restart() {
 }
 
 # The node has caught up when it has applied what its groups had at its first report, and is not far behind. The former
-# process has sent no report for a second, because await_node waits that long.
+# process has sent no report for a second, because await_node waits that long. With growth, a joining member is not
+# awaited: it has no vote, and its paced copy can take hours.
 has_caught_up() {
     find_node || return
     why="the node has not reported release $release yet"
@@ -156,7 +157,8 @@ has_caught_up() {
         END { for (group in most) if (group != "") printf "%s:%s:", group, most[group] }')
     why=$(judge '
         BEGIN { n = split(goals, word, ":"); for (i = 1; i < n; i += 2) goal[word[i]] = word[i + 1] }
-        m["node"] != node || m["change"] == "leaving" { next }
+        /^machines:grow / { grows = 1 }
+        m["node"] != node || m["change"] == "leaving" || (grows && m["change"] == "joining") { next }
         lag > 8 { printf "group %s has %.0f MiB to go\n", group, lag; next }
         !keeps_up { print "the member of group " group " is " m["state"]; next }
         { left = goal[group] - m["applied"] }

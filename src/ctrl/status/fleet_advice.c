@@ -37,7 +37,8 @@ static void advise_members(const struct status *s, const struct status_machine *
 static void advise_without_spare(const struct fleet *f, const struct status_machine *m, struct problem *p)
 {
     uint64_t beside = fleet_spare_beside_member(f, m->node);
-    buf_printf(&p->advice, " No spare can replace it.");
+    buf_printf(&p->advice, " No spare can replace it%s.",
+               f->growth->mode == GROWTH_OFF ? "" : ", and no other machine can take its copies");
     if (beside)
         buf_printf(&p->advice, " The spare %s is on a machine that has a member already.", fleet_addr(f, beside));
     buf_printf(&p->advice, " `rgkvfs remove --force %s` goes on with fewer copies.", m->addr);
@@ -208,7 +209,7 @@ static void offer_group(struct status *s, const struct fleet *f)
     ARRAY_FOR_EACH(const struct ctrl_group, g, s->view->groups, s->view->n_groups)
         size = MAX(size, g->n);
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
-        if (!fleet_is_free_spare(f, m->node))
+        if (!fleet_is_free_spare(f, m->node) || ctrl_report_metric(m->report, 0, CTRL_METRIC_KEPT_SPARE))
             continue;
         spares++;
         if (n_chosen == size || shares_machine_with_any(f, m->node, chosen, n_chosen))
@@ -218,6 +219,8 @@ static void offer_group(struct status *s, const struct fleet *f)
     }
     if (n_chosen == size) {
         struct problem *p = problem_add(&s->problems, PROBLEM_SPARES_IDLE, NULL, "%u spares hold no files", spares);
+        if (f->stored->policy.copies && s->view->format >= FORMAT_GROWTH)
+            buf_printf(&p->advice, "After `rgkvfs grow on` the cluster uses them by itself. ");
         buf_printf(&p->advice, "They can form another group, for more room and speed%s:",
                    spares == size ? ". No spare is then left for healing" : "");
         buf_printf(&p->commands, "rgkvfs join %lu%s\n", unused_gid(s->view), buf_string(&addrs));
@@ -238,6 +241,7 @@ void judge_fleet(struct status *s)
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if (m->silent_us && fleet_role(&f, m->node) == ROLE_SPARE)
             note_silent_spare(s, m);
-    if (s->view->n_groups && !problem_find(&s->problems, PROBLEM_LOST)) /* A lost machine needs a spare first. */
+    bool needs_spare = problem_find(&s->problems, PROBLEM_LOST);
+    if (s->view->n_groups && !needs_spare && f.growth->mode == GROWTH_OFF)
         offer_group(s, &f);
 }

@@ -1,5 +1,6 @@
 /* Sick disks, and the groups that take no writes because of them (P29, P84). */
 #include "base/disk_marks.h"
+#include "ctrl/status/judge_growth.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
@@ -25,6 +26,7 @@ static void judge_disk(struct status *s, const struct plan_node *n)
     else
         buf_printf(&p->advice, "Delete files, or make room there. A node keeps the last %s for deletions.",
                    phrase_bytes(disk_low_water_bytes(r->disk_total)).text);
+    growth_advise_room(s, p);
 }
 
 static struct member_health health_of(const struct status *s, const struct status_group *g, const struct ctrl_member *m)

@@ -2,6 +2,7 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/plan/plan_recovery.h"
 #include "ctrl/status/judge.h"
+#include "ctrl/status/judge_growth.h"
 #include "ctrl/status/members.h"
 
 /* The controllers are the nodes that are known to be there. */
@@ -129,7 +130,7 @@ void judge_groups(struct status *s)
             judge_founding(s, &g->group);
         if (g->state == GROUP_DOWN)
             judge_leaderless(s, g);
-        if (s->plan)
+        if (s->plan && !status_balances_group(s, g->group.gid))
             note_changes(s, g);
     }
 }

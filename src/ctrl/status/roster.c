@@ -9,6 +9,7 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
+#include "ctrl/status/room.h"
 #include "ctrl/verify/verify_text.h"
 
 #define GAP 2 /* Between columns. */
@@ -86,6 +87,21 @@ static int compare_machines(const void *a, const void *b)
     return order ? order : (x->node > y->node) - (x->node < y->node);
 }
 
+static void print_disk(const struct status *s, const struct status_machine *m, struct buf *table)
+{
+    struct machine_room use = room_of_machine(s, m);
+    struct buf groups = {0};
+    machine_print_groups(s, m, &groups);
+    buf_printf(table, "  %s\t", m->addr);
+    if (use.has_fill)
+        buf_printf(table, "%u%%\t%s\t", use.fill_percent, phrase_bytes(m->report->disk_total).text);
+    else
+        buf_printf(table, "-\t-\t");
+    buf_printf(table, "%s\t%s\n", use.has_bytes ? phrase_bytes(use.held_bytes).text : "-",
+               or_dash(buf_string(&groups)));
+    buf_release(&groups);
+}
+
 static void print_machines(const struct status *s, struct buf *out)
 {
     struct status_machine *all = array_copy(s->machines, s->n_machines, sizeof(*all));
@@ -99,6 +115,10 @@ static void print_machines(const struct status *s, struct buf *out)
         else
             buf_printf(&table, "%s\n", m->up ? "now" : "-");
     }
+    print_table(&table, out);
+    buf_printf(&table, "\ndisks\tfill\tsize\tholds\tgroups\n");
+    ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines)
+        print_disk(s, m, &table);
     print_table(&table, out);
     mem_free(all);
 }

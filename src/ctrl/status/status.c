@@ -7,6 +7,7 @@
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/judge_addresses.h"
+#include "ctrl/status/judge_growth.h"
 #include "ctrl/status/judge_repairs.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
@@ -229,6 +230,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_addresses(s);
     judge_ports(s);
     judge_fleet(s);
+    judge_growth(s);
     judge_shared_machines(s);
     judge_releases(s);
     judge_secrets(s);

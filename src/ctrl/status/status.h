@@ -75,6 +75,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(VOLUME_FULL, "volume_full", SOUND)                                                                               \
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
     X(DRAIN_BLOCKED, "drain_blocked", SOUND)                                                                           \
+    X(BALANCE_BLOCKED, "balancing_blocked", SOUND)                                                                     \
     X(DIRECTORY_LARGE, "directory_near_maximum", SOUND)                                                                \
     X(GROWTH_PAUSED, "growth_paused", SOUND)                                                                           \
     X(DISK_UNRELIABLE, "disk_unreliable", SOUND)                                                                       \

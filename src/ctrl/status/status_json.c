@@ -5,6 +5,7 @@
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
+#include "ctrl/status/room.h"
 #include "ctrl/status/roster.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
@@ -189,6 +190,9 @@ static json_t *nodes_json(const struct status *s, bool with_traffic)
         if (m->report && with_traffic)
             json_put(o, "traffic", traffic_json(m->report));
         roster_put_node(s, m, o);
+        struct machine_room use = room_of_machine(s, m);
+        json_put(o, "fill_percent", count_if(use.has_fill, use.fill_percent));
+        json_put(o, "held_bytes", count_if(use.has_bytes, use.held_bytes));
         json_add(all, o);
     }
     return all;
@@ -319,12 +323,22 @@ static void put_verification(const struct status *s, json_t *o)
     json_put(o, "verify", v);
 }
 
+static void put_growth(const struct status *s, json_t *o)
+{
+    struct progress progress;
+    json_t *growth = room_json(s, &progress), *step = json_object_get(growth, "step");
+    if (json_is_object(step))
+        json_put(step, "progress", progress_json(progress.total_bytes != 0, &progress));
+    json_put(o, "growth", growth);
+}
+
 static json_t *all_json(const struct status *s, unsigned waiting_max)
 {
     struct progress progress = {0};
     json_t *o = state_json(s);
     put_placement(s, o);
     put_verification(s, o);
+    put_growth(s, o);
     roster_put(s, o);
     json_put(o, "recovery", recovery_json(s));
     json_put(o, "snapshots", snapshots_json(s));

@@ -18,6 +18,11 @@
  *                                       "why": what a change waits for, or null, "progress"}]}],
  *      "nodes": STATUS_JSON_NODES with "traffic": {"read" | "write": {"requests", "sum_us", "buckets": [number]}},
  *      "least_free": null or {"addr", "bytes"},
+ *      "growth": null or {"mode": "off" | "on" | "paused", "waits": why no balancing can begin, or null,
+ *                         "step": null or {"gid", "text", "reason": a word, "why": a phrase, "progress"},
+ *                         "room": null or {"capacity_bytes", "stored_bytes", "directory_max_bytes",
+ *                                          "largest_shard_bytes"},
+ *                         "after_loss": null or {"addr", "can_heal": boolean, "missing_bytes": number or null}},
  *      "moves": STATUS_JSON_MOVES, "progress": of all moves,
  *      "mounts", "mounts_omitted", "events", and each node's "host" and "role": roster.h,
  *      "snapshots": null or {"count", "incomplete", "held_bytes", "newest_s": since 1970, or null, "schedule": text},
@@ -32,6 +37,7 @@
  * file of that name:
  *     {"addr", "node", "state": "up" | "silent" | "unheard", and unless unheard: "version", "uptime_us", "groups",
  *      "disk_used", "disk_free", "disk_total", "memory", "stall_us", "age_us", "avoids_leading": boolean;
+ *      "fill_percent", "held_bytes": number or null;
  *      "answers": boolean, while no leader of the controller is reached}
  *     {"shard", "group", "state", "epoch"}
  *     {"shard", "from", "to", "state", "bytes", "age_us", "why", and after an abort: "aborts", "reason";

@@ -5,6 +5,7 @@
 #include "ctrl/status/backups.h"
 #include "ctrl/status/copies.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/room.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/text/text.h"
@@ -305,6 +306,7 @@ void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, ui
     if (p) {
         print_up(&s, out);
         print_groups(&s, out);
+        room_print_metrics(&s, out);
         print_reports(p, now_us, out);
     }
     status_release(&s);

@@ -5,6 +5,7 @@
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/backups.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/room.h"
 #include "ctrl/status/roster.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
@@ -135,6 +136,7 @@ void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     ctrl_print_problems(&s.problems, out);
     print_placement(&s, out);
     print_free(s.least_free, out);
+    room_print_lines(&s, out);
     print_releases(&s, out);
     print_roles(&s, out);
     snapshots_print_line(&s, out);

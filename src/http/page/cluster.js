@@ -8,7 +8,7 @@ const COLOURS = 8; // --group-0 and so on, in page.css
 const UNKNOWN = "–";
 // Notices that announce trouble.
 const ALARMS = ["rollback_unfinished", "volume_full", "volume_nearly_full", "backup_never_succeeded",
-    "disk_unreliable", "replica_repaired"];
+    "disk_unreliable", "replica_repaired", "directory_near_maximum", "drain_blocked", "balancing_blocked"];
 
 // A sentence that begins with an address keeps its spelling.
 const sentence = text => text.replace(/^[a-z](?=[a-z]* )/, letter => letter.toUpperCase()) + ".";
@@ -85,6 +85,18 @@ function backupFigure({ age_s, overdue, failure, running }) {
     return figure("Backup", value, notes.filter(Boolean).join(", "));
 }
 
+function lossFigure({ can_heal, missing_bytes }) {
+    const lack = missing_bytes == null ? "needs another machine" : `lacks ${format.bytes(missing_bytes)}`;
+    return figure("If the largest machine dies", can_heal ? "can heal" : "cannot heal", !can_heal && lack);
+}
+
+const growthFigures = ({ mode, waits, room, after_loss }) => mode !== "off" && [
+    figure("Growth", waits ? "waits" : mode, waits),
+    room && figure("Room used", format.bytes(room.stored_bytes), `of ${format.bytes(room.capacity_bytes)}`),
+    room && figure("One directory can hold", format.bytes(room.directory_max_bytes)),
+    after_loss && lossFigure(after_loss),
+];
+
 export function figures(status) {
     if (!hasReports(status))
         return [];
@@ -101,6 +113,7 @@ export function figures(status) {
         figure("Files", known(total("files"), format.count)),
         figure("Data", known(total("bytes"), format.bytes)),
         status.least_free && figure("Free", format.bytes(status.least_free.bytes), "on the fullest disk"),
+        status.growth && growthFigures(status.growth),
         status.snapshots && snapshotsFigure(status.snapshots),
         status.backup && backupFigure(status.backup),
         status.verify && verifyFigure(status.verify),
@@ -148,6 +161,9 @@ export function work(status) {
     if (!isCurrent(status))
         return [];
     const tasks = [...status.replica_groups.flatMap(g => memberTasks(status, g)), ...moveTasks(status)];
+    const step = status.growth?.step;
+    if (step)
+        tasks.unshift(task(html("b", {}, sentence(`${step.text}, ${step.why}`)), { progress: step.progress }));
     if (status.verify?.running)
         tasks.push(task("Verifying the replicas", status.verify));
     return tasks.length > 0 && [html("h2", {}, "Work in progress"), html("ul", { class: "card tasks" }, tasks)];
@@ -169,13 +185,14 @@ function groupsOf(status, node) {
 
 function machine(status, node) {
     const up = node.state === "up";
-    const disk = () => [`${format.bytes(node.disk_free)} free`,
+    const disk = () => [node.fill_percent != null && `${node.fill_percent}% · `, `${format.bytes(node.disk_free)} free`,
                         bar(node.disk_total - node.disk_free, node.disk_total, "share of the disk in use")];
     return html("tr", {},
         html("th", { scope: "row" }, machineName(node)),
         html("td", {}, machineBadge(status, node)),
         cell("Role", node.role ?? UNKNOWN),
         cell("Groups", groupsOf(status, node) || "none"),
+        cell("Holds", known(node.held_bytes, format.bytes)),
         cell("Disk", up && node.disk_total ? disk() : UNKNOWN),
         cell("Memory", up ? format.bytes(node.memory) : UNKNOWN),
         cell("Uptime", up ? format.duration(node.uptime_us) : UNKNOWN),
@@ -194,7 +211,7 @@ export function machines(status) {
     if (probed.length > 0)
         return [html("h2", {}, "Machines ", html("small", {}, "as this node reaches them")),
             table(["Machine", "State", "Groups"], probed.map(node => probedMachine(status, node)))];
-    const heads = ["Machine", "State", "Role", "Groups", "Disk", "Memory", "Uptime", "Version"];
+    const heads = ["Machine", "State", "Role", "Groups", "Holds", "Disk", "Memory", "Uptime", "Version"];
     return hasReports(status) && [html("h2", {}, "Machines"), table(heads, nodes.map(node => machine(status, node)))];
 }
 
@@ -225,6 +242,17 @@ function group(status, g) {
 
 export const groups = status => hasReports(status) &&
     [html("h2", {}, "Groups"), html("div", { class: "groups" }, status.replica_groups.map(g => group(status, g)))];
+
+// Returns a function that names the group and the machines of a shard, or null if one group has all shards.
+export function placeOfShard(status) {
+    if (dataGroups(status).length < 2)
+        return null;
+    return shard => {
+        const holder = dataGroups(status).find(g => g.gid === status.shards.holders[shard]);
+        const names = holder?.members.filter(m => m.change !== "joining").map(m => hostAt(status, m.addr) || m.addr);
+        return holder ? [html("bdi", {}, names.join(", ")), html("small", {}, ` group ${holder.gid}`)] : UNKNOWN;
+    };
+}
 
 // ---- the map of the shards ----
 

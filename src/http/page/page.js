@@ -55,7 +55,7 @@ function showFailure(error) {
 // The node lists the directories only on demand, so the first request fails.
 async function refreshVolumes() {
     const list = await get("volumes.json").catch(() => null);
-    show("volumes", volumes(list, lastReply?.status.warnings));
+    show("volumes", volumes(list, lastReply?.status.warnings, lastReply && cluster.placeOfShard(lastReply.status)));
 }
 
 async function refresh() {

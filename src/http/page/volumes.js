@@ -51,7 +51,7 @@ function limit({ limit, used }, sign) {
             html("progress", { max: limit, value: used, "aria-hidden": "true" })];
 }
 
-function row(volume, all, warnings) {
+function row(volume, all, warnings, placeOf) {
     return html("tr", {},
         html("th", { scope: "row" }, html("bdi", { class: "address" }, volume.name)),
         cell("Owner", owner(volume)),
@@ -60,7 +60,8 @@ function row(volume, all, warnings) {
         cell("Data", format.bytes(volume.bytes)),
         cell("Snapshots", held(volume, all)),
         cell("Limit", limit(volume, mark(volume, warnings))),
-        cell("Options", options(volume)));
+        cell("Options", options(volume)),
+        placeOf && cell("Machines", placeOf(volume.shard)));
 }
 
 function removedNote(removed) {
@@ -77,16 +78,19 @@ function removedNames(removed) {
         " brings one back."));
 }
 
-// Volumes with an owner come first. `list` is null if the node has none.
-export function volumes(list, warnings = []) {
+// Volumes with an owner come first. `list` is null if the node has none. `placeOf` is from placeOfShard().
+export function volumes(list, warnings = [], placeOf = null) {
     const all = list?.volumes.filter(volume => !isRecords(volume)) ?? [];
     const shown = all.filter(volume => !isRemoved(volume)).sort((a, b) => (a.owner == null) - (b.owner == null));
     if (all.length === 0)
         return [];
     const heads = ["Directory", "Owner", "Since", "Files", "Data", "Snapshots", "Limit", "Options"];
+    if (placeOf)
+        heads.push("Machines");
     const removed = all.filter(isRemoved);
     const notes = [removedNote(removed), !list.complete && "those of groups that answer",
                    list.omitted > 0 && `rgkvfs volume list shows ${format.count(list.omitted)} more`];
     return [html("h2", {}, "Volumes and directories ", html("small", {}, notes.filter(Boolean).join("; "))),
-        shown.length > 0 && table(heads, shown.map(volume => row(volume, all, warnings))), removedNames(removed)];
+        shown.length > 0 && table(heads, shown.map(volume => row(volume, all, warnings, placeOf))),
+        removedNames(removed)];
 }

@@ -19,7 +19,7 @@ struct limit_page {
     struct limit_cursor next;
     unsigned n;
     struct near_limit found[LIMIT_PAGE_ROWS];
-    struct largest_directory largest;       /* Among the directories of this page. */
+    struct largest_directory largest;       /* If the cursor seeks it. `next` never does. */
     struct unfinished_rollbacks unfinished; /* Filled only in the last page, for all shards. */
 };
 

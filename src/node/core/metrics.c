@@ -189,6 +189,8 @@ static void put_near_limits(const struct near_limits *list, uint32_t scope, stru
             to->n += rollback_to_rows(&rollbacks[i], scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
     for (unsigned i = 0; i < list->n; i++)
         to->n += near_limit_to_rows(&list->all[i], scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
+    if (list->largest.used_bytes)
+        to->n += largest_directory_to_rows(&list->largest, scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
 }
 
 /* Also reports the flags of replicas that have halted. */

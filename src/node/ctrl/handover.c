@@ -128,6 +128,8 @@ static bool advance(struct node *n, struct replica *r, struct pending *p)
         refuse(&result, RGKV_BUSY, "group ", h->gid, " has no leader that could hand over");
     else if (waits)
         refuse(&result, RGKV_BUSY, "member ", h->member, " did not take over: it is silent or far behind");
+    else if (!result.err && h->gid && ctrl_growth(r->ctrl)->mode == GROWTH_PAUSED)
+        memcpy(result.why, GROWTH_PAUSE_WARNING, sizeof GROWTH_PAUSE_WARNING);
     admin_reply(n, r, p->conn, p->request_id, &result);
     return true;
 }

@@ -5,6 +5,8 @@
 
 #define PAGE_GAP_US 20000u
 #define ROUND_GAP_US 1000000u
+#define LARGE_SHARD_BYTES                                                                                              \
+    (32u << 20) /* A smaller shard fills no disk, so no warning needs the name of its directory. */
 
 static double fullness(const struct near_limit *d) { return (double)d->used_bytes / (double)d->limit_bytes; }
 
@@ -57,6 +59,8 @@ static bool take_page(struct node *n, struct replica *r)
             keep_if_among_fullest(&s->growing, d);
     }
     s->growing.unfinished = page.unfinished;
+    if (s->cursor.seeks_largest)
+        s->growing.largest = page.largest;
     s->cursor = page.next;
     return true;
 }
@@ -71,16 +75,35 @@ static void judge_rollbacks(const struct leases *l, struct unfinished_rollbacks 
     }
 }
 
+static struct limit_cursor first_cursor(const struct replica *r)
+{
+    const uint64_t *sizes = r->table_sizes.shards;
+    uint32_t largest = 0;
+    for (uint32_t shard = 1; sizes && shard < kv_nshards(r->kv); shard++)
+        if (sizes[shard] > sizes[largest])
+            largest = shard;
+    return (struct limit_cursor){.seeks_largest = sizes && sizes[largest] >= LARGE_SHARD_BYTES,
+                                 .sought_shard = largest};
+}
+
+/* The sizes of the shards follow the last entry with a delay. */
+static bool is_current(const struct replica *r)
+{
+    const struct limit_survey *s = &r->limit_survey;
+    return !s->running && s->began_index == r->applied.index && s->began_table_bytes == r->table_sizes.total_bytes;
+}
+
 void limit_survey_tick(struct node *n, struct replica *r)
 {
     struct limit_survey *s = &r->limit_survey;
     judge_rollbacks(&r->leases, &s->result.unfinished);
-    if (n->now_us < s->next_us || (!s->running && s->began_index == r->applied.index) || !replica_serves(n, r))
+    if (n->now_us < s->next_us || is_current(r) || !replica_serves(n, r))
         return;
     if (!s->running) {
         s->running = true;
         s->began_index = r->applied.index;
-        s->cursor = (struct limit_cursor){0};
+        s->began_table_bytes = r->table_sizes.total_bytes;
+        s->cursor = first_cursor(r);
     }
     s->next_us = n->now_us + PAGE_GAP_US;
     if (!take_page(n, r) || s->cursor.shard < kv_nshards(r->kv))

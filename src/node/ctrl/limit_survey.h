@@ -1,6 +1,6 @@
 /* A group leader's list of the directories that are near their limits, for its reports (base/near_limit.h).
  *
- * A round reads all limits, one page at a time. The next round begins only after an entry has been applied. */
+ * A round reads all limits, one page at a time. The next round begins only after the table has changed. */
 #ifndef RGKV_NODE_CTRL_LIMIT_SURVEY_H
 #define RGKV_NODE_CTRL_LIMIT_SURVEY_H
 
@@ -19,9 +19,10 @@ struct limit_survey {
     struct near_limits growing; /* Of the running round. */
     bool running;
     struct limit_cursor cursor;
-    struct limit_page *page; /* Valid only within a tick. */
-    uint64_t began_index;    /* The applied index at the beginning of the last round. */
-    uint64_t next_us;        /* The earliest time of the next page. */
+    struct limit_page *page;    /* Valid only within a tick. */
+    uint64_t began_index;       /* The applied index at the beginning of the last round. */
+    uint64_t began_table_bytes; /* The table's size at that time. */
+    uint64_t next_us;           /* The earliest time of the next page. */
 };
 
 void limit_survey_tick(struct node *n, struct replica *r);

@@ -72,6 +72,8 @@ step "the machines log all command lines" all log_commands
 step "Ctrl-C while kv2 installs" interrupt INT "kv2 install_bundle" 0.3 "${setup[@]}" admin@kv2 admin@kv3
 step "the command then ends well, with a password for sudo" installs_on_terminal "${setup[@]}" asked@kv2 admin@kv3
 step "it says how many machines may fail" said "1 machine may fail"
+step "and the price of growth" said "no single machine holds all files"
+step "which is on" test "$(on 3 rgkvfs grow "$kv")" = on
 step "the cluster has three voters" is_sound
 step "Debian has the packages" eval 'has_packages 1 && has_packages 3'
 step "and the other system has the bundle" has_bundle 2
@@ -103,8 +105,11 @@ rm "$work"/[123]/root/etc/ld.so.preload
 # ---- the same build again, and another one ----
 
 keeps_daemons() { all daemons >"$work/before" && "$@" && all daemons | diff "$work/before" -; }
+step "growth is turned off" on 1 rgkvfs grow off "$kv"
 step "a second run restarts nothing" keeps_daemons installs "${setup[@]}" kv2 kv3
 step "and skips each machine" test "$(grep -c 'has this build already' "$work/said")" = 3
+step "and leaves growth off" test "$(on 1 rgkvfs grow "$kv")" = off
+step "growth is turned on again" on 1 rgkvfs grow on "$kv"
 
 step "the clone gets another build" use_build second
 for i in 1 2; do step "a program on kv$i keeps a file open" start_writer "$kv" $i; done

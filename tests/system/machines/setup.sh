@@ -1,5 +1,5 @@
 #!/bin/bash
-# From nothing to three machines with init and connect, the causes that they name, and --fresh.
+# From nothing to three machines with init and connect, the causes that they name, --fresh, and growth.
 . "${top_srcdir:-.}/tests/lib/setup-lib.sh" || exit 1
 limit 400
 machines_make 5
@@ -78,6 +78,7 @@ says 1 "is a clone" 4 connect "$token" /mnt/kv
 says 0 "former-1 keeps the data" 4 connect --fresh "$token" /mnt/kv
 set_up 4 connect "$token" /mnt/kv
 check "the clone becomes a spare" printed spare
+check "and connect suggests growth" printed "growth is off. To use all machines, type: rgkvfs grow on"
 
 # ---- the first machine loses its disk ----
 
@@ -100,4 +101,22 @@ on 5 umount /var/lib/private/rgkv
 says 1 "keeps its data in /mnt/disk already" 5 connect --fresh --data /mnt/other "$token" /mnt/kv
 says 0 "The data goes to /mnt/disk" 5 connect --fresh --data /mnt/disk "$token" /mnt/kv
 check "--fresh keeps the former data there" on 5 test -e /mnt/disk/former-1/manifest
+
+# ---- growth ----
+
+says 0 off 1 grow /mnt/kv
+says 1 "has connected without --spare" 4 connect --spare "$token" /mnt/kv
+says 3 "cannot be a spare" 5 connect --spare --client "$token" /mnt/kv
+says 0 "no single machine holds all files" 1 grow on /mnt/kv
+set_up 5 connect --spare "$token" /mnt/kv
+check "connect --spare says how to undo it" printed "delete --spare"
+lists() { get 1 .ctrl/machines | grep -q -- "$1"; }
+check "the former spare gets a group" wait_until 90 lists "host=kv4 role=voter"
+check "the balance settles" wait_until 90 lists "^balance settled"
+check "the kept spare gets none" lists "host=kv5 role=spare"
+end 5 rgkvd TERM
+sed -i 's/ --spare//' "$work/5/etc/default/rgkvd"
+set_up 5 connect "$token" /mnt/kv
+check "without the option, it gets a group" wait_until 90 lists "host=kv5 role=voter"
+says 0 "iB of room, so that the cluster can hold" 5 connect "$token" /mnt/kv
 done_testing

@@ -1,0 +1,125 @@
+#include "ctrl/status/judge_growth.h"
+
+#include "base/quote.h"
+#include "ctrl/near_limit_rows.h"
+#include "ctrl/plan/plan_room.h"
+#include "ctrl/status/members.h"
+#include "ctrl/status/phrase.h"
+
+enum growth_mode status_growth_mode(const struct status *s)
+{
+    return s->plan ? fleet_of(s->view, s->plan, s->now_us).growth->mode : GROWTH_OFF;
+}
+
+bool status_balances_group(const struct status *s, uint64_t gid)
+{
+    const struct growth_step *step = &fleet_of(s->view, s->plan, s->now_us).growth->running[SLOT_DATA];
+    return step->kind == STEP_REPLACE && step->reason != REASON_DRAIN && step->gid == gid;
+}
+
+void growth_advise_room(const struct status *s, struct problem *p)
+{
+    if (status_growth_mode(s) == GROWTH_ON)
+        buf_printf(&p->advice, " Balancing moves files away if other machines have room. If not, connect another one.");
+    else if (status_growth_mode(s) == GROWTH_PAUSED)
+        buf_printf(&p->advice, " No files move to other machines while the balancing is paused.");
+}
+
+/* ---- large directories ---- */
+
+static bool find_largest(const struct plan_leader *l, uint32_t shard, struct largest_directory *ret_d)
+{
+    const struct ctrl_report *r = &l->node->report;
+    for (unsigned i = 0; i < r->n_metrics; i++)
+        if (largest_directory_from_rows(&r->metrics[i], r->n_metrics - i, ret_d) && ret_d->shard == shard)
+            return true;
+    return false;
+}
+
+/* A shard cannot be split, so its other directories and its snapshots count, too. */
+static void note_large_shard(struct status *s, const struct plan_leader *l, uint32_t shard)
+{
+    struct largest_directory d;
+    struct problem *p = problem_add(&s->problems, PROBLEM_DIRECTORY_LARGE, NULL, "%s", "");
+    if (s->plan->inventory.shows_directories && find_largest(l, shard, &d)) {
+        buf_put(&p->volume, bytes_str(d.name));
+        buf_printf(&p->text, "the directory ");
+        quote_name(&p->text, buf_bytes(&p->volume));
+    } else {
+        buf_printf(&p->text, "a directory");
+    }
+    buf_printf(&p->text, " nears the most that a group can hold (its shard %u takes %s of %s)", shard,
+               phrase_bytes(plan_shard_table_bytes(l, shard)).text, phrase_bytes(s->outlook.group_bytes_max).text);
+    buf_printf(&p->advice, "Each copy of a top-level directory must fit on one disk. Delete files or snapshots, move "
+                           "files to another top-level directory, or connect machines with larger disks.");
+}
+
+static void judge_shards(struct status *s)
+{
+    uint64_t mark_bytes = s->outlook.group_bytes_max / 100 * DIRECTORY_WARNING_PERCENT;
+    if (!mark_bytes || s->outlook.largest_shard_bytes < mark_bytes)
+        return;
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
+        struct plan_leader l = status_leader(s, g);
+        for (uint32_t shard = 0; shard < s->view->nshards; shard++)
+            if (s->view->shards[shard].holder == g->group.gid && plan_shard_table_bytes(&l, shard) >= mark_bytes)
+                note_large_shard(s, &l, shard);
+    }
+}
+
+/* ---- steps that cannot begin ---- */
+
+/* A silent machine has the same figure in the advice of its own problem. */
+static void judge_drain(struct status *s, const struct fleet *f, const struct status_machine *m)
+{
+    const struct machine_record *record = machines_record(f->stored, m->node);
+    if (!m->up || !record || !record->drains || f->growth->running[SLOT_DATA].kind)
+        return;
+    struct drain_forecast drain = growth_forecast_drain(f, m->node);
+    if (drain.verdict != DRAIN_LACKS_ROOM && drain.verdict != DRAIN_LACKS_MACHINE)
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_DRAIN_BLOCKED, m->addr, "%s cannot leave: ", m->addr);
+    if (drain.verdict == DRAIN_LACKS_ROOM)
+        buf_printf(&p->text, "the other machines lack %s for its copies", phrase_bytes(drain.missing_bytes).text);
+    else
+        buf_printf(&p->text, "too few healthy machines would be left for its copies");
+    buf_printf(&p->advice, "%s, or connect another machine. To let it stay, type:",
+               drain.verdict == DRAIN_LACKS_ROOM ? "Make room" : "Mend the others");
+    buf_printf(&p->commands, "echo keep %s > .ctrl/machines\n", m->addr);
+}
+
+static void note_blockage(struct status *s, const struct fleet *f)
+{
+    const char *addr = fleet_addr(f, s->outlook.blockage.node);
+    struct problem *p = problem_add(&s->problems, PROBLEM_BALANCE_BLOCKED, addr,
+                                    "no directory can move to the free disks: %s lacks %s for a second copy", addr,
+                                    phrase_bytes(s->outlook.blockage.missing_bytes).text);
+    buf_printf(&p->advice,
+               "A machine that is in both groups holds a moving directory twice. Free that much on the full machines, "
+               "or connect machines until %u have room.",
+               f->stored->policy.copies);
+}
+
+static void note_pause(struct status *s)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_GROWTH_PAUSED, NULL,
+                                    "balancing is paused, because shards, members or leaders were placed by hand");
+    buf_printf(&p->advice, "Healing continues, but a full disk gets no relief, and a new machine gets no files. To "
+                           "resume the balancing, which may undo those commands, type:");
+    buf_printf(&p->commands, "rgkvfs grow on\n");
+}
+
+void judge_growth(struct status *s)
+{
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
+        judge_drain(s, &f, m);
+    if (f.growth->mode == GROWTH_OFF)
+        return;
+    s->outlook = growth_outlook(&f);
+    judge_shards(s);
+    if (f.growth->mode == GROWTH_PAUSED)
+        note_pause(s);
+    else if (s->outlook.blockage.node)
+        note_blockage(s, &f);
+}

@@ -1,0 +1,77 @@
+#!/bin/bash
+# What the commands, the status, the metrics and the page say while a cluster grows. SCREENSHOTS=DIR keeps a picture.
+. "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
+limit 400
+node_options+=(--http 0)
+fleet_shards=16
+fleet_start 400 400 400
+
+status_says() { grep -qE -- "$1" "$m/.ctrl/status"; }
+soon() { steps_lead_to "$1" status_says "$2"; }
+has_metric() { grep -qE -- "^$1$" "$m/.ctrl/metrics"; }
+json_holds() { python3 -c "import json, sys; j = json.load(sys.stdin); sys.exit(not ($1))" <"$m/.ctrl/json/status"; }
+attribute() { getfattr --absolute-names --only-values -n "user.rgkv.$1" "$m/films"; }
+# leave_free MACHINE MIB: another program fills the disk.
+leave_free() { fallocate -l "$(($(disk_free_mib "$1") - $2))M" "$work/node$1/filler"; }
+
+# ---- three machines ----
+
+mkdir "$m/films" && head -c 120M /dev/urandom >"$m/films/one" || die "the file is not written"
+soon "each disk is shown" "^  ${node_addr[2]} +[3-6][0-9]% +400 MiB +1[12][0-9.]+ MiB +ctl,101$"
+check_fails "growth is not shown before it is on" status_says "^(growth|room|loss) "
+ends 1 "grow off" grow maybe
+ends 0 "no single machine holds all files" grow on
+soon "three machines could not heal" "^loss .*could not heal.*needs another machine"
+check_fails "the directory is far from the maximum" status_says "nears the most"
+
+leave_free 1 70
+soon "a smaller disk lowers the maximum" "the directory films nears the most that a group can hold"
+eventually "the metrics have that warning" has_metric 'rgkv_problems.kind="directory_near_maximum". 1'
+
+# ---- a command by hand ----
+
+leader=$(sed -n 's/ .*state=leader.*//p' "$m/.ctrl/groups/101/members")
+echo "${leader:-1000}" >"$m/.ctrl/groups/101/leader"
+check "a leadership transfer has a warning" grep -q "101/leader WARNING balancing is paused" "$m/.ctrl/error"
+grow on
+ends 0 "warning: balancing is paused" move "$(attribute shard)" 101
+ends 0 paused grow
+check "the status says how to resume" status_says "^    rgkvfs grow on$"
+machine_add 1000
+rm "$work/node1/filler"
+eventually "the cluster is sound" status_says "^sound"
+fallocate -l 70M "$work/node1/filler"
+
+# ---- a step ----
+
+# Keeps each status and all metrics until a step has relieved machine 1.
+is_relieved() {
+    cat "$m"/.ctrl/{status,json/status,metrics} >>"$work/seen"
+    run volume list films >/dev/null && grep -q "holds it, on .*${node_addr[4]}" "$work/said" &&
+        lists "^balance settled"
+}
+grow on
+steps_lead_to "the directory moves to the new machine" is_relieved
+check "the step had a reason and progress" grep -qE "^step .*, to even out the disks: .* of .*%" "$work/seen"
+check "also in the JSON" grep -qE '"reason": *"balance"[^}]*"total_bytes"' "$work/seen"
+check "and in the metrics" grep -qF 'rgkv_growth_step{reason="balance"} 1' "$work/seen"
+check_fails "the step was no notice" \
+    grep -E '^rgkv_problems.kind="(member_change|small_group|fewer_copies|node_missing|spares_idle)". [1-9]' "$work/seen"
+
+# ---- the loss of the largest machine ----
+
+rm "$work/node1/filler"
+soon "the cluster could heal" "^loss .*could heal .* ${node_addr[4]}$"
+eventually "the metrics agree" has_metric "rgkv_can_heal 1"
+leave_free 1 150
+soon "but not without room" "^loss .*could not heal .*the others lack [0-9.]+ MiB"
+eventually "the JSON agrees" json_holds 'j["growth"]["after_loss"]["missing_bytes"] > 50 << 20'
+if has chromium "the page"; then
+    check "the page shows growth" env PYTHONPATH="$top_srcdir/tests/system/status" python3 -B \
+        "$top_srcdir/tests/system/growth/growth_page.py" "$(grep -om 1 'http://[^ ]*' "$work/node1.log")" "$work"
+fi
+node_kill 4
+soon "a dead machine has the missing bytes" "The other machines lack [0-9.]+ MiB for its copies"
+soon "and the balancing waits" "^growth  on; balancing waits, because "
+ends 0 "Growth is off" grow off
+done_testing

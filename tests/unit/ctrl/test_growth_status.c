@@ -1,0 +1,163 @@
+/* The notices of growth. Node N listens at hN:1, group 101 has the nodes 1 to 3 and all shards, and node 4 is empty. */
+#include <stdio.h>
+
+#include "ctrl/machines/admin.h"
+#include "ctrl/near_limit_rows.h"
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/text/text.h"
+#include "tests/unit/ctrl_world.h"
+#include "tests/unit/unit.h"
+
+#define GIB (UINT64_C(1) << 30)
+#define SHARDS 4u
+#define NODES 4u
+
+static struct fixture {
+    struct world w;
+    struct ctrl_plan *plan;
+    uint64_t now_us;
+    uint64_t shard_gib[SHARDS], fourth_disk_gib; /* The other disks have 100 GiB. */
+    struct buf text;
+} f;
+
+static void report(unsigned node)
+{
+    struct ctrl_report_shard shards[SHARDS];
+    struct ctrl_report_metric metrics[3] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST}};
+    struct ctrl_report_replica replica = {.gid = 101,
+                                          .incarnation = 1,
+                                          .member = 999 + node,
+                                          .term = 2,
+                                          .leader = node == 1,
+                                          .leader_member = 1000,
+                                          .has_sizes = true,
+                                          .shards = shards,
+                                          .n_shards = SHARDS};
+    struct ctrl_report r = {.node = node,
+                            .view = ctrl_view(f.w.c)->version,
+                            .replicas = &replica,
+                            .n_replicas = node < NODES,
+                            .metrics = metrics,
+                            .n_metrics = 1};
+    for (uint32_t i = 0; i < SHARDS; i++) {
+        shards[i] = (struct ctrl_report_shard){.shard = i,
+                                               .epoch = world_at(&f.w, i)->epoch,
+                                               .state = KV_SERVING,
+                                               .keys = f.shard_gib[i],
+                                               .table_bytes = f.shard_gib[i] * GIB};
+        replica.table_bytes += shards[i].table_bytes;
+    }
+    for (unsigned i = 0; replica.leader && i < 3; i++)
+        replica.members[replica.n_members++] = (struct ctrl_report_member){1000 + i, true, true};
+    if (replica.leader)
+        r.n_metrics += largest_directory_to_rows(&(struct largest_directory){0, GIB, "films"}, 1, metrics + 1, 2);
+    r.disk_total = (node < NODES ? 100 : f.fourth_disk_gib) * GIB;
+    r.disk_free = r.disk_total - r.n_replicas * replica.table_bytes;
+    snprintf(r.addr, sizeof(r.addr), "h%u:1", node);
+    ctrl_plan_report(f.plan, &r, f.now_us);
+    machines_probe_replied(f.plan, node, f.now_us);
+}
+
+/* Lets four seconds pass. The planner's commands are not applied. */
+static void expect(bool wanted, const char *words)
+{
+    struct ctrl_command ignored[16];
+    for (unsigned i = 0; i < 8; i++) {
+        f.now_us += 500000;
+        for (unsigned node = 1; node <= NODES; node++)
+            report(node);
+        ctrl_plan_next(f.plan, f.w.c, f.now_us, ignored, ARRAY_LEN(ignored));
+    }
+    buf_clear(&f.text);
+    ctrl_print_status(ctrl_view(f.w.c), f.plan, f.now_us, &f.text);
+    if ((strstr(buf_string(&f.text), words) != NULL) != wanted)
+        fail_msg("\"%s\" is %s in\n%s", words, wanted ? "missing" : "wrong", buf_string(&f.text));
+}
+
+/* A command that names a machine is for node 1. */
+static void command(const char *text)
+{
+    struct ctrl_command k = {0};
+    assert_int_equal(machines_parse(bytes_str(text), &k, &f.text), RGKV_OK);
+    k.node = 1;
+    strcpy(k.addr, "h1:1");
+    assert_int_equal(world_do(&f.w, k).err, RGKV_OK);
+}
+
+static int setup(void **state)
+{
+    f = (struct fixture){.plan = ctrl_plan_new(0), .fourth_disk_gib = 50};
+    world_init(&f.w, SHARDS);
+    world_join(&f.w, 101, "h1:1 h2:1 h3:1");
+    world_bind(&f.w, 101, 1);
+    world_give_wanted(&f.w);
+    world_do(&f.w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_NEWEST});
+    command("copies 3");
+    command("grow on");
+    for (unsigned node = 1; node <= NODES; node++) {
+        struct ctrl_command k = {.op = CTRL_MACHINES_STEP, .node = node, .machines.action = MACHINES_RECORD};
+        snprintf(k.addr, sizeof(k.addr), "h%u:1", node);
+        world_do(&f.w, k);
+    }
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    ctrl_plan_free(f.plan);
+    world_release(&f.w);
+    buf_release(&f.text);
+    return 0;
+}
+
+static void a_large_directory_is_named_only_to_readers_of_names(void **state)
+{
+    f.shard_gib[0] = 83;
+    expect(false, "nears the most");
+    f.shard_gib[0] = 85;
+    expect(true, "- a directory nears the most");
+    expect(false, "films");
+    f.plan->inventory.shows_directories = true;
+    expect(true, "- the directory films nears the most");
+}
+
+static void a_running_machine_that_cannot_drain_has_the_missing_bytes(void **state)
+{
+    f.shard_gib[0] = 20;
+    command("remove h1:1");
+    expect(false, "cannot leave");
+    f.shard_gib[0] = 60;
+    expect(true, "h1:1 cannot leave: the other machines lack ");
+    command("grow off");
+    expect(true, "h1:1 cannot leave: the other machines lack ");
+}
+
+static void disks_without_room_for_a_second_copy_are_named(void **state)
+{
+    for (unsigned i = 0; i < SHARDS; i++)
+        f.shard_gib[i] = 14;
+    expect(false, "no directory can move");
+    for (unsigned i = 0; i < SHARDS; i++)
+        f.shard_gib[i] = 22;
+    expect(true, "no directory can move");
+}
+
+static void a_member_that_joins_for_balancing_needs_no_attention(void **state)
+{
+    const struct growth_step step = {STEP_REPLACE, REASON_BALANCE, 101, .n_nodes = 2, .nodes = {1, 4}};
+    world_do(&f.w,
+             (struct ctrl_command){.op = CTRL_GROWTH_STEP, .growth = {GROWTH_BEGIN, ctrl_view(f.w.c)->version, step}});
+    expect(true, "\nstep    h4:1 replaces h1:1 in group 101, to even out the disks");
+    expect(false, "\nneeds attention");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_large_directory_is_named_only_to_readers_of_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_running_machine_that_cannot_drain_has_the_missing_bytes, setup, teardown),
+        cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_member_that_joins_for_balancing_needs_no_attention, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
