@@ -43,7 +43,8 @@ static bool fills_a_disk(const struct fleet *f, const struct growth_step *s, con
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         const struct plan_node *n = fleet_report(f, m->node);
         bool receives = s->kind == STEP_REPLACE ? m->node == s->nodes[1] : s->n_shards > 0;
-        if (n && receives && n->report.disk_free < disk_step_reserve_bytes(n->report.disk_total))
+        if (n && n->report.disk_total && receives &&
+            n->report.disk_free < disk_step_reserve_bytes(n->report.disk_total))
             return true;
     }
     return false;

@@ -193,6 +193,17 @@ void growth_survey(const struct fleet *f, struct layout *ret_l)
 
 /* ---- obstacles ---- */
 
+/* The first report of a node lacks the size of its disk, which would then count as full. */
+static bool sizes_are_known(const struct fleet *f, const struct ctrl_group *g, const struct plan_leader *leader)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        const struct plan_node *n = fleet_report(f, m->node);
+        if (n && !n->report.disk_total)
+            return false;
+    }
+    return plan_sizes_are_known(leader);
+}
+
 static const char *obstacle_in(const struct fleet *f, const struct ctrl_group *g)
 {
     const struct growth_step *running = &f->growth->running[SLOT_DATA];
@@ -205,7 +216,7 @@ static const char *obstacle_in(const struct fleet *f, const struct ctrl_group *g
         return "a group has fewer voters than copies";
     if (members_change(f, g) ? running->kind != STEP_REPLACE || running->gid != g->gid : fleet_group_step(f, g).op != 0)
         return "the members of a group are changing";
-    return g->gid && !plan_sizes_are_known(&leader) ? "a group has not reported its sizes yet" : NULL;
+    return g->gid && !sizes_are_known(f, g, &leader) ? "a group has not reported its sizes yet" : NULL;
 }
 
 const char *growth_obstacle(const struct fleet *f)
