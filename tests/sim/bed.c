@@ -1,6 +1,7 @@
 /* The test bed of the scenarios: see scenario.h. Every helper drives the simulation until what it wants has happened. */
 #include "store/table_mem.h"
 #include "tests/sim/bed.h"
+#include "tests/sim/growth/growth.h"
 #include "tests/unit/kv_save.h"
 
 #include <limits.h>
@@ -501,6 +502,8 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
         s->machines[i].installed = SIM_RELEASES - 2;
     if (what->as_daemons)
         s->chunk_bytes = 0;
+    if (what->grows)
+        growth_sim_init(s, s->n_controllers);
     running.number = what->number;
     running.seed = seed;
     within(s, 20000, founded, "a controller is founded");
@@ -536,7 +539,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair,
                                        scenarios_holes, scenarios_pages, scenarios_scopes,
                                        scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
-                                       scenarios_sick, scenarios_watches};
+                                       scenarios_sick, scenarios_growth, scenarios_watches};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

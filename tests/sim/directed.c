@@ -230,7 +230,7 @@ void directed_begin(struct sim *s)
     d->blind = s->n_machines > s->n_controllers && prng_chance(&s->streams.directed, 1, 4);
     if (d->blind)
         d->blind_machine = (unsigned)prng_between(&s->streams.directed, s->n_controllers, s->n_machines - 1);
-    d->hasty = prng_chance(&s->streams.directed, 1, 4);
+    d->hasty = prng_chance(&s->streams.directed, 1, 4) && !s->growth;
     directed_healed(s);
 }
 

@@ -4,6 +4,7 @@
 
 #include "kv/move/table_bytes.h"
 #include "store/table_mem.h"
+#include "tests/sim/growth/growth.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/verification.h"
 
@@ -286,11 +287,14 @@ static void sizing_begins(struct sim *s, const struct sim_machine *m, const stru
 
 static void sizing_ends(struct sim *s, struct sim_machine *m, const struct sim_event *e)
 {
-    const struct sim_stored *st = disk_stored(m, e->replica);
+    struct sim_stored *st = disk_stored(m, e->replica);
     struct buf sizes = {0};
     if (!st || !st->table) /* It was deleted, which the daemon does after the job. */
         return;
-    table_bytes_measure(st->table, e->from, NULL, &sizes);
+    if (s->growth)
+        growth_sim_measure(s, m, st, &sizes);
+    else
+        table_bytes_measure(st->table, e->from, NULL, &sizes);
     machine_step(s, m, &(struct node_input){.kind = NODE_TABLE_SIZED, .replica = e->replica, .sizes = buf_bytes(&sizes)});
     buf_release(&sizes);
 }

@@ -209,7 +209,8 @@ static void one_fault(struct sim *s, unsigned kind)
     case 13: if (s->disk_faults) disk_fails(s); break;
     case 14: if (s->disk_faults) disk_fills(s); break;
     default:
-        sim_at(s, 0, (struct sim_event){.kind = SIM_CALLER_OP, .who = SIM_MACHINES_MAX}); /* the administrator */
+        if (!s->growth) /* A command by hand would pause the balancing. */
+            sim_at(s, 0, (struct sim_event){.kind = SIM_CALLER_OP, .who = SIM_MACHINES_MAX}); /* the administrator */
         break;
     }
 }

@@ -1,6 +1,7 @@
 /* One machine: a process that drives the node engine as the daemon does, with a clock of its own. */
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
+#include "tests/sim/growth/growth.h"
 #include "tests/sim/verification.h"
 
 #include <limits.h>
@@ -290,20 +291,27 @@ static void tick_at(struct sim *s, struct sim_machine *m)
     sim_at(s, at - s->now_us, (struct sim_event){.kind = SIM_TICK, .who = m->index, .boot = m->boot});
 }
 
-static void tell_space(struct sim *s, struct sim_machine *m)
+void machine_tell_space(struct sim *s, struct sim_machine *m)
 {
     struct node_input in = {.kind = NODE_DISK_SPACE};
+    enum rgkv_err err = m->disk->ops->free_space(m->disk, ".", &in.disk_free, &in.disk_total);
+    ASSERT(err == RGKV_OK);
+    if (s->growth)
+        growth_sim_limit_space(s, m, &in);
+    machine_step(s, m, &in);
+}
+
+static void tell_space(struct sim *s, struct sim_machine *m)
+{
     if (s->now_us < m->space_told_us + 1000000)
         return;
     m->space_told_us = s->now_us;
     sickness_keep_full(m);
-    enum rgkv_err err = m->disk->ops->free_space(m->disk, ".", &in.disk_free, &in.disk_total);
-    ASSERT(err == RGKV_OK);
     if (m->tables_full && !m->sickness.full && prng_chance(&s->streams.machine, 1, 4))
         disk_tables_refuse(m, false);
     if (m->slow_disk || m->tables_behind)
         disk_tables_hold(m, m->slow_disk && prng_chance(&s->streams.machine, 1, 2));
-    machine_step(s, m, &in);
+    machine_tell_space(s, m);
 }
 
 static void collect(struct sim *s, struct sim_machine *m)
@@ -388,7 +396,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     static const struct manifest blank;
     struct manifest manifest = blank;
     struct buf why = {0};
-    if (m->node)
+    if (m->node || m->unplugged)
         return;
     m->boot_us = s->now_us;
     m->clock_zero_us = prng_below(&s->streams.machine, 1000000000);

@@ -150,6 +150,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"foreign_refusals", c->foreign_refusals}, {"foreign_reads", c->foreign_reads},
         {"sicknesses", c->sicknesses}, {"sick_named", c->sick_named}, {"promised_kills", c->promised_kills},
         {"kills_beside_sick", c->kills_beside_sick}, {"new_addresses", c->new_addresses}, {"long_waits", c->long_waits},
+        {"replace_steps", c->growth_steps[STEP_REPLACE]}, {"move_steps", c->growth_steps[STEP_MOVE]},
+        {"found_steps", c->growth_steps[STEP_FOUND]}, {"drain_steps", c->drain_steps}, {"steps_disturbed", c->steps_disturbed},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

@@ -13,7 +13,7 @@ void members_begin(struct sim *s)
 {
     struct sim_members *c = &s->members;
     c->prng = sim_stream(s, "members", 0);
-    c->on = prng_chance(&c->prng, 2, 3);
+    c->on = prng_chance(&c->prng, 2, 3) && !s->growth; /* The planner changes the members then. */
     c->wipes = prng_chance(&c->prng, 2, 3);
     if (c->on)
         sim_at(s, prng_below(&c->prng, GAP_US), (struct sim_event){.kind = SIM_MEMBERS});

@@ -137,6 +137,8 @@ struct sickness_scope sickness_enter(struct sickness_scope scope)
     return before;
 }
 
+struct sickness_scope sickness_current(void) { return current; }
+
 enum rgkv_err sickness_open_error(const struct sim_machine *m, const struct sim_stored *st)
 {
     return m->sickness.reads_fail ? RGKV_IO : st->damage.table ? RGKV_DAMAGED : RGKV_OK;

@@ -70,6 +70,7 @@ struct sickness_scope {
 /* Sets who reads tables from now on: a check of the simulator, or a node's event loop or thread pool. Returns the
  * previous scope, which the caller restores with another call. */
 struct sickness_scope sickness_enter(struct sickness_scope scope);
+struct sickness_scope sickness_current(void);
 void sickness_meet(const struct sim *s, struct sim_machine *m); /* Sets met_us, unless it is set. */
 void sickness_watch(struct table *t);                           /* Called for each new table in memory. */
 

@@ -3,6 +3,7 @@
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/files.h"
+#include "tests/sim/growth/growth.h"
 #include "tests/sim/health/health.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
@@ -27,6 +28,7 @@
 #define WATCHES_ONE_IN 4u
 #define CREDENTIALS_ONE_IN 8u
 #define VOLUMES_ONE_IN 6u
+#define GROWTH_ONE_IN 12u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -135,6 +137,8 @@ struct sim *sim_new(uint64_t seed, bool verbose)
     s->caches = sim_one_in(seed, "has caches", 2);
     for (unsigned i = 1; s->caches && i < s->n_callers; i++)
         caching_give_cache(s, &s->callers[i]);
+    if (sim_one_in(seed, "has growth", GROWTH_ONE_IN))
+        growth_sim_draw(s);
     return s;
 }
 
@@ -188,6 +192,7 @@ void sim_free(struct sim *s)
     verbs_free(s->verbs);
     mover_free(s->mover);
     volumes_free(s->volumes);
+    growth_sim_free(s->growth);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     health_free(s->health);
@@ -390,6 +395,14 @@ static bool upgrade_ends(struct sim *s)
     return !s->failed && calm_down(s);
 }
 
+static bool growth_ends(struct sim *s)
+{
+    if (!s->growth)
+        return true;
+    growth_sim_end(s);
+    return !s->failed && calm_down(s);
+}
+
 /* What every run ends with: all that waits is answered, everybody has caught up, and what clients saw has an order. */
 bool sim_end(struct sim *s)
 {
@@ -417,12 +430,13 @@ bool sim_has_locks_and_volumes(uint64_t seed) { return !has_credentials(seed) &&
 
 static void trace_plan(struct sim *s)
 {
-    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s",
+    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s",
               s->n_machines, s->n_controllers, s->nshards, (long long)s->snapshot_bytes, s->chunk_bytes,
               (unsigned long long)s->network.delay_max_us, s->files ? " files" : "", s->caches ? " caches" : "",
               s->credentials ? " credentials" : "", s->locks ? " locks" : "", s->readers ? " readers" : "",
               s->lifetimes ? " lifetimes" : "", s->mover ? " usage" : "", s->snapshots ? " snapshots" : "",
-              s->bank ? " bank" : "", s->watches ? " watches" : "", s->volumes ? " volumes" : "");
+              s->bank ? " bank" : "", s->watches ? " watches" : "", s->volumes ? " volumes" : "",
+              s->growth ? " growth" : "");
 }
 
 bool sim_run(struct sim *s, uint64_t fault_us)
@@ -430,6 +444,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
     if (sim_one_in(s->seed, "has watches", WATCHES_ONE_IN))
         s->watches = watches_new(s);
     if (sim_found(s)) {
+        if (s->growth)
+            growth_sim_begin(s);
         if (has_credentials(s->seed)) {
             credentials_begin(s);
             verbs_begin(s, sim_one_in(s->seed, "verbs have a key", 2) ? credentials_key_for_all(s) : NULL);
@@ -450,6 +466,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         if (has_volumes(s->seed))
             volumes_begin(s);
         trace_plan(s);
+        if (s->growth)
+            growth_sim_run_steps(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
@@ -457,7 +475,7 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         mounts_run_faults(s);
     if (s->volumes)
         volumes_run_faults(s);
-    if (s->failed || !calm_down(s) || !upgrade_ends(s))
+    if (s->failed || !calm_down(s) || !upgrade_ends(s) || !growth_ends(s))
         return sim_end(s);
     if (s->volumes)
         volumes_run_calm(s);

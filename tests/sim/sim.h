@@ -17,6 +17,7 @@
  *   watches/      a mount that watches the changes of all others (watches.h)
  *   health/       the state of the cluster is a promise (health.h)
  *   volumes/      mounts that own a volume (volumes.h)
+ *   growth/       machines with small disks come and go, and the planner spreads the data (growth.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -127,6 +128,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     bool blank;                /* a missing log is a new one */
     struct table *table, *table_new;
     struct damage damage;
+    uint64_t weight;           /* Of its shards, at the last measurement (growth/growth.h). */
     struct sim_durable durable;
     uint64_t in_flight;        /* lowest index of the batch that was being written when the process ended */
     /* of the running process: */
@@ -169,6 +171,7 @@ struct sim_machine {
     bool gave_up;              /* Its node has failed, and its process is about to end. */
     enum sim_duplicate duplicate; /* How its last process ended. */
     bool stays_off;            /* Nothing restarts a process that has ended by itself. */
+    bool unplugged;            /* It does not boot. */
     unsigned host, host_boots; /* Nodes with one `host` report one machine, under a new id for each boot. 0: they report none. */
     bool avoids_leading;       /* The option of its next start. */
     struct sim_link {          /* The link that all frames to this machine share, in order. */
@@ -207,6 +210,7 @@ void machine_pause(struct sim *s, struct sim_machine *m, uint64_t us);
 void machine_suspend(struct sim *s, struct sim_machine *m, uint64_t us, uint64_t jump_us); /* … and its clock says that it was longer */
 bool machine_deferred(struct sim *s, const struct sim_event *e); /* it stands still: the event comes later */
 void machine_step(struct sim *s, struct sim_machine *m, struct node_input *in);
+void machine_tell_space(struct sim *s, struct sim_machine *m); /* Its node learns the free space now. */
 void machine_event(struct sim *s, const struct sim_event *e);
 void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const struct msg *msg);
 
@@ -575,6 +579,7 @@ struct sim_counts {
     uint64_t foreign_refusals, foreign_reads;       /* Of other clients, in a volume. */
     uint64_t sicknesses, sick_named, new_addresses, promised_kills, kills_beside_sick;
     uint64_t long_waits; /* Samples of the state, for each call that had waited for 15 s. */
+    uint64_t growth_steps[STEP_KIND_LAST + 1], drain_steps, steps_disturbed;
     struct coverage coverage;
     uint64_t virtual_us;
 };
@@ -613,6 +618,7 @@ struct sim {
     struct sim_mover *mover;   /* NULL: nobody renames trees for the usage counters. */
     struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
     struct sim_volumes *volumes; /* NULL: no mount owns a volume. */
+    struct sim_growth *growth; /* NULL: growth stays off, and the disks are huge. */
     uint64_t wall_behind_us; /* Machines that boot get a date that is so much too early. */
     struct sim_health *health; /* NULL: nobody reads the state. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */

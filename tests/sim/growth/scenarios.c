@@ -1,0 +1,337 @@
+/* Machines 0 to 2 found the cluster, with disks of 8,000 MiB. Eight of the ten shards have a weight and a writer, and
+ * two are empty. checks.c judges each step, so the scripts check only the results. */
+#include "base/disk_marks.h"
+#include "tests/sim/bed.h"
+#include "tests/sim/growth/model.h"
+
+#define USED_SHARDS 8u
+#define WAIT_MS 400000u
+#define IDLE_MS 20000u /* A step that is due begins within this time. */
+
+/* ---- observations ---- */
+
+static bool says(struct sim *s, const char *words) { return text_has(s, CTRL_READ_MACHINES, words); }
+static uint64_t weight_on(struct sim *s, unsigned machine) { return machine_weight(s, caller_newest_view(s), machine); }
+static uint64_t holder_of(struct sim *s, uint32_t shard) { return caller_newest_view(s)->shards[shard].holder; }
+
+static void expect(struct sim *s, bool fine, const char *what)
+{
+    if (fine || s->failed)
+        return;
+    says(s, "");
+    sim_fail(s, "%s\n%s", what, buf_string(&s->bed->text));
+}
+
+/* The controller counts as a group. */
+static unsigned groups_on(struct sim *s, unsigned machine)
+{
+    struct ctrl_group g;
+    unsigned n = 0;
+    for (unsigned i = 0; ctrl_view_group_at(caller_newest_view(s), i, &g); i++)
+        ARRAY_FOR_EACH(const struct ctrl_member, m, g.members, g.n)
+            n += m->node == s->machines[machine].id;
+    return n;
+}
+
+static void await_words(struct sim *s, const char *words)
+{
+    for (unsigned ms = 0; !s->failed && !says(s, words); ms += 1000) {
+        expect(s, ms < WAIT_MS, words);
+        pass(s, 1000);
+    }
+}
+
+static void balance_settles(struct sim *s)
+{
+    pass(s, 3000);
+    await_words(s, "balance settled");
+}
+
+static void drains(struct sim *s, unsigned machine)
+{
+    for (unsigned ms = 0; !s->failed && groups_on(s, machine); ms += 1000) {
+        expect(s, ms < WAIT_MS, "the machine leaves all its groups");
+        pass(s, 1000);
+    }
+}
+
+static void stays_idle(struct sim *s, const char *what) { expect(s, !step_await(s, IDLE_MS * 1000ull), what); }
+
+/* ---- actions ---- */
+
+static void weigh(struct sim *s, unsigned mib_each)
+{
+    for (uint32_t shard = 0; shard < USED_SHARDS; shard++)
+        s->growth->weights[shard] = MIB(mib_each);
+}
+
+static void join_on(struct sim *s, uint64_t gid, unsigned first)
+{
+    struct ctrl_join_group *g = &s->bed->admins[0].groups[0];
+    *g = (struct ctrl_join_group){.gid = gid, .n = 3};
+    for (unsigned i = 0; i < g->n; i++)
+        memcpy(g->addrs[i], s->machines[first + i].addr, ADDR_BYTES_MAX);
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = g}), "a group joins");
+    settled(s);
+}
+
+static void begin(struct sim *s, unsigned mib_each)
+{
+    weigh(s, mib_each);
+    join_on(s, BED_FIRST_GROUP, 0);
+    keys_choose(s, 1);
+    s->bed->n_keys = USED_SHARDS;
+    keys_put(s, 3000);
+    appenders_start(s, 2 * US_PER_S);
+    fleet_order(s, "copies 3");
+}
+
+static void add(struct sim *s, unsigned machine, unsigned mib)
+{
+    s->growth->disks[machine].total_bytes = MIB(mib);
+    fleet_connect(s, machine);
+}
+
+static void grow_to(struct sim *s, unsigned machines)
+{
+    fleet_order(s, "grow on");
+    for (unsigned i = 3; i < machines; i++)
+        add(s, i, 8000 + draw(s, 4000));
+    balance_settles(s);
+}
+
+static void take_out(struct sim *s, unsigned machine)
+{
+    expect(s, !fleet_command(s, "remove host%u", machine), "the removal is accepted");
+    drains(s, machine);
+    balance_settles(s);
+}
+
+static void end(struct sim *s)
+{
+    steps_end(s);
+    appenders_stop(s);
+}
+
+/* ---- scenarios ---- */
+
+static void grows_and_shrinks(struct sim *s)
+{
+    begin(s, 700);
+    add(s, 3, 9000);
+    stays_idle(s, "nothing happens before `grow on`");
+    grow_to(s, 6);
+    for (unsigned mib = 800; mib <= 1200; mib += 100) { /* In the end, no founder could hold all shards. */
+        weigh(s, mib);
+        balance_settles(s);
+    }
+    for (unsigned i = 0; i < 6; i++) {
+        uint64_t total_bytes = s->growth->disks[i].total_bytes;
+        expect(s, weight_on(s, i), "each machine holds data");
+        expect(s, weight_on(s, i) + disk_step_reserve_bytes(total_bytes) <= total_bytes, "each disk has room");
+    }
+    stays_idle(s, "a settled cluster takes no step");
+    weigh(s, 500);
+    balance_settles(s);
+    for (unsigned i = 0; i < 3; i++)
+        take_out(s, 2 * i + draw(s, 2));
+    end(s);
+    expect(s, caller_newest_view(s)->n_groups == 1, "three machines have one group");
+    expect(s, fleet_command(s, "remove host%u", groups_on(s, 0) ? 0 : 1) == RGKV_INVALID, "three machines stay");
+}
+
+static void heals_without_a_spare(struct sim *s)
+{
+    unsigned dead = draw(s, 5);
+    begin(s, 600);
+    grow_to(s, 5);
+    fleet_order(s, "heal 5s");
+    fleet_unplug(s, dead);
+    drains(s, dead);
+    await_words(s, "may_fail 1");
+    balance_settles(s);
+    take_out(s, (dead + 1 + draw(s, 4)) % 5);
+    await_words(s, "may_fail 1");
+    end(s);
+}
+
+static void healing_waits_for_room(struct sim *s)
+{
+    begin(s, 700);
+    fleet_order(s, "grow on");
+    add(s, 3, 3000 + draw(s, 3000));
+    balance_settles(s);
+    expect(s, fleet_command(s, "remove host1") != RGKV_OK, "a removal that cannot fit is refused");
+    fleet_order(s, "heal 5s");
+    fleet_unplug(s, 1);
+    pass(s, IDLE_MS);
+    steps_end(s);
+    expect(s, weight_on(s, 1), "copies that fit nowhere are not healed");
+    add(s, 4, 9000);
+    drains(s, 1);
+    await_words(s, "may_fail 1");
+    end(s);
+}
+
+static void nodes_share_a_machine(struct sim *s)
+{
+    begin(s, 800);
+    s->machines[4].host = s->machines[3].host;
+    s->machines[5].host = s->machines[draw(s, 3)].host;
+    grow_to(s, 6);
+    expect(s, weight_on(s, 3) + weight_on(s, 4), "the fourth machine holds data");
+    end(s);
+}
+
+static void waits_for_a_missing_member(struct sim *s)
+{
+    unsigned missing = draw(s, 4);
+    begin(s, 800);
+    grow_to(s, 4);
+    fleet_unplug(s, missing);
+    pass(s, REPORTED_US / 1000);
+    add(s, 4, 9000);
+    stays_idle(s, "nothing is balanced while a member is missing");
+    fleet_connect(s, missing);
+    balance_settles(s);
+    expect(s, weight_on(s, 4), "balancing goes on when the member is back");
+    end(s);
+}
+
+static void commands_stay(struct sim *s)
+{
+    begin(s, 600);
+    grow_to(s, 4);
+    add(s, 4, 9000);
+    expect(s, step_await(s, IDLE_MS * 1000ull), "a step begins");
+    uint64_t gid = holder_of(s, draw(s, USED_SHARDS));
+    for (uint32_t shard = 0; shard < USED_SHARDS; shard++)
+        move(s, shard, gid);
+    settled(s);
+    stays_idle(s, "a command by hand pauses balancing");
+    expect(s, says(s, "grow paused"), "the pause is shown");
+    for (uint32_t shard = 0; shard < USED_SHARDS; shard++)
+        expect(s, holder_of(s, shard) == gid, "the shards stay where they were sent");
+    fleet_order(s, "grow on");
+    expect(s, step_await(s, IDLE_MS * 1000ull), "`grow on` resumes balancing");
+    fleet_order(s, "grow off");
+    stays_idle(s, "`grow off` ends balancing");
+    appenders_stop(s);
+}
+
+static void move_waits_for_room(struct sim *s)
+{
+    const uint64_t target = BED_FIRST_GROUP + 1;
+    uint32_t shard = 0;
+    begin(s, 600);
+    add(s, 3, 8000);
+    join_on(s, target, 1);
+    while (!s->failed && holder_of(s, shard) == target)
+        shard++;
+    pass(s, 3000);
+    disk_fill_up(s, 3, MIB(300 + draw(s, 300)));
+    pass(s, 3000);
+    uint64_t epoch = caller_newest_view(s)->shards[shard].epoch;
+    move(s, shard, target);
+    pass(s, IDLE_MS);
+    expect(s, caller_newest_view(s)->shards[shard].epoch == epoch, "a move that cannot fit does not begin");
+    disk_fill_up(s, 3, MIB(1000));
+    settled(s);
+    expect(s, holder_of(s, shard) == target, "the shard moves when there is room");
+    appenders_stop(s);
+}
+
+static void five_copies(struct sim *s)
+{
+    begin(s, 700);
+    grow_to(s, 5);
+    fleet_order(s, "copies 5");
+    await_words(s, "may_fail 2");
+    add(s, 5, 9000);
+    add(s, 6, 9000);
+    balance_settles(s);
+    expect(s, weight_on(s, 5) && weight_on(s, 6), "the new machines hold data");
+    take_out(s, draw(s, 7));
+    for (uint32_t shard = 0; shard < s->nshards; shard++)
+        expect(s, s->growth->shard_copies[shard] == 5, "each shard has five copies");
+    end(s);
+}
+
+static void grow_under_faults(struct sim *s, enum step_fault first, unsigned kinds)
+{
+    begin(s, 700);
+    fleet_order(s, "grow on");
+    for (unsigned i = 3; i < s->n_machines; i++) {
+        fleet_connect(s, i);
+        for (unsigned k = 0; k < 3 && step_await(s, IDLE_MS * 1000ull); k++)
+            step_disturb(s, first + draw(s, kinds));
+    }
+    balance_settles(s);
+    for (unsigned i = 0; i < s->n_machines; i++)
+        expect(s, weight_on(s, i), "each machine holds data");
+    expect(s, !fleet_command(s, "remove host2"), "the removal is accepted");
+    while (groups_on(s, 2) && step_await(s, IDLE_MS * 1000ull))
+        step_disturb(s, first + draw(s, kinds));
+    drains(s, 2);
+    balance_settles(s);
+    end(s);
+}
+
+static void leaders_change(struct sim *s) { grow_under_faults(s, STEP_FAULT_NEW_LEADER, 1); }
+static void steps_meet_faults(struct sim *s) { grow_under_faults(s, 0, STEP_FAULTS); }
+
+static void grows_after_a_recovery(struct sim *s)
+{
+    begin(s, 700);
+    fleet_order(s, "heal 5s");
+    grow_to(s, 3);
+    appenders_stop(s);
+    pass(s, 2000);
+    for (unsigned i = 0; i < 3; i++)
+        fleet_unplug(s, i);
+    pass(s, 3000);
+    if (s->failed)
+        return;
+    truth_rewind(s, 0);
+    truth_rewind(s, BED_FIRST_GROUP);
+    memset(s->growth->shard_copies, 0, sizeof(s->growth->shard_copies));
+    machine_give_up(s, s->machines, 0, 3, 0);
+    fleet_connect(s, 0);
+    for (unsigned i = 3; i < s->n_machines; i++)
+        fleet_connect(s, i);
+    await_words(s, "may_fail 1");
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_ACKNOWLEDGE}), "the losses are acknowledged");
+    balance_settles(s);
+    for (unsigned i = 3; i < s->n_machines; i++)
+        expect(s, weight_on(s, i), "each new machine holds data");
+}
+
+/* A node's first reports lack the sizes of its disk and its tables, so the disk could seem full. */
+static void restarts_move_nothing(struct sim *s)
+{
+    begin(s, 600);
+    grow_to(s, 4);
+    for (unsigned i = 0; i < 2 * s->n_machines; i++) {
+        machine_down(s, i / 2);
+        machine_up(s, i / 2);
+        expect(s, !step_await(s, (3000 + draw(s, 1000)) * 1000ull), "a restart causes no step");
+    }
+    appenders_stop(s);
+}
+
+#define GROWS .grows = true, .extra_s = 1000
+const struct scenario scenarios_growth[] = {
+    {"GR1", "three machines become six, and three with one group", 6, 20000, grows_and_shrinks, GROWS},
+    {"GR2", "healing and removal need no spare", 5, 20000, heals_without_a_spare, GROWS},
+    {"GR3", "healing waits for room", 5, 20000, healing_waits_for_room, GROWS},
+    {"GR4", "nodes of one machine share no group", 6, 20000, nodes_share_a_machine, GROWS},
+    {"GR5", "balancing waits for a missing member", 5, 20000, waits_for_a_missing_member, GROWS},
+    {"GR6", "a command by hand is not undone", 5, 20000, commands_stay, GROWS},
+    {"GR7", "a move by hand waits for room", 4, 20000, move_waits_for_room, GROWS},
+    {"GR8", "a grown cluster gets and keeps five copies", 7, 20000, five_copies, GROWS},
+    {"GR9", "the controller's leader changes during steps", 5, 20000, leaders_change, GROWS},
+    {"GR10", "machines crash, fall sick and fill up during steps", 5, 20000, steps_meet_faults, GROWS},
+    {"GR11", "machines connect during a recovery", 6, 20000, grows_after_a_recovery, GROWS},
+    {"GR12", "a restart moves no data", 4, 20000, restarts_move_nothing, GROWS},
+    {0},
+};
