@@ -29,7 +29,7 @@ start_three() {
     netns_daemon
     name_nodes m{1..6}
     n_nodes=$# shards=64 controllers=${node_addr[1]},${node_addr[2]},${node_addr[3]}
-    node_options=(--insecure --snapshot-bytes 16M)
+    node_options=(--insecure --snapshot-bytes 16M --nice -10)
     for i in 1 2 3; do node_again "$i"; done
     mount_start a hard && join_group 101 1 2 3 || exit 1
     eventually "the cluster has its format" lists "^copies off"

@@ -43,6 +43,7 @@ struct pass {
     uint64_t give_up_us;
     unsigned burst_ranges; /* Ranges that a paced pass has read in this burst. */
     uint64_t burst_us;     /* Start of the burst. It lies ahead during a rest. */
+    uint64_t log_bytes;    /* Size of the log's files when the pass began. */
     bool failed;           /* It only waits for give_up_us. */
     bool dropped;          /* It only waits for its job. */
 };
@@ -164,12 +165,14 @@ static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uin
     run(n, r, p, RANGE_POSITION);
 }
 
-/* Counts the next range into the burst, or returns false if the pass must wait. */
-static bool burst_admits(const struct node *n, struct pass *p)
+/* Counts the next range into the burst, or returns false if the pass must wait. The member needs all that is
+ * logged meanwhile, so the pass rests only while it has sent twice as much as that. */
+static bool burst_admits(const struct node *n, const struct replica *r, struct pass *p)
 {
     if (p->burst_ranges == BURST_RANGES && p->first == p->end) {
+        bool is_ahead = r->disk_bytes <= p->log_bytes + p->first * p->job.bytes_max / 2;
         p->burst_ranges = 0;
-        p->burst_us = n->now_us + pacing_rest_us(n->now_us - p->burst_us);
+        p->burst_us = n->now_us + (is_ahead ? pacing_rest_us(n->now_us - p->burst_us) : 0);
     }
     if (p->burst_ranges == BURST_RANGES || n->now_us < p->burst_us)
         return false;
@@ -182,7 +185,7 @@ static void read_next(struct node *n, struct replica *r, struct pass *p)
 {
     if (p->job_number || p->end - p->first == RANGES_IN_FLIGHT || (p->end && !p->cursor.len))
         return;
-    if (pacing_applies(n, r, p->peer) && !burst_admits(n, p))
+    if (pacing_applies(n, r, p->peer) && !burst_admits(n, r, p))
         return;
     p->job.digests = !p->member_is_empty;
     p->job.range = &offer_of(p, p->end)->range;
@@ -305,6 +308,7 @@ void pass_start(struct node *n, struct replica *r, uint64_t peer, uint64_t table
                        .id = prng_next(&n->prng) | 1,
                        .leader_term = r->role_term,
                        .table_bytes = table_bytes,
+                       .log_bytes = r->disk_bytes,
                        .index = save_index(r),
                        .give_up_us = n->now_us + GIVE_UP_US,
                        .job = {.table = r->table,

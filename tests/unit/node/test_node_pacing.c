@@ -86,7 +86,7 @@ static void entries_are_sent_with_rests(void **state)
 /* A burst has 15 entries, so full rests would leave only one for each tick. */
 static void a_steady_writer_shortens_the_rests(void **state) { assert_true(rounds_to_catch_up(true, 1) < 60); }
 
-static uint64_t ranges_in_12_rounds(bool paced, uint64_t free_bytes)
+static uint64_t ranges_in_12_rounds(bool paced, uint64_t free_bytes, uint64_t logged_bytes_per_tick)
 {
     begin(paced);
     step(&node, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = free_bytes, .disk_total = 1u << 30});
@@ -99,6 +99,7 @@ static uint64_t ranges_in_12_rounds(bool paced, uint64_t free_bytes)
     learner_says(RAFT_SNAPSHOT_WANTED, replica()->applied.index);
     for (unsigned ticks = 0; ticks < 12 * ROUND_TICKS; ticks++) {
         uint64_t finished = next_tick(ticks).ranges;
+        replica()->disk_bytes = node.log_bytes += logged_bytes_per_tick;
         struct msg m = {.kind = MSG_RANGE_REPLY, .cluster = CLUSTER};
         m.range_reply =
             (struct msg_range_reply){{3, 1, 2, 1}, learner.pass, PASS_RUNS, 1, .next = finished, .empty = true};
@@ -110,9 +111,14 @@ static uint64_t ranges_in_12_rounds(bool paced, uint64_t free_bytes)
 
 static void ranges_are_sent_with_rests_unless_the_log_would_fill_the_disk(void **state)
 {
-    assert_int_equal(ranges_in_12_rounds(false, 500u << 20), 12 * RANGES_IN_FLIGHT);
-    assert_in_range(ranges_in_12_rounds(true, 500u << 20), 16, 20); /* Four ranges in each third round. */
-    assert_int_equal(ranges_in_12_rounds(true, 90u << 20), 12 * RANGES_IN_FLIGHT);
+    assert_int_equal(ranges_in_12_rounds(false, 500u << 20, 0), 12 * RANGES_IN_FLIGHT);
+    assert_in_range(ranges_in_12_rounds(true, 500u << 20, 0), 16, 20); /* Four ranges in each third round. */
+    assert_int_equal(ranges_in_12_rounds(true, 90u << 20, 0), 12 * RANGES_IN_FLIGHT);
+}
+
+static void writers_that_outrun_a_pass_end_its_rests(void **state)
+{
+    assert_int_equal(ranges_in_12_rounds(true, 500u << 20, 100), 12 * 4);
 }
 
 int main(void)
@@ -121,6 +127,7 @@ int main(void)
         cmocka_unit_test(entries_are_sent_with_rests),
         cmocka_unit_test(a_steady_writer_shortens_the_rests),
         cmocka_unit_test(ranges_are_sent_with_rests_unless_the_log_would_fill_the_disk),
+        cmocka_unit_test(writers_that_outrun_a_pass_end_its_rests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

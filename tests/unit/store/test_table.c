@@ -593,6 +593,18 @@ static void put_many(struct table *t, const char *prefix, unsigned n)
     }
 }
 
+static void a_shards_rows_count_as_buffered_until_a_flush(void **state)
+{
+    struct table *t = rocks_new();
+    uint64_t before[2] = {0}, after[2] = {0};
+    write_all(t, (struct table_change[]){{TABLE_PUT, bytes_of("\0\1k", 3), bytes_str("value")}, {TABLE_PUT, bytes_str(TABLE_APPLIED_KEY)}}, 2);
+    table_rocks_add_buffered(t, 2, before);
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    table_rocks_add_buffered(t, 2, after);
+    assert_true(before[0] == 0 && before[1] == 8 && after[1] == 0);
+    table_free(t);
+}
+
 static void a_trimmed_range_gives_its_space_back_and_its_neighbours_stay(void **state)
 {
     struct table *t = rocks_new();
@@ -762,6 +774,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_read_from_memory_names_what_only_the_disk_has),
         cmocka_unit_test(a_file_that_is_not_open_yet_is_not_taken_for_an_empty_value),
         cmocka_unit_test(a_scan_of_the_cache_does_not_leave_out_a_file_that_is_not_there),
+        cmocka_unit_test(a_shards_rows_count_as_buffered_until_a_flush),
         cmocka_unit_test(damage_of_a_table_is_reported),
         cmocka_unit_test(compactions_yield_to_the_loop_and_keep_their_share_beside_others_work),
         cmocka_unit_test(a_write_is_refused_when_too_much_waits_for_the_disk_and_taken_later), /* the last one: it begins new threads */
