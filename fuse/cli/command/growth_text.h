@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 
-/* True if growth has put the machine into a group. False for a machine that must copy all files, or replaces another. */
+/* True if growth has put the machine into a group. False if it must copy all files, or replaces another machine. */
 bool growth_text_has_share(struct bytes text, struct bytes own);
 bool growth_text_lacks_figures(struct bytes text, struct bytes own); /* The added room matters, and is not known yet. */
 

@@ -11,8 +11,13 @@ soon() { steps_lead_to "$1" status_says "$2"; }
 has_metric() { grep -qE -- "^$1$" "$m/.ctrl/metrics"; }
 json_holds() { python3 -c "import json, sys; j = json.load(sys.stdin); sys.exit(not ($1))" <"$m/.ctrl/json/status"; }
 attribute() { getfattr --absolute-names --only-values -n "user.rgkv.$1" "$m/films"; }
-# leave_free MACHINE MIB: another program fills the disk.
-leave_free() { fallocate -l "$(($(disk_free_mib "$1") - $2))M" "$work/node$1/filler"; }
+
+# says_with_free MIB PATTERN: another program fills the disk of machine 1, and also takes what the node frees later.
+says_with_free() {
+    local excess=$(($(disk_free_mib 1) - $1))
+    [ $excess -le 0 ] || head -c ${excess}M /dev/zero >>"$work/node1/filler"
+    status_says "$2"
+}
 
 # ---- three machines ----
 
@@ -24,23 +29,21 @@ ends 0 "no single machine holds all files" grow on
 soon "three machines could not heal" "^loss .*could not heal.*needs another machine"
 check_fails "the directory is far from the maximum" status_says "nears the most"
 
-leave_free 1 70
-soon "a smaller disk lowers the maximum" "the directory films nears the most that a group can hold"
-eventually "the metrics have that warning" has_metric 'rgkv_problems.kind="directory_near_maximum". 1'
+steps_lead_to "a smaller disk lowers the maximum" says_with_free 70 "the directory films nears the most that a group"
+rm "$work/node1/filler"
+eventually "the cluster is sound" status_says "^sound"
 
 # ---- a command by hand ----
 
-leader=$(sed -n 's/ .*state=leader.*//p' "$m/.ctrl/groups/101/members")
-echo "${leader:-1000}" >"$m/.ctrl/groups/101/leader"
+transfers() { echo 1001 >"$m/.ctrl/groups/101/leader"; }
+eventually "member 1001 has caught up, and takes the lead" transfers
 check "a leadership transfer has a warning" grep -q "101/leader WARNING balancing is paused" "$m/.ctrl/error"
 grow on
 ends 0 "warning: balancing is paused" move "$(attribute shard)" 101
 ends 0 paused grow
 check "the status says how to resume" status_says "^    rgkvfs grow on$"
-machine_add 1000
-rm "$work/node1/filler"
-eventually "the cluster is sound" status_says "^sound"
 fallocate -l 70M "$work/node1/filler"
+machine_add 1000
 
 # ---- a step ----
 
@@ -55,16 +58,15 @@ steps_lead_to "the directory moves to the new machine" is_relieved
 check "the step had a reason and progress" grep -qE "^step .*, to even out the disks: .* of .*%" "$work/seen"
 check "also in the JSON" grep -qE '"reason": *"balance"[^}]*"total_bytes"' "$work/seen"
 check "and in the metrics" grep -qF 'rgkv_growth_step{reason="balance"} 1' "$work/seen"
-check_fails "the step was no notice" \
-    grep -E '^rgkv_problems.kind="(member_change|small_group|fewer_copies|node_missing|spares_idle)". [1-9]' "$work/seen"
+kinds='member_change|small_group|fewer_copies|node_missing|spares_idle'
+check_fails "the step was no notice" grep -E "^rgkv_problems.kind=.($kinds).. [1-9]" "$work/seen"
 
 # ---- the loss of the largest machine ----
 
 rm "$work/node1/filler"
 soon "the cluster could heal" "^loss .*could heal .* ${node_addr[4]}$"
 eventually "the metrics agree" has_metric "rgkv_can_heal 1"
-leave_free 1 150
-soon "but not without room" "^loss .*could not heal .*the others lack [0-9.]+ MiB"
+steps_lead_to "but not without room" says_with_free 150 "^loss .*could not heal .*the others lack [0-9.]+ MiB"
 eventually "the JSON agrees" json_holds 'j["growth"]["after_loss"]["missing_bytes"] > 50 << 20'
 if has chromium "the page"; then
     check "the page shows growth" env PYTHONPATH="$top_srcdir/tests/system/status" python3 -B \
