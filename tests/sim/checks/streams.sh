@@ -26,7 +26,7 @@ while read -r seed expected; do
     read -r faults
     [ "$plan" = "$expected $faults" ] || fail "seed $seed was: $expected $faults; it is now: $plan"
 done <<'END'
-3 machines=6 controllers=3 shards=11 snapshot=-1 chunk=1700 delay=816 caches lifetimes watches
+3 machines=6 controllers=3 shards=11 snapshot=-1 chunk=1700 delay=816 caches lifetimes watches growth
     fault 11, then 550 ms fault 21, then 445 ms
 6 machines=6 controllers=3 shards=9 snapshot=1459 chunk=480 delay=3828 usage bank
     fault 22, then 1334 ms fault 15, then 146 ms
