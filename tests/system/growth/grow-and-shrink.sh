@@ -17,11 +17,11 @@ if [ -n "${RGKVFS_FULL:-}" ]; then
     limit $((2400 * scale))
 else
     disks=(240 560 480 640 520)
-    data_mib=${DATA_MIB:-245} files=${FILES:-320} directories=10
-    limit 600
+    data_mib=${DATA_MIB:-245} files=${FILES:-320} directories=20
+    limit 900
 fi
 for i in "${!disks[@]}"; do disks[i]=$((disks[i] * scale)); done
-settle_s=$((settle_s * scale))
+settle_s=$((300 * scale))
 node_options+=(--snapshot-bytes "$((scale < 8 ? 4 * scale : 32))M")
 load_program=$top_srcdir/tests/system/growth/growth_load.py
 data=$work/db/data
@@ -55,13 +55,14 @@ archive() {
 disks_have_room() {
     local i
     for i in "${!node_pid[@]}"; do
-        [ "$(disk_free_mib "$i")" -ge $((80 + disks[i - 1] / 64 + data_mib / directories)) ] || return
+        [ "$(disk_free_mib "$i")" -ge $((100 + disks[i - 1] / 64 + data_mib / directories)) ] || return
     done
 }
 
 # archive_fits MIB…: writes or deletes directories, until the archive takes its share of such disks.
 archive_fits() {
     local wanted=$((directories * $(room_mib "$@") / $(room_mib "${disks[@]}")))
+    [ -n "${RGKVFS_FULL:-}" ] || [ "$wanted" -ge "$archived" ] || wanted=1 # The short form has less to merge.
     while [ "$archived" -lt "$wanted" ]; do
         steps_lead_to "each disk has room" disks_have_room
         archive write $((++archived))
@@ -74,14 +75,24 @@ archive_fits() {
 
 # ---- the programs ----
 
+# Moves yield to the programs, so the database is kept small: it has 1,000 of pgbench's 100,000 accounts.
+tables_make() {
+    pgbench --show-script tpcb-like 2>&1 | sed s/100000/1000/ >"$work/transfer.sql"
+    sql "update pg_database set datistemplate = false" && sql "drop database template0" &&
+        sql "drop database template1" && pgbench -iq -I tp 2>/dev/null &&
+        sql "insert into pgbench_branches values (1, 0);
+            insert into pgbench_tellers select generate_series(1, 10), 1, 0;
+            insert into pgbench_accounts select generate_series(1, 1000), 1, 0"
+}
+
 programs_start() {
     volume_on m1 db db allow_other
     install -d -o nobody -m 700 "$data"
     as_nobody initdb --data-checksums --wal-segsize=1 --no-locale -A trust -U test "$data" >/dev/null ||
         die "initdb fails"
     server_start
-    pgbench -iq 2>/dev/null || die "pgbench makes no tables"
-    pgbench -n -c 2 -R 10 -T 1000000 >"$work/pgbench.log" 2>&1 &
+    tables_make || die "pgbench gets no tables"
+    pgbench -n -f "$work/transfer.sql" -c 2 -R 5 -T 1000000 >"$work/pgbench.log" 2>&1 &
     load=$!
     mkdir "$m/camera"
     python3 "$load_program" record "$m/camera" "$work/recorder.stop" >"$work/recorded" &

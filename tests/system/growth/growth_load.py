@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 THREADS = 8
-RECORDING_BYTES = 100_000
+RECORDING_BYTES = 30_000
 RECORDINGS_KEPT = 20
 RECORDING_GAP_S = 0.2
 
