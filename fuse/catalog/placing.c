@@ -44,7 +44,8 @@ static void survey_release(struct survey *s)
     mem_free(s->uses);
 }
 
-/* A volume in another group than its name needs both groups for a first lookup, so it leaves only for a reason. */
+/* A volume outside the group that its name hashes to needs both groups for a first lookup. So it is placed elsewhere
+ * only with growth, or if that group lacks room. */
 static bool may_leave_group(const struct survey *s)
 {
     return s->disks.growth_copies || shard_home_lacks_room(&s->question);

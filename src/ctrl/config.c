@@ -64,7 +64,7 @@ void ctrl_config_rebalance(struct ctrl_config *c)
 
 void ctrl_config_repair(const struct ctrl *c, struct ctrl_config *next)
 {
-    if (!next->n_groups || (c->growth.mode == GROWTH_OFF && !c->growth.last_gid)) {
+    if (!next->n_groups || !growth_is_in_use(&c->growth)) {
         ctrl_config_rebalance(next);
         return;
     }

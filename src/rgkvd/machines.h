@@ -17,7 +17,7 @@ struct machines {
  * those of opening a replica. */
 MUST_USE enum rgkv_err machines_find(struct vfs *v, const char *data, const struct manifest *m, struct machines *found,
                                      struct buf *why);
-/* Adds the members in the content of the file of known_groups.h, with the same exception. */
+/* Adds the members listed in `groups` (known_groups.h), except the nodes that have a boot epoch in the manifest. */
 void machines_add_known(struct bytes groups, const struct manifest *m, struct machines *found);
 bool machines_remove(struct machines *found, const char *addr); /* False: the address was not there. */
 void machines_release(struct machines *found);

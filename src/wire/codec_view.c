@@ -297,7 +297,7 @@ static unsigned sharers_sent(const struct ctrl_view *v)
     return MIN(groups_marked(v, MARK_SHARES_MACHINE), VIEW_TOMBSTONES_MAX - older_marks_sent(v));
 }
 
-/* A member whose mark has no room is copied at full speed. */
+/* Marks beyond VIEW_TOMBSTONES_MAX are not sent. Their members are then copied at full speed. */
 static unsigned paced_sent(const struct ctrl_view *v)
 {
     return MIN(groups_marked(v, MARK_PACED), VIEW_TOMBSTONES_MAX - older_marks_sent(v) - sharers_sent(v));

@@ -107,7 +107,7 @@ static enum rgkv_err check_nothing_is_replaced(const struct connect *c, struct b
         return FAILURE(why, RGKV_EXISTS,
                        "this machine has connected without --spare. If it holds no files, add --spare to RGKVD_OPTIONS "
                        "in " SETUP_NODE_FILE
-                       ", and restart rgkvd. Else run rgkvfs remove for it, and then add --fresh");
+                       ", and restart rgkvd. Else run rgkvfs remove for it, and then connect --spare --fresh");
     return host_check_not_cloned(why);
 }
 

@@ -54,7 +54,7 @@ static void print_added_room(struct bytes text, struct bytes own, struct buf *ou
         buf_printf(out, "It adds %s of room, so that the cluster can hold %s.\n", phrase_bytes(added_bytes).text,
                    phrase_bytes(reply_number(text, "capacity_bytes")).text);
     if (reply_has(text, "grow", "paused"))
-        buf_printf(out, "A command by hand has paused the balancing. To resume it, type: rgkvfs grow on\n");
+        buf_printf(out, "To resume the balancing after a command by hand, type: rgkvfs grow on\n");
     else if (added_bytes && is_spare(own))
         buf_printf(out, "It gets no files yet: rgkvfs status says what the balancing waits for.\n");
     if (!is_spare(own))
@@ -78,7 +78,7 @@ void growth_text_print_setting(struct bytes text, struct buf *out)
 {
     uint64_t capacity_bytes = reply_number(text, "capacity_bytes");
     if (!grows(text)) {
-        buf_printf(out, "Growth is off. All files stay where they are, and further machines become spares.\n");
+        buf_printf(out, "Growth is off. Balancing moves no more files, and further machines become spares.\n");
         return;
     }
     buf_printf(out, "Growth is on: each machine beyond the first %lu adds room.", reply_number(text, "copies"));

@@ -40,7 +40,7 @@ const struct command commands[] = {
         .summary = "add this machine to a cluster, and mount it",
         .details = "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n\n"
                    "  --client                only mount, with a credential instead of the cluster secret\n"
-                   "  --spare                 keep the machine free for healing, although the cluster grows\n"
+                   "  --spare                 keep the machine free for healing, even if growth is on\n"
                    "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
                    "  --data DIR              keep the node's data in this new or empty directory\n"
                    "  --address HOST[:PORT]   the address at which the others reach this machine\n",

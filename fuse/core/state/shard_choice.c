@@ -72,7 +72,7 @@ static uint64_t weigh_groups(const struct shard_question *q, struct group_load *
     return MAX(MAX(q->size.data_bytes, for_limit), most / ROOM_RATIO_MAX);
 }
 
-/* The lot depends on the home, so that directories which are made at the same moment spread, too. */
+/* BY_LOT breaks ties by a hash seeded with the home shard, so that directories made at the same moment spread, too. */
 static struct rank rank_of(const struct shard_question *q, uint32_t shard, const struct group_load *load,
                            uint64_t wanted_bytes)
 {

@@ -21,7 +21,7 @@ struct shard_use {
 
 struct expected_size {
     uint64_t data_bytes;  /* Will be written at once. */
-    uint64_t limit_bytes; /* May never be reached. 0: there is no limit. */
+    uint64_t limit_bytes; /* The size limit; the volume may stay far below it. 0: there is no limit. */
 };
 
 struct shard_question {

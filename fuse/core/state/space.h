@@ -36,7 +36,7 @@ void space_disks_add(struct space_disks *d, uint64_t gid, struct bytes reply); /
  * If each node has all data, the disk that completes a majority with room counts, because writes end there. Otherwise
  * only room for all copies counts: in the groups as they are, or for the whole cluster as growth can arrange them. */
 void space_count(const struct space_disks *d, unsigned copies, uint64_t gid, struct space *ret_s);
-/* Both steps. False: nothing is set. */
+/* space_disks_parse(), then space_count(). False: nothing is set. */
 bool space_parse(struct bytes nodes, unsigned copies, uint64_t gid, struct space *ret_s);
 
 struct group_room {

@@ -19,7 +19,7 @@ enum growth_mode {
     GROWTH_PAUSED, /* No balancing, because an administrator has placed something by hand. Machines still drain. */
 };
 
-/* One step runs in each slot. Empty shards have their own slot, so that they do not wait for a copy that takes hours. */
+/* One step runs in each slot. Empty shards have their own slot, so that they do not wait for a long copy. */
 enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_COUNT };
 
 static inline enum step_slot growth_slot_of(const struct growth_step *s)
@@ -33,6 +33,9 @@ struct growth_state {
     uint64_t last_gid; /* Of the group that a step has founded last. */
     struct growth_step running[SLOT_COUNT];
 };
+
+/* True unless growth is off and has never founded a group. */
+static inline bool growth_is_in_use(const struct growth_state *g) { return g->mode != GROWTH_OFF || g->last_gid; }
 
 static inline bool ctrl_op_places_shards(enum ctrl_op op)
 {

@@ -105,7 +105,7 @@ const char *growth_added_bytes(const struct fleet *f, const struct layout *l, ui
     if (!l->copies)
         return "copies is off";
     if (!d->n_groups && f->growth->mode != GROWTH_ON)
-        return "balancing is paused until rgkvfs grow on";
+        return "balancing is paused";
     if (!d->n_groups && !d->limit_bytes)
         return "its disk is nearly full";
     if (!without)
@@ -150,7 +150,7 @@ const struct growth_step *growth_describe_step(const struct fleet *f, struct buf
         [REASON_NEW_MACHINE] = "to use a machine that is in no group",
         [REASON_BALANCE] = "to even out the disks",
         [REASON_EMPTY_SHARDS] = "to put new directories where there is room",
-        [REASON_FEWER_GROUPS] = "to do with fewer groups",
+        [REASON_FEWER_GROUPS] = "to reduce the number of groups",
     };
     static_assert(ARRAY_LEN(reasons) == REASON_LAST + 1, "each reason has a phrase");
     const struct growth_step *s =

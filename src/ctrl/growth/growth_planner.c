@@ -5,7 +5,8 @@
  *     moving a shard to another group               copies the shard to each member
  *     founding a group, and moving a shard there    the same
  *
- * Replacements are the cheapest, so shards move only if no replacement pays. Among the steps that pay, balancing takes
+ * A step *pays* if it gains at least GAIN_PER_BYTE_MIN for each copied byte.
+ * Replacements copy the least, so shards move only if no replacement pays. Among the steps that pay, balancing takes
  * the one with the most gain for each copied byte. Balancing ends, because each of these steps lowers the strain. The
  * other steps give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
 #include "base/array.h"
@@ -21,8 +22,9 @@
 #define WEIGHT_OF_FOUNDING 2.0 /* Existing groups are preferred. */
 #define PRICE_LEAVING 10.0
 #define PRICE_DEAD 100.0
-#define STEP_COST_BYTES (1u << 20) /* Each step counts as copying so much more, so that tiny shards stay. */
-/* Steps are ranked as if each also copied this part of the source's group. So a large step goes before many small ones. */
+#define STEP_COST_BYTES (1u << 20) /* Fixed cost of a step, in copied bytes, so that tiny shards do not move. */
+/* Steps are ranked as if each also copied this part of the source's group. So a large step goes before many
+ * small ones. */
 #define RANK_COST_PARTS 16.0
 #define MEMBER_SLACK_PARTS 16u /* A new member needs this part of its data as further room, for its log. */
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
@@ -40,7 +42,7 @@ struct search {
 
 /* ---- the rule ---- */
 
-/* The strain that `bytes` add to the disk when it holds `base_bytes`. The factors avoid a difference of large numbers. */
+/* The strain that `bytes` add to a disk that holds `base_bytes`. after⁴ - before⁴ is factored to keep its precision. */
 static double strain(const struct layout_disk *d, uint64_t base_bytes, uint64_t bytes)
 {
     if (layout_disk_drains(d))
@@ -72,7 +74,7 @@ static bool improves(struct search *s, const struct layout_group *source, double
 
 static bool takes_bytes(const struct search *s, const struct layout_disk *d, uint64_t needed_bytes)
 {
-    bool is_usable = d->use == USE_ALL || (d->use == USE_SPARE && s->reason == REASON_DRAIN);
+    bool is_usable = s->reason == REASON_DRAIN ? d->use <= USE_SPARE : d->use == USE_ALL && !d->is_slow;
     bool is_roomy = s->roomy && layout_group_has_disk(s->roomy, (unsigned)(d - s->l->disks));
     return is_usable && d->is_healthy &&
            (needed_bytes <= layout_room_bytes(d) || is_roomy || MUTANT(growth_ignores_room));
@@ -115,7 +117,8 @@ static uint64_t shortfall(const struct layout_disk *d, uint64_t needed_bytes)
     return wanted - MIN(wanted, d->limit_bytes);
 }
 
-/* True if the search may take data from the group: a drain from a group with a draining disk, balancing from the others. */
+/* True if the search may take data from the group: a drain from a group with a draining disk, balancing from
+ * the others. */
 static bool is_source(const struct search *s, const struct layout_group *g)
 {
     bool drains = false;
@@ -142,7 +145,8 @@ static void try_members(struct search *s)
 {
     ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
         for (unsigned i = 0; i < g->n && is_source(s, g); i++)
-            if (s->reason == REASON_DRAIN ? layout_disk_drains(&s->l->disks[g->disks[i]]) : g->n_shards > g->n_empty)
+            if (s->reason == REASON_DRAIN ? layout_disk_drains(&s->l->disks[g->disks[i]])
+                                          : g->takes_shards && g->n_shards > g->n_empty)
                 try_replacing(s, g, g->disks[i]);
 }
 
@@ -155,7 +159,8 @@ static double cost_after_move(const struct layout *l, const struct layout_group 
 static double gain_of_move(const struct layout *l, const struct layout_group *from, const struct layout_group *to,
                            uint64_t bytes)
 {
-    double gain = 0;
+    unsigned missing_copies = l->copies - MIN(l->copies, from->n); /* Each counts like a copy on a leaving disk. */
+    double gain = missing_copies * PRICE_LEAVING * (double)bytes;
     for (unsigned i = 0; i < from->n; i++)
         gain += relief(&l->disks[from->disks[i]], bytes);
     for (unsigned i = 0; i < to->n; i++)
@@ -240,7 +245,7 @@ static uint64_t least_shortfall(const struct search *s, unsigned disk)
     return least;
 }
 
-/* Moves a member of a whole group off a disk, if a draining member then fits there. */
+/* Moves a member of a healthy group off a disk, if that makes room there for a draining member. */
 static void try_making_room(struct search *s)
 {
     for (unsigned disk = 0; disk < s->l->n_disks; disk++) {
@@ -314,7 +319,8 @@ static struct growth_step found_for_new_machine(const struct layout *l)
     return no_step;
 }
 
-/* One for the first machines, and one for each further machine. Groups with data may exceed this number. */
+/* One group for the first `copies` machines, and one for each further machine. The cluster may have more, because only
+ * groups without data retire. */
 static unsigned groups_wanted(const struct layout *l)
 {
     unsigned members = 0;
@@ -446,7 +452,8 @@ static struct growth_step give_empty_shards(const struct layout *l, struct quota
     return step;
 }
 
-/* A group without a quota gives first. Groups of another size than `copies` were made by hand, and keep their shards. */
+/* A group whose quota is 0 gives up its empty shards first. A group that does not have `copies` members was made by
+ * hand, and keeps its shards. */
 struct growth_step planner_empty_shards(const struct layout *l)
 {
     const struct layout_group *surplus = surplus_group(l);

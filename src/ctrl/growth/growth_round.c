@@ -8,7 +8,7 @@
 
 #define ROUND_GAP_US 250000u
 #define IDLE_ROUND_GAP_US US_PER_S
-#define DOUBLINGS_MAX 8u /* Each failed step doubles the rest before the next one, so often. */
+#define DOUBLINGS_MAX 8u /* Each failed step doubles the delay before the next step, at most this many times. */
 #define DRAIN_DOUBLINGS_MAX 4u
 #define CLEAN_UP_US (10 * US_PER_S) /* The next step waits at most so long for the deletion of the old copies. */
 
@@ -37,7 +37,8 @@ static bool is_complete(const struct fleet *f, const struct growth_step *s, cons
     return s->kind != STEP_FOUND || plan_leader(f->plan, g, f->now_us).replica;
 }
 
-/* Programs may have taken the room that the step was planned with. */
+/* True if a receiving disk is below the reserve for steps, for example because programs have written since the step was
+ * planned. The step is then cancelled. */
 static bool fills_a_disk(const struct fleet *f, const struct growth_step *s, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
@@ -64,8 +65,8 @@ static bool moves_are_stalled(const struct fleet *f, const struct growth_step *s
     return !growth_group_is_whole(f, g);
 }
 
-/* Returns how long the step may stay as it is now, or 0 if the step is not stalled. A move restarts after a short
- * fault anyway. The copy of a new member continues, so it may wait for a reboot. */
+/* Returns how long the step may stall before it is cancelled, or 0 if it is not stalled. A move gets a short timeout,
+ * because a fault restarts its copy anyway. A new member resumes its copy, so its timeout allows for a reboot. */
 static uint64_t stall_timeout_us(const struct fleet *f, const struct growth_step *s, const struct ctrl_group *g)
 {
     uint64_t heal_us = f->stored->policy.heal_s * US_PER_S;
@@ -79,7 +80,8 @@ static uint64_t stall_timeout_us(const struct fleet *f, const struct growth_step
     return heal_us ? MAX(STALLED_US, MIN(heal_us, SUCCESSOR_TIMEOUT_US)) : SUCCESSOR_TIMEOUT_US;
 }
 
-/* Balancing goes on only beside a drain that waits for room, which balancing may make. */
+/* True if a balancing step of `g` must be cancelled: a member departs, a recovery runs, or a drain has a step ready. A
+ * drain that waits for room does not cancel the step, because balancing may make that room. */
 static bool must_give_way(const struct fleet *f, const struct layout *l, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)

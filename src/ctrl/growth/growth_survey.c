@@ -15,7 +15,7 @@
 
 /* ---- disks ---- */
 
-/* A reinstalled machine must first replace its former self, which has the same address. */
+/* A reinstalled machine counts as a spare until it has replaced the old node that has the same address. */
 static enum disk_use use_of(const struct fleet *f, uint64_t node)
 {
     const struct machine_record *m = machines_record(f->stored, node);
@@ -60,7 +60,8 @@ static uint64_t table_bytes(const struct fleet *f, const struct layout *l, const
     return bytes;
 }
 
-/* Tables and free space together stay the same while data comes and goes. Logs count like other programs' files. */
+/* Takes tables plus free space as the disk's size, because that sum stays the same while data comes and goes. Raft logs
+ * reduce the size, as other programs' files do. */
 static void measure(const struct fleet *f, const struct layout *l, struct layout_disk *d)
 {
     const struct plan_node *n = plan_node(f->plan, d->node);
@@ -74,7 +75,8 @@ static void measure(const struct fleet *f, const struct layout *l, struct layout
         d->free_bytes = less(n->report.disk_free, reserve + plan_incoming_bytes(f->plan, f->view, d->node, f->now_us));
 }
 
-/* Only the first node with the same id needs fleet_share_machine(), which is slow if all nodes are on one machine. */
+/* Returns the index of the first disk on the node's machine. fleet_share_machine() is slow if all nodes are on one
+ * machine, so it is called only for the first node with the same machine id. */
 static unsigned machine_of(const struct fleet *f, const struct layout *l, uint64_t node)
 {
     uint64_t id = plan_machine_id(f->plan, node, f->now_us);
@@ -145,7 +147,8 @@ static void add_group(const struct fleet *f, struct layout *l, const struct ctrl
         if (!d || m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g->members, g->n, m->id))
             continue;
         enum ailment a = plan_member_ailment(f->plan, g, m->id, f->now_us);
-        d->is_healthy &= a != AILMENT_DAMAGED && a != AILMENT_FAILING && !is_slow(a);
+        d->is_healthy &= a != AILMENT_DAMAGED && a != AILMENT_FAILING;
+        d->is_slow |= is_slow(a);
         added.disks[added.n++] = (unsigned)(d - l->disks);
     }
     layout_add_group(l, added);
@@ -212,8 +215,9 @@ static const char *obstacle_in(const struct fleet *f, const struct ctrl_group *g
         return "a group has no leader";
     if (!growth_group_is_whole(f, g) && !MUTANT(growth_while_degraded))
         return "a member is missing or sick";
-    if (has_non_voter(g))
-        return "a group has fewer voters than copies";
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->non_voter && !fleet_member_caught_up(&leader, m->id))
+            return "a new member has not caught up";
     if (members_change(f, g) ? running->kind != STEP_REPLACE || running->gid != g->gid : fleet_group_step(f, g).op != 0)
         return "the members of a group are changing";
     return g->gid && !sizes_are_known(f, g, &leader) ? "a group has not reported its sizes yet" : NULL;

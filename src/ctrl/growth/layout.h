@@ -4,7 +4,7 @@
 
 #include "ctrl/growth/command.h"
 
-/* A group counts as so much larger than its shards. Among empty disks, the one with the fewest groups is then cheapest. */
+/* Added to the size of each group, so that among empty disks the planner prefers the one with the fewest groups. */
 #define LAYOUT_GROUP_BYTES (256u << 10)
 
 enum disk_use {
@@ -21,10 +21,11 @@ struct layout_disk {
     unsigned machine; /* The index of the first disk on the same machine. */
     enum disk_use use;
     bool is_healthy;      /* Its node reports, is reachable and is not sick. */
+    bool is_slow;         /* Only drains may copy to it. */
     uint64_t size_bytes;  /* The size of its tables at which writes are refused. */
     uint64_t limit_bytes; /* No step makes its tables larger than this. */
     uint64_t used_bytes;  /* The sum of its groups. */
-    uint64_t free_bytes;  /* The free space that a step may take now. Deleted data may still lower it. */
+    uint64_t free_bytes;  /* The free space that a step may take now. Excludes space that awaits compaction. */
     unsigned n_groups;
 };
 
@@ -33,7 +34,7 @@ struct layout_group {
     unsigned n, disks[MEMBERS_MAX]; /* The members after the running changes, as indexes of disks. */
     bool is_measured;               /* Its leader reports the sizes of the shards. */
     bool is_busy;                   /* Its members are changing. */
-    bool takes_shards;              /* It is in the config, and no member is missing. */
+    bool takes_shards;              /* It is in the config, and all its members are there and vote. */
     uint64_t bytes;
     unsigned n_shards; /* With the shards that are on their way to it. */
     unsigned n_empty;  /* Without the shards that are moving. */
@@ -74,7 +75,7 @@ void layout_sort_shards(struct layout *l);
 /* Changes the layout as if the planner's step had ended. It leaves `free_bytes` alone. */
 void layout_apply(struct layout *l, const struct growth_step *s);
 
-/* The most data that the disks with USE_ALL could hold, without the disk of `without_node`, which may be 0. */
+/* The most data that the disks with USE_ALL could hold. The disk of `without_node` is left out; 0 leaves out none. */
 uint64_t layout_capacity_bytes(const struct layout *l, uint64_t without_node);
 
 #endif

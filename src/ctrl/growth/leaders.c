@@ -45,7 +45,7 @@ static void note_attempt(struct leader_spread *s, uint64_t member, uint64_t now_
 
 /* ---- the possible transfers ---- */
 
-/* A new leader would begin parts of a copy again. */
+/* A group that is copying keeps its leader, because a new leader would repeat parts of the copy. */
 static bool is_copying(const struct ctrl_view *v, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)

@@ -25,7 +25,8 @@ static inline bool drain_can_begin(struct drain_forecast d)
 /* The forecast includes the machines that drain already. */
 struct drain_forecast growth_forecast_drain(const struct fleet *f, uint64_t node);
 
-/* Sizes are bytes of data, of which each takes `copies` bytes on the disks. Spares and departing machines do not count. */
+/* Sizes are bytes of data, of which each takes `copies` bytes on the disks. Spares and departing machines do
+ * not count. */
 struct growth_outlook {
     bool is_known; /* False while reports are missing. The other fields are then 0. */
     unsigned machines;
@@ -41,8 +42,8 @@ struct growth_outlook {
 /* It also works while growth is off, and then says what `grow on` would give. */
 struct growth_outlook growth_outlook(const struct fleet *f);
 
-/* Gives the part of the capacity that the cluster would lack without `node`. If that is 0, it returns a phrase like
- * "it is kept as a spare"; else NULL. */
+/* Sets *ret_bytes to the capacity that `node` adds. If the node adds none, returns the reason, as a phrase like "it is
+ * kept as a spare". Otherwise returns NULL. */
 const char *growth_added_bytes(const struct fleet *f, const struct layout *l, uint64_t node, uint64_t *ret_bytes);
 
 struct progress growth_step_progress(const struct fleet *f, const struct growth_step *s); /* {0}: not known. */

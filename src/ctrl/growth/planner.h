@@ -6,13 +6,14 @@
 
 #include "ctrl/growth/layout.h"
 
-#define PLANNER_GROUPS_PER_DISK_MAX 8u /* Busy groups do not share their syncs. Only drains exceed this number. */
+#define PLANNER_GROUPS_PER_DISK_MAX 8u /* Limited, because each group syncs separately. Drains may exceed it. */
 
 struct growth_step planner_drain(const struct layout *l);        /* Takes a copy off a disk that drains. */
 struct growth_step planner_balance(const struct layout *l);      /* The other steps of SLOT_DATA. */
 struct growth_step planner_empty_shards(const struct layout *l); /* The steps of SLOT_EMPTY_SHARDS. */
 
-/* A disk that is in both groups of a move holds the shard twice for a while. So full disks can block their own relief. */
+/* A disk that is in both groups of a move holds the shard twice for a while. A *blockage* is a disk that is too full
+ * for that, and so prevents the move. */
 struct blockage {
     uint64_t node; /* The node that lacks the most room for the smallest move that would pay. */
     uint64_t missing_bytes;

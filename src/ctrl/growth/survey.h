@@ -4,21 +4,23 @@
 
 #include "ctrl/machines/roles.h"
 
-#define GROWTH_REST_US 1500000u /* So long after a step, the reports show its result. */
+#define GROWTH_REST_US 1500000u /* Delay after a step, so that the reports show its result. */
 
 struct layout;
 void growth_survey(const struct fleet *f, struct layout *ret_l); /* The caller releases the layout. */
 
-/* True if balancing may use the node: it is no spare, no dedicated controller, and does not depart. It may be silent. */
+/* True if balancing may use the node: it is no spare, no dedicated controller, and does not depart. It may be
+ * silent. */
 bool growth_uses_node(const struct fleet *f, uint64_t node);
 
-/* True if the group has a leader, and no member is missing or sick. A full disk does not count as sick. */
+/* True if the group has a leader, and no member is missing or sick. A full or slow disk does not count as sick. */
 bool growth_group_is_whole(const struct fleet *f, const struct ctrl_group *g);
 
 /* Returns why nothing may be balanced now, as a phrase like "a recovery is open"; or NULL. It ignores the mode. */
 const char *growth_obstacle(const struct fleet *f);
 
-/* True for some seconds while a node has no record, or its port is being probed. A plan without it would be poor. */
+/* True for some seconds while a node has no record, or its port is being probed. No step begins meanwhile, because the
+ * planner would overlook that node. */
 bool growth_awaits_node(const struct fleet *f, const struct layout *l);
 
 #endif

@@ -228,7 +228,8 @@ static const char *state_word(const struct fleet *f, uint64_t node)
     return fleet_report(f, node) ? "up" : ctrl_plan_settled_in(f->plan, f->now_us) ? "silent" : "unheard";
 }
 
-/* A new machine does not wait for its first group behind a step that may take hours. */
+/* `connect` waits while the line has a `why`. So a new machine's first group is announced only if no data step runs,
+ * because such a step may take hours. */
 static void print_added_room(const struct fleet *f, const struct layout *l, uint64_t node, struct outlook *o,
                              struct buf *out)
 {

@@ -61,7 +61,7 @@ struct healing {
         HEALING_DUE,         /* `spare` replaces it in `left_us`. */
         HEALING_RUNS,        /* `spare` is replacing it, perhaps on a command. A forced removal has no spare. */
         /* With growth, if no spare can replace the machine: */
-        HEALING_DRAIN_DUE, /* It begins to drain in `left_us`. The other machines lack `needed_bytes`, if that is not 0. */
+        HEALING_DRAIN_DUE, /* It drains in `left_us`. `needed_bytes`: the room that the other machines lack. */
         HEALING_DRAINS,    /* Its copies are going to the other machines. */
     } state;
     uint64_t spare; /* A node id. With HEALING_OFF it is a machine that `replace` would accept, or 0. */

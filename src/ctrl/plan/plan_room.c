@@ -42,7 +42,8 @@ static uint64_t held_bytes(const struct plan_room *room, uint32_t shard)
     return plan_shard_table_bytes(&holder, shard);
 }
 
-/* The destination's measurement lags behind its free space, so the share of the copy that has arrived counts too. */
+/* The bytes that a running move has yet to write. The destination's measured size lags behind its free space, so the
+ * copy's progress gives a second estimate, and the lower one counts. */
 static uint64_t unsent_bytes(const struct plan_room *room, uint32_t shard)
 {
     const struct ctrl_shard *s = &room->v->shards[shard];

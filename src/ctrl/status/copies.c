@@ -1,6 +1,7 @@
 #include "ctrl/status/copies.h"
 
 #include "base/prometheus.h"
+#include "ctrl/status/judge_growth.h"
 
 #define COPIES_SAFE 3u /* The smallest group that survives a failure. */
 
@@ -48,6 +49,10 @@ static void add_fewer(struct status *s, const struct status_group *g, unsigned e
         return;
     if (copies < COPIES_SAFE)
         buf_printf(&p->advice, "Their files %s if one machine fails. ", copies == 1 ? "are lost" : "cannot be used");
+    if (status_growth_mode(s) == GROWTH_ON) {
+        buf_printf(&p->advice, "The files get their further copies once enough machines have room for them.");
+        return;
+    }
     buf_printf(&p->advice, "Add members to the group, as rgkv-setup(7) describes%s",
                most > copies ? ", or move its files to the other groups:" : ".");
     if (most > copies)

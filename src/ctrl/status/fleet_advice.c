@@ -132,7 +132,8 @@ static void advise_growth(const struct status *s, const struct ctrl_group *g, st
     if (p->advice.len)
         buf_put_u8(&p->advice, ' ');
     if (spare)
-        buf_printf(&p->advice, "The spare %s gets a copy when it has %s free. ", fleet_addr(&f, spare),
+        buf_printf(&p->advice, "The %s %s gets a copy when it has %s free. ",
+                   f.growth->mode == GROWTH_OFF ? "spare" : "machine", fleet_addr(&f, spare),
                    phrase_bytes(needed_bytes).text);
     advise_token(p, spare ? "Make room, or connect another machine." : sentence);
 }

@@ -69,7 +69,7 @@ static void judge_shards(struct status *s)
 
 /* ---- steps that cannot begin ---- */
 
-/* A silent machine has the same figure in the advice of its own problem. */
+/* Skips a silent machine, because the advice of its own problem already says how much room is lacking. */
 static void judge_drain(struct status *s, const struct fleet *f, const struct status_machine *m)
 {
     const struct machine_record *record = machines_record(f->stored, m->node);
@@ -84,7 +84,7 @@ static void judge_drain(struct status *s, const struct fleet *f, const struct st
     else
         buf_printf(&p->text, "too few healthy machines would be left for its copies");
     buf_printf(&p->advice, "%s, or connect another machine. To let it stay, type:",
-               drain.verdict == DRAIN_LACKS_ROOM ? "Make room" : "Mend the others");
+               drain.verdict == DRAIN_LACKS_ROOM ? "Make room" : "Start or repair the other machines");
     buf_printf(&p->commands, "echo keep %s > .ctrl/machines\n", m->addr);
 }
 
@@ -92,10 +92,10 @@ static void note_blockage(struct status *s, const struct fleet *f)
 {
     const char *addr = fleet_addr(f, s->outlook.blockage.node);
     struct problem *p = problem_add(&s->problems, PROBLEM_BALANCE_BLOCKED, addr,
-                                    "no directory can move to the free disks: %s lacks %s for a second copy", addr,
+                                    "no directory can move to the free disks: %s lacks %s during the move", addr,
                                     phrase_bytes(s->outlook.blockage.missing_bytes).text);
     buf_printf(&p->advice,
-               "A machine that is in both groups holds a moving directory twice. Free that much on the full machines, "
+               "A machine that keeps a directory stores it twice while it moves. Free that much on the full machines, "
                "or connect machines until %u have room.",
                f->stored->policy.copies);
 }

@@ -208,7 +208,7 @@ static void add_stuck_move(struct status *s, uint32_t number, struct plan_shortf
     buf_printf(&p->commands, "echo \"%u %lu\" > .ctrl/move\n", number, shard->holder);
 }
 
-/* While other moves run, they may still free the room that a waiting move lacks. */
+/* A move that lacks room counts as stuck only while no move runs, because a running move may free that room. */
 void judge_moves(struct status *s)
 {
     unsigned stuck = 0;

@@ -116,10 +116,13 @@ static void print_machines(const struct status *s, struct buf *out)
             buf_printf(&table, "%s\n", m->up ? "now" : "-");
     }
     print_table(&table, out);
-    buf_printf(&table, "\ndisks\tfill\tsize\tholds\tgroups\n");
-    ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines)
-        print_disk(s, m, &table);
-    print_table(&table, out);
+    const struct growth_state *growth = s->plan ? s->plan->growth.stored : NULL;
+    if (growth && growth_is_in_use(growth)) { /* Older scripts expect each address once. */
+        buf_printf(&table, "\ndisks\tfill\tsize\tholds\tgroups\n");
+        ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines)
+            print_disk(s, m, &table);
+        print_table(&table, out);
+    }
     mem_free(all);
 }
 

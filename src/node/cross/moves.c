@@ -262,8 +262,9 @@ static void pull_silent(struct pulling *p)
         memset(p->addr, 0, sizeof(p->addr));
 }
 
-/* The controller aborts a move whose room has gone, but its reports are a second old. Until then, and while the logs are
- * being shortened, the copy leaves the last free space to other writers (P103). Later rounds may be of a frozen shard. */
+/* True if the import must pause, to leave the last free space to other writers (P103). The pause lasts until the logs
+ * are shortened or the controller, whose reports are a second old, aborts the move. Only the first round pauses,
+ * because the shard may be frozen in later rounds. */
 static bool yields_room(const struct node *n, const struct replica *r, const struct kv_shard_status *st)
 {
     const struct raft_config *c = raft_config(r->raft);

@@ -5,7 +5,7 @@
 
 #define GAP_US 500000u
 #define GAP_PER_SHARD_US 2000u /* Each shard with data costs some lookups in the indexes of the table's files. */
-#define QUIET_ROUNDS_MAX 8u    /* The gap of an idle table doubles so often. */
+#define QUIET_ROUNDS_MAX 8u    /* The gap of an idle table doubles at most this many times. */
 #define JOBS_MAX 2u            /* In one node. A job may wait for a save, and the logs need the other threads. */
 
 static unsigned jobs_in_flight(const struct node *n)

@@ -5,7 +5,8 @@
 #define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
 #define LOG_PARTS 4u          /* A copy hurries once the log takes such a part of the room that is left. */
 
-/* The log is kept during a copy, so a slow copy must not use up the disks. And once a voter fails, the copy heals. */
+/* Pacing stops if the log, which is kept during a copy, threatens to fill the disks. It also stops once a voter fails,
+ * because the group then needs the new member urgently. */
 bool pacing_applies(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -18,7 +19,8 @@ bool pacing_applies(const struct node *n, const struct replica *r, uint64_t memb
     return r->disk_bytes < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
 }
 
-/* A burst takes longer while disks, links or processors are busy, and so does the rest. */
+/* The pause is proportional to the burst's duration, so the copy backs off while disks, links or processors are
+ * busy. */
 uint64_t pacing_rest_us(uint64_t burst_us) { return MIN(REST_FACTOR * burst_us, REST_US_MAX); }
 
 /* A learner gets its vote only after a quick round (node/member/members.c), so the last entries are not paced. */

@@ -165,8 +165,8 @@ static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uin
     run(n, r, p, RANGE_POSITION);
 }
 
-/* Counts the next range into the burst, or returns false if the pass must wait. The member needs all that is
- * logged meanwhile, so the pass rests only while it has sent twice as much as that. */
+/* Counts the next range into the burst, or returns false if the pass must wait. The member must later fetch all that is
+ * logged during the pass, so the pass pauses only if it has sent at least twice the log's growth. */
 static bool burst_admits(const struct node *n, const struct replica *r, struct pass *p)
 {
     if (p->burst_ranges == BURST_RANGES && p->first == p->end) {

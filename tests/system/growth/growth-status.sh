@@ -22,10 +22,10 @@ says_with_free() {
 # ---- three machines ----
 
 mkdir "$m/films" && head -c 120M /dev/urandom >"$m/films/one" || die "the file is not written"
-soon "each disk is shown" "^  ${node_addr[2]} +[3-6][0-9]% +400 MiB +1[12][0-9.]+ MiB +ctl,101$"
-check_fails "growth is not shown before it is on" status_says "^(growth|room|loss) "
+check_fails "growth is not shown before it is on" status_says "^(growth|room|loss|disks) "
 ends 1 "grow off" grow maybe
 ends 0 "no single machine holds all files" grow on
+soon "each disk is shown" "^  ${node_addr[2]} +[3-6][0-9]% +400 MiB +1[12][0-9.]+ MiB +ctl,101$"
 soon "three machines could not heal" "^loss .*could not heal.*needs another machine"
 check_fails "the directory is far from the maximum" status_says "nears the most"
 

@@ -1,6 +1,6 @@
 /* The planner of growth on random fleets. A cluster begins with `copies` machines and one group. Its directories grow
- * at very different rates, and new ones appear in random shards. Whenever a disk is 80 % full, the next machine connects.
- * After the last one, writing goes on until a disk is full. Each step ends before the next write. */
+ * at very different rates, and new ones appear in random shards. Whenever a disk is 80 % full, the next machine
+ * connects. After the last one, writing goes on until a disk is full. Each step ends before the next write. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -26,7 +26,7 @@ static void connect_disk(uint64_t size_bytes, unsigned machine)
     unsigned at = t.l.n_disks;
     t.l.disks = array_insert(t.l.disks, &t.l.n_disks, sizeof(*t.l.disks), at);
     t.l.disks[at] = (struct layout_disk){
-        at + 1, machine, USE_ALL, true, size_bytes, size_bytes / 20 * 19, .free_bytes = UINT64_MAX};
+        at + 1, machine, USE_ALL, true, .size_bytes = size_bytes, size_bytes / 20 * 19, .free_bytes = UINT64_MAX};
 }
 
 static void connect_machine(uint64_t size_bytes) { connect_disk(size_bytes, t.l.n_disks); }
@@ -360,6 +360,29 @@ static void a_spare_gets_only_the_copies_of_a_drain(void **state)
     assert_int_equal(settle(), 1);
 }
 
+static void a_slow_disk_gets_only_the_copies_of_a_drain(void **state)
+{
+    begin(3, NULL);
+    fill_shards(20, 4 * GIB);
+    connect_machine(100 * GIB);
+    t.l.disks[3].is_slow = true;
+    assert_int_equal(settle(), 0);
+    t.l.disks[0].use = USE_DEAD;
+    assert_int_equal(settle(), 1);
+}
+
+static void shards_leave_a_group_that_cannot_get_five_members(void **state)
+{
+    begin(3, NULL);
+    fill_shards(6, 5 * GIB);
+    for (unsigned i = 0; i < 4; i++)
+        connect_machine(20 * GIB);
+    t.l.copies = 5;
+    for (struct growth_step step; (step = planner_balance(&t.l)).kind;)
+        layout_apply(&t.l, &step);
+    assert_true(t.l.groups[0].bytes < GIB);
+}
+
 static void a_group_that_fits_nowhere_drains_shard_by_shard(void **state)
 {
     begin(3, NULL);
@@ -408,6 +431,8 @@ int main(void)
         TEST(a_full_group_gives_up_its_empty_shards),
         TEST(two_disks_of_one_machine_get_no_two_copies),
         TEST(a_spare_gets_only_the_copies_of_a_drain),
+        TEST(a_slow_disk_gets_only_the_copies_of_a_drain),
+        TEST(shards_leave_a_group_that_cannot_get_five_members),
         TEST(a_group_that_fits_nowhere_drains_shard_by_shard),
         TEST(the_missing_bytes_are_just_enough),
     };
