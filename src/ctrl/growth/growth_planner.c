@@ -19,7 +19,7 @@
 #define GAIN_PER_BYTE_MIN 0.05 /* So no data moves while all disks are less than 37 % full. */
 #define WEIGHT_OF_MOVE                                                                                                 \
     1.5 /* A moved byte also passes through the logs, so it counts more than a byte of a new member. */
-#define WEIGHT_OF_FOUNDING 2.0 /* Existing groups are preferred. */
+#define WEIGHT_OF_FOUNDING 1.6 /* Existing groups are preferred. */
 #define PRICE_LEAVING 10.0
 #define PRICE_DEAD 100.0
 #define STEP_COST_BYTES (1u << 20) /* Fixed cost of a step, in copied bytes, so that tiny shards do not move. */
