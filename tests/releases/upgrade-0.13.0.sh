@@ -1,7 +1,7 @@
 #!/bin/bash
 # A cluster of release 0.13.0 is upgraded node by node, and one node is downgraded on the way. The old CSI driver has
 # made the claim db, which an old mount keeps busy, and a snapshot of it. The busy volume `new` has a new mount. Of the
-# shared mounts, `a` stays old and `b` is new.
+# shared mounts, `a` stays old and `b` is new. At the end the cluster grows and shrinks under old mounts.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
@@ -10,13 +10,44 @@
 . "$top_srcdir/tests/lib/claim-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.13.0}")
 [ -x "$old/rgkvfs-csi" ] || skip "release 0.13.0 is not built in $old"
-limit 300
+limit 500
 old_format=26
 . "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/busy-volumes-lib.sh" || exit 1
 busy=(db new)
 
 check_service() { check_work "$1"; }
+
+order() { echo "$*" >"$work/b/.ctrl/machines" || die "$*: $(cat "$work/b/.ctrl/error")"; }
+lists() { grep -q -- "$1" "$work/b/.ctrl/machines"; }
+has_one_group() { [ "$(cat "$work"/b/.ctrl/groups/[0-9]*/members | grep -c role=voter)" = 3 ]; }
+
+# A fourth node gets a group. Then node 1 drains, and the groups merge, so members and shards change their places.
+grow_and_shrink() {
+    busy=(grown)
+    rm "$work/stop"
+    mkdir "$work/twin-grown"
+    join_all 102
+    own old grown
+    busy_begin grown
+    node_addr[4]=127.0.0.1:$(free_ports 1)
+    node_again 4
+    order copies 3
+    check "the fourth node is a spare" wait_until 60 lists "role=spare state=up"
+    order grow on
+    check "it gets a group" wait_until 90 lists "^machine ${node_addr[4]} .* role=voter"
+    check "the balance settles" wait_until 90 lists "^balance settled"
+    check_service four-nodes
+    order remove "${node_addr[1]}"
+    check "node 1 is removed" wait_until 90 lists role=removed
+    check "three nodes have one group" wait_until 180 has_one_group
+    node_kill 1
+    check_service three-nodes
+    : >"$work/stop"
+    check "no call of the old owner has failed" wait "${busy_pid[grown]}"
+    check "it releases the volume" "$rgkvfs" umount "$work/grown"
+    for name in grown new; do check "the old mount reads $name" diff -r "$work/twin-$name" "$work/a/$name"; done
+}
 
 ip link set lo up || skip "no loopback"
 rgkvd=${node_program[old]} nodes_start 3 3 8
@@ -50,5 +81,6 @@ busy_end
 check "the claim is rolled back to the old snapshot" "$rgkvfs" volume rollback db@old "$work/b"
 own old db
 check "an old mount then owns the snapshot's files" diff -r "$work/twin-snapshot" "$work/db"
+grow_and_shrink
 check "the replicas agree" "$rgkvfs" verify "$work/b"
 done_testing
