@@ -67,10 +67,9 @@ archive_fits() {
         steps_lead_to "each disk has room" disks_have_room
         archive write $((++archived))
     done
-    while [ "$archived" -gt "$wanted" ]; do
-        archive check "$archived"
-        archive delete $((archived--))
-    done
+    archive check $(seq $((wanted + 1)) "$archived")
+    archive delete $(seq $((wanted + 1)) "$archived")
+    archived=$wanted
 }
 
 # ---- the programs ----
