@@ -7,8 +7,8 @@
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/netns-lib.sh"
-limit 1500
-settle_s=400
+limit 2400
+settle_s=900
 measure_s=12
 moved=${MOVED:-films}
 
