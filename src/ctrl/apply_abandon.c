@@ -57,6 +57,10 @@ void ctrl_apply_abandon(struct ctrl *c, const struct ctrl_command *k, struct ctr
             call_off(c, s);
     }
     drops_forget(c, k->gid);
+    if (c->view.format >= FORMAT_GROWTH) { /* The other groups then restore the redirects of their directories (P19). */
+        c->view.abandon_version = c->view.version + 1;
+        ctrl_rows_put_abandon_version(c);
+    }
     c->view_changed = true;
     r->config_num = c->config.num;
     if (ctrl_config_has(&c->config, k->gid))

@@ -96,6 +96,7 @@ struct ctrl_view {
     uint64_t config_num;
     uint32_t format;               /* an enum format, or a newer release's: what all nodes know */
     uint32_t founding_format;      /* the format that the cluster began with; 0: one before FORMAT_RESERVES */
+    uint64_t abandon_version;      /* the version in which a group was last abandoned, or 0. Since FORMAT_GROWTH */
     uint32_t nshards;
     struct ctrl_shard *shards;
     unsigned n_groups;             /* sorted by gid */

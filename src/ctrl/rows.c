@@ -18,6 +18,7 @@
  *   "t" gid incarnation member         tombstone: node
  *   "v"                                verification: verify/verify_record.c
  *   "w"                                growth: growth/record.h
+ *   "x"                                the placement version in which a group was last abandoned
  *   TABLE_APPLIED_KEY                  the log position
  *
  * Numbers in keys are big-endian, so rows sort as the arrays in memory do. Addresses and sentences are a length byte and
@@ -466,6 +467,15 @@ void ctrl_rows_put_meta(struct ctrl *c)
     row_put(c, key_of('m'), &b);
 }
 
+void ctrl_rows_put_abandon_version(struct ctrl *c)
+{
+    struct buf b = {0};
+    buf_put_le64(&b, c->view.abandon_version);
+    row_put(c, key_of('x'), &b);
+}
+
+static void load_abandon_version(struct ctrl *c, struct reader *key, struct reader *value) { c->view.abandon_version = read_le64(value); }
+
 static bool meta_sane(const struct ctrl *c, const struct reader *r)
 {
     const struct results *all = &c->results;
@@ -573,6 +583,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_POLICY, 0, machines_load_policy);
     if (!err)
         err = load_kind(c, ROW_GROWTH, 0, growth_load);
+    if (!err)
+        err = load_kind(c, 'x', 0, load_abandon_version);
     if (!err)
         err = load_kind(c, 'r', 8, load_result);
     if (!err)

@@ -192,6 +192,7 @@ void ctrl_rows_delete_result(struct ctrl *c, uint64_t ordinal);
 void ctrl_rows_put_unreachable(struct ctrl *c, const struct ctrl_unreachable *a);
 void ctrl_rows_delete_unreachable(struct ctrl *c, uint64_t node);
 void ctrl_rows_put_meta(struct ctrl *c);
+void ctrl_rows_put_abandon_version(struct ctrl *c);
 MUST_USE enum rgkv_err ctrl_rows_load(struct ctrl *c); /* a blank table: the machine before CTRL_INIT */
 MUST_USE enum rgkv_err ctrl_rows_load_config(struct ctrl *c, uint64_t num, struct ctrl_config *ret_config);
 

@@ -243,7 +243,7 @@ static unsigned recoveries_sent(const struct ctrl_view *v)
 #define MARK_NON_VOTERS 0x6e6f6e766f746572ull
 #define MARK_UNSOUND 0x756e736f756e6420ull /* The unsound members follow in the same way. */
 #define MARK_SHARES_MACHINE 0x73686172696e6720ull /* These come after the founding format, where 0.13.0 expects no more marks. */
-#define MARK_PACED 0x7061636564202020ull /* These come last. Older mounts take them for tombstones, which they ignore. */
+#define MARK_PACED 0x7061636564202020ull /* These come next. Older mounts take them for tombstones, which they ignore. */
 
 static bool has_mark(const struct ctrl_member *m, uint64_t mark)
 {
@@ -303,7 +303,13 @@ static unsigned paced_sent(const struct ctrl_view *v)
     return MIN(groups_marked(v, MARK_PACED), VIEW_TOMBSTONES_MAX - older_marks_sent(v) - sharers_sent(v));
 }
 
-static unsigned marks_sent(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v) + paced_sent(v); }
+static unsigned marks_before_abandon(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v) + paced_sent(v); }
+
+/* The last mark: no group, this mark, and abandon_version. */
+#define MARK_ABANDON 0x6162616e646f6e20ull
+static bool abandon_sent(const struct ctrl_view *v) { return v->abandon_version && marks_before_abandon(v) < VIEW_TOMBSTONES_MAX; }
+
+static unsigned marks_sent(const struct ctrl_view *v) { return marks_before_abandon(v) + abandon_sent(v); }
 
 /* Tombstones over the limit wait until earlier ones were buried: nothing relies on seeing all. */
 static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - marks_sent(v)); }
@@ -390,6 +396,8 @@ static void put_view(struct body_out *o, const struct ctrl_view *v, const struct
         put_tombstone(o, &(struct ctrl_tombstone){.incarnation = MARK_FOUNDING, .member = v->founding_format});
     put_marked(o, v, MARK_SHARES_MACHINE, sharers_sent(v));
     put_marked(o, v, MARK_PACED, paced_sent(v));
+    if (abandon_sent(v))
+        put_tombstone(o, &(struct ctrl_tombstone){.incarnation = MARK_ABANDON, .member = v->abandon_version});
     for (unsigned i = 0, n = tombstones_sent(v); i < n; i++)
         put_tombstone(o, &v->tombstones[i]);
 }
@@ -514,6 +522,15 @@ static void take_all_marked(struct body_in *in, struct ctrl_view *v, uint64_t ma
     }
 }
 
+/* Takes the mark of one number. Returns 0 if the next tombstone is not that mark. */
+static uint64_t take_marked_number(struct body_in *in, struct ctrl_view *v, uint64_t mark, uint64_t min, uint64_t max)
+{
+    if (!v->n_tombstones || v->tombstones->gid || v->tombstones->node || v->tombstones->incarnation != mark)
+        return 0;
+    v->n_tombstones--;
+    return in_range(in, v->tombstones++->member, min, max);
+}
+
 static void take_tombstones(struct body_in *in, struct ctrl_view *v)
 {
     unsigned n = in->rows[TABLE_TOMBSTONES];
@@ -530,13 +547,10 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
     } while (v->n_tombstones && take_recovery(in, v, &v->tombstones[0]));
     take_all_marked(in, v, MARK_NON_VOTERS);
     take_all_marked(in, v, MARK_UNSOUND);
-    if (v->n_tombstones && !v->tombstones->gid && !v->tombstones->node && v->tombstones->incarnation == MARK_FOUNDING) {
-        v->founding_format = (uint32_t)in_range(in, v->tombstones->member, FORMAT_RESERVES, UINT8_MAX);
-        v->tombstones++;
-        v->n_tombstones--;
-    }
+    v->founding_format = (uint32_t)take_marked_number(in, v, MARK_FOUNDING, FORMAT_RESERVES, UINT8_MAX);
     take_all_marked(in, v, MARK_SHARES_MACHINE);
     take_all_marked(in, v, MARK_PACED);
+    v->abandon_version = take_marked_number(in, v, MARK_ABANDON, 1, UINT64_MAX);
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

@@ -252,7 +252,7 @@ static bool tombstone_eq(const struct ctrl_tombstone *a, const struct ctrl_tombs
 static bool view_eq(const struct ctrl_view *a, const struct ctrl_view *b)
 {
     bool eq = EQ(cluster) && EQ(version) && EQ(format) && EQ(config_num) && EQ(nshards) && EQ(n_groups) && EQ(n_controllers) &&
-              EQ(founding_format) && EQ(n_tombstones) && members_eq(a->controllers, b->controllers, a->n_controllers);
+              EQ(founding_format) && EQ(abandon_version) && EQ(n_tombstones) && members_eq(a->controllers, b->controllers, a->n_controllers);
     for (unsigned i = 0; eq && i < a->nshards; i++)
         eq = shard_eq(&a->shards[i], &b->shards[i]);
     for (unsigned i = 0; eq && i < a->n_groups; i++)

@@ -635,6 +635,7 @@ static void random_view(struct prng *p, struct arena *a, struct ctrl_view *v)
                             .n_tombstones = random_count(p, VIEW_TOMBSTONES_MAX)};
     if (v->format >= FORMAT_RESERVES && v->n_tombstones < VIEW_TOMBSTONES_MAX && random_bool(p))
         v->founding_format = FORMAT_RESERVES;
+    v->abandon_version = v->founding_format && v->n_tombstones < 100 ? v->version : 0;
     v->shards = arena_alloc(a, v->nshards * sizeof(*v->shards));
     v->groups = arena_alloc(a, v->n_groups * sizeof(*v->groups));
     v->tombstones = arena_alloc(a, v->n_tombstones * sizeof(*v->tombstones));

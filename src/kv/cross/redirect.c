@@ -139,7 +139,7 @@ void redirect_arrive(struct op *o, struct bytes name, uint64_t number)
     redirect_write(o, name, &p);
 }
 
-/* ---- after a recovery (P34) ----
+/* ---- after a group was recovered (P34) or abandoned (P19) ----
  *
  * The shard of a name may lack its redirect, which would hide the directory. So the shard of the contents renames each
  * such directory to the name that it has, without a client. The target refuses that if nothing is missing. */

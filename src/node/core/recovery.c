@@ -39,7 +39,7 @@ void recovery_go_on_alone(struct node *n, struct replica *r)
 
 uint64_t recovery_ids_sum(const struct ctrl_view *v)
 {
-    uint64_t sum = 0;
+    uint64_t sum = v->abandon_version;
     for (unsigned i = 0; i < v->n_groups; i++)
         sum += v->groups[i].recovery.id;
     return sum;

@@ -12,6 +12,6 @@ bool recovery_choose_format(struct manifest *m);
 /* Makes the replica the only member of its group. The entries that begin the recovery are logged together with that. */
 void recovery_go_on_alone(struct node *n, struct replica *r);
 
-uint64_t recovery_ids_sum(const struct ctrl_view *v); /* It changes with each recovery of a group. */
+uint64_t recovery_ids_sum(const struct ctrl_view *v); /* It changes whenever a group is recovered or abandoned. */
 
 #endif
