@@ -71,6 +71,8 @@ struct growth_outlook growth_outlook(const struct fleet *f)
         o.is_known &= g->is_measured;
         o.stored_bytes += g->bytes - LAYOUT_GROUP_BYTES;
     }
+    ARRAY_FOR_EACH(const struct layout_disk, d, l.disks, l.n_disks)
+        o.is_known &= d->use != USE_ALL || plan_node(f->plan, d->node);
     if (o.is_known) {
         count_machines(&l, &o);
         o.largest_shard = l.n_shards ? l.shards[0].number : 0;

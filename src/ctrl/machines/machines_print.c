@@ -62,7 +62,7 @@ static void say_departure(const struct fleet *f, const struct machine_record *m,
             buf_printf(&o->blocked, "cannot leave while %s needs it for a majority",
                        ctrl_group_name(s.group.gid, name));
     }
-    if (!is_said(o) && m->drains)
+    if (!is_said(o) && m->drains && fleet_seats(f, m->node).all)
         say_drain(f, m->node, o);
     else if (!is_said(o) && m->successor)
         buf_printf(&o->why, "is being replaced by %s", fleet_addr(f, m->successor));
