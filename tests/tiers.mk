@@ -95,8 +95,8 @@ DAEMON_JOBS = 3
 deadline_tests = $(call named,never-hangs interrupted errors-reach stuck control unseen-exit thin-line \
 	full-recorder sick-machine)
 # These come next, so that none of them runs alone at the end.
-longest_tests = $(call named,grow-and-shrink shardkv trees shardkv-net model crash-points tools failover orders volume-failover \
-	volume-hazards plugin-podman volume-troubles volume-rollback rebuild cliffs)
+longest_tests = $(call named,shardkv trees shardkv-net model crash-points tools failover orders volume-failover \
+	volume-hazards plugin-podman volume-troubles volume-rollback rebuild cliffs grow-and-shrink)
 # These wait for the product's time-outs, use a tenth of a processor, and hold on a busy machine. They run one after the
 # other, beside the DAEMON_JOBS.
 idle_tests = $(call named,quickstart progress state away outage boot forwarder keys disasters lost-majority lock-loss lock-list \

@@ -19,12 +19,12 @@ enum growth_mode {
     GROWTH_PAUSED, /* No balancing, because an administrator has placed something by hand. Machines still drain. */
 };
 
-/* One step runs in each slot. Empty shards have their own slot, so that they do not wait for a long copy. */
+/* One step runs in each slot. Empty shards and empty groups have their own, so they wait for no long copy. */
 enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_COUNT };
 
 static inline enum step_slot growth_slot_of(const struct growth_step *s)
 {
-    return s->reason == REASON_EMPTY_SHARDS ? SLOT_EMPTY_SHARDS : SLOT_DATA;
+    return s->reason == REASON_EMPTY_SHARDS || s->reason == REASON_NEW_MACHINE ? SLOT_EMPTY_SHARDS : SLOT_DATA;
 }
 
 /* The stored state. */

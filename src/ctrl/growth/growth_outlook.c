@@ -180,8 +180,8 @@ bool growth_is_settled(const struct fleet *f)
     if (f->growth->mode != GROWTH_ON || growth_obstacle(f))
         return f->growth->mode != GROWTH_ON;
     growth_survey(f, &l);
-    bool is_settled = !growth_awaits_node(f, &l) && !planner_drain(&l).kind && !planner_balance(&l).kind &&
-                      !planner_empty_shards(&l).kind;
+    bool is_settled = !growth_awaits_node(f, &l) && !planner_drain(&l).kind && !planner_new_machine(&l).kind &&
+                      !planner_balance(&l).kind && !planner_empty_shards(&l).kind;
     layout_release(&l);
     return is_settled;
 }

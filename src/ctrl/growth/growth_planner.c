@@ -1,5 +1,5 @@
-/* One rule places the data. A further byte costs fill³ on a disk, so the *strain* of a disk is limit × fill⁴ / 4. A byte
- * on a draining disk costs far more than on any other. A step's *gain* is the strain that it takes off all disks:
+/* One rule places the data. A further byte costs fill³ on a disk, so the *strain* of a disk is limit × fill⁴ / 4.
+ * A byte on a draining disk costs far more. A step's *gain* is the strain that it takes off all disks:
  *
  *     replacing a member                            copies the group once
  *     moving a shard to another group               copies the shard to each member
@@ -307,7 +307,7 @@ uint64_t planner_try_drains(struct layout *l)
 
 /* ---- the number of groups ---- */
 
-static struct growth_step found_for_new_machine(const struct layout *l)
+struct growth_step planner_new_machine(const struct layout *l)
 {
     const struct search s = {l, REASON_NEW_MACHINE};
     for (unsigned disk = 0; disk < l->n_disks; disk++) {
@@ -390,9 +390,7 @@ static struct growth_step merge(const struct layout *l)
 
 struct growth_step planner_balance(const struct layout *l)
 {
-    struct growth_step step = found_for_new_machine(l);
-    if (!step.kind)
-        step = balance_data(l);
+    struct growth_step step = balance_data(l);
     if (step.kind)
         return step;
     const struct layout_group *surplus = surplus_group(l);

@@ -133,29 +133,28 @@ static bool exclude_deleting_nodes(const struct fleet *f, struct layout *l)
     return found;
 }
 
-static bool may_balance(const struct fleet *f, enum step_slot slot)
+static struct growth_step next_balancing_step(const struct fleet *f, const struct layout *l)
 {
-    return f->growth->mode == GROWTH_ON && has_rested(f, slot, DOUBLINGS_MAX) && !growth_obstacle(f);
-}
-
-static struct growth_step next_data_step(const struct fleet *f, const struct layout *l)
-{
-    struct growth_step drain = planner_drain(l);
-    if (drain.kind)
-        return has_rested(f, SLOT_DATA, DRAIN_DOUBLINGS_MAX) ? drain : no_step;
-    return may_balance(f, SLOT_DATA) ? planner_balance(l) : no_step;
+    const struct growth_step *running = f->growth->running;
+    bool may_deal = !running[SLOT_EMPTY_SHARDS].kind && has_rested(f, SLOT_EMPTY_SHARDS, DOUBLINGS_MAX);
+    struct growth_step s = planner_new_machine(l);
+    if (s.kind && may_deal)
+        return s;
+    if (s.kind && !f->plan->growth.slots[SLOT_EMPTY_SHARDS].failures) /* Data steps wait for the new group. */
+        return no_step;
+    s = !running[SLOT_DATA].kind && has_rested(f, SLOT_DATA, DOUBLINGS_MAX) ? planner_balance(l) : no_step;
+    return !s.kind && may_deal ? planner_empty_shards(l) : s;
 }
 
 static struct growth_step next_step(const struct fleet *f, struct layout *l)
 {
-    const struct growth_step *running = f->growth->running;
     bool cleans_up = exclude_deleting_nodes(f, l) && f->now_us < f->plan->growth.slots[SLOT_DATA].ran_us + CLEAN_UP_US;
     if (cleans_up || ctrl_recovery_runs(f->view) || growth_awaits_node(f, l))
         return no_step;
-    struct growth_step s = running[SLOT_DATA].kind ? no_step : next_data_step(f, l);
-    if (!s.kind && !running[SLOT_EMPTY_SHARDS].kind && may_balance(f, SLOT_EMPTY_SHARDS) && !planner_drain(l).kind)
-        s = planner_empty_shards(l);
-    return s;
+    struct growth_step drain = planner_drain(l);
+    if (drain.kind)
+        return !f->growth->running[SLOT_DATA].kind && has_rested(f, SLOT_DATA, DRAIN_DOUBLINGS_MAX) ? drain : no_step;
+    return f->growth->mode == GROWTH_ON && !growth_obstacle(f) ? next_balancing_step(f, l) : no_step;
 }
 
 static bool has_work(const struct fleet *f)

@@ -17,10 +17,7 @@ struct drain_forecast {
     uint64_t missing_bytes;
 };
 
-static inline bool drain_can_begin(struct drain_forecast d)
-{
-    return d.verdict == DRAIN_FITS || d.verdict == DRAIN_LACKS_ROOM;
-}
+static inline bool drain_can_begin(enum drain_verdict v) { return v == DRAIN_FITS || v == DRAIN_LACKS_ROOM; }
 
 /* The forecast includes the machines that drain already. */
 struct drain_forecast growth_forecast_drain(const struct fleet *f, uint64_t node);

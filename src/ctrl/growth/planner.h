@@ -8,9 +8,11 @@
 
 #define PLANNER_GROUPS_PER_DISK_MAX 8u /* Limited, because each group syncs separately. Drains may exceed it. */
 
+/* In the order of their priority: */
 struct growth_step planner_drain(const struct layout *l);        /* Takes a copy off a disk that drains. */
-struct growth_step planner_balance(const struct layout *l);      /* The other steps of SLOT_DATA. */
-struct growth_step planner_empty_shards(const struct layout *l); /* The steps of SLOT_EMPTY_SHARDS. */
+struct growth_step planner_new_machine(const struct layout *l);  /* Founds an empty group on a machine without one. */
+struct growth_step planner_balance(const struct layout *l);      /* Evens out the disks, or retires a group. */
+struct growth_step planner_empty_shards(const struct layout *l); /* Deals the empty shards to the groups with room. */
 
 /* A disk that is in both groups of a move holds the shard twice for a while. A *blockage* is a disk that is too full
  * for that, and so prevents the move. */

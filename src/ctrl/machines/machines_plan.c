@@ -38,7 +38,7 @@ static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct c
 {
     struct ctrl_command k = fleet_step(f, MACHINES_ASSIGN, node);
     if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF)
-        return drain_can_begin(growth_forecast_drain(f, node)) ? k : no_step;
+        return drain_can_begin(growth_forecast_drain(f, node).verdict) ? k : no_step;
     k.machines.successor = c.node;
     return c.fitness == FIT_NOW ? k : no_step;
 }

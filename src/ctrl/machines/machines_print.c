@@ -228,8 +228,8 @@ static const char *state_word(const struct fleet *f, uint64_t node)
     return fleet_report(f, node) ? "up" : ctrl_plan_settled_in(f->plan, f->now_us) ? "silent" : "unheard";
 }
 
-/* `connect` waits while the line has a `why`. So a new machine's first group is announced only if no data step runs,
- * because such a step may take hours. */
+/* `connect` waits while the line has a `why`. So a new machine's first group is announced only if no drain comes
+ * first, because a drain may take hours. */
 static void print_added_room(const struct fleet *f, const struct layout *l, uint64_t node, struct outlook *o,
                              struct buf *out)
 {
@@ -238,8 +238,8 @@ static void print_added_room(const struct fleet *f, const struct layout *l, uint
     buf_printf(out, " adds_bytes=%lu", bytes);
     if (none)
         buf_printf(out, " adds_none=\"%s\"", none);
-    else if (!is_said(o) && !fleet_seats(f, node).data && !f->growth->running[SLOT_DATA].kind && !growth_obstacle(f) &&
-             (growth_awaits_node(f, l) || planner_balance(l).reason == REASON_NEW_MACHINE))
+    else if (!is_said(o) && !fleet_seats(f, node).data && !planner_drain(l).kind && !growth_obstacle(f) &&
+             (growth_awaits_node(f, l) || planner_new_machine(l).kind))
         buf_printf(&o->why, "is about to get its first group");
 }
 

@@ -78,7 +78,7 @@ struct healing fleet_healing(const struct fleet *f, uint64_t node)
     bool at_once = c.fitness >= FIT_SOON && c.node == fleet_reinstalled_as(f, node);
     if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF && fleet_seats(f, node).all && !fleet_hears(f, node)) {
         struct drain_forecast drain = growth_forecast_drain(f, node);
-        if (drain_can_begin(drain))
+        if (drain_can_begin(drain.verdict))
             return (struct healing){HEALING_DRAIN_DUE, .left_us = left_us, .needed_bytes = drain.missing_bytes};
     }
     if (!heal_us && !(at_once && f->stored->policy.copies))

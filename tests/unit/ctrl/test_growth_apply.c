@@ -103,6 +103,13 @@ static void only_a_member_that_joins_for_balancing_is_paced(void **state)
     assert_false(group(101)->members[3].paced);
 }
 
+static void a_new_machine_gets_its_group_beside_a_running_copy(void **state)
+{
+    const struct growth_step first_group = {STEP_FOUND, REASON_NEW_MACHINE, 102, .n_nodes = 3, .nodes = {2, 3, 4}};
+    assert_int_equal(step(GROWTH_BEGIN, replacement), RGKV_OK);
+    assert_int_equal(step(GROWTH_BEGIN, first_group), RGKV_OK);
+}
+
 static void grow_off_leaves_each_shard_where_it_is(void **state)
 {
     step(GROWTH_BEGIN, founding);
@@ -163,6 +170,7 @@ int main(void)
         TEST(a_founded_group_gets_only_the_named_shards_and_only_by_moves),
         TEST(a_stale_second_or_impossible_step_is_refused),
         TEST(only_a_member_that_joins_for_balancing_is_paced),
+        TEST(a_new_machine_gets_its_group_beside_a_running_copy),
         TEST(grow_off_leaves_each_shard_where_it_is),
         TEST(a_cancelled_replacement_keeps_the_old_member),
         TEST(no_cancellation_undoes_a_move_by_hand),

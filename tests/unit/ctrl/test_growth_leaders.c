@@ -27,7 +27,12 @@ static void report(struct ctrl_plan *plan, uint64_t node)
     struct ctrl_report_metric metrics[] = {{.id = CTRL_METRIC_FORMAT, .value = FORMAT_GROWTH},
                                            {.id = CTRL_METRIC_AVOIDS_LEADING, .value = node == t.avoiding_node},
                                            {.id = CTRL_METRIC_DISK_FULL, .value = node == t.full_node}};
-    struct ctrl_report r = {.node = node, .replicas = replicas, .n_metrics = ARRAY_LEN(metrics), .metrics = metrics};
+    struct ctrl_report r = {.node = node,
+                            .disk_free = 1ull << 40,
+                            .disk_total = 1ull << 40,
+                            .replicas = replicas,
+                            .n_metrics = ARRAY_LEN(metrics),
+                            .metrics = metrics};
     snprintf(r.addr, sizeof(r.addr), "h%lu:1", node);
     ARRAY_FOR_EACH(const struct ctrl_group, g, t.groups, 1 + t.view.n_groups) {
         const struct ctrl_member *own = ctrl_member_on_node(g->members, g->n, node);

@@ -112,7 +112,8 @@ static unsigned settle(void)
 {
     unsigned steps = 0;
     layout_sort_shards(&t.l);
-    while (take(planner_drain(&t.l)) || take(planner_balance(&t.l)) || take(planner_empty_shards(&t.l)))
+    while (take(planner_drain(&t.l)) || take(planner_new_machine(&t.l)) || take(planner_balance(&t.l)) ||
+           take(planner_empty_shards(&t.l)))
         assert_true(++steps < STEPS_MAX);
     return steps;
 }
