@@ -4,6 +4,15 @@
 #define REST_US_MAX 1000000u
 #define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
 #define LOG_PARTS 4u          /* A copy hurries once the log takes such a part of the room that is left. */
+#define SHORT_DISK_PARTS 8u   /* It also hurries once less than this part of a voter's disk is free. */
+
+/* Such a disk may be the one that the copy relieves, and must not run full first. */
+static bool is_short_of_room(const struct node *n, const struct replica *r, uint64_t voter)
+{
+    struct msg_disk d =
+        voter == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, voter);
+    return d.free_bytes < d.total_bytes / SHORT_DISK_PARTS;
+}
 
 /* Pacing stops if the log, which is kept during a copy, threatens to fill the disks. It also stops once a voter fails,
  * because the group then needs the new member urgently. */
@@ -14,7 +23,8 @@ bool pacing_applies(const struct node *n, const struct replica *r, uint64_t memb
     if (!in_view || !in_view->paced || !replica_is_leader(r))
         return false;
     ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
-        if (m->voter && (m->id == member || !health_is_dependable(member_health(n, r, m->id))))
+        if (m->voter &&
+            (m->id == member || is_short_of_room(n, r, m->id) || !health_is_dependable(member_health(n, r, m->id))))
             return false;
     return r->disk_bytes < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
 }

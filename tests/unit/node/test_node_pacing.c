@@ -114,6 +114,7 @@ static void ranges_are_sent_with_rests_unless_the_log_would_fill_the_disk(void *
     assert_int_equal(ranges_in_12_rounds(false, 500u << 20, 0), 12 * RANGES_IN_FLIGHT);
     assert_in_range(ranges_in_12_rounds(true, 500u << 20, 0), 16, 20); /* Four ranges in each third round. */
     assert_int_equal(ranges_in_12_rounds(true, 90u << 20, 0), 12 * RANGES_IN_FLIGHT);
+    assert_int_equal(ranges_in_12_rounds(true, 120u << 20, 0), 12 * RANGES_IN_FLIGHT); /* The disk is 88 % full. */
 }
 
 static void writers_that_outrun_a_pass_end_its_rests(void **state)
