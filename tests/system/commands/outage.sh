@@ -46,7 +46,7 @@ ended_well() {
 down="Host is down" outcome="nothing was applied|may or may not be applied"
 start_all() {
     local m=./$1 name
-    for name in machines heal copies nodes shards moves settled repair snapshots; do
+    for name in machines heal copies grow nodes shards moves settled repair snapshots; do
         start "$1-$name" 2 "$down" "$name" "$m"
     done
     start "$1-json" 2 '\[' nodes --json "$m"
@@ -57,6 +57,7 @@ start_all() {
     start "$1-replace" 2 "$outcome" replace 127.0.0.1:1 127.0.0.1:2 "$m"
     start "$1-heal-off" 2 "$outcome" heal off "$m"
     start "$1-copies-3" 2 "$outcome" copies 3 "$m"
+    start "$1-grow-on" 2 "$outcome" grow on "$m"
     start "$1-join" 2 "$outcome" join 102 127.0.0.1:1 "$m"
     start "$1-leave" 2 "$outcome" leave 101 "$m"
     start "$1-move" 2 "$outcome" move 1 101 "$m"
