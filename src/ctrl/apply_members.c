@@ -171,6 +171,15 @@ static unsigned count_voters(const struct ctrl_members *all)
     return voters;
 }
 
+static bool another_stays(const struct ctrl_members *all, const struct ctrl_member *m)
+{
+    for (unsigned i = 0; i < *all->n; i++)
+        if (&all->all[i] != m && all->all[i].state != CTRL_MEMBER_LEAVING)
+            return true;
+    return false;
+}
+
+/* A recovery can leave a joining member alone. It must stay, because a config with an empty group cannot be loaded. */
 static void remove_check(struct ctrl *c, const struct ctrl_members *all, const struct ctrl_member *m, uint64_t id, struct ctrl_result *r)
 {
     char name[32];
@@ -178,6 +187,8 @@ static void remove_check(struct ctrl *c, const struct ctrl_members *all, const s
         refuse_unknown(c, all, id, r);
     else if (m->state == CTRL_MEMBER_LEAVING)
         ctrl_refuse(r, RGKV_BUSY, "%s: member %lu is leaving already", ctrl_group_name(all->gid, name), id);
+    else if (m->state == CTRL_MEMBER_JOINING && c->view.format >= FORMAT_GROWTH && !another_stays(all, m))
+        ctrl_refuse(r, RGKV_INVALID, "member %lu is the last one of %s", id, ctrl_group_name(all->gid, name));
     else if (m->state == CTRL_MEMBER_JOINING || !may_change(all, r))
         return;
     else if (*all->n == 1)

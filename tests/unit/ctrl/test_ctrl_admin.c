@@ -440,13 +440,12 @@ static struct growth_command any_growth(struct prng *p, const struct ctrl_view *
     return g;
 }
 
-/* Steps of growth need a number of copies, and the records of their nodes. The actions after MACHINES_FORGET are left out:
- * only the planner knows whether a group can spare the member that they name. */
+/* Steps of growth need a number of copies, and the records of their nodes. */
 static struct machines_command any_machines(struct prng *p, const struct ctrl_view *v, enum ctrl_op op)
 {
     struct machines_command c = {.action = op == CTRL_MACHINES ? MACHINES_SET_COPIES : MACHINES_RECORD, .view_version = v->version};
     if (prng_chance(p, 1, 3))
-        c.action = prng_between(p, 0, MACHINES_FORGET);
+        c.action = prng_between(p, 0, MACHINES_ACTION_LAST);
     c.copies = (uint32_t)prng_between(p, 0, 5);
     c.successor = prng_between(p, 0, 3);
     return c;

@@ -162,6 +162,18 @@ static void an_abandoned_group_moves_no_shard_of_the_others(void **state)
     assert_int_equal(wanted_in(102), 2);
 }
 
+static void the_last_member_stays_even_if_it_is_joining(void **state)
+{
+    step(GROWTH_BEGIN, (struct growth_step){STEP_FOUND, .gid = 102, .n_nodes = 1, .nodes = {4}});
+    struct ctrl_command k = {.op = CTRL_MACHINES_STEP, .gid = 102, .member = group(102)->members[0].id};
+    k.machines = (struct machines_command){MACHINES_GIVE_VOTE, .view_version = ctrl_view(w.c)->version};
+    assert_int_equal(world_do(&w, k).err, RGKV_OK);
+    assert_int_equal(group(102)->members[0].state, CTRL_MEMBER_JOINING);
+    k.op = CTRL_REMOVE_MEMBER;
+    assert_int_equal(world_do(&w, k).err, RGKV_INVALID);
+    world_restart(&w);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -174,6 +186,7 @@ int main(void)
         TEST(grow_off_leaves_each_shard_where_it_is),
         TEST(a_cancelled_replacement_keeps_the_old_member),
         TEST(no_cancellation_undoes_a_move_by_hand),
+        TEST(the_last_member_stays_even_if_it_is_joining),
         TEST(only_force_ends_a_drain),
         TEST(an_abandoned_group_moves_no_shard_of_the_others),
     };
