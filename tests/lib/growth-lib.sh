@@ -55,9 +55,16 @@ machine_dies() {
     unset "mounted[node$1]" "node_pid[$1]"
 }
 
+# Deleted files take room for another minute, so only a refusal for lack of room may pass with time.
+removal_is_accepted() {
+    echo "remove ${node_addr[$1]}" 2>/dev/null >"$m/.ctrl/machines" && return
+    grep -q "the other machines lack" "$m/.ctrl/error" || die "remove: $(cat "$m/.ctrl/error")"
+    return 1
+}
+
 # machine_remove MACHINE: waits until the other machines have its copies, and turns it off.
 machine_remove() {
-    machines_command remove "${node_addr[$1]}"
+    steps_lead_to "the other machines have room for machine $1" removal_is_accepted "$1"
     steps_lead_to "machine $1 is removed" role_is "$1" removed
     machine_dies "$1"
 }
