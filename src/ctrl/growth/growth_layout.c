@@ -4,6 +4,16 @@
 
 #include <stdlib.h>
 
+struct layout layout_copy(const struct layout *l)
+{
+    struct layout copy = *l;
+    copy.disks = array_copy(l->disks, l->n_disks, sizeof(*l->disks));
+    copy.groups = array_copy(l->groups, l->n_groups, sizeof(*l->groups));
+    copy.shards = array_copy(l->shards, l->n_shards, sizeof(*l->shards));
+    copy.shards_cap = l->n_shards;
+    return copy;
+}
+
 void layout_release(struct layout *l)
 {
     mem_free(l->disks);

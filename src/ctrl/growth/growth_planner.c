@@ -7,18 +7,22 @@
  *
  * A step *pays* if it gains at least GAIN_PER_BYTE_MIN for each copied byte.
  * Replacements copy the least, so shards move only if no replacement pays. Among the steps that pay, balancing takes
- * the one with the most gain for each copied byte. Balancing ends, because each of these steps lowers the strain. The
- * other steps give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
+ * the one with the most gain for each copied byte.
+ *
+ * Crowding (crowding.h) ranks above strain: no balancing step raises it, and a group that crowds a disk gets a larger
+ * disk even if that does not pay. Balancing ends, because it lowers the crowding or else the strain. The other steps
+ * give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
 #include "base/array.h"
 #include "base/mutant.h"
+#include "ctrl/growth/crowding.h"
 #include "ctrl/growth/planner.h"
 #include "ctrl/plan/plan_room.h"
 
+#include <float.h>
 #include <limits.h>
 
 #define GAIN_PER_BYTE_MIN 0.05 /* So no data moves while all disks are less than 37 % full. */
-#define WEIGHT_OF_MOVE                                                                                                 \
-    1.5 /* A moved byte also passes through the logs, so it counts more than a byte of a new member. */
+#define WEIGHT_OF_MOVE 1.5     /* Against 1 for a replacement, because a moved byte also passes through the logs. */
 #define WEIGHT_OF_FOUNDING 1.6 /* Existing groups are preferred. */
 #define PRICE_LEAVING 10.0
 #define PRICE_DEAD 100.0
@@ -28,7 +32,9 @@
 #define RANK_COST_PARTS 16.0
 #define MEMBER_SLACK_PARTS 16u /* A new member needs this part of its data as further room, for its log. */
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
+#define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by this part of its size. */
 #define NO_DISK UINT_MAX
+#define NO_RANK (-DBL_MAX)
 
 static const struct growth_step no_step;
 
@@ -38,6 +44,7 @@ struct search {
     struct growth_step best;
     double best_rank;
     const struct layout_group *roomy; /* Its disks count as having room. Only planner_blockage() sets it. */
+    bool takes_losses;                /* Steps need not pay. */
 };
 
 /* ---- the rule ---- */
@@ -55,20 +62,18 @@ static double strain(const struct layout_disk *d, uint64_t base_bytes, uint64_t 
 static double cost(const struct layout_disk *d, uint64_t bytes) { return strain(d, d->used_bytes, bytes); }
 static double relief(const struct layout_disk *d, uint64_t bytes) { return strain(d, d->used_bytes - bytes, bytes); }
 
-/* True if such a step is better than the best so far. The caller then stores the step. */
-static bool improves(struct search *s, const struct layout_group *source, double gain, double copied_bytes)
+/* The better a step, the higher its rank. NO_RANK: the step does not pay. */
+static double rank_of(const struct search *s, const struct layout_group *source, double gain, double copied_bytes)
 {
     double copied = copied_bytes + STEP_COST_BYTES;
-    double rank = gain / (copied + (double)source->bytes / RANK_COST_PARTS);
     if (s->reason == REASON_DRAIN)
-        rank = gain; /* The largest copies go first, while there is the most room for them. */
-    else if (gain < GAIN_PER_BYTE_MIN * copied)
-        return false;
-    if (s->best.kind && rank <= s->best_rank)
-        return false;
-    s->best_rank = rank;
-    return true;
+        return gain; /* The largest copies go first, while there is the most room for them. */
+    if (gain < GAIN_PER_BYTE_MIN * copied && !s->takes_losses)
+        return NO_RANK;
+    return gain / (copied + (double)source->bytes / RANK_COST_PARTS);
 }
+
+static bool is_best(const struct search *s, double rank) { return rank > (s->best.kind ? s->best_rank : NO_RANK); }
 
 /* ---- what is allowed ---- */
 
@@ -129,15 +134,25 @@ static bool is_source(const struct search *s, const struct layout_group *g)
 
 /* ---- steps that copy data ---- */
 
+static struct growth_step replacement(const struct search *s, const struct layout_group *g, unsigned old, unsigned disk)
+{
+    return (struct growth_step){STEP_REPLACE, s->reason, g->gid, .n_nodes = 2,
+                                .nodes = {s->l->disks[old].node, s->l->disks[disk].node}};
+}
+
 static void try_replacing(struct search *s, const struct layout_group *g, unsigned replaced)
 {
     const struct layout_disk *old = &s->l->disks[replaced];
     for (unsigned disk = 0; disk < s->l->n_disks; disk++) {
         const struct layout_disk *d = &s->l->disks[disk];
-        if (may_join(s, g, disk, replaced, member_needs_bytes(g)) &&
-            improves(s, g, relief(old, g->bytes) - cost(d, g->bytes), (double)g->bytes))
-            s->best =
-                (struct growth_step){STEP_REPLACE, s->reason, g->gid, .n_nodes = 2, .nodes = {old->node, d->node}};
+        if (!may_join(s, g, disk, replaced, member_needs_bytes(g)))
+            continue;
+        double rank = rank_of(s, g, relief(old, g->bytes) - cost(d, g->bytes), (double)g->bytes);
+        if (is_best(s, rank) &&
+            (s->reason == REASON_DRAIN || crowding_gain_of_replacement(s->l, g, replaced, disk) >= 0)) {
+            s->best = replacement(s, g, replaced, disk);
+            s->best_rank = rank;
+        }
     }
 }
 
@@ -195,6 +210,19 @@ static struct growth_step founding(const struct search *s, const struct layout_g
     return step;
 }
 
+/* True if the move is the best step so far. The caller then stores the step. Missing copies matter more than crowding. */
+static bool move_improves(struct search *s, const struct layout_shard *shard, const struct layout_group *to,
+                          double weight)
+{
+    const struct layout_group *from = &s->l->groups[shard->group];
+    double rank = rank_of(s, from, gain_of_move(s->l, from, to, shard->bytes), weight * to->n * (double)shard->bytes);
+    bool restores_copies = s->reason == REASON_DRAIN || from->n < s->l->copies;
+    if (!is_best(s, rank) || (!restores_copies && crowding_gain_of_move(s->l, shard, to) < 0))
+        return false;
+    s->best_rank = rank;
+    return true;
+}
+
 static void try_moving(struct search *s, const struct layout_shard *shard)
 {
     const struct layout_group *from = &s->l->groups[shard->group];
@@ -204,7 +232,7 @@ static void try_moving(struct search *s, const struct layout_shard *shard)
         return;
     ARRAY_FOR_EACH(const struct layout_group, to, s->l->groups, s->l->n_groups)
         if (to != from && !to->is_busy && may_receive(s, to, from->n, plan_move_needs_bytes(bytes)) &&
-            improves(s, from, gain_of_move(s->l, from, to, bytes), WEIGHT_OF_MOVE * to->n * (double)bytes))
+            move_improves(s, shard, to, WEIGHT_OF_MOVE))
             s->best = (struct growth_step){STEP_MOVE, s->reason, to->gid, .n_shards = 1, .shards = {shard->number}};
     if (s->reason == REASON_DRAIN && s->best.kind)
         return;
@@ -212,17 +240,84 @@ static void try_moving(struct search *s, const struct layout_shard *shard)
     for (unsigned i = 0; s->reason == REASON_DRAIN && i < from->n; i++)
         if (may_join(s, &founded, from->disks[i], NO_DISK, plan_move_needs_bytes(bytes) + LAYOUT_GROUP_BYTES))
             founded.disks[founded.n++] = from->disks[i];
-    if (choose_founders(s, &founded, from, bytes) &&
-        improves(s, from, gain_of_move(s->l, from, &founded, bytes), WEIGHT_OF_FOUNDING * founded.n * (double)bytes)) {
+    if (choose_founders(s, &founded, from, bytes) && move_improves(s, shard, &founded, WEIGHT_OF_FOUNDING)) {
         s->best = founding(s, &founded);
         s->best.shards[s->best.n_shards++] = shard->number;
     }
 }
 
+/* ---- a group that outgrows a disk ---- */
+
+static int64_t crowding_gain_min(const struct layout_group *g)
+{
+    return (int64_t)(g->bytes / CROWDING_GAIN_PARTS + STEP_COST_BYTES);
+}
+
+/* Takes the cheapest member off the disk, in `trial`. Adds the member's size to *copied_bytes. */
+static struct growth_step evict(struct layout *trial, unsigned disk, uint64_t *copied_bytes)
+{
+    struct search s = {trial, REASON_BALANCE, .takes_losses = true};
+    struct layout_disk *d = &trial->disks[disk];
+    ARRAY_FOR_EACH(const struct layout_group, g, trial->groups, trial->n_groups)
+        if (layout_group_has_disk(g, disk) && is_source(&s, g) && g->takes_shards &&
+            (g->n_shards > g->n_empty || d->n_groups >= PLANNER_GROUPS_PER_DISK_MAX))
+            try_replacing(&s, g, disk);
+    if (!s.best.kind)
+        return no_step;
+    uint64_t bytes = d->used_bytes;
+    layout_apply(trial, &s.best);
+    bytes -= d->used_bytes;
+    d->free_bytes = MIN(d->free_bytes, d->limit_bytes) + bytes;
+    layout_disk(trial, s.best.nodes[1])->free_bytes -= bytes;
+    *copied_bytes += bytes;
+    return s.best;
+}
+
+/* Plans evictions from `disk` until it can replace `old` in the group, and offers the first step of that plan. The plan
+ * that copies the least wins. So the next round continues it, although the planner remembers nothing. */
+static void try_larger_disk(struct search *s, const struct layout_group *group, unsigned old, unsigned disk)
+{
+    struct layout trial = layout_copy(s->l);
+    const struct search in_trial = {&trial, REASON_BALANCE};
+    const struct layout_group *g = &trial.groups[group - s->l->groups];
+    struct growth_step first = no_step;
+    uint64_t copied_bytes = g->bytes;
+    while (is_best(s, -(double)copied_bytes)) {
+        if (may_join(&in_trial, g, disk, old, member_needs_bytes(g)) &&
+            crowding_gain_of_replacement(&trial, g, old, disk) >= crowding_gain_min(g)) {
+            s->best = first.kind ? first : replacement(s, g, old, disk);
+            s->best_rank = -(double)copied_bytes;
+            break;
+        }
+        struct growth_step eviction = evict(&trial, disk, &copied_bytes);
+        if (!eviction.kind)
+            break;
+        first = first.kind ? first : eviction;
+    }
+    layout_release(&trial);
+}
+
+static void try_larger_disks(struct search *s, const struct layout_group *g, unsigned old)
+{
+    const struct layout *l = s->l;
+    const uint64_t limit_bytes = l->disks[old].limit_bytes;
+    if (g->bytes < limit_bytes / 2 || crowding_by_group(l, g, old) < crowding_gain_min(g))
+        return;
+    for (unsigned disk = 0; disk < l->n_disks; disk++)
+        if (l->disks[disk].limit_bytes >= limit_bytes + (uint64_t)crowding_gain_min(g) &&
+            !layout_group_has_disk(g, disk))
+            try_larger_disk(s, g, old, disk);
+}
+
+/* Crowding comes first, because a step that pays could undo an eviction. */
 static struct growth_step balance_data(const struct layout *l)
 {
     struct search s = {l, REASON_BALANCE};
-    try_members(&s);
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
+        for (unsigned i = 0; i < g->n && is_source(&s, g) && g->takes_shards; i++)
+            try_larger_disks(&s, g, g->disks[i]);
+    if (!s.best.kind)
+        try_members(&s);
     if (s.best.kind)
         return s.best;
     for (unsigned i = 0; i < l->n_shards; i++)

@@ -56,6 +56,7 @@ struct layout {
     unsigned n_disks, n_groups, n_shards, shards_cap;
 };
 
+struct layout layout_copy(const struct layout *l); /* The caller releases the copy. */
 void layout_release(struct layout *l);
 struct layout_disk *layout_disk(const struct layout *l, uint64_t node); /* Or NULL. */
 uint64_t layout_next_gid(const struct layout *l);                       /* The id for a new group. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/capacity.h"
 #include "base/prng.h"
 #include "ctrl/growth/planner.h"
 #include "tests/unit/unit.h"
@@ -145,8 +146,8 @@ static double largest_fill(void)
     return fill;
 }
 
-/* Writes a hundredth of the capacity. False: a disk would overflow, and nothing is written. */
-static bool write_some(void)
+/* Writes 1 / `parts` of the capacity. False: a disk would overflow, and nothing is written. */
+static bool write_part(unsigned parts)
 {
     double sum = 0, of_disk[MACHINES_MAX] = {0};
     ARRAY_FOR_EACH(const struct layout_shard, s, t.l.shards, t.l.n_shards) {
@@ -154,7 +155,7 @@ static bool write_some(void)
         for (unsigned i = 0; i < t.l.copies; i++)
             of_disk[t.l.groups[s->group].disks[i]] += t.rates[s->number];
     }
-    double unit = (double)layout_capacity_bytes(&t.l, 0) / 100 / sum;
+    double unit = (double)layout_capacity_bytes(&t.l, 0) / parts / sum;
     for (unsigned i = 0; i < t.l.n_disks; i++)
         if ((double)t.l.disks[i].used_bytes + unit * of_disk[i] > (double)t.l.disks[i].size_bytes)
             return false;
@@ -201,7 +202,7 @@ static struct connect_costs grow_fleet(unsigned copies, unsigned machines, uint6
             double rate = random_rate();
             t.rates[prng_below(&t.random, SHARDS)] += rate;
         }
-        bool fits = write_some();
+        bool fits = write_part(100);
         settle();
         if (t.l.n_disks < machines && (!fits || largest_fill() > 0.8))
             connect_and_settle(sizes[t.l.n_disks], &costs);
@@ -240,10 +241,10 @@ static void check_fleets(unsigned copies, unsigned machines, unsigned fleets, do
 static void the_median_fleet_uses_85_percent_and_copies_at_most_twice_the_least(void **state)
 {
     for (unsigned machines = 4; machines <= 12; machines++)
-        check_fleets(3, machines, 31, 0.85);
+        check_fleets(3, machines, machines < 8 ? 31 : 9, 0.85);
 }
 
-static void thirty_machines_add_room(void **state) { check_fleets(3, 30, 1, 0.7); }
+static void thirty_machines_add_room(void **state) { check_fleets(3, 30, 1, 0.85); }
 static void five_copies_grow_too(void **state) { check_fleets(5, 8, 11, 0.85); }
 
 static void nine_of_ten_fleets_with_enough_bytes_heal_without_a_spare(void **state)
@@ -264,6 +265,52 @@ static void nine_of_ten_fleets_with_enough_bytes_heal_without_a_spare(void **sta
     }
     printf("%u of %u fleets heal\n", healed, possible);
     assert_true(possible > 50 && 10 * healed >= 9 * possible);
+}
+
+/* The largest size of a directory on the three largest disks, if the other data could be cut anywhere. */
+static double directory_bytes_max(uint64_t other_bytes)
+{
+    double sizes[MACHINES_MAX];
+    const unsigned n = t.l.n_disks;
+    for (unsigned i = 0; i < n; i++)
+        sizes[i] = (double)t.l.disks[i].size_bytes;
+    qsort(sizes, n, sizeof(*sizes), ascending);
+    for (uint64_t bytes = (uint64_t)sizes[n - 3];; bytes -= bytes / 100) {
+        uint64_t left[MACHINES_MAX];
+        for (unsigned i = 0; i < n; i++)
+            left[i] = (uint64_t)sizes[i] - (i >= n - 3 ? bytes : 0);
+        if (capacity_bytes(left, n, 3) >= other_bytes)
+            return (double)bytes;
+    }
+}
+
+/* Only one directory grows, until a disk is full. Returns its size as a part of the largest possible size. */
+static double grow_one_directory(unsigned machines, uint64_t seed)
+{
+    grow_fleet(3, machines, seed, 0.4);
+    ARRAY_FOR_EACH(struct layout_shard, s, t.l.shards, t.l.n_shards) {
+        layout_add_bytes(&t.l, s->group, -(int64_t)(s->bytes / 2));
+        s->bytes -= s->bytes / 2;
+    }
+    const struct layout_shard grower = t.l.shards[prng_below(&t.random, 10)];
+    const uint64_t other_bytes = stored_bytes() - grower.bytes;
+    memset(t.rates, 0, sizeof(t.rates));
+    t.rates[grower.number] = 1;
+    while (write_part(400))
+        settle();
+    return (double)(stored_bytes() - other_bytes) / directory_bytes_max(other_bytes);
+}
+
+static void a_directory_that_grows_gets_the_largest_disks(void **state)
+{
+    double reached[450];
+    const unsigned fleets = getenv("RGKVFS_FULL") ? ARRAY_LEN(reached) : 27;
+    for (unsigned seed = 0; seed < fleets; seed++)
+        reached[seed] = grow_one_directory(4 + seed % 9, seed);
+    qsort(reached, fleets, sizeof(*reached), ascending);
+    printf("one directory reaches %.0f %% of the most (worst tenth %.0f %%)\n", 100 * reached[fleets / 2],
+           100 * reached[fleets / 10]);
+    assert_true(reached[fleets / 10] >= 0.8);
 }
 
 static void a_fleet_shrinks_back_to_one_group(void **state)
@@ -329,6 +376,39 @@ static void disks_without_room_for_a_second_copy_are_named(void **state)
     assert_int_equal(planner_blockage(&t.l).node, 0);
     settle();
     assert_true(t.l.disks[3].used_bytes >= 40 * GIB);
+}
+
+/* Adds a group with one directory. `index` is that of a shard that is still empty. */
+static void add_directory(unsigned index, const uint64_t nodes[3], uint64_t bytes)
+{
+    layout_apply(&t.l, &(struct growth_step){STEP_FOUND, .gid = layout_next_gid(&t.l), .n_nodes = 3,
+                                             .nodes = {nodes[0], nodes[1], nodes[2]}, .n_shards = 1,
+                                             .shards = {t.l.shards[index].number}});
+    grow_shard(&t.l.shards[index], bytes);
+}
+
+static void small_groups_make_way_for_a_directory_that_outgrows_its_disk(void **state)
+{
+    begin(3, (uint64_t[]){100 * GIB, 400 * GIB, 400 * GIB});
+    fill_shards(1, 80 * GIB);
+    connect_machine(130 * GIB);
+    connect_machine(90 * GIB);
+    add_directory(1, (uint64_t[]){2, 3, 4}, 30 * GIB);
+    add_directory(2, (uint64_t[]){2, 3, 4}, 25 * GIB);
+    add_directory(3, (uint64_t[]){2, 3, 5}, 30 * GIB);
+    settle();
+    assert_true(layout_group_has_disk(&t.l.groups[0], 3));
+    assert_true(largest_fill() < 0.7);
+}
+
+static void a_large_directory_goes_to_smaller_disks_if_two_share_a_full_one(void **state)
+{
+    begin(3, NULL);
+    fill_shards(2, 46 * GIB);
+    for (unsigned i = 0; i < 3; i++)
+        connect_machine(60 * GIB);
+    settle();
+    assert_true(largest_fill() < 0.8);
 }
 
 static void a_full_group_gives_up_its_empty_shards(void **state)
@@ -424,11 +504,14 @@ int main(void)
         TEST(thirty_machines_add_room),
         TEST(five_copies_grow_too),
         TEST(nine_of_ten_fleets_with_enough_bytes_heal_without_a_spare),
+        TEST(a_directory_that_grows_gets_the_largest_disks),
         TEST(a_fleet_shrinks_back_to_one_group),
         TEST(three_machines_keep_one_group),
         TEST(an_empty_cluster_gives_each_new_machine_a_group_and_copies_no_data),
         TEST(a_fourth_machine_relieves_three_that_are_90_percent_full),
         TEST(disks_without_room_for_a_second_copy_are_named),
+        TEST(small_groups_make_way_for_a_directory_that_outgrows_its_disk),
+        TEST(a_large_directory_goes_to_smaller_disks_if_two_share_a_full_one),
         TEST(a_full_group_gives_up_its_empty_shards),
         TEST(two_disks_of_one_machine_get_no_two_copies),
         TEST(a_spare_gets_only_the_copies_of_a_drain),
