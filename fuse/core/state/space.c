@@ -72,8 +72,10 @@ static void parse_line(const char *line, struct space_disks *d)
                               .ours = number(line, "disk_free") + number(line, "tables"),
                               .machine = number(line, "machine"),
                               .is_silent = state && !text_starts(state, "up")};
-    if (text_starts(line, "growth "))
+    if (text_starts(line, "growth ")) {
         d->growth_copies = (unsigned)number(line, "copies");
+        d->missing_bytes = number(line, "missing");
+    }
     if (!disk.total)
         return;
     disk.ours = MIN(disk.ours, disk.total);
@@ -268,6 +270,7 @@ static struct pool pool_of(const struct space_disks *d)
     struct pool p = {0};
     if (!d->growth_copies)
         return p;
+    p.stored_bytes = d->missing_bytes / d->growth_copies;
     uint64_t *ids = mem_zalloc(d->n * sizeof(*ids)), *sizes = mem_zalloc(d->n * sizeof(*sizes));
     ARRAY_FOR_EACH(const struct space_disk, disk, d->disks, d->n) {
         p.stored_bytes += (disk->ours - MIN(disk->ours, disk->free)) / d->growth_copies;
@@ -295,6 +298,8 @@ static void count_pool(const struct space_disks *d, const struct pool *p, struct
     uint64_t now = fill_groups(d, room_of);
     ret_s->total = p->capacity_bytes;
     ret_s->free = MAX(now, after_steps);
+    if (d->missing_bytes) /* The groups have that room only because they lack copies. */
+        ret_s->total = MAX(ret_s->total, p->stored_bytes + ret_s->free);
 }
 
 /* ---- the figures of statfs ---- */

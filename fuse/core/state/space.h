@@ -22,6 +22,7 @@ struct space_disks {
     struct space_replica *replicas; /* Sorted by group. */
     unsigned n_replicas, replicas_room;
     unsigned growth_copies; /* The copies that growth keeps. 0: growth is off. */
+    uint64_t missing_bytes; /* With growth: the size of the copies that groups still lack. */
 };
 bool space_disks_parse(struct bytes nodes, struct space_disks *d); /* False: it names no disk, and `d` is unchanged. */
 void space_disks_copy(const struct space_disks *d, struct space_disks *ret_copy);

@@ -194,6 +194,22 @@ void growth_survey(const struct fleet *f, struct layout *ret_l)
     mem_free(leaders);
 }
 
+struct missing_copies growth_missing_copies(const struct fleet *f)
+{
+    const unsigned copies = f->stored->policy.copies;
+    struct missing_copies m = {copies};
+    ARRAY_FOR_EACH(const struct ctrl_group, g, f->view->groups, f->view->n_groups) {
+        if (g->n >= copies || !fleet_sizes(f, g))
+            continue;
+        const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+        m.fewest = MIN(m.fewest, g->n);
+        for (uint32_t shard = 0; shard < f->view->nshards; shard++)
+            if (f->view->shards[shard].holder == g->gid)
+                m.bytes += (copies - g->n) * plan_shard_table_bytes(&leader, shard);
+    }
+    return m;
+}
+
 /* ---- obstacles ---- */
 
 /* The first report of a node lacks the size of its disk, which would then count as full. */

@@ -16,6 +16,14 @@ bool growth_uses_node(const struct fleet *f, uint64_t node);
 /* True if the group has a leader, and no member is missing or sick. A full or slow disk does not count as sick. */
 bool growth_group_is_whole(const struct fleet *f, const struct ctrl_group *g);
 
+/* What the groups lack of the copies that were asked for. Groups that were sized by hand do not count. */
+struct missing_copies {
+    unsigned fewest; /* The members of the smallest group, but at most `copies`. */
+    uint64_t bytes;  /* The size of all missing copies. */
+};
+
+struct missing_copies growth_missing_copies(const struct fleet *f);
+
 /* Returns why nothing may be balanced now, as a phrase like "a recovery is open"; or NULL. It ignores the mode. */
 const char *growth_obstacle(const struct fleet *f);
 

@@ -319,6 +319,9 @@ static void print_strength(const struct fleet *f, struct buf *out)
 static void print_growth(const struct fleet *f, struct layout *ret_l, struct buf *out)
 {
     buf_printf(out, "grow %s\n", growth_mode_word(f->growth->mode));
+    const unsigned fewest = growth_missing_copies(f).fewest;
+    if (fewest < f->stored->policy.copies)
+        buf_printf(out, "fewest_copies %u\n", fewest);
     if (ctrl_plan_settled_in(f->plan, f->now_us)) {
         growth_survey(f, ret_l);
         buf_printf(out, "capacity_bytes %lu\n", layout_capacity_bytes(ret_l, 0));

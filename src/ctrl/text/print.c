@@ -137,7 +137,7 @@ static void print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, ui
     enum growth_mode mode = f.growth ? f.growth->mode : GROWTH_OFF;
     struct status s;
     if (mode != GROWTH_OFF)
-        buf_printf(out, "growth copies=%u\n", f.stored->policy.copies);
+        buf_printf(out, "growth copies=%u missing=%lu\n", f.stored->policy.copies, growth_missing_copies(&f).bytes);
     status_init(&s, v, p, now_us);
     ARRAY_FOR_EACH(const struct status_machine, m, s.machines, s.n_machines) {
         buf_printf(out, "%s node=%016lx state=%s", m->addr, m->node, machine_word(m));

@@ -139,6 +139,21 @@ static void with_growth_full_disks_show_only_the_room_of_the_groups(void **state
     assert_int_equal(FREE_MIB(nodes, 0), 10);
 }
 
+static void with_growth_data_that_lacks_copies_is_used_in_full(void **state)
+{
+    const uint64_t gib = 1 << 30;
+    struct buf text = {0};
+    struct space s = {0};
+    buf_printf(&text, "growth copies=5 missing=%lu\n", 2 * 60 * gib);
+    for (unsigned i = 1; i <= 6; i++)
+        buf_printf(&text, "a:1 state=up groups=%s disk_free=%lu disk_total=%lu tables=%lu machine=%u\n",
+                   i <= 3 ? "1" : "-", 40 * gib, (i <= 3 ? 100 : 40) * gib, (i <= 3 ? 60 : 0) * gib, i);
+    assert_true(space_parse(buf_bytes(&text), 3, 0, &s));
+    assert_in_range(s.total - s.free, 59 * gib, 61 * gib);
+    assert_in_range(s.free, 38 * gib, 40 * gib);
+    buf_release(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +166,7 @@ int main(void)
         cmocka_unit_test(three_machines_show_their_second_disk_also_with_growth),
         cmocka_unit_test(with_growth_a_new_machine_counts_before_data_moves),
         cmocka_unit_test(with_growth_deleted_data_counts_once),
+        cmocka_unit_test(with_growth_data_that_lacks_copies_is_used_in_full),
         cmocka_unit_test(with_growth_full_disks_show_only_the_room_of_the_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
