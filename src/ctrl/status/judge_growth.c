@@ -48,8 +48,9 @@ static void note_large_shard(struct status *s, const struct plan_leader *l, uint
     } else {
         buf_printf(&p->text, "a directory");
     }
-    buf_printf(&p->text, " nears the most that a group can hold (its shard %u takes %s of %s)", shard,
-               phrase_bytes(plan_shard_table_bytes(l, shard)).text, phrase_bytes(s->outlook.group_bytes_max).text);
+    const uint64_t bytes = plan_shard_table_bytes(l, shard), bytes_max = s->outlook.group_bytes_max;
+    buf_printf(&p->text, " %s the most that a group can hold (its shard %u takes %s of %s)",
+               bytes > bytes_max ? "exceeds" : "nears", shard, phrase_bytes(bytes).text, phrase_bytes(bytes_max).text);
     buf_printf(&p->advice, "Each copy of a top-level directory must fit on one disk. Delete files or snapshots, move "
                            "files to another top-level directory, or connect machines with larger disks.");
 }

@@ -119,6 +119,8 @@ static void a_large_directory_is_named_only_to_readers_of_names(void **state)
     expect(false, "films");
     f.plan->inventory.shows_directories = true;
     expect(true, "- the directory films nears the most");
+    f.shard_gib[0] = 100;
+    expect(true, "- the directory films exceeds the most");
 }
 
 static void a_running_machine_that_cannot_drain_has_the_missing_bytes(void **state)
