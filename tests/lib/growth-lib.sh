@@ -78,5 +78,5 @@ balance_settles() { steps_lead_to "the balance settles" lists "^balance settled"
 
 data_groups() { find "$m/.ctrl/groups" -mindepth 1 -maxdepth 1 ! -name ctl -printf '%f\n' | sort -n; }
 has_group() { grep -qs "addr=${node_addr[$1]} " "$m"/.ctrl/groups/[0-9]*/members; }
-disk_free_mib() { df --output=avail -m "$work/node$1" | tail -n 1 | tr -d ' '; }
+disk_free_mib() { echo $(($(stat -f -c '%a * %S' "$work/node$1") >> 20)); }
 disk_used_mib() { df --output=used -m "$work/node$1" | tail -n 1 | tr -d ' '; }

@@ -31,7 +31,8 @@ disk_make() {
         mount -t tmpfs -o "size=$2m" tmpfs "$work/node$1"
     else
         truncate -s "$2M" "$work/image" && mkfs.ext4 -q -m 0 -T largefile -N 20000 "$work/image" &&
-            mount -o loop,discard "$work/image" "$work/node$1" && rm -r "$work/image" "$work/node$1/lost+found"
+            mount -o loop,discard "$work/image" "$work/node$1" && rm -r "$work/image" "$work/node$1/lost+found" &&
+            losetup --direct-io=on "$(findmnt -no source "$work/node$1")"
     fi
 }
 
@@ -43,12 +44,34 @@ room_mib() {
         END { for (i = 1; size[i] > sum / (4 - i); i++) sum -= size[i]; print int(sum / (4 - i)) }'
 }
 
+# In the long form, nine of ten directories are volumes, which are much quicker to fill.
+is_volume() { [ -n "${RGKVFS_FULL:-}" ] && [ $(($1 % 10)) != 0 ]; }
+
+# visit VERB DIRECTORY
+visit() {
+    python3 "$load_program" "$1" $((files / directories)) $((data_mib * 1048576 / files)) "$2" && sync "$2" ||
+        die "the archive's \"$*\" fails: $(cat "$m"/.ctrl/{error,machines,nodes,status})"
+}
+
 archived=0
 # archive VERB NUMBER…
 archive() {
-    local numbers=("${@:2}") bytes=$((data_mib * 1048576 / files))
-    python3 "$load_program" "$1" $((files / directories)) "$bytes" "${numbers[@]/#/$m/archive}" ||
-        die "the archive's \"$*\" fails: $(cat "$m"/.ctrl/{error,machines,nodes,status})"
+    local number name
+    for number in "${@:2}"; do
+        name=archive$number
+        if is_volume "$number"; then
+            volume_on m1 "$name" "$name"
+            visit "$1" "$work/$name"
+            mount_stop "$name"
+        else
+            visit "$1" "$m/$name"
+        fi
+        [ "$1" != delete ] || rmdir "$m/$name" || die "$name stays"
+    done
+}
+
+archive_mib() {
+    getfattr --absolute-names -n user.rgkv.bytes "$m"/archive* | awk -F '"' '{ sum += $2 } END { print int(sum / 2^20) }'
 }
 
 # The archive is written faster than steps can copy. So it waits until each disk has room for one more directory.
@@ -156,8 +179,7 @@ for size in "${disks[@]:3}"; do
     balance_settles
     stage_ends "$n_nodes machines"
 done
-check "more is stored than the first three machines could hold" \
-    test "$(du -cm --apparent-size "$m"/archive* | tail -n 1 | cut -f 1)" -gt "${disks[0]}"
+check "more is stored than the first three machines could hold" test "$(archive_mib)" -gt "${disks[0]}"
 check "the replicas of the grown cluster agree" run verify
 
 machines_command heal 5s

@@ -1,7 +1,7 @@
 """The files of grow-and-shrink.sh. A file's bytes follow from its path, and cannot be compressed.
 
-growth_load.py write|check|delete FILES BYTES DIRECTORY...   each directory has FILES files of BYTES
-growth_load.py record DIRECTORY STOP                         a video recorder, until the file STOP exists
+growth_load.py write|check|delete FILES BYTES DIRECTORY   the directory has FILES files, of BYTES on average
+growth_load.py record DIRECTORY STOP                      a video recorder, until the file STOP exists
 """
 
 import os
@@ -26,11 +26,20 @@ def check(path: Path, size: int) -> None:
         sys.exit(f"{path} has other bytes than were written")
 
 
-def visit_folder(verb: str, folder: Path, numbers: range, size: int) -> None:
+def size_of(number: int, files: int, mean: int) -> int:
+    """In each full hundred of files, one file has nearly all the bytes."""
+    if number // 100 == files // 100:
+        return mean
+    small = mean // 50
+    return small if number % 100 else 100 * mean - 99 * small
+
+
+def visit_folder(verb: str, folder: Path, numbers: range, mean: int) -> None:
     if verb == "write":
         folder.mkdir()
     for number in numbers:
         path = folder / str(number)
+        size = size_of(number, numbers.stop, mean)
         if verb == "write":
             path.write_bytes(content(path, size))
         elif verb == "check":
@@ -44,15 +53,13 @@ def visit_folder(verb: str, folder: Path, numbers: range, size: int) -> None:
 def visit(verb: str, directory: Path, files: int, size: int) -> None:
     """Each thread has its own folder, because the kernel serialises the changes of one directory."""
     if verb == "write":
-        directory.mkdir()
+        directory.mkdir(exist_ok=True)
     with ThreadPoolExecutor(THREADS) as pool:
         jobs = [
             pool.submit(visit_folder, verb, directory / str(i), range(i, files, THREADS), size) for i in range(THREADS)
         ]
     for job in jobs:
         job.result()
-    if verb == "delete":
-        directory.rmdir()
 
 
 def record(directory: Path, stop: Path) -> None:
@@ -78,8 +85,7 @@ def main() -> None:
     if verb == "record":
         record(Path(words[0]), Path(words[1]))
     else:
-        for directory in words[2:]:
-            visit(verb, Path(directory), int(words[0]), int(words[1]))
+        visit(verb, Path(words[2]), int(words[0]), int(words[1]))
 
 
 if __name__ == "__main__":
