@@ -20,6 +20,7 @@ struct node {
     uint64_t priority;
     struct row *row;
     struct node *lower, *higher;
+    uint64_t tree_bytes; /* Cache of bytes_below(). 0: not known. Each change of the subtree passes node_own(). */
 };
 
 struct table_snapshot {
@@ -90,8 +91,10 @@ static void node_unref(struct node *n)
 /* Takes the caller's reference to n, gives one to a node that nobody else sees. */
 static struct node *node_own(struct node *n)
 {
-    if (n->refs == 1)
+    if (n->refs == 1) {
+        n->tree_bytes = 0;
         return n;
+    }
     struct node *copy = mem_alloc(sizeof(*copy));
     *copy = (struct node){.refs = 1, .priority = n->priority, .row = n->row,
                           .lower = node_ref(n->lower), .higher = node_ref(n->higher)};
@@ -125,9 +128,11 @@ static void put(struct table_mem *t, struct row *row)
     t->bytes += row_bytes(row);
 }
 
-static uint64_t bytes_below(const struct node *n)
+static uint64_t bytes_below(struct node *n)
 {
-    return n ? row_bytes(n->row) + bytes_below(n->lower) + bytes_below(n->higher) : 0;
+    if (n && !n->tree_bytes)
+        n->tree_bytes = row_bytes(n->row) + bytes_below(n->lower) + bytes_below(n->higher);
+    return n ? n->tree_bytes : 0;
 }
 
 static void discard(struct table_mem *t, struct node *tree)
@@ -318,10 +323,10 @@ static struct table_iter *mem_iter_now(struct table *t, struct bytes from, struc
 }
 
 /* An empty key is no bound. */
-static uint64_t bytes_between(const struct node *n, struct bytes from, struct bytes to)
+static uint64_t bytes_between(struct node *n, struct bytes from, struct bytes to)
 {
-    if (!n)
-        return 0;
+    if (!n || (!from.len && !to.len))
+        return bytes_below(n);
     if (from.len && bytes_cmp(row_key(n->row), from) < 0)
         return bytes_between(n->higher, from, to);
     if (to.len && bytes_cmp(row_key(n->row), to) >= 0)

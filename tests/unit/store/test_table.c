@@ -443,6 +443,8 @@ static void both_tables_agree_after_every_batch_and_in_every_snapshot(void **sta
             assert_same(&pair, NULL, NULL);
             assert_same(&pair, m, r);
             assert_true(pair.mem->ops->range_bytes(pair.mem, BYTES_EMPTY, BYTES_EMPTY) == counted_bytes(pair.mem));
+            assert_true(pair.mem->ops->range_bytes(pair.mem, BYTES_EMPTY, bytes_str("ab")) +
+                        pair.mem->ops->range_bytes(pair.mem, bytes_str("ab"), BYTES_EMPTY) == counted_bytes(pair.mem));
             if (prng_chance(&pair.prng, 1, 10)) {
                 table_snapshot_free(pair.mem, m);
                 table_snapshot_free(pair.rocks, r);
