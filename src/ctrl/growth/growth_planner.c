@@ -33,6 +33,7 @@
 #define MEMBER_SLACK_PARTS 16u /* A new member needs this part of its data as further room, for its log. */
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
 #define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by this part of its size. */
+#define HEADROOM_PARTS 4u /* If possible, evictions leave room for the group to grow by this part during its copy. */
 #define NO_DISK UINT_MAX
 #define NO_RANK (-DBL_MAX)
 
@@ -274,7 +275,7 @@ static struct growth_step evict(struct layout *trial, unsigned disk, uint64_t *c
 }
 
 /* Plans evictions from `disk` until it can replace `old` in the group, and offers the first step of that plan. The plan
- * that copies the least wins. So the next round continues it, although the planner remembers nothing. */
+ * that copies the least wins. So the next round continues that plan, although the planner remembers nothing. */
 static void try_larger_disk(struct search *s, const struct layout_group *group, unsigned old, unsigned disk)
 {
     struct layout trial = layout_copy(s->l);
@@ -282,17 +283,17 @@ static void try_larger_disk(struct search *s, const struct layout_group *group, 
     const struct layout_group *g = &trial.groups[group - s->l->groups];
     struct growth_step first = no_step;
     uint64_t copied_bytes = g->bytes;
-    while (is_best(s, -(double)copied_bytes)) {
-        if (may_join(&in_trial, g, disk, old, member_needs_bytes(g)) &&
-            crowding_gain_of_replacement(&trial, g, old, disk) >= crowding_gain_min(g)) {
-            s->best = first.kind ? first : replacement(s, g, old, disk);
-            s->best_rank = -(double)copied_bytes;
-            break;
-        }
+    while (!may_join(&in_trial, g, disk, old, g->bytes + g->bytes / HEADROOM_PARTS) ||
+           crowding_gain_of_replacement(&trial, g, old, disk) < crowding_gain_min(g)) {
         struct growth_step eviction = evict(&trial, disk, &copied_bytes);
         if (!eviction.kind)
             break;
         first = first.kind ? first : eviction;
+    }
+    if (is_best(s, -(double)copied_bytes) && may_join(&in_trial, g, disk, old, member_needs_bytes(g)) &&
+        crowding_gain_of_replacement(&trial, g, old, disk) >= crowding_gain_min(g)) {
+        s->best = first.kind ? first : replacement(s, g, old, disk);
+        s->best_rank = -(double)copied_bytes;
     }
     layout_release(&trial);
 }
