@@ -71,6 +71,9 @@ bench_growth() {
     run bench/growth.sh steps || return
     at_least replacement_percent 50
     at_least move_percent 50
+    MOVED=db run bench/growth.sh steps 200mbit 4 || return
+    at_least replacement_percent 50
+    at_least move_percent 50
 }
 
 bench_large() {
