@@ -179,7 +179,8 @@ static bool another_stays(const struct ctrl_members *all, const struct ctrl_memb
     return false;
 }
 
-/* A recovery can leave a joining member alone. It must stay, because a config with an empty group cannot be loaded. */
+/* After a recovery, a joining member can be its group's only member. That member must stay, because a config with an
+ * empty group cannot be loaded. */
 static void remove_check(struct ctrl *c, const struct ctrl_members *all, const struct ctrl_member *m, uint64_t id, struct ctrl_result *r)
 {
     char name[32];

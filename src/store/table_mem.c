@@ -20,7 +20,7 @@ struct node {
     uint64_t priority;
     struct row *row;
     struct node *lower, *higher;
-    uint64_t tree_bytes; /* Cache of bytes_below(). 0: not known. Each change of the subtree passes node_own(). */
+    uint64_t tree_bytes; /* Cache of bytes_below(), or 0. node_own() clears the cache before the subtree changes. */
 };
 
 struct table_snapshot {

@@ -522,7 +522,7 @@ static void take_all_marked(struct body_in *in, struct ctrl_view *v, uint64_t ma
     }
 }
 
-/* Takes the mark of one number. Returns 0 if the next tombstone is not that mark. */
+/* If the next tombstone is `mark`, consumes the tombstone and returns the number in it. Otherwise returns 0. */
 static uint64_t take_marked_number(struct body_in *in, struct ctrl_view *v, uint64_t mark, uint64_t min, uint64_t max)
 {
     if (!v->n_tombstones || v->tombstones->gid || v->tombstones->node || v->tombstones->incarnation != mark)

@@ -55,7 +55,7 @@ machine_dies() {
     unset "mounted[node$1]" "node_pid[$1]"
 }
 
-# Deleted files take room for another minute, so only a refusal for lack of room may pass with time.
+# Deleted files take room for another minute, so a refusal for lack of room is retried. Other refusals are fatal.
 removal_is_accepted() {
     echo "remove ${node_addr[$1]}" 2>/dev/null >"$m/.ctrl/machines" && return
     grep -q "the other machines lack" "$m/.ctrl/error" || die "remove: $(cat "$m/.ctrl/error")"

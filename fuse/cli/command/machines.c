@@ -271,7 +271,7 @@ static enum verdict judge_copies(struct wait *w, struct bytes text)
         if (reply_has(line, "blocked", NULL))
             blocked = line;
     }
-    if (reply_has(text, "fewest_copies", NULL)) /* In a grown cluster, no machine is a member of all groups. */
+    if (reply_has(text, "fewest_copies", NULL)) /* With growth, a group can have fewer members than the cluster. */
         members = MIN(members, reply_number(text, "fewest_copies"));
     if (blocked.len && reply_has(reply_line(text, "successor", reply_field(blocked, "node").text), "why", NULL))
         busy = blocked; /* Its predecessor would wait for ever. */

@@ -298,7 +298,7 @@ static void count_pool(const struct space_disks *d, const struct pool *p, struct
     uint64_t now = fill_groups(d, room_of);
     ret_s->total = p->capacity_bytes;
     ret_s->free = MAX(now, after_steps);
-    if (d->missing_bytes) /* The groups have that room only because they lack copies. */
+    if (d->missing_bytes) /* While copies are missing, used plus free space can exceed the capacity. */
         ret_s->total = MAX(ret_s->total, p->stored_bytes + ret_s->free);
 }
 

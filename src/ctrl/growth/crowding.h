@@ -1,6 +1,7 @@
 /* Fills alone do not show that a directory outgrows its disk: a disk with many small shards can give some away, but a
  * disk with one large shard cannot. So each shard should have room to grow by half once the smaller shards have left
- * its disk. The *crowding* of a disk is the most bytes that one of its shards lacks for that. */
+ * its disk. The *crowding* of a disk is the largest shortfall of such room among its shards, in bytes. For example, a
+ * shard of 80 GB needs 120 GB, so a disk with a limit of 100 GB has a crowding of 20 GB. */
 #ifndef RGKV_CTRL_GROWTH_CROWDING_H
 #define RGKV_CTRL_GROWTH_CROWDING_H
 

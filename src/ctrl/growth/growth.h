@@ -19,7 +19,8 @@ enum growth_mode {
     GROWTH_PAUSED, /* No balancing, because an administrator has placed something by hand. Machines still drain. */
 };
 
-/* One step runs in each slot. Empty shards and empty groups have their own, so they wait for no long copy. */
+/* One step runs in each slot. Steps that move empty shards or found an empty group share the second slot, so they do
+ * not wait for a long copy. */
 enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_COUNT };
 
 static inline enum step_slot growth_slot_of(const struct growth_step *s)

@@ -4,7 +4,7 @@
 /* The shards of one disk, added from the largest to the smallest. */
 struct tally {
     uint64_t sum_bytes;
-    uint64_t needed_bytes; /* At least the disk's limit. */
+    uint64_t needed_bytes; /* The disk's limit plus its crowding. */
 };
 
 static void tally_add(struct tally *t, uint64_t bytes)
@@ -13,7 +13,7 @@ static void tally_add(struct tally *t, uint64_t bytes)
     t->needed_bytes = MAX(t->needed_bytes, t->sum_bytes + bytes / 2);
 }
 
-/* The disk's crowding with the group `g` or with `shard`, less its crowding without. The other of the two is NULL. */
+/* The crowding that the group `g` or `shard` adds to the disk. Exactly one of `g` and `shard` is NULL. */
 static int64_t added(const struct layout *l, unsigned disk, const struct layout_group *g,
                      const struct layout_shard *shard)
 {

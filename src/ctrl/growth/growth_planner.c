@@ -9,9 +9,12 @@
  * Replacements copy the least, so shards move only if no replacement pays. Among the steps that pay, balancing takes
  * the one with the most gain for each copied byte.
  *
- * Crowding (crowding.h) ranks above strain: no balancing step raises it, and a group that crowds a disk gets a larger
- * disk even if that does not pay. Balancing ends, because it lowers the crowding or else the strain. The other steps
- * give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
+ * Crowding (crowding.h) ranks above strain: a group that crowds a disk gets a larger disk even if the step does not
+ * pay. *Evictions* may come first: they move the members of other groups off the larger disk, and need not pay either.
+ * Only steps that restore copies may raise the crowding. Balancing ends, because each step restores copies, lowers the
+ * crowding, prepares that by an eviction, or lowers the strain.
+ *
+ * The other steps give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
 #include "base/array.h"
 #include "base/mutant.h"
 #include "ctrl/growth/crowding.h"
@@ -32,8 +35,8 @@
 #define RANK_COST_PARTS 16.0
 #define MEMBER_SLACK_PARTS 16u /* A new member needs this part of its data as further room, for its log. */
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
-#define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by this part of its size. */
-#define HEADROOM_PARTS 4u /* If possible, evictions leave room for the group to grow by this part during its copy. */
+#define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by 1/8 of the group's size. */
+#define HEADROOM_PARTS 4u      /* If possible, evictions leave room for the group to grow by 1/4 during its copy. */
 #define NO_DISK UINT_MAX
 #define NO_RANK (-DBL_MAX)
 
@@ -211,7 +214,8 @@ static struct growth_step founding(const struct search *s, const struct layout_g
     return step;
 }
 
-/* True if the move is the best step so far. The caller then stores the step. Missing copies matter more than crowding. */
+/* True if the move is the best step so far. This function then stores the rank, and the caller stores the step.
+ * Only a move that restores copies may raise the crowding. */
 static bool move_improves(struct search *s, const struct layout_shard *shard, const struct layout_group *to,
                           double weight)
 {
@@ -254,7 +258,8 @@ static int64_t crowding_gain_min(const struct layout_group *g)
     return (int64_t)(g->bytes / CROWDING_GAIN_PARTS + STEP_COST_BYTES);
 }
 
-/* Takes the cheapest member off the disk, in `trial`. Adds the member's size to *copied_bytes. */
+/* Applies the best-ranked eviction from `disk` to `trial`, and returns that step, or no_step. Adds the evicted member's
+ * size to *copied_bytes. */
 static struct growth_step evict(struct layout *trial, unsigned disk, uint64_t *copied_bytes)
 {
     struct search s = {trial, REASON_BALANCE, .takes_losses = true};
@@ -274,8 +279,9 @@ static struct growth_step evict(struct layout *trial, unsigned disk, uint64_t *c
     return s.best;
 }
 
-/* Plans evictions from `disk` until it can replace `old` in the group, and offers the first step of that plan. The plan
- * that copies the least wins. So the next round continues that plan, although the planner remembers nothing. */
+/* Plans evictions from `disk` until `disk` can replace `old` in the group. If this plan copies the least so far, its
+ * first step becomes s->best. Each step makes the rest of its plan cheaper, so the next round chooses the same plan,
+ * although the planner keeps no state. */
 static void try_larger_disk(struct search *s, const struct layout_group *group, unsigned old, unsigned disk)
 {
     struct layout trial = layout_copy(s->l);

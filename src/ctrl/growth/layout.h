@@ -34,7 +34,7 @@ struct layout_group {
     unsigned n, disks[MEMBERS_MAX]; /* The members after the running changes, as indexes of disks. */
     bool is_measured;               /* Its leader reports the sizes of the shards. */
     bool is_busy;                   /* Its members are changing. */
-    bool takes_shards;              /* It is in the config, and all its members are there and vote. */
+    bool takes_shards;              /* It is in the config, and its members are healthy voters. */
     uint64_t bytes;
     unsigned n_shards; /* With the shards that are on their way to it. */
     unsigned n_empty;  /* Without the shards that are moving. */

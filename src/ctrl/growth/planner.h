@@ -10,7 +10,7 @@
 
 /* In the order of their priority: */
 struct growth_step planner_drain(const struct layout *l);        /* Takes a copy off a disk that drains. */
-struct growth_step planner_new_machine(const struct layout *l);  /* Founds an empty group on a machine without one. */
+struct growth_step planner_new_machine(const struct layout *l);  /* Founds an empty group on a disk with no group. */
 struct growth_step planner_balance(const struct layout *l);      /* Evens out the disks, or retires a group. */
 struct growth_step planner_empty_shards(const struct layout *l); /* Deals the empty shards to the groups with room. */
 

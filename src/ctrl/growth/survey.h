@@ -16,9 +16,9 @@ bool growth_uses_node(const struct fleet *f, uint64_t node);
 /* True if the group has a leader, and no member is missing or sick. A full or slow disk does not count as sick. */
 bool growth_group_is_whole(const struct fleet *f, const struct ctrl_group *g);
 
-/* What the groups lack of the copies that were asked for. Groups that were sized by hand do not count. */
+/* The copies that groups lack, compared with the setting `copies`. Groups that were sized by hand do not count. */
 struct missing_copies {
-    unsigned fewest; /* The members of the smallest group, but at most `copies`. */
+    unsigned fewest; /* The number of members in the smallest group, but at most `copies`. */
     uint64_t bytes;  /* The size of all missing copies. */
 };
 

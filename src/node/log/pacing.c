@@ -3,10 +3,10 @@
 #define REST_FACTOR 2u
 #define REST_US_MAX 1000000u
 #define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
-#define LOG_PARTS 4u          /* A copy hurries once the log takes such a part of the room that is left. */
-#define SHORT_DISK_PARTS 8u   /* It also hurries once less than this part of a voter's disk is free. */
+#define LOG_PARTS 4u          /* Pacing stops once the log is 1/4 as large as the remaining room. */
+#define SHORT_DISK_PARTS 8u   /* Pacing also stops once less than 1/8 of a voter's disk is free. */
 
-/* Such a disk may be the one that the copy relieves, and must not run full first. */
+/* True if the voter's disk is almost full. The copy may be meant to relieve that disk, so the copy must not pause. */
 static bool is_short_of_room(const struct node *n, const struct replica *r, uint64_t voter)
 {
     struct msg_disk d =

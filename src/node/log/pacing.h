@@ -9,7 +9,7 @@
 struct pacing {
     uint64_t member; /* 0: no member is paced. */
     uint64_t began_us;
-    uint64_t next, last_index; /* The member's next entry and the end of the log at that time. */
+    uint64_t next, last_index; /* The member's next entry and the end of the log when the burst began. */
     uint64_t rest_until_us;    /* 0: the burst is not acknowledged yet. */
     bool rests;                /* The member gets no entries now (withhold.h). */
 };
