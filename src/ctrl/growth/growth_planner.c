@@ -279,25 +279,32 @@ static struct growth_step evict(struct layout *trial, unsigned disk, uint64_t *c
     return s.best;
 }
 
+/* True if `disk` has `needed_bytes` of room, and lowers the crowding enough in the place of `old`. */
+static bool relieves(const struct layout *l, const struct layout_group *g, unsigned old, unsigned disk,
+                     uint64_t needed_bytes)
+{
+    return may_join(&(struct search){l, REASON_BALANCE}, g, disk, old, needed_bytes) &&
+           crowding_gain_of_replacement(l, g, old, disk) >= crowding_gain_min(g);
+}
+
 /* Plans evictions from `disk` until `disk` can replace `old` in the group. If this plan copies the least so far, its
  * first step becomes s->best. Each step makes the rest of its plan cheaper, so the next round chooses the same plan,
  * although the planner keeps no state. */
 static void try_larger_disk(struct search *s, const struct layout_group *group, unsigned old, unsigned disk)
 {
     struct layout trial = layout_copy(s->l);
-    const struct search in_trial = {&trial, REASON_BALANCE};
     const struct layout_group *g = &trial.groups[group - s->l->groups];
     struct growth_step first = no_step;
     uint64_t copied_bytes = g->bytes;
-    while (!may_join(&in_trial, g, disk, old, g->bytes + g->bytes / HEADROOM_PARTS) ||
-           crowding_gain_of_replacement(&trial, g, old, disk) < crowding_gain_min(g)) {
+    while (!relieves(&trial, g, old, disk, g->bytes + g->bytes / HEADROOM_PARTS)) {
+        if (relieves(&trial, g, old, disk, member_needs_bytes(g)))
+            trial.disks[old].use = USE_NONE; /* The group needs its headroom on the old disk, too. */
         struct growth_step eviction = evict(&trial, disk, &copied_bytes);
         if (!eviction.kind)
             break;
         first = first.kind ? first : eviction;
     }
-    if (is_best(s, -(double)copied_bytes) && may_join(&in_trial, g, disk, old, member_needs_bytes(g)) &&
-        crowding_gain_of_replacement(&trial, g, old, disk) >= crowding_gain_min(g)) {
+    if (is_best(s, -(double)copied_bytes) && relieves(&trial, g, old, disk, member_needs_bytes(g))) {
         s->best = first.kind ? first : replacement(s, g, old, disk);
         s->best_rank = -(double)copied_bytes;
     }
