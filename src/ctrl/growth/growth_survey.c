@@ -194,18 +194,33 @@ void growth_survey(const struct fleet *f, struct layout *ret_l)
     mem_free(leaders);
 }
 
+/* A joining member counts with the bytes that it has received so far. */
+static uint64_t missing_bytes(const struct fleet *f, const struct ctrl_group *g)
+{
+    const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    uint64_t lacking = f->stored->policy.copies, received_bytes = 0, bytes = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        const struct plan_node *n = plan_node(f->plan, m->node);
+        const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+        if (m->state != CTRL_MEMBER_JOINING)
+            lacking = less(lacking, 1);
+        else if (r)
+            received_bytes += r->table_bytes;
+    }
+    for (uint32_t shard = 0; lacking && shard < f->view->nshards; shard++)
+        if (f->view->shards[shard].holder == g->gid)
+            bytes += MIN(plan_shard_table_bytes(&leader, shard), REPORTED_BYTES_MAX);
+    return less(lacking * bytes, received_bytes);
+}
+
 struct missing_copies growth_missing_copies(const struct fleet *f)
 {
-    const unsigned copies = f->stored->policy.copies;
-    struct missing_copies m = {copies};
+    struct missing_copies m = {f->stored->policy.copies};
     ARRAY_FOR_EACH(const struct ctrl_group, g, f->view->groups, f->view->n_groups) {
-        if (g->n >= copies || !fleet_sizes(f, g))
+        if (!fleet_sizes(f, g))
             continue;
-        const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
         m.fewest = MIN(m.fewest, g->n);
-        for (uint32_t shard = 0; shard < f->view->nshards; shard++)
-            if (f->view->shards[shard].holder == g->gid)
-                m.bytes += (copies - g->n) * plan_shard_table_bytes(&leader, shard);
+        m.bytes += missing_bytes(f, g);
     }
     return m;
 }

@@ -1,6 +1,7 @@
 /* The notices of growth. Node N listens at hN:1, group 101 has the nodes 1 to 3 and all shards, and node 4 is empty. */
 #include <stdio.h>
 
+#include "ctrl/growth/survey.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_state.h"
@@ -153,12 +154,36 @@ static void a_member_that_joins_for_balancing_needs_no_attention(void **state)
     expect(false, "\nneeds attention");
 }
 
+static struct missing_copies missing_copies(void)
+{
+    expect(true, "growth");
+    const struct fleet fleet = fleet_of(ctrl_view(f.w.c), f.plan, f.now_us);
+    return growth_missing_copies(&fleet);
+}
+
+static void the_copy_of_a_new_member_is_missing_until_it_arrives(void **state)
+{
+    f.shard_gib[0] = 10;
+    assert_int_equal(missing_copies().bytes, 0);
+    command("copies 5");
+    assert_int_equal(missing_copies().bytes, 20 * GIB);
+    world_do(&f.w, (struct ctrl_command){.op = CTRL_MACHINES_STEP,
+                                         .gid = 101,
+                                         .node = 4,
+                                         .addr = "h4:1",
+                                         .machines = {.action = MACHINES_ADD_MEMBER,
+                                                      .view_version = ctrl_view(f.w.c)->version}});
+    assert_int_equal(missing_copies().fewest, 4);
+    assert_int_equal(missing_copies().bytes, 20 * GIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_large_directory_is_named_only_to_readers_of_names, setup, teardown),
         cmocka_unit_test_setup_teardown(a_running_machine_that_cannot_drain_has_the_missing_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_copy_of_a_new_member_is_missing_until_it_arrives, setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_joins_for_balancing_needs_no_attention, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
