@@ -71,7 +71,8 @@ archive() {
 }
 
 archive_mib() {
-    getfattr --absolute-names -n user.rgkv.bytes "$m"/archive* | awk -F '"' '{ sum += $2 } END { print int(sum / 2^20) }'
+    getfattr --absolute-names -n user.rgkv.bytes "$m"/archive* |
+        awk -F '"' '{ sum += $2 } END { print int(sum / 2^20) }'
 }
 
 # The archive is written faster than steps can copy. So it waits until each disk has room for one more directory.

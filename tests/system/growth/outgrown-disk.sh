@@ -8,8 +8,12 @@ fleet_shards=16
 attribute() { getfattr --absolute-names --only-values -n "user.rgkv.$2" "$m/$1"; }
 holds() { grep -q "addr=${node_addr[$1]} .*role=voter" "$m/.ctrl/groups/$(attribute "$2" group)/members"; }
 has_left() { ! holds "$@"; }
-append() { head -c "$2M" /dev/urandom >>"$m/$1/data" || die "$1 gets no room: $(cat "$m/.ctrl/status")"; }
 df_shows_all() { [ "$(df -m --output=used "$m" | tail -n 1)" -ge 150 ]; }
+
+# store DIRECTORY MIB
+store() {
+    dd if=/dev/urandom of="$m/$1/$2" bs=1M count="$2" status=none || die "$1 gets no room: $(cat "$m/.ctrl/status")"
+}
 
 # directory_in GROUP: makes a directory in that group, and prints its name.
 directory_in() {
@@ -28,13 +32,13 @@ machine_add 220
 machine_add 220
 join_group 102 2 3 4 || exit 1
 films=$(directory_in 101) && photos=$(directory_in 102) || die "a group gets no directory"
-append "$films" 105
-append "$photos" 40
+store "$films" 105
+store "$photos" 40
 grow on
 steps_lead_to "the directory gets the larger disk" holds 4 "$films"
 steps_lead_to "it leaves the small disk" has_left 1 "$films"
 check "the other group has made way" has_left 4 "$photos"
-append "$films" 20
+store "$films" 20
 balance_settles
 
 ends 1 "has too little room: a copy needs about" copies 5
