@@ -6,7 +6,8 @@
 #     SCALE             multiplies the sizes of the disks, and the time limits
 #     ON_DISK           so many machines, from the first on, get a sparse ext4 image in $TMPDIR instead of a tmpfs
 #
-# RGKVFS_FULL=1 DATA_MIB=20000 FILES=500000 SCALE=20 ON_DISK=10 needs about 60 GB of disk and 18 GB of memory.
+# RGKVFS_FULL=1 DATA_MIB=20000 FILES=500000 SCALE=20 ON_DISK=10 needs about 60 GB of disk, a machine with 24 GB of
+# memory, and two and a half hours on two cores.
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/postgres-lib.sh" || exit 1
