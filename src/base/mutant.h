@@ -25,6 +25,15 @@
     X(old_term_counted,      "B22: an entry of an old term is committed by counting (figure 8)")                 \
     X(commit_unverified,     "a follower commits entries that its leader has not verified")                      \
     X(heartbeat_unverified,  "a heartbeat commits whatever is there")                                            \
+    X(relayed_any_leader,    "P107: relayed entries of a leader with another boot epoch are taken")              \
+    X(relayed_is_heartbeat,  "P107: relayed entries count as a sign of the leader's life")                       \
+    X(relay_acks_for_target, "P107: the acknowledgement of a relay also counts for its target")                  \
+    X(relay_before_format,   "P107: the leader sends orders before all nodes know them")                         \
+    X(relay_unmeasured,      "P108: a slow follower relays")                                                     \
+    X(relay_unwilling,       "P108: a member that avoids leading relays")                                        \
+    X(relay_never_late,      "P108: a target waits for its relay without end")                                   \
+    X(relay_overtakes,       "P108: relayed entries overtake direct ones")                                       \
+    X(relay_is_writer,       "P108: the machine of the writer relays")                                           \
     X(commit_back,           "a late message moves the commit index back")                                       \
     X(truncate_always,       "B21: a late append cuts off entries that came after it")                           \
     X(truncated_unwritten,   "B21: what replaces truncated entries is not written to the log")                   \

@@ -99,6 +99,7 @@ static void start_raft(struct node *n, struct replica *r, const struct wal_recov
         .heartbeat_us = n->options.heartbeat_us,
         .now_us = n->now_us,
         .append_entries_max = n->options.append_entries_max,
+        .relay_bytes_min = n->options.relay_bytes_min,
         .first = is_first_founder(r, w),
         .campaigns_last = n->options.avoid_leading,
     };

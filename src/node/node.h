@@ -50,6 +50,7 @@ struct node_options {
     uint64_t save_bytes;           /* enough for a save; 0: default */
     size_t rows_bytes;             /* of rows that all replicas together keep in memory; 0: a default */
     unsigned append_entries_max;   /* raft.h */
+    unsigned relay_bytes_min;      /* raft.h */
     const struct manifest *manifest; /* as recovered, or with only a new node id. Copied */
 };
 
@@ -100,8 +101,8 @@ struct node_input {
     uint64_t wall_us;
     uint64_t conn;
     uint64_t peer;            /* RECEIVED: the node that the sender has proven to be; 0: it has proven nothing, as on one machine */
-    const char *addr;
-    const char *key_name;     /* RECEIVED HELLO: of the sender's own key, or NULL. `addr` is the sender's, or NULL; also for BOOT_EPOCHS */
+    const char *addr;         /* RECEIVED: the other end of the connection, or NULL */
+    const char *key_name;     /* RECEIVED HELLO: of the sender's own key, or NULL */
     bool full;
     const struct msg *message;
     uint32_t replica;

@@ -40,6 +40,7 @@ static const struct part shard_group_parts[] = {
     PEER_PARTS,
     PART(NULL, pacing_tick, NULL, pacing_deadline_us, NULL, NULL, NULL), /* After backlog. */
     PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After pacing. */
+    PART(NULL, relays_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, pass_tick, NULL, pass_deadline_us, NULL, NULL, pass_free),
     PART(NULL, NULL, NULL, NULL, NULL, NULL, rebuild_release), /* node.c ticks it, since it outlasts the machine. */
     PART(NULL, NULL, trim_reclaim, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block this one's. */

@@ -36,6 +36,7 @@
 #include "node/log/pacing.h"
 #include "node/log/pass.h"
 #include "node/log/rebuild.h"
+#include "node/log/relays.h"
 #include "node/log/shortage.h"
 #include "node/log/transfer.h"
 #include "node/log/withhold.h"
@@ -139,6 +140,7 @@ struct replica {
     struct shortage shortage;
     struct pacing pacing;
     struct withhold withhold;
+    struct relays relays;
     struct pass *passes; /* pass.c */
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */

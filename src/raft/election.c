@@ -214,6 +214,7 @@ static void raft_lead_begin(struct raft *r)
     raft_fetch_forget(r);
     for (unsigned i = 0; i < r->n_peers; i++)
         raft_peer_init(r, &r->peers[i]);
+    r->chain = (struct chain){0};
     raft_reads_choose(r);
     r->heartbeat_deadline_us = r->now_us + r->options.heartbeat_us;
     r->heartbeat_due = false;

@@ -75,6 +75,11 @@ static bool base_matches(const struct raft *r, const struct raft_message *m)
 void raft_receive_append(struct raft *r, const struct raft_message *m)
 {
     raft_follow(r, m->from);
+    raft_append_take(r, m);
+}
+
+void raft_append_take(struct raft *r, const struct raft_message *m)
+{
     if (raft_mark_refuses(r, m))
         return;
     if (!base_matches(r, m)) {

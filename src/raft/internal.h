@@ -5,6 +5,8 @@
  *     election.c    pre-vote, vote, timeouts, becoming leader, stepping down
  *     follower.c    entries, heartbeats and snapshots from the leader
  *     replication.c the leader: appends, acknowledgements, commit, heartbeats
+ *     chain.c       the leader: which follower relays large writes to which
+ *     relay.c       a follower that forwards entries, or gets forwarded ones
  *     fetch.c       the leader: entries that left the memory and a peer needs
  *     positions.c   every role: how much of the log each member holds
  *     rebuild.c     a member whose table is being replaced in place
@@ -22,7 +24,9 @@
 #define RGKV_RAFT_INTERNAL_H
 
 #include "base/prng.h"
+#include "raft/chain.h"
 #include "raft/raft.h"
+#include "raft/relay.h"
 
 #define NUMBER_MAX (UINT64_C(1) << 62)     /* no honest term or index comes near: beyond is nonsense */
 #define TERMS_AHEAD_MAX (UINT64_C(1) << 32) /* no honest term is so far ahead of ours: one believed could be the last there is */
@@ -101,6 +105,7 @@ struct raft_peer {
     uint64_t round;              /* newest round it has answered */
     bool quick;                  /* it is asked for read rounds: read.c */
     struct raft_position position;
+    struct chain_member chain;
     unsigned positions_sent;     /* Count of heartbeats to it. It selects the member that the next one names. */
     unsigned inflight_head, inflight_n;
     struct raft_inflight inflight[INFLIGHT_MESSAGES_MAX];
@@ -175,6 +180,8 @@ struct raft {
     uint64_t transfer_to, transfer_deadline_us; /* 0: none */
     bool transfer_sent;
     struct raft_reads reads;
+    struct chain chain;
+    struct relay_order relay_order;
 
     struct raft_outbox out, out_after_sync;
     bool sync_wanted;            /* out_after_sync holds a promise not known to be durable */
@@ -235,6 +242,7 @@ void raft_receive(struct raft *r, const struct raft_message *m);
 
 /* follower.c */
 void raft_receive_append(struct raft *r, const struct raft_message *m);
+void raft_append_take(struct raft *r, const struct raft_message *m); /* The same, but no sign of the leader's life. */
 void raft_receive_heartbeat(struct raft *r, const struct raft_message *m);
 void raft_receive_snapshot(struct raft *r, const struct raft_message *m);
 void raft_snapshot_installed(struct raft *r, const struct raft_input *input);
@@ -244,6 +252,9 @@ void raft_lead_tick(struct raft *r);
 void raft_lead_collect(struct raft *r);
 uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *p);
 void raft_commit_count(struct raft *r);
+/* The number of entries of [next, last] that fit into one message of at most `bytes_max`. They are in memory. */
+unsigned raft_entries_fitting(const struct raft *r, uint64_t next, uint64_t last, uint64_t bytes_max);
+void raft_peer_replicate(struct raft *r, struct raft_peer *p); /* Sends all unacknowledged entries again, directly. */
 void raft_receive_append_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_snapshot_wanted(struct raft *r, const struct raft_message *m);

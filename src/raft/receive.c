@@ -6,7 +6,7 @@
 static bool numbers_sane(const struct raft *r, const struct raft_message *m)
 {
     const uint64_t numbers[] = {m->term, m->log_index, m->log_term, m->commit, m->round, m->hint_index,
-                                m->hint_term, m->position.member, m->position.next, m->snapshot_bytes};
+                                m->hint_term, m->position.member, m->position.next, m->snapshot_bytes, m->order.last};
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         if (numbers[i] > NUMBER_MAX)
             return false;
@@ -51,19 +51,19 @@ static bool entries_sane(const struct raft_message *m)
 
 static bool message_sane(const struct raft *r, const struct raft_message *m)
 {
-    if (m->kind < RAFT_PRE_VOTE || m->kind > RAFT_COMMIT_WANTED || !numbers_sane(r, m))
+    if (m->kind < RAFT_PRE_VOTE || m->kind > RAFT_MESSAGE_KIND_LAST || !numbers_sane(r, m))
         return false;
     if (m->to != r->options.id || m->from == 0 || m->from == r->options.id)
         return false;
     if ((m->kind == RAFT_SNAPSHOT || m->kind == RAFT_SNAPSHOT_WANTED) && (m->log_index == 0 || m->log_term == 0))
         return false;
-    return m->kind == RAFT_APPEND ? entries_sane(m) : m->n_entries == 0;
+    return raft_carries_entries(m->kind) ? entries_sane(m) : m->n_entries == 0;
 }
 
 static bool is_of_leader(const struct raft_message *m)
 {
     return m->kind == RAFT_APPEND || m->kind == RAFT_HEARTBEAT || m->kind == RAFT_SNAPSHOT ||
-           m->kind == RAFT_TIMEOUT_NOW;
+           m->kind == RAFT_TIMEOUT_NOW || m->kind == RAFT_RELAY_ORDER;
 }
 
 /* Who is behind learns our term: a deposed leader steps down, a candidate gives up. */
@@ -86,6 +86,8 @@ static bool newer_term_adopt(struct raft *r, const struct raft_message *m)
 {
     if (m->kind == RAFT_PRE_VOTE || (m->kind == RAFT_PRE_VOTE_REPLY && !m->rejected))
         return true; /* that term is only a thought */
+    if (m->kind == RAFT_RELAYED)
+        return false;
     if (m->kind == RAFT_VOTE && !m->transfer && raft_is_sticky(r))
         return false;
     raft_become_follower(r, m->term, 0);
@@ -136,6 +138,12 @@ static void receive_current(struct raft *r, const struct raft_message *m)
         break;
     case RAFT_COMMIT_WANTED:
         raft_receive_commit_wanted(r, m);
+        break;
+    case RAFT_RELAY_ORDER:
+        relay_receive_order(r, m);
+        break;
+    case RAFT_RELAYED:
+        relay_receive_entries(r, m);
         break;
     }
 }

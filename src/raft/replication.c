@@ -79,9 +79,10 @@ static void peer_probe_from(struct raft_peer *p, uint64_t next)
     p->probe_sent = false;
     p->snapshot_named = false;
     p->inflight_n = 0;
+    p->chain.route = (struct chain_route){0};
 }
 
-static void peer_replicate(struct raft *r, struct raft_peer *p)
+void raft_peer_replicate(struct raft *r, struct raft_peer *p)
 {
     peer_probe_from(p, p->match + 1);
     p->state = PEER_REPLICATE;
@@ -90,11 +91,11 @@ static void peer_replicate(struct raft *r, struct raft_peer *p)
 
 /* --- sending --- */
 
-static unsigned entries_fitting(const struct raft *r, uint64_t next, uint64_t bytes_max)
+unsigned raft_entries_fitting(const struct raft *r, uint64_t next, uint64_t last, uint64_t bytes_max)
 {
     uint64_t n_max = r->options.append_entries_max ? r->options.append_entries_max : APPEND_ENTRIES_MAX;
-    uint64_t last = MIN(raft_log_last(&r->log), next - 1 + n_max), i = next;
-    while (i <= last && raft_log_bytes(&r->log, next - 1, i) <= bytes_max)
+    uint64_t i = next;
+    while (i <= MIN(last, next - 1 + n_max) && raft_log_bytes(&r->log, next - 1, i) <= bytes_max)
         i++;
     return (unsigned)(i - next);
 }
@@ -127,7 +128,7 @@ static void probe_sent(struct raft *r, struct raft_peer *p)
 static void probe_send(struct raft *r, struct raft_peer *p)
 {
     bool alive = raft_peer_recent(r, p);
-    append_send_of_log(r, p, alive ? entries_fitting(r, p->next, PROBE_BYTES_MAX) : 0);
+    append_send_of_log(r, p, alive ? raft_entries_fitting(r, p->next, raft_log_last(&r->log), PROBE_BYTES_MAX) : 0);
     probe_sent(r, p);
 }
 
@@ -135,15 +136,21 @@ static void pipeline_send(struct raft *r, struct raft_peer *p)
 {
     if (p->inflight_n > 1 && p->match < r->log.base_index)
         return; /* Entries in flight have left the memory, so their bytes cannot be counted against the limit. */
+    if (p->next > raft_log_last(&r->log) || !chain_choose_route(r, p))
+        return;
+    uint64_t window = chain_window_bytes(r, p);
     while (p->next <= raft_log_last(&r->log) && p->inflight_n < INFLIGHT_MESSAGES_MAX) {
         uint64_t used = raft_peer_inflight_bytes(r, p);
-        uint64_t room = INFLIGHT_BYTES_MAX - MIN(INFLIGHT_BYTES_MAX, used);
-        unsigned n = entries_fitting(r, p->next, MIN(room, APPEND_BYTES_MAX));
+        uint64_t room = window - MIN(window, used);
+        unsigned n = raft_entries_fitting(r, p->next, raft_log_last(&r->log), MIN(room, APPEND_BYTES_MAX));
         if (n == 0)
             return;
         if (p->inflight_n == 0)
             p->progress_us = r->now_us;
-        append_send_of_log(r, p, n);
+        if (p->chain.route.relay)
+            chain_send_order(r, p, n);
+        else
+            append_send_of_log(r, p, n);
         p->next += n;
         inflight_add(r, p);
     }
@@ -210,6 +217,7 @@ static void heartbeat_send(struct raft *r, struct raft_peer *p)
     m.log_term = raft_term_at(r, m.commit);
     m.round = r->reads.round;
     raft_position_put(r, p, &m);
+    chain_heartbeat_sent(r, p);
     raft_send(r, &m);
 }
 
@@ -223,6 +231,7 @@ void raft_lead_collect(struct raft *r)
     }
     r->heartbeat_due = false;
     raft_positions_update(r);
+    chain_review(r);
     for (unsigned i = 0; i < r->n_peers; i++) {
         struct raft_peer *p = &r->peers[i];
         if (p->id == r->options.id)
@@ -262,14 +271,14 @@ static void peer_resume(struct raft *r, struct raft_peer *p, uint64_t acknowledg
     switch (p->state) {
     case PEER_PROBE:
         if (moved || acknowledged >= p->next - 1)
-            peer_replicate(r, p);
+            raft_peer_replicate(r, p);
         break;
     case PEER_REPLICATE:
         inflight_acknowledged(p, p->match);
         break;
     case PEER_SNAPSHOT:
         if (p->match >= r->kept_index)
-            peer_replicate(r, p);
+            raft_peer_replicate(r, p);
         break;
     }
     p->next = MAX(p->next, p->match + 1);
@@ -286,6 +295,7 @@ static void peer_acknowledged(struct raft *r, struct raft_peer *p, const struct 
     if (moved) {
         if (p->state == PEER_REPLICATE)
             p->ack_us = MAX(r->now_us - p->progress_us, p->ack_us / 4 * 3);
+        chain_acknowledged(r, p, m->log_index);
         p->match = m->log_index;
         p->progress_us = r->now_us;
     }
@@ -316,6 +326,8 @@ static void peer_refused(struct raft *r, struct raft_peer *p, const struct raft_
     if (MUTANT(hint_believed))
         p->match = MAX(p->match, MIN(m->hint_index, raft_log_last(&r->log)));
     if (p->state == PEER_REPLICATE && m->log_index < p->next) {
+        if (p->chain.route.relay)
+            chain_fail(r);
         peer_probe_from(p, p->match + 1);
     } else if (p->state == PEER_PROBE && m->log_index == p->next - 1) {
         uint64_t next = agreed_until(r, m) + 1;
@@ -346,6 +358,8 @@ static void peer_recover(struct raft *r, struct raft_peer *p, uint64_t seen)
     if (p->state != PEER_REPLICATE || p->sent <= p->match || MUTANT(lost_not_resent))
         return;
     const struct raft_inflight *unseen = inflight_unseen(p, seen);
+    if (unseen && p->chain.route.relay)
+        return; /* Heartbeats overtake relayed entries, so chain.c decides when those are lost. */
     if (unseen ? p->round > unseen->round && silent_us >= LOST_HEARTBEATS * beat_us : silent_us >= SLOW_HEARTBEATS * beat_us)
         peer_probe_from(p, p->match + 1);
 }
@@ -357,6 +371,7 @@ void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m)
         return;
     p->applied = m->commit;
     raft_reads_answered(r, p, m->round);
+    chain_heartbeat_answered(r, p, m->hint_index);
     peer_recover(r, p, m->hint_index);
     if (m->log_index)
         peer_acknowledged(r, p, m);

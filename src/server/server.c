@@ -105,8 +105,7 @@ static void fail(struct server *s, const char *why)
 static void received(struct server *s, struct conn *c, const struct msg *m)
 {
     struct node_input in = {.kind = NODE_RECEIVED, .conn = conn_id(c), .peer = conn_node(c), .message = m};
-    if (m->kind == MSG_HELLO || m->kind == MSG_BOOT_EPOCHS)
-        in.addr = conn_peer(c);
+    in.addr = conn_peer(c);
     if (m->kind == MSG_HELLO)
         in.key_name = s->keys ? key_list_name(s->keys, c) : NULL;
     step(s, &in);

@@ -2,7 +2,7 @@
  *
  * An entry is a row {term, kind and payload length}: its index follows from its place (log_index + 1 + row), so entries
  * are consecutive by construction. Payloads are the bulk, in order, after the sender's disk space and disk signs if
- * those are reported. */
+ * those are reported, and after the leader's epoch tag if the entries are relayed. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
@@ -13,11 +13,15 @@ enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
 #define KIND_AVOIDS_LEADING 0x10000u /* The word of flags is full, so this bit shares the word of the kind. */
 #define KIND_HAS_DISK 0x20000u
 #define KIND_HAS_SIGNS 0x40000u
+#define KIND_HAS_LEADER 0x80000u
+#define KIND_BITS (KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS | KIND_HAS_LEADER)
 
 struct sender { /* The state of the sender's node. Release 0.1.0 wants zeros. */
     uint32_t above_flags;
-    bool avoids_leading, has_disk, has_signs;
+    bool avoids_leading, has_disk, has_signs, has_leader;
 };
+
+static bool is_blank(struct sender s) { return !s.above_flags && !s.avoids_leading && !s.has_disk && !s.has_signs && !s.has_leader; }
 
 static void put_envelope(struct body_out *o, const struct msg_envelope *e)
 {
@@ -38,7 +42,7 @@ static void take_envelope(struct body_in *in, struct msg_envelope *e)
 static void put_raft_message(struct body_out *o, const struct raft_message *m, struct sender sender)
 {
     put_pair(o, m->kind | (sender.avoids_leading ? KIND_AVOIDS_LEADING : 0) | (sender.has_disk ? KIND_HAS_DISK : 0) |
-                    (sender.has_signs ? KIND_HAS_SIGNS : 0),
+                    (sender.has_signs ? KIND_HAS_SIGNS : 0) | (sender.has_leader ? KIND_HAS_LEADER : 0),
              (m->rejected ? FLAG_REJECTED : 0) | (m->transfer ? FLAG_TRANSFER : 0) | sender.above_flags << FLAG_BITS);
     put_number(o, m->from);
     put_number(o, m->to);
@@ -47,6 +51,11 @@ static void put_raft_message(struct body_out *o, const struct raft_message *m, s
     put_number(o, m->log_term);
     put_number(o, m->commit);
     put_number(o, m->round);
+    if (m->kind == RAFT_RELAY_ORDER) {
+        put_number(o, m->order.last);
+        put_number(o, m->order.target);
+        return;
+    }
     bool heartbeat = m->kind == RAFT_HEARTBEAT; /* The meaning of the last two numbers depends on the kind. */
     put_number(o, heartbeat ? m->position.next : m->kind == RAFT_SNAPSHOT ? m->snapshot_bytes : m->hint_index);
     put_number(o, heartbeat ? m->position.member : m->hint_term);
@@ -56,7 +65,7 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
 {
     uint32_t kind, flags;
     take_pair(in, &kind, &flags);
-    m->kind = in_range(in, kind & ~(KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS), RAFT_PRE_VOTE, RAFT_COMMIT_WANTED);
+    m->kind = in_range(in, kind & ~KIND_BITS, RAFT_PRE_VOTE, RAFT_MESSAGE_KIND_LAST);
     m->rejected = flags & FLAG_REJECTED;
     m->transfer = flags & FLAG_TRANSFER;
     m->from = take_number(in);
@@ -66,10 +75,17 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
     m->log_term = take_number(in);
     m->commit = take_number(in);
     m->round = take_number(in);
+    struct sender sender = {flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING, kind & KIND_HAS_DISK, kind & KIND_HAS_SIGNS,
+                            kind & KIND_HAS_LEADER};
+    if (m->kind == RAFT_RELAY_ORDER) {
+        m->order.last = take_number(in);
+        m->order.target = take_number(in);
+        return sender;
+    }
     bool heartbeat = m->kind == RAFT_HEARTBEAT;
     *(heartbeat ? &m->position.next : m->kind == RAFT_SNAPSHOT ? &m->snapshot_bytes : &m->hint_index) = take_number(in);
     *(heartbeat ? &m->position.member : &m->hint_term) = take_number(in);
-    return (struct sender){flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING, kind & KIND_HAS_DISK, kind & KIND_HAS_SIGNS};
+    return sender;
 }
 
 /* ---- RAFT ---- */
@@ -89,7 +105,7 @@ static void put_entry(struct body_out *o, const struct raft_entry *e)
 static void raft_encode(const struct msg *m, struct body_out *o)
 {
     const struct raft_message *r = &m->raft.message;
-    ASSERT(r->n_entries == 0 || r->kind == RAFT_APPEND);
+    ASSERT(r->n_entries == 0 || raft_carries_entries(r->kind));
     put_envelope(o, &m->raft.envelope);
     ASSERT(m->raft.epoch_tag <= EPOCH_TAG_MAX);
     const uint64_t disk[] = {m->raft.disk.free_bytes, m->raft.disk.total_bytes, m->raft.disk.volumes};
@@ -97,9 +113,11 @@ static void raft_encode(const struct msg *m, struct body_out *o)
     const struct disk_signs *s = &m->raft.signs;
     const uint64_t signs[] = {s->flags, s->wait_us, s->write_min_us, s->write_max_us};
     bool has_signs = signs[0] || signs[1] || signs[2] || signs[3];
-    put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading, has_disk, has_signs});
+    const uint64_t leader = m->raft.leader_epoch_tag;
+    put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading, has_disk, has_signs, leader != 0});
     put_tail(o, disk, ARRAY_LEN(disk));
     put_tail(o, signs, ARRAY_LEN(signs));
+    put_tail(o, &leader, 1);
     for (unsigned i = 0; i < r->n_entries; i++) {
         ASSERT(r->entries[i].index == r->log_index + 1 + i);
         put_entry(o, &r->entries[i]);
@@ -134,8 +152,11 @@ static void raft_decode(struct body_in *in, struct msg *m)
     uint64_t signs[4];
     take_tail(in, sender.has_signs, signs, ARRAY_LEN(signs));
     m->raft.signs = (struct disk_signs){signs[0], signs[1], signs[2], signs[3]};
+    uint64_t leader;
+    take_tail(in, sender.has_leader, &leader, 1);
+    m->raft.leader_epoch_tag = (uint32_t)in_range(in, leader, 0, r->kind == RAFT_RELAYED ? EPOCH_TAG_MAX : 0);
     unsigned n = in->rows[TABLE_ENTRIES];
-    in_refuse(in, n != 0 && r->kind != RAFT_APPEND);
+    in_refuse(in, n != 0 && !raft_carries_entries(r->kind));
     in_refuse(in, r->log_index > UINT64_MAX - n);
     struct raft_entry *entries = take_array(in, n, sizeof(*entries));
     if (!entries)
@@ -189,7 +210,7 @@ static void snapshot_chunk_decode(struct body_in *in, struct msg *m)
     struct msg_snapshot_chunk *c = &m->snapshot_chunk;
     take_envelope(in, &c->envelope);
     struct sender sender = take_raft_message(in, &c->header);
-    in_refuse(in, sender.above_flags || sender.avoids_leading || sender.has_disk || sender.has_signs || c->header.kind != RAFT_SNAPSHOT);
+    in_refuse(in, !is_blank(sender) || c->header.kind != RAFT_SNAPSHOT);
     c->snapshot_id = take_number(in);
     c->boot = take_number(in);
     c->number = take_number(in);
@@ -264,7 +285,7 @@ static void range_decode(struct body_in *in, struct msg *m)
     struct msg_range *g = &m->range;
     take_envelope(in, &g->envelope);
     struct sender sender = take_raft_message(in, &g->header);
-    in_refuse(in, sender.above_flags || sender.avoids_leading || sender.has_disk || sender.has_signs || g->header.kind != RAFT_SNAPSHOT);
+    in_refuse(in, !is_blank(sender) || g->header.kind != RAFT_SNAPSHOT);
     g->pass = take_number(in);
     g->step = in_range(in, take_number(in), RANGE_STEP_PROBE, RANGE_STEP_ROWS);
     g->number = take_number(in);

@@ -94,6 +94,7 @@ struct msg_disk {                 /* A member's disk, for its leader (V12, V13).
 struct msg_raft {
     struct msg_envelope envelope;
     uint32_t epoch_tag;           /* Tag of the sender's boot epoch, at most EPOCH_TAG_MAX. 0 before FORMAT_BOOT_EPOCHS. */
+    uint32_t leader_epoch_tag;    /* RAFT_RELAYED: the `epoch_tag` of the leader's order. */
     bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
     bool avoids_leading;          /* The sender would hand leadership on, or is stopping. Since FORMAT_REPORTS. */
     struct msg_disk disk;         /* Since FORMAT_RESERVES. */

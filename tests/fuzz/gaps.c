@@ -67,7 +67,7 @@ static bool is_admin_op(unsigned v) { return is_ctrl_op(v) && is_admin_request(v
 static bool is_raft_message(unsigned v)
 {
     switch ((enum raft_message_kind)v) {
-    case RAFT_PRE_VOTE ... RAFT_COMMIT_WANTED:
+    case RAFT_PRE_VOTE ... RAFT_MESSAGE_KIND_LAST:
         return true;
     }
     return false;

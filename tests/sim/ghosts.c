@@ -93,7 +93,7 @@ static void answer_for(struct sim *s, unsigned from, const struct msg *asked)
 void ghosts_sent(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
 {
     struct raft_message *m = &p->msg.raft.message;
-    if (m->kind == RAFT_APPEND)
+    if (raft_carries_entries(m->kind))
         cut_short(s, m);
     if (s->ghosts.lie_permille)
         answer_for(s, from, &p->msg);

@@ -417,6 +417,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
     o.wall_us = SIM_WALL_START_US + s->now_us - s->wall_behind_us;
+    o.relay_bytes_min = s->relay_bytes_min;
     memcpy(o.addr, m->addr, sizeof(o.addr));
     if (s->host_names)
         snprintf(o.host, sizeof(o.host), "host%u", m->index);
@@ -485,7 +486,10 @@ void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const st
         credentials_admitted(s, m, c);
     if (m->node && msg->kind == MSG_KV_REQUEST)
         coverage_received(&s->counts.coverage, &msg->kv_request.request);
-    machine_step(s, m, &(struct node_input){.kind = NODE_RECEIVED, .conn = from + 1, .peer = from < SIM_MACHINES_MAX ? s->machines[from].id : 0, .message = msg});
+    struct node_input input = {.kind = NODE_RECEIVED, .conn = from + 1, .peer = c ? 0 : s->machines[from].id, .message = msg};
+    if ((msg->kind == MSG_RAFT || msg->kind == MSG_KV_REQUEST) && sim_machine_of(s, from) != UINT_MAX)
+        input.addr = s->machines[sim_machine_of(s, from)].addr;
+    machine_step(s, m, &input);
 }
 
 static void manifest_saved(struct sim *s, struct sim_machine *m)

@@ -15,6 +15,14 @@ unsigned sim_machine_at(const struct sim *s, const char *addr)
     return UINT_MAX;
 }
 
+unsigned sim_machine_of(const struct sim *s, unsigned sender)
+{
+    if (sender < SIM_MACHINES_MAX)
+        return sender;
+    uint32_t own = s->callers[sender - SIM_MACHINES_MAX].local_machines;
+    return own ? (unsigned)__builtin_ctz(own) : UINT_MAX;
+}
+
 static uint64_t delay(struct sim *s)
 {
     const struct sim_network *n = &s->network;
@@ -123,14 +131,26 @@ static void raft_message_sent(struct sim *s, const struct sim_machine *m, const 
         durable_check_promise(s, m, msg);
 }
 
-/* Returns the delay of a frame that queues for its receiver's link. */
-static uint64_t link_delay(struct sim *s, unsigned to, size_t bytes, uint64_t us)
+/* Returns the delay of a frame that queues for a link after `us`. */
+static uint64_t queue_delay(const struct sim *s, struct sim_link *link, size_t bytes, uint64_t us)
 {
-    struct sim_link *link = to < s->n_machines ? &s->machines[to].link : NULL;
-    if (!link || !link->bytes_per_second)
+    if (!link->bytes_per_second)
         return us;
     link->busy_until_us = MAX(link->busy_until_us, s->now_us + us) + 1 + bytes * 1000000 / link->bytes_per_second;
     return link->busy_until_us - s->now_us;
+}
+
+#define PACKET_BYTES 1500u
+
+/* Connections take turns on an uplink, so a small frame waits only for the earlier frames of its own connection. */
+static uint64_t link_delay(struct sim *s, unsigned from, unsigned to, size_t bytes, uint64_t us)
+{
+    unsigned source = sim_machine_of(s, from);
+    if (source < s->n_machines && source != sim_machine_of(s, to) && s->machines[source].uplink.bytes_per_second) {
+        us += bytes > PACKET_BYTES ? queue_delay(s, &s->machines[source].uplink, bytes, 0) : 0;
+        us = MAX(s->now_us + us, s->network.last_due_us[from][to]) - s->now_us;
+    }
+    return to < s->n_machines ? queue_delay(s, &s->machines[to].link, bytes, us) : us;
 }
 
 static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes frame)
@@ -162,7 +182,7 @@ static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes fra
         if (s->now_us + us < stalled_us)
             us = stalled_us - s->now_us + prng_below(&s->streams.network, 50);
         if (from != to)
-            us = keep_order(s, from, to, link_delay(s, to, frame.len, us));
+            us = keep_order(s, from, to, link_delay(s, from, to, frame.len, us));
         p->refs++;
         sim_at(s, us, (struct sim_event){.kind = SIM_FRAME, .who = to, .from = from, .parcel = p});
     }

@@ -152,6 +152,26 @@ void durable_check_leads(struct sim *s, const struct sim_machine *m, const struc
                  st->gid, st->member, r->term, (int)r->kind, st->durable.term, st->durable.vote);
 }
 
+/* P107: relayed entries are those of the term's leader, as far as that leader still exists and has them in memory. */
+static void check_relayed(struct sim *s, const struct msg_raft *m)
+{
+    const struct raft_entry *last = &m->message.entries[m->message.n_entries - 1];
+    struct node_replica_info i;
+    struct raft_status leader;
+    for (unsigned k = 0; k < s->n_machines; k++)
+        for (unsigned at = 0; s->machines[k].node && node_replica_info(s->machines[k].node, at, &i); at++) {
+            if (!i.raft || i.gid != m->envelope.gid || i.incarnation != m->envelope.incarnation)
+                continue;
+            raft_status(i.raft, &leader);
+            if (leader.role != RAFT_LEADER || leader.term != m->message.term || last->index < leader.first_index)
+                continue;
+            if (raft_term_at(i.raft, last->index) != last->term)
+                sim_fail(s, "group %" PRIu64 ": relayed entry %" PRIu64 " is not the leader's", i.gid, last->index);
+            s->counts.relayed_of_three += raft_config_voters(raft_config(i.raft)) == 3;
+            s->counts.relayed_of_five += raft_config_voters(raft_config(i.raft)) == 5;
+        }
+}
+
 void durable_check_promise(struct sim *s, const struct sim_machine *m, const struct msg *msg)
 {
     const struct raft_message *r = &msg->raft.message;
@@ -165,7 +185,8 @@ void durable_check_promise(struct sim *s, const struct sim_machine *m, const str
     case RAFT_VOTE_REPLY: fine = r->rejected || voted(d, r->term, r->to); break;
     case RAFT_APPEND_REPLY: fine = r->rejected || d->term > r->term || holds(d, r->log_index, r->log_term); break;
     case RAFT_HEARTBEAT_REPLY: fine = !r->log_index || d->term > r->term || holds(d, r->log_index, r->log_term); break;
-    case RAFT_APPEND: case RAFT_HEARTBEAT: durable_check_leads(s, m, &msg->raft.envelope, r); break;
+    case RAFT_RELAYED: check_relayed(s, &msg->raft); break;
+    case RAFT_APPEND: case RAFT_HEARTBEAT: case RAFT_RELAY_ORDER: durable_check_leads(s, m, &msg->raft.envelope, r); break;
     case RAFT_PRE_VOTE: case RAFT_PRE_VOTE_REPLY: case RAFT_SNAPSHOT: case RAFT_TIMEOUT_NOW:
     case RAFT_SNAPSHOT_WANTED: case RAFT_COMMIT_WANTED: break;
     }

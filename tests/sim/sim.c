@@ -97,6 +97,7 @@ static void setup_draw(struct sim *s)
     s->snapshot_bytes = sim_one_in(s->seed, "whole log", 4) ? -1 : (int64_t)sim_between(s, "snapshot bytes", 1, 6000);
     s->chunk_bytes = sim_one_in(s->seed, "full chunks", 3) ? 0 : (uint32_t)sim_between(s, "chunk bytes", 100, 3000);
     s->append_entries_max = sim_one_in(s->seed, "full appends", 2) ? 0 : (unsigned)sim_between(s, "entries", 1, 6);
+    s->relay_bytes_min = sim_one_in(s->seed, "no relays", 2) ? 0 : (unsigned)sim_between(s, "relay bytes", 1, 200);
     s->network.delay_min_us = sim_between(s, "delay", 20, 300);
     s->network.delay_max_us = s->network.delay_min_us + sim_between(s, "jitter", 0, 4999);
     s->big_bytes = sim_one_in(s->seed, "big values", 8) ? 66000 : 0;

@@ -178,6 +178,7 @@ struct sim_machine {
         uint64_t bytes_per_second; /* 0: it has no limit. */
         uint64_t busy_until_us;
     } link;
+    struct sim_link uplink;    /* Likewise for the frames from this machine and from the callers on it. */
     bool tables_behind;        /* a write to a table would wait */
     bool tables_full;          /* as RocksDB after it met a full disk, until it finds out that there is space */
     bool hurt;                 /* its disk fails: its process may end with a sentence */
@@ -272,6 +273,7 @@ struct sim_network {
 void network_send(struct sim *s, unsigned from, unsigned to, struct bytes frames); /* several frames, each on its own */
 void network_forge(struct sim *s, unsigned from, unsigned to, const struct msg *m); /* arrives at once, as if the machine had sent it */
 void network_heal(struct sim *s);
+unsigned sim_machine_of(const struct sim *s, unsigned sender);  /* The machine itself, or a caller's own. UINT_MAX: none */
 unsigned sim_machine_at(const struct sim *s, const char *addr); /* UINT_MAX: nobody */
 
 /* ---- caller.c ---- */
@@ -557,6 +559,7 @@ struct sim_counts {
     uint64_t ranges_read, ranges_skipped, ranges_replaced, ranges_emptied;
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, digests, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t top_dir_renames;
+    uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t upgrades, downgrades, switches_to[SIM_RELEASES]; /* Only those during the faults count. */
     uint64_t frames_between[SIM_RELEASES][SIM_RELEASES];      /* The older release is the first index. */
@@ -624,7 +627,7 @@ struct sim {
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */
-    unsigned append_entries_max;
+    unsigned append_entries_max, relay_bytes_min;
     int64_t snapshot_bytes;
     bool faults_on, disk_faults, jumps, verbose;
     uint64_t jumped_us; /* The sum of all jumps of clocks. */

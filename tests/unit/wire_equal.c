@@ -26,7 +26,7 @@ static bool raft_message_eq(const struct raft_message *a, const struct raft_mess
 {
     bool eq = EQ(kind) && EQ(from) && EQ(to) && EQ(term) && EQ(log_index) && EQ(log_term) && EQ(commit) && EQ(round) &&
               EQ(hint_index) && EQ(hint_term) && EQ(rejected) && EQ(transfer) && EQ(n_entries) &&
-              EQ(position.member) && EQ(position.next) && EQ(snapshot_bytes);
+              EQ(position.member) && EQ(position.next) && EQ(snapshot_bytes) && EQ(order.target) && EQ(order.last);
     for (unsigned i = 0; eq && i < a->n_entries; i++)
         eq = entry_eq(&a->entries[i], &b->entries[i]);
     return eq;
@@ -34,7 +34,7 @@ static bool raft_message_eq(const struct raft_message *a, const struct raft_mess
 
 static bool raft_eq(const struct msg_raft *a, const struct msg_raft *b)
 {
-    return envelope_eq(&a->envelope, &b->envelope) && EQ(epoch_tag) && EQ(full) && EQ(disk.free_bytes) && EQ(disk.total_bytes) &&
+    return envelope_eq(&a->envelope, &b->envelope) && EQ(epoch_tag) && EQ(leader_epoch_tag) && EQ(full) && EQ(disk.free_bytes) && EQ(disk.total_bytes) &&
            EQ(disk.volumes) && EQ(signs.flags) && EQ(signs.wait_us) && EQ(signs.write_min_us) && EQ(signs.write_max_us) &&
            raft_message_eq(&a->message, &b->message);
 }

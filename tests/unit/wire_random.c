@@ -59,7 +59,7 @@ static struct raft_entry random_entry(struct prng *p, struct arena *a, uint64_t 
 static struct raft_message random_raft_message(struct prng *p)
 {
     return (struct raft_message){
-        .kind = prng_between(p, RAFT_PRE_VOTE, RAFT_COMMIT_WANTED),
+        .kind = prng_between(p, RAFT_PRE_VOTE, RAFT_MESSAGE_KIND_LAST),
         .from = random_number(p), .to = random_number(p), .term = random_number(p),
         .log_index = random_number(p), .log_term = random_number(p),
         .commit = random_number(p), .round = random_number(p),
@@ -68,13 +68,17 @@ static struct raft_message random_raft_message(struct prng *p)
     };
 }
 
-/* Heartbeats and snapshots have other fields in the place of the hint. */
+/* Heartbeats, orders and snapshots have other fields in the place of the hint. */
 static void set_kind(struct raft_message *m, enum raft_message_kind kind)
 {
     m->kind = kind;
     if (kind == RAFT_HEARTBEAT) {
         m->position.member = m->hint_term;
         m->position.next = m->hint_index;
+        m->hint_index = m->hint_term = 0;
+    } else if (kind == RAFT_RELAY_ORDER) {
+        m->order.target = m->hint_term;
+        m->order.last = m->hint_index;
         m->hint_index = m->hint_term = 0;
     } else if (kind == RAFT_SNAPSHOT) {
         m->snapshot_bytes = m->hint_index;
@@ -91,7 +95,8 @@ static void random_raft(struct prng *p, struct arena *a, struct msg_raft *r)
     r->full = random_bool(p);
     r->message = random_raft_message(p);
     set_kind(&r->message, random_bool(p) ? RAFT_APPEND : r->message.kind);
-    unsigned n = r->message.kind == RAFT_APPEND ? random_count(p, APPEND_ENTRIES_MAX) : 0;
+    r->leader_epoch_tag = r->message.kind == RAFT_RELAYED ? r->epoch_tag / 3 : 0;
+    unsigned n = raft_carries_entries(r->message.kind) ? random_count(p, APPEND_ENTRIES_MAX) : 0;
     if (n == 0)
         return;
     r->message.log_index = MIN(r->message.log_index, UINT64_MAX - n);

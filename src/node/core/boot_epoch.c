@@ -374,14 +374,21 @@ bool boot_epoch_is_lost(const struct node *n, uint64_t node)
 
 /* ---- admission of raft messages ---- */
 
+bool boot_epoch_has_tag(const struct node *n, uint64_t node, uint32_t tag)
+{
+    unsigned at = index_of(n, node);
+    const struct peer_epoch *k = &n->epochs.peers[at];
+    if (!node || at >= n->manifest.n_epochs)
+        return !tag;
+    return k->tag == tag || (k->previous_tag == tag && tag && n->now_us < k->previous_until_us);
+}
+
 bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag)
 {
     unsigned at = index_of(n, node);
     struct peer_epoch *k = &n->epochs.peers[at];
     bool known = node && at < n->manifest.n_epochs;
-    if (MUTANT(set_back_counts))
-        return true;
-    if (known ? k->tag == tag || (k->previous_tag == tag && tag && n->now_us < k->previous_until_us) : !tag)
+    if (MUTANT(set_back_counts) || boot_epoch_has_tag(n, node, tag))
         return true;
     uint64_t *next_us = known ? &k->query_next_us : &n->epochs.query_next_us;
     if (n->now_us >= *next_us) {

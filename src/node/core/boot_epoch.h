@@ -34,6 +34,7 @@ void boot_epoch_announce_on(struct node *n, uint64_t conn);
 void boot_epoch_mark_old(struct node *n);       /* Marks all replicas as old in the manifest, and saves it. */
 uint64_t boot_epoch_boot(const struct node *n); /* The `boot` of this process's epochs. */
 const struct boot_epoch *boot_epoch_of(const struct node *n, uint64_t node); /* The newest accepted one, or NULL. */
+bool boot_epoch_has_tag(const struct node *n, uint64_t node, uint32_t tag);  /* True for the accepted epoch's tag. */
 /* False if a raft message with this tag must be ignored. An unknown tag makes this node query the sender's epoch.
  * `node` is 0 if the sender is not known. */
 bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag);

@@ -23,6 +23,8 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
     };
     if (n->manifest.format >= FORMAT_HEALTH)
         wire.raft.signs = disk_watch_signs(n, r);
+    if (m->kind == RAFT_RELAYED)
+        wire.raft.leader_epoch_tag = r->relays.leader_epoch_tag;
     msg_encode(&wire, to);
 }
 

@@ -162,7 +162,7 @@ static void unknown_enum_values_are_refused(void **state)
         uint64_t first, last;
         unsigned shift; /* the value is the upper half of its number */
     } rows[] = {
-        {{.kind = MSG_RAFT, .raft.message.kind = RAFT_VOTE}, 4, RAFT_PRE_VOTE, RAFT_COMMIT_WANTED, 0},
+        {{.kind = MSG_RAFT, .raft.message.kind = RAFT_VOTE}, 4, RAFT_PRE_VOTE, RAFT_MESSAGE_KIND_LAST, 0},
         {{.kind = MSG_KV_REQUEST, .kv_request.request.op = KV_GET}, 5, KV_STAT, KV_OP_END - 1, 32},
         {{.kind = MSG_KV_REPLY}, 0, RGKV_OK, RGKV_ERR_COUNT - 1, 0},
         {{.kind = MSG_ADMIN_REQUEST, .admin_request.command.op = CTRL_MOVE}, 0, CTRL_JOIN, CTRL_MOVE, 0},
@@ -369,8 +369,8 @@ static const struct msg append = {
 
 static void entries_of_any_message_but_append_are_refused(void **state)
 {
-    for (uint64_t kind = RAFT_PRE_VOTE; kind <= RAFT_COMMIT_WANTED; kind++)
-        assert_int_equal(with_number(&append, 4, kind), kind == RAFT_APPEND ? RGKV_OK : RGKV_PROTOCOL);
+    for (uint64_t kind = RAFT_PRE_VOTE; kind <= RAFT_MESSAGE_KIND_LAST; kind++)
+        assert_int_equal(with_number(&append, 4, kind), kind == RAFT_APPEND || kind == RAFT_RELAYED ? RGKV_OK : RGKV_PROTOCOL);
 }
 
 static void entries_beyond_the_last_index_are_refused(void **state)
