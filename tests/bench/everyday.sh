@@ -12,10 +12,10 @@
 #                     npm, wal, pgbench. Default: all.
 #     --commit-delay  Each sync of the disk takes so much longer, in all servers and programs (slow_sync.c). Cheap SSDs
 #                     need about 3 ms.
-#     SYSTEM          local, volume, rgkvfs, old, moosefs or gluster. `volume:OPTIONS`, `rgkvfs:OPTIONS` and
-#                     `old:OPTIONS` are further mounts with these options. `SYSTEM@ROW,ROW…` runs only these rows.
+#     SYSTEM          local, volume, rgkvfs, oldvolume, old, moosefs or gluster. `SYSTEM:OPTIONS` is a further mount of
+#                     rgkvfs with these options. `SYSTEM@ROW,ROW…` runs only these rows.
 #
-# RGKVFS_OLD names an optimised build of release 0.8.0; without it, one is built from the git history. A peer that is
+# RGKVFS_OLD names an optimised build for `old` and `oldvolume`; by default 0.8.0 is built, for `old`. A peer that is
 # not installed is left out: apt-get install moosefs-master moosefs-chunkserver moosefs-client glusterfs-server
 # So is a row whose program is missing: apt-get install rsync npm postgresql
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
@@ -95,6 +95,11 @@ system_start() {
         rgkvfs_start rgkvfs "$2" "volume=volume-$2${3:+,$3}" || die "the volume does not start"
         title=volume${3:+ \`$3\`}
         ;;
+    oldvolume)
+        [ -n "${RGKVFS_OLD:-}" ] && old_is_built || die "oldvolume needs RGKVFS_OLD, with a release that has volumes"
+        rgkvfs_start old "$2" "volume=volume-$2${3:+,$3}" || die "the old volume does not start"
+        title=$("$rgkvfs" --version | awk 'NR == 1 { print "volume", $2 }')${3:+ \`$3\`}
+        ;;
     rgkvfs | old)
         [ "$1" = rgkvfs ] || old_is_built || { left_out "release 0.8.0 cannot be built"; return 1; }
         rgkvfs_start "$@" || die "$1 does not start"
@@ -106,7 +111,7 @@ system_start() {
         "$1_start" "$2" || { tail -n 5 "$work/$1"/*.log; die "$1 does not start"; }
         title=$("$1_title")
         ;;
-    *) die "$1 is not a system: local, volume, rgkvfs, old, moosefs or gluster" ;;
+    *) die "$1 is not a system: local, volume, rgkvfs, oldvolume, old, moosefs or gluster" ;;
     esac
 }
 

@@ -118,7 +118,7 @@ class System:
 
     def drain(self) -> None:
         """Waits until the store has all changes that a volume has queued."""
-        if self.kind == "volume":
+        if self.kind in ("volume", "oldvolume"):
             fd = os.open(self.mount, os.O_RDONLY | os.O_DIRECTORY)
             os.fsync(fd)
             os.close(fd)

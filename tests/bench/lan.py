@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Runs the rows of lan.sh on its systems, and prints the table. A failure empties a cell, and the exit status is 1.
+"""Runs the rows of lan.sh on its systems, and prints the table.
+
+A round that fails gives no figures. A failure, a read that was not cold, or a leader that moved gives exit status 1.
 
 rows:
   write    sequential write; it always runs before read, pages and aged
@@ -11,7 +13,9 @@ rows:
   pgbench  new, and after --minutes; it runs only by name, and alone
 
 systems:
-  ext4, volume, volume=DIRECTORY (with rgkvd and rgkvfs of another optimised build), moosefs, gluster
+  ext4, volume, moosefs, gluster
+  shared   a shared mount; it runs only by name, and only the row `write`
+  volume=DIRECTORY and shared=DIRECTORY use the rgkvd and rgkvfs of another optimised build
 """
 import argparse
 import os
@@ -22,9 +26,11 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import lan_rows as rows
-from lan_systems import Ext4, Gluster, MooseFS, System, Volume, machines_start
+from lan_systems import CLIENT, MIB, Ext4, Gluster, MooseFS, Shared, System, Volume, machines_start
 
 KINDS = {"ext4": Ext4, "moosefs": MooseFS, "gluster": Gluster}
+OWN_KINDS = {"volume": Volume, "shared": Shared}
+BASELINE = "0.13.0"  # Some aims are multiples of this release's figures.
 ROWS = ["write", "read", "pages", "aged", "idle", "fsync"]
 SECONDS_PER_YEAR = 365 * 86400
 START = time.monotonic()
@@ -39,8 +45,18 @@ def with_share(name: str) -> Callable[[rows.Figures, rows.Figures], str]:
 
 
 def aged_pages(depth: int) -> Line:
-    return (f"the same after three overwrites, depth {depth} (times slower than new)", "at most 1.5 times",
+    return (f"the same after three overwrites, depth {depth} (times slower than new)",
+            "ahead of both peers; at most 1.5 times",
             lambda f, e: f"{with_share(f'old{depth}')(f, e)} ({f[f'new{depth}'] / f[f'old{depth}']:.1f})")
+
+
+def processor(factor: float, digits: int, *names: str) -> Callable[[rows.Figures, rows.Figures], str]:
+    """The cell of ext4 stays empty, because ext4 has no processes."""
+    return lambda f, e: " · ".join(f"{factor * f[name]:,.{digits}f}" for name in names if f.get(name))
+
+
+def gain(name: str, aim: str) -> Line:
+    return f"the same, times {BASELINE}", aim, lambda f, e: f"{f[name] / f[f'baseline_{name}']:.2f}"
 
 
 def written(f: rows.Figures) -> list[float]:
@@ -52,16 +68,26 @@ LINES: list[Line] = [
     ("the same, depth 16", "20 %, ahead of both peers", with_share("new16")),
     aged_pages(1),
     aged_pages(16),
+    ("processor µs for a new page, depth 1 · 16", "",
+     processor(1e6 * rows.PAGE, 0, "new1_processor", "new16_processor")),
+    ("the same for an overwritten page", "", processor(1e6 * rows.PAGE, 0, "old1_processor", "old16_processor")),
     ("disk bytes read for each byte of a new page", "4", lambda f, e: f"{f['new1_disk']:.1f}"),
     ("the same of an overwritten page", "4", lambda f, e: f"{f['old1_disk']:.1f}"),
     ("bytes on the links for each byte of a page, new · overwritten", "",
      lambda f, e: " · ".join(f"{f[name]:.1f}" for name in ("new1_link", "old1_link") if name in f)),
     ("space of {mib} MiB, {wait:g} s after the overwrites, times its size (with the log)", "1.5",
      lambda f, e: f"{f['space']:.2f} ({f['space_with_log']:.2f})"),
-    ("cold sequential read, MB/s", "twice the link: 234", lambda f, e: f"{f['read']:.0f}"),
+    ("cold sequential read, MB/s", "", lambda f, e: f"{f['read']:.0f}"),
+    gain("read", "1.6"),
+    ("processor ms for a MiB read", "", processor(1e3 * MIB, 1, "read_processor")),
     ("its bytes on the links · from the disks, for each byte", "0 on the links",
      lambda f, e: f"{f['read_link']:.2f} · {f['read_disk']:.2f}"),
-    ("sequential write, MB/s", "90 % of 58: 52", lambda f, e: f"{f['write']:.0f}"),
+    ("sequential write, MB/s", "", lambda f, e: f"{f['write']:.1f}"),
+    gain("write", "1.35 on gigabit"),
+    ("the same, % of the link", "85 on 200 Mbit/s", lambda f, e: f"{100 * f['write_share']:.0f}"),
+    ("processor ms for a MiB written", "", processor(1e3 * MIB, 1, "write_processor")),
+    ("bytes on the busiest link for a written byte", "1.05", lambda f, e: f"{f['write_link']:.2f}"),
+    ("bytes on the busiest disk for a written byte", "", lambda f, e: f"{f['write_written']:.2f}"),
     ("a small fsync alone · beside a copy, ms (times)", "3 times",
      lambda f, e: f"{f['fsync']:.1f} · {f['fsync_beside']:.1f} ({f['fsync_beside'] / f['fsync']:.1f})"),
     ("that copy alone · beside the fsyncs, MB/s", "half its speed",
@@ -69,24 +95,36 @@ LINES: list[Line] = [
     ("30 idle volumes, whole cluster, % of a core", "a third of 0.12.0's", lambda f, e: f"{f['idle']:.1f}"),
     ("pgbench, scale {scale}, transactions a second (of ext4)", "", with_share("pg_new")),
     ("the same after {minutes:g} minutes", "", with_share("pg_old")),
+    ("processor ms for a transaction, new · in those minutes · old", "",
+     processor(1e3, 1, "pg_new_processor", "ageing_processor", "pg_old_processor")),
     ("KiB read from the disks for each transaction, new · old", "",
      lambda f, e: f"{f['pg_new_read'] / 1024:.0f} · {f['pg_old_read'] / 1024:.0f}"),
     ("transactions in those minutes", "", lambda f, e: f"{f['ageing_count']:,.0f}"),
-    ("KiB written to each disk for each of them", "", lambda f, e: " · ".join(f"{n / 1024:.0f}" for n in written(f))),
+    ("KiB written to each disk for each of them", "80, over 20 minutes",
+     lambda f, e: " · ".join(f"{n / 1024:.0f}" for n in written(f))),
     ("TB a year on the busiest disk, at 100 transactions a second", "",
      lambda f, e: f"{max(written(f)) * 100 * SECONDS_PER_YEAR / 1e12:.0f}"),
 ]
 
 
+def column(system: System, systems: list[System]) -> rows.Figures:
+    """The system's medians, and as `baseline_NAME` those of the same kind of mount in the release BASELINE."""
+    figures = system.medians()
+    for other in systems:
+        if isinstance(other, Volume) and other.release == BASELINE and type(other) is type(system):
+            figures |= {f"baseline_{name}": value for name, value in other.medians().items()}
+    return figures
+
+
 def print_table(systems: list[System], options: argparse.Namespace) -> None:
-    ext4: rows.Figures = next((system.figures for system in systems if isinstance(system, Ext4)), {})
-    print("| the client is on a follower | aim |", " | ".join(system.title for system in systems), "|")
+    columns = {system.title: column(system, systems) for system in systems}
+    print(f"| {options.mbit:,} Mbit/s, the client is on a {options.client} | aim |", " | ".join(columns), "|")
     print("| --- " * (len(systems) + 2) + "|")
     for title, aim, cell in LINES:
         cells = []
-        for system in systems:
+        for figures in columns.values():
             try:
-                cells.append(cell(system.figures, ext4))
+                cells.append(cell(figures, columns.get("ext4", {})))
             except KeyError:
                 cells.append("")
         if any(cells):
@@ -103,13 +141,14 @@ def progress(text: str) -> None:
 def measure(system: System, row: Callable[..., rows.Figures], *arguments: object) -> None:
     name, start = f"{row.__name__} on {system.title}", time.monotonic()
     try:
+        system.place_leader()
         figures = row(system, *arguments)
-        system.figures |= figures
+        for key, value in figures.items():
+            system.samples.setdefault(key, []).append(value)
         notes.extend(f"NOT COLD: {key} on {system.title} is {value:.2f}"
                      for key, value in figures.items() if key.endswith("_disk") and value < 0.9)
-        if isinstance(system, Volume) and not system.is_as_placed():
+        if not system.is_as_placed():
             notes.append(f"LEADER MOVED: {name}")
-            system.place_leader()
         system.settle()
         result = " ".join(f"{key}={value:.5g}" for key, value in figures.items())
     except Exception as error:  # The other cells of a long run must not be lost.
@@ -119,8 +158,9 @@ def measure(system: System, row: Callable[..., rows.Figures], *arguments: object
 
 def run(systems: list[System], options: argparse.Namespace) -> None:
     def in_turns(row: Callable[..., rows.Figures], *arguments: object) -> None:
-        for system in systems:
-            measure(system, row, options, *arguments)
+        for turn in range(options.rounds):
+            for system in reversed(systems) if turn % 2 else systems:
+                measure(system, row, options, *arguments)
 
     def together(some: list[System], row: Callable[..., rows.Figures]) -> None:
         with ThreadPoolExecutor(len(systems)) as pool:
@@ -132,6 +172,9 @@ def run(systems: list[System], options: argparse.Namespace) -> None:
 
     if options.rows & {"write", "read", "pages", "aged"}:
         in_turns(rows.write)
+    systems = [system for system in systems if not isinstance(system, Shared)]
+    if not systems:
+        return
     if options.rows & {"read", "pages", "aged"}:
         together(systems, rows.push_out)
     if "read" in options.rows:
@@ -155,7 +198,8 @@ def run(systems: list[System], options: argparse.Namespace) -> None:
         in_turns(rows.pages, "old", 1)
         in_turns(rows.pages, "old", 16)
     if "idle" in options.rows:
-        in_turns(rows.idle)
+        for system in systems:
+            measure(system, rows.idle, options)
     if "fsync" in options.rows:
         in_turns(rows.fsync)
     if "pgbench" in options.rows:
@@ -174,23 +218,29 @@ def parse_options() -> argparse.Namespace:
     add("systems", nargs="*", metavar="SYSTEM", default=["ext4", "volume", "moosefs", "gluster"])
     add("--rows", type=lambda text: set(text.split(",")), default=set(ROWS))
     add("--quick", action="store_true", help="small sizes and short times, to try the script")
-    add("--mib", type=int, default=384, help="size of the file; a copy has half of it (%(default)s)")
+    add("--mib", type=int, default=256, help="size of the file; a copy has half of it (%(default)s)")
     add("--seconds", type=int, default=4, help="limit of a cold read; pgbench is timed for five times that (4)")
-    add("--rounds", type=int, default=1, help="of each cold read; a figure is the median (%(default)s)")
-    add("--wait", type=float, default=180, help="seconds from the overwrites to the space (%(default)s)")
+    add("--rounds", type=int, default=3, help="of each rate, in alternating order; a figure is the median (3)")
+    # Old versions stay for 60 s, the next save notes their garbage, and a trim waits for 90 quiet seconds.
+    add("--wait", type=float, default=210, help="seconds from the overwrites to the space (%(default)s)")
     add("--scale", type=int, default=50, help="of pgbench's database, 15 MiB each (%(default)s)")
     add("--minutes", type=float, default=20, help="of pgbench's ageing, on all systems at once (%(default)s)")
-    add("--rate", default="1gbit", help="of each link, in each direction (%(default)s)")
+    add("--tps", type=int, default=0, help="limit of the transactions a second during the ageing (none)")
+    add("--mbit", type=int, default=1000, help="Mbit/s of each link, in each direction (%(default)s)")
+    add("--client", choices=["follower", "leader"], default="follower", help="role of its machine's node (follower)")
     if parser.parse_intermixed_args().quick:
-        parser.set_defaults(mib=16, seconds=1, wait=5, scale=1, minutes=0.1)
+        parser.set_defaults(mib=16, seconds=1, rounds=1, wait=5, scale=1, minutes=0.1)
     options = parser.parse_intermixed_args()
     if not (options.rows <= set(ROWS) or options.rows == {"pgbench"}):
         parser.error(f"--rows is pgbench, or some of {','.join(ROWS)}")
     if min(options.mib - 1, options.seconds, options.rounds, options.scale, options.minutes, options.wait) <= 0:
         parser.error("sizes and times must be positive, and the file needs 2 MiB")
+    if options.mbit <= 0 or options.tps < 0:
+        parser.error("rates must be positive")
     for name in options.systems:
-        if name not in (*KINDS, "volume") and not (name.startswith("volume=") and os.path.isfile(f"{name[7:]}/rgkvd")):
-            parser.error(f"{name} is not ext4, moosefs, gluster, volume, or volume=DIRECTORY with an rgkvd")
+        kind, _, build = name.partition("=")
+        if name not in (*KINDS, *OWN_KINDS) and not (kind in OWN_KINDS and os.path.isfile(f"{build}/rgkvd")):
+            parser.error(f"{name} is no system, or its directory has no rgkvd; --help lists the systems")
     if len(set(options.systems)) != len(options.systems):
         parser.error("a system is named twice")
     if not shutil.which(program := "pgbench" if "pgbench" in options.rows else "fio"):
@@ -202,11 +252,13 @@ def main() -> int:
     options = parse_options()
     options.work = os.environ.get("LAN_WORK") or sys.exit("lan.sh runs this program, in namespaces of its own")
     os.umask(0o022)
-    machines_start(options.rate)
+    machines_start(options.mbit)
     systems: list[System] = []
     for i, name in enumerate(options.systems):
-        if name not in KINDS:
-            systems.append(Volume(name, options.work, name[7:] or os.environ["LAN_BUILD"], 7400 + i))
+        kind, _, build = name.partition("=")
+        if kind in OWN_KINDS:
+            leader = CLIENT if options.client == "leader" else 0
+            systems.append(OWN_KINDS[kind](name, options.work, build or os.environ["LAN_BUILD"], 7400 + i, leader))
         elif shutil.which(KINDS[name].program):
             systems.append(KINDS[name](name, options.work))
         else:
@@ -216,7 +268,7 @@ def main() -> int:
     progress("the systems run")
     run(systems, options)
     print_table(systems, options)
-    return 1 if any(note.startswith(("FAILED", "NOT COLD")) for note in notes) else 0
+    return 1 if notes else 0
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The measurements of lan.sh. Each one measures one system, and returns its figures by name."""
+"""The measurements of lan.sh. Each one measures one system once, and returns its figures by name."""
 import contextlib
 import functools
 import json
@@ -17,7 +17,7 @@ from pathlib import Path
 from checked import expect_file, write_whole
 from everyday_programs import AS_NOBODY, PGBENCH_CLIENTS, postgres
 from everyday_rows import expect
-from lan_systems import MIB, NEIGHBOUR, Ext4, System, Volume, drop_pages, link_bytes, sh, until
+from lan_systems import MIB, NEIGHBOUR, Costs, Ext4, System, Volume, drop_pages, processor_seconds, sh, until
 
 Figures = dict[str, float]
 PAGE = 8192
@@ -57,9 +57,18 @@ def verify(path: str, options: Namespace, job: str) -> None:
 
 
 def write(system: System, options: Namespace) -> Figures:
-    rate = copy(f"{system.top}/big", options.mib)
-    verify(f"{system.top}/big", options, copy_job(options.mib))
-    return {"write": rate}
+    """The first round writes `big`, for the other rows. No file is removed, because that would burden later rounds."""
+    path, size = f"{system.top}/big{len(system.samples.get('write', [])) or ''}", options.mib * MIB
+    system.settle()
+    with Costs(system) as costs:
+        rate = copy(path, options.mib)
+        system.settle()  # The costs include what the servers write after the fsync.
+    verify(path, options, copy_job(options.mib))
+    figures = {"write": rate, "write_processor": costs.processor_seconds / size,
+               "write_written": max(costs.written) / size}
+    if not isinstance(system, Ext4):
+        figures |= {"write_share": 8 * rate / options.mbit, "write_link": max(costs.links) / size}
+    return figures
 
 
 def push_out(system: System, options: Namespace) -> Figures:
@@ -71,15 +80,12 @@ def push_out(system: System, options: Namespace) -> Figures:
 
 
 def cold(system: System, options: Namespace, name: str, unit: float, job: str) -> Figures:
-    """Medians of the rate in units per second, and of the bytes from disks and on links per byte read."""
-    samples = []
-    for _ in range(options.rounds * (3 if isinstance(system, Ext4) else 1)):  # ext4's runs are short.
-        system.make_cold()
-        disk, link = sum(disk.bytes_read() for disk in system.disks), link_bytes()
+    """The rate in units per second. The costs are for each byte read."""
+    system.make_cold()
+    with Costs(system) as costs:
         size, rate = fio(f"--runtime={options.seconds} {job}")
-        disk, link = sum(disk.bytes_read() for disk in system.disks) - disk, link_bytes() - link
-        samples.append((rate / unit, disk / size, link / size))
-    return dict(zip((name, f"{name}_disk", f"{name}_link"), map(statistics.median, zip(*samples))))
+    return {name: rate / unit, f"{name}_processor": costs.processor_seconds / size,
+            f"{name}_disk": sum(costs.read) / size, f"{name}_link": sum(costs.links) / 2 / size}
 
 
 def read(system: System, options: Namespace) -> Figures:
@@ -107,7 +113,8 @@ def overwrite(system: System, options: Namespace) -> Figures:
 
 
 def space(system: System, options: Namespace) -> Figures:
-    return {name: max(disk.bytes_used(with_log) for disk in system.disks) / (options.mib * MIB)
+    other_files = len(system.samples["write"]) - 1
+    return {name: max(disk.bytes_used(with_log) for disk in system.disks) / (options.mib * MIB) - other_files
             for name, with_log in (("space", False), ("space_with_log", True))}
 
 
@@ -127,7 +134,8 @@ def median_fsync_ms(path: str, is_over: Callable[[], bool]) -> float:
 
 def fsync(system: System, options: Namespace) -> Figures:
     """The copy runs on the third machine: into another volume, or through another mount of a peer."""
-    other, log, end = system.mount("other", NEIGHBOUR), f"{system.top}/log", time.monotonic() + options.seconds / 2
+    other, log = tempfile.mkdtemp(dir=system.mount("other", NEIGHBOUR)), f"{tempfile.mkdtemp(dir=system.top)}/log"
+    end = time.monotonic() + options.seconds / 2
     figures = {"fsync": median_fsync_ms(log, lambda: time.monotonic() > end)}
     figures["copy"] = copy(f"{other}/alone", options.mib // 2)
     system.settle()
@@ -150,10 +158,10 @@ def idle(system: System, options: Namespace) -> Figures:
         Path(system.mount(name, i % 3), "file").write_text(name)
     time.sleep(options.seconds)
     processes = system.nodes + [system.mounts[name] for name in names + ["bench"]]
-    clocks = [~process.pid << 3 | 2 for process in processes]  # As from clock_getcpuclockid(3).
-    before, start = sum(map(time.clock_gettime, clocks)), time.monotonic()
+    pids = [process.pid for process in processes]
+    before, start = sum(map(processor_seconds, pids)), time.monotonic()
     time.sleep(2 * options.seconds)
-    share = (sum(map(time.clock_gettime, clocks)) - before) / (time.monotonic() - start)
+    share = (sum(map(processor_seconds, pids)) - before) / (time.monotonic() - start)
     for name in names:
         system.unmount(name)
     return {"idle": 100 * share}
@@ -205,18 +213,17 @@ def small_page_cache(system: System) -> contextlib.AbstractContextManager:
     return repeating(2, lambda: drop_pages(*tables, *disks, above_kib=256))
 
 
-def pgbench(system: System, name: str, seconds: float) -> Figures:
-    """Runs pgbench. The counts of disk bytes include PostgreSQL's last checkpoint."""
-    before = [(disk.bytes_read(), disk.bytes_written()) for disk in system.disks]
-    with postgres(system.home, f"{system.top}/database") as client, small_page_cache(system):
-        output = client("pgbench", "-n", "-c", str(PGBENCH_CLIENTS), "-T", str(max(1, round(seconds))))
-    system.settle()
+def pgbench(system: System, name: str, seconds: float, *arguments: str) -> Figures:
+    """Runs pgbench. The costs are for each transaction, and include PostgreSQL's last checkpoint."""
+    with Costs(system) as costs:
+        with postgres(system.home, f"{system.top}/database") as client, small_page_cache(system):
+            output = client("pgbench", "-n", "-c", str(PGBENCH_CLIENTS), "-T", str(max(1, round(seconds))), *arguments)
+        system.settle()
     count, rate = map(float, re.findall(r"(?:actually processed:|tps =) ([\d.]+)", output))
-    figures = {name: rate, f"{name}_count": count, f"{name}_read": 0}
-    for i, (disk, (read, written)) in enumerate(zip(system.disks, before)):
-        figures[f"{name}_read"] += (disk.bytes_read() - read) / count
-        figures[f"{name}_written{i}"] = (disk.bytes_written() - written) / count
-    total = count + sum(n for key, n in system.figures.items() if key.endswith("_count"))
+    figures = {name: rate, f"{name}_count": count, f"{name}_read": sum(costs.read) / count,
+               f"{name}_processor": costs.processor_seconds / count}
+    figures |= {f"{name}_written{i}": written / count for i, written in enumerate(costs.written)}
+    total = count + sum(sum(counts) for key, counts in system.samples.items() if key.endswith("_count"))
     with postgres(system.home, f"{system.top}/database") as client:
         expect("the transactions, and whether the books balance", client("psql", "-Atc", """select count(*),
             sum(delta) = (select sum(bbalance) from pgbench_branches) from pgbench_history"""), f"{total:.0f}|t\n")
@@ -229,4 +236,4 @@ def pgbench_cold(system: System, options: Namespace, name: str) -> Figures:
 
 
 def pgbench_ageing(system: System, options: Namespace) -> Figures:
-    return pgbench(system, "ageing", 60 * options.minutes)
+    return pgbench(system, "ageing", 60 * options.minutes, *([f"--rate={options.tps}"] if options.tps else []))

@@ -1,10 +1,13 @@
 """The machines of lan.sh, and the file systems on them.
 
 A machine is a network namespace on a bridge. All systems share the three machines, but each has its own disks, so
-the bytes of a disk belong to one system. Machine 0 has the leader or the master, and machine 1 has the client.
+the bytes of a disk belong to one system. Each system also has an IPC namespace, which identifies its processes, even
+those that detach. Machine 1 has the client. Machine 0 has the master, and by default the leader.
 """
 import contextlib
 import os
+import re
+import statistics
 import subprocess
 import tempfile
 import time
@@ -14,6 +17,8 @@ from pathlib import Path
 MIB = 1 << 20
 HOSTS = ["10.77.0.1", "10.77.0.2", "10.77.0.3"]
 CLIENT, NEIGHBOUR = 1, 2
+UNIT = Path(__file__).parents[2] / "src/rgkvd/rgkvd.service.in"
+NODE_UID = 61184  # The first id of DynamicUser=. rgkvfs takes the id of `nobody` for an unknown user (net/owner.c).
 
 
 def sh(command: str) -> str:
@@ -39,10 +44,10 @@ def on(machine: int) -> str:
     return f"nsenter --net=/run/netns/machine{machine} --uts=/run/name{machine}"
 
 
-def machines_start(rate: str) -> None:
+def machines_start(mbit: int) -> None:
     # The new /run hides the sockets of this host's services from the peers.
     sh("mount -t tmpfs tmpfs /run && mkdir -m 700 /run/rgkvfs && ip link add switch up type bridge")
-    shape = f"root tbf rate {rate} burst 128kb latency 20ms"
+    shape = f"root tbf rate {mbit}mbit burst 128kb latency 20ms"
     for i, host in enumerate(HOSTS):
         # GlusterFS finds its local copy by the host name.
         sh(f"touch /run/name{i} && unshare --uts=/run/name{i} hostname machine{i}")
@@ -51,10 +56,26 @@ def machines_start(rate: str) -> None:
            f" ip addr add {host}/24 dev eth0; tc qdisc add dev eth0 {shape}'")
 
 
-def link_bytes() -> int:
-    """The bytes that all machines have sent."""
-    return sum(int(line.split(":")[1].split()[0]) for line in Path("/proc/net/dev").read_text().splitlines()
-               if "port" in line)
+def link_bytes() -> list[int]:
+    """The bytes on each machine's link, in each direction. So the sum counts each byte twice."""
+    ports = [line.split(":")[1].split() for line in Path("/proc/net/dev").read_text().splitlines() if "port" in line]
+    return [int(port[column]) for port in ports for column in (0, 8)]
+
+
+def processor_seconds(pid: int) -> float:
+    return time.clock_gettime(~pid << 3 | 2)  # The clock of clock_getcpuclockid(3).
+
+
+def service_command(directory: str, data: str, options: str) -> str:
+    """Runs the rgkvd of `directory` with the command line and the environment of its unit. `options` take the place of
+    /etc/default/rgkvd. A capability takes the place of LimitNICE=, because many containers may raise no limit."""
+    def setting(name: str) -> str:
+        return " ".join(re.findall(f"^{name}=(.*)", UNIT.read_text(), re.MULTILINE))
+
+    command = setting("ExecStart").replace("@sbindir@", directory).replace("${STATE_DIRECTORY}", data)
+    return (f"setpriv --reuid {NODE_UID} --regid {NODE_UID} --clear-groups --no-new-privs --inh-caps +sys_nice"
+            f" --ambient-caps +sys_nice env -i {setting('Environment')} sh -c 'umask {setting('UMask')};"
+            f" ulimit -n $(ulimit -Hn); exec {command.replace('--config /etc/default/rgkvd', options)}'")
 
 
 def drop_pages(*tops: str, above_kib: int = 0) -> None:
@@ -98,7 +119,21 @@ class System:
         self.disks = [Disk(f"{self.home}/disk{i}") for i in range(self.copies)]
         self.top = f"{self.home}/bench"
         self.mounts: dict[str, subprocess.Popen] = {}
-        self.figures: dict[str, float] = {}
+        self.samples: dict[str, list[float]] = {}
+        self.namespace = f"{self.home}/ipc"
+        sh(f"touch {self.namespace} && unshare --ipc={self.namespace} true")
+
+    def medians(self) -> dict[str, float]:
+        return {name: statistics.median(values) for name, values in self.samples.items()}
+
+    def processor_times(self) -> dict[int, float]:
+        """The processor seconds of each server and mount, by process id."""
+        times = {}
+        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+            with contextlib.suppress(OSError):  # The process has ended.
+                if os.path.samefile(f"/proc/{pid}/ns/ipc", self.namespace):
+                    times[pid] = processor_seconds(pid)
+        return times
 
     def start(self) -> None:
         self.mount("bench", CLIENT)
@@ -112,9 +147,13 @@ class System:
     def is_as_placed(self) -> bool:
         return True
 
+    def place_leader(self) -> None:
+        """Makes is_as_placed() true."""
+
     def spawn(self, machine: int, name: str, command: str) -> subprocess.Popen:
         with open(f"{self.home}/{name}.log", "w") as log:
-            return subprocess.Popen(f"exec {on(machine)} {command}", shell=True, stdout=log, stderr=log)
+            return subprocess.Popen(f"exec {on(machine)} --ipc={self.namespace} {command}", shell=True,
+                                    stdout=log, stderr=log)
 
     def log(self, name: str) -> str:
         return Path(f"{self.home}/{name}.log").read_text(errors="replace")
@@ -149,6 +188,27 @@ class System:
         drop_pages(*(disk.path for disk in self.disks))
 
 
+class Costs:
+    """What a system uses during a `with` block. The links are shared, so their bytes need the other systems idle."""
+
+    def __init__(self, system: System) -> None:
+        self.system = system
+
+    def counters(self) -> list[list[int]]:
+        disks = self.system.disks
+        return [link_bytes(), [disk.bytes_read() for disk in disks], [disk.bytes_written() for disk in disks]]
+
+    def __enter__(self) -> "Costs":
+        self.first_counters, self.first_times = self.counters(), self.system.processor_times()
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        times = self.system.processor_times()
+        self.processor_seconds = sum(seconds - self.first_times.get(pid, 0) for pid, seconds in times.items())
+        self.links, self.read, self.written = ([after - before for before, after in zip(first, last)]
+                                               for first, last in zip(self.first_counters, self.counters()))
+
+
 class Ext4(System):
     copies = 1
 
@@ -164,13 +224,16 @@ class Ext4(System):
 class Volume(System):
     """Three nodes in one group, with the options of rgkvd.service. Each mount but `admin` is a volume."""
 
-    def __init__(self, title: str, work: str, build: str, port: int) -> None:
+    def __init__(self, title: str, work: str, build: str, port: int, leader_machine: int) -> None:
         super().__init__(title, work)
+        self.release = sh(f"{build}/rgkvfs --version").split()[1]
         self.addresses = [f"{host}:{port}" for host in HOSTS]
+        self.leader_address = self.addresses[leader_machine]
         self.nodes: list[subprocess.Popen] = []
         self.control = Path(f"{self.home}/admin/.ctrl")
         self.leader = self.control / "groups/101/leader"
-        sh(f"cp {build}/rgkvd {build}/rgkvfs {self.home} && cd {self.home} && mkdir keys && chown nobody keys disk?")
+        sh(f"cp {build}/rgkvd {build}/rgkvfs {self.home} && cd {self.home} && mkdir keys"
+           f" && chown {NODE_UID} keys disk?")
 
     def start(self) -> None:
         self.start_nodes()
@@ -180,26 +243,27 @@ class Volume(System):
 
     def start_nodes(self) -> None:
         for i, address in enumerate(self.addresses):
-            self.nodes.append(self.spawn(i, f"node{i}", (
-                "env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 setpriv --reuid nobody --regid nogroup --clear-groups"
-                f" --inh-caps +sys_nice --ambient-caps +sys_nice {self.home}/rgkvd --listen {address}"
-                f" --data {self.disks[i].path}/data --controllers {','.join(self.addresses)}"
-                f" --key {self.home}/keys/key --tcp-needs-key --prefault --nice -10")))
+            options = f"--listen {address} --controllers {','.join(self.addresses)} --key {self.home}/keys/key"
+            command = service_command(self.home, f"{self.disks[i].path}/data", options)
+            self.nodes.append(self.spawn(i, f"node{i}", command))
             until(f"node {i}", lambda: "ready on" in self.log(f"node{i}"))
         self.mount("admin", NEIGHBOUR)
 
+    def mount_options(self, name: str) -> str:
+        return "hard" if name == "admin" else f"volume={name},wait=60"
+
     def client_command(self, name: str, path: str) -> str:
-        options = f"key={self.home}/keys/key,allow_other," + ("hard" if name == "admin" else f"volume={name},wait=60")
+        options = f"key={self.home}/keys/key,allow_other,{self.mount_options(name)}"
         return f"{self.home}/rgkvfs {','.join(self.addresses)} {path} -f -o {options}"
 
     def is_as_placed(self) -> bool:
-        return self.addresses[0] in self.leader.read_text().split()
+        return self.leader_address in self.leader.read_text().split()
 
     def place_leader(self) -> None:
         (self.control / "settled").read_text()
         members = (self.control / "groups/101/members").read_text().splitlines()
-        first = next(line.split()[0] for line in members if self.addresses[0] in line)
-        until("leader", lambda: self.is_as_placed() or not self.leader.write_text(f"{first}\n"))
+        member = next(line.split()[0] for line in members if self.leader_address in line)
+        until("leader", lambda: self.is_as_placed() or not self.leader.write_text(f"{member}\n"))
 
     def restart_servers(self) -> None:
         self.unmount("admin")
@@ -209,6 +273,13 @@ class Volume(System):
             self.nodes.pop().wait(120)
         self.start_nodes()
         self.place_leader()
+
+
+class Shared(Volume):
+    """The same cluster, with shared mounts."""
+
+    def mount_options(self, name: str) -> str:
+        return "hard"
 
 
 class MooseFS(System):
