@@ -543,6 +543,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_TRIAL:
     case MSG_TRIAL_REPLY:
     case MSG_IDENTITY:
+    case MSG_CHANNEL: /* The server handles it before the gate. */
     case MSG_KIND_COUNT:
         return false;
     }

@@ -563,7 +563,7 @@ static void probe_begin(struct kv *k, struct buf *cold)
 static bool probe_end(struct kv *k)
 {
     k->rows.cold = NULL;
-    k->rows.scans_cached = false;
+    k->rows.scans_cached = k->rows.uses_fetched = false;
     return !k->rows.missed;
 }
 
@@ -586,12 +586,15 @@ bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned attempts, s
     return probe_end(k);
 }
 
-/* A read finds its cache misses by a dry run. The scans of a dry run may return deleted rows, so a read that scanned
- * runs again, with exact scans over the rows that the first run found in memory. */
+struct fetched *kv_fetched(struct kv *k) { return &k->rows.fetched; }
+
+/* A read finds its cache misses by a dry run. A dry scan of the table may return deleted rows, so a read that made one
+ * runs again, with exact scans over the rows that the first run found in memory. Fetched rows are exact at once. */
 enum rgkv_err kv_read_now(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r, struct buf *cold)
 {
     size_t before = out->len;
     probe_begin(k, cold);
+    k->rows.uses_fetched = true;
     enum rgkv_err err = kv_read(k, q, out, ret_r);
     if (k->rows.scanned && !k->rows.missed) {
         out->len = before;

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "net/addr.h"
+#include "net/local.h"
 #include "net/own_addr.h"
 #include "loop/clock.h"
 #include "wire/frame.h"
@@ -17,6 +18,7 @@
 #define SEAL_BYTES (256u << 10)        /* in one go: a tenth of a millisecond */
 #define DIRECT_BYTES_MIN (64u << 10)   /* frames of so many together are offered to the socket before they are copied */
 #define BULK_BYTES (64u << 10)         /* so many sent bytes wake the pacer */
+#define LOCAL_SEND_BYTES (1 << 20)     /* The buffer of a Unix socket does not grow by itself. The kernel may grant less. */
 
 /* ---- the set ---- */
 
@@ -389,19 +391,35 @@ static bool takes_a_nodes_place(const struct conn *c)
     return !c->own && !c->node && conns_count(c->set) > c->set->max - c->set->max / NODES_SHARE;
 }
 
-static void take_hello(struct conn *c, const struct msg *m)
+/* False: the connection is closed. */
+static bool take_place(struct conn *c)
 {
     c->greeted = true;
-    c->node = m->hello.node != 0;
-    c->client = m->hello.client;
     if (takes_a_nodes_place(c))
         conn_refuse(c, &c->set->counters.refused_full, "there are too many connections, and the last places are for nodes");
-    else
+    return !c->closing;
+}
+
+void conn_authenticated(struct conn *c)
+{
+    handshake_end(c);
+    take_place(c);
+}
+
+static void take_hello(struct conn *c, const struct msg *m)
+{
+    c->node = m->hello.node != 0;
+    c->client = m->hello.client;
+    if (take_place(c))
         c->events->hello(c->owner, c, m);
 }
 
 static void take_message(struct conn *c, const struct msg *m)
 {
+    if (c->events->owner_authenticates) {
+        c->events->message(c->owner, c, m);
+        return;
+    }
     if (!handshake_admits(c, m))
         return;
     if (!c->greeted && m->kind != MSG_HELLO)
@@ -426,7 +444,8 @@ static void take_frame(struct conn *c, struct bytes frame)
 {
     struct msg m;
     arena_reset(&c->set->arena);
-    enum rgkv_err err = c->stage == CONN_ENCRYPTED ? msg_decode_proven(frame, &c->set->arena, &m) : msg_decode(frame, &c->set->arena, &m);
+    bool intact = c->stage == CONN_ENCRYPTED || (conn_is_local(c) && c->greeted); /* A Unix socket damages nothing. */
+    enum rgkv_err err = intact ? msg_decode_proven(frame, &c->set->arena, &m) : msg_decode(frame, &c->set->arena, &m);
     if (err) {
         report_undecodable_reply(c, frame);
         conn_refuse(c, &c->set->counters.bad_frames, "it sent a message that is damaged or unknown");
@@ -500,7 +519,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     if (c->stage != CONN_CLEAR)
         handshake_read(c, (size_t)n);
-    else if (!c->rejected || handshake_charge(c, (size_t)n))
+    else if (handshake_charge(c, (size_t)n))
         conn_filled(c, (size_t)n);
 }
 
@@ -547,6 +566,8 @@ static void start(struct conn *c)
     if (!conn_is_local(c)) {
         note_peer(c);
         tune(c);
+    } else {
+        uv_send_buffer_size(&c->handle, &(int){LOCAL_SEND_BYTES});
     }
     if (uv_read_start(&c->stream, on_room, on_read) < 0)
         conn_close(c, NULL);
@@ -655,6 +676,29 @@ struct conn *conn_connect_twin(struct conn *c, const struct conn_events *events,
     return twin;
 }
 
+static void start_local(struct conn *c, int fd)
+{
+    if (uv_pipe_open(&c->pipe, fd) == 0) {
+        start(c);
+    } else {
+        close(fd);
+        conn_close(c, NULL);
+    }
+}
+
+struct conn *conns_connect_local(struct conns *s, const char *addr, const struct conn_events *events, void *owner)
+{
+    ASSERT(events->owner_authenticates);
+    int fd = local_connect_any(addr);
+    if (fd < 0)
+        return NULL;
+    struct conn *c = conn_new(s, UV_NAMED_PIPE, events, owner);
+    memcpy(c->peer, addr, strlen(addr) + 1);
+    c->own = true;
+    start_local(c, fd);
+    return c;
+}
+
 void conn_move(struct conn *c, int fd, enum conn_mode mode)
 {
     struct conn *local = conn_new(c->set, UV_NAMED_PIPE, c->events, c->owner);
@@ -663,12 +707,7 @@ void conn_move(struct conn *c, int fd, enum conn_mode mode)
     local->mode = mode;
     conn_abandon(c);
     local->events->moved(local->owner, c, local);
-    if (uv_pipe_open(&local->pipe, fd) == 0) {
-        start(local);
-    } else {
-        close(fd);
-        conn_close(local, NULL);
-    }
+    start_local(local, fd);
 }
 
 /* ---- the impatient ---- */

@@ -58,6 +58,9 @@ struct conn_events {
     void (*busy)(void *owner, struct conn *c);
     /* May be NULL. A KV_REPLY has arrived intact, and cannot be decoded. `closed` follows. */
     void (*undecodable_reply)(void *owner, struct conn *c, uint64_t request_id, uint64_t cluster);
+    /* The owner authenticates the peer itself, on a Unix socket. There is no TLS and no HELLO, and `message` gets all
+     * frames. Until conn_authenticated() the peer has the limits of an unauthenticated one. */
+    bool owner_authenticates;
 };
 
 /* Our identity for peers that do not run as our user. */
@@ -115,6 +118,8 @@ struct conn *conns_accept(struct conns *s, uv_stream_t *listener, const struct c
  * turn of the loop, the newest first. */
 void conns_accept_all(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner);
 void conn_admit(struct conn *c, bool admitted);
+void conn_authenticated(struct conn *c);           /* See owner_authenticates. It may close the connection. */
+bool conn_is_encrypted(const struct conn *c);
 /* The public half of the connected mount's own key; NULL: the cluster's key has signed the peer's, or it needs none. */
 const uint8_t *conn_key(const struct conn *c);
 /* The cluster has a new key in place of the one that we know the peer by: its public half. NULL: it has not. */
@@ -133,6 +138,8 @@ struct conn *conns_connect(struct conns *s, const struct sockaddr *to, const str
 /* A second connection to the peer of one that is ready, with the same key or none. NULL also for a local one,
  * which has no line to share. */
 struct conn *conn_connect_twin(struct conn *c, const struct conn_events *events, void *owner);
+/* Connects to a Unix socket (local.h) of any user. `events` must have owner_authenticates. NULL: nobody listens. */
+struct conn *conns_connect_local(struct conns *s, const char *addr, const struct conn_events *events, void *owner);
 struct conn *conns_find(const struct conns *s, uint64_t id); /* NULL: gone */
 
 uint64_t conn_id(const struct conn *c);            /* never used twice; not 0 */

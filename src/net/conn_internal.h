@@ -117,7 +117,7 @@ void accept_queue_close(struct conns *s); /* closes the sockets that wait */
 
 void handshake_release(struct conns *s);
 void handshake_begin(struct conn *c); /* the socket is connected */
-void handshake_end(struct conn *c);   /* the connection is closing */
+void handshake_end(struct conn *c);   /* the connection is closing, or its owner has authenticated the peer */
 /* The read buffer for all stages but CONN_CLEAR. A length of 0 postpones the read. */
 uint8_t *handshake_buffer(struct conn *c, size_t *ret_len);
 void handshake_read(struct conn *c, size_t n);

@@ -199,9 +199,20 @@ static void begin_outgoing(struct conn *c)
         start_clear(c);
 }
 
+static void begin_for_owner(struct conn *c)
+{
+    if (!c->own) {
+        c->peer_user = client_user(c);
+        track_unauthenticated(c);
+    }
+    start_clear(c);
+}
+
 void handshake_begin(struct conn *c)
 {
-    if (!c->set->handshake)
+    if (c->events->owner_authenticates)
+        begin_for_owner(c);
+    else if (!c->set->handshake)
         start_clear(c);
     else if (c->identity)
         start_tls(c, c->identity, TLS_CONNECTS);
@@ -249,6 +260,7 @@ static void close_on_tls_error(struct conn *c, enum rgkv_err err)
                 c->own && err == RGKV_NOT_PERMITTED ? NULL : why);
 }
 
+bool conn_is_encrypted(const struct conn *c) { return c->stage == CONN_ENCRYPTED; }
 const uint8_t *conn_key(const struct conn *c) { return c->tls ? tls_peer_key(c->tls) : NULL; }
 uint64_t conn_node(const struct conn *c) { return c->tls ? tls_peer_id(c->tls) : 0; }
 const uint8_t *conn_successor(const struct conn *c) { return c->tls ? tls_successor(c->tls) : NULL; }

@@ -2,9 +2,11 @@
 
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "loop/boot_id.h"
 #include "loop/clock.h"
 #include "net/owner.h"
 
@@ -64,15 +66,35 @@ static bool is_trusted(int fd, const char *addr)
 }
 
 /* A Unix socket connects at once or not at all. */
-int local_connect(const char *addr)
+int local_connect_any(const char *addr)
 {
     struct sockaddr_un sa;
     if (!bytes_starts(bytes_str(addr), bytes_str(PREFIX)))
         return -1;
     socklen_t len = address_of(addr, &sa);
     int fd = socket_new();
-    if (fd < 0 || (connect(fd, (struct sockaddr *)&sa, len) == 0 && is_trusted(fd, addr)))
+    if (fd < 0 || connect(fd, (struct sockaddr *)&sa, len) == 0)
         return fd;
     close(fd);
     return -1;
+}
+
+int local_connect(const char *addr)
+{
+    int fd = local_connect_any(addr);
+    if (fd < 0 || is_trusted(fd, addr))
+        return fd;
+    close(fd);
+    return -1;
+}
+
+/* The device and the inode number identify a namespace: see namespaces(7). */
+uint64_t local_netns(void)
+{
+    struct stat st;
+    uint64_t boot = boot_id_hash();
+    if (!boot || stat("/proc/self/ns/net", &st) != 0)
+        return 0;
+    const uint64_t id[] = {st.st_dev, st.st_ino};
+    return hash64_seeded(bytes_of(id, sizeof(id)), boot) | 1;
 }

@@ -16,5 +16,9 @@ MUST_USE enum rgkv_err local_listen(uv_pipe_t *pipe, uv_connection_cb on_connect
 /* Returns a connected socket that does not block, or -1. `addr` may be any text from a peer. The listener must run as
  * the user that `addr` names. Only root connects to another user's socket. */
 int local_connect(const char *addr);
+int local_connect_any(const char *addr); /* The same for a listener of any user, which the caller must authenticate. */
+/* Identifies this kernel's boot and our network namespace. Processes with the same number reach the same socket by an
+ * abstract name. 0: the system does not say. */
+uint64_t local_netns(void);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "client/handover.h"
 #include "client/urgent.h"
+#include "net/channel.h"
 #include "net/client_key.h"
 #include "net/express.h"
 #include "loop/clock.h"
@@ -42,6 +43,7 @@ struct net_client {
     struct conns *conns;
     struct links *links;
     struct express_conns express;
+    struct channels channels;
     struct client_key key;
     struct links *asked;          /* For names and roll calls. The engine must not hear of these links. */
     net_client_node_reply *node_reply;
@@ -93,6 +95,7 @@ static void on_down(void *arg, const char *addr)
 {
     struct net_client *c = arg;
     express_drop(&c->express, addr);
+    channels_drop(&c->channels, addr);
     step(c, (struct client_input){.kind = CLIENT_LINK_DOWN, .addr = addr});
 }
 
@@ -171,7 +174,9 @@ static void on_message(void *arg, const char *addr, struct conn *conn, const str
     struct net_client *c = arg;
     client_key_received(&c->key, addr, conn, m);
     on_name(arg, addr, conn, m);
-    if (m->kind != MSG_HELLO)
+    if (m->kind == MSG_CHANNEL)
+        channels_offered(&c->channels, addr, &m->channel);
+    else if (m->kind != MSG_HELLO)
         step(arg, (struct client_input){.kind = CLIENT_RECEIVED, .addr = addr, .message = m});
 }
 
@@ -230,13 +235,23 @@ static void send_presence(struct net_client *c)
     conn_send_msg(conn, &m);
 }
 
+/* `first` is the link's connection. */
+static struct conn *conn_for(struct net_client *c, const struct client_effect *e, struct conn *first)
+{
+    const struct ctrl_view *view = client_view(c->engine);
+    bool is_local_read = e->message->kind == MSG_KV_REQUEST && kv_is_local_read(&e->message->kv_request.request);
+    if (is_local_read && view && view->format >= FORMAT_DATA_PATH)
+        return channels_choose(&c->channels, e->addr, first, clock_now_us());
+    return express_choose(&c->express, e->addr, first, e->message);
+}
+
 static void send_to(struct net_client *c, const struct client_effect *e)
 {
     struct conn *conn = links_conn(c->links, e->addr);
     if (e->message->kind == MSG_POLL)
         snprintf(c->announcer.polled, sizeof(c->announcer.polled), "%s", e->addr);
     if (conn)
-        conn_send_msg(express_choose(&c->express, e->addr, conn, e->message), e->message);
+        conn_send_msg(conn_for(c, e, conn), e->message);
     if (conn && e->message->kind == MSG_POLL && e->message->poll.hold_us)
         send_presence(c);
 }
@@ -244,6 +259,7 @@ static void send_to(struct net_client *c, const struct client_effect *e)
 static void disconnect(struct net_client *c, const char *addr)
 {
     express_drop(&c->express, addr);
+    channels_drop(&c->channels, addr);
     links_drop(c->links, addr);
 }
 
@@ -402,6 +418,7 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
     conns_guard(c->conns, &client_key_handshake, &c->key);
     c->links = links_new(loop, c->conns, &links_events, c);
     c->express = (struct express_conns){.events = &links_events, .arg = c};
+    c->channels = (struct channels){.conns = c->conns, .events = &links_events, .arg = c};
     conns_pace_own(c->conns);
     c->asked = links_new(loop, c->conns, &asked_events, c);
     uv_prepare_init(loop, &c->prepare);
@@ -567,6 +584,7 @@ void net_client_close(struct net_client *c, void (*closed)(void *arg), void *arg
     uv_close((uv_handle_t *)&c->check, on_handle_closed);
     ticker_close(&c->ticker, on_ticker_closed);
     express_drop_all(&c->express);
+    channels_drop_all(&c->channels);
     links_close(c->links);
     links_close(c->asked);
     conns_close_all(c->conns);

@@ -74,7 +74,7 @@ enum node_input_kind {
     NODE_SAVED,               /* replica, err: NO_SPACE and PENDING say that the table has not taken it */
     NODE_FLUSHED,             /* replica, err */
     NODE_TRIMMED,             /* replica, err, took_more: it was more than `number`, or garbage was compacted */
-    NODE_PREFETCHED,              /* replica, number */
+    NODE_PREFETCHED,          /* replica, number, fetched */
     NODE_COMPACTED,           /* replica, err, disk_bytes */
     NODE_LOG_READ,            /* replica, err, why, fetch, range (borrowed) */
     NODE_SNAPSHOT_READ_DONE,  /* replica, number */
@@ -122,6 +122,7 @@ struct node_input {
         uint64_t took_us;                      /* The moment lies at most so long ago. */
     } garbage;
     struct bytes sizes;
+    struct buf *fetched;      /* The result of kv_fetch, or an empty buffer. The node may take its memory. */
     const struct ctrl_report_metric *metrics;
     unsigned n_metrics;       /* at most NODE_METRICS_MAX */
 };
@@ -138,7 +139,8 @@ enum node_effect_kind {
     NODE_TRIM,                /* replica, from, to (taken), number: give the space of rows back that are gone from this range of the table, if it
                                  takes more than so many bytes. Without a range: table_rocks_trim_garbage, and `number`
                                  is its enum table_pressure */
-    NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
+    NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list, or kv_fetch if `fetches`.
+                                 That it takes long holds up only who waits for it */
     NODE_MEASURE,             /* replica, from, to (taken): kv_prefetch of `from`, and forecast_measure of `to`. Only after a NODE_GARBAGE */
     NODE_SIZE_TABLE,          /* replica, number: table_bytes_measure of so many shards */
     NODE_COMPACT,             /* replica, index: wal_compact */
@@ -180,6 +182,7 @@ struct node_effect {
     uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE, RANGE: comes back. TRIM */
     struct buf from, to;      /* TRIM, PREFETCH, MEASURE: the outside's from here on */
     const char *why;
+    bool fetches;             /* PREFETCH */
     bool is_copy;             /* DUPLICATE: the data directory came from another address. Later starts from it must be refused */
 };
 

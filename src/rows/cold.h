@@ -9,6 +9,7 @@
 #define COLD_LIST_BYTES_MAX 32768u /* what does not fit is named when it is wanted again */
 
 #define COLD_ROWS_MAX 1024u        /* of a range whose reader cannot tell how many it wants */
+#define COLD_RANGE_BYTES_MAX (1u << 20) /* Of one prefetch. A reader that needs more misses again from there. */
 
 struct cold_range {
     struct bytes from, to;         /* no end: the one row `from` */
@@ -18,5 +19,7 @@ struct cold_range {
 void cold_add(struct buf *list, const struct cold_range *c);
 bool cold_next(struct reader *r, struct cold_range *ret_c); /* false: at the end */
 void kv_prefetch(struct table *t, struct bytes cold);       /* reads them into the table's cache; on any thread */
+/* The same, and appends the data rows among them to `result` (fetched.h), unless that is NULL. */
+void kv_fetch(struct table *t, struct bytes cold, struct buf *result);
 
 #endif

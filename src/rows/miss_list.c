@@ -1,6 +1,10 @@
 #include "rows/cold.h"
 
-#define RANGE_BYTES_MAX (1u << 20) /* A reader that needs more misses again from there. */
+#include "rows/fetched.h"
+#include "rows/rows.h"
+
+#define RESULT_FIRST_BYTES (520u << 10)           /* A volume reads 512 KiB at once. */
+#define RESULT_BYTES_FULL (FETCHED_BYTES_MAX / 4) /* Further rows only go into the cache. */
 
 void cold_add(struct buf *list, const struct cold_range *c)
 {
@@ -24,26 +28,70 @@ bool cold_next(struct reader *r, struct cold_range *ret_c)
     return r->ok;
 }
 
-static void range_read(struct table *t, const struct cold_range *c)
+static void set_key_after(struct buf *out, struct bytes key)
 {
-    struct table_iter *i = table_iter(t, NULL, c->from, c->to);
-    for (size_t rows = 0, bytes = 0; rows < c->rows && bytes < RANGE_BYTES_MAX && t->ops->iter_next(i); rows++)
-        bytes += t->ops->iter_value(i).len;
-    t->ops->iter_free(i);
+    buf_set(out, key);
+    buf_put_u8(out, 0);
 }
 
-/* Errors are ignored: the reader of the row meets them again. */
-void kv_prefetch(struct table *t, struct bytes cold)
+/* Appends the rows to `out`, unless that is NULL. `end` gets the key where they end. */
+static enum rgkv_err range_read(struct table *t, const struct cold_range *c, struct buf *out, struct buf *end)
 {
-    struct reader r = reader_of(cold);
-    struct buf row = {0};
-    for (struct cold_range c; cold_next(&r, &c); buf_clear(&row)) {
-        if (c.to.len) {
-            range_read(t, &c);
-        } else {
-            enum rgkv_err err = table_get(t, NULL, c.from, &row);
-            (void)err;
+    struct table_iter *i = table_iter(t, NULL, c->from, c->to);
+    buf_set(end, c->to);
+    for (size_t rows = 1, bytes = 0; t->ops->iter_next(i); rows++) {
+        struct bytes key = t->ops->iter_key(i), value = t->ops->iter_value(i);
+        if (out) {
+            fetched_field_put(out, key);
+            fetched_field_put(out, value);
+        }
+        bytes += value.len;
+        if (rows >= c->rows || bytes >= COLD_RANGE_BYTES_MAX) {
+            set_key_after(end, key);
+            break;
         }
     }
-    buf_release(&row);
+    enum rgkv_err err = out ? t->ops->iter_error(i) : RGKV_OK;
+    t->ops->iter_free(i);
+    return err;
 }
+
+static enum rgkv_err row_read(struct table *t, struct bytes key, struct buf *out, struct buf *end)
+{
+    fetched_field_put(out, key);
+    size_t value_at = fetched_field_begin(out);
+    enum rgkv_err err = table_get(t, NULL, key, out);
+    fetched_field_end(out, value_at);
+    set_key_after(end, key);
+    return err;
+}
+
+/* A range with an error is left out, so its reader asks the table and meets the error there. */
+static void fetch(struct table *t, const struct cold_range *c, struct buf *result, bool keeps)
+{
+    struct buf end = {0};
+    size_t before = result->len;
+    if (keeps && !result->cap && c->rows == COLD_ROWS_MAX)
+        buf_make_room(result, RESULT_FIRST_BYTES); /* Growing step by step would copy the rows again. */
+    fetched_field_put(result, c->from);
+    size_t rows_at = fetched_field_begin(result);
+    enum rgkv_err err = c->to.len ? range_read(t, c, keeps ? result : NULL, &end) : row_read(t, c->from, result, &end);
+    fetched_field_end(result, rows_at);
+    fetched_field_put(result, buf_bytes(&end));
+    if (err || !keeps)
+        result->len = before;
+    buf_release(&end);
+}
+
+void kv_fetch(struct table *t, struct bytes cold, struct buf *result)
+{
+    struct reader r = reader_of(cold);
+    struct buf scratch = {0};
+    for (struct cold_range c; cold_next(&r, &c);) {
+        bool keeps = result && result->len < RESULT_BYTES_FULL && row_is_data(c.from);
+        fetch(t, &c, keeps ? result : &scratch, keeps);
+    }
+    buf_release(&scratch);
+}
+
+void kv_prefetch(struct table *t, struct bytes cold) { kv_fetch(t, cold, NULL); }

@@ -240,6 +240,7 @@ static void under_clear(struct overlay *o)
     struct overlay_layer *l = &o->under;
     struct overlay_ranges gone = l->gone;
     o->frozen = false;
+    fetched_clear(&o->fetched);
     for (unsigned i = 0; i < l->n_rows; i++) {
         struct overlay_row *r = l->rows[i];
         r->unstored = !r->value;
@@ -304,6 +305,11 @@ void overlay_read_ended(struct overlay *o, enum rgkv_err err, const struct cold_
 
 static enum rgkv_err table_row(struct overlay *o, struct bytes key, struct buf *out)
 {
+    struct fetched_cursor c;
+    if (o->uses_fetched && fetched_seek(&o->fetched, key, &c) && fetched_next(&c) && bytes_eq(c.key, key)) {
+        buf_put(out, c.value);
+        return RGKV_OK;
+    }
     enum rgkv_err err = o->cold ? o->table->ops->get_now(o->table, key, out) : table_get(o->table, NULL, key, out);
     overlay_read_ended(o, err, &(struct cold_range){.from = key});
     return err;

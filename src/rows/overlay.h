@@ -16,6 +16,7 @@
 #define RGKV_ROWS_OVERLAY_H
 
 #include "rows/cold.h"
+#include "rows/fetched.h"
 #include "rows/gaps.h"
 #include "rows/row_memory.h"
 #include "rows/table.h"
@@ -66,6 +67,8 @@ struct overlay {
     bool missed;
     bool scanned;              /* while `cold` is set, a scan may give rows that are gone (table.h), … */
     bool scans_cached;        /* … unless this is set: then scans are exact, and could wait */
+    struct fetched fetched;
+    bool uses_fetched;         /* Only for reads: the probe of a command must find its rows in the table's cache. */
 
     struct row_memory *memory; /* that it shares with others, or `own` */
     struct row_memory own;

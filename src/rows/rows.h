@@ -246,6 +246,7 @@ struct data_id {
     uint8_t slice;
 };
 bool row_data_id(struct bytes rowkey, struct data_id *ret_d);
+static inline bool row_is_data(struct bytes key) { return key.len > 2 && key.data[2] == ROW_DATA; }
 struct rowkey row_data_of(uint32_t shard, const struct data_id *d);
 struct rowkey row_list_key(uint32_t shard, uint64_t generation, uint32_t chunk);
 /* Queue rows and row lists name a row of their chunk by one number. The revisions of a late life of the shard need 57

@@ -10,24 +10,52 @@ static void scan_position(struct scan *s, struct bytes from)
     s->next_under = s->overlay->frozen ? overlay_place(&s->overlay->under, from) : 0;
 }
 
+static void iter_open(struct scan *s, struct bytes from, struct bytes to)
+{
+    struct overlay *o = s->overlay;
+    const struct table_ops *ops = o->table->ops;
+    o->scanned = true;
+    if (o->cold && !o->scans_cached)
+        s->iter = ops->iter_now(o->table, from, to);
+    else if (o->cold && ops->iter_cached)
+        s->iter = ops->iter_cached(o->table, from, to);
+    else
+        s->iter = table_iter(o->table, NULL, from, to);
+}
+
+/* The first rows of a cold range are often cached, because they share a block with the range before. An early miss
+ * names them too, so that the fetched rows serve the whole scan. A late miss must not: the prefetch would end too soon. */
+static void count_passed_row(struct scan *s)
+{
+    s->passed_bytes += s->overlay->table->ops->iter_value(s->iter).len + COLD_RANGE_BYTES_MAX / COLD_ROWS_MAX;
+    if (s->passed_bytes > COLD_RANGE_BYTES_MAX / 4)
+        buf_clear(&s->start);
+}
+
 /* An error is noted at once, because `last` advances over rows in memory, and a moved iterator forgets its error. */
-static void scan_step(struct scan *s)
+static void iter_step(struct scan *s)
 {
     const struct table_ops *ops = s->overlay->table->ops;
     s->iter_has = ops->iter_next(s->iter);
     s->steps += s->steps_ahead + 1;
     s->steps_ahead = table_iter_skips(s->iter)->count;
-    if (!s->iter_has)
-        overlay_read_ended(s->overlay, ops->iter_error(s->iter),
-                           &(struct cold_range){buf_bytes(&s->last), buf_bytes(&s->to), s->wanted});
+    if (!s->iter_has) {
+        const struct cold_range rest = {buf_bytes(s->start.len ? &s->start : &s->last), buf_bytes(&s->to), s->wanted};
+        overlay_read_ended(s->overlay, ops->iter_error(s->iter), &rest);
+    } else if (s->start.len) {
+        count_passed_row(s);
+    }
 }
 
-static struct table_iter *iter_new(const struct overlay *o, struct bytes from, struct bytes to)
+static void scan_step(struct scan *s)
 {
-    const struct table_ops *ops = o->table->ops;
-    if (o->cold && !o->scans_cached)
-        return ops->iter_now(o->table, from, to);
-    return o->cold && ops->iter_cached ? ops->iter_cached(o->table, from, to) : table_iter(o->table, NULL, from, to);
+    if (!s->iter) {
+        s->iter_has = fetched_next(&s->fetched);
+        if (s->iter_has || bytes_cmp(s->fetched.end, buf_bytes(&s->to)) >= 0)
+            return;
+        iter_open(s, s->fetched.end, buf_bytes(&s->bound));
+    }
+    iter_step(s);
 }
 
 static void scan_init(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
@@ -36,13 +64,18 @@ static void scan_init(struct scan *s, struct overlay *o, struct bytes from, stru
     scan_position(s, from);
     buf_put(&s->to, to);
     buf_put(&s->last, from);
-    o->scanned = true;
-    s->iter = iter_new(o, from, to);
 }
 
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
 {
+    bool fetches = o->uses_fetched && row_is_data(from);
     scan_init(s, o, from, to, wanted);
+    if (fetches && fetched_seek(&o->fetched, from, &s->fetched))
+        buf_put(&s->bound, to);
+    else
+        iter_open(s, from, to);
+    if (fetches && s->iter && wanted == COLD_ROWS_MAX)
+        buf_put(&s->start, from);
     scan_step(s);
     if (wanted == 1) /* A later miss names the rows from the last one on, so a prefetch of one row would not help. */
         s->wanted = COLD_ROWS_MAX;
@@ -55,7 +88,11 @@ static void scan_move(struct scan *s, struct bytes from)
     scan_position(s, from);
     s->started = false;
     s->steps_ahead = 0;
-    s->overlay->table->ops->iter_seek(s->iter, from);
+    buf_clear(&s->start);
+    if (s->iter)
+        s->overlay->table->ops->iter_seek(s->iter, from);
+    else if (!fetched_seek(&s->overlay->fetched, from, &s->fetched))
+        iter_open(s, from, buf_bytes(&s->bound));
     scan_step(s);
 }
 
@@ -117,7 +154,7 @@ static struct bytes scan_table_key(struct scan *s)
     const struct overlay *o = s->overlay;
     const struct table_ops *ops = o->table->ops;
     while (s->iter_has) {
-        struct bytes key = ops->iter_key(s->iter);
+        struct bytes key = s->iter ? ops->iter_key(s->iter) : s->fetched.key;
         if (bytes_cmp(key, buf_bytes(&s->to)) >= 0)
             return BYTES_EMPTY; /* the iterator has the bounds of the first range */
         if (!was_given(s, key) && !overlay_hides(o, key))
@@ -144,7 +181,7 @@ bool scan_next(struct scan *s)
         if (!r && !key.len)
             return false;
         if (!r || (key.len && bytes_cmp(key, overlay_row_key(r)) < 0)) {
-            scan_stand_on(s, key, s->overlay->table->ops->iter_value(s->iter));
+            scan_stand_on(s, key, s->iter ? s->overlay->table->ops->iter_value(s->iter) : s->fetched.value);
             return true;
         }
         s->next += s->next < s->overlay->top.n_rows && s->overlay->top.rows[s->next] == r;
@@ -157,7 +194,10 @@ bool scan_next(struct scan *s)
 
 void scan_close(struct scan *s)
 {
-    s->overlay->table->ops->iter_free(s->iter);
+    if (s->iter)
+        s->overlay->table->ops->iter_free(s->iter);
+    buf_release(&s->bound);
+    buf_release(&s->start);
     buf_release(&s->to);
     buf_release(&s->last);
 }
@@ -188,6 +228,7 @@ static bool stretch_open(struct listing *l, struct bytes from, bool *jumped)
     if (bytes_cmp(from, to) >= 0)
         return false;
     scan_init(&l->scan, l->overlay, from, gap && bytes_cmp(gap->from, to) < 0 ? gap->from : to, l->wanted);
+    iter_open(&l->scan, from, buf_bytes(&l->scan.to));
     table_iter_skips(l->scan.iter)->wanted = true;
     scan_step(&l->scan);
     return true;

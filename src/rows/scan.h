@@ -9,15 +9,19 @@
  * or frozen. */
 struct scan {
     struct overlay *overlay;
-    struct table_iter *iter;
-    bool iter_has; /* The iterator is at a row that was not returned yet. */
+    struct table_iter *iter; /* NULL: the table's rows come from `fetched`. */
+    struct fetched_cursor fetched;
+    struct buf bound;    /* While there is no iterator: the end of the first range. */
+    struct buf start;    /* A miss names the rows from this key on. Empty: from `last` on. */
+    size_t passed_bytes; /* Since `start`. */
+    bool iter_has;       /* The iterator or the cursor is at a row that was not returned yet. */
     bool started;
     unsigned next, next_under; /* Positions in the two layers. */
     unsigned wanted;
     uint64_t changes;
     uint64_t steps, steps_ahead; /* For a listing: over deleted rows so far; of the iterator's last move alone. */
-    struct buf to, last;     /* End of the range; key of the last row. */
-    struct bytes key, value; /* The current row, valid until the next call. */
+    struct buf to, last;         /* End of the range; key of the last row. */
+    struct bytes key, value;     /* The current row, valid until the next call. */
 };
 /* wanted: how many rows kv_prefetch reads if the scan misses some. */
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted);

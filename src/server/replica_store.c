@@ -46,6 +46,8 @@ struct job {
     struct wal_range range;
     struct buf from, to;
     struct buf sizes;
+    bool fetches;
+    struct buf fetched;
     struct kv_saving saving;
     struct chunk_source *source;
     struct chunk_sink sink;
@@ -135,7 +137,7 @@ static enum rgkv_err trim_work(struct job *j)
 
 static enum rgkv_err warm_work(struct job *j)
 {
-    kv_prefetch(j->store->files.table, buf_bytes(&j->from));
+    kv_fetch(j->store->files.table, buf_bytes(&j->from), j->fetches ? &j->fetched : NULL);
     return RGKV_OK;
 }
 
@@ -295,6 +297,7 @@ static void tell(struct job *j)
                             .why = j->why.len > 1 ? (const char *)j->why.data : rgkv_err_sentence(j->err),
                             .recovered = &j->recovered, .table = j->table, .kv = j->kv, .fetch = &j->fetch, .range = &j->range, .sink = &j->sink, .number = j->number, .took_more = j->took_more, .disk_bytes = j->disk_bytes};
     in.sizes = buf_bytes(&j->sizes);
+    in.fetched = &j->fetched;
     j->kv = NULL;
     s->options.step(s->options.arg, &in);
 }
@@ -312,6 +315,7 @@ static void job_free(struct job *j)
     buf_release(&j->from);
     buf_release(&j->to);
     buf_release(&j->sizes);
+    buf_release(&j->fetched);
     buf_release(&j->sink.rows);
     mem_free(j);
 }
@@ -455,7 +459,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
-                      .range_job = e->range_job};
+                      .range_job = e->range_job, .fetches = e->fetches};
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
     t->dying |= e->kind == NODE_DELETE_REPLICA;

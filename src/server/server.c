@@ -12,6 +12,7 @@
 #include "loop/lag.h"
 #include "loop/line_limit.h"
 #include "net/addr.h"
+#include "net/channel_server.h"
 #include "net/link.h"
 #include "net/listener.h"
 #include "net/local.h"
@@ -53,6 +54,7 @@ struct server {
     struct conns_handshake handshake;
     struct conns *conns;
     struct links *links;
+    struct channel_server *channels;
     struct replica_stores *stores;
     struct pool *pool;
     uv_prepare_t prepare;
@@ -135,14 +137,28 @@ static void fill_hello(void *arg, struct msg *m)
     memcpy(m->hello.version, s->version, sizeof(m->hello.version));
 }
 
-static void on_conn_message(void *owner, struct conn *c, const struct msg *m)
+/* The message has arrived on `c`, and has the rights of the connection `authenticated`. */
+static void pass_gate(void *owner, struct conn *c, struct conn *authenticated, const struct msg *m)
 {
     struct server *s = owner;
-    const struct msg *heard = s->keys ? key_list_admits(s->keys, c, m, s->node) : m;
+    const struct msg *heard = s->keys ? key_list_admits(s->keys, authenticated, m, s->node) : m;
     if (heard)
         received(s, c, heard);
 }
-static void on_conn_closed(void *owner, struct conn *c) { gone(owner, conn_id(c)); }
+static void on_conn_message(void *owner, struct conn *c, const struct msg *m)
+{
+    struct server *s = owner;
+    if (m->kind == MSG_CHANNEL)
+        channel_server_request(s->channels, c, &m->channel);
+    else
+        pass_gate(s, c, c, m);
+}
+static void on_conn_closed(void *owner, struct conn *c)
+{
+    struct server *s = owner;
+    channel_server_parent_closed(s->channels, c);
+    gone(s, conn_id(c));
+}
 static void on_conn_full(void *owner, struct conn *c, bool full)
 {
     step(owner, &(struct node_input){.kind = NODE_CONN_FULL, .conn = conn_id(c), .full = full});
@@ -154,6 +170,7 @@ static void on_conn_ready(void *owner, struct conn *c)
     conn_send_msg(c, &m);
 }
 static const struct conn_events conn_events = {on_conn_message, on_conn_message, on_conn_closed, on_conn_full, on_conn_ready, NULL};
+static const struct channel_events channel_events = {pass_gate, on_conn_closed, on_conn_full};
 
 static void on_link_message(void *arg, const char *addr, struct conn *c, const struct msg *m) { received(arg, c, m); }
 static void on_link_up(void *arg, const char *addr)
@@ -614,6 +631,7 @@ static void start_loop(struct server *s, const struct server_options *o)
     s->look = (struct disk_job){.kind = DISK_BESIDE, .work = look_work, .done = look_done};
     s->conns = conns_new(s->loop);
     s->links = links_new(s->loop, s->conns, &links_events, s);
+    s->channels = channel_server_new(s->loop, s->conns, &channel_events, s);
     conns_log(s->conns, s->events.line, s->arg);
     uv_pipe_init(s->loop, &s->local, 0);
     s->local.data = s;
@@ -708,6 +726,7 @@ void server_close(struct server *s)
     close_handle(&s->sweep);
     ticker_close(&s->ticker, NULL);
     links_close(s->links);
+    channel_server_close(s->channels);
     conns_close_all(s->conns);
     if (s->keys)
         key_list_close(s->keys);
@@ -725,6 +744,7 @@ void server_free(struct server *s)
     replica_stores_free(s->stores);
     pool_free(s->pool);
     links_free(s->links);
+    channel_server_free(s->channels);
     conns_free(s->conns);
     key_list_free(s->keys);
     tls_identity_unref(s->identity);

@@ -1,4 +1,4 @@
-/* HELLO, REFUSED, TRANSFER, STARTS, IDENTITY and PRESENCE. */
+/* HELLO, CHANNEL, REFUSED, TRANSFER, STARTS, IDENTITY and PRESENCE. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
@@ -25,6 +25,35 @@ const struct codec codec_hello = {
     .bulk_max = ADDR_BYTES_MAX + 32,
     .encode = hello_encode,
     .decode = hello_decode,
+};
+
+static void channel_encode(const struct msg *m, struct body_out *o)
+{
+    put_number(o, m->channel.step);
+    put_number(o, m->channel.netns);
+    put_number(o, m->channel.parent);
+    put_text(o, m->channel.addr);
+    put_bytes(o, m->channel.ticket);
+    put_bytes(o, m->channel.proof);
+}
+
+static void channel_decode(struct body_in *in, struct msg *m)
+{
+    m->channel.step = (enum channel_step)in_range(in, take_number(in), CHANNEL_REQUEST, CHANNEL_STEP_LAST);
+    m->channel.netns = take_number(in);
+    m->channel.parent = take_number(in);
+    take_text(in, m->channel.addr, sizeof(m->channel.addr));
+    m->channel.ticket = take_bytes(in, CHANNEL_SECRET_BYTES);
+    m->channel.proof = take_bytes(in, CHANNEL_SECRET_BYTES);
+}
+
+const struct codec codec_channel = {
+    .name = "CHANNEL",
+    .struct_bytes = sizeof(struct msg_channel),
+    .shape = {.numbers = 6},
+    .bulk_max = ADDR_BYTES_MAX + 2 * CHANNEL_SECRET_BYTES,
+    .encode = channel_encode,
+    .decode = channel_decode,
 };
 
 static void refused_encode(const struct msg *m, struct body_out *o)

@@ -3,6 +3,7 @@
 
 static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_HELLO] = &codec_hello,
+    [MSG_CHANNEL] = &codec_channel,
     [MSG_RAFT] = &codec_raft,
     [MSG_SNAPSHOT_CHUNK] = &codec_snapshot_chunk,
     [MSG_SNAPSHOT_ACK] = &codec_snapshot_ack,

@@ -71,6 +71,7 @@ enum msg_kind {
     MSG_TRIAL,          /* leader's replica -> another voter's, since FORMAT_HEALTH (node/request/trial.h) */
     MSG_TRIAL_REPLY,
     MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/log/shortage.h) */
+    MSG_CHANNEL,        /* mount <-> node on its machine, since FORMAT_DATA_PATH (net/channel.h) */
     MSG_KIND_COUNT
 };
 
@@ -335,6 +336,17 @@ struct msg_identity {
     struct boot_epoch holder, claimant; /* Their `number` has no meaning. */
 };
 
+#define CHANNEL_SECRET_BYTES 32u
+enum channel_step { CHANNEL_REQUEST, CHANNEL_OFFER, CHANNEL_TICKET, CHANNEL_PROOF, CHANNEL_STEP_LAST = CHANNEL_PROOF };
+struct msg_channel {
+    enum channel_step step;
+    uint64_t netns;               /* REQUEST: the sender's local_netns(). */
+    uint64_t parent;              /* OFFER, TICKET: the node's id of the TLS connection. */
+    char addr[ADDR_BYTES_MAX];    /* OFFER: the name of the Unix socket. */
+    struct bytes ticket;          /* OFFER, TICKET */
+    struct bytes proof;           /* OFFER, PROOF */
+};
+
 struct msg {
     enum msg_kind kind;
     uint64_t id, cluster;
@@ -368,6 +380,7 @@ struct msg {
         struct msg_verify_reply verify_reply;
         struct msg_retire retire;
         struct msg_identity identity;
+        struct msg_channel channel;
         struct msg_range range;
         struct msg_range_reply range_reply;
         struct msg_room room;

@@ -361,6 +361,15 @@ enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struc
     return err;
 }
 
+__typeof__(fetched_seek) __real_fetched_seek, __wrap_fetched_seek;
+bool __wrap_fetched_seek(const struct fetched *f, struct bytes from, struct fetched_cursor *ret_c)
+{
+    bool found = __real_fetched_seek(f, from, ret_c);
+    if (loop.sim)
+        loop.sim->counts.fetched_reads += found;
+    return found;
+}
+
 __typeof__(kv_apply) __real_kv_apply, __wrap_kv_apply;
 enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *ret_r)
 {

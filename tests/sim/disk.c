@@ -299,11 +299,48 @@ static void sizing_ends(struct sim *s, struct sim_machine *m, const struct sim_e
     buf_release(&sizes);
 }
 
+/* A prefetch reads at its start, so its rows are as old as they can be when it ends. */
+struct sim_fetch {
+    unsigned machine, boot, job;
+    struct buf rows;
+    struct sim_fetch *next;
+};
+
+static struct buf fetch_take(struct sim_fetch **at)
+{
+    struct sim_fetch f = **at;
+    mem_free(*at);
+    *at = f.next;
+    return f.rows;
+}
+
+void disk_release_fetches(struct sim *s)
+{
+    while (s->fetches) {
+        struct buf rows = fetch_take(&s->fetches);
+        buf_release(&rows);
+    }
+}
+
+static void warm_ends(struct sim *s, struct sim_machine *m, const struct sim_event *e)
+{
+    struct sim_fetch **at = &s->fetches;
+    while ((*at)->machine != e->who || (*at)->boot != e->boot || (*at)->job != e->from)
+        at = &(*at)->next;
+    struct buf rows = fetch_take(at);
+    if (disk_stored(m, e->replica)) /* The replica may have been deleted meanwhile. */
+        machine_step(s, m, &(struct node_input){.kind = NODE_PREFETCHED, .replica = e->replica, .number = e->from, .fetched = &rows});
+    buf_release(&rows);
+}
+
 /* The table is in memory: what takes time is to say so. */
 static void warm(struct sim *s, struct sim_machine *m, const struct node_effect *e)
 {
     struct buf list = e->from;
-    kv_prefetch(disk_stored(m, e->replica)->table, buf_bytes(&list));
+    struct sim_fetch *f = mem_alloc(sizeof(*f));
+    *f = (struct sim_fetch){.machine = m->index, .boot = m->boot, .job = (unsigned)e->number, .next = s->fetches};
+    s->fetches = f;
+    kv_fetch(disk_stored(m, e->replica)->table, buf_bytes(&list), e->fetches ? &f->rows : NULL);
     buf_release(&list);
     s->counts.warmed++;
     sim_at(s, beside_time(s, m), (struct sim_event){.kind = SIM_WARMED, .who = m->index, .boot = m->boot, .replica = e->replica,
@@ -620,8 +657,7 @@ void disk_event(struct sim *s, struct sim_machine *m, const struct sim_event *e)
         return;
     }
     if (e->kind == SIM_WARMED) {
-        if (disk_stored(m, e->replica)) /* as above */
-            machine_step(s, m, &(struct node_input){.kind = NODE_PREFETCHED, .replica = e->replica, .number = e->from});
+        warm_ends(s, m, e);
         return;
     }
     if (e->kind == SIM_CHUNK) {

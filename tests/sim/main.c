@@ -147,7 +147,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"volume_changes", c->volume_changes}, {"volume_batches", c->volume_batches}, {"volume_syncs", c->volume_syncs},
         {"volume_takeovers", c->volume_takeovers}, {"volume_losses", c->volume_losses}, {"volume_upgrades", c->volume_upgrades},
         {"volume_refusals", c->volume_refusals}, {"volume_timed_changes", c->volume_timed_changes},
-        {"local_reads", c->local_reads},
+        {"local_reads", c->local_reads}, {"fetched_reads", c->fetched_reads},
         {"foreign_refusals", c->foreign_refusals}, {"foreign_reads", c->foreign_reads},
         {"sicknesses", c->sicknesses}, {"sick_named", c->sick_named}, {"promised_kills", c->promised_kills},
         {"kills_beside_sick", c->kills_beside_sick}, {"new_addresses", c->new_addresses}, {"long_waits", c->long_waits},

@@ -200,6 +200,7 @@ void sim_free(struct sim *s)
     ghosts_end(s);
     bed_free(s->bed);
     sim_heap_release(&s->heap);
+    disk_release_fetches(s);
     sim_parcels_release(&s->parcels);
     history_release(&s->history);
     truth_free(s->truth);

@@ -229,6 +229,7 @@ void disk_tables_refuse(struct sim_machine *m, bool refuse); /* writes: no space
 void disk_tables_hold(struct sim_machine *m, bool hold);
 struct sim_stored *disk_stored(struct sim_machine *m, uint32_t replica);
 void disk_save_ends(struct sim *s, struct sim_machine *m, struct sim_stored *st); /* the one under way, now */
+void disk_release_fetches(struct sim *s);
 void disk_dir(const struct sim_stored *st, char *to, size_t bytes); /* of its log */
 
 /* ---- cache.c ---- */
@@ -557,7 +558,7 @@ void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const s
 
 struct sim_counts {
     uint64_t ranges_read, ranges_skipped, ranges_replaced, ranges_emptied;
-    uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, digests, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
+    uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, fetched_reads, chunks, digests, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t top_dir_renames;
     uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
@@ -591,6 +592,7 @@ struct sim {
     struct sim_streams streams;
     uint64_t n_faults;         /* Faults so far. */
     struct sim_heap heap;
+    struct sim_fetch *fetches; /* The results of running prefetches. */
     struct sim_parcels parcels;
     struct sim_network network;
     unsigned n_machines, n_callers, n_controllers, n_groups;

@@ -159,13 +159,16 @@ static void carry_out(struct outside *w, struct node_effect *e)
         buf_release(&sizes);
         break;
     }
-    case NODE_PREFETCH:
-        kv_prefetch(w->tables[e->replica - 1], buf_bytes(&e->from));
+    case NODE_PREFETCH: {
+        struct buf rows = {0};
+        kv_fetch(w->tables[e->replica - 1], buf_bytes(&e->from), e->fetches ? &rows : NULL);
         buf_release(&e->from);
         w->warm = e->number;
         if (!w->reads_hang)
-            step(w, (struct node_input){.kind = NODE_PREFETCHED, .replica = e->replica, .number = e->number});
+            step(w, (struct node_input){.kind = NODE_PREFETCHED, .replica = e->replica, .number = e->number, .fetched = &rows});
+        buf_release(&rows);
         break;
+    }
     case NODE_EVENT: w->told_to_replace += strstr(e->why, "Replace it") != NULL; break;
     case NODE_FAILED: w->failed = true; break;
     default: break;

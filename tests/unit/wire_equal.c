@@ -309,6 +309,9 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     if (!(EQ(kind) && EQ(id) && EQ(cluster)))
         return false;
     switch (a->kind) {
+    case MSG_CHANNEL:
+        return EQ(channel.step) && EQ(channel.netns) && EQ(channel.parent) && EQ_TEXT(channel.addr) &&
+               EQ_BYTES(channel.ticket) && EQ_BYTES(channel.proof);
     case MSG_HELLO: return EQ(hello.node) && EQ(hello.client) && EQ_TEXT(hello.addr) && EQ_TEXT(hello.version);
     case MSG_RAFT: return raft_eq(&a->raft, &b->raft);
     case MSG_SNAPSHOT_CHUNK: return snapshot_chunk_eq(&a->snapshot_chunk, &b->snapshot_chunk);

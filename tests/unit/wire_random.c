@@ -702,6 +702,16 @@ static void random_found_state(struct prng *p, struct msg_found_state *f)
     random_founding(p, &f->record);
 }
 
+static void random_channel(struct prng *p, struct arena *a, struct msg_channel *c)
+{
+    c->step = (enum channel_step)prng_below(p, CHANNEL_STEP_LAST + 1);
+    c->netns = random_number(p);
+    c->parent = random_number(p);
+    random_text(p, c->addr, sizeof(c->addr));
+    c->ticket = random_bytes(p, a, CHANNEL_SECRET_BYTES);
+    c->proof = random_bytes(p, a, CHANNEL_SECRET_BYTES);
+}
+
 static void random_hello(struct prng *p, struct msg_hello *h)
 {
     *h = (struct msg_hello){.node = random_number(p), .client = random_number(p)};
@@ -766,6 +776,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     m->id = random_number(p);
     m->cluster = random_number(p);
     switch (kind) {
+    case MSG_CHANNEL: random_channel(p, a, &m->channel); break;
     case MSG_HELLO: random_hello(p, &m->hello); break;
     case MSG_RAFT: random_raft(p, a, &m->raft); break;
     case MSG_SNAPSHOT_CHUNK: random_snapshot_chunk(p, a, &m->snapshot_chunk); break;

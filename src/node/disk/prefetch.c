@@ -1,6 +1,6 @@
 /* A thread of the pool reads uncached rows while the entry or read that needs them waits. So the disk delays no
  * heartbeat, no vote and no other group. A prefetch decides nothing: the row is later found in the table's cache, or
- * read again.
+ * read again. A job for reads also returns the data rows, so the table delivers these only once (rows/fetched.h).
  *
  *     the next entry to apply, and those after it ─┐                               ┌─▶ apply continues
  *                                                  ├─ miss lists ─▶ NODE_PREFETCH ─┤
@@ -24,6 +24,7 @@
  *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory */
 #include "base/secret_hash.h"
 #include "node/internal.h"
+#include "rows/fetched.h"
 
 #define AHEAD_MAX 64u /* Entries after the waiting one whose rows are prefetched with it. */
 #define ATTEMPTS_MAX 32u
@@ -181,8 +182,11 @@ static void start(struct node *n, struct replica *r, enum prefetch_kind kind)
 {
     struct prefetch_queue *queue = &r->prefetch.queues[kind];
     struct prefetch_list *list = queue->lists;
-    out_effect(&n->out,
-               &(struct node_effect){.kind = NODE_PREFETCH, .replica = r->id, .number = list->job, .from = list->rows});
+    struct node_effect e = {.kind = NODE_PREFETCH, .replica = r->id, .number = list->job, .from = list->rows};
+    e.fetches = kind == PREFETCH_READS && r->kv;
+    if (e.fetches)
+        fetched_expect(kv_fetched(r->kv), list->job);
+    out_effect(&n->out, &e);
     queue->waiting--;
     memmove(list, list + 1, queue->waiting * sizeof(*list));
     list[queue->waiting] = (struct prefetch_list){0};
@@ -191,17 +195,23 @@ static void start(struct node *n, struct replica *r, enum prefetch_kind kind)
 
 void prefetch_start(struct node *n)
 {
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        if (n->replicas[i]->kv && !n->replicas[i]->reads.deferred)
+            fetched_drop_arrived(kv_fetched(n->replicas[i]->kv));
     for (unsigned k = 0; k < PREFETCH_KINDS; k++)
         for (struct replica *r; (r = next_replica(n, k));)
             start(n, r, k);
 }
 
-void prefetch_done(struct prefetch *p, uint64_t job)
+void prefetch_done(struct replica *r, uint64_t job, struct buf *fetched)
 {
+    struct prefetch *p = &r->prefetch;
     bool entries = p->entry.job == job;
     p->queues[entries ? PREFETCH_ENTRIES : PREFETCH_READS].in_flight--;
     if (entries)
         p->entry.job = 0;
+    else if (r->kv)
+        fetched_arrived(kv_fetched(r->kv), job, fetched);
 }
 
 void prefetch_release(struct replica *r)

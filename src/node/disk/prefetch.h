@@ -37,8 +37,9 @@ prefetch_reader prefetch_read_keys; /* The reader of ordinary requests. */
 /* Calls `reader`. PENDING: the read must be repeated when prefetch_wake() has cleared wait->job. */
 enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,
                             struct prefetch_wait *wait, struct kv_reply *ret_reply);
-void prefetch_start(struct node *n); /* Starts jobs for the miss lists, within the limits. */
-void prefetch_done(struct prefetch *p, uint64_t job);
+/* Ends a turn: frees the fetched rows of served reads, and starts jobs for the miss lists, within the limits. */
+void prefetch_start(struct node *n);
+void prefetch_done(struct replica *r, uint64_t job, struct buf *fetched);
 void prefetch_wake(struct prefetch_wait *wait, uint64_t job); /* Clears wait->job if the read waited for this job. */
 void prefetch_release(struct replica *r);
 

@@ -1,4 +1,6 @@
 /* A node whose disk has to be asked for rows: who wants them waits, and nobody else. */
+#include "rows/fetched.h"
+#include "rows/rows.h"
 #include "tests/unit/kv_save.h"
 #include "tests/unit/node_outside.h"
 
@@ -32,7 +34,7 @@ static struct outside with_cold_value(void)
 
 static void rows_are_there(struct outside *w)
 {
-    step(w, (struct node_input){.kind = NODE_PREFETCHED, .replica = 1, .number = w->warm});
+    step(w, (struct node_input){.kind = NODE_PREFETCHED, .replica = 1, .number = w->warm, .fetched = &(struct buf){0}});
     collect(w);
 }
 
@@ -61,6 +63,26 @@ static void rows_that_no_cache_keeps_are_read_all_the_same(void **state)
         rows_are_there(&w);
     assert_in_range(rounds, 1, 3);
     assert_int_equal(w.answers[3], RGKV_OK);
+    stop(&w);
+}
+
+static unsigned data_rows_read;
+static enum rgkv_err count_data_rows(const struct table *t, struct bytes key, bool may_wait)
+{
+    data_rows_read += may_wait && row_is_data(key);
+    return RGKV_OK;
+}
+
+static void the_table_gives_each_row_of_a_cold_read_once(void **state)
+{
+    struct outside w = with_cold_value();
+    w.reads_hang = false;
+    table_mem_before_read(w.tables[0], count_data_rows);
+    ask(&w, KV_GET, 3, "k", 0);
+    collect(&w);
+    assert_true(w.n_answers[3] == 1 && w.answers[3] == RGKV_OK && w.replies_bytes > DATA_BYTES_MAX);
+    assert_int_equal(data_rows_read, DATA_BYTES_MAX / VALUE_CHUNK_BYTES);
+    assert_null(kv_fetched(w.n->replicas[0]->kv)->jobs);
     stop(&w);
 }
 
@@ -264,6 +286,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_of_cold_rows_waits_for_them_and_others_do_not),
+        cmocka_unit_test(the_table_gives_each_row_of_a_cold_read_once),
         cmocka_unit_test(rows_that_no_cache_keeps_are_read_all_the_same),
         cmocka_unit_test(a_read_that_misses_another_row_each_time_goes_on_asking),
         cmocka_unit_test(an_entry_waits_for_its_rows_and_those_behind_it_for_the_entry),

@@ -1,0 +1,19 @@
+#include "loop/boot_id.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+
+#define BOOT_ID_BYTES 36
+
+uint64_t boot_id_hash(void)
+{
+    char id[BOOT_ID_BYTES];
+    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    ssize_t len = read(fd, id, sizeof(id));
+    close(fd);
+    return len == sizeof(id) ? hash64(bytes_of(id, sizeof(id))) : 0;
+}

@@ -1,0 +1,30 @@
+/* A mount's local channels (P112). A *local channel* is a Unix socket that carries local reads (V14) without
+ * encryption. It belongs to a TLS connection, its *parent*, has the parent's rights, and ends with the parent.
+ *
+ *     mount                                                node (channel_server.h)
+ *       ├── TLS ───── REQUEST: my network namespace ────────▶│  no reply if the node is in another namespace
+ *       │◀─ TLS ───── OFFER: socket name, ticket, proof ─────┤  two random secrets, for one use
+ *       ├── socket ── TICKET ───────────────────────────────▶│  the node now knows the mount
+ *       │◀─ socket ── PROOF ─────────────────────────────────┤  the mount now knows the node
+ *
+ * The first local read begins this exchange, and no read waits for it: until the proof the parent carries the reads. */
+#ifndef RGKV_NET_CHANNEL_H
+#define RGKV_NET_CHANNEL_H
+
+#include "net/link.h"
+
+struct channels {
+    struct conns *conns;
+    const struct links_events *events; /* Borrowed. Only `message` and `busy` are called. */
+    void *arg;
+    struct channel *by_addr;
+};
+
+/* Returns the connection for a local read to `addr`: the channel if it is up, or else `parent`. The node must know
+ * FORMAT_DATA_PATH. */
+struct conn *channels_choose(struct channels *all, const char *addr, struct conn *parent, uint64_t now_us);
+void channels_offered(struct channels *all, const char *addr, const struct msg_channel *offer); /* From the parent. */
+void channels_drop(struct channels *all, const char *addr); /* The parent has ended. */
+void channels_drop_all(struct channels *all);
+
+#endif
