@@ -299,6 +299,9 @@ static bool may_free_space(const struct change *c)
            c->kind == CHANGE_TRUNCATE || (c->kind == CHANGE_ALLOCATE && c->flags & CHANGE_PUNCHES);
 }
 
+/* A batch holds up the commits of all neighbours, so its data takes the store only a few milliseconds. */
+static uint64_t batch_bytes_wanted(const struct queue *q) { return MAX(q->window / 8, SHORT_WINDOW_MIN / 2); }
+
 static void append(struct queue *q, struct queued_batch *b, const struct change *c, uint64_t charge_bytes)
 {
     size_t before = b->data.len;
@@ -308,8 +311,6 @@ static void append(struct queue *q, struct queued_batch *b, const struct change 
         change_put(&b->data, c);
         weight += CHANGE_WEIGHT;
     }
-    b->last_serial = ++q->newest;
-    q->newest_deletion = may_free_space(c) ? q->newest : q->newest_deletion;
     b->weight += weight;
     b->charge_bytes += charge_bytes;
     q->bytes += b->data.len - before;
@@ -317,8 +318,7 @@ static void append(struct queue *q, struct queued_batch *b, const struct change 
     q->charge_bytes += charge_bytes;
     /* The store works on one half of the window while the other fills. */
     b->open = !b->checked && b->n_changes < BATCH_CHANGES_MAX && b->weight < q->window / 2;
-    /* A batch holds up the commits of all neighbours, so its data takes the store only a few milliseconds. */
-    b->open &= b->data.len < MAX(q->window / 8, SHORT_WINDOW_MIN / 2);
+    b->open &= b->data.len < batch_bytes_wanted(q);
 }
 
 static void add_bulk(struct queue *q, struct queued_batch *b, uint64_t bytes, uint64_t now_us)
@@ -326,6 +326,26 @@ static void add_bulk(struct queue *q, struct queued_batch *b, uint64_t bytes, ui
     b->bulk_bytes += bytes;
     q->yield.bulk_bytes += bytes;
     b->open &= b->bulk_bytes < bulk_window(q, now_us) / 2;
+}
+
+/* A node passes a batch on only when all of it has arrived. So on a slow link, a window that holds one batch would leave
+ * each link idle most of the time. A write of the largest size is therefore cut, as the kernel cuts all longer ones.
+ * This queues all parts but the last, which stays in `c` and gets the write's serial and charge. */
+static void append_first_parts(struct queue *q, struct change *c, bool bulk, uint64_t now_us)
+{
+    uint64_t part_bytes = c->data.len;
+    while (part_bytes / 2 >= batch_bytes_wanted(q))
+        part_bytes /= 2;
+    while (c->data.len > part_bytes) {
+        struct change part = *c;
+        part.data.len = part_bytes - c->offset % part_bytes;
+        struct queued_batch *b = batch_for(q, &part, false, now_us);
+        append(q, b, &part, 0);
+        if (bulk)
+            add_bulk(q, b, part.data.len, now_us);
+        c->offset += part.data.len;
+        c->data = bytes_from(c->data, part.data.len);
+    }
 }
 
 struct queue_ticket queue_offer(struct queue *q, const struct queue_offer *o, uint64_t now_us)
@@ -348,10 +368,14 @@ struct queue_ticket queue_offer(struct queue *q, const struct queue_offer *o, ui
         q->numbers.next = c.ino + 1;
     bool checked =
         o->must_check || (!o->writes_back && !has_room(q, charge_bytes, disk_bytes) && !MUTANT(room_unchecked));
-    struct queued_batch *b = batch_for(q, &c, checked, now_us);
-    append(q, b, &c, charge_bytes);
     if (c.kind == CHANGE_WRITE)
         count_write(&q->yield, c.ino, c.data.len);
+    if (c.kind == CHANGE_WRITE && c.data.len == CHANGE_DATA_BYTES_MAX && !checked)
+        append_first_parts(q, &c, bulk, now_us);
+    struct queued_batch *b = batch_for(q, &c, checked, now_us);
+    append(q, b, &c, charge_bytes);
+    b->last_serial = ++q->newest;
+    q->newest_deletion = may_free_space(&c) ? q->newest : q->newest_deletion;
     if (bulk)
         add_bulk(q, b, c.data.len, now_us);
     q->check = checked ? CHECK_RUNS : CHECK_NONE;

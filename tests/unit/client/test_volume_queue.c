@@ -156,6 +156,23 @@ static void a_full_queue_stops_large_writes_before_small_ones(void **state)
     assert_true(queue_is_idle(queue));
 }
 
+static void a_write_of_the_largest_size_is_stored_with_its_last_part(void **state)
+{
+    const uint64_t start = 1000;
+    unsigned parts = 0;
+    write_at(1, start, CHANGE_DATA_BYTES_MAX);
+    for (uint64_t offset = start; offset < start + CHANGE_DATA_BYTES_MAX; parts++) {
+        struct sent s = send_now();
+        assert_int_equal(s.first.offset, offset);
+        assert_int_equal(queue_stored(queue), 0);
+        executed(s, RGKV_OK);
+        offset += s.data_bytes;
+    }
+    assert_true(parts > 1 && queue_stored(queue) == 1 && queue_is_idle(queue));
+    write_at(1, 0, CHANGE_DATA_BYTES_MAX - 1);
+    assert_int_equal(send_now().data_bytes, CHANGE_DATA_BYTES_MAX - 1);
+}
+
 /* Returns the longest time that a change needed to be stored, after the first seconds. */
 static uint64_t write_steadily(uint64_t store_bytes_per_s, uint64_t *ret_bytes)
 {
@@ -424,6 +441,7 @@ int main(void)
         TEST(a_steady_writer_does_not_delay_its_batch),
         TEST(a_sync_hurries_only_the_changes_that_it_needs),
         TEST(a_full_queue_stops_large_writes_before_small_ones),
+        TEST(a_write_of_the_largest_size_is_stored_with_its_last_part),
         TEST(a_slow_store_gets_a_queue_that_it_stores_within_100_ms),
         TEST(one_stall_does_not_empty_the_pipeline),
         TEST(a_copy_has_a_short_queue_while_another_file_is_synced),
