@@ -203,11 +203,11 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
 /* ---- in place ---- */
 
 /* Nothing of before may be written after the log was reset. And a replica that is INSTALLING hears nobody, so it is not to wait for the disk
- * then. */
+ * then. Entries that wait for a full table may never be applied, and the snapshot includes them, so they are dropped. */
 bool install_is_idle(const struct replica *r)
 {
     return !r->save.running && !r->compact.flushing && !r->trim.running && !r->pipeline.committing && !transfer_reads(r) &&
-           !r->reading.stepping && (!r->to_apply.n || MUTANT(install_under_queue));
+           !r->reading.stepping && (!r->to_apply.n || r->save.table_full || MUTANT(install_under_queue));
 }
 
 void install_close_machine(struct node *n, struct replica *r)
@@ -216,6 +216,8 @@ void install_close_machine(struct node *n, struct replica *r)
     pass_free(r);
     reading_release(r);
     pending_drop(n, r); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
+    if (r->save.table_full)
+        apply_drop_queue(r);
     replica_close_machine(r);
     save_forget(r);
 }

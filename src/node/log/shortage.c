@@ -60,6 +60,13 @@ static bool wants_snapshot(const struct node *n, const struct replica *r)
     return has_lasted(n, r->shortage.since_us, SHORTAGE_WAIT_US) && !r->pipeline.disk_full && data_fits(n, r);
 }
 
+/* A table without room for a save may still have room for a rebuild. So a full table counts only while the data fits,
+ * which gives the rebuild time to begin. No rebuild begins if the log has taken all entries. */
+static bool is_stuck(const struct node *n, const struct replica *r)
+{
+    return r->pipeline.disk_full || r->rebuild.room.refuses || (r->save.table_full && data_fits(n, r));
+}
+
 void shortage_receive(struct node *n, struct replica *r, const struct msg_room *m)
 {
     struct shortage *s = &r->shortage;
@@ -70,15 +77,16 @@ void shortage_receive(struct node *n, struct replica *r, const struct msg_room *
     if (!is_fresh(n, r))
         s->since_us = s->stuck_since_us = 0;
     s->heard_us = n->now_us;
-    bool is_short = r->rebuild.phase == REBUILD_NONE && shortage_on(member_disks_report(n, r));
+    /* A save may need more room than the lowest mark leaves, and each attempt takes the free space for a moment. */
+    bool is_short = r->rebuild.phase == REBUILD_NONE && (r->save.table_full || shortage_on(member_disks_report(n, r)));
     if (is_short && !s->since_us)
         node_event(n, "group %lu: member %lu has no room for new entries: its disk is full", r->desc.gid,
                    r->desc.member);
     track(n, &s->since_us, is_short);
-    track(n, &s->stuck_since_us, r->pipeline.disk_full || r->rebuild.room.refuses);
     if (r->kv)
         s->data_bytes = transfer_table_bytes(r);
     s->gain_bytes = gain_bytes(r, m->data_bytes);
+    track(n, &s->stuck_since_us, is_stuck(n, r));
     if (!wants_snapshot(n, r))
         return;
     struct buf *to = replica_out_to(n, r, status.leader);

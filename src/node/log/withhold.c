@@ -57,7 +57,10 @@ void withhold_tick(struct node *n, struct replica *r)
 void withhold_data_fits(struct node *n, struct replica *r, uint64_t member)
 {
     struct raft_peer_status peer;
-    if (!is_enabled(n, r) || !raft_peer_status(r->raft, member, &peer) || !peer.paused || peer.snapshotting)
+    if (!is_enabled(n, r) || !raft_peer_status(r->raft, member, &peer) || peer.snapshotting)
+        return;
+    /* A member whose table is full may be above the lowest mark, so that no entries are withheld. */
+    if (!peer.paused && !(member_last_heard(r, member)->full && majority_has_room(n, r)))
         return;
     if (!save_reaches(n, r, &r->withhold.save_target) || peer.match >= save_index(r))
         return;

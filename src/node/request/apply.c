@@ -376,9 +376,11 @@ bool apply_ready(const struct replica *r) { return could_apply(r) && has_room(r)
 bool apply_overflows(const struct replica *r) { return r->to_apply.bytes >= 2 * APPLY_QUEUE_BYTES_MAX; }
 void apply_tick(struct node *n, struct replica *r) { pipeline_tick(n, r, could_apply(r) && !has_room(r), apply_overflows(r)); }
 
+void apply_drop_queue(struct replica *r) { queue_drop(&r->to_apply, r->to_apply.n); }
+
 void apply_release(struct replica *r)
 {
     buf_release(&r->applied.row);
-    queue_drop(&r->to_apply, r->to_apply.n);
+    apply_drop_queue(r);
     mem_free(r->to_apply.entries);
 }

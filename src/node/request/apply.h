@@ -23,6 +23,7 @@ bool apply_ready(const struct replica *r);          /* True if the next entry ca
 void apply_turn(struct node *n, struct replica *r); /* Applies a bounded run of entries. Requires apply_ready(). */
 bool apply_overflows(const struct replica *r);      /* True if the queue is so long that new entries must be dropped. */
 void apply_tick(struct node *n, struct replica *r); /* Tells pipeline_tick() whether the table holds entries up. */
+void apply_drop_queue(struct replica *r);           /* For a state machine that is being closed. */
 void apply_release(struct replica *r);
 void applied_row_encode(struct buf *out, uint64_t index, uint64_t term, const struct raft_config *config);
 enum rgkv_err applied_row_decode(struct bytes row, uint64_t *ret_index, uint64_t *ret_term,

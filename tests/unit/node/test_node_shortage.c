@@ -155,6 +155,20 @@ static void a_member_whose_disk_fits_the_data_gets_a_snapshot(void **state)
     assert_non_null(replica()->passes);
 }
 
+static void a_full_member_above_the_lowest_mark_gets_a_snapshot_unless_it_is_needed(void **state)
+{
+    const struct msg fits = {.kind = MSG_ROOM, .cluster = CLUSTER, .room = {{3, 1, 2, 1}, .fits = true}};
+    lead_after(&node, TERM - 1);
+    propose(&node, 1);
+    beat(1000000, 20 * MIB, true);
+    for (int third_lives = 0; third_lives < 2; third_lives++) {
+        beat(3000000, 20 * MIB, third_lives);
+        receive(&node, &fits);
+        receive(&node, &fits);
+        assert_int_equal(replica()->passes != NULL, third_lives);
+    }
+}
+
 /* No member completes a handover here. The old format pauses for 30 s after an attempt, and the new one for 5 s. */
 static void a_full_leader_hands_over_again_soon_after_an_upgrade(void **state)
 {
@@ -245,6 +259,70 @@ static void a_copy_is_deleted_although_its_write_waits_for_space(void **state)
     assert_false(node.failed);
 }
 
+/* The table refuses a save, and as many rows have come together again. So the committed entry 2 cannot be applied. */
+static void fill_table(uint64_t free_bytes)
+{
+    fill(false);
+    own_disk_has(free_bytes);
+    table_mem_refuse(node.tables[0], true);
+    save_is_due(&node);
+    collect(&node);
+    save_is_due(&node);
+    other_says(&node, (struct raft_message){RAFT_APPEND, .term = 7, 2, 7, .commit = 2});
+    assert_true(replica()->save.table_full);
+    assert_int_equal(replica()->to_apply.n, 1);
+}
+
+static void leader_begins_a_pass(void)
+{
+    struct buf applied = {0};
+    struct msg m = {.kind = MSG_RANGE, .cluster = CLUSTER};
+    applied_row_encode(&applied, 9, 7, raft_config(replica()->raft));
+    m.range = (struct msg_range){.envelope = {3, 1, 2, 1},
+                                 .header = {RAFT_SNAPSHOT, 2, 1, 7, 9, 7},
+                                 .pass = 1,
+                                 .step = RANGE_STEP_PROBE,
+                                 .number = 1,
+                                 .data = buf_bytes(&applied)};
+    receive(&node, &m);
+    buf_release(&applied);
+}
+
+static void a_rebuild_does_not_wait_for_entries_that_a_full_table_holds_up(void **state)
+{
+    fill_table(20 * MIB);
+    leader_has(190 * MIB, 2 * SHORTAGE_STUCK_US);
+    leader_has(50 * MIB, 5000000);
+    assert_true(wishes > 0);
+    assert_int_equal(must_go, 0);
+    leader_begins_a_pass();
+    leader_has(50 * MIB, 1000000);
+    assert_int_equal(replica()->rebuild.phase, REBUILD_MARKING);
+    assert_int_equal(replica()->to_apply.n, 0);
+    table_mem_refuse(node.tables[0], false); /* The mark needs far less room than the save. */
+    leader_has(50 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(replica()->rebuild.phase, REBUILD_REPLACING);
+    assert_int_equal(must_go, 0);
+}
+
+static void a_copy_whose_table_has_no_room_for_the_mark_must_go(void **state)
+{
+    fill_table(MIB);
+    leader_begins_a_pass();
+    leader_has(50 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(must_go, 1);
+}
+
+/* The log takes every entry, so the leader has no snapshot to offer. But the deletions are never applied. */
+static void a_copy_with_room_for_its_log_but_not_for_its_table_must_go_once_the_data_fits(void **state)
+{
+    fill_table(20 * MIB);
+    leader_has(190 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(must_go, 0);
+    leader_has(50 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(must_go, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -256,11 +334,15 @@ int main(void)
         TEST(a_member_without_room_gets_entries_only_while_it_is_needed),
         TEST(a_member_that_has_room_again_gets_entries),
         TEST(a_member_whose_disk_fits_the_data_gets_a_snapshot),
+        TEST(a_full_member_above_the_lowest_mark_gets_a_snapshot_unless_it_is_needed),
         TEST(a_full_leader_hands_over_again_soon_after_an_upgrade),
         TEST(a_follower_wants_a_snapshot_once_the_data_fits),
         TEST(a_marked_follower_wants_its_next_pass),
         TEST(a_copy_without_a_free_byte_must_go_once_the_data_fits),
         TEST(a_copy_is_deleted_although_its_write_waits_for_space),
+        TEST(a_rebuild_does_not_wait_for_entries_that_a_full_table_holds_up),
+        TEST(a_copy_whose_table_has_no_room_for_the_mark_must_go),
+        TEST(a_copy_with_room_for_its_log_but_not_for_its_table_must_go_once_the_data_fits),
     };
     return cmocka_run_group_tests_name("node shortage", tests, NULL, NULL);
 }
