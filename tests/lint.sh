@@ -58,19 +58,25 @@ released_c() {
 }
 if [ $# = 0 ] && [ -z "${RGKVFS_FULL:-}" ]; then released_c; fi >"$work/released"
 grep '\.c$' "$work/new" | grep -vxFf "$work/released" >"$work/analysed" || true
+# clang-tidy and clang-format are slow to start, so each process gets several files.
 check_c() {
     # shellcheck disable=SC2016 # the inner shell expands it
-    <"$work/analysed" xargs -r -P "$(nproc)" -n 1 sh -c '
-        out=$(clang-tidy --quiet "$0" -- $cflags 2>/dev/null) &&
-            case $0 in tests/*) ;; *) out=$(gcc $cflags $analyse "$0" 2>&1) ;; esac && exit 0
-        printf "%s\n" "$out"
-        exit 1'
+    <"$work/analysed" xargs -r -P "$(nproc)" -n 10 sh -c '
+        status=0
+        complain() { printf "%s\n" "$out"; status=1; }
+        out=$(clang-tidy --quiet "$@" -- $cflags 2>/dev/null) || complain
+        for file; do
+            case $file in tests/*) ;; *) out=$(gcc $cflags $analyse "$file" 2>&1) || complain ;; esac
+        done
+        exit $status' sh
 }
 check_c & # The other checks mostly use one core.
 c_checks=$!
 # The comparison ignores the spaces before a comment and in "} *name": releases of clang-format differ there.
 plain() { sed 's|  */\*| /*|; s|} \* |} *|'; }
-for file in $(grep '\.[ch]$' "$work/new" || true); do
+grep '\.[ch]$' "$work/new" | xargs -r -n 20 sh -c 'clang-format -n -Werror "$@" 2>/dev/null || echo "$@"' sh \
+    >"$work/suspects"
+for file in $(cat "$work/suspects"); do
     plain <"$file" >"$work/as_is"
     clang-format "$file" | plain | cmp -s - "$work/as_is" ||
         { echo "$file has another layout: clang-format -i $file"; bad=1; }
