@@ -7,6 +7,7 @@
 #define PACES_LAST_US 60000000u /* Then the followers are measured again. */
 #define TOLERANCE_PERCENT 125u  /* A time of up to this share of another one counts as equal. */
 #define END_SLOWER_MAX 4u       /* A follower that is this many times slower takes little of the leader's link. */
+#define TARGET_WINDOW_BYTES (2ull * INFLIGHT_BYTES_MAX)
 #define RELAY_UNSYNCED_BYTES_MAX (6ull * INFLIGHT_BYTES_MAX)
 
 static uint64_t bytes_min(const struct raft *r)
@@ -43,6 +44,7 @@ static void chain_form(struct raft *r)
                         .failures = c->failures};
     ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers) {
         struct chain_member *m = &p->chain;
+        m->delay_us = 0;
         if (!m->sample_bytes)
             continue;
         m->us_per_mib = (m->sample_us << 20) / m->sample_bytes;
@@ -111,38 +113,45 @@ static void route_end(struct raft *r, struct raft_peer *p)
     p->chain.route = (struct chain_route){0};
 }
 
-static void chain_end(struct raft *r)
+static void paces_forget(struct raft *r)
 {
     if (r->chain.relayed_bytes / FORGIVEN_SAMPLES >= SAMPLE_FACTOR * bytes_min(r))
         r->chain.failures = 0;
     r->chain.n = 0;
-    ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers)
-        route_end(r, p);
 }
 
 void chain_fail(struct raft *r)
 {
-    chain_end(r);
+    paces_forget(r);
+    ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers)
+        route_end(r, p);
     r->chain.measurements_left = (1u << r->chain.failures) - 1;
     r->chain.failures = MIN(r->chain.failures + 1, BACKOFF_SHIFT_MAX);
 }
 
-/* A change of the chain with entries in flight counts as a failure, so that a flapping member causes few copies. */
+/* A change of the chain with entries in flight counts as a failure, so that a flapping member causes few copies.
+ * When the paces are old, each route ends once its entries are acknowledged. */
 void chain_review(struct raft *r)
 {
     if (r->chain.n && r->now_us >= r->chain.measured_us + PACES_LAST_US)
-        chain_end(r);
+        paces_forget(r);
     ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers) {
         if (!p->chain.route.relay)
             continue;
         const struct raft_peer *relay = relay_for(r, p);
         if (relay && relay->id == p->chain.route.relay)
             continue;
-        if (p->inflight_n)
-            chain_fail(r);
-        else
+        if (!p->inflight_n)
             route_end(r, p);
+        else if (r->chain.n)
+            chain_fail(r);
     }
+}
+
+/* A target would have to wait for a relay that lags. A relay far ahead may no longer have the entries in memory. */
+static bool is_near(const struct raft *r, const struct raft_peer *relay, const struct raft_peer *target)
+{
+    return relay->sent >= target->match && raft_log_bytes(&r->log, target->sent, relay->match) <= TARGET_WINDOW_BYTES;
 }
 
 /* A follower refuses entries that have overtaken others. So a route begins only when no direct entries are in flight,
@@ -153,8 +162,10 @@ bool chain_choose_route(struct raft *r, struct raft_peer *p)
         route_end(r, p);
         return true;
     }
-    const struct raft_peer *relay = p->chain.route.relay ? NULL : relay_for(r, p);
-    if (!relay || relay->sent < p->match)
+    if (p->chain.route.relay)
+        return r->chain.n != 0;
+    const struct raft_peer *relay = relay_for(r, p);
+    if (!relay || !is_near(r, relay, p))
         return true;
     if (p->inflight_n && !MUTANT(relay_overtakes))
         return false;
@@ -166,7 +177,7 @@ bool chain_choose_route(struct raft *r, struct raft_peer *p)
  * entries that its target has acknowledged, so a pause of the relay's disk delays no commit. */
 uint64_t chain_window_bytes(const struct raft *r, const struct raft_peer *p)
 {
-    uint64_t bytes = (p->chain.route.relay ? 2ull : 1ull) * INFLIGHT_BYTES_MAX;
+    uint64_t bytes = p->chain.route.relay ? TARGET_WINDOW_BYTES : INFLIGHT_BYTES_MAX;
     ARRAY_FOR_EACH(const struct raft_peer, target, r->peers, r->n_peers)
         if (target->chain.route.relay == p->id)
             bytes += MIN(raft_log_bytes(&r->log, p->match, target->match), RELAY_UNSYNCED_BYTES_MAX);
@@ -180,20 +191,23 @@ static void delay_count(const struct raft *r, struct raft_peer *p, uint64_t arri
 {
     struct chain_route *route = &p->chain.route;
     if (route->arrived < p->sent && route->arrived <= p->match)
-        route->delay_us += r->now_us - route->counted_us;
+        p->chain.delay_us += r->now_us - route->counted_us;
     route->counted_us = r->now_us;
     arrived = MIN(arrived, p->sent);
     uint64_t explained_us = tolerated_us(direct_us(p, raft_log_bytes(&r->log, route->arrived, arrived)));
-    route->delay_us -= MIN(route->delay_us, explained_us);
+    p->chain.delay_us -= MIN(p->chain.delay_us, explained_us);
     route->arrived = MAX(route->arrived, arrived);
 }
 
-/* A direct message counts as lost after LOST_HEARTBEATS, and once a heartbeat has passed the bytes in flight. */
-static bool is_late(const struct raft *r, const struct raft_peer *p)
+/* A direct message counts as lost after LOST_HEARTBEATS, and once a heartbeat has passed the bytes ahead of it. Here
+ * those bytes are one relayed message, and the entries on their way to the relay, which have the link to themselves. */
+static bool is_late(struct raft *r, const struct raft_peer *p)
 {
-    uint64_t bytes = MIN(raft_log_bytes(&r->log, p->chain.route.arrived, p->sent), INFLIGHT_BYTES_MAX);
-    uint64_t limit_us = MAX(LOST_HEARTBEATS * r->options.heartbeat_us, direct_us(p, bytes));
-    return p->chain.route.delay_us >= limit_us && !MUTANT(relay_never_late);
+    const struct raft_peer *relay = raft_peer(r, p->chain.route.relay);
+    uint64_t ahead_us = direct_us(p, MIN(raft_log_bytes(&r->log, p->chain.route.arrived, p->sent), ENTRY_BYTES_MAX));
+    if (relay)
+        ahead_us += direct_us(relay, MIN(raft_peer_inflight_bytes(r, relay), INFLIGHT_BYTES_MAX)) / 2;
+    return p->chain.delay_us >= MAX(LOST_HEARTBEATS * r->options.heartbeat_us, ahead_us) && !MUTANT(relay_never_late);
 }
 
 void chain_send_order(struct raft *r, struct raft_peer *p, unsigned n)
@@ -220,7 +234,7 @@ void chain_acknowledged(struct raft *r, struct raft_peer *p, uint64_t index)
         measure(r, p, index);
 }
 
-void chain_heartbeat_sent(const struct raft *r, struct raft_peer *p)
+void chain_heartbeat_sent(struct raft *r, struct raft_peer *p)
 {
     struct chain_route *route = &p->chain.route;
     if (!route->relay)
@@ -240,6 +254,7 @@ void chain_heartbeat_answered(struct raft *r, struct raft_peer *p, uint64_t arri
     if (!route->relay)
         return;
     delay_count(r, p, arrived);
+    route->arrived = MAX(p->match, MIN(route->arrived, arrived)); /* A restart loses the unsynced entries. */
     if (route->late_round && p->round >= route->late_round && is_late(r, p) && route->arrived < p->sent &&
         route->arrived <= p->match)
         chain_fail(r);

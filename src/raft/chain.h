@@ -16,7 +16,6 @@ struct raft_peer;
 struct chain_route {     /* How a target's unacknowledged entries travel. {0}: directly. */
     uint64_t relay;      /* Member id. */
     uint64_t arrived;    /* The last index that the target has reported, durable or not. */
-    uint64_t delay_us;   /* How much longer the target has waited for entries than its pace explains. */
     uint64_t counted_us; /* The time up to which `delay_us` is counted. */
     uint64_t late_round; /* The round of the first heartbeat since the delay is too long. 0: the delay is not. */
 };
@@ -25,6 +24,7 @@ struct chain_member {
     enum raft_chain_place place;
     uint64_t sample_bytes, sample_us; /* Of the running measurement. */
     uint64_t us_per_mib;              /* The pace in the last measurement. */
+    uint64_t delay_us;                /* How much longer relayed entries have taken than the pace explains. */
     struct chain_route route;
 };
 
@@ -46,7 +46,7 @@ bool chain_choose_route(struct raft *r, struct raft_peer *p);
 uint64_t chain_window_bytes(const struct raft *r, const struct raft_peer *p); /* The limit of unacknowledged bytes. */
 void chain_send_order(struct raft *r, struct raft_peer *p, unsigned n);       /* For `n` entries from p->next on. */
 void chain_acknowledged(struct raft *r, struct raft_peer *p, uint64_t index); /* Before p->match rises to `index`. */
-void chain_heartbeat_sent(const struct raft *r, struct raft_peer *p);
+void chain_heartbeat_sent(struct raft *r, struct raft_peer *p);
 void chain_heartbeat_answered(struct raft *r, struct raft_peer *p, uint64_t arrived);
 void chain_fail(struct raft *r); /* Sends all relayed entries in flight again, directly, and backs off. */
 

@@ -328,8 +328,8 @@ static void add_bulk(struct queue *q, struct queued_batch *b, uint64_t bytes, ui
     b->open &= b->bulk_bytes < bulk_window(q, now_us) / 2;
 }
 
-/* A node passes a batch on only when all of it has arrived. So on a slow link, a window that holds one batch would leave
- * each link idle most of the time. A write of the largest size is therefore cut, as the kernel cuts all longer ones.
+/* A node passes a batch on only when all of it has arrived. So a window that holds only one batch would leave each
+ * link idle most of the time. A write of the largest size is therefore cut, as the kernel cuts all longer ones.
  * This queues all parts but the last, which stays in `c` and gets the write's serial and charge. */
 static void append_first_parts(struct queue *q, struct change *c, bool bulk, uint64_t now_us)
 {

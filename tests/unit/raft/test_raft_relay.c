@@ -227,12 +227,38 @@ static void small_entries_are_relayed_only_behind_large_ones(void **state)
     raft_free(o.r);
 }
 
-static void old_paces_are_measured_again(void **state)
+static void old_paces_are_measured_again_without_copies(void **state)
 {
     struct one o = relaying_leader();
     assert_int_equal(mib_until_relayed(&o), 0);
     o.now_us += 60000000;
-    assert_int_equal(mib_until_relayed(&o), 4);
+    uint64_t relayed = propose_mib(&o) - 1;
+    assert_false(one_said(&o, RAFT_RELAY_ORDER, 2));
+    one_ack(&o, 3, relayed, 1);
+    const struct raft_message *m = one_said(&o, RAFT_APPEND, 3);
+    assert_true(m && m->log_index == relayed);
+    assert_in_range(mib_until_relayed(&o), 3, 4);
+    raft_free(o.r);
+}
+
+static void delays_add_up_across_small_writes(void **state)
+{
+    struct one o = relaying_leader();
+    o.now_us += 3 * HEARTBEAT_US / 2;
+    both_acknowledge(&o);
+    assert_int_equal(one_propose(&o, "small"), RGKV_OK);
+    one_collect(&o);
+    assert_int_equal(mib_until_relayed(&o), 0);
+    assert_true(resends_after_heartbeat(&o, 0));
+    raft_free(o.r);
+}
+
+static void a_restarted_target_gets_its_unsynced_entries_again(void **state)
+{
+    struct one o = relaying_leader();
+    assert_false(resends_after_heartbeat(&o, one_status(&o).last_index));
+    assert_false(resends_after_heartbeat(&o, 0));
+    assert_true(resends_after_heartbeat(&o, 0) || resends_after_heartbeat(&o, 0));
     raft_free(o.r);
 }
 
@@ -249,7 +275,9 @@ int main(void)
         cmocka_unit_test(commits_go_on_while_the_relays_disk_pauses),
         cmocka_unit_test(a_sick_relay_is_bypassed_at_once),
         cmocka_unit_test(small_entries_are_relayed_only_behind_large_ones),
-        cmocka_unit_test(old_paces_are_measured_again),
+        cmocka_unit_test(old_paces_are_measured_again_without_copies),
+        cmocka_unit_test(delays_add_up_across_small_writes),
+        cmocka_unit_test(a_restarted_target_gets_its_unsynced_entries_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
