@@ -78,6 +78,10 @@
     X(wal_torn_taken,        "B16: a torn batch is taken for whole")                                             \
     X(wal_unsealed,          "P22: damage to the last write of an idle log is cut off like a torn end")          \
     X(wal_middle_cut,        "B17: damage in the middle of the log is cut off like a torn end")                  \
+    X(wal_spare_early,       "P109: segments are reused before the manifest has the format")                     \
+    X(wal_spare_unsynced,    "P109: a spare gets a segment's name before its new header is durable")             \
+    X(wal_old_batch_counts,  "P109: a batch of a file's earlier life counts as a later batch")                   \
+    X(wal_damage_as_old,     "P109: damage in a reused segment is taken for old bytes")                          \
     X(wal_segment_no_vote,   "B14: a new segment of the log does not begin with the vote")                       \
     X(log_read_truncated,    "what was truncated is read from the log's files, and sent")                        \
     X(replayed_from_log,     "a restarted member applies again what its table holds")                            \

@@ -7,6 +7,7 @@
 
 #include "server/server.h"
 #include "store/headroom.h"
+#include "store/wal_spares.h"
 #include "store/smallfile.h"
 
 #define CLONED_NAME "cloned"
@@ -38,7 +39,7 @@ static enum rgkv_err make_and_lock(struct vfs *v, const char *dir, struct buf *w
 static bool harmless(const char *name)
 {
     static const char *const names[] = {"lock", "manifest.tmp", "replicas", "lost+found", "lost-addresses",
-                                        "groups", "groups.tmp", HEADROOM_NAME};
+                                        "groups", "groups.tmp", HEADROOM_NAME, WAL_SPARES_NAME};
     for (unsigned i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(name, names[i]) == 0)
             return true;

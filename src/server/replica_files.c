@@ -156,7 +156,7 @@ enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *
     /* The table first: of a long log only what it lacks is wanted in memory. Beside a log that is missing nothing is made. */
     if (wal_exists(f->vfs, path))
         err = open_table(f, f->number, &f->table, why);
-    struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = !f->blank,
+    struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = !f->blank, .spares = f->spares,
                                   .wanted_after = f->table ? node_applied_in(f->table) : 0};
     if (!err)
         err = wal_open(f->vfs, path, &f->identity, &options, &f->wal, &recovered, why);
@@ -178,8 +178,10 @@ enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *
 
 void replica_files_close(struct replica_files *f)
 {
-    if (f->wal)
+    if (f->wal) {
         wal_seal(f->wal);
+        wal_release_slack(f->wal);
+    }
     wal_close(f->wal);
     table_free(f->table);
     table_free(f->incoming);

@@ -25,6 +25,7 @@ struct replica_files {
     struct wal_identity identity;
     char dir[VFS_PATH_BYTES];
     uint64_t segment_bytes;         /* of the log; 0: its default */
+    struct wal_spares *spares;      /* NULL: the log reuses no segment. */
     bool blank;                     /* it has promised nothing yet: a missing log is a new one */
     struct wal *wal;                /* these: NULL or 0 until opened */
     struct table *table;

@@ -30,6 +30,11 @@ struct store {
     struct disk_lane lane;
     struct replica_files files;   /* the lane's jobs', never the loop's while one runs */
     uint64_t unchecked_bytes;     /* The growth of the log since a commit last measured the free space. */
+    struct {
+        uint64_t bytes;           /* As of the last job that used the log. */
+        uint64_t grown_us;        /* When the log last reused a segment. */
+        bool is_releasing;
+    } slack;
     bool dying, deleted;
     bool ended;                   /* dying, and something could not be done: what was to come after that is not done either */
     uint64_t retry_us;            /* the lane is held until then; 0: it is not */
@@ -61,7 +66,7 @@ struct job {
     struct wal_recovered recovered;
     struct table *table;          /* what the node is told of */
     struct kv *kv;                /* its machine, the node's when it is told */
-    uint64_t disk_bytes;
+    uint64_t disk_bytes, slack_bytes;
     uint64_t disk_free, disk_total; /* disk_total 0: not measured */
 };
 
@@ -101,6 +106,8 @@ static void measure_space(struct job *j)
 {
     if (ballast_measure(j->store->set->options.ballast, clock_now_us(), &j->disk_free, &j->disk_total))
         j->disk_total = 0;
+    else
+        j->disk_free = wal_spares_free_bytes(j->store->files.spares, j->disk_free, j->disk_total);
 }
 
 static enum rgkv_err commit_work(struct job *j)
@@ -188,7 +195,14 @@ static enum rgkv_err digest_work(struct job *j)
 
 static enum rgkv_err unlink_work(struct job *j)
 {
-    wal_unlink(j->store->files.vfs, buf_bytes(&j->names));
+    wal_retire(j->store->files.vfs, j->store->files.spares, buf_bytes(&j->names));
+    return RGKV_OK;
+}
+
+static enum rgkv_err slack_work(struct job *j)
+{
+    if (j->store->files.wal)
+        wal_release_slack(j->store->files.wal);
     return RGKV_OK;
 }
 
@@ -245,6 +259,7 @@ static const struct row {
 };
 static const struct row retire_row = {0, DISK_ALONE, 0, retire_work};
 static const struct row unlink_row = {0, DISK_BESIDE, 0, unlink_work};
+static const struct row slack_row = {0, DISK_ORDERED, 0, slack_work};
 
 static const struct row *row_of(enum node_effect_kind kind)
 {
@@ -274,13 +289,26 @@ static enum rgkv_err attempt(void *arg)
     return j->row->work(j);
 }
 
+static bool may_use_log(const struct job *j) { return j->row->lane != DISK_BESIDE; }
+
+/* A job that waits for space holds its lane, so it cannot leave the slack to a later job. */
+static void release_space(struct job *j)
+{
+    ballast_release(j->store->set->options.ballast, clock_now_us());
+    wal_spares_release(j->store->files.spares, clock_now_us());
+    if (may_use_log(j))
+        (void)slack_work(j);
+}
+
 static void on_work(struct disk_job *d)
 {
     struct job *j = (struct job *)d;
     bool is_void = j->row->lane == DISK_ORDERED && j->store->ended;
     j->err = is_void ? RGKV_NO_SPACE : headroom_run(j->store->set->options.headroom, share_of(j), attempt, j);
     if (j->err == RGKV_NO_SPACE)
-        ballast_release(j->store->set->options.ballast, clock_now_us());
+        release_space(j);
+    if (may_use_log(j))
+        j->slack_bytes = j->store->files.wal ? wal_slack_bytes(j->store->files.wal) : 0;
 }
 
 static void tell(struct job *j)
@@ -383,12 +411,31 @@ static bool wait_for_space(struct job *j)
     return true;
 }
 
+static void note_slack(struct store *s, const struct job *j)
+{
+    if (j->slack_bytes > s->slack.bytes)
+        s->slack.grown_us = clock_now_us();
+    s->slack.bytes = j->slack_bytes;
+    s->slack.is_releasing &= j->row != &slack_row;
+}
+
+static void sweep_slack(struct store *s, uint64_t now_us)
+{
+    if (!s->slack.bytes || s->slack.is_releasing || s->dying || s->set->closing)
+        return;
+    s->slack.is_releasing = wal_spares_slack_is_due(s->files.spares, s->slack.grown_us, now_us);
+    if (s->slack.is_releasing)
+        job_start(s, (struct job){.row = &slack_row});
+}
+
 static void on_done(struct disk_job *d)
 {
     struct job *j = (struct job *)d;
     struct store *s = j->store;
     if (wait_for_space(j))
         return;
+    if (may_use_log(j))
+        note_slack(s, j);
     if (j->row->lane == DISK_ORDERED) /* none of these runs now, to look at it */
         s->ended |= s->dying && j->err;
     if (j->row->effect == NODE_COMPACT && j->names.len) {
@@ -436,6 +483,7 @@ static struct store *store_new(struct replica_stores *s, const struct node_effec
     t->files.vfs = s->options.vfs;
     t->files.shared = s->shared;
     t->files.segment_bytes = s->options.segment_bytes;
+    t->files.spares = s->options.spares;
     t->files.blank = d->blank;
     t->files.identity = (struct wal_identity){e->cluster, d->gid, d->incarnation, d->member};
     int len = snprintf(t->files.dir, sizeof(t->files.dir), "%s/%llu-%llu-%llu", s->dir, (unsigned long long)d->gid,
@@ -482,6 +530,7 @@ void replica_stores_sweep(struct replica_stores *s, uint64_t now_us)
     HASH_ITER(hh, s->by_replica, t, next) {
         if (now_us >= t->retry_us)
             wait_no_more(t);
+        sweep_slack(t, now_us);
         if (t->deleted && disk_lane_idle(&t->lane))
             store_free(t);
     }

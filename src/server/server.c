@@ -34,6 +34,8 @@ struct server {
     struct vfs *vfs;
     struct ballast *ballast;
     struct headroom *headroom;
+    struct wal_spares *spares;
+    uint32_t saving_format; /* Of the manifest that is being saved. */
     struct server_events events;
     void *arg;
     char *data_dir;
@@ -298,6 +300,8 @@ static void save_done(struct disk_job *j)
         return; /* the next sweep tries again; the node waits for its answer meanwhile */
     }
     s->save_waits = false;
+    if (!s->save_err) /* Each start saves the manifest, for its boot epoch. */
+        wal_spares_set_format(s->spares, s->saving_format);
     step(s, &(struct node_input){.kind = NODE_MANIFEST_SAVED, .err = s->save_err, .why = (const char *)s->save_why.data});
 }
 
@@ -314,6 +318,7 @@ static void save_manifest(struct server *s, const struct manifest *m)
         key_list_follow(s->keys, m);
     buf_clear(&s->manifest);
     manifest_encode(m, &s->manifest);
+    s->saving_format = m->format;
     save_run(s);
 }
 
@@ -338,6 +343,11 @@ static void look_work(struct disk_job *j)
     replica_stores_memory(s->stores, &s->memory_seen);
     headroom_fill(s->headroom);
     measure_space(s);
+    if (s->space_err)
+        return;
+    uint64_t measured = s->space_free;
+    s->space_free = wal_spares_free_bytes(s->spares, measured, s->space_total);
+    wal_spares_sweep(s->spares, clock_now_us(), measured, s->space_total);
 }
 
 static void look_done(struct disk_job *j)
@@ -563,10 +573,12 @@ static uint64_t segment_bytes(int64_t snapshot_bytes)
 static enum rgkv_err start_stores(struct server *s, const struct server_options *o, struct buf *why)
 {
     char dir[VFS_PATH_BYTES];
+    vfs_path(dir, s->data_dir, WAL_SPARES_NAME);
+    s->spares = wal_spares_new(s->vfs, dir, segment_bytes(o->node.snapshot_bytes), clock_random());
     vfs_path(dir, s->data_dir, "replicas");
     return replica_stores_new(&(struct replica_stores_options){.pool = s->pool, .vfs = s->vfs, .ballast = s->ballast, .dir = dir,
         .headroom = s->headroom, .table_budget_bytes = o->table_budget_bytes, .compaction_nice = o->compaction_nice,
-        .segment_bytes = segment_bytes(o->node.snapshot_bytes), .step = on_stored,
+        .segment_bytes = segment_bytes(o->node.snapshot_bytes), .spares = s->spares, .step = on_stored,
         .line = on_store_line, .arg = s}, &s->stores, why);
 }
 
@@ -750,6 +762,7 @@ void server_free(struct server *s)
     tls_identity_unref(s->identity);
     buf_release(&s->manifest);
     buf_release(&s->save_why);
+    wal_spares_free(s->spares);
     ballast_free(s->ballast);
     headroom_free(s->headroom);
     mem_free(s->data_dir);

@@ -5,9 +5,11 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -27,6 +29,7 @@ struct vfs_file {
     uint64_t size;
     uint64_t written;    /* The bytes from here to `size` are reserved, and were never written. */
     unsigned bulk_syncs; /* The number of further syncs that leave them so. */
+    uint64_t write_end;  /* The end of the last write. */
     char *path;
 };
 
@@ -121,6 +124,7 @@ static enum rgkv_err posix_write_at(struct vfs_file *f, uint64_t offset, struct 
         f->size = MAX(f->size, offset + done);
         f->written = MAX(f->written, offset + done);
     }
+    f->write_end = offset + data.len;
     if (data.len >= LARGE_WRITE_BYTES)
         f->bulk_syncs = BULK_SYNCS;
     return RGKV_OK;
@@ -168,12 +172,13 @@ static enum rgkv_err posix_sync(struct vfs_file *f)
 /* Only logs grow this way, and they are rarely read. Their next bytes reuse the pages: a virtual machine is slow to touch new ones. */
 static void uncache_old(struct vfs_file *f)
 {
-    if (f->size > CACHED_BYTES)
-        (void)posix_fadvise(f->fd, 0, (off_t)(f->size - CACHED_BYTES), POSIX_FADV_DONTNEED);
+    if (f->write_end > CACHED_BYTES)
+        (void)posix_fadvise(f->fd, 0, (off_t)(f->write_end - CACHED_BYTES), POSIX_FADV_DONTNEED);
 }
 
 static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
 {
+    uncache_old(f);
     if (len <= f->size)
         return RGKV_OK;
     int rc;
@@ -187,12 +192,22 @@ static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
         /* what was allocated until the disk was full is given back */
         return ftruncate(f->fd, (off_t)f->size) == 0 ? err : failed("truncate", f->path);
     }
-    uncache_old(f);
     f->size = len;
     return RGKV_OK;
 }
 
 static uint64_t posix_size(struct vfs_file *f) { return f->size; }
+
+/* Only ext4 and XFS are known to overwrite in place. A copy-on-write file system allocates for each write, and tmpfs
+ * would hold memory for no gain. A copied file may have holes. */
+static bool posix_can_overwrite(struct vfs_file *f)
+{
+    struct statfs fs;
+    struct stat st;
+    if (fstatfs(f->fd, &fs) != 0 || (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC))
+        return false;
+    return fstat(f->fd, &st) == 0 && st.st_nlink == 1 && st.st_blocks * S_BLKSIZE >= st.st_size;
+}
 
 static enum rgkv_err posix_rename(struct vfs *v, const char *from, const char *to)
 {
@@ -303,6 +318,7 @@ static const struct vfs_ops posix_ops = {
     .sync = posix_sync,
     .preallocate = posix_preallocate,
     .size = posix_size,
+    .can_overwrite = posix_can_overwrite,
     .rename = posix_rename,
     .unlink = posix_unlink,
     .mkdir = posix_mkdir,

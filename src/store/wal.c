@@ -75,7 +75,7 @@ static void encode(struct wal *w, const struct wal_batch *b)
     for (unsigned i = 0; i < b->n_entries; i++)
         bytes += wal_record_bytes(&b->entries[i]);
     buf_clear(&w->encoded);
-    buf_grow(&w->encoded, bytes);
+    buf_grow(&w->encoded, bytes + WAL_BLOCK_BYTES); /* The padding must not move the batch. */
     w->encoded.len = WAL_BATCH_HEADER_BYTES;
     memset(w->encoded.data, 0, WAL_BATCH_HEADER_BYTES);
     for (unsigned i = 0; i < b->n_entries; i++)
@@ -113,6 +113,7 @@ static enum rgkv_err cut(struct wal *w)
     if (err)
         return w->uncut ? keep_why(w, err) : broken(w, RGKV_IO);
     w->reserved = end;
+    wal_reduce_slack(w, wal_last_segment(w), UINT64_MAX);
     return RGKV_OK;
 }
 
@@ -148,7 +149,7 @@ static enum rgkv_err write_here(struct wal *w, const struct wal_batch *b, const 
     struct wal_segment *s = wal_last_segment(w);
     struct wal_place place = {.seed = w->seed, .offset = s->bytes, .sequence = w->next_sequence};
     wal_batch_seal(w->encoded.data, w->encoded.len, b->n_entries, &place, hard_state);
-    err = w->vfs->ops->write_at(w->file, s->bytes, buf_bytes(&w->encoded));
+    err = wal_write_padded(w, w->file, s->bytes, &w->encoded, w->overwrites ? w->reserved : 0);
     if (err)
         return cut_back(w, err);
     err = MUTANT(wal_unsynced) ? RGKV_OK : w->vfs->ops->sync(w->file);
@@ -156,6 +157,7 @@ static enum rgkv_err write_here(struct wal *w, const struct wal_batch *b, const 
         return broken(w, err);
     s->bytes += w->encoded.len;
     wal_bytes_add(w, w->encoded.len);
+    wal_reduce_slack(w, s, w->encoded.len);
     return RGKV_OK;
 }
 
@@ -193,13 +195,22 @@ static enum rgkv_err write_in_new(struct wal *w, const struct wal_batch *b, uint
     return must ? start_squeezing(w, &start) : wal_segment_start(w, &start);
 }
 
+/* A reused file of nearly the full size ends where its reserve would make it grow, because growing needs zeros. */
+static uint64_t segment_limit(const struct wal *w, const struct wal_segment *s)
+{
+    uint64_t file_bytes = s->bytes + s->slack_bytes;
+    if (!s->slack_bytes || file_bytes < w->segment_bytes / 4 * 3 + WAL_RESERVE_BYTES)
+        return w->segment_bytes;
+    return MIN(w->segment_bytes, file_bytes - WAL_RESERVE_BYTES);
+}
+
 static enum rgkv_err write_batch(struct wal *w, const struct wal_batch *b, uint64_t lowest, const struct raft_hard_state *after)
 {
     const struct wal_segment *s = wal_last_segment(w);
     uint64_t base = lowest ? lowest - 1 : w->terms.last_index;
     if (base < s->base_index)
         return write_in_new(w, b, base, true, after);
-    if (s->bytes > WAL_SEGMENT_HEADER_BYTES && s->bytes + w->encoded.len > w->segment_bytes) {
+    if (s->bytes > WAL_SEGMENT_HEADER_BYTES && s->bytes + w->encoded.len > segment_limit(w, s)) {
         enum rgkv_err err = write_in_new(w, b, base, false, after);
         if (err != RGKV_NO_SPACE || w->broken)
             return err; /* else there may be room in the old one yet */
@@ -251,11 +262,12 @@ static size_t segments_before(const struct wal *w, uint64_t index)
     return n;
 }
 
-void wal_unlink(struct vfs *v, struct bytes names)
+void wal_retire(struct vfs *v, struct wal_spares *spares, struct bytes names)
 {
     for (size_t len; names.len; names = bytes_from(names, len)) {
         len = strlen((const char *)names.data) + 1;
-        (void)v->ops->unlink(v, (const char *)names.data);
+        if (!wal_spares_keep(spares, (const char *)names.data))
+            (void)v->ops->unlink(v, (const char *)names.data);
     }
 }
 
@@ -267,6 +279,7 @@ static void forget_segments(struct wal *w, size_t n, struct buf *ret_names)
         const char *name = wal_segment_path(w, w->segments[i].number, &path);
         buf_put(ret_names, (struct bytes){(const uint8_t *)name, strlen(name) + 1});
         wal_bytes_add(w, 0 - w->segments[i].bytes);
+        wal_reduce_slack(w, &w->segments[i], UINT64_MAX);
     }
     buf_release(&path);
     w->n_segments -= n;
@@ -277,7 +290,7 @@ static void delete_segments(struct wal *w, size_t n)
 {
     struct buf names = {0};
     forget_segments(w, n, &names);
-    wal_unlink(w->vfs, buf_bytes(&names));
+    wal_retire(w->vfs, w->spares, buf_bytes(&names));
     buf_release(&names);
     wal_reserve_if_possible(w);
 }
@@ -334,6 +347,7 @@ void wal_close(struct wal *w)
         return;
     if (w->file)
         w->vfs->ops->close(w->file);
+    wal_spares_reduce_slack(w->spares, w->slack_bytes);
     wal_terms_release(&w->terms);
     buf_release(&w->why);
     buf_release(&w->encoded);

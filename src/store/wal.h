@@ -18,6 +18,7 @@
 #include "store/vfs.h"
 
 struct wal;
+struct wal_spares;
 
 struct wal_identity {          /* in every segment's header; a mismatch is CONFLICT with a sentence */
     uint64_t cluster, group, incarnation, member;
@@ -37,6 +38,7 @@ struct wal_options {
     uint64_t segment_bytes;        /* start a new segment beyond this; default 16 MiB if 0 */
     bool must_exist;               /* there was a log here: none is founded in its place */
     uint64_t wanted_after;         /* entries up to here are not given, and need not be read: a table has them */
+    struct wal_spares *spares;     /* Borrowed until wal_close. NULL: no segment is reused. */
 };
 
 /* `dir` exists or is created. An empty directory is a new log; NOT_FOUND if it must exist. */
@@ -89,14 +91,18 @@ MUST_USE enum rgkv_err wal_read(struct wal *w, const struct raft_fetch *what, st
  * synced, first). Does nothing if no segment could go. Blocks; same thread rule as wal_commit. Who wants to keep entries for slow
  * followers passes a lower index. NO_SPACE: nothing was deleted.
  *
- * ret_names: unlinking large files takes tens of milliseconds, for which no commit should wait. The caller has them unlinked, any time and on any
+ * ret_names: unlinking large files takes tens of milliseconds, for which no commit should wait. The caller passes them to wal_retire, any time and on any
  * thread; what a crash leaves the next wal_open deletes. NULL: done here. */
 MUST_USE enum rgkv_err wal_compact(struct wal *w, uint64_t index, struct buf *ret_names);
-void wal_unlink(struct vfs *v, struct bytes names);
+/* Moves the files to `spares`, which may be NULL, or deletes them. Blocks. */
+void wal_retire(struct vfs *v, struct wal_spares *spares, struct bytes names);
+/* The bytes of reused files that the log has not overwritten (wal_spares.h). Same thread rule as wal_commit. */
+uint64_t wal_slack_bytes(const struct wal *w);
+void wal_release_slack(struct wal *w); /* Truncates those files. Blocks; same thread rule. */
 /* After a snapshot was installed, or when table and log disagree at start: forget all entries, begin after (index, term),
  * keep term and vote; commit becomes index. Blocks. */
 MUST_USE enum rgkv_err wal_reset(struct wal *w, uint64_t index, uint64_t term);
-uint64_t wal_bytes(const struct wal *w);       /* on disk, without what is reserved; any thread */
+uint64_t wal_bytes(const struct wal *w);       /* on disk, without reserve and slack; any thread */
 const char *wal_error(const struct wal *w);    /* a sentence about the last failure */
 
 #endif

@@ -26,12 +26,14 @@ static struct raft_hard_state get_hard_state(const uint8_t *from)
     return (struct raft_hard_state){.term = get_le64(from), .vote = get_le64(from + 8), .commit = get_le64(from + 16)};
 }
 
+static uint32_t version_of(uint64_t salt) { return salt ? WAL_VERSION_REUSED : WAL_VERSION_NEW_FILE; }
+
 uint64_t wal_segment_header_encode(const struct wal_segment_header *h, struct buf *out)
 {
     uint8_t *to = buf_grow(out, WAL_SEGMENT_HEADER_BYTES);
     memset(to, 0, WAL_SEGMENT_HEADER_BYTES);
     memcpy(to, SEGMENT_MAGIC, 8);
-    put_le32(to + 8, WAL_FORMAT_VERSION);
+    put_le32(to + 8, version_of(h->salt));
     put_le32(to + 12, WAL_SEGMENT_HEADER_BYTES);
     put_le64(to + 16, h->id.cluster);
     put_le64(to + 24, h->id.group);
@@ -43,6 +45,7 @@ uint64_t wal_segment_header_encode(const struct wal_segment_header *h, struct bu
     put_le64(to + 72, h->base_term);
     put_le64(to + 80, h->first_sequence);
     put_hard_state(to + 88, &h->hard_state);
+    put_le64(to + 112, h->salt);
     uint64_t seed = hash64(bytes_of(to, 120));
     put_le64(to + 120, seed);
     return seed;
@@ -55,7 +58,7 @@ enum rgkv_err wal_segment_header_decode(struct bytes file, struct wal_segment_he
         return RGKV_DAMAGED;
     if (get_le64(from + 120) != hash64(bytes_of(from, 120)))
         return RGKV_DAMAGED;
-    if (get_le32(from + 8) != WAL_FORMAT_VERSION || get_le32(from + 12) != WAL_SEGMENT_HEADER_BYTES)
+    if (get_le32(from + 8) != version_of(get_le64(from + 112)) || get_le32(from + 12) != WAL_SEGMENT_HEADER_BYTES)
         return RGKV_PROTOCOL;
     *ret_h = (struct wal_segment_header){
         .id = {.cluster = get_le64(from + 16), .group = get_le64(from + 24),
@@ -66,6 +69,7 @@ enum rgkv_err wal_segment_header_decode(struct bytes file, struct wal_segment_he
         .base_term = get_le64(from + 72),
         .first_sequence = get_le64(from + 80),
         .hard_state = get_hard_state(from + 88),
+        .salt = get_le64(from + 112),
     };
     *ret_seed = get_le64(from + 120);
     return RGKV_OK;
@@ -177,14 +181,37 @@ static bool later_batch_exists(const struct wal_scan *s)
     for (uint64_t at = s->next.offset + 8; at + WAL_BATCH_HEADER_BYTES <= s->file.len; at += 8) {
         if (header_valid(s, at) && get_le64(s->file.data + at + 8) > s->next.sequence)
             return true;
+        if (MUTANT(wal_old_batch_counts) && s->is_reused && get_le64(s->file.data + at) == BATCH_MAGIC)
+            return true;
     }
     return false;
 }
 
-void wal_scan_init(struct wal_scan *s, struct bytes file, uint64_t seed, uint64_t first_sequence)
+void wal_scan_init(struct wal_scan *s, struct bytes file, uint64_t seed, const struct wal_segment_header *h)
 {
-    *s = (struct wal_scan){.file = file,
-                           .next = {.seed = seed, .offset = WAL_SEGMENT_HEADER_BYTES, .sequence = first_sequence}};
+    *s = (struct wal_scan){.file = file, .is_reused = h->salt != 0,
+                           .next = {.seed = seed, .offset = WAL_SEGMENT_HEADER_BYTES, .sequence = h->first_sequence}};
+}
+
+uint64_t wal_scan_torn_bytes(const struct wal_scan *s)
+{
+    struct bytes rest = bytes_from(s->file, s->next.offset);
+    uint64_t batch_bytes;
+    if (s->is_reused && wal_batch_header(rest, &s->next, &batch_bytes))
+        return MIN(rest.len, batch_bytes);
+    if (s->is_reused)
+        rest.len = MIN(rest.len, wal_block_rest(s->next.offset));
+    while (rest.len && rest.data[rest.len - 1] == 0)
+        rest.len--;
+    return rest.len;
+}
+
+/* Zeros or old bytes at this place prove no end: a disk that loses a write leaves the same. */
+static enum wal_scanned classify_end(const struct wal_scan *s)
+{
+    if (later_batch_exists(s) && !MUTANT(wal_middle_cut) && !(MUTANT(wal_damage_as_old) && s->is_reused))
+        return WAL_DAMAGED;
+    return wal_scan_torn_bytes(s) ? WAL_TORN : WAL_END;
 }
 
 enum wal_scanned wal_scan_next(struct wal_scan *s, struct wal_found *ret_found)
@@ -192,7 +219,7 @@ enum wal_scanned wal_scan_next(struct wal_scan *s, struct wal_found *ret_found)
     if (all_zero(bytes_from(s->file, s->next.offset)))
         return WAL_END;
     if (!batch_valid(s, ret_found))
-        return later_batch_exists(s) && !MUTANT(wal_middle_cut) ? WAL_DAMAGED : WAL_TORN;
+        return classify_end(s);
     s->next.offset += WAL_BATCH_HEADER_BYTES + ret_found->body.len;
     s->next.sequence++;
     return WAL_BATCH;

@@ -19,12 +19,17 @@
  *      88 term   \                              0 payload length, 4 bytes
  *      96 vote    | hard state at the start     4 kind (enum raft_entry_kind), 4 bytes
  *     104 commit /                              8 term
- *     112 zero                                 16 index
+ *     112 salt; zero in version 1              16 index
  *     120 hash of bytes 0 … 119                24 payload, zeros up to a multiple of 8
  *
  * Why so: one checksum per batch, since a batch is written and synced as a whole, and is kept or cut as a whole. The
  * seed ties a batch header to its place: the same bytes elsewhere (a copy of this very log inside a value, blocks of a
  * deleted segment) are not a header. The hard state is in every batch, so one sync covers it and the entries.
+ *
+ * Version 2 is a reused file (P109); a new file has version 1. In version 2 the zeros reach only to the end of the last
+ * batch's block, and old bytes follow. The random salt makes the seed differ from that of any earlier life of the file,
+ * and from any that a user could compute for a value. Such a segment is whole if its batches reach the first sequence
+ * of the next segment.
  *
  * A record whose index is at or below the last one replaces that entry and all after it. A segment never holds an
  * entry at or below its own base: a truncation that reaches that far starts a new segment. So each segment with those
@@ -35,7 +40,9 @@
 #include "raft/raft.h"
 #include "store/wal.h"
 
-#define WAL_FORMAT_VERSION 1u
+#define WAL_VERSION_NEW_FILE 1u
+#define WAL_VERSION_REUSED 2u
+#define WAL_BLOCK_BYTES 4096u
 #define WAL_SEGMENT_HEADER_BYTES 128u
 #define WAL_BATCH_HEADER_BYTES 64u
 #define WAL_RECORD_HEADER_BYTES 24u
@@ -47,12 +54,15 @@ struct wal_segment_header {
     uint64_t base_index, base_term;
     uint64_t first_sequence;
     struct raft_hard_state hard_state;
+    uint64_t salt; /* 0 unless the file is reused. */
 };
 
 /* Appends the header to `out`; returns the seed for the segment's batches. */
 uint64_t wal_segment_header_encode(const struct wal_segment_header *h, struct buf *out);
 /* `file` may go on after the header. DAMAGED, or PROTOCOL: written by another version of this program. */
 MUST_USE enum rgkv_err wal_segment_header_decode(struct bytes file, struct wal_segment_header *ret_h, uint64_t *ret_seed);
+
+static inline uint64_t wal_block_rest(uint64_t offset) { return (0 - offset) % WAL_BLOCK_BYTES; }
 
 size_t wal_record_bytes(const struct raft_entry *e);
 /* Appends one record. */
@@ -85,6 +95,7 @@ bool wal_batch_body(struct bytes batch, struct bytes *ret_body);
 struct wal_scan {
     struct bytes file;
     struct wal_place next; /* where the next batch must be */
+    bool is_reused;
 };
 
 struct wal_found {
@@ -95,13 +106,15 @@ struct wal_found {
 
 enum wal_scanned {
     WAL_BATCH,    /* one more batch */
-    WAL_END,      /* nothing more: the end of the file, or zeros up to it */
+    WAL_END,      /* nothing more: the end of the file, or only zeros and old bytes up to it */
     WAL_TORN,     /* the batch at next.offset is no good, and nothing valid comes later in this file */
     WAL_DAMAGED,  /* it is no good, but a later batch was written: that was not the last one (P22) */
 };
 
-void wal_scan_init(struct wal_scan *s, struct bytes file, uint64_t seed, uint64_t first_sequence);
+void wal_scan_init(struct wal_scan *s, struct bytes file, uint64_t seed, const struct wal_segment_header *h);
 /* After anything but WAL_BATCH the scan stays where it is. */
 enum wal_scanned wal_scan_next(struct wal_scan *s, struct wal_found *ret_found);
+/* After WAL_TORN: how many bytes can be recognised as part of the unfinished write. */
+uint64_t wal_scan_torn_bytes(const struct wal_scan *s);
 
 #endif

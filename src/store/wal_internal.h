@@ -3,6 +3,7 @@
 #define RGKV_STORE_WAL_INTERNAL_H
 
 #include "store/wal_format.h"
+#include "store/wal_spares.h"
 #include "store/wal_terms.h"
 
 #define WAL_SEGMENT_BYTES_DEFAULT (16u << 20)
@@ -14,6 +15,7 @@
 struct wal_segment {
     uint64_t number, base_index;
     uint64_t bytes;               /* of header and batches */
+    uint64_t slack_bytes;         /* The old bytes of a reused file behind them. */
 };
 
 /* Where the last wal_read ended: the batch that has the next entry, or comes before it. */
@@ -25,12 +27,14 @@ struct wal_reading {
 
 struct wal {
     struct vfs *vfs;
+    struct wal_spares *spares;
     char *dir;
     struct wal_identity id;
     uint64_t segment_bytes;
     struct wal_segment *segments; /* oldest first, numbers without gaps; batches go to the last */
     size_t n_segments, cap_segments;
     uint64_t bytes;               /* of all segments; atomic, for wal_bytes */
+    uint64_t slack_bytes;         /* of all segments */
     struct vfs_file *file;        /* of the last segment */
     uint64_t seed;
     uint64_t reserved;            /* the file has space up to here */
@@ -39,6 +43,7 @@ struct wal {
     struct wal_terms terms;
     struct buf encoded;           /* the batch that is being written: a header, records */
     struct wal_reading reading;
+    bool overwrites;              /* The last segment is a reused file, so writes are padded. */
     bool broken;                  /* a sync or a write failed: for ever */
     bool unsealed;                /* the last batch has entries or a vote */
     bool uncut;                   /* half a batch may be behind the last one: there was no space to cut it off */
@@ -51,6 +56,10 @@ static inline struct wal_segment *wal_last_segment(struct wal *w) { return &w->s
 const char *wal_segment_path(const struct wal *w, uint64_t number, struct buf *out);
 void wal_segments_push(struct wal *w, const struct wal_segment *s);
 void wal_bytes_add(struct wal *w, uint64_t bytes);
+void wal_reduce_slack(struct wal *w, struct wal_segment *s, uint64_t bytes_max);
+/* Writes `data`, followed by zeros up to the end of its last block or to the offset `pad_limit`, whichever is first. */
+MUST_USE enum rgkv_err wal_write_padded(struct wal *w, struct vfs_file *f, uint64_t offset, struct buf *data,
+                                        uint64_t pad_limit);
 
 struct wal_segment_start {
     uint64_t base_index, base_term;

@@ -8,7 +8,9 @@
  *   4. The recorded commit must not be beyond the last entry.
  *   5. The last batch is written again and synced. It may be in the page cache only: its process was killed before the sync,
  *      or the sync failed and the kernel marked the pages clean, so that a sync alone would do nothing. The same holds
- *      for the names: the directory and its parent are synced again. */
+ *      for the names: the directory and its parent are synced again.
+ *   6. Reused segments that were read lose their old bytes. Parts of a torn batch may hide among those of the newest
+ *      segment, and a later torn write at the same offset could complete that batch. */
 #include "store/wal_internal.h"
 
 #include <inttypes.h>
@@ -31,6 +33,7 @@ struct recovery {
     size_t n_entries, cap_entries;
     struct wal_place last_batch; /* of the newest segment; offset 0: none in it */
     uint64_t torn_bytes;
+    bool has_old_bytes;          /* The segment that was read last is a reused file, and longer than its batches. */
     bool created;
 };
 
@@ -222,19 +225,19 @@ static enum rgkv_err begin_segment(struct recovery *r, const struct wal_segment_
     return RGKV_OK;
 }
 
-static uint64_t without_zeros(struct bytes b)
+/* Old bytes may follow the batches of a reused file, so only the next header tells whether a batch is missing. */
+static bool ends_early(const struct wal_scan *scan, enum wal_scanned what, const struct wal_segment_header *next)
 {
-    while (b.len && b.data[b.len - 1] == 0)
-        b.len--;
-    return b.len;
+    return scan->is_reused ? scan->next.sequence != next->first_sequence : what == WAL_TORN;
 }
 
-static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_header *h, uint64_t seed, bool newest, uint64_t *ret_end)
+static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_header *h, uint64_t seed,
+                                  const struct wal_segment_header *next, uint64_t *ret_end)
 {
     struct wal_scan scan;
     struct wal_found found;
     enum wal_scanned what;
-    wal_scan_init(&scan, buf_bytes(&r->file), seed, h->first_sequence);
+    wal_scan_init(&scan, buf_bytes(&r->file), seed, h);
     r->last_batch = (struct wal_place){0};
     for (;;) {
         struct wal_place place = scan.next;
@@ -246,16 +249,17 @@ static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_h
             return err;
         r->last_batch = place;
     }
-    if (what == WAL_DAMAGED || (what == WAL_TORN && !newest))
+    if (what == WAL_DAMAGED || (next && ends_early(&scan, what, next)))
         return damaged(r, scan.next.offset, "a batch is not valid, and a later one was written");
-    if (what == WAL_TORN)
-        r->torn_bytes = without_zeros(bytes_from(buf_bytes(&r->file), scan.next.offset));
+    r->torn_bytes = what == WAL_TORN ? wal_scan_torn_bytes(&scan) : 0;
+    r->has_old_bytes = scan.is_reused && scan.next.offset < r->file.len;
     r->w->next_sequence = scan.next.sequence;
     *ret_end = scan.next.offset;
     return RGKV_OK;
 }
 
-static enum rgkv_err recover_segment(struct recovery *r, uint64_t number, bool newest)
+/* `next` is the header of the following segment, or NULL for the newest one. */
+static enum rgkv_err recover_segment(struct recovery *r, uint64_t number, const struct wal_segment_header *next)
 {
     struct vfs_file *f;
     struct wal_segment_header h;
@@ -267,8 +271,10 @@ static enum rgkv_err recover_segment(struct recovery *r, uint64_t number, bool n
     if (!err)
         err = begin_segment(r, &h);
     if (!err)
-        err = read_batches(r, &h, seed, newest, &end);
-    if (err || !newest) {
+        err = read_batches(r, &h, seed, next, &end);
+    if (!err && next && r->has_old_bytes)
+        (void)r->w->vfs->ops->truncate(f, end); /* A failure only wastes space. */
+    if (err || next) {
         r->w->vfs->ops->close(f);
     } else {
         r->w->file = f;
@@ -296,7 +302,7 @@ static enum rgkv_err recover_older_segment(struct recovery *r, uint64_t number)
     if (err)
         return err;
     if (!can_skip(r, &h, &next))
-        return recover_segment(r, number, false);
+        return recover_segment(r, number, &next);
     err = begin_segment(r, &h);
     if (err)
         return err;
@@ -319,7 +325,7 @@ static enum rgkv_err make_durable(struct recovery *r)
     struct wal *w = r->w;
     const struct vfs_ops *ops = w->vfs->ops;
     uint64_t end = wal_last_segment(w)->bytes, from = r->last_batch.offset;
-    enum rgkv_err err = r->torn_bytes ? ops->truncate(w->file, end) : RGKV_OK;
+    enum rgkv_err err = r->torn_bytes || r->has_old_bytes ? ops->truncate(w->file, end) : RGKV_OK;
     if (!err)
         err = ops->write_at(w->file, from, bytes_of(r->file.data + from, end - from));
     if (!err)
@@ -341,7 +347,7 @@ static enum rgkv_err recover(struct recovery *r)
     for (size_t i = 0; !err && i + 1 < r->n_numbers; i++)
         err = recover_older_segment(r, r->numbers[i]);
     if (!err)
-        err = recover_segment(r, r->numbers[r->n_numbers - 1], true);
+        err = recover_segment(r, r->numbers[r->n_numbers - 1], NULL);
     if (!err)
         err = check_commit(r);
     return err ? err : make_durable(r);
@@ -364,6 +370,7 @@ static struct wal *wal_new(struct vfs *v, const char *dir, const struct wal_iden
     w->vfs = v;
     w->dir = mem_strdup(dir);
     w->id = *id;
+    w->spares = options ? options->spares : NULL;
     w->segment_bytes = options && options->segment_bytes ? options->segment_bytes : WAL_SEGMENT_BYTES_DEFAULT;
     return w;
 }

@@ -17,7 +17,8 @@ static uint64_t header_fix(uint8_t *file)
     struct buf header = {0};
     struct wal_segment_header h = {.id = identity, .number = 1, .oldest_needed = 1, .first_sequence = 1,
                                    .base_index = le64_get(file + 64) & 0xff, .base_term = le64_get(file + 72) & 0xff,
-                                   .hard_state = {le64_get(file + 88), le64_get(file + 96), le64_get(file + 104) & 0xff}};
+                                   .hard_state = {le64_get(file + 88), le64_get(file + 96), le64_get(file + 104) & 0xff},
+                                   .salt = file[8] == WAL_VERSION_REUSED ? le64_get(file + 112) : 0};
     uint64_t seed = wal_segment_header_encode(&h, &header);
     memcpy(file, header.data, WAL_SEGMENT_HEADER_BYTES);
     buf_release(&header);

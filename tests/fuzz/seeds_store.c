@@ -31,20 +31,24 @@ static void batch_put(struct buf *out, uint64_t seed, uint64_t sequence, const s
     wal_batch_seal(out->data + begin, out->len - begin, n, &place, &h);
 }
 
-static void wal_seeds(const char *dir)
+static void wal_seeds(const char *dir, uint64_t salt)
 {
+    const char *name = salt ? "reused" : "wal";
     struct buf file = {0};
     struct wal_segment_header h = {.id = {1, 2, 3, 4}, .number = 1, .oldest_needed = 1, .first_sequence = 1, .hard_state = {1, 1, 0}};
+    h.salt = salt;
     uint64_t seed = wal_segment_header_encode(&h, &file);
     for (unsigned i = 0; i < 4; i++) {
         struct raft_entry e[2] = {{.index = 1 + 2 * (i - i / 3), .term = 1 + i / 3, .kind = RAFT_NOOP},
                                   {.index = 2 + 2 * (i - i / 3), .term = 1 + i / 3, .kind = RAFT_COMMAND, .payload = blob_new(bytes_str("payload"))}};
         batch_put(&file, seed, 1 + i, e, i == 2 ? 0 : 2);
         blob_unref(e[1].payload);
-        seed_write(dir, "wal", i, (uint8_t)(1 + i), buf_bytes(&file));
+        seed_write(dir, name, i, (uint8_t)(1 + i), buf_bytes(&file));
     }
     memset(buf_grow(&file, 64), 0, 64);
-    seed_write(dir, "wal", 9, 0x80, buf_bytes(&file));
+    if (salt)
+        memset(buf_grow(&file, 64), 0xa5, 64);
+    seed_write(dir, name, 9, 0x80, buf_bytes(&file));
     buf_release(&file);
 }
 
@@ -370,7 +374,8 @@ static void config_seeds(const char *dir)
 
 void store_seeds(const char *wal_dir, const char *rows_dir)
 {
-    wal_seeds(wal_dir);
+    wal_seeds(wal_dir, 0);
+    wal_seeds(wal_dir, 7);
     kv_seeds(rows_dir);
     newest_seeds(rows_dir, "clone", write_clone);
     newest_seeds(rows_dir, "links", write_links);

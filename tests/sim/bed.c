@@ -496,6 +496,7 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
     struct sim *s = sim_new_for_a_scenario(seed, what->machines, what->one_founder ? 1 : 3, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
+    s->reuses_segments = what->reuses_segments;
     s->host_names = what->host_names;
     s->upgrades.on = what->old_release || what->oldest_release; /* `installed` 0 is the oldest. */
     for (unsigned i = 0; what->old_release && i < s->n_machines; i++)
@@ -537,7 +538,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_pins, scenarios_volumes, scenarios_local_reads, scenarios_marks,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair,
-                                       scenarios_holes, scenarios_pages, scenarios_scopes, scenarios_relay,
+                                       scenarios_holes, scenarios_pages, scenarios_scopes, scenarios_relay, scenarios_reuse,
                                        scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
                                        scenarios_sick, scenarios_growth, scenarios_watches};
     unsigned failed = 0, found = 0;

@@ -5,6 +5,7 @@
 #include "kv/move/table_bytes.h"
 #include "store/table_mem.h"
 #include "tests/sim/growth/growth.h"
+#include "tests/sim/reuse.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/verification.h"
 
@@ -480,7 +481,8 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
     char dir[96];
     disk_dir(st, dir, sizeof(dir));
     struct wal_identity id = {node_cluster(m->node), st->gid, st->incarnation, st->member};
-    struct wal_options options = {.segment_bytes = 32768, .must_exist = !st->blank, .wanted_after = node_applied_in(st->table)};
+    struct wal_options options = {.segment_bytes = SIM_SEGMENT_BYTES, .must_exist = !st->blank, .spares = m->spares,
+                                  .wanted_after = node_applied_in(st->table)};
     enum rgkv_err err = sickness_open_error(m, st);
     if (err)
         buf_printf(&why, "cannot open the table in %s: %s", dir, rgkv_err_sentence(err));
@@ -708,8 +710,9 @@ static void half_done(struct sim *s, struct sim_machine *m, struct sim_stored *s
     if (!prng_chance(&s->streams.disk, 1, 2))
         return;
     enum rgkv_err err = RGKV_OK;
+    unsigned calls_max = m->spares && j->effect.kind == NODE_COMPACT ? 10 : 4; /* Up to the renames of old segments. */
     if (j->effect.kind != NODE_DELETE_REPLICA)
-        vfs_mem_halt_after(m->disk, prng_below(&s->streams.disk, 4));
+        vfs_mem_halt_after(m->disk, prng_below(&s->streams.disk, calls_max));
     if (j->effect.kind == NODE_DELETE_REPLICA) {
         err = stored_delete(m, st);
     } else if (j->effect.kind == NODE_COMMIT) {
@@ -753,4 +756,5 @@ void disk_process_ended(struct sim *s, struct sim_machine *m, bool power)
         vfs_mem_process_ended(m->disk);
     for (unsigned call = 0; call < VFS_MEM_CALLS; call++)
         vfs_mem_fail(m->disk, (enum vfs_mem_call)call, 0, RGKV_OK);
+    reuse_process_ended(s, m);
 }

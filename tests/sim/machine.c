@@ -2,6 +2,7 @@
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/growth/growth.h"
+#include "tests/sim/reuse.h"
 #include "tests/sim/verification.h"
 
 #include <limits.h>
@@ -296,6 +297,7 @@ void machine_tell_space(struct sim *s, struct sim_machine *m)
     struct node_input in = {.kind = NODE_DISK_SPACE};
     enum rgkv_err err = m->disk->ops->free_space(m->disk, ".", &in.disk_free, &in.disk_total);
     ASSERT(err == RGKV_OK);
+    reuse_sweep(s, m, &in);
     if (s->growth)
         growth_sim_limit_space(s, m, &in);
     machine_step(s, m, &in);
@@ -411,6 +413,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
         ASSERT(err == RGKV_OK);
     }
     disk_prepare(m);
+    reuse_boot(s, m);
     uint32_t format = upgrades_boot(s, m, manifest.format);
     struct node_options o = {.seed = prng_next(&s->streams.machine), .now_us = machine_clock_us(s, m), .boot = prng_next(&s->streams.machine), .version = "sim", .format = format,
                              .n_controllers = s->n_controllers, .nshards = s->nshards, .snapshot_bytes = s->snapshot_bytes,
@@ -498,6 +501,7 @@ static void manifest_saved(struct sim *s, struct sim_machine *m)
     m->manifest = m->manifest_pending;
     m->manifest_pending = (struct buf){0};
     m->has_manifest = true;
+    reuse_manifest_saved(m);
     machine_step(s, m, &(struct node_input){.kind = NODE_MANIFEST_SAVED});
 }
 

@@ -115,7 +115,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"partitions", c->partitions}, {"stalls", c->stalls}, {"directed", c->directed}, {"ghosts", c->ghosts}, {"shortened", c->shortened}, {"lies", c->lies}, {"disk_faults", c->disk_faults}, {"rots", c->rots}, {"rots_found", c->rots_found},
         {"jumps", c->jumps}, {"resets", c->resets}, {"saves", c->saves}, {"flushes", c->flushes}, {"warmed", c->warmed}, {"chunks", c->chunks}, {"digests", c->digests},
         {"relayed_of_three", c->relayed_of_three}, {"relayed_of_five", c->relayed_of_five},
-        {"ranges_skipped", c->ranges_skipped}, {"ranges_replaced", c->ranges_replaced},
+        {"ranges_skipped", c->ranges_skipped}, {"ranges_replaced", c->ranges_replaced}, {"segments_reused", c->segments_reused},
         {"installs", c->installs}, {"log_reads", c->log_reads}, {"moves", c->moves}, {"member_changes", c->member_changes}, {"disks_lost", c->wipes},
         {"operations", c->ops}, {"renames", c->renames}, {"top_dir_renames", c->top_dir_renames}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},

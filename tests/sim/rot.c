@@ -56,7 +56,7 @@ static struct segment_places places_in(struct vfs *v, const char *path)
     enum rgkv_err err = v->ops->read(f, 0, v->ops->size(f), &file);
     v->ops->close(f);
     if (!err && wal_segment_header_decode(buf_bytes(&file), &header, &seed) == RGKV_OK) {
-        wal_scan_init(&scan, buf_bytes(&file), seed, header.first_sequence);
+        wal_scan_init(&scan, buf_bytes(&file), seed, &header);
         for (uint64_t at = scan.next.offset; wal_scan_next(&scan, &found) == WAL_BATCH; at = scan.next.offset) {
             places.settled = at;
             if (!found.n_records)

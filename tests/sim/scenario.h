@@ -27,13 +27,14 @@ struct scenario {
     bool one_founder;          /* Machine 0 alone founds the controller. */
     bool host_names;           /* The machines are host0, host1, …, so the inventory runs. */
     bool grows;                /* Only the controllers boot, and all disks are small (growth/growth.h). */
+    bool reuses_segments;      /* The logs have spare segments (reuse.h). */
     bool old_release;          /* The release before this one founds the cluster. */
     bool oldest_release;       /* Likewise the first release. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
-extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_relay[];
+extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_relay[], scenarios_reuse[];
 extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[];

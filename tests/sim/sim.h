@@ -155,6 +155,8 @@ struct sim_machine {
     char addr[ADDR_BYTES_MAX];
     char told[ADDR_BYTES_MAX]; /* its --controllers, if they are not the founding ones any more */
     struct vfs *disk;
+    struct wal_spares *spares; /* NULL: it is down, or reuses no segments. */
+    uint64_t reuses_counted;
     struct buf manifest;       /* durable */
     struct buf manifest_pending;
     bool has_manifest, controller;
@@ -558,7 +560,7 @@ void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const s
 
 struct sim_counts {
     uint64_t ranges_read, ranges_skipped, ranges_replaced, ranges_emptied;
-    uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, fetched_reads, chunks, digests, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
+    uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, fetched_reads, chunks, digests, installs, log_reads, segments_reused, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t top_dir_renames;
     uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
@@ -631,6 +633,7 @@ struct sim {
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */
     unsigned append_entries_max, relay_bytes_min;
     int64_t snapshot_bytes;
+    bool reuses_segments; /* Only for scenarios (reuse.h). */
     bool faults_on, disk_faults, jumps, verbose;
     uint64_t jumped_us; /* The sum of all jumps of clocks. */
     bool as_daemons, host_names;           /* scenario.h */

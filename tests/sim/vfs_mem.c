@@ -459,6 +459,7 @@ static enum rgkv_err mem_preallocate(struct vfs_file *f, uint64_t len)
 }
 
 static uint64_t mem_size(struct vfs_file *f) { return f->inode->data.len; }
+static bool mem_can_overwrite(struct vfs_file *f) { return true; }
 
 /* Names */
 
@@ -586,6 +587,7 @@ static const struct vfs_ops mem_ops = {
     .sync = mem_sync,
     .preallocate = mem_preallocate,
     .size = mem_size,
+    .can_overwrite = mem_can_overwrite,
     .rename = mem_rename,
     .unlink = mem_unlink,
     .mkdir = mem_mkdir,

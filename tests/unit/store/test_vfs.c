@@ -3,6 +3,7 @@
 
 #include <sys/resource.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include "tests/sim/vfs_mem.h"
 #include "tests/unit/store_dir.h"
@@ -174,6 +175,21 @@ static void reserved_space_is_filled_for_small_writes_and_not_for_large_ones(voi
     assert_int_equal(cost_of_write(v, f, 3 * mib, 100), mib);
     v->ops->close(f);
     buf_release(&b);
+}
+
+static void a_file_with_a_second_name_or_a_hole_cannot_be_overwritten(void **state)
+{
+    struct vfs *v = *state;
+    struct vfs_file *f;
+    const char *path = in_store_dir("linked"), *second = in_store_dir("second");
+    write_synced(v, path, "text");
+    must(v->ops->open(v, path, false, &f));
+    assert_int_equal(link(path, second), 0);
+    assert_false(v->ops->can_overwrite(f));
+    must(v->ops->unlink(v, second));
+    must(v->ops->truncate(f, 1 << 20));
+    assert_false(v->ops->can_overwrite(f));
+    v->ops->close(f);
 }
 
 static void a_rename_replaces_its_target(void **state)
@@ -462,6 +478,7 @@ int main(void)
         BOTH(a_file_is_not_a_directory),
         DISK(a_lock_of_another_process_is_a_conflict),
         DISK(reserved_space_is_filled_for_small_writes_and_not_for_large_ones),
+        DISK(a_file_with_a_second_name_or_a_hole_cannot_be_overwritten),
         DISK(free_space_is_not_more_than_all),
         DISK(a_write_that_fails_half_way_says_so),
         MEMORY(synced_bytes_of_a_synced_name_survive_every_crash),

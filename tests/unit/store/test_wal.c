@@ -202,7 +202,7 @@ static void files_that_are_not_needed_any_more_may_be_unlinked_later(void **stat
     assert_true(wal_bytes(w->wal) < before);
     assert_true(exists(w->vfs, FIRST_SEGMENT));
     must(append(w, next_index(w), 2, 9));
-    wal_unlink(w->vfs, buf_bytes(&names));
+    wal_retire(w->vfs, NULL, buf_bytes(&names));
     assert_false(exists(w->vfs, FIRST_SEGMENT));
     buf_clear(&names);
     must(wal_compact(w->wal, 100, &names));

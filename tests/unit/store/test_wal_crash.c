@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "base/format.h"
+#include "store/wal_spares.h"
 #include "tests/sim/vfs_mem.h"
 #include "tests/unit/wal_model.h"
 
@@ -20,7 +22,26 @@ struct run {
     uint64_t lost_commit;     /* commit may be remembered only: anything from here on is right */
     struct wal_options options;
     unsigned crashes, recovered_tried, resets, compactions, truncations;
+    bool reuses;              /* Each start gets spare segments. */
+    uint64_t reused;
 };
+
+#define REUSED_SEGMENT_BYTES 12000u /* Several blocks, so that the padding leaves old bytes. */
+
+static void end_spares(struct run *r)
+{
+    r->reused += r->options.spares ? wal_spares_reuses(r->options.spares) : 0;
+    wal_spares_free(r->options.spares);
+    r->options.spares = NULL;
+}
+
+static void renew_spares(struct run *r)
+{
+    end_spares(r);
+    r->options.spares = wal_spares_new(r->vfs, WAL_SPARES_NAME, REUSED_SEGMENT_BYTES, prng_next(&r->prng));
+    wal_spares_set_format(r->options.spares, FORMAT_DATA_PATH);
+    wal_spares_sweep(r->options.spares, 0, 1ull << 40, 1ull << 40);
+}
 
 static uint64_t last(const struct run *r) { return wal_model_last(&r->tried); }
 
@@ -122,6 +143,8 @@ static bool start(struct run *r)
 {
     struct wal_recovered found;
     struct buf why = {0};
+    if (r->reuses)
+        renew_spares(r);
     enum rgkv_err err = wal_open(r->vfs, DIR, &identity, &r->options, &r->wal, &found, &why);
     if (err && !vfs_mem_halted(r->vfs))
         print_message("%.*s\n", (int)why.len, (const char *)why.data);
@@ -253,12 +276,57 @@ static void every_two_ends(bool reset)
 static void P7_a_compaction_loses_nothing_in_a_power_cut_after_the_end_of_its_process(void **state) { every_two_ends(false); }
 static void P7_a_reset_loses_nothing_in_a_power_cut_after_the_end_of_its_process(void **state) { every_two_ends(true); }
 
+/* ---- reused segments ---- */
+
+static void work_for(struct run *r, unsigned calls)
+{
+    vfs_mem_halt_after(r->vfs, calls);
+    if (!r->wal && !start(r))
+        return;
+    while (!vfs_mem_halted(r->vfs) && !r->open_question)
+        step(r);
+}
+
+/* The seed fixes the work, and the power goes after `calls` system calls of it. A second cut hits the recovery or the
+ * first writes after it. Returns the number of reused segments. */
+static uint64_t cut_reusing_log(uint64_t seed, unsigned calls)
+{
+    struct run r = {.vfs = vfs_mem_new(), .options = {.segment_bytes = REUSED_SEGMENT_BYTES}, .reuses = true};
+    prng_init(&r.prng, seed);
+    vfs_mem_preallocate_grows(r.vfs, seed % 2);
+    assert_true(start(&r));
+    while (!wal_spares_reuses(r.options.spares))
+        step(&r);
+    work_for(&r, calls);
+    prng_init(&r.prng, seed * 1000 + calls);
+    power_cut(&r);
+    work_for(&r, (unsigned)prng_below(&r.prng, 16));
+    power_cut(&r);
+    assert_true(start(&r));
+    wal_close(r.wal);
+    end_spares(&r);
+    wal_model_release(&r.acknowledged);
+    wal_model_release(&r.tried);
+    vfs_mem_free(r.vfs);
+    return r.reused;
+}
+
+static void P109_a_log_of_reused_segments_survives_a_power_cut_after_each_call(void **state)
+{
+    uint64_t runs = 0, reused = 0, seeds = getenv("RGKVFS_FULL") ? 200 : 6;
+    for (uint64_t seed = 1; seed <= seeds; seed++)
+        for (unsigned calls = 0; calls < 150; calls++, runs++)
+            reused += cut_reusing_log(seed, calls);
+    assert_true(reused > 2 * runs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(C_nothing_acknowledged_is_lost_and_nothing_is_invented),
         cmocka_unit_test(P7_a_compaction_loses_nothing_in_a_power_cut_after_the_end_of_its_process),
         cmocka_unit_test(P7_a_reset_loses_nothing_in_a_power_cut_after_the_end_of_its_process),
+        cmocka_unit_test(P109_a_log_of_reused_segments_survives_a_power_cut_after_each_call),
     };
     return cmocka_run_group_tests_name("wal_crash", tests, NULL, NULL);
 }

@@ -53,7 +53,7 @@ static enum wal_scanned scan_all(const struct image *image, struct bytes file, u
     struct wal_scan s;
     struct wal_found found;
     enum wal_scanned what;
-    wal_scan_init(&s, file, image->seed, header.first_sequence);
+    wal_scan_init(&s, file, image->seed, &header);
     *ret_batches = 0;
     while ((what = wal_scan_next(&s, &found)) == WAL_BATCH) {
         struct bytes expected = bytes_first(bytes_from(buf_bytes(&image->file), image->ends[*ret_batches] + WAL_BATCH_HEADER_BYTES),
