@@ -16,6 +16,7 @@
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
 #define CACHED_BYTES (1u << 20)    /* of the end of a log */
 #define LARGE_WRITE_BYTES (256u << 10) /* The journal adds little to the sync of such a write. */
+#define STREAM_WRITE_BYTES (100u << 10) /* Two such writes in a row count as large: a slow link splits a stream so. */
 #define BULK_SYNCS 4u                  /* A large write is expected within so many syncs after the last one. */
 
 struct vfs_posix {
@@ -30,6 +31,7 @@ struct vfs_file {
     uint64_t written;    /* The bytes from here to `size` are reserved, and were never written. */
     unsigned bulk_syncs; /* The number of further syncs that leave them so. */
     uint64_t write_end;  /* The end of the last write. */
+    size_t write_bytes;  /* Its length. */
     char *path;
 };
 
@@ -124,9 +126,10 @@ static enum rgkv_err posix_write_at(struct vfs_file *f, uint64_t offset, struct 
         f->size = MAX(f->size, offset + done);
         f->written = MAX(f->written, offset + done);
     }
-    f->write_end = offset + data.len;
-    if (data.len >= LARGE_WRITE_BYTES)
+    if (data.len >= LARGE_WRITE_BYTES || MIN(data.len, f->write_bytes) >= STREAM_WRITE_BYTES)
         f->bulk_syncs = BULK_SYNCS;
+    f->write_end = offset + data.len;
+    f->write_bytes = data.len;
     return RGKV_OK;
 }
 

@@ -165,10 +165,18 @@ static enum rgkv_err fill(struct wal *w, const struct wal_segment_start *start, 
     return err;
 }
 
-static enum rgkv_err publish(struct wal *w, const char *temporary, const char *path)
+/* A spare first needs space in the log's directory at its rename, and a refused rename has changed nothing. */
+static enum rgkv_err publish(struct wal *w, const char *temporary, const char *path, struct made *made)
 {
     enum rgkv_err err = w->vfs->ops->rename(w->vfs, temporary, path);
-    return err ? err : w->vfs->ops->sync_dir(w->vfs, w->dir);
+    if (err == RGKV_NO_SPACE && made->spare)
+        return err;
+    if (!err)
+        err = w->vfs->ops->sync_dir(w->vfs, w->dir);
+    if (!err) /* again, so that errors name the segment and not the temporary file */
+        err = w->vfs->ops->open(w->vfs, path, false, &made->file);
+    w->broken |= err != RGKV_OK;
+    return err;
 }
 
 static enum rgkv_err make(struct wal *w, const struct wal_segment_start *start, const char *temporary, struct made *made)
@@ -181,11 +189,7 @@ static enum rgkv_err make(struct wal *w, const struct wal_segment_start *start, 
     if (err)
         return err;
     struct buf path = {0};
-    const char *name = wal_segment_path(w, made->number, &path);
-    err = publish(w, temporary, name);
-    if (!err) /* again, so that errors name the segment and not the temporary file */
-        err = w->vfs->ops->open(w->vfs, name, false, &made->file);
-    w->broken |= err != RGKV_OK;
+    err = publish(w, temporary, wal_segment_path(w, made->number, &path), made);
     buf_release(&path);
     return err;
 }

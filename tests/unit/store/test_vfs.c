@@ -177,6 +177,19 @@ static void reserved_space_is_filled_for_small_writes_and_not_for_large_ones(voi
     buf_release(&b);
 }
 
+static void reserved_space_is_not_filled_for_a_stream_of_medium_writes(void **state)
+{
+    const uint64_t mib = 1 << 20, medium = 128 << 10;
+    struct vfs *v = *state;
+    struct vfs_file *f;
+    must(v->ops->open(v, in_store_dir("stream"), true, &f));
+    for (uint64_t at = 0; at < 2 * mib; at += medium) {
+        must(v->ops->preallocate(f, (at / mib + 1) * mib));
+        assert_int_equal(cost_of_write(v, f, at, medium), at ? medium : mib);
+    }
+    v->ops->close(f);
+}
+
 static void a_file_with_a_second_name_or_a_hole_cannot_be_overwritten(void **state)
 {
     struct vfs *v = *state;
@@ -479,6 +492,7 @@ int main(void)
         DISK(a_lock_of_another_process_is_a_conflict),
         DISK(reserved_space_is_filled_for_small_writes_and_not_for_large_ones),
         DISK(a_file_with_a_second_name_or_a_hole_cannot_be_overwritten),
+        DISK(reserved_space_is_not_filled_for_a_stream_of_medium_writes),
         DISK(free_space_is_not_more_than_all),
         DISK(a_write_that_fails_half_way_says_so),
         MEMORY(synced_bytes_of_a_synced_name_survive_every_crash),

@@ -384,6 +384,9 @@ static void no_space_in_a_reused_file_leaves_the_log_usable(void **state)
     vfs_mem_fail(w->vfs, VFS_MEM_WRITE, 1, RGKV_NO_SPACE);
     compact(w);
     append(w);
+    vfs_mem_fail(w->vfs, VFS_MEM_RENAME, 1, RGKV_NO_SPACE);
+    compact(w);
+    append(w);
     assert_recovers(w);
 }
 
