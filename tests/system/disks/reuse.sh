@@ -23,19 +23,20 @@ write_mib() {
     ledger_wait "$1"
 }
 newest_segment() { printf '%s\n' "$work"/node1/replicas/101-*/wal/*.wal | tail -n 1; }
+le32() { echo $(($(od -An -tu4 --endian=little -j "$2" -N 4 "$1"))); } # FILE OFFSET: see store/wal_format.h.
 has_spares() { [ -n "$(ls "$spares" 2>/dev/null)" ]; }
 has_no_spares() { ! has_spares; }
 
 # Succeeds if the newest segment is a reused file, of which more than half is old bytes.
 has_slack() {
-    python3 - "$(newest_segment)" <<'PY'
-import struct, sys
-data = open(sys.argv[1], "rb").read()
-at, sequence = 128, struct.unpack_from("<Q", data, 80)[0]
-while data[at + 8:at + 16] == struct.pack("<Q", sequence):
-    at, sequence = at + 64 + struct.unpack_from("<I", data, at + 16)[0], sequence + 1
-sys.exit(not (data[8] == 2 and at < 400000 and len(data) > 800000))
-PY
+    local file at=128 sequence
+    file=$(newest_segment)
+    [ "$(le32 "$file" 8)" = 2 ] && [ "$(stat -c %s "$file")" -gt 800000 ] || return 1
+    for ((sequence = $(le32 "$file" 80); at < 400000; sequence++)); do
+        [ "$(le32 "$file" $((at + 8)))" = "$sequence" ] || return 0
+        at=$((at + 64 + $(le32 "$file" $((at + 16)))))
+    done
+    return 1
 }
 reaches_reuse() {
     ledger_start "step$((++steps))" --workers 1 --ops 6 --value-bytes $value_bytes --timeout 60
