@@ -137,7 +137,7 @@ static enum rgkv_err trim_work(struct job *j)
     struct table *t = j->store->files.table;
     struct bytes from = buf_bytes(&j->from), to = buf_bytes(&j->to);
     if (!to.len)
-        return table_rocks_trim_garbage(t, j->number, &j->took_more);
+        return table_rocks_trim_garbage(t, j->number, clock_now_us(), &j->took_more);
     j->took_more = !j->number || t->ops->range_bytes(t, from, to) > j->number;
     return j->took_more ? table_rocks_trim(t, from, to) : RGKV_OK;
 }

@@ -8,7 +8,11 @@
  * rows waits, or its live rows would be rewritten for each quarter. Under a steady load a note settles when it has
  * the garbage of some 50 looks.
  *
- * Encoding, for each note: le64 bytes, le64 dead bytes, le16 length and `from`, le16 length and `to`. */
+ * Overwritten pages lie among live ones, and a database that goes on writing makes RocksDB compact them anyway. So
+ * their garbage makes no note ripe until the overwrites pause, there is much of it, or space is short (P110).
+ *
+ * Encoding, for each note: le64 bytes, le64 dead bytes, le16 length and `from`, le16 length and `to`. After a restart
+ * all garbage counts as deleted. */
 #include "store/garbage.h"
 
 #include <stdlib.h>
@@ -21,6 +25,7 @@
 #define LAST_RESORT_PARTS 128u  /* On a full disk. Overwrites of all its data leave about so much before ENOSPC. */
 #define SAMPLE_ONE_IN 8u        /* Of deleted rows. Measuring each would cost more than deleting it. */
 #define QUIET_BYTES (32u << 10) /* Less new garbage between two looks is none. */
+#define TRICKLE_PARTS 32u       /* Overwrites that add less than this part to their garbage do not end a quiet time. */
 #define MEASURED_NOTES_MAX 256u /* Of more notes, garbage_returning_bytes measures a sample. */
 /* The key of a data row (rows/rows.h) is the generation's prefix, the chunk and the revision. */
 #define GENERATION_KEY_BYTES 11u
@@ -44,6 +49,7 @@ static void measure_table(struct garbage *g)
 static uint64_t note_bytes(const struct garbage *g) { return MIN(g->file_bytes, g->table_bytes / 8); }
 
 static uint64_t dead(const struct garbage_note *note) { return MIN(note->dead_bytes, note->bytes); }
+static uint64_t deleted(const struct garbage_note *note) { return MIN(note->deleted_bytes, dead(note)); }
 static struct bytes from_of(const struct garbage_note *note) { return buf_bytes(&note->from); }
 static struct bytes to_of(const struct garbage_note *note) { return buf_bytes(&note->to); }
 
@@ -92,6 +98,7 @@ static void note_refresh(const struct garbage *g, struct garbage_note *note)
     note->bytes = bytes;
     if (!bytes || is_too_thin(g, note->dead_bytes, bytes))
         note->dead_bytes = 0;
+    note->deleted_bytes = MIN(note->deleted_bytes, note->dead_bytes);
 }
 
 static void remove_at(struct garbage *g, size_t at)
@@ -142,6 +149,7 @@ static void note_merge(struct garbage_note *note, const struct garbage_note *oth
     }
     note->bytes = bytes;
     note->dead_bytes += other->dead_bytes;
+    note->deleted_bytes += other->deleted_bytes;
 }
 
 /* Adds the note at `at` to `note`, if they overlap or make a good note together. True: the one at `at` is gone. */
@@ -201,22 +209,51 @@ struct noting {
     struct garbage *g;
     struct buf probe, to;
     uint64_t dead_bytes;
-    size_t fresh; /* The note that was measured last, or SIZE_MAX. */
+    size_t fresh;           /* The note that was measured last, or SIZE_MAX. */
+    struct buf overwritten; /* The sorted keys of the chunks with overwrites, CHUNK_KEY_BYTES each. */
 };
 
+static int by_chunk(const void *a, const void *b) { return memcmp(a, b, CHUNK_KEY_BYTES); }
+
+/* The collector deletes a QUEUE_CHUNK row together with the rows that a write to that chunk has hidden (kv/gc.c). */
+static void list_overwritten(struct noting *b, const struct bytes *keys, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct reader r = reader_of(keys[i]);
+        uint32_t shard = read_be16(&r);
+        struct queue_item item;
+        if (read_u8(&r) != ROW_QUEUE || !row_queue_item(keys[i], &item) || item.kind != QUEUE_CHUNK)
+            continue;
+        struct rowkey row = row_data(shard, item.generation, item.chunk, 0);
+        buf_put(&b->overwritten, bytes_first(rowkey_bytes(&row), CHUNK_KEY_BYTES));
+    }
+    if (b->overwritten.len)
+        qsort(b->overwritten.data, b->overwritten.len / CHUNK_KEY_BYTES, CHUNK_KEY_BYTES, by_chunk);
+}
+
+/* Each overwrite also leaves rows in the queue and in the history. */
+static bool is_of_overwrite(const struct noting *b, struct bytes key)
+{
+    if (!b->overwritten.len || key.len < CHUNK_KEY_BYTES)
+        return false;
+    return key.data[2] == ROW_QUEUE || key.data[2] == ROW_HISTORY ||
+           bsearch(key.data, b->overwritten.data, b->overwritten.len / CHUNK_KEY_BYTES, CHUNK_KEY_BYTES, by_chunk);
+}
+
 /* Most rows lie in a note already. They come in the order of their keys, so a batch measures that note once. */
-static void note_garbage(struct noting *b, struct bytes from, struct bytes to, uint64_t bytes, unsigned weight)
+static void note_garbage(struct noting *b, struct bytes from, struct bytes to, struct garbage_note note)
 {
     struct garbage *g = b->g;
-    struct garbage_note note = {.bytes = bytes, .dead_bytes = bytes * weight};
-    if (!bytes) /* The rows never left the write buffer. */
+    if (!note.bytes) /* The rows never left the write buffer. */
         return;
     if (!b->dead_bytes)
         measure_table(g);
     b->dead_bytes += note.dead_bytes;
+    g->overwrites.new_bytes += note.dead_bytes - note.deleted_bytes;
     size_t at = find(g, from);
     if (at == b->fresh && bytes_cmp(from_of(&g->notes[at]), from) <= 0 && bytes_cmp(to, to_of(&g->notes[at])) <= 0) {
         g->notes[at].dead_bytes += note.dead_bytes;
+        g->notes[at].deleted_bytes += note.deleted_bytes;
         return;
     }
     note_set_range(&note, from, to);
@@ -268,7 +305,15 @@ static void note_row(struct noting *b, struct bytes key)
     uint64_t bytes = measure_through(b, key);
     if (!bytes && key.len == DATA_KEY_BYTES && key.data[2] == ROW_DATA)
         bytes = measure_in_old_file(b, key);
-    note_garbage(b, key, buf_bytes(&b->to), bytes, SAMPLE_ONE_IN);
+    struct garbage_note note = {.bytes = bytes, .dead_bytes = bytes * SAMPLE_ONE_IN};
+    note.deleted_bytes = is_of_overwrite(b, key) ? 0 : note.dead_bytes;
+    note_garbage(b, key, buf_bytes(&b->to), note);
+}
+
+static void note_range(struct noting *b, struct bytes from, struct bytes to)
+{
+    uint64_t bytes = measure(b->g, from, to);
+    note_garbage(b, from, to, (struct garbage_note){.bytes = bytes, .dead_bytes = bytes, .deleted_bytes = bytes});
 }
 
 static int by_key(const void *a, const void *b)
@@ -285,9 +330,10 @@ uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes
         if (c->kind == TABLE_DELETE)
             keys[n_keys++] = c->key;
         if (c->kind == TABLE_DELETE_RANGE && bytes_cmp(c->key, c->end) < 0)
-            note_garbage(&b, c->key, c->end, measure(g, c->key, c->end), 1);
+            note_range(&b, c->key, c->end);
     }
     qsort(keys, n_keys, sizeof(*keys), by_key);
+    list_overwritten(&b, keys, n_keys);
     for (size_t first = 0; first < n_keys; first += SAMPLE_ONE_IN) {
         size_t sample = first + prng_below(&g->prng, SAMPLE_ONE_IN);
         if (sample < n_keys)
@@ -295,6 +341,7 @@ uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes
     }
     buf_release(&b.probe);
     buf_release(&b.to);
+    buf_release(&b.overwritten);
     mem_free(keys);
     g->new_bytes += b.dead_bytes;
     return b.dead_bytes;
@@ -305,10 +352,16 @@ uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes
 static bool has_settled(const struct garbage_note *note) { return note->looks == GARBAGE_SETTLED_LOOKS; }
 static bool is_dense(const struct garbage_note *note) { return mostly_dead(dead(note), note->bytes); }
 
+/* The garbage that counts towards a compaction now. */
+static uint64_t due(const struct garbage *g, const struct garbage_note *note)
+{
+    return g->overwrites.wait ? deleted(note) : dead(note);
+}
+
 static bool is_ripe(const struct garbage *g, const struct garbage_note *note, bool space_is_short)
 {
     uint64_t enough = MAX(note->bytes, note_bytes(g)) / (space_is_short ? PATIENT_PARTS : WORTH_PARTS);
-    return dead(note) && dead(note) >= enough && (space_is_short || has_settled(note) || is_dense(note));
+    return due(g, note) && due(g, note) >= enough && (space_is_short || has_settled(note) || is_dense(note));
 }
 
 static void note_look(struct garbage_note *note)
@@ -327,6 +380,18 @@ static void table_look(struct garbage *g)
     measure_table(g);
 }
 
+static void overwrites_look(struct garbage *g, bool space_is_short, uint64_t now_us)
+{
+    struct garbage_overwrites *o = &g->overwrites;
+    uint64_t bytes = 0;
+    ARRAY_FOR_EACH(const struct garbage_note, note, g->notes, g->n)
+        bytes += dead(note) - deleted(note);
+    if (o->new_bytes > bytes / TRICKLE_PARTS)
+        *o = (struct garbage_overwrites){.busy_us = now_us};
+    o->go_on = !space_is_short && bytes >= GARBAGE_BYTES_MIN && now_us < o->busy_us + GARBAGE_OVERWRITES_QUIET_US;
+    o->wait = o->go_on && bytes < g->upper_bytes;
+}
+
 bool garbage_is_quiet(const struct garbage *g) { return g->quiet_looks == GARBAGE_SETTLED_LOOKS; }
 
 static bool are_near(const struct garbage *g, const struct garbage_note *a, const struct garbage_note *b)
@@ -341,7 +406,7 @@ static void choose_neighbour(struct garbage *g, const struct garbage_note *note,
     if (!note->chosen || neighbour->chosen || !are_near(g, note, neighbour))
         return;
     note_refresh(g, neighbour);
-    neighbour->chosen = dead(neighbour) > neighbour->bytes / NEIGHBOUR_PARTS;
+    neighbour->chosen = due(g, neighbour) > neighbour->bytes / NEIGHBOUR_PARTS;
 }
 
 static void choose_neighbours(struct garbage *g)
@@ -391,8 +456,8 @@ static void choose_ripe(struct garbage *g, bool space_is_short)
         if (is_ripe(g, note, space_is_short))
             note_refresh(g, note);
         if (is_ripe(g, note, space_is_short)) {
-            ripe += dead(note);
-            complete += has_settled(note) && (is_dense(note) || garbage_is_quiet(g)) ? dead(note) : 0;
+            ripe += due(g, note);
+            complete += has_settled(note) && (is_dense(note) || garbage_is_quiet(g)) ? due(g, note) : 0;
         } else if (!note->dead_bytes) {
             remove_at(g, i);
         }
@@ -429,11 +494,12 @@ static const struct garbage_note *next_chosen(struct garbage *g)
     }
 }
 
-const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short)
+const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short, uint64_t now_us)
 {
     const struct garbage_note *note = next_chosen(g);
     if (note)
         return note;
+    overwrites_look(g, space_is_short, now_us);
     choose_ripe(g, space_is_short);
     return next_chosen(g);
 }
@@ -468,6 +534,8 @@ void garbage_take(struct garbage *g, const struct garbage_note *note, struct byt
     piece->bytes = MIN(rest->bytes, measure(g, from_of(piece), end));
     piece->dead_bytes = (uint64_t)(density(rest) * (double)piece->bytes);
     rest->dead_bytes = dead(rest) - MIN(dead(rest), piece->dead_bytes);
+    piece->deleted_bytes = MIN(rest->deleted_bytes, piece->dead_bytes); /* Either part may have the deleted rows. */
+    rest->deleted_bytes = MIN(rest->deleted_bytes, rest->dead_bytes);
     rest->bytes -= piece->bytes;
     if (bytes_eq(end, to_of(rest)))
         remove_at(g, at);
@@ -570,7 +638,7 @@ void garbage_decode(struct garbage *g, struct bytes in)
     for (struct reader r = reader_of(in); r.rest.len;) {
         struct garbage_note note = {0};
         note.bytes = read_le64(&r);
-        note.dead_bytes = read_le64(&r);
+        note.dead_bytes = note.deleted_bytes = read_le64(&r);
         struct bytes from = read_bytes(&r, read_le16(&r));
         struct bytes to = read_bytes(&r, read_le16(&r));
         if (!r.ok || bytes_cmp(from, to) >= 0)

@@ -13,14 +13,24 @@
 
 #define GARBAGE_BYTES_MIN (1u << 20) /* Less than this in a whole table is left alone. */
 #define GARBAGE_SETTLED_LOOKS 3u     /* A note has settled when so many calls of garbage_choose saw it hardly grow. */
+#define GARBAGE_OVERWRITES_QUIET_US 90000000u /* The pause in overwrites that their garbage waits for. */
 
 struct garbage_note {
-    struct buf from, to; /* [from, to) */
-    uint64_t bytes;      /* What the range took on disk when it was last measured. */
-    uint64_t dead_bytes; /* An estimate, which may exceed `bytes`. */
-    uint64_t seen_bytes; /* `dead_bytes` when it last grew by a sixteenth, … */
-    unsigned looks;      /* … and the calls of garbage_choose since then. */
+    struct buf from, to;    /* [from, to) */
+    uint64_t bytes;         /* What the range took on disk when it was last measured. */
+    uint64_t dead_bytes;    /* An estimate, which may exceed `bytes`. */
+    uint64_t deleted_bytes; /* The part of `dead_bytes` that does not come from overwrites. */
+    uint64_t seen_bytes;    /* `dead_bytes` when it last grew by a sixteenth, … */
+    unsigned looks;         /* … and the calls of garbage_choose since then. */
     bool chosen;
+};
+
+/* Whether the garbage of overwritten pages waits (P110). */
+struct garbage_overwrites {
+    uint64_t busy_us;   /* The last look that saw more than a trickle of such garbage, … */
+    uint64_t new_bytes; /* … and what has come since. */
+    bool go_on;         /* At the last look, the quiet time had not passed, and space was not short. */
+    bool wait;          /* `go_on`, and the garbage was smaller than the upper levels. */
 };
 
 /* The owner sets the first three fields and seeds `prng`; the others begin as zeros. */
@@ -35,6 +45,7 @@ struct garbage {
     uint64_t table_bytes;      /* At the last look or deletion. */
     uint64_t new_bytes;        /* Of garbage since the last look. */
     unsigned quiet_looks;      /* Since garbage last came. */
+    struct garbage_overwrites overwrites;
 };
 
 void garbage_release(struct garbage *g);
@@ -48,7 +59,7 @@ uint64_t garbage_uncounted_bytes(const struct garbage *g, struct bytes from, str
 bool garbage_is_quiet(const struct garbage *g); /* The last looks saw hardly any new garbage. */
 
 /* Returns the note to compact next, or NULL. It is valid until the next call of this module. */
-const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short);
+const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short, uint64_t now_us);
 /* The same for a full disk, on which garbage_choose() has found nothing: the densest note, even if it is thin. */
 const struct garbage_note *garbage_last_resort(struct garbage *g);
 /* Moves the part of that note before `end` to g->taken. `end` lies behind its start, and at most at its end. */

@@ -29,7 +29,6 @@
 #include "rows/rows.h"
 
 #define WRITE_BUFFERS_WAITING 3   /* to be flushed: then no write is taken. More than three, and RocksDB slows writers down before */
-#define FIRST_FILES_TOGETHER 12   /* so many are compacted at once, or fewer if they are as large as level 1 */
 #define WRITE_BUFFER_BLOOM 0.05 /* of the buffer's size */
 #define BLOOM_BITS_PER_KEY 10
 #define BLOCK_BYTES 8192u
@@ -109,7 +108,6 @@ static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const 
     rocksdb_options_set_memtable_whole_key_filtering(o, 1);
     rocksdb_options_set_level0_slowdown_writes_trigger(o, FIRST_FILES_WAITING);
     rocksdb_options_set_level0_stop_writes_trigger(o, FIRST_FILES_WAITING);
-    rocksdb_options_set_level0_file_num_compaction_trigger(o, FIRST_FILES_TOGETHER);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(o, 0);
     rocksdb_options_set_hard_pending_compaction_bytes_limit(o, 0);
     table_rocks_levels_configure(o, dir);

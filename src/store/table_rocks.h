@@ -29,8 +29,9 @@ MUST_USE enum rgkv_err table_rocks_flush(struct table *t);
  * range takes; may run on a pool thread as a flush may. */
 MUST_USE enum rgkv_err table_rocks_trim(struct table *t, struct bytes from, struct bytes to);
 /* Trims one piece of the ranges in which deleted rows are worth it (store/garbage.h). If *ret_compacted, the next call
- * may follow at once; otherwise some seconds later. One call at a time for each table. */
-MUST_USE enum rgkv_err table_rocks_trim_garbage(struct table *t, enum table_pressure pressure, bool *ret_compacted);
+ * may follow at once; otherwise some seconds later. One call at a time for each table. The clock is monotonic. */
+MUST_USE enum rgkv_err table_rocks_trim_garbage(struct table *t, enum table_pressure pressure, uint64_t now_us,
+                                                bool *ret_compacted);
 /* The disk space that all open tables will give back by themselves, at the latest on a full disk. */
 struct table_rocks_returning {
     uint64_t dead_bytes;       /* Of deleted rows. */

@@ -42,7 +42,8 @@ static void save(struct table_rocks_garbage *g)
 
 static void changed(struct table_rocks_garbage *g, uint64_t bytes)
 {
-    g->any = garbage_bytes(&g->notes) >= GARBAGE_BYTES_MIN;
+    /* Only a further look ends the deferral of level 0, also if RocksDB has compacted the garbage meanwhile. */
+    g->any = garbage_bytes(&g->notes) >= GARBAGE_BYTES_MIN || g->notes.overwrites.go_on;
     g->unsaved_bytes += bytes;
     g->returning_version = bytes ? 0 : g->returning_version;
     if (bytes && g->unsaved_bytes >= MAX(UNSAVED_BYTES_MIN, g->notes.n * UNSAVED_BYTES_PER_NOTE))
@@ -103,14 +104,14 @@ static void piece_end(struct table_rocks *t, const struct garbage_note *note, bo
 }
 
 /* Sets g->notes.taken, or returns false. A compaction keeps the rows that a snapshot of the table can see. */
-static bool take_piece(struct table_rocks *t, enum table_pressure pressure)
+static bool take_piece(struct table_rocks *t, enum table_pressure pressure, uint64_t now_us)
 {
     const bool space_is_short = pressure != TABLE_HAS_ROOM;
     struct garbage *notes = &t->garbage->notes;
     struct buf end = {0};
     pthread_rwlock_rdlock(&t->in_use);
     bool may = t->db && (space_is_short || !table_rocks_property(t, "rocksdb.num-snapshots"));
-    const struct garbage_note *note = may ? garbage_choose(notes, space_is_short) : NULL;
+    const struct garbage_note *note = may ? garbage_choose(notes, space_is_short, now_us) : NULL;
     if (may && !note && pressure == TABLE_DISK_FULL)
         note = garbage_last_resort(notes);
     if (note) {
@@ -138,13 +139,14 @@ static enum rgkv_err trim_piece(struct table_rocks *t, const struct garbage_note
     return space_is_short ? table_rocks_trim(&t->table, from, to) : table_rocks_rewrite(t, from, to);
 }
 
-enum rgkv_err table_rocks_trim_garbage(struct table *table, enum table_pressure pressure, bool *ret_compacted)
+enum rgkv_err table_rocks_trim_garbage(struct table *table, enum table_pressure pressure, uint64_t now_us,
+                                       bool *ret_compacted)
 {
     struct table_rocks *t = table_rocks_of(table);
     struct table_rocks_garbage *g = t->garbage;
     const struct garbage_note *piece = &g->notes.taken;
     pthread_mutex_lock(&g->lock);
-    bool taken = take_piece(t, pressure);
+    bool taken = take_piece(t, pressure, now_us);
     pthread_mutex_unlock(&g->lock);
     enum rgkv_err err = taken ? trim_piece(t, piece, pressure != TABLE_HAS_ROOM) : RGKV_OK;
     *ret_compacted = taken && !err && !trims_have_ended(t->shared);
@@ -153,7 +155,9 @@ enum rgkv_err table_rocks_trim_garbage(struct table *table, enum table_pressure 
     if (taken)
         garbage_taken_ends(&g->notes, *ret_compacted);
     changed(g, gone);
+    bool overwrites_go_on = g->notes.overwrites.go_on;
     pthread_mutex_unlock(&g->lock);
+    table_rocks_levels_defer(t, overwrites_go_on);
     return err;
 }
 

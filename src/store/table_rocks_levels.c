@@ -19,6 +19,9 @@
 #define SMALL_DISK_BYTES (1ull << 30)
 #define SMALL_LEVEL_BYTES (8u << 20)
 #define FREE_PARTS 8u /* Level 1 takes at most one of so many parts of the free space. */
+/* So many files of level 0 are compacted at once, or fewer if they are as large as level 1. */
+#define FIRST_FILES_TOGETHER 12
+#define FIRST_FILES_DEFERRED 28
 
 static uint64_t file_bytes(uint64_t level_bytes) { return MIN(FILE_BYTES, level_bytes / 4); }
 static uint64_t compaction_bytes(uint64_t level_bytes) { return MIN(COMPACTION_BYTES, 3 * level_bytes); }
@@ -31,6 +34,7 @@ void table_rocks_levels_configure(rocksdb_options_t *o, const char *dir)
     uint64_t bytes = known && (uint64_t)s.f_blocks * s.f_frsize < SMALL_DISK_BYTES ? SMALL_LEVEL_BYTES : LEVEL_BYTES;
     mem_free(parent);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 0);
+    rocksdb_options_set_level0_file_num_compaction_trigger(o, FIRST_FILES_TOGETHER);
     rocksdb_options_set_max_bytes_for_level_base(o, bytes);
     rocksdb_options_set_target_file_size_base(o, file_bytes(bytes));
     rocksdb_options_set_max_compaction_bytes(o, compaction_bytes(bytes));
@@ -93,6 +97,23 @@ uint64_t table_rocks_levels_follow(struct table_rocks *t)
     uint64_t free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     follow(t, free_bytes);
     return free_bytes;
+}
+
+/* A database's flushes compress well, and each new segment of its WAL adds up to three small files. So twelve files
+ * hold far less than level 1, which their compaction rewrites. More files slow down scans, but a database gets its
+ * pages by key. A failure changes nothing, and the next call tries again. */
+void table_rocks_levels_defer(struct table_rocks *t, bool defers)
+{
+    pthread_mutex_lock(&t->writing);
+    if (t->db && !t->stopped && t->levels.defers != defers) {
+        char files[16], *text = NULL;
+        snprintf(files, sizeof(files), "%d", defers ? FIRST_FILES_DEFERRED : FIRST_FILES_TOGETHER);
+        const char *name = "level0_file_num_compaction_trigger", *value = files;
+        rocksdb_set_options(t->db, 1, &name, &value, &text);
+        if (!table_rocks_failed(text, NULL))
+            t->levels.defers = defers;
+    }
+    pthread_mutex_unlock(&t->writing);
 }
 
 bool table_rocks_levels_admit(struct table_rocks *t)

@@ -1,17 +1,25 @@
 /* Which garbage is chosen. The table is a row of cells of 1 MiB, each with a key of two bytes. */
 #include "tests/unit/unit.h"
 
+#include "rows/rows.h"
 #include "store/garbage.h"
 
 #define MIB (1ull << 20)
 #define CELLS_MAX 60000u
+#define LOOK_US 3000000u
+#define QUIET_LOOKS (GARBAGE_OVERWRITES_QUIET_US / LOOK_US)
+#define DATA_KEY_BYTES 23u
 
 static uint8_t cell_mib[CELLS_MAX];
 static struct garbage g;
 static unsigned whole_measures;
+static uint64_t now_us;
 
+/* A cell is also one data row in the shard of that number. */
 static unsigned cell_of(struct bytes key)
 {
+    if (key.len > DATA_KEY_BYTES && key.data[2] == ROW_DATA)
+        return (key.data[0] << 8 | key.data[1]) + 1;
     return key.len < 2 ? 0 : MIN(key.data[0] << 8 | key.data[1], (int)CELLS_MAX);
 }
 
@@ -29,6 +37,7 @@ static struct table table = {&(const struct table_ops){.range_bytes = range_byte
 static void notes_begin(void)
 {
     g = (struct garbage){.table = &table, .file_bytes = 30 * MIB, .upper_bytes = 512 * MIB};
+    prng_init(&g.prng, 0);
 }
 
 static void table_of(unsigned mib)
@@ -60,8 +69,8 @@ static void delete_one_in(unsigned step, unsigned first, unsigned end)
 static uint64_t compacted(unsigned looks, bool space_is_short)
 {
     uint64_t bytes = 0;
-    for (const struct garbage_note *note; looks--;)
-        while ((note = garbage_choose(&g, space_is_short))) {
+    for (const struct garbage_note *note; looks--; now_us += LOOK_US)
+        while ((note = garbage_choose(&g, space_is_short, now_us))) {
             garbage_take(&g, note, buf_bytes(&note->to));
             bytes += g.taken.bytes;
             garbage_taken_ends(&g, true);
@@ -162,7 +171,7 @@ static void neighbours_are_one_piece_under_a_steady_load(void **state)
     delete_one_in(5, 800, 1000);
     for (unsigned i = 0; i < GARBAGE_SETTLED_LOOKS; i++) {
         delete (2000 + 100 * i, 1);
-        note = garbage_choose(&g, false);
+        note = garbage_choose(&g, false, now_us);
     }
     assert_non_null(note);
     assert_in_range(note->bytes / MIB, 950, 1000);
@@ -172,7 +181,7 @@ static void rows_that_go_during_a_compaction_stay_noted(void **state)
 {
     table_of(1000);
     delete (0, 800);
-    const struct garbage_note *note = garbage_choose(&g, false);
+    const struct garbage_note *note = garbage_choose(&g, false, now_us);
     garbage_take(&g, note, buf_bytes(&note->to));
     delete (0, 400);
     memset(cell_mib + 200, 0, 600);
@@ -222,7 +231,7 @@ static void a_piece_stays_noted_until_it_is_compacted(void **state)
     uint16_t end = htobe16(200);
     table_of(3000);
     delete (100, 500);
-    garbage_take(&g, garbage_choose(&g, false), bytes_of(&end, 2));
+    garbage_take(&g, garbage_choose(&g, false, now_us), bytes_of(&end, 2));
     garbage_encode(&g, &saved);
     garbage_taken_ends(&g, false);
     assert_int_equal(compacted(1, false), 500);
@@ -242,7 +251,7 @@ static void garbage_returns_until_any_compaction_has_taken_it(void **state)
     assert_int_equal(garbage_returning_bytes(&g), 40 * MIB);
     memset(cell_mib + 100, 0, 10);
     assert_int_equal(garbage_returning_bytes(&g), 30 * MIB);
-    const struct garbage_note *note = garbage_choose(&g, true);
+    const struct garbage_note *note = garbage_choose(&g, true, now_us);
     garbage_take(&g, note, buf_bytes(&note->to));
     assert_in_range(garbage_returning_bytes(&g), 30 * MIB - 1, 30 * MIB);
     memset(cell_mib + 100, 0, 40);
@@ -268,6 +277,81 @@ static void returning_garbage_is_not_counted_again_with_its_file(void **state)
     assert_int_equal(garbage_uncounted_bytes(&g, bytes_of(&from, 2), bytes_of(&to, 2)), 70 * MIB);
 }
 
+/* ---- overwritten pages (P110) ---- */
+
+/* Deletes the cells' rows as the collector does after an overwrite: each together with a queue row. */
+static void overwrite(unsigned first, unsigned n)
+{
+    struct rowkey *keys = mem_alloc((size_t)n * 2 * sizeof(*keys));
+    struct table_change *changes = mem_alloc((size_t)n * 2 * sizeof(*changes));
+    const struct queue_item item = {.kind = QUEUE_CHUNK, .generation = 1, .revision = 2};
+    for (unsigned i = 0; i < 2 * n; i++) {
+        keys[i] = i % 2 ? row_queue(first + i / 2, &item) : row_data(first + i / 2, 1, 0, 1);
+        changes[i] = (struct table_change){TABLE_DELETE, rowkey_bytes(&keys[i])};
+    }
+    garbage_add_batch(&g, changes, (size_t)n * 2);
+    mem_free(changes);
+    mem_free(keys);
+}
+
+static void overwritten_pages_wait_for_a_whole_quiet_time(void **state)
+{
+    table_of(3000);
+    for (unsigned i = 0; i < 3; i++) {
+        overwrite(100 * i, 100);
+        assert_int_equal(compacted(QUIET_LOOKS, false), 0);
+    }
+    assert_in_range(compacted(1, false), 250, 300);
+}
+
+static void a_trickle_of_overwrites_does_not_prolong_the_wait(void **state)
+{
+    table_of(3000);
+    overwrite(0, 450);
+    assert_int_equal(compacted(QUIET_LOOKS, false), 0);
+    while (!g.overwrites.new_bytes)
+        overwrite(2000, 1);
+    assert_in_range(compacted(1, false), 400, 451);
+}
+
+static void overwritten_pages_go_once_they_are_as_large_as_the_upper_levels(void **state)
+{
+    table_of(3000);
+    overwrite(0, 400);
+    assert_int_equal(compacted(10, false), 0);
+    overwrite(400, 400);
+    assert_in_range(compacted(GARBAGE_SETTLED_LOOKS, false), 700, 800);
+}
+
+static void overwritten_pages_go_at_once_when_space_is_short(void **state)
+{
+    table_of(3000);
+    overwrite(0, 300);
+    assert_int_equal(compacted(10, false), 0);
+    assert_in_range(compacted(1, true), 200, 300);
+}
+
+static void a_deleted_file_goes_beside_overwrites_that_never_pause(void **state)
+{
+    uint64_t mib = 0;
+    table_of(3000);
+    delete (2000, 40);
+    for (unsigned i = 0; i < GARBAGE_SETTLED_LOOKS; i++) {
+        overwrite(100 * i, 100);
+        mib += compacted(1, false);
+    }
+    assert_int_equal(mib, 40);
+}
+
+static void a_file_that_is_overwritten_and_deleted_does_not_wait(void **state)
+{
+    table_of(3000);
+    overwrite(0, 100);
+    overwrite(1000, 100);
+    delete (0, 100);
+    assert_int_equal(compacted(GARBAGE_SETTLED_LOOKS, false), 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -288,6 +372,12 @@ int main(void)
         cmocka_unit_test_teardown(garbage_returns_until_any_compaction_has_taken_it, teardown),
         cmocka_unit_test_teardown(garbage_that_is_never_compacted_does_not_return, teardown),
         cmocka_unit_test_teardown(returning_garbage_is_not_counted_again_with_its_file, teardown),
+        cmocka_unit_test_teardown(overwritten_pages_wait_for_a_whole_quiet_time, teardown),
+        cmocka_unit_test_teardown(a_trickle_of_overwrites_does_not_prolong_the_wait, teardown),
+        cmocka_unit_test_teardown(overwritten_pages_go_once_they_are_as_large_as_the_upper_levels, teardown),
+        cmocka_unit_test_teardown(overwritten_pages_go_at_once_when_space_is_short, teardown),
+        cmocka_unit_test_teardown(a_deleted_file_goes_beside_overwrites_that_never_pause, teardown),
+        cmocka_unit_test_teardown(a_file_that_is_overwritten_and_deleted_does_not_wait, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

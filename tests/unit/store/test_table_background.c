@@ -15,10 +15,13 @@
 #define MIB (1u << 20)
 #define BATCH_ROWS 128u
 #define DAY_S 86400
+#define LOOK_US 3000000u
+#define QUIET_LOOKS (GARBAGE_OVERWRITES_QUIET_US / LOOK_US)
 
 static struct table_rocks_shared *shared;
 static struct table *t;
 static struct prng prng;
+static uint64_t now_us;
 static _Atomic time_t days_ago;
 
 /* Overrides the C library's time(), from which RocksDB takes the age of its files. */
@@ -149,10 +152,22 @@ static unsigned look(unsigned times)
 {
     unsigned compactions = 0;
     for (bool compacted; times && t->ops->has_garbage(t); times -= !compacted) {
-        assert_int_equal(table_rocks_trim_garbage(t, TABLE_HAS_ROOM, &compacted), RGKV_OK);
+        assert_int_equal(table_rocks_trim_garbage(t, TABLE_HAS_ROOM, now_us, &compacted), RGKV_OK);
+        now_us += compacted ? 0 : LOOK_US;
         compactions += compacted;
     }
     return compactions;
+}
+
+/* Deletes the rows as the collector does after an overwrite: each together with a queue row. */
+static void collect_hidden(const struct row *rows, size_t n)
+{
+    for (const struct row *r = rows; r < rows + n; r++) {
+        struct rowkey data = row_data(1, 1, r->chunk, r->revision);
+        struct rowkey queue = row_queue(1, &(struct queue_item){now_us, QUEUE_CHUNK, 1, r->chunk, r->revision + 1});
+        const struct table_change both[] = {{TABLE_DELETE, rowkey_bytes(&data)}, {TABLE_DELETE, rowkey_bytes(&queue)}};
+        write_all(both, ARRAY_LEN(both));
+    }
 }
 
 /* The collector deletes the hidden rows at the pace at which they were written: here over a minute. */
@@ -166,11 +181,11 @@ static void pages_give_their_space_back(uint32_t file_bytes, uint32_t page_bytes
     uint64_t before = io_so_far().written_bytes;
     for (size_t i = 0, at = 0; i < looks; i++) {
         size_t end = h.n_hidden * (i + 1) / looks;
-        change_rows(TABLE_DELETE, h.hidden + at, end - at);
+        collect_hidden(h.hidden + at, end - at);
         at = end;
-        look(1);
+        assert_int_equal(look(1), 0);
     }
-    look(GARBAGE_SETTLED_LOOKS + 1);
+    look(QUIET_LOOKS);
     assert_int_equal(look(20), 0);
     assert_in_range(on_disk(), file_bytes, file_bytes * 1.5);
     assert_in_range(io_so_far().written_bytes - before, file_bytes, 6ull * file_bytes); /* Twice what was freed. */
@@ -180,6 +195,36 @@ static void pages_give_their_space_back(uint32_t file_bytes, uint32_t page_bytes
 static void pages_of_4_kib_give_their_space_back(void **state) { pages_give_their_space_back(8 * MIB, 4096); }
 static void pages_of_8_kib_give_their_space_back(void **state) { pages_give_their_space_back(16 * MIB, 8192); }
 static void pages_of_64_kib_give_their_space_back(void **state) { pages_give_their_space_back(16 * MIB, 65536); }
+
+static unsigned long settled_level_0_files(void)
+{
+    while (property("rocksdb.compaction-pending") || property("rocksdb.num-running-compactions"))
+        usleep(1000);
+    char *text = rocksdb_property_value(table_rocks_of(t)->db, "rocksdb.num-files-at-level0");
+    unsigned long files = strtoul(text, NULL, 10);
+    rocksdb_free(text);
+    return files;
+}
+
+/* The garbage is too thin for a trim, so only RocksDB compacts here. */
+static void level_0_collects_more_files_until_the_overwrites_pause(void **state)
+{
+    const unsigned flushes = 16;
+    struct row rows[8 * 256];
+    for (uint32_t i = 0; i < ARRAY_LEN(rows); i++)
+        rows[i] = (struct row){i % 256, 5000 - i, 8192};
+    change_rows(TABLE_PUT, rows, ARRAY_LEN(rows));
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    collect_hidden(rows, 200);
+    for (unsigned i = 1; i < flushes; i++) {
+        assert_int_equal(look(1), 0);
+        write_chunks(1, 1);
+        assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    }
+    assert_int_equal(settled_level_0_files(), flushes);
+    look(QUIET_LOOKS);
+    assert_in_range(settled_level_0_files(), 0, 11);
+}
 
 /* Each chunk loses one page of eight, which is not worth a compaction. */
 static void a_deleted_page_does_not_count_for_its_neighbours(void **state)
@@ -361,6 +406,7 @@ int main(void)
         TEST(pages_of_4_kib_give_their_space_back),
         TEST(pages_of_8_kib_give_their_space_back),
         TEST(pages_of_64_kib_give_their_space_back),
+        TEST(level_0_collects_more_files_until_the_overwrites_pause),
         TEST(a_deleted_page_does_not_count_for_its_neighbours),
         TEST(a_compaction_does_not_flush_rows_of_other_ranges),
         TEST(collected_queue_rows_are_flushed_seldom),

@@ -79,7 +79,7 @@ static uint64_t trim(enum table_pressure pressure)
     uint64_t before = on_disk();
     for (unsigned looks = 0; looks < GARBAGE_SETTLED_LOOKS && t->ops->has_garbage(t);) {
         bool compacted;
-        assert_int_equal(table_rocks_trim_garbage(t, pressure, &compacted), RGKV_OK);
+        assert_int_equal(table_rocks_trim_garbage(t, pressure, 0, &compacted), RGKV_OK);
         looks += !compacted;
     }
     return before - MIN(before, on_disk());
