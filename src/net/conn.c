@@ -403,6 +403,7 @@ static bool take_place(struct conn *c)
 void conn_authenticated(struct conn *c)
 {
     handshake_end(c);
+    c->in.trusted = c->own;
     take_place(c);
 }
 

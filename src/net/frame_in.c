@@ -2,6 +2,7 @@
 
 #define PARTIAL_IDLE_BYTES 512u        /* memory that an idle connection may keep */
 #define PARTIAL_GROW_BYTES (64u << 10)
+#define TRUSTED_FIRST_BYTES (32u << 10) /* What is read of a large frame before its header is known must be copied. */
 
 void frame_in_release(struct frame_in *f)
 {
@@ -14,7 +15,7 @@ static bool fits_scratch(const struct frame_in *f) { return f->need <= FRAME_SCR
 /* Twice what has come so far at most, never beyond the frame: a peer that announces much and sends little gets little. */
 static uint8_t *room_of_its_own(struct frame_in *f, size_t *ret_len)
 {
-    size_t want = MIN(f->need - f->partial.len, MAX(f->partial.len, PARTIAL_GROW_BYTES));
+    size_t want = MIN(f->need - f->partial.len, f->trusted ? SIZE_MAX : MAX(f->partial.len, PARTIAL_GROW_BYTES));
     uint8_t *to = buf_grow(&f->partial, want);
     f->partial.len -= want;
     *ret_len = want;
@@ -27,7 +28,7 @@ uint8_t *frame_in_room(struct frame_in *f, struct frame_scratch *scratch, size_t
         return room_of_its_own(f, ret_len);
     if (f->partial.len)
         memcpy(scratch->bytes, f->partial.data, f->partial.len);
-    *ret_len = FRAME_SCRATCH_BYTES - f->partial.len;
+    *ret_len = (f->trusted && !f->need ? TRUSTED_FIRST_BYTES : FRAME_SCRATCH_BYTES) - f->partial.len;
     return scratch->bytes + f->partial.len;
 }
 

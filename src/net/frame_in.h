@@ -23,6 +23,7 @@ struct frame_in {
     struct buf partial;  /* a frame that is not whole yet */
     size_t need;         /* its size, 0 while its header is not whole */
     struct bytes view;   /* between filled and keep: what was not taken yet */
+    bool trusted;        /* The peer is our own node: a large frame gets all its memory at once, and is read there. */
 };
 
 void frame_in_release(struct frame_in *f);

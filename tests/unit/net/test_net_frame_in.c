@@ -47,9 +47,9 @@ static int feed(struct frame_in *f, struct bytes stream, size_t step, struct buf
     return frames;
 }
 
-static void expect_stream(struct bytes stream, size_t step, int frames)
+static void expect_stream(struct bytes stream, size_t step, int frames, bool trusted)
 {
-    struct frame_in f = {0};
+    struct frame_in f = {.trusted = trusted};
     struct buf out = {0};
     assert_int_equal(feed(&f, stream, step, &out), frames);
     assert_true(bytes_eq(buf_bytes(&out), stream));
@@ -68,8 +68,10 @@ static void frames_come_out_as_they_went_in_however_they_were_cut(void **state)
     put_large(&stream, FRAME_SCRATCH_BYTES - 100);
     put_large(&stream, 1000);
     const size_t steps[] = {1, 2, 47, 48, 49, 4096, 65536, 1u << 20, SIZE_MAX};
-    for (unsigned i = 0; i < ARRAY_LEN(steps); i++)
-        expect_stream(buf_bytes(&stream), steps[i], 6);
+    for (unsigned i = 0; i < ARRAY_LEN(steps); i++) {
+        expect_stream(buf_bytes(&stream), steps[i], 6, false);
+        expect_stream(buf_bytes(&stream), steps[i], 6, true);
+    }
     buf_release(&stream);
 }
 
@@ -131,6 +133,20 @@ static void who_announces_much_and_sends_little_gets_little_memory(void **state)
     buf_release(&out);
 }
 
+static void a_large_frame_of_a_trusted_peer_is_read_into_its_final_place(void **state)
+{
+    struct frame_in f = {.trusted = true};
+    struct buf stream = {0}, out = {0};
+    size_t first, rest;
+    put_large(&stream, DATA_BYTES_MAX);
+    frame_in_room(&f, &scratch, &first);
+    assert_int_equal(feed(&f, bytes_first(buf_bytes(&stream), first), SIZE_MAX, &out), 0);
+    frame_in_room(&f, &scratch, &rest);
+    assert_true(first < stream.len / 16 && first + rest == stream.len);
+    frame_in_release(&f);
+    buf_release(&stream);
+}
+
 static void between_frames_no_memory_is_held(void **state)
 {
     struct frame_in f = {0};
@@ -151,6 +167,7 @@ int main(void)
         cmocka_unit_test(a_hostile_length_is_refused_before_anything_is_stored_for_it),
         cmocka_unit_test(text_of_another_protocol_is_refused),
         cmocka_unit_test(who_announces_much_and_sends_little_gets_little_memory),
+        cmocka_unit_test(a_large_frame_of_a_trusted_peer_is_read_into_its_final_place),
         cmocka_unit_test(between_frames_no_memory_is_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
