@@ -1,4 +1,4 @@
-/* Fetched rows (P111): the data rows that prefetch jobs have returned, so that their reads need not ask the table again.
+/* Fetched rows (P111): the data rows that prefetch jobs have returned, so that reads need not ask the table again.
  *
  * The rows are a copy of the table, and the overlay's unsaved rows lie over them as over the table. The end of a save
  * takes its rows out of the overlay, so it discards all fetched rows, also those of the jobs that still run. Rows may

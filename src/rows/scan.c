@@ -24,7 +24,7 @@ static void iter_open(struct scan *s, struct bytes from, struct bytes to)
 }
 
 /* The first rows of a cold range are often cached, because they share a block with the range before. An early miss
- * names them too, so that the fetched rows serve the whole scan. A late miss must not: the prefetch would end too soon. */
+ * names them too, so that the fetched rows serve the whole scan. After a late miss they would fill the prefetch. */
 static void count_passed_row(struct scan *s)
 {
     s->passed_bytes += s->overlay->table->ops->iter_value(s->iter).len + COLD_RANGE_BYTES_MAX / COLD_ROWS_MAX;
