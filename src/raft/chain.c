@@ -158,7 +158,7 @@ static bool is_near(const struct raft *r, const struct raft_peer *relay, const s
  * and the few bytes that are in flight when it ends are sent again. */
 bool chain_choose_route(struct raft *r, struct raft_peer *p)
 {
-    if (raft_bytes_after(r, p->match) < bytes_min(r)) {
+    if (raft_log_bytes(&r->log, p->match, raft_log_last(&r->log)) < bytes_min(r)) {
         route_end(r, p);
         return true;
     }

@@ -212,6 +212,9 @@ void raft_members_refresh(struct raft *r);
 void raft_append_own(struct raft *r, enum raft_entry_kind kind, struct blob *payload);
 void raft_commit_to(struct raft *r, uint64_t index);
 void raft_peer_init(struct raft *r, struct raft_peer *p);
+void raft_peer_probe_from(struct raft_peer *p, uint64_t next);
+void raft_peer_replicate(struct raft *r, struct raft_peer *p); /* Sends all unacknowledged entries again, directly. */
+uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *p);
 uint64_t raft_quorum_contact_us(const struct raft *r);
 bool raft_peer_recent(const struct raft *r, const struct raft_peer *p);
 struct raft_peer *raft_peer(struct raft *r, uint64_t id); /* or NULL */
@@ -250,11 +253,9 @@ void raft_snapshot_installed(struct raft *r, const struct raft_input *input);
 /* replication.c */
 void raft_lead_tick(struct raft *r);
 void raft_lead_collect(struct raft *r);
-uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *p);
 void raft_commit_count(struct raft *r);
 /* The number of entries of [next, last] that fit into one message of at most `bytes_max`. They are in memory. */
 unsigned raft_entries_fitting(const struct raft *r, uint64_t next, uint64_t last, uint64_t bytes_max);
-void raft_peer_replicate(struct raft *r, struct raft_peer *p); /* Sends all unacknowledged entries again, directly. */
 void raft_receive_append_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_snapshot_wanted(struct raft *r, const struct raft_message *m);

@@ -47,6 +47,29 @@ void raft_peer_init(struct raft *r, struct raft_peer *p)
                             .contact_us = r->now_us, .progress_us = r->now_us, .position = p->position};
 }
 
+void raft_peer_probe_from(struct raft_peer *p, uint64_t next)
+{
+    p->state = PEER_PROBE;
+    p->next = next;
+    p->sent = next - 1;
+    p->probe_sent = false;
+    p->snapshot_named = false;
+    p->inflight_n = 0;
+    p->chain.route = (struct chain_route){0};
+}
+
+void raft_peer_replicate(struct raft *r, struct raft_peer *p)
+{
+    raft_peer_probe_from(p, p->match + 1);
+    p->state = PEER_REPLICATE;
+    p->progress_us = r->now_us;
+}
+
+uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *p)
+{
+    return p->inflight_n ? raft_log_bytes(&r->log, p->match, p->sent) : 0;
+}
+
 static struct raft_peer peer_of(struct raft *r, const struct raft_member *m)
 {
     struct raft_peer p = {.id = m->id, .position.index = r->kept_index};

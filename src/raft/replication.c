@@ -41,11 +41,6 @@ void raft_commit_count(struct raft *r)
 
 /* --- what is in flight --- */
 
-uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *p)
-{
-    return p->inflight_n ? raft_log_bytes(&r->log, p->match, p->sent) : 0;
-}
-
 static void inflight_add(const struct raft *r, struct raft_peer *p)
 {
     ASSERT(p->inflight_n < INFLIGHT_MESSAGES_MAX);
@@ -69,24 +64,6 @@ static const struct raft_inflight *inflight_unseen(const struct raft_peer *p, ui
             return m;
     }
     return NULL;
-}
-
-static void peer_probe_from(struct raft_peer *p, uint64_t next)
-{
-    p->state = PEER_PROBE;
-    p->next = next;
-    p->sent = next - 1;
-    p->probe_sent = false;
-    p->snapshot_named = false;
-    p->inflight_n = 0;
-    p->chain.route = (struct chain_route){0};
-}
-
-void raft_peer_replicate(struct raft *r, struct raft_peer *p)
-{
-    peer_probe_from(p, p->match + 1);
-    p->state = PEER_REPLICATE;
-    p->progress_us = r->now_us;
 }
 
 /* --- sending --- */
@@ -328,11 +305,11 @@ static void peer_refused(struct raft *r, struct raft_peer *p, const struct raft_
     if (p->state == PEER_REPLICATE && m->log_index < p->next) {
         if (p->chain.route.relay)
             chain_fail(r);
-        peer_probe_from(p, p->match + 1);
+        raft_peer_probe_from(p, p->match + 1);
     } else if (p->state == PEER_PROBE && m->log_index == p->next - 1) {
         uint64_t next = agreed_until(r, m) + 1;
         if (!MUTANT(no_back_up))
-            peer_probe_from(p, MAX(p->match + 1, MIN(m->log_index, next)));
+            raft_peer_probe_from(p, MAX(p->match + 1, MIN(m->log_index, next)));
     }
 }
 
@@ -361,7 +338,7 @@ static void peer_recover(struct raft *r, struct raft_peer *p, uint64_t seen)
     if (unseen && p->chain.route.relay)
         return; /* Heartbeats overtake relayed entries, so chain.c decides when those are lost. */
     if (unseen ? p->round > unseen->round && silent_us >= LOST_HEARTBEATS * beat_us : silent_us >= SLOW_HEARTBEATS * beat_us)
-        peer_probe_from(p, p->match + 1);
+        raft_peer_probe_from(p, p->match + 1);
 }
 
 void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m)
@@ -424,7 +401,7 @@ void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index)
         return;
     p->match = MAX(p->match, MIN(index, raft_log_last(&r->log)));
     p->ack_us = EXPECTED_US_MAX / EXPECTED_ACKS; /* Its pace is not known yet, and it must not need the next snapshot at once. */
-    peer_probe_from(p, p->match + 1);
+    raft_peer_probe_from(p, p->match + 1);
 }
 
 /* It is named again only after a sign of life at least one heartbeat from now. */
@@ -433,7 +410,7 @@ void raft_snapshot_failed(struct raft *r, uint64_t peer)
     struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer(r, peer) : NULL;
     if (!p || p->state != PEER_SNAPSHOT)
         return;
-    peer_probe_from(p, p->match + 1);
+    raft_peer_probe_from(p, p->match + 1);
     p->probe_sent = true;
     p->progress_us = r->now_us;
 }
