@@ -6,7 +6,7 @@
 #include "net/local.h"
 #include "tls/digest.h"
 
-#define RETRY_US 1000000u /* From one attempt to the next: a full node refuses further connections. */
+#define RETRY_US 1000000u /* Delay between attempts, since a node at its connection limit refuses the channel. */
 
 struct channel {
     char addr[ADDR_BYTES_MAX];
@@ -44,7 +44,7 @@ static void on_busy(void *owner, struct conn *c)
         ch->all->events->busy(ch->all->arg, ch->addr);
 }
 
-/* The engine sends the lost reads to the leader, as after any silence. */
+/* Reads in flight need no handling here: they time out, and the client then sends them to the leader. */
 static void on_closed(void *owner, struct conn *c)
 {
     struct channel *ch = owner;

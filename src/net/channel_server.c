@@ -99,7 +99,7 @@ static void take_ticket(struct channel_server *s, struct conn *c, const struct m
     conn_send_msg(c, &(struct msg){.kind = MSG_CHANNEL, .channel = {CHANNEL_PROOF, .proof = secret_bytes(&o->proof)}});
 }
 
-/* A parent that is closing is not found, so its rights end before its `closed` event. */
+/* conns_find() skips a closing parent, so the channel's reads are dropped even before the parent's `closed` event. */
 static void on_message(void *owner, struct conn *c, const struct msg *m)
 {
     struct channel_server *s = owner;

@@ -2,7 +2,7 @@
 
 #define PARTIAL_IDLE_BYTES 512u        /* memory that an idle connection may keep */
 #define PARTIAL_GROW_BYTES (64u << 10)
-#define TRUSTED_FIRST_BYTES (32u << 10) /* What is read of a large frame before its header is known must be copied. */
+#define TRUSTED_FIRST_BYTES (32u << 10) /* Limits a read before the frame's size is known: those bytes get copied. */
 
 void frame_in_release(struct frame_in *f)
 {

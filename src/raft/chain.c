@@ -6,7 +6,7 @@
 #define BACKOFF_SHIFT_MAX 8u    /* The longest back-off lasts for 1 GiB. */
 #define PACES_LAST_US 60000000u /* Then the followers are measured again. */
 #define TOLERANCE_PERCENT 125u  /* A time of up to this share of another one counts as equal. */
-#define END_SLOWER_MAX 4u       /* A follower that is this many times slower takes little of the leader's link. */
+#define END_SLOWER_MAX 4u       /* A follower that is slower still takes little bandwidth, and stays direct. */
 #define TARGET_WINDOW_BYTES (2ull * INFLIGHT_BYTES_MAX)
 #define RELAY_UNSYNCED_BYTES_MAX (6ull * INFLIGHT_BYTES_MAX)
 
@@ -55,7 +55,8 @@ static void chain_form(struct raft *r)
             insert_by_position(r, p);
 }
 
-/* The fastest follower ends a measurement for all. Small writes are left out, since they show only the latency. */
+/* The measurement of all followers ends when the fastest one has acknowledged a full sample. Small writes are left
+ * out, since they show only the latency. */
 static void measure(struct raft *r, struct raft_peer *p, uint64_t index)
 {
     if (!p->voter || p->state != PEER_REPLICATE || p->match < r->chain.relayed_index ||
@@ -129,8 +130,8 @@ void chain_fail(struct raft *r)
     r->chain.failures = MIN(r->chain.failures + 1, BACKOFF_SHIFT_MAX);
 }
 
-/* A change of the chain with entries in flight counts as a failure, so that a flapping member causes few copies.
- * When the paces are old, each route ends once its entries are acknowledged. */
+/* A change of the chain with entries in flight counts as a failure, so the back-off limits the retransmissions that a
+ * flapping member causes. When the measurement expires, each route ends once its entries are acknowledged. */
 void chain_review(struct raft *r)
 {
     if (r->chain.n && r->now_us >= r->chain.measured_us + PACES_LAST_US)
@@ -173,8 +174,8 @@ bool chain_choose_route(struct raft *r, struct raft_peer *p)
     return true;
 }
 
-/* A target's window also covers the wait of its orders behind the relay's entries. A relay's window leaves out the
- * entries that its target has acknowledged, so a pause of the relay's disk delays no commit. */
+/* A target's window is larger, because the orders for it queue behind the entries sent to the relay. Entries that the
+ * target has acknowledged do not count against the relay's window, so a pause of the relay's disk delays no commit. */
 uint64_t chain_window_bytes(const struct raft *r, const struct raft_peer *p)
 {
     uint64_t bytes = p->chain.route.relay ? TARGET_WINDOW_BYTES : INFLIGHT_BYTES_MAX;
@@ -199,8 +200,9 @@ static void delay_count(const struct raft *r, struct raft_peer *p, uint64_t arri
     route->arrived = MAX(route->arrived, arrived);
 }
 
-/* A direct message counts as lost after LOST_HEARTBEATS, and once a heartbeat has passed the bytes ahead of it. Here
- * those bytes are one relayed message, and the entries on their way to the relay, which have the link to themselves. */
+/* True if the target's delay has reached the time after which a direct message counts as lost: LOST_HEARTBEATS, or the
+ * time to send the bytes ahead of a heartbeat if that is longer. Here those bytes are one relayed message and the
+ * entries in flight to the relay. The latter have the leader's link to themselves, so half their time counts. */
 static bool is_late(struct raft *r, const struct raft_peer *p)
 {
     const struct raft_peer *relay = raft_peer(r, p->chain.route.relay);
@@ -246,8 +248,8 @@ void chain_heartbeat_sent(struct raft *r, struct raft_peer *p)
         route->late_round = r->reads.round;
 }
 
-/* The delay may stem from a pause of the leader or of the target. So only a later heartbeat's reply proves the relay's
- * fault, by lacking entries although the target's disk is idle. */
+/* The delay may stem from a pause of the leader or of the target. So the relay is blamed only if the reply to a later
+ * heartbeat shows that the target still lacks entries, although it has synced all that it has received. */
 void chain_heartbeat_answered(struct raft *r, struct raft_peer *p, uint64_t arrived)
 {
     struct chain_route *route = &p->chain.route;

@@ -17,7 +17,7 @@ struct chain_route {     /* How a target's unacknowledged entries travel. {0}: d
     uint64_t relay;      /* Member id. */
     uint64_t arrived;    /* The last index that the target has reported, durable or not. */
     uint64_t counted_us; /* The time up to which `delay_us` is counted. */
-    uint64_t late_round; /* The round of the first heartbeat since the delay is too long. 0: the delay is not. */
+    uint64_t late_round; /* The round of the first heartbeat sent after the target became late. 0: it is not late. */
 };
 
 struct chain_member {
@@ -33,9 +33,9 @@ struct chain {
     unsigned n;                    /* 0: nothing is relayed until a measurement has ended. */
     uint64_t best_us_per_mib;
     uint64_t measured_us;       /* The end of the last measurement. */
-    uint64_t relayed_bytes;     /* Ordered since then. */
+    uint64_t relayed_bytes;     /* Bytes that relays were told to forward since then. */
     uint64_t relayed_index;     /* The end of the log at the last order. Only later entries are measured. */
-    unsigned failures;          /* In short succession. */
+    unsigned failures;          /* Recent failures of the chain. Each one doubles the back-off. */
     unsigned measurements_left; /* The back-off: so many measurements are discarded. */
 };
 

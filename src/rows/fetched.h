@@ -1,8 +1,8 @@
 /* Fetched rows (P111): the data rows that prefetch jobs have returned, so that reads need not ask the table again.
  *
- * The rows are a copy of the table, and the overlay's unsaved rows lie over them as over the table. The end of a save
- * takes its rows out of the overlay, so it discards all fetched rows, also those of the jobs that still run. Rows may
- * be discarded at any time between two reads, because the table's cache has them too.
+ * Fetched rows are copies of the table's rows, so the overlay's unsaved rows override them. The end of a save removes
+ * the saved rows from the overlay, which could expose stale copies. So it discards all fetched rows, including those of
+ * running jobs. Fetched rows may be discarded between any two reads, because the table's cache has them too.
  *
  * A job's *result* is a sequence of ranges. A range is three fields: its first key, its rows, and the key where it
  * ends. A row is two fields: key and value. A field is a le32 length and the bytes. */

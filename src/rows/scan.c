@@ -23,8 +23,9 @@ static void iter_open(struct scan *s, struct bytes from, struct bytes to)
         s->iter = table_iter(o->table, NULL, from, to);
 }
 
-/* The first rows of a cold range are often cached, because they share a block with the range before. An early miss
- * names them too, so that the fetched rows serve the whole scan. After a late miss they would fill the prefetch. */
+/* The first rows of a cold range are often cached, because they share a block with the range before. After an
+ * early miss the prefetch starts at `start` and includes those rows, so that its result serves the whole scan. Many
+ * cached rows would use up the prefetch's limit, so `start` is cleared once they exceed a quarter of that limit. */
 static void count_passed_row(struct scan *s)
 {
     s->passed_bytes += s->overlay->table->ops->iter_value(s->iter).len + COLD_RANGE_BYTES_MAX / COLD_ROWS_MAX;

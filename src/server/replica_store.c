@@ -291,7 +291,7 @@ static enum rgkv_err attempt(void *arg)
 
 static bool may_use_log(const struct job *j) { return j->row->lane != DISK_BESIDE; }
 
-/* A job that waits for space holds its lane, so it cannot leave the slack to a later job. */
+/* A job that waits for space holds its lane, so no later job could free the log's slack: this job does it. */
 static void release_space(struct job *j)
 {
     ballast_release(j->store->set->options.ballast, clock_now_us());

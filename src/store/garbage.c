@@ -12,7 +12,7 @@
  * their garbage makes no note ripe until the overwrites pause, there is much of it, or space is short (P110).
  *
  * Encoding, for each note: le64 bytes, le64 dead bytes, le16 length and `from`, le16 length and `to`. After a restart
- * all garbage counts as deleted. */
+ * `deleted_bytes` equals `dead_bytes`, so none of the saved garbage waits for a pause in the overwrites. */
 #include "store/garbage.h"
 
 #include <stdlib.h>

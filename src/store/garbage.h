@@ -27,10 +27,10 @@ struct garbage_note {
 
 /* Whether the garbage of overwritten pages waits (P110). */
 struct garbage_overwrites {
-    uint64_t busy_us;   /* The last look that saw more than a trickle of such garbage, … */
-    uint64_t new_bytes; /* … and what has come since. */
-    bool go_on;         /* At the last look, the quiet time had not passed, and space was not short. */
-    bool wait;          /* `go_on`, and the garbage was smaller than the upper levels. */
+    uint64_t busy_us;   /* When garbage_choose last saw this garbage grow by more than 1/32, … */
+    uint64_t new_bytes; /* … and its growth since then. */
+    bool go_on;         /* At the last check: no pause yet, enough space, and at least GARBAGE_BYTES_MIN of garbage. */
+    bool wait;          /* The garbage starts no trim: `go_on` is set, and it was smaller than `upper_bytes`. */
 };
 
 /* The owner sets the first three fields and seeds `prng`; the others begin as zeros. */

@@ -42,7 +42,8 @@ static void save(struct table_rocks_garbage *g)
 
 static void changed(struct table_rocks_garbage *g, uint64_t bytes)
 {
-    /* Only a further look ends the deferral of level 0, also if RocksDB has compacted the garbage meanwhile. */
+    /* Only another call of garbage_choose() ends the deferral of level 0. So `any` stays set during the deferral, even
+     * if RocksDB has compacted the garbage meanwhile. */
     g->any = garbage_bytes(&g->notes) >= GARBAGE_BYTES_MIN || g->notes.overwrites.go_on;
     g->unsaved_bytes += bytes;
     g->returning_version = bytes ? 0 : g->returning_version;

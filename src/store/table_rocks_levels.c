@@ -99,9 +99,10 @@ uint64_t table_rocks_levels_follow(struct table_rocks *t)
     return free_bytes;
 }
 
-/* A database's flushes compress well, and each new segment of its WAL adds up to three small files. So twelve files
- * hold far less than level 1, which their compaction rewrites. More files slow down scans, but a database gets its
- * pages by key. A failure changes nothing, and the next call tries again. */
+/* Under a user's database the table's flushes compress well, and each new segment of that database's WAL adds up to
+ * three small files to level 0. Twelve files then hold far less than level 1, which their compaction rewrites, so
+ * level 0 waits for more files. That slows down scans, but the database's pages are looked up by key.
+ * If setting the option fails, nothing changes, and the next call tries again. */
 void table_rocks_levels_defer(struct table_rocks *t, bool defers)
 {
     pthread_mutex_lock(&t->writing);

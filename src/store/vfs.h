@@ -23,7 +23,7 @@ struct vfs_ops {
     enum rgkv_err (*sync)(struct vfs_file *f);                         /* fdatasync */
     enum rgkv_err (*preallocate)(struct vfs_file *f, uint64_t len);     /* reserves space, size may grow with zeros */
     uint64_t (*size)(struct vfs_file *f);
-    /* True if overwriting the file needs no new space, and changes no file of another name. */
+    /* True if overwriting the file needs no new space, and the file has no other hard link. */
     bool (*can_overwrite)(struct vfs_file *f);
     enum rgkv_err (*rename)(struct vfs *v, const char *from, const char *to);
     enum rgkv_err (*unlink)(struct vfs *v, const char *path);

@@ -16,7 +16,7 @@
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
 #define CACHED_BYTES (1u << 20)    /* of the end of a log */
 #define LARGE_WRITE_BYTES (256u << 10) /* The journal adds little to the sync of such a write. */
-#define STREAM_WRITE_BYTES (100u << 10) /* Two such writes in a row count as large: a slow link splits a stream so. */
+#define STREAM_WRITE_BYTES (100u << 10) /* Two in a row count as large: a slow link delivers a stream in such parts. */
 #define BULK_SYNCS 4u                  /* A large write is expected within so many syncs after the last one. */
 
 struct vfs_posix {

@@ -195,7 +195,8 @@ static enum rgkv_err write_in_new(struct wal *w, const struct wal_batch *b, uint
     return must ? start_squeezing(w, &start) : wal_segment_start(w, &start);
 }
 
-/* A reused file of nearly the full size ends where its reserve would make it grow, because growing needs zeros. */
+/* The size at which the next segment starts. A reused file of nearly the full size ends early, so that its reserve
+ * still fits into the file: any added blocks would have to be filled with zeros. */
 static uint64_t segment_limit(const struct wal *w, const struct wal_segment *s)
 {
     uint64_t file_bytes = s->bytes + s->slack_bytes;

@@ -206,7 +206,8 @@ uint64_t wal_scan_torn_bytes(const struct wal_scan *s)
     return rest.len;
 }
 
-/* Zeros or old bytes at this place prove no end: a disk that loses a write leaves the same. */
+/* Zeros or old bytes in place of a batch do not prove that the log ends here: a write that the disk has lost looks the
+ * same. So the rest of the file is searched for a later batch. */
 static enum wal_scanned classify_end(const struct wal_scan *s)
 {
     if (later_batch_exists(s) && !MUTANT(wal_middle_cut) && !(MUTANT(wal_damage_as_old) && s->is_reused))

@@ -27,9 +27,9 @@
  * deleted segment) are not a header. The hard state is in every batch, so one sync covers it and the entries.
  *
  * Version 2 is a reused file (P109); a new file has version 1. In version 2 the zeros reach only to the end of the last
- * batch's block, and old bytes follow. The random salt makes the seed differ from that of any earlier life of the file,
- * and from any that a user could compute for a value. Such a segment is whole if its batches reach the first sequence
- * of the next segment.
+ * batch's block, and old bytes follow. The random salt makes the seed differ from the file's earlier seeds, and keeps
+ * users from predicting the seed and forging a batch inside a value. A reused segment is complete if the sequence
+ * number after its last batch is the first one of the next segment.
  *
  * A record whose index is at or below the last one replaces that entry and all after it. A segment never holds an
  * entry at or below its own base: a truncation that reaches that far starts a new segment. So each segment with those

@@ -9,8 +9,8 @@
  *   5. The last batch is written again and synced. It may be in the page cache only: its process was killed before the sync,
  *      or the sync failed and the kernel marked the pages clean, so that a sync alone would do nothing. The same holds
  *      for the names: the directory and its parent are synced again.
- *   6. Reused segments that were read lose their old bytes. Parts of a torn batch may hide among those of the newest
- *      segment, and a later torn write at the same offset could complete that batch. */
+ *   6. Each reused segment that was read is truncated after its last batch. In the newest segment the old bytes may
+ *      include parts of a torn batch, which a later torn write at the same offset could otherwise complete. */
 #include "store/wal_internal.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
  *
  * A segment is made under a temporary name with all that it begins with, synced, renamed, and its directory synced. So a file
  * with a segment's name always has a whole header, and what is wrong with one is damage, never an interrupted creation.
- * A spare goes the same way, and its name among the spares is the temporary one. */
+ * A reused file takes the same steps; its path in the spares' directory serves as the temporary name. */
 #include "store/wal_internal.h"
 
 #include <inttypes.h>
@@ -67,8 +67,8 @@ void wal_release_slack(struct wal *w)
     }
 }
 
-/* The kernel reads an old block from the disk before it changes a part of the block. The padding is no part of the
- * log: the next batch overwrites it, so a sync writes the same blocks as without padding. */
+/* The padding avoids a read: the kernel reads an old block from the disk before it changes only a part of the block.
+ * The next batch overwrites the padding, which is no part of the log. So a sync writes no additional blocks. */
 enum rgkv_err wal_write_padded(struct wal *w, struct vfs_file *f, uint64_t offset, struct buf *data, uint64_t pad_limit)
 {
     uint64_t end = offset + data->len;
@@ -165,7 +165,8 @@ static enum rgkv_err fill(struct wal *w, const struct wal_segment_start *start, 
     return err;
 }
 
-/* A spare first needs space in the log's directory at its rename, and a refused rename has changed nothing. */
+/* A spare needs no space in the log's directory until this rename. A rename that fails with NO_SPACE has changed
+ * nothing, so for a spare that error does not mark the log as broken. */
 static enum rgkv_err publish(struct wal *w, const char *temporary, const char *path, struct made *made)
 {
     enum rgkv_err err = w->vfs->ops->rename(w->vfs, temporary, path);

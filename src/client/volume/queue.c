@@ -329,8 +329,8 @@ static void add_bulk(struct queue *q, struct queued_batch *b, uint64_t bytes, ui
 }
 
 /* A node passes a batch on only when all of it has arrived. So a window that holds only one batch would leave each
- * link idle most of the time. A write of the largest size is therefore cut, as the kernel cuts all longer ones.
- * This queues all parts but the last, which stays in `c` and gets the write's serial and charge. */
+ * link idle most of the time. So a write of CHANGE_DATA_BYTES_MAX is split; the kernel already splits longer writes.
+ * This function queues all parts but the last, which stays in `c` and gets the write's serial and charge. */
 static void append_first_parts(struct queue *q, struct change *c, bool bulk, uint64_t now_us)
 {
     uint64_t part_bytes = c->data.len;

@@ -203,7 +203,8 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
 /* ---- in place ---- */
 
 /* Nothing of before may be written after the log was reset. And a replica that is INSTALLING hears nobody, so it is not to wait for the disk
- * then. Entries that wait for a full table may never be applied, and the snapshot includes them, so they are dropped. */
+ * then. If the table is full, the queued entries might wait for ever. The snapshot includes them, so they do not
+ * delay the installation: install_close_machine() drops them. */
 bool install_is_idle(const struct replica *r)
 {
     return !r->save.running && !r->compact.flushing && !r->trim.running && !r->pipeline.committing && !transfer_reads(r) &&

@@ -2,7 +2,7 @@
 #include "node/internal.h"
 
 #define WRITER_IDLE_US 1000000u
-#define RIVAL_BYTES_MAX (16u << 20) /* So the chain does not change with each request of two equal writers. */
+#define RIVAL_BYTES_MAX (16u << 20) /* Hysteresis: two equal writers must not change the chain with each request. */
 
 static uint64_t host_of(const char *addr)
 {
@@ -62,7 +62,7 @@ void relays_note_request(struct node *n, const struct msg_kv_request *m, const c
     w->writer_us = n->now_us;
 }
 
-/* A follower on the leader's own machine takes nothing of the link. */
+/* A follower on the leader's own machine uses no network bandwidth, so it stays outside the chain. */
 static enum raft_chain_place place_of(const struct node *n, const struct replica *r, uint64_t member, uint64_t host)
 {
     if (host_of(replica_member_addr(n, r, member)) == host_of(n->manifest.addr) ||

@@ -60,8 +60,9 @@ static bool wants_snapshot(const struct node *n, const struct replica *r)
     return has_lasted(n, r->shortage.since_us, SHORTAGE_WAIT_US) && !r->pipeline.disk_full && data_fits(n, r);
 }
 
-/* A table without room for a save may still have room for a rebuild. So a full table counts only while the data fits,
- * which gives the rebuild time to begin. No rebuild begins if the log has taken all entries. */
+/* A table without room for a save may still have room for a rebuild. So a full table counts as stuck only while
+ * the group's data fits on the disk, which gives a rebuild time to begin. The table must count then, because no rebuild
+ * begins if this member's log already has all entries. */
 static bool is_stuck(const struct node *n, const struct replica *r)
 {
     return r->pipeline.disk_full || r->rebuild.room.refuses || (r->save.table_full && data_fits(n, r));
@@ -77,7 +78,8 @@ void shortage_receive(struct node *n, struct replica *r, const struct msg_room *
     if (!is_fresh(n, r))
         s->since_us = s->stuck_since_us = 0;
     s->heard_us = n->now_us;
-    /* A save may need more room than the lowest mark leaves, and each attempt takes the free space for a moment. */
+    /* A full table counts as a shortage whatever the free space: a save may need more room than the lowest threshold
+     * leaves, and each attempt uses up the free space only for a moment. */
     bool is_short = r->rebuild.phase == REBUILD_NONE && (r->save.table_full || shortage_on(member_disks_report(n, r)));
     if (is_short && !s->since_us)
         node_event(n, "group %lu: member %lu has no room for new entries: its disk is full", r->desc.gid,

@@ -59,7 +59,8 @@ void withhold_data_fits(struct node *n, struct replica *r, uint64_t member)
     struct raft_peer_status peer;
     if (!is_enabled(n, r) || !raft_peer_status(r->raft, member, &peer) || peer.snapshotting)
         return;
-    /* A member whose table is full may be above the lowest mark, so that no entries are withheld. */
+    /* A member with a full table may have more free space than the lowest threshold, and is then not paused. It gets
+     * the snapshot too. */
     if (!peer.paused && !(member_last_heard(r, member)->full && majority_has_room(n, r)))
         return;
     if (!save_reaches(n, r, &r->withhold.save_target) || peer.match >= save_index(r))
