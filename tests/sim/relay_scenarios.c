@@ -198,7 +198,7 @@ static void relay_is_passed_by(struct sim *s)
     submit_pieces(s, draw(s, 25));
     uint64_t term = status_at(s, run.leader).term, direct_us = PIECE_US * followers(s);
     unsigned relay = run.relay, target = run.target;
-    inflict(s, relay, (enum relay_fault)(s->seed % RELAY_FAULTS));
+    inflict(s, relay, (enum relay_fault)((s->seed + s->n_machines) % RELAY_FAULTS));
     write_pieces(s, n);
     check(s, run.last.longest_pause_us < LOST_MESSAGE_US + 2 * direct_us * PIECES_IN_FLIGHT,
           "no commit waits longer than for a lost message");
