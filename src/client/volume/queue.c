@@ -20,6 +20,8 @@
 #define WINDOW_MIN (512u << 10)
 #define WINDOW_FIRST (2u << 20)
 #define WINDOW_MAX (QUEUE_BYTES_MAX / 2)
+/* Three whole writes keep the links busy. Smaller batches would only cost more syncs. */
+#define SPLIT_WINDOW_MAX (5 * CHANGE_DATA_BYTES_MAX / 2)
 #define LATE_US 60000u /* From the first change of a batch to its reply: the window shrinks. */
 #define EARLY_US 40000u
 #define BULK_BYTES (32u << 10) /* A smaller change may go beyond the window by SMALL_WEIGHT_MAX. */
@@ -370,7 +372,7 @@ struct queue_ticket queue_offer(struct queue *q, const struct queue_offer *o, ui
         o->must_check || (!o->writes_back && !has_room(q, charge_bytes, disk_bytes) && !MUTANT(room_unchecked));
     if (c.kind == CHANGE_WRITE)
         count_write(&q->yield, c.ino, c.data.len);
-    if (c.kind == CHANGE_WRITE && c.data.len == CHANGE_DATA_BYTES_MAX && !checked)
+    if (c.kind == CHANGE_WRITE && c.data.len == CHANGE_DATA_BYTES_MAX && !checked && q->window < SPLIT_WINDOW_MAX)
         append_first_parts(q, &c, bulk, now_us);
     struct queued_batch *b = batch_for(q, &c, checked, now_us);
     append(q, b, &c, charge_bytes);

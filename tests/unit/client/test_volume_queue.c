@@ -160,15 +160,21 @@ static void a_write_of_the_largest_size_is_stored_with_its_last_part(void **stat
 {
     const uint64_t start = 1000;
     unsigned parts = 0;
+    for (int i = 0; i < 12; i++) { /* Late replies shrink the window. */
+        write_at(2, 0, CHANGE_DATA_BYTES_MAX - 1);
+        now_us += 100000;
+        executed(send_now(), RGKV_OK);
+    }
+    uint64_t stored = queue_stored(queue);
     write_at(1, start, CHANGE_DATA_BYTES_MAX);
     for (uint64_t offset = start; offset < start + CHANGE_DATA_BYTES_MAX; parts++) {
         struct sent s = send_now();
         assert_int_equal(s.first.offset, offset);
-        assert_int_equal(queue_stored(queue), 0);
+        assert_int_equal(queue_stored(queue), stored);
         executed(s, RGKV_OK);
         offset += s.data_bytes;
     }
-    assert_true(parts > 1 && queue_stored(queue) == 1 && queue_is_idle(queue));
+    assert_true(parts > 1 && queue_stored(queue) == stored + 1 && queue_is_idle(queue));
     write_at(1, 0, CHANGE_DATA_BYTES_MAX - 1);
     assert_int_equal(send_now().data_bytes, CHANGE_DATA_BYTES_MAX - 1);
 }
