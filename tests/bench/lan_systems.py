@@ -103,7 +103,7 @@ class Disk:
         return int(Path(f"/sys/block/{self.device}/stat").read_text().split()[6]) * 512
 
     def bytes_used(self, with_log: bool) -> int:
-        condition = "" if with_log else "! -path '*/wal/*'"
+        condition = "" if with_log else "! -path '*/wal/*' ! -path '*/spare-segments/*'"
         found = sh(f"find {self.path} -ignore_readdir_race -type f {condition} -printf '%i %b\\n'")
         return 512 * sum(int(line.split()[1]) for line in set(found.splitlines()))  # GlusterFS links each file twice.
 
