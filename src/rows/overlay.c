@@ -339,12 +339,19 @@ static bool is_unseen(const struct overlay *o, const struct overlay_row *r)
     return (MUTANT(apply_reads_table) && r->layer == o->layer) || (MUTANT(saving_unread) && is_saving(o, r));
 }
 
+/* The command's first change may sweep a row of a deleted range away, and the command then asks the table. So the probe
+ * must ask the table, too. */
+static bool probe_skips(const struct overlay *o, const struct overlay_row *r)
+{
+    return o->cold && !is_unsaved(o, r) && is_gone(o, r);
+}
+
 bool overlay_get(struct overlay *o, struct bytes key, struct buf *out)
 {
     uint64_t hash = secret_hash(key);
     struct overlay_row *r = *row_at(o, key, hash);
     buf_clear(out);
-    if (r && !is_unseen(o, r)) {
+    if (r && !is_unseen(o, r) && !probe_skips(o, r)) {
         bool there = overlay_has(o, r);
         r->used = true;
         if (there)

@@ -306,6 +306,24 @@ static void a_walk_up_from_swapped_directories_ends_at_a_missed_row(void **state
     rig_free(r);
 }
 
+static void a_probe_does_not_rely_on_a_row_that_is_about_to_be_swept(void **state)
+{
+    struct rig *r = with_names(2);
+    struct overlay *rows = &r->kv->rows;
+    struct rowkey from = row_meta(0, bytes_str("0000")), to = row_meta(0, bytes_str("0001"));
+    struct buf cold = {0};
+    assert_true(overlay_get(rows, rowkey_bytes(&from), &r->out));
+    overlay_delete_range(rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    rig_save(r);
+    table_mem_cold(r->table, 1);
+    rows->cold = &cold;
+    assert_false(overlay_get(rows, rowkey_bytes(&from), &r->out));
+    rows->cold = NULL;
+    assert_true(cold.len > 0);
+    buf_release(&cold);
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -316,6 +334,7 @@ int main(void)
         cmocka_unit_test(a_write_scans_only_chunks_that_its_probe_has_scanned),
         cmocka_unit_test(a_take_probes_the_queue_up_to_its_own_time),
         cmocka_unit_test(a_walk_up_from_swapped_directories_ends_at_a_missed_row),
+        cmocka_unit_test(a_probe_does_not_rely_on_a_row_that_is_about_to_be_swept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
