@@ -228,9 +228,11 @@ static enum rgkv_err reach_as_invited(struct program *p, struct buf *why)
         return reach_anew(p, why); /* a mount was killed just after the exchange */
     if (!err)
         err = invited_prepare(&p->invited, public_half, why);
-    if (!err)
-        err = contact_exchange(&p->loop, p->mount.client, public_half, patience_us(p), why);
-    return err ? err : reach_anew(p, why);
+    if (err)
+        return err;
+    err = contact_exchange(&p->loop, p->mount.client, public_half, patience_us(p), why);
+    /* Nodes refuse an invite once it is exchanged, which may be before the reply has left. */
+    return err && !net_client_locked_out(p->mount.client) ? err : reach_anew(p, why);
 }
 
 static void connect_cluster(struct program *p)

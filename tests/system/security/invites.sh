@@ -95,6 +95,26 @@ cp "$work/next.key" "$work/web.key"
 check "the running mount takes the new credential from its file" wait_until 10 cat "$work/w/sub/page"
 check_same "the others are not" "$(cat "$work/r/mail/letter")" other
 
+# ---- an exchange whose reply is lost ----
+
+# The node closes an invite's connection once the list has the new key, and the reply may come later than that. Here a
+# second mount makes the same exchange, while the first one stands still in the write of its new key.
+echo "late read projects/mail" >"$c/invite"
+(umask 77; cat "$c/invite" >"$work/late.key"; cp "$work/late.key" "$work/twin.key")
+mkdir "$work/late"
+touch "$work/delay"
+LD_PRELOAD=$faults ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}verify_asan_link_order=0 RGKV_FAULT_PATH=late.key.new \
+    RGKV_FAULT_CALLS=sr RGKV_FAULT_DELAY_MS=3000 RGKV_FAULT_WHILE=$work/delay \
+    "$rgkvfs" "$controllers" "$work/late" -o "key=$work/late.key,timeout=20" &
+late=$!
+copy_new_key() { cp -p "$work"/late.key.new* "$work/twin.key.new" && [ -s "$work/twin.key.new" ]; }
+wait_until 20 copy_new_key && kill -STOP $late || die "the mount writes no new key"
+check "the exchange is made" invited "$work/twin.key" twin
+rm "$work/delay"
+kill -CONT $late
+wait $late && mounted[late]=1
+check_same "a mount without the reply goes on with its new key" "$(cat "$work/late/letter")" other
+
 # ---- on the node's machine, where its user needs no key ----
 
 echo "local read projects/mail" >"$c/invite"
