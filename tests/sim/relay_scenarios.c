@@ -154,7 +154,6 @@ static void fills_the_link(struct sim *s)
 {
     begin(s);
     chain_forms(s);
-    check(s, !run.last.refusals, "no entries have overtaken others");
     const unsigned machines[] = {UINT_MAX, random_follower(s), run.leader, random_follower(s)};
     for (unsigned i = 0; i < ARRAY_LEN(machines) && !s->failed; i++) {
         writer_moves_to(s, machines[i]);
@@ -165,6 +164,20 @@ static void fills_the_link(struct sim *s)
     keys_choose(s, 1);
     keys_put(s, 4000);
     check(s, !run.last.orders, "small writes go directly");
+}
+
+/* The way through the relay is quicker than the direct one. */
+static void nothing_overtakes(struct sim *s)
+{
+    begin(s);
+    if (s->failed)
+        return;
+    unsigned far = random_follower(s);
+    s->network.slow_us[run.leader][far] = 12 * PIECE_US;
+    writer_moves_to(s, far);
+    chain_forms(s);
+    within(s, 10000, is_done, "all pieces are written");
+    check(s, !run.last.refusals, "no entries have overtaken others");
 }
 
 /* ---- a relay that fails ---- */
@@ -321,5 +334,6 @@ const struct scenario scenarios_relay[] = {
     {"RY7", "A target checks the identity of the relay and of the leader", 6, -1, both_senders_count, true},
     {"RY8", "Relayed entries delay no election", 6, -1, late_entries_delay_no_election, true},
     {"RY9", "An older release among the members prevents relaying", 6, -1, old_member, true, .old_release = true},
+    {"RY10", "Relayed entries do not overtake direct ones", 6, -1, nothing_overtakes, true},
     {0},
 };
