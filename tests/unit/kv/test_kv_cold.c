@@ -314,7 +314,8 @@ static void a_probe_does_not_rely_on_a_row_that_is_about_to_be_swept(void **stat
     struct buf cold = {0};
     assert_true(overlay_get(rows, rowkey_bytes(&from), &r->out));
     overlay_delete_range(rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    rig_save(r);
+    overlay_freeze(rows);
+    overlay_written(rows, overlay_layer_write(&rows->under, r->table));
     table_mem_cold(r->table, 1);
     rows->cold = &cold;
     assert_false(overlay_get(rows, rowkey_bytes(&from), &r->out));
