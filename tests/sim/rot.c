@@ -69,6 +69,18 @@ static struct segment_places places_in(struct vfs *v, const char *path)
     return places;
 }
 
+/* After a crash, a segment's former name may be back as a second name of a reused file. The next start removes that
+ * name, so the bit could not be put back. */
+static bool has_second_name(struct vfs *v, const char *path)
+{
+    struct vfs_file *f;
+    if (v->ops->open(v, path, false, &f))
+        return false;
+    bool shared = !v->ops->can_overwrite(f);
+    v->ops->close(f);
+    return shared;
+}
+
 static void turn_over(struct sim *s, struct sim_machine *m, const char *dir, struct bytes names)
 {
     struct sim_rot *r = &m->rot;
@@ -79,7 +91,7 @@ static void turn_over(struct sim *s, struct sim_machine *m, const char *dir, str
     snprintf(r->path, sizeof(r->path), "%s/%s", dir, name);
     bool newest = which + 2 >= n; /* or the one after it was begun only */
     uint64_t bytes = file_bytes(m->disk, r->path), room = newest ? places_in(m->disk, r->path).settled : bytes;
-    if (room == 0)
+    if (room == 0 || has_second_name(m->disk, r->path))
         return;
     r->offset = prng_below(&s->streams.rot, room);
     r->bit = (unsigned)prng_below(&s->streams.rot, 8);

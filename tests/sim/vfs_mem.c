@@ -459,7 +459,13 @@ static enum rgkv_err mem_preallocate(struct vfs_file *f, uint64_t len)
 }
 
 static uint64_t mem_size(struct vfs_file *f) { return f->inode->data.len; }
-static bool mem_can_overwrite(struct vfs_file *f) { return true; }
+static bool mem_can_overwrite(struct vfs_file *f)
+{
+    unsigned names = 0;
+    for (size_t i = 0; i < f->disk->now.n; i++)
+        names += f->disk->now.entries[i].inode == f->inode;
+    return names == 1;
+}
 
 /* Names */
 
