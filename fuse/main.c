@@ -228,11 +228,9 @@ static enum rgkv_err reach_as_invited(struct program *p, struct buf *why)
         return reach_anew(p, why); /* a mount was killed just after the exchange */
     if (!err)
         err = invited_prepare(&p->invited, public_half, why);
-    if (err)
-        return err;
-    err = contact_exchange(&p->loop, p->mount.client, public_half, patience_us(p), why);
-    /* Nodes refuse an invite once it is exchanged, which may be before the reply has left. */
-    return err && !net_client_locked_out(p->mount.client) ? err : reach_anew(p, why);
+    if (!err)
+        err = contact_exchange(&p->loop, p->mount.client, public_half, patience_us(p), why);
+    return err ? err : reach_anew(p, why);
 }
 
 static void connect_cluster(struct program *p)
@@ -240,6 +238,13 @@ static void connect_cluster(struct program *p)
     struct buf why = {0};
     invited_begin(&p->invited, &p->options, &p->embedded);
     enum rgkv_err err = reach_as_invited(p, &why);
+    /* Nodes refuse an invite once it is exchanged, which may be before the reply has left. A second attempt then finds
+     * the new key. */
+    if (err == RGKV_NOT_PERMITTED && p->invited.once && !access(p->invited.fresh, F_OK)) {
+        leave(p);
+        buf_clear(&why);
+        err = reach_as_invited(p, &why);
+    }
     if (!err && p->mount.nshards) {
         buf_release(&why);
         return;
