@@ -240,7 +240,8 @@ static void connect_cluster(struct program *p)
     enum rgkv_err err = reach_as_invited(p, &why);
     /* Nodes refuse an invite once it is exchanged, which may be before the reply has left. A second attempt then finds
      * the new key. */
-    if (err == RGKV_NOT_PERMITTED && p->invited.once && !access(p->invited.fresh, F_OK)) {
+    bool refused = err && p->mount.client && net_client_trouble(p->mount.client);
+    if (refused && p->invited.once && !access(p->invited.fresh, F_OK)) {
         leave(p);
         buf_clear(&why);
         err = reach_as_invited(p, &why);
