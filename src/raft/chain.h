@@ -33,7 +33,7 @@ struct chain {
     unsigned n;                    /* 0: nothing is relayed until a measurement has ended. */
     uint64_t best_us_per_mib;
     uint64_t measured_us;       /* The end of the last measurement. */
-    uint64_t relayed_bytes;     /* Bytes that relays were told to forward since then. */
+    uint64_t relayed_bytes;     /* Bytes in the orders sent to relays since then. */
     uint64_t relayed_index;     /* The end of the log at the last order. Only later entries are measured. */
     unsigned failures;          /* Recent failures of the chain. Each one doubles the back-off. */
     unsigned measurements_left; /* The back-off: so many measurements are discarded. */

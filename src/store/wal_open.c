@@ -225,7 +225,7 @@ static enum rgkv_err begin_segment(struct recovery *r, const struct wal_segment_
     return RGKV_OK;
 }
 
-/* Old bytes may follow the batches of a reused file, so only the next header tells whether a batch is missing. */
+/* Old bytes may follow the batches of a reused file, so only the next header shows whether a batch is missing. */
 static bool ends_early(const struct wal_scan *scan, enum wal_scanned what, const struct wal_segment_header *next)
 {
     return scan->is_reused ? scan->next.sequence != next->first_sequence : what == WAL_TORN;
