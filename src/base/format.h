@@ -59,7 +59,8 @@
     X(HEALTH, "0.14.0", "sick machines that give way; damaged copies that repair themselves; one vote for a machine")  \
     X(RESTORES, "0.14.0", "rollbacks that always end; true sizes of held clones; schedules beside wrong clocks")       \
     X(GROWTH, "0.14.0", "machines that add room and speed; healing without a spare; moves that wait for room")         \
-    X(DATA_PATH, "0.14.0", "followers that relay large writes; logs that reuse their files; local reads without TLS")
+    X(DATA_PATH, "0.14.0", "followers that relay large writes; logs that reuse their files; local reads without TLS")  \
+    X(EXTENTS, "0.14.0", "large files that are written to each disk once; volumes that read straight from the disk")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -78,6 +78,17 @@
     X(wal_torn_taken,        "B16: a torn batch is taken for whole")                                             \
     X(wal_unsealed,          "P22: damage to the last write of an idle log is cut off like a torn end")          \
     X(wal_middle_cut,        "B17: damage in the middle of the log is cut off like a torn end")                  \
+    X(extent_link_unsynced,  "P113: a row names an extent before its link is durable")                           \
+    X(extent_old_link_trusted, "P113: a link from before the start gets new extents")                            \
+    X(extent_unchecked,      "P113: an extent is read without its checksum")                                     \
+    X(extent_punched_unflushed, "P114: an extent is freed before its deletion is durable")                       \
+    X(extent_punched_in_log, "P114: a segment is swept while the log needs it")                                  \
+    X(extent_punched_under_reader, "P114: an extent is freed while a reader can see it")                         \
+    X(extent_first_sweep_takes_dead, "P114: the first sweep of a segment frees its dead extents")                \
+    X(extent_range_takes_newer, "P114: a deleted range frees the extents of later writes")                       \
+    X(extent_late_death_forgotten, "P115: an extent that dies during a sweep keeps its space")                   \
+    X(extent_hole_unsynced,  "P115: a sweep is recorded before its holes are durable")                           \
+    X(extent_unlink_unsynced, "P115: a sweep is recorded before its unlink is durable")                          \
     X(wal_spare_early,       "P109: segments are reused before the manifest has the format")                     \
     X(wal_spare_unsynced,    "P109: a spare gets a segment's name before its new header is durable")             \
     X(wal_old_batch_counts,  "P109: a batch of a file's earlier life counts as a later batch")                   \

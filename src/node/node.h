@@ -48,6 +48,7 @@ struct node_options {
     bool spare;                    /* Growth leaves the node free for healing (ctrl/growth/survey.h). */
     uint32_t chunk_bytes;          /* of a snapshot or a shard on its way, and of what is applied in one turn; 0: defaults */
     uint64_t save_bytes;           /* enough for a save; 0: default */
+    size_t large_entry_bytes;      /* Smaller entries give no extents; 0: WAL_LARGE_ENTRY_BYTES. */
     size_t rows_bytes;             /* of rows that all replicas together keep in memory; 0: a default */
     unsigned append_entries_max;   /* raft.h */
     unsigned relay_bytes_min;      /* raft.h */
@@ -134,7 +135,7 @@ enum node_effect_kind {
     NODE_OPEN_REPLICA,        /* replica, descriptor, cluster: open or create its log and table. After a halt it comes again, and
                                  what is still open is closed first */
     NODE_COMMIT,              /* replica, batch: taken, wal_batch_release it after wal_commit */
-    NODE_SAVE,                /* replica, saving: kv_saving_write it. What it borrows is there until NODE_SAVED */
+    NODE_SAVE,                /* replica, saving, offered: kv_saving_write it. What it borrows is there until NODE_SAVED */
     NODE_FLUSH,               /* replica: make the table durable */
     NODE_TRIM,                /* replica, from, to (taken), number: give the space of rows back that are gone from this range of the table, if it
                                  takes more than so many bytes. Without a range: table_rocks_trim_garbage, and `number`
@@ -174,6 +175,8 @@ struct node_effect {
     struct wal_batch batch;   /* COMMIT: the outside's from here on */
     struct raft_fetch fetch;
     struct kv_saving saving;
+    const struct raft_entry *offered; /* For extent_table_offer(). */
+    unsigned n_offered;
     struct chunk_source *source;
     struct chunk_sink sink;
     struct range_job *range_job; /* until NODE_RANGE_DONE */

@@ -33,7 +33,8 @@ struct part {
     PART(NULL, pipeline_seal_tick, NULL, pipeline_seal_deadline_us, NULL, NULL, pipeline_release), \
     PART(NULL, disk_watch_table, NULL, NULL, NULL, NULL, NULL), \
     PART(leadership_elected, leadership_tick, NULL, NULL, NULL, NULL, NULL), \
-    PART(NULL, NULL, NULL, save_deadline_us, NULL, NULL, NULL)
+    PART(NULL, NULL, NULL, save_deadline_us, NULL, NULL, NULL), \
+    PART(NULL, NULL, NULL, save_offer_deadline_us, NULL, NULL, save_offer_release)
 
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */
 static const struct part shard_group_parts[] = {

@@ -19,6 +19,7 @@
 #include "node/disk/prefetch.h"
 #include "node/disk/returning.h"
 #include "node/disk/save.h"
+#include "node/disk/save_offer.h"
 #include "node/disk/table_sizes.h"
 #include "node/disk/trim.h"
 #include "node/health/disk_watch.h"
@@ -110,6 +111,7 @@ struct replica {
     struct applied applied;
     struct apply_queue to_apply;
     struct save save;
+    struct save_offer save_offer;
     struct compact compact;
     struct trim trim;
     struct replica_returning returning;

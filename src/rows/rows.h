@@ -70,6 +70,7 @@
  *   ffff 'k'                                            machine: nshards, logged time of the group
  *   ffff 'c' be16 shard be64 round rowkey               changed: this row of the shard was, while it is being copied (copy.c)
  *   ffff 's' be16 shard                                 shard: state, epoch, clock, revision, counts, copy, cursor of an import
+ *   ffff fe …                                           the index of one member's extents, which no state machine sees (rows/extent.h)
  *
  * Value formats (little-endian):
  *

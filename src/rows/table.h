@@ -69,6 +69,10 @@ struct table_ops {
     enum rgkv_err (*take_read_error)(struct table *t, struct buf *why);
     /* As range_bytes, without the garbage that the table already expects to free. NULL: it expects none. */
     uint64_t (*uncounted_bytes)(struct table *t, struct bytes from, struct bytes to);
+    /* The bytes of deleted rows whose space returns only when the log is compacted. Never waits. NULL: none. */
+    uint64_t (*logged_garbage_bytes)(struct table *t);
+    /* The same rows, only for reading, with a reference for each row that has an extent (rows/extent.h). May be NULL. */
+    struct table *(*unresolved)(struct table *t);
 };
 
 struct table {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/node.h"
+#include "store/extents/index.h"
 #include "store/smallfile.h"
 
 static void table_path(const struct replica_files *f, char path[static VFS_PATH_BYTES], uint64_t number)
@@ -126,10 +127,17 @@ enum rgkv_err replica_files_prepare(struct vfs *v, const char *dir, struct buf *
 
 static enum rgkv_err open_table(struct replica_files *f, uint64_t number, struct table **ret_t, struct buf *why)
 {
-    char path[VFS_PATH_BYTES];
+    char path[VFS_PATH_BYTES], links[VFS_PATH_BYTES];
+    struct extent_table_options o = {.flush = table_rocks_flush, .free = table_free, .vfs = f->vfs, .dir = links,
+                                     .places = f->places, .shared = f->extents, .sizes = EXTENT_SIZES_DEFAULT};
     table_path(f, path, number);
-    enum rgkv_err err = table_rocks_open(path, f->shared, ret_t, why);
-    return err ? err : vfs_explain(f->vfs, vfs_sync_parent(f->vfs, path), why);
+    vfs_path(links, path, "extents");
+    enum rgkv_err err = table_rocks_open(path, f->shared, &o.inner, why);
+    err = err ? err : vfs_explain(f->vfs, vfs_sync_parent(f->vfs, path), why);
+    err = err ? err : extent_table_open(&o, ret_t, why);
+    if (err)
+        table_free(o.inner);
+    return err;
 }
 
 static enum rgkv_err open_dir(struct replica_files *f, struct buf *why)
@@ -152,15 +160,17 @@ enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *
     if (err)
         return err;
     vfs_path(path, f->dir, "wal");
+    f->places = wal_places_new(path, WAL_LARGE_ENTRY_BYTES);
     struct wal_recovered recovered = {0};
     /* The table first: of a long log only what it lacks is wanted in memory. Beside a log that is missing nothing is made. */
     if (wal_exists(f->vfs, path))
         err = open_table(f, f->number, &f->table, why);
     struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = !f->blank, .spares = f->spares,
-                                  .wanted_after = f->table ? node_applied_in(f->table) : 0};
+                                  .places = f->places, .wanted_after = f->table ? node_applied_in(f->table) : 0};
     if (!err)
         err = wal_open(f->vfs, path, &f->identity, &options, &f->wal, &recovered, why);
     if (err == RGKV_NOT_FOUND && !f->table) {
+        replica_files_close(f);
         *ret_recovered = (struct wal_recovered){.created = true};
         return RGKV_OK;
     }
@@ -186,6 +196,8 @@ void replica_files_close(struct replica_files *f)
     table_free(f->table);
     table_free(f->incoming);
     table_free(f->old);
+    wal_places_free(f->places);
+    f->places = NULL;
     f->wal = NULL;
     f->table = f->incoming = f->old = NULL;
     f->switched = false;
@@ -212,6 +224,33 @@ enum rgkv_err replica_files_delete(struct replica_files *f, struct buf *why)
     return vfs_explain(f->vfs, err == RGKV_NOT_FOUND ? RGKV_OK : err, why);
 }
 
+/* ---- both layers of a table ---- */
+
+enum rgkv_err replica_table_collect(struct table *t, enum table_pressure pressure, uint64_t now_us, bool *ret_more,
+                                    struct buf *why)
+{
+    struct table *inner = extent_table_inner(t);
+    enum rgkv_err err = extent_table_collect(t, pressure, now_us, ret_more, why);
+    if (*ret_more || !inner->ops->has_garbage(inner))
+        return err;
+    enum rgkv_err trimmed = table_rocks_trim_garbage(inner, pressure, now_us, ret_more);
+    return err ? err : trimmed;
+}
+
+enum rgkv_err replica_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
+                                  struct buf *why)
+{
+    struct table *inner = extent_table_inner(t);
+    struct table_snapshot *inner_snapshot = extent_table_inner_snapshot(s);
+    struct buf first = {0}, end = {0};
+    extent_index_stripes(from, to, &first, &end);
+    enum rgkv_err err = table_rocks_scrub(inner, inner_snapshot, from, to, why);
+    err = err ? err : table_rocks_scrub(inner, inner_snapshot, buf_bytes(&first), buf_bytes(&end), why);
+    buf_release(&first);
+    buf_release(&end);
+    return err ? err : extent_table_scrub(t, s, from, to, why);
+}
+
 /* ---- a snapshot comes in ---- */
 
 enum rgkv_err replica_files_discard(struct replica_files *f, struct buf *why)
@@ -231,7 +270,7 @@ enum rgkv_err replica_files_incoming(struct replica_files *f, struct buf *why)
 
 static enum rgkv_err switch_tables(struct replica_files *f, struct buf *why)
 {
-    enum rgkv_err err = table_rocks_flush(f->incoming);
+    enum rgkv_err err = extent_table_flush(f->incoming);
     if (err)
         buf_printf(why, "the received table %s/table.%llu could not be made durable", f->dir, (unsigned long long)f->number + 1);
     else
@@ -262,7 +301,7 @@ static enum rgkv_err begin_log(struct replica_files *f, uint64_t index, uint64_t
 
 enum rgkv_err replica_files_install(struct replica_files *f, uint64_t index, uint64_t term, struct buf *why)
 {
-    enum rgkv_err err = f->incoming ? switch_tables(f, why) : f->switched ? RGKV_OK : table_rocks_flush(f->table);
+    enum rgkv_err err = f->incoming ? switch_tables(f, why) : f->switched ? RGKV_OK : extent_table_flush(f->table);
     return err ? err : begin_log(f, index, term, why);
 }
 

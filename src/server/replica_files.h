@@ -2,6 +2,7 @@
  *
  *     DIR/wal/        the write-ahead log
  *         table.N/    the table: RocksDB
+ *         table.N/extents/   hard links to the segments that hold rows of that table (P113)
  *         current     small file: N, le64; absent: 1
  *
  * A snapshot is received into table.(N+1), flushed, and becomes the table when `current` is replaced (atomically,
@@ -14,6 +15,7 @@
 #ifndef RGKV_SERVER_REPLICA_FILES_H
 #define RGKV_SERVER_REPLICA_FILES_H
 
+#include "store/extents/extent_table.h"
 #include "store/table_rocks.h"
 #include "store/wal.h"
 
@@ -22,13 +24,15 @@
 struct replica_files {
     struct vfs *vfs;
     struct table_rocks_shared *shared;
+    struct extents_shared *extents; /* May be NULL. */
     struct wal_identity identity;
     char dir[VFS_PATH_BYTES];
     uint64_t segment_bytes;         /* of the log; 0: its default */
     struct wal_spares *spares;      /* NULL: the log reuses no segment. */
     bool blank;                     /* it has promised nothing yet: a missing log is a new one */
     struct wal *wal;                /* these: NULL or 0 until opened */
-    struct table *table;
+    struct wal_places *places;
+    struct table *table;            /* Each table is an extent table around one of RocksDB. */
     struct table *incoming;         /* a snapshot's, at number + 1 */
     struct table *old;              /* the one before, at number - 1, until it is retired */
     bool switched;                  /* the table is a snapshot's, and the log does not begin after it yet */
@@ -43,6 +47,13 @@ MUST_USE enum rgkv_err replica_files_open(struct replica_files *f, struct wal_re
 void replica_files_close(struct replica_files *f);
 /* Closes, and removes all. One that is gone already is OK. */
 MUST_USE enum rgkv_err replica_files_delete(struct replica_files *f, struct buf *why);
+
+/* One step of extent_table_collect(), or else of table_rocks_trim_garbage(). */
+MUST_USE enum rgkv_err replica_table_collect(struct table *t, enum table_pressure pressure, uint64_t now_us, bool *ret_more,
+                                             struct buf *why);
+/* As table_rocks_scrub(), and also for the extents of the range and their part of the index. */
+MUST_USE enum rgkv_err replica_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
+                                           struct buf *why);
 
 /* A blank table beside the real one; an older such is discarded. */
 MUST_USE enum rgkv_err replica_files_incoming(struct replica_files *f, struct buf *why);

@@ -11,11 +11,15 @@
 #include "server/replica_files.h"
 
 #define SPACE_CHECK_BYTES (1u << 20) /* A fast writer would pass the low-water mark between two of the periodic checks. */
+#define EXTENT_CACHE_PARTS 16u        /* Of the tables' budget. */
+#define EXTENT_CACHE_BYTES_MIN (4u << 20)
 
 struct replica_stores {
     struct replica_stores_options options;
     char *dir;
     struct table_rocks_shared *shared;
+    struct extents_shared *extents;
+    uint32_t format;              /* Of the durable manifest. */
     struct store *by_replica;     /* uthash */
     unsigned n_jobs, n_waiting;   /* All jobs, and those that wait for space. */
     bool closing;
@@ -54,6 +58,8 @@ struct job {
     bool fetches;
     struct buf fetched;
     struct kv_saving saving;
+    const struct raft_entry *offered;
+    unsigned n_offered;
     struct chunk_source *source;
     struct chunk_sink sink;
     struct range_job *range_job;
@@ -129,17 +135,24 @@ static enum rgkv_err compact_work(struct job *j)
 static enum rgkv_err read_work(struct job *j) { return logged(j, wal_read(j->store->files.wal, &j->fetch, &j->range)); }
 static enum rgkv_err reset_work(struct job *j) { return logged(j, wal_reset(j->store->files.wal, j->index, j->term)); }
 
-static enum rgkv_err flush_work(struct job *j) { return table_rocks_flush(j->store->files.table); }
-static enum rgkv_err save_work(struct job *j) { return kv_saving_write(&j->saving); }
+static enum rgkv_err flush_work(struct job *j) { return extent_table_flush(j->store->files.table); }
+
+static enum rgkv_err save_work(struct job *j)
+{
+    extent_table_offer(j->saving.table, j->offered, j->n_offered);
+    enum rgkv_err err = kv_saving_write(&j->saving);
+    extent_table_offer(j->saving.table, NULL, 0);
+    return err;
+}
 
 static enum rgkv_err trim_work(struct job *j)
 {
     struct table *t = j->store->files.table;
     struct bytes from = buf_bytes(&j->from), to = buf_bytes(&j->to);
     if (!to.len)
-        return table_rocks_trim_garbage(t, j->number, clock_now_us(), &j->took_more);
+        return replica_table_collect(t, j->number, clock_now_us(), &j->took_more, &j->why);
     j->took_more = !j->number || t->ops->range_bytes(t, from, to) > j->number;
-    return j->took_more ? table_rocks_trim(t, from, to) : RGKV_OK;
+    return j->took_more ? table_rocks_trim(extent_table_inner(t), from, to) : RGKV_OK;
 }
 
 static enum rgkv_err warm_work(struct job *j)
@@ -161,7 +174,7 @@ static enum rgkv_err size_work(struct job *j)
     if (!t) /* An installation before this job has failed. */
         return RGKV_IO;
     uint64_t *buffered = mem_zalloc(nshards * sizeof(*buffered));
-    table_rocks_add_buffered(t, nshards, buffered);
+    table_rocks_add_buffered(extent_table_inner(t), nshards, buffered);
     table_bytes_measure(t, nshards, buffered, &j->sizes);
     mem_free(buffered);
     return RGKV_OK;
@@ -187,9 +200,9 @@ static enum rgkv_err digest_work(struct job *j)
 {
     struct digest *d = j->digest;
     enum rgkv_err read = digest_step(d);
-    enum rgkv_err scrubbed = table_rocks_scrub(d->table, d->snapshot, buf_bytes(&d->from), buf_bytes(&d->to), &j->why);
+    enum rgkv_err scrubbed = replica_table_scrub(d->table, d->snapshot, buf_bytes(&d->from), buf_bytes(&d->to), &j->why);
     if (d->done == d->count)
-        table_rocks_scrub_end(d->snapshot); /* The loop would wait for it. */
+        table_rocks_scrub_end(extent_table_inner_snapshot(d->snapshot)); /* The loop would wait for it. */
     return scrubbed && read != RGKV_DAMAGED ? scrubbed : read;
 }
 
@@ -461,6 +474,7 @@ enum rgkv_err replica_stores_new(const struct replica_stores_options *o, struct 
     s->options = *o;
     s->options.dir = s->dir = mem_strdup(o->dir);
     s->shared = table_rocks_shared_new(o->table_budget_bytes, o->compaction_nice);
+    s->extents = extents_shared_new(MAX(o->table_budget_bytes / EXTENT_CACHE_PARTS, EXTENT_CACHE_BYTES_MIN));
     disk_lane_init(&s->lane, o->pool);
     *ret_s = s;
     return RGKV_OK;
@@ -482,6 +496,7 @@ static struct store *store_new(struct replica_stores *s, const struct node_effec
     t->set = s;
     t->files.vfs = s->options.vfs;
     t->files.shared = s->shared;
+    t->files.extents = s->extents;
     t->files.segment_bytes = s->options.segment_bytes;
     t->files.spares = s->options.spares;
     t->files.blank = d->blank;
@@ -507,7 +522,8 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
-                      .range_job = e->range_job, .fetches = e->fetches};
+                      .range_job = e->range_job, .fetches = e->fetches, .offered = e->offered,
+                      .n_offered = s->format >= FORMAT_EXTENTS ? e->n_offered : 0};
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
     t->dying |= e->kind == NODE_DELETE_REPLICA;
@@ -538,8 +554,24 @@ void replica_stores_sweep(struct replica_stores *s, uint64_t now_us)
 
 bool replica_stores_wait_for_space(const struct replica_stores *s) { return s->n_waiting; }
 
-void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m) { table_rocks_memory(s->shared, ret_m); }
-struct table_rocks_returning replica_stores_returning(const struct replica_stores *s) { return table_rocks_returning(s->shared); }
+void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m)
+{
+    table_rocks_memory(s->shared, ret_m);
+    ret_m->cache += extents_shared_cached_bytes(s->extents);
+}
+
+struct table_rocks_returning replica_stores_returning(const struct replica_stores *s)
+{
+    struct table_rocks_returning returning = table_rocks_returning(s->shared);
+    returning.dead_bytes += extents_shared_returning_bytes(s->extents);
+    return returning;
+}
+
+void replica_stores_set_format(struct replica_stores *s, uint32_t manifest_format)
+{
+    s->format = manifest_format;
+    wal_spares_set_format(s->options.spares, manifest_format);
+}
 
 static void trims_end_work(struct disk_job *d)
 {
@@ -572,6 +604,7 @@ void replica_stores_free(struct replica_stores *s)
     HASH_ITER(hh, s->by_replica, t, next)
         store_free(t);
     table_rocks_shared_free(s->shared);
+    extents_shared_free(s->extents);
     mem_free(s->dir);
     mem_free(s);
 }

@@ -205,7 +205,7 @@ static struct table_iter *iter_new(struct table *table, const struct table_snaps
 struct table_iter *table_rocks_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
-    if (!from.len && !to.len)
+    if (!from.len && (s || !to.len))
         read_once(read);
     else if (s) /* A shard is being counted or verified. */
         rocksdb_readoptions_set_fill_cache(read, 0);

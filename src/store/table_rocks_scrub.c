@@ -7,6 +7,8 @@
  * snapshot that is being verified. It is opened anew only after an error, mostly because a compaction took a file. */
 #include "store/table_rocks_internal.h"
 
+#include "rows/extent.h"
+
 #define SCRUB_CACHE_BYTES (8u << 20)
 #define SCRUB_OPEN_FILES 20 /* The least that RocksDB takes. Ten of them may keep deleted files on the disk. */
 #define SCRUB_READAHEAD_BYTES (256u << 10)
@@ -67,7 +69,7 @@ static void open_files(const struct table_rocks *t, struct table_snapshot *s, en
     s->scrub = rocksdb_open_for_read_only(o, t->dir, 0, ret_error);
     rocksdb_options_destroy(o);
     if (s->scrub)
-        read_range(s->scrub, bytes_str(TABLE_APPLIED_KEY), BYTES_EMPTY, ret_error);
+        read_range(s->scrub, bytes_str(TABLE_APPLIED_KEY), bytes_str(EXTENT_STRIPE_KEYS), ret_error);
 }
 
 /* An error closes the second database. */

@@ -15,8 +15,11 @@ struct vfs_file;
 
 struct vfs_ops {
     enum rgkv_err (*open)(struct vfs *v, const char *path, bool create, struct vfs_file **ret_f); /* create: EXISTS if there */
+    enum rgkv_err (*open_to_read)(struct vfs *v, const char *path, struct vfs_file **ret_f);
     void (*close)(struct vfs_file *f);
     enum rgkv_err (*read)(struct vfs_file *f, uint64_t offset, size_t len, struct buf *out); /* appends what is there: may be short at the end */
+    /* As read, but past the kernel's page cache if the file system allows that. */
+    enum rgkv_err (*read_uncached)(struct vfs_file *f, uint64_t offset, size_t len, struct buf *out);
     enum rgkv_err (*append)(struct vfs_file *f, struct bytes data);   /* all or an error; after an error the tail is undefined */
     enum rgkv_err (*write_at)(struct vfs_file *f, uint64_t offset, struct bytes data);
     enum rgkv_err (*truncate)(struct vfs_file *f, uint64_t len);
@@ -25,6 +28,10 @@ struct vfs_ops {
     uint64_t (*size)(struct vfs_file *f);
     /* True if overwriting the file needs no new space, and the file has no other hard link. */
     bool (*can_overwrite)(struct vfs_file *f);
+    bool (*can_punch)(struct vfs_file *f); /* True if a hole in the file gives its blocks back. */
+    /* Turns the range into a hole, which is durable after a sync. Without support for holes it does nothing. */
+    enum rgkv_err (*punch)(struct vfs_file *f, uint64_t offset, uint64_t len);
+    enum rgkv_err (*link)(struct vfs *v, const char *from, const char *to); /* A hard link. EXISTS. */
     enum rgkv_err (*rename)(struct vfs *v, const char *from, const char *to);
     enum rgkv_err (*unlink)(struct vfs *v, const char *path);
     enum rgkv_err (*mkdir)(struct vfs *v, const char *path);            /* EXISTS is fine: OK */

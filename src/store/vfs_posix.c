@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
+#define DIRECT_BLOCK_BYTES 4096u
 #define CACHED_BYTES (1u << 20)    /* of the end of a log */
 #define LARGE_WRITE_BYTES (256u << 10) /* The journal adds little to the sync of such a write. */
 #define STREAM_WRITE_BYTES (100u << 10) /* Two in a row count as large: a slow link delivers a stream in such parts. */
@@ -66,11 +67,13 @@ static int open_again(const char *path, int flags)
     return fd;
 }
 
-static enum rgkv_err posix_open(struct vfs *v, const char *path, bool create, struct vfs_file **ret_f)
+static enum rgkv_err open_with(const char *path, int flags, struct vfs_file **ret_f)
 {
-    int fd = open_again(path, O_RDWR | (create ? O_CREAT | O_EXCL : 0));
+    int fd = open_again(path, flags);
+    if (fd < 0 && errno == EPERM) /* O_NOATIME is only for the file's owner. */
+        fd = open_again(path, flags & ~O_NOATIME);
     if (fd < 0)
-        return failed(create ? "create" : "open", path);
+        return failed(flags & O_CREAT ? "create" : "open", path);
     struct stat st;
     if (fstat(fd, &st) != 0) {
         enum rgkv_err err = failed("stat", path);
@@ -82,6 +85,16 @@ static enum rgkv_err posix_open(struct vfs *v, const char *path, bool create, st
     f->written = f->size;
     *ret_f = f;
     return RGKV_OK;
+}
+
+static enum rgkv_err posix_open(struct vfs *v, const char *path, bool create, struct vfs_file **ret_f)
+{
+    return open_with(path, O_RDWR | (create ? O_CREAT | O_EXCL : 0), ret_f);
+}
+
+static enum rgkv_err posix_open_to_read(struct vfs *v, const char *path, struct vfs_file **ret_f)
+{
+    return open_with(path, O_RDONLY | O_NOATIME, ret_f);
 }
 
 static void posix_close(struct vfs_file *f)
@@ -110,6 +123,33 @@ static enum rgkv_err posix_read(struct vfs_file *f, uint64_t offset, size_t len,
         got += (size_t)n;
     }
     out->len = before + got;
+    return RGKV_OK;
+}
+
+/* Returns what pread() does. errno is EINVAL if the file system has no direct reads, or needs larger blocks. */
+static ssize_t read_direct(int fd, void *to, size_t len, uint64_t offset)
+{
+    int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0)
+        return -1;
+    ssize_t n = TEMP_FAILURE_RETRY(pread(fd, to, len, (off_t)offset));
+    return fcntl(fd, F_SETFL, flags) == 0 ? n : -1;
+}
+
+static enum rgkv_err posix_read_uncached(struct vfs_file *f, uint64_t offset, size_t len, struct buf *out)
+{
+    size_t skip = offset % DIRECT_BLOCK_BYTES, before = out->len;
+    size_t rounded = (skip + len + DIRECT_BLOCK_BYTES - 1) / DIRECT_BLOCK_BYTES * DIRECT_BLOCK_BYTES;
+    uint8_t *to = buf_grow(out, rounded + DIRECT_BLOCK_BYTES);
+    uint8_t *aligned = to + (0 - (uintptr_t)to) % DIRECT_BLOCK_BYTES;
+    ssize_t n = read_direct(f->fd, aligned, rounded, offset - skip);
+    out->len = before;
+    if (n < 0 && errno != EINVAL)
+        return failed("read", f->path);
+    if (n < (ssize_t)(skip + len))
+        return posix_read(f, offset, len, out);
+    memmove(to, aligned + skip, len);
+    out->len += len;
     return RGKV_OK;
 }
 
@@ -209,7 +249,31 @@ static bool posix_can_overwrite(struct vfs_file *f)
     struct stat st;
     if (fstatfs(f->fd, &fs) != 0 || (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC))
         return false;
-    return fstat(f->fd, &st) == 0 && st.st_nlink == 1 && st.st_blocks * S_BLKSIZE >= st.st_size;
+    return fstat(f->fd, &st) == 0 && st.st_nlink == 1 && st.st_size && st.st_blocks * S_BLKSIZE >= st.st_size;
+}
+
+static bool punch_hole(int fd, uint64_t offset, uint64_t len)
+{
+    return TEMP_FAILURE_RETRY(fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)len)) == 0;
+}
+
+/* btrfs accepts holes, but frees the blocks of one allocation only when all of them are punched. The trial lies far
+ * behind the end of the file, which another thread may be extending. */
+static bool posix_can_punch(struct vfs_file *f)
+{
+    struct statfs fs;
+    return fstatfs(f->fd, &fs) == 0 && (uint32_t)fs.f_type != BTRFS_SUPER_MAGIC &&
+           punch_hole(f->fd, 1ull << 33, DIRECT_BLOCK_BYTES);
+}
+
+static enum rgkv_err posix_punch(struct vfs_file *f, uint64_t offset, uint64_t len)
+{
+    return punch_hole(f->fd, offset, len) || errno == EOPNOTSUPP ? RGKV_OK : failed("punch a hole in", f->path);
+}
+
+static enum rgkv_err posix_link(struct vfs *v, const char *from, const char *to)
+{
+    return link(from, to) == 0 ? RGKV_OK : failed("link", from);
 }
 
 static enum rgkv_err posix_rename(struct vfs *v, const char *from, const char *to)
@@ -313,8 +377,10 @@ static enum rgkv_err posix_free_space(struct vfs *v, const char *path, uint64_t 
 
 static const struct vfs_ops posix_ops = {
     .open = posix_open,
+    .open_to_read = posix_open_to_read,
     .close = posix_close,
     .read = posix_read,
+    .read_uncached = posix_read_uncached,
     .append = posix_append,
     .write_at = posix_write_at,
     .truncate = posix_truncate,
@@ -322,6 +388,9 @@ static const struct vfs_ops posix_ops = {
     .preallocate = posix_preallocate,
     .size = posix_size,
     .can_overwrite = posix_can_overwrite,
+    .can_punch = posix_can_punch,
+    .punch = posix_punch,
+    .link = posix_link,
     .rename = posix_rename,
     .unlink = posix_unlink,
     .mkdir = posix_mkdir,

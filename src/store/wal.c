@@ -219,6 +219,17 @@ static enum rgkv_err write_batch(struct wal *w, const struct wal_batch *b, uint6
     return write_here(w, b, after);
 }
 
+/* The batch is durable, and ends the last segment. */
+static void note_places(struct wal *w, const struct wal_batch *b)
+{
+    const struct wal_segment *s = wal_last_segment(w);
+    uint64_t record = s->bytes - w->encoded.len + WAL_BATCH_HEADER_BYTES;
+    ARRAY_FOR_EACH(const struct raft_entry, e, b->entries, b->n_entries) {
+        wal_places_add(w->places, e, (struct wal_payload_place){s->number, record + WAL_RECORD_HEADER_BYTES});
+        record += wal_record_bytes(e);
+    }
+}
+
 enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
 {
     if (w->broken)
@@ -233,6 +244,8 @@ enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
     if (lowest || b->must_sync || promise) {
         encode(w, b);
         enum rgkv_err err = write_batch(w, b, lowest, &after);
+        if (!err)
+            note_places(w, b);
         encoded_done(w);
         if (err)
             return err;
@@ -285,6 +298,7 @@ static void forget_segments(struct wal *w, size_t n, struct buf *ret_names)
     buf_release(&path);
     w->n_segments -= n;
     memmove(w->segments, w->segments + n, w->n_segments * sizeof(*w->segments));
+    wal_places_set_oldest(w->places, w->segments[0].number);
 }
 
 static void delete_segments(struct wal *w, size_t n)

@@ -18,6 +18,7 @@
 #include "store/vfs.h"
 
 struct wal;
+struct wal_places;
 struct wal_spares;
 
 struct wal_identity {          /* in every segment's header; a mismatch is CONFLICT with a sentence */
@@ -39,6 +40,7 @@ struct wal_options {
     bool must_exist;               /* there was a log here: none is founded in its place */
     uint64_t wanted_after;         /* entries up to here are not given, and need not be read: a table has them */
     struct wal_spares *spares;     /* Borrowed until wal_close. NULL: no segment is reused. */
+    struct wal_places *places;     /* Borrowed until wal_close, and new for each wal_open. May be NULL. */
 };
 
 /* `dir` exists or is created. An empty directory is a new log; NOT_FOUND if it must exist. */

@@ -26,6 +26,13 @@ static struct raft_hard_state get_hard_state(const uint8_t *from)
     return (struct raft_hard_state){.term = get_le64(from), .vote = get_le64(from + 8), .commit = get_le64(from + 16)};
 }
 
+const char *wal_file_path(const char *dir, uint64_t number, struct buf *out)
+{
+    buf_clear(out);
+    buf_printf(out, "%s/%016llx.wal", dir, (unsigned long long)number);
+    return buf_string(out);
+}
+
 static uint32_t version_of(uint64_t salt) { return salt ? WAL_VERSION_REUSED : WAL_VERSION_NEW_FILE; }
 
 uint64_t wal_segment_header_encode(const struct wal_segment_header *h, struct buf *out)

@@ -57,6 +57,7 @@ struct wal_segment_header {
     uint64_t salt; /* 0 unless the file is reused. */
 };
 
+const char *wal_file_path(const char *dir, uint64_t number, struct buf *out); /* Of a segment. Overwrites `out`. */
 /* Appends the header to `out`; returns the seed for the segment's batches. */
 uint64_t wal_segment_header_encode(const struct wal_segment_header *h, struct buf *out);
 /* `file` may go on after the header. DAMAGED, or PROTOCOL: written by another version of this program. */

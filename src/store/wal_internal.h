@@ -3,6 +3,7 @@
 #define RGKV_STORE_WAL_INTERNAL_H
 
 #include "store/wal_format.h"
+#include "store/wal_places.h"
 #include "store/wal_spares.h"
 #include "store/wal_terms.h"
 
@@ -28,6 +29,7 @@ struct wal_reading {
 struct wal {
     struct vfs *vfs;
     struct wal_spares *spares;
+    struct wal_places *places;
     char *dir;
     struct wal_identity id;
     uint64_t segment_bytes;

@@ -371,6 +371,7 @@ static struct wal *wal_new(struct vfs *v, const char *dir, const struct wal_iden
     w->dir = mem_strdup(dir);
     w->id = *id;
     w->spares = options ? options->spares : NULL;
+    w->places = options ? options->places : NULL;
     w->segment_bytes = options && options->segment_bytes ? options->segment_bytes : WAL_SEGMENT_BYTES_DEFAULT;
     return w;
 }
@@ -408,6 +409,7 @@ enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity
     recovery_release(&r);
     if (!err) {
         give(&r, ret_recovered);
+        wal_places_set_oldest(r.w->places, r.w->segments[0].number);
         *ret_wal = r.w;
         return RGKV_OK;
     }

@@ -5,8 +5,6 @@
  * A reused file takes the same steps; its path in the spares' directory serves as the temporary name. */
 #include "store/wal_internal.h"
 
-#include <inttypes.h>
-
 #include "base/mutant.h"
 
 static const char *wal_path(const struct wal *w, const char *name, struct buf *out)
@@ -18,9 +16,7 @@ static const char *wal_path(const struct wal *w, const char *name, struct buf *o
 
 const char *wal_segment_path(const struct wal *w, uint64_t number, struct buf *out)
 {
-    buf_clear(out);
-    buf_printf(out, "%s/%016" PRIx64 ".wal", w->dir, number);
-    return buf_string(out);
+    return wal_file_path(w->dir, number, out);
 }
 
 void wal_segments_push(struct wal *w, const struct wal_segment *s)

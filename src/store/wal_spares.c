@@ -142,7 +142,8 @@ void wal_spares_reduce_slack(struct wal_spares *s, uint64_t bytes)
 
 /* ---- keeping and taking ---- */
 
-/* The only place that decides whether a segment's bytes may be overwritten. */
+/* The only place that decides whether a segment's bytes may be overwritten. A segment with extents has a second link,
+ * and is emptied before that link goes (P113). */
 static bool is_reusable(struct vfs *v, const char *path, uint64_t *ret_bytes)
 {
     struct vfs_file *f;
@@ -151,7 +152,7 @@ static bool is_reusable(struct vfs *v, const char *path, uint64_t *ret_bytes)
     bool can_overwrite = v->ops->can_overwrite(f);
     *ret_bytes = v->ops->size(f);
     v->ops->close(f);
-    return can_overwrite;
+    return can_overwrite && *ret_bytes;
 }
 
 /* Reserves a place for the file, and numbers it. False: the file is not wanted. */

@@ -37,7 +37,7 @@ static void ended(struct node *n, struct replica *r, enum rgkv_err err)
 
 static void begin(struct node *n, struct replica *r)
 {
-    struct node_effect e = {.kind = NODE_SAVE, .replica = r->id};
+    struct kv_saving saving = {0};
     if (r->save.running || n->now_us < r->save.retry_us)
         return;
     r->save.retry_us = 0;
@@ -45,16 +45,16 @@ static void begin(struct node *n, struct replica *r)
         ended(n, r, ctrl_finish(r->ctrl, buf_bytes(&r->applied.row)));
         return;
     }
-    enum rgkv_err err = kv_save_begin(r->kv, &e.saving);
-    r->save.entry_waits &= !err && e.saving.again;
+    enum rgkv_err err = kv_save_begin(r->kv, &saving);
+    r->save.entry_waits &= !err && saving.again;
     r->save.running = !err;
     if (err) {
         ended(n, r, err == RGKV_NOT_FOUND ? RGKV_OK : err);
         return;
     }
-    if (!e.saving.again)
+    if (!saving.again)
         r->save.running_index = r->applied.index;
-    out_effect(&n->out, &e);
+    save_offer_begin(n, r, &saving);
 }
 
 /* Up to here the table has what was applied; maybe more. */
@@ -86,6 +86,7 @@ bool save_must_precede(struct replica *r, const struct kv_command *c)
 
 void save_due(struct node *n, struct replica *r)
 {
+    save_offer_due(n, r);
     if (n->failed || r->state != REPLICA_RUNNING)
         return;
     if (r->save.retry_us || (r->kv && (r->save.entry_waits || kv_full(r->kv))))
@@ -99,6 +100,7 @@ uint64_t save_deadline_us(const struct node *n, const struct replica *r) { retur
 void save_ended(struct node *n, struct replica *r, enum rgkv_err err)
 {
     r->save.running = false;
+    save_offer_release(r);
     err = kv_save_end(r->kv, err);
     if (!err)
         r->save.saved_index = r->save.running_index;

@@ -108,7 +108,7 @@ static void log_and_flushed_table_come_back_at_the_next_open(void **state)
     open_again(d, NULL);
     log_entries(d, 1, 5);
     table_set(d->files.table, "flushed");
-    assert_int_equal(table_rocks_flush(d->files.table), RGKV_OK);
+    assert_int_equal(extent_table_flush(d->files.table), RGKV_OK);
     open_again(d, &r);
     table_holds(d->files.table, "flushed");
     assert_int_equal(r.n_entries, 5);
@@ -201,10 +201,10 @@ static void a_snapshot_that_was_not_installed_is_gone_after_a_crash(void **state
     struct disk *d = *state;
     open_again(d, NULL);
     table_set(d->files.table, "old");
-    assert_int_equal(table_rocks_flush(d->files.table), RGKV_OK);
+    assert_int_equal(extent_table_flush(d->files.table), RGKV_OK);
     assert_int_equal(replica_files_incoming(&d->files, &d->why), RGKV_OK);
     table_set(d->files.incoming, "half");
-    assert_int_equal(table_rocks_flush(d->files.incoming), RGKV_OK);
+    assert_int_equal(extent_table_flush(d->files.incoming), RGKV_OK);
     open_again(d, NULL);
     table_holds(d->files.table, "old");
     assert_false(exists(d, "replicas/2-3-4/table.2"));
@@ -217,7 +217,7 @@ static void a_crash_between_table_and_log_leaves_the_new_table_with_the_old_log(
     struct wal_recovered r;
     struct buf two = {0};
     with_incoming(d);
-    assert_int_equal(table_rocks_flush(d->files.incoming), RGKV_OK);
+    assert_int_equal(extent_table_flush(d->files.incoming), RGKV_OK);
     buf_put_le64(&two, 2);
     assert_int_equal(small_file_write(d->vfs, in_store_dir("replicas/2-3-4/current"), buf_bytes(&two), &d->why), RGKV_OK);
     open_again(d, &r);
@@ -247,7 +247,7 @@ static void the_table_before_goes_only_when_the_pointer_to_the_new_one_is_durabl
     struct vfs_ops ops;
     struct buf two = {0};
     with_incoming(d);
-    assert_int_equal(table_rocks_flush(d->files.incoming), RGKV_OK);
+    assert_int_equal(extent_table_flush(d->files.incoming), RGKV_OK);
     buf_put_le64(&two, 2);
     assert_int_equal(small_file_write(d->vfs, in_store_dir("replicas/2-3-4/current"), buf_bytes(&two), &d->why), RGKV_OK);
     buf_release(&two);

@@ -1,0 +1,115 @@
+/* What the files of an extent table share. */
+#ifndef RGKV_STORE_EXTENTS_INTERNAL_H
+#define RGKV_STORE_EXTENTS_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "store/extents/extent_table.h"
+#include "store/extents/index.h"
+
+/* A get, an iterator or a snapshot. It may still see the extents that die after it began (P114). */
+struct extent_reader {
+    uint64_t serial;
+    uint32_t newest_segment; /* It sees no extent in a later one. */
+    struct extent_reader *prev, *next;
+};
+
+/* The lock is never held during a system call, because the loop takes it. */
+struct extent_readers {
+    pthread_mutex_t lock;
+    struct extent_reader *all;
+    uint64_t serial;         /* The inner table has at least this batch. */
+    uint32_t newest_segment; /* No reference names a later one. */
+    enum rgkv_err err;       /* Of the first read that has failed since take_read_error. */
+    struct buf why;
+};
+
+/* The segments of the log that this table has tried to link since it was opened. */
+struct extent_links {
+    struct buf made, refused; /* Sets of their numbers (intervals.h). */
+    bool has_dir;
+};
+
+/* One pass over the garbage (collect.c). */
+struct extent_pass {
+    enum { PASS_NONE, PASS_RANGES, PASS_UNSWEPT, PASS_DEAD, PASS_ENDING } phase;
+    unsigned range_steps;
+    bool has_ranges_left, has_flushed;
+    uint32_t next_segment;
+    uint64_t logged_bytes, unflushed_bytes; /* Of dead extents that wait for the log, and for a flush. */
+};
+
+struct extent_collector {
+    atomic_bool is_due; /* Something has changed since the last pass began. */
+    atomic_bool is_in_pass;
+    _Atomic uint64_t unswept;         /* As in the index. */
+    _Atomic uint64_t flushed_serial;  /* The batches up to here are durable. */
+    _Atomic uint64_t rewritten_bytes; /* Since the last flush: the values of the batches that made extents dead. */
+    _Atomic uint64_t logged_bytes;    /* As the last pass found. */
+    uint64_t waiting_us;              /* Since when garbage waits for a flush, or 0. */
+    struct extent_pass pass;
+};
+
+struct extent_table {
+    struct table table;
+    struct extent_table_options o;
+    char *dir;
+    uint64_t id; /* Unique among the tables that share a cache. */
+    const struct raft_entry *offered;
+    unsigned n_offered;
+    pthread_mutex_t writing; /* Guards the next three fields, and writes to the inner table. */
+    struct extent_index index;
+    struct extent_links links;
+    uint64_t returning_bytes; /* This table's part of extents_shared_returning_bytes(). */
+    struct extent_readers readers;
+    struct extent_collector collector;
+};
+
+static inline struct extent_table *extent_table_of(struct table *t) { return CONTAINER_OF(t, extent_table, table); }
+
+/* The end of a range, cut off before the index. An empty `to` is unbounded. */
+static inline struct bytes extents_visible_end(struct bytes to)
+{
+    return to.len && bytes_cmp(to, bytes_str(EXTENT_INDEX_KEYS)) < 0 ? to : bytes_str(EXTENT_INDEX_KEYS);
+}
+
+/* ---- shared.c: `s` may be NULL ---- */
+
+uint64_t extents_shared_next_id(struct extents_shared *s);
+void extents_shared_count_returning(struct extents_shared *s, uint64_t before, uint64_t after);
+bool extents_cache_get(struct extents_shared *s, uint64_t table, const struct extent *e,
+                       struct buf *out); /* Appends. */
+void extents_cache_put(struct extents_shared *s, uint64_t table, const struct extent *e, struct bytes data);
+
+/* ---- read.c ---- */
+
+/* True if a reader may see extents of the segment that died up to the batch `serial`. */
+bool extents_may_be_read(struct extent_table *t, uint32_t segment, uint64_t serial);
+void extents_note_error(struct extent_table *t, enum rgkv_err err, struct bytes why); /* For take_read_error. */
+
+enum rgkv_err extents_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out);
+enum rgkv_err extents_get_now(struct table *t, struct bytes key, struct buf *out);
+struct table_snapshot *extents_snapshot(struct table *t);
+void extents_snapshot_free(struct table *t, struct table_snapshot *s);
+struct table_iter *extents_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to);
+struct table_iter *extents_iter_now(struct table *t, struct bytes from, struct bytes to);
+struct table_iter *extents_iter_cached(struct table *t, struct bytes from, struct bytes to);
+bool extents_iter_next(struct table_iter *i);
+void extents_iter_seek(struct table_iter *i, struct bytes from);
+struct bytes extents_iter_key(const struct table_iter *i);
+struct bytes extents_iter_value(const struct table_iter *i);
+enum rgkv_err extents_iter_error(const struct table_iter *i);
+void extents_iter_free(struct table_iter *i);
+enum rgkv_err extents_take_read_error(struct table *t, struct buf *why);
+
+/* ---- write.c ---- */
+
+enum rgkv_err extents_write(struct table *t, const struct table_change *changes, size_t n);
+void extents_publish(struct extent_table *t); /* Shows other threads the state of the index. Needs `writing`. */
+
+/* ---- collect.c ---- */
+
+bool extents_are_due(struct extent_table *t); /* Never waits. */
+
+#endif
