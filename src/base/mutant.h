@@ -78,6 +78,7 @@
     X(wal_torn_taken,        "B16: a torn batch is taken for whole")                                             \
     X(wal_unsealed,          "P22: damage to the last write of an idle log is cut off like a torn end")          \
     X(wal_middle_cut,        "B17: damage in the middle of the log is cut off like a torn end")                  \
+    X(extent_link_late,      "P113: a segment is linked after the batch that names it")                          \
     X(extent_link_unsynced,  "P113: a row names an extent before its link is durable")                           \
     X(extent_old_link_trusted, "P113: a link from before the start gets new extents")                            \
     X(extent_unchecked,      "P113: an extent is read without its checksum")                                     \
