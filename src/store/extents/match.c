@@ -1,13 +1,15 @@
-/* A hash table holds an *anchor* for the eight bytes at each multiple of the stride in each payload. A row that lies in
- * a payload has an anchor within its first stride. Most rows follow the row before, and need no lookup. */
+/* Most rows lie shortly behind the row before, so the search looks there first. For the other rows a hash table holds
+ * an *anchor* for the eight bytes at each multiple of the stride in each payload. A row that lies in a payload has an
+ * anchor within its first stride. */
 #include "store/extents/match.h"
 
 #define STRIDES_PER_ROW 16u
+#define NEAR_ROWS 2u
 #define WORD_BYTES 8u
 #define CHAIN_STEPS_MAX 8u  /* In one bucket. Users choose the bytes, so any number of anchors may be equal. */
 #define COMPARISONS_MAX 16u /* For one row. */
 #define SAMPLES 64u
-#define SAMPLE_BYTES 16u
+#define SAMPLE_BYTES 8u
 
 struct source {
     struct bytes payload;
@@ -19,14 +21,14 @@ struct anchor {
     uint64_t word;
     const struct source *source;
     struct anchor *next; /* In its bucket. */
-    bool is_taken;       /* It lies in a row that was found. */
 };
 
 struct matcher {
     size_t stride;
     struct source *sources;
     size_t n_sources, cap_sources, n_anchors;
-    struct anchor *anchors;    /* NULL until the first search. */
+    bool *taken;               /* For each anchor: it lies in a row that was found. NULL until the first search. */
+    struct anchor *anchors;    /* NULL until a row needs them. */
     struct anchor **buckets;   /* As many as anchors. */
     const struct source *last; /* The source of the last row that was found, … */
     size_t last_end;           /* … and the row's end in that payload. */
@@ -43,6 +45,7 @@ struct matcher *matcher_new(size_t row_bytes_min)
 void matcher_free(struct matcher *m)
 {
     mem_free(m->sources);
+    mem_free(m->taken);
     mem_free(m->anchors);
     mem_free(m->buckets);
     mem_free(m);
@@ -50,7 +53,7 @@ void matcher_free(struct matcher *m)
 
 void matcher_add(struct matcher *m, struct bytes payload, struct wal_payload_place place)
 {
-    ASSERT(!m->anchors);
+    ASSERT(!m->taken);
     ARRAY_RESERVE_ONE(m->sources, m->n_sources, m->cap_sources);
     m->sources[m->n_sources++] = (struct source){payload, place, m->n_anchors};
     m->n_anchors += payload.len / m->stride;
@@ -82,22 +85,27 @@ static bool take(struct matcher *m, const struct source *s, size_t at, struct by
 {
     if (at + data.len > s->payload.len || memcmp(s->payload.data + at, data.data, data.len) != 0)
         return false;
-    struct anchor *first = m->anchors + s->first_anchor + (at + m->stride - 1) / m->stride;
-    struct anchor *end = m->anchors + s->first_anchor + (at + data.len) / m->stride;
-    for (const struct anchor *a = first; a < end; a++)
-        if (a->is_taken)
-            return false;
-    for (struct anchor *a = first; a < end; a++)
-        a->is_taken = true;
+    size_t first = (at + m->stride - 1) / m->stride, n = (at + data.len) / m->stride - first;
+    if (memchr(m->taken + s->first_anchor + first, true, n))
+        return false;
+    memset(m->taken + s->first_anchor + first, true, n);
     m->last = s;
     m->last_end = at + data.len;
     return true;
 }
 
-/* Returns the next free anchor of a bucket, and removes the taken ones before it. */
-static struct anchor *next_free(struct anchor **link)
+/* Tries the first occurrence of the row's first word, within a few rows from the offset `from`. */
+static bool search_near(struct matcher *m, const struct source *s, size_t from, struct bytes data)
 {
-    while (*link && (*link)->is_taken)
+    size_t len = MIN(s->payload.len - from, NEAR_ROWS * data.len);
+    const uint8_t *at = memmem(s->payload.data + from, len, data.data, WORD_BYTES);
+    return at && take(m, s, (size_t)(at - s->payload.data), data);
+}
+
+/* Returns the next free anchor of a bucket, and removes the taken ones before it. */
+static struct anchor *next_free(const struct matcher *m, struct anchor **link)
+{
+    while (*link && m->taken[*link - m->anchors])
         *link = (*link)->next;
     return *link;
 }
@@ -105,10 +113,12 @@ static struct anchor *next_free(struct anchor **link)
 static bool search(struct matcher *m, struct bytes data)
 {
     unsigned comparisons = 0;
+    if (!m->anchors)
+        index_anchors(m);
     for (size_t skip = 0; skip < m->stride && comparisons < COMPARISONS_MAX; skip++) {
         uint64_t word = le_read(data.data + skip, WORD_BYTES);
-        struct anchor *a = next_free(bucket_of(m, word));
-        for (unsigned steps = 0; a && steps < CHAIN_STEPS_MAX; a = next_free(&a->next), steps++) {
+        struct anchor *a = next_free(m, bucket_of(m, word));
+        for (unsigned steps = 0; a && steps < CHAIN_STEPS_MAX; a = next_free(m, &a->next), steps++) {
             size_t at = ((size_t)(a - m->anchors) - a->source->first_anchor) * m->stride;
             if (a->word != word || at < skip)
                 continue;
@@ -125,9 +135,13 @@ bool matcher_find(struct matcher *m, struct bytes data, struct wal_payload_place
     ASSERT(data.len >= m->stride * STRIDES_PER_ROW);
     if (!m->n_anchors)
         return false;
-    if (!m->anchors)
-        index_anchors(m);
-    if (!(m->last && take(m, m->last, m->last_end, data)) && !search(m, data))
+    if (!m->taken) {
+        m->taken = mem_zalloc(m->n_anchors);
+        m->last = m->sources;
+    }
+    bool has_next = m->last + 1 < m->sources + m->n_sources;
+    if (!search_near(m, m->last, m->last_end, data) && !(has_next && search_near(m, m->last + 1, 0, data)) &&
+        !search(m, data))
         return false;
     *ret_place = (struct wal_payload_place){m->last->place.segment, m->last->place.offset + m->last_end - data.len};
     return true;
@@ -157,4 +171,4 @@ static bool repeats(struct bytes data)
     return false;
 }
 
-bool looks_incompressible(struct bytes data) { return has_even_frequencies(data) && !repeats(data); }
+bool looks_incompressible(struct bytes data) { return !repeats(data) && has_even_frequencies(data); }
