@@ -251,6 +251,8 @@ static enum rgkv_err rocks_write(struct table *table, const struct table_change 
         changes++;
     if (!err)
         err = table_rocks_note(t, write_batch(t, changes, n));
+    if (!err)
+        table_rocks_levels_count(t, changes, n);
     pthread_mutex_unlock(&t->writing);
     if (!err)
         table_rocks_garbage_note(t, changes, n);

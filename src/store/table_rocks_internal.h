@@ -32,6 +32,7 @@ struct unflushed {
 struct table_rocks_levels {
     unsigned halvings; /* Of the size of level 1 in the table's options. */
     uint64_t reopens;  /* The table's count of reopenings at the last write. */
+    uint64_t bulk_bytes; /* How far the recent writes of extents outweigh those of other rows. */
     bool defers;       /* The table's options defer the compaction of level 0. */
 };
 
@@ -128,6 +129,8 @@ void table_rocks_levels_configure(rocksdb_options_t *o, const char *dir); /* For
 uint64_t table_rocks_levels_follow(struct table_rocks *t);
 /* The same before a write. False: a write must wait for a compaction. The caller holds `writing`. */
 MUST_USE bool table_rocks_levels_admit(struct table_rocks *t);
+/* Takes account of a written batch. The caller holds `writing`. */
+void table_rocks_levels_count(struct table_rocks *t, const struct table_change *changes, size_t n);
 /* Sets whether level 0 collects more files before its compaction. The caller holds no lock. */
 void table_rocks_levels_defer(struct table_rocks *t, bool defers);
 

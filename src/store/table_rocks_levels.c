@@ -5,13 +5,18 @@
  * wait for compactions that lag behind. The lower levels keep their sizes.
  *
  * The same bound cuts each new file where it overlaps too much of the level below. A file that was cut for a larger
- * bound may never fit its compaction. So the sizes are also adapted after each opening, and before each trim. */
+ * bound may never fit its compaction. So the sizes are also adapted after each opening, and before each trim.
+ *
+ * A flush of large files holds little more than references (P113), and still causes its share of the rewrites of level
+ * 1. So that level also shrinks while such files are nearly all that is written. */
 #include "store/table_rocks_internal.h"
 
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
+
+#include "rows/extent.h"
 
 #define LEVEL_BYTES (256u << 20) /* Of level 1; each further one is ten times as large. */
 #define FILE_BYTES (30u << 20)   /* On each level; RocksDB may make a file twice as large. */
@@ -22,6 +27,9 @@
 /* So many files of level 0 are compacted at once, or fewer if they are as large as level 1. */
 #define FIRST_FILES_TOGETHER 12
 #define FIRST_FILES_DEFERRED 28
+#define BULK_STEP_BYTES (1ull << 30) /* So many bytes in extents halve level 1, … */
+#define BULK_HALVINGS_MAX 4u
+#define BULK_ROW_WEIGHT 16u /* … and a byte in another row undoes so many. */
 
 static uint64_t file_bytes(uint64_t level_bytes) { return MIN(FILE_BYTES, level_bytes / 4); }
 static uint64_t compaction_bytes(uint64_t level_bytes) { return MIN(COMPACTION_BYTES, 3 * level_bytes); }
@@ -62,11 +70,27 @@ static void resize(struct table_rocks *t, unsigned halvings)
         t->levels.halvings = halvings;
 }
 
+void table_rocks_levels_count(struct table_rocks *t, const struct table_change *changes, size_t n)
+{
+    uint64_t bulk = t->levels.bulk_bytes, other = 0;
+    struct extent e;
+    for (size_t i = 0; i < n; i++) {
+        const struct bytes value = changes[i].kind == TABLE_PUT ? changes[i].value : BYTES_EMPTY;
+        if (extent_decode(changes[i].key, value, &e))
+            bulk += e.len;
+        else
+            other += BULK_ROW_WEIGHT * (changes[i].key.len + value.len);
+    }
+    t->levels.bulk_bytes = MIN(bulk - MIN(bulk, other), BULK_HALVINGS_MAX * BULK_STEP_BYTES);
+}
+
 /* Logs and compactions make the free space swing, so the levels grow again only when twice the need is free. */
 static void follow(struct table_rocks *t, uint64_t free_bytes)
 {
     uint64_t share = free_bytes / FREE_PARTS;
-    unsigned halvings = t->levels.halvings;
+    unsigned halvings = t->levels.halvings, bulk_steps = (unsigned)(t->levels.bulk_bytes / BULK_STEP_BYTES);
+    if (t->levels.bulk_bytes >= BULK_STEP_BYTES / 2)
+        share = MIN(share, LEVEL_BYTES >> bulk_steps);
     while (halvings && level_bytes(t, halvings - 1) <= share / 2)
         halvings--;
     while (level_bytes(t, halvings) > MAX(share, SMALL_LEVEL_BYTES))

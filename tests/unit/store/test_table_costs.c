@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
+#include "rows/extent.h"
 #include "store/table_rocks_internal.h"
 #include "tests/unit/store_dir.h"
 
@@ -190,6 +191,39 @@ static void a_lookup_reads_little_of_indexes_that_exceed_the_cache(void **state)
     table_free(t);
 }
 
+/* Only a reference's length counts, so one row can stand for many. */
+static void write_reference(struct table *t, uint32_t bytes)
+{
+    struct rowkey key = row_data(1, 1, 0, 1);
+    struct buf reference = {0};
+    extent_encode(&(struct extent){.len = bytes}, &reference);
+    batch.changes[batch.n++] = (struct table_change){TABLE_PUT, rowkey_bytes(&key), buf_bytes(&reference)};
+    write_batch(t);
+    buf_release(&reference);
+}
+
+static unsigned halvings_of(struct table *t)
+{
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    return table_rocks_of(t)->levels.halvings;
+}
+
+static void level_1_is_small_only_while_extents_are_nearly_all_that_is_written(void **state)
+{
+    struct table *t = table_named("references");
+    unsigned usual = halvings_of(t);
+    write_reference(t, 900u << 20);
+    assert_int_equal(halvings_of(t), usual);
+    write_reference(t, UINT32_MAX);
+    assert_true(halvings_of(t) >= 4);
+    add('m', 0, 0, 0, ROW_BYTES);
+    for (unsigned i = 0; i < (256u << 20) / ROW_BYTES; i++)
+        table_rocks_levels_count(table_rocks_of(t), batch.changes, 1);
+    write_batch(t);
+    assert_in_range(halvings_of(t), 0, usual + 1); /* The level grows only if twice its need is free. */
+    table_free(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +231,7 @@ int main(void)
         cmocka_unit_test(values_that_grow_side_by_side_are_written_once),
         cmocka_unit_test(a_value_whose_pieces_end_inside_chunks_is_written_once),
         cmocka_unit_test(a_range_deletion_takes_a_row_behind_many_deleted_ones),
+        cmocka_unit_test(level_1_is_small_only_while_extents_are_nearly_all_that_is_written),
         cmocka_unit_test(a_lookup_reads_little_of_indexes_that_exceed_the_cache),
     };
     return cmocka_run_group_tests_name("table costs", tests, group_setup, group_teardown);
