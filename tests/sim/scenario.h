@@ -35,7 +35,7 @@ extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
 extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_relay[], scenarios_reuse[];
-extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[];
+extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[], scenarios_extents[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[];
 

@@ -134,6 +134,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     /* of the running process: */
     uint32_t replica;
     struct wal *wal;
+    struct sim_extents *extents; /* NULL: the node uses `table` itself (extents/tables.h). */
     struct sim_job *jobs;
     bool working;
     bool ended;                /* it is being deleted, and something could not be done: nothing is done on top of that (replica_store.c) */
@@ -561,6 +562,7 @@ void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const s
 struct sim_counts {
     uint64_t ranges_read, ranges_skipped, ranges_replaced, ranges_emptied;
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, fetched_reads, chunks, digests, installs, log_reads, segments_reused, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
+    uint64_t extent_links, extent_bytes_made, extent_bytes_freed, extent_holes;
     uint64_t top_dir_renames;
     uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define SECTOR 512u
+#define BLOCK VFS_MEM_BLOCK_BYTES
 
 struct inode {
     unsigned refs;
@@ -18,6 +19,9 @@ struct inode {
     uint64_t dirty_from, dirty_to; /* empty if equal */
     bool length_dirty;
     uint64_t reserved;
+    struct buf holes, durable_holes; /* One byte for each block: 1 for a hole. Later blocks are no holes. */
+    uint64_t hole_bytes;
+    bool is_counted; /* Only during vfs_mem_used(). */
 };
 
 struct entry {
@@ -47,9 +51,14 @@ struct vfs_mem {
     struct change *changes;
     size_t n_changes, cap_changes;
     struct fault faults[VFS_MEM_CALLS];
+    uint64_t calls[VFS_MEM_CALLS];
+    bool lacks[VFS_MEM_CALLS];
+    vfs_mem_hook *hook;
+    void *hook_arg;
+    unsigned open_files;
     char **locks;
     size_t n_locks;
-    uint64_t capacity, epoch, halt_in, syncs, bytes_read;
+    uint64_t capacity, epoch, halt_in, bytes_read;
     bool halting, grows, writes_fail;
     char error[256];
 };
@@ -86,6 +95,8 @@ static void inode_unref(struct inode *i)
         return;
     buf_release(&i->data);
     buf_release(&i->durable);
+    buf_release(&i->holes);
+    buf_release(&i->durable_holes);
     mem_free(i);
 }
 
@@ -106,12 +117,29 @@ static void set_length(struct buf *b, uint64_t len)
     b->len = len;
 }
 
+static uint64_t blocks_in(uint64_t bytes) { return (bytes + BLOCK - 1) / BLOCK; }
+static bool is_hole(const struct buf *holes, uint64_t block) { return block < holes->len && holes->data[block]; }
+
+/* After the bytes have changed: only a block of zeros within the file stays a hole. */
+static void inode_count_holes(struct inode *i)
+{
+    static const uint8_t zeros[BLOCK];
+    i->holes.len = MIN(i->holes.len, blocks_in(i->data.len));
+    i->hole_bytes = 0;
+    for (uint64_t block = 0; block < i->holes.len; block++) {
+        size_t len = MIN(BLOCK, i->data.len - block * BLOCK);
+        i->holes.data[block] = i->holes.data[block] && memcmp(i->data.data + block * BLOCK, zeros, len) == 0;
+        i->hole_bytes += i->holes.data[block] ? len : 0;
+    }
+}
+
 static void inode_resize(struct inode *i, uint64_t len)
 {
     inode_dirty(i, MIN(len, i->data.len), MAX(len, i->data.len));
     i->length_dirty |= len != i->data.len;
     i->reserved = len < i->data.len ? 0 : i->reserved;
     set_length(&i->data, len);
+    inode_count_holes(i);
 }
 
 static void inode_write(struct inode *i, uint64_t offset, struct bytes data)
@@ -122,6 +150,20 @@ static void inode_write(struct inode *i, uint64_t offset, struct bytes data)
         inode_resize(i, offset + data.len);
     memcpy(i->data.data + offset, data.data, data.len);
     inode_dirty(i, offset, offset + data.len);
+    inode_count_holes(i);
+}
+
+static void inode_punch(struct inode *i, uint64_t from, uint64_t to)
+{
+    uint64_t end = MIN(to, i->data.len);
+    if (from >= end)
+        return;
+    memset(i->data.data + from, 0, end - from);
+    inode_dirty(i, from, end);
+    set_length(&i->holes, blocks_in(i->data.len));
+    for (uint64_t block = blocks_in(from); block < MIN(to / BLOCK, i->holes.len); block++)
+        i->holes.data[block] = 1;
+    inode_count_holes(i);
 }
 
 static void inode_forget_dirty(struct inode *i)
@@ -136,6 +178,9 @@ static void inode_sync(struct inode *i)
     uint64_t to = MIN(i->dirty_to, i->data.len);
     if (i->dirty_from < to)
         memcpy(i->durable.data + i->dirty_from, i->data.data + i->dirty_from, to - i->dirty_from);
+    set_length(&i->durable_holes, i->holes.len);
+    for (uint64_t block = i->dirty_from / BLOCK; block < MIN(blocks_in(to), i->holes.len); block++)
+        i->durable_holes.data[block] = i->holes.data[block];
     inode_forget_dirty(i);
 }
 
@@ -326,8 +371,10 @@ static const char *mem_error(struct vfs *v) { return mem(v)->error; }
 static bool changing(enum vfs_mem_call call) { return call != VFS_MEM_OPEN && call != VFS_MEM_READ; }
 
 /* What this call has to fail with, or OK. */
-static enum rgkv_err due(struct vfs_mem *d, enum vfs_mem_call call)
+static enum rgkv_err due(struct vfs_mem *d, enum vfs_mem_call call, const char *path)
 {
+    if (d->hook)
+        d->hook(d->hook_arg, call, path);
     if (d->halting && d->halt_in == 0)
         return RGKV_IO;
     if (d->writes_fail && (call == VFS_MEM_WRITE || call == VFS_MEM_SYNC))
@@ -335,14 +382,17 @@ static enum rgkv_err due(struct vfs_mem *d, enum vfs_mem_call call)
     if (d->halting && changing(call))
         d->halt_in--;
     struct fault *f = &d->faults[call];
-    return f->nth && --f->nth == 0 ? f->err : RGKV_OK;
+    if (f->nth && --f->nth == 0)
+        return f->err;
+    d->calls[call]++;
+    return RGKV_OK;
 }
 
 static enum rgkv_err file_due(struct vfs_file *f, enum vfs_mem_call call)
 {
-    enum rgkv_err err = f->epoch == f->disk->epoch ? due(f->disk, call) : RGKV_IO;
+    enum rgkv_err err = f->epoch == f->disk->epoch ? due(f->disk, call, f->path) : RGKV_IO;
     static const char *const names[] = {"create", "open", "read", "write to", "truncate", "sync", "reserve space for",
-                                        "rename", "remove", "sync"};
+                                        "rename", "remove", "sync", "punch a hole in", "link"};
     return err ? failed(f->disk, err, names[call], f->path) : RGKV_OK;
 }
 
@@ -351,9 +401,20 @@ static uint64_t inode_space(const struct inode *i) { return MAX(i->data.len, i->
 uint64_t vfs_mem_used(const struct vfs *v)
 {
     uint64_t used = 0;
-    for (size_t i = 0; i < mem(v)->now.n; i++)
-        used += inode_space(mem(v)->now.entries[i].inode);
+    for (size_t at = 0; at < mem(v)->now.n; at++) {
+        struct inode *i = mem(v)->now.entries[at].inode;
+        used += i->is_counted ? 0 : inode_space(i) - i->hole_bytes;
+        i->is_counted = true;
+    }
+    for (size_t at = 0; at < mem(v)->now.n; at++)
+        mem(v)->now.entries[at].inode->is_counted = false;
     return used;
+}
+
+uint64_t vfs_mem_file_used(const struct vfs *v, const char *path)
+{
+    const struct inode *i = map_get(&mem(v)->now, path);
+    return i ? inode_space(i) - i->hole_bytes : 0;
 }
 
 static bool has_room(struct vfs_file *f, uint64_t len)
@@ -368,7 +429,7 @@ static bool has_room(struct vfs_file *f, uint64_t len)
 static enum rgkv_err mem_open(struct vfs *v, const char *path, bool create, struct vfs_file **ret_f)
 {
     struct vfs_mem *d = mem(v);
-    enum rgkv_err err = due(d, create ? VFS_MEM_CREATE : VFS_MEM_OPEN);
+    enum rgkv_err err = due(d, create ? VFS_MEM_CREATE : VFS_MEM_OPEN, path);
     struct inode *i = map_get(&d->now, path);
     if (!err && (i ? i->directory : !create || !parent_exists(&d->now, path)))
         err = i ? RGKV_IO : RGKV_NOT_FOUND;
@@ -381,15 +442,22 @@ static enum rgkv_err mem_open(struct vfs *v, const char *path, bool create, stru
         change_now(d, &(struct change){.kind = CHANGE_SET, .path = (char *)path, .inode = i});
         inode_unref(i);
     }
+    d->open_files++;
     *ret_f = mem_alloc(sizeof(**ret_f));
     **ret_f = (struct vfs_file){.disk = d, .inode = inode_ref(i), .epoch = d->epoch, .path = mem_strdup(path)};
     return RGKV_OK;
+}
+
+static enum rgkv_err mem_open_to_read(struct vfs *v, const char *path, struct vfs_file **ret_f)
+{
+    return mem_open(v, path, false, ret_f);
 }
 
 static void mem_close(struct vfs_file *f)
 {
     if (!f)
         return;
+    f->disk->open_files--;
     inode_unref(f->inode);
     mem_free(f->path);
     mem_free(f);
@@ -440,7 +508,6 @@ static enum rgkv_err mem_sync(struct vfs_file *f)
         inode_forget_dirty(f->inode);
     if (err)
         return err;
-    f->disk->syncs++;
     inode_sync(f->inode);
     return RGKV_OK;
 }
@@ -464,15 +531,40 @@ static bool mem_can_overwrite(struct vfs_file *f)
     unsigned names = 0;
     for (size_t i = 0; i < f->disk->now.n; i++)
         names += f->disk->now.entries[i].inode == f->inode;
-    return names == 1;
+    return names == 1 && !f->inode->hole_bytes;
+}
+
+static bool mem_can_punch(struct vfs_file *f) { return !f->disk->lacks[VFS_MEM_PUNCH]; }
+
+static enum rgkv_err mem_punch(struct vfs_file *f, uint64_t offset, uint64_t len)
+{
+    enum rgkv_err err = file_due(f, VFS_MEM_PUNCH);
+    if (!err && mem_can_punch(f))
+        inode_punch(f->inode, offset, offset + len);
+    return err;
 }
 
 /* Names */
 
+static enum rgkv_err mem_link(struct vfs *v, const char *from, const char *to)
+{
+    struct vfs_mem *d = mem(v);
+    enum rgkv_err err = d->lacks[VFS_MEM_LINK] ? RGKV_IO : due(d, VFS_MEM_LINK, from);
+    struct inode *i = map_get(&d->now, from);
+    if (!err && (!i || !parent_exists(&d->now, to)))
+        err = RGKV_NOT_FOUND;
+    if (!err && map_get(&d->now, to))
+        err = RGKV_EXISTS;
+    if (err)
+        return failed(d, err, "link", from);
+    change_now(d, &(struct change){.kind = CHANGE_SET, .path = (char *)to, .inode = i});
+    return RGKV_OK;
+}
+
 static enum rgkv_err mem_rename(struct vfs *v, const char *from, const char *to)
 {
     struct vfs_mem *d = mem(v);
-    enum rgkv_err err = due(d, VFS_MEM_RENAME);
+    enum rgkv_err err = due(d, VFS_MEM_RENAME, from);
     struct inode *i = map_get(&d->now, from);
     if (!err && (!i || !parent_exists(&d->now, to)))
         err = RGKV_NOT_FOUND;
@@ -485,7 +577,7 @@ static enum rgkv_err mem_rename(struct vfs *v, const char *from, const char *to)
 static enum rgkv_err mem_unlink(struct vfs *v, const char *path)
 {
     struct vfs_mem *d = mem(v);
-    enum rgkv_err err = due(d, VFS_MEM_UNLINK);
+    enum rgkv_err err = due(d, VFS_MEM_UNLINK, path);
     if (!err && !map_get(&d->now, path))
         err = RGKV_NOT_FOUND;
     if (err)
@@ -497,7 +589,7 @@ static enum rgkv_err mem_unlink(struct vfs *v, const char *path)
 static enum rgkv_err mem_mkdir(struct vfs *v, const char *path)
 {
     struct vfs_mem *d = mem(v);
-    enum rgkv_err err = due(d, VFS_MEM_CREATE);
+    enum rgkv_err err = due(d, VFS_MEM_CREATE, path);
     struct inode *i = map_get(&d->now, path);
     if (!err && i)
         return i->directory ? RGKV_OK : failed(d, RGKV_EXISTS, "make the directory", path);
@@ -514,7 +606,7 @@ static enum rgkv_err mem_mkdir(struct vfs *v, const char *path)
 static enum rgkv_err mem_remove_tree(struct vfs *v, const char *path)
 {
     struct vfs_mem *d = mem(v);
-    enum rgkv_err err = due(d, VFS_MEM_UNLINK);
+    enum rgkv_err err = due(d, VFS_MEM_UNLINK, path);
     if (err)
         return failed(d, err, "remove", path);
     for (size_t i = d->now.n; i-- > 0;) {
@@ -528,7 +620,7 @@ static enum rgkv_err mem_remove_tree(struct vfs *v, const char *path)
 static enum rgkv_err mem_sync_dir(struct vfs *v, const char *path)
 {
     struct vfs_mem *d = mem(v);
-    enum rgkv_err err = due(d, VFS_MEM_SYNC_DIR);
+    enum rgkv_err err = due(d, VFS_MEM_SYNC_DIR, path);
     if (err)
         return failed(d, err, "sync the directory", path);
     size_t kept = 0;
@@ -585,8 +677,10 @@ static enum rgkv_err mem_free_space(struct vfs *v, const char *path, uint64_t *r
 
 static const struct vfs_ops mem_ops = {
     .open = mem_open,
+    .open_to_read = mem_open_to_read,
     .close = mem_close,
     .read = mem_read,
+    .read_uncached = mem_read,
     .append = mem_append,
     .write_at = mem_write_at,
     .truncate = mem_truncate,
@@ -594,6 +688,9 @@ static const struct vfs_ops mem_ops = {
     .preallocate = mem_preallocate,
     .size = mem_size,
     .can_overwrite = mem_can_overwrite,
+    .can_punch = mem_can_punch,
+    .punch = mem_punch,
+    .link = mem_link,
     .rename = mem_rename,
     .unlink = mem_unlink,
     .mkdir = mem_mkdir,
@@ -650,12 +747,18 @@ static void inode_crash(struct inode *i, struct prng *p)
     buf_put(&after, bytes_first(buf_bytes(&i->durable), MIN(len, i->durable.len)));
     set_length(&after, len);
     uint64_t to = MIN(MIN(i->dirty_to, i->data.len), len);
-    for (uint64_t at = i->dirty_from; at < to; at++) {
+    for (uint64_t at = i->dirty_from, end; at < to; at = end) {
+        end = MIN(at - at % SECTOR + SECTOR, at < r.cut ? MIN(r.cut, to) : to);
         if (came_through(&r, at - at % SECTOR, at))
-            after.data[at] = i->data.data[at];
+            memcpy(after.data + at, i->data.data + at, end - at);
     }
+    set_length(&i->holes, MAX(i->holes.len, i->durable_holes.len));
+    for (uint64_t at = 0; at / BLOCK < i->holes.len; at += BLOCK)
+        if (at < i->dirty_from || at >= to || !came_through(&r, at - at % SECTOR, at))
+            i->holes.data[at / BLOCK] = is_hole(&i->durable_holes, at / BLOCK);
     buf_release(&i->data);
     i->data = after;
+    inode_count_holes(i);
     inode_dirty(i, 0, MAX(len, i->durable.len));
     inode_sync(i);
     i->reserved = len;
@@ -722,11 +825,15 @@ struct vfs *vfs_mem_copy(const struct vfs *v)
     struct vfs_mem *d = mem(copy);
     d->capacity = from->capacity;
     d->grows = from->grows;
+    memcpy(d->lacks, from->lacks, sizeof(d->lacks));
     for (size_t i = 0; i < from->durable.n; i++) {
         const struct entry *e = &from->durable.entries[i];
         struct inode *inode = inode_new(e->inode->directory);
         buf_put(&inode->data, buf_bytes(&e->inode->durable));
         buf_put(&inode->durable, buf_bytes(&e->inode->durable));
+        buf_put(&inode->holes, buf_bytes(&e->inode->durable_holes));
+        buf_put(&inode->durable_holes, buf_bytes(&e->inode->durable_holes));
+        inode_count_holes(inode);
         map_set(&d->now, e->path, inode);
         map_set(&d->durable, e->path, inode);
         inode_unref(inode);
@@ -739,6 +846,7 @@ void vfs_mem_free(struct vfs *v)
     if (!v)
         return;
     struct vfs_mem *d = mem(v);
+    ASSERT(!d->open_files);
     vfs_mem_process_ended(v);
     while (d->n_changes)
         change_release(&d->changes[--d->n_changes]);
@@ -754,6 +862,13 @@ void vfs_mem_fail(struct vfs *v, enum vfs_mem_call call, unsigned nth, enum rgkv
     mem(v)->faults[call] = (struct fault){nth, err};
 }
 
+void vfs_mem_before_call(struct vfs *v, vfs_mem_hook *hook, void *arg)
+{
+    mem(v)->hook = hook;
+    mem(v)->hook_arg = arg;
+}
+
+void vfs_mem_lack(struct vfs *v, enum vfs_mem_call call) { mem(v)->lacks[call] = true; }
 void vfs_mem_fail_writes(struct vfs *v, bool fail) { mem(v)->writes_fail = fail; }
 
 void vfs_mem_halt_after(struct vfs *v, uint64_t n)
@@ -766,7 +881,9 @@ bool vfs_mem_halted(const struct vfs *v) { return mem(v)->halting && mem(v)->hal
 void vfs_mem_set_capacity(struct vfs *v, uint64_t bytes) { mem(v)->capacity = bytes; }
 void vfs_mem_preallocate_grows(struct vfs *v, bool grows) { mem(v)->grows = grows; }
 uint64_t vfs_mem_bytes_read(const struct vfs *v) { return mem(v)->bytes_read; }
-uint64_t vfs_mem_syncs(const struct vfs *v) { return mem(v)->syncs; }
+uint64_t vfs_mem_syncs(const struct vfs *v) { return mem(v)->calls[VFS_MEM_SYNC]; }
+uint64_t vfs_mem_calls(const struct vfs *v, enum vfs_mem_call call) { return mem(v)->calls[call]; }
+unsigned vfs_mem_open_files(const struct vfs *v) { return mem(v)->open_files; }
 
 bool vfs_mem_corrupt(struct vfs *v, const char *path, uint64_t offset, unsigned bit)
 {

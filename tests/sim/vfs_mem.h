@@ -1,8 +1,9 @@
 /* A disk in memory that forgets like a real one.
  *
  * What is not synced may be lost in a crash, all of it, some of it, or torn at any byte; what was synced stays.
- * Creating, renaming and removing are changes of a directory and stay only after sync_dir (or by luck). Everything
- * is decided by the generator that is handed in: the same calls give the same disk. Single-threaded.
+ * Creating, linking, renaming and removing are changes of a directory and stay only after sync_dir (or by luck).
+ * A hole stays as a write does. Everything is decided by the generator that is handed in: the same calls give the
+ * same disk. Single-threaded.
  *
  * A failed sync behaves as on Linux: the written bytes can still be read, but count as clean, so that a second sync
  * makes nothing durable. */
@@ -12,8 +13,10 @@
 #include "base/prng.h"
 #include "store/vfs.h"
 
+#define VFS_MEM_BLOCK_BYTES 64u /* A hole frees only whole blocks. */
+
 struct vfs *vfs_mem_new(void);
-struct vfs *vfs_mem_copy(const struct vfs *v); /* another disk with what is durable on this one */
+struct vfs *vfs_mem_copy(const struct vfs *v); /* Another disk with what is durable here. Hard links are split. */
 void vfs_mem_free(struct vfs *v); /* all files closed */
 
 /* The power goes: files go back to what is durable plus, by chance, parts of what is not. Locks are gone; a file that
@@ -24,9 +27,13 @@ void vfs_mem_process_ended(struct vfs *v);
 
 enum vfs_mem_call {
     VFS_MEM_CREATE, VFS_MEM_OPEN, VFS_MEM_READ, VFS_MEM_WRITE, VFS_MEM_TRUNCATE, VFS_MEM_SYNC, VFS_MEM_PREALLOCATE,
-    VFS_MEM_RENAME, VFS_MEM_UNLINK, VFS_MEM_SYNC_DIR,
+    VFS_MEM_RENAME, VFS_MEM_UNLINK, VFS_MEM_SYNC_DIR, VFS_MEM_PUNCH, VFS_MEM_LINK,
     VFS_MEM_CALLS
 };
+/* Runs before each such call, and may use the disk as another thread would. NULL: none. */
+typedef void vfs_mem_hook(void *arg, enum vfs_mem_call call, const char *path);
+void vfs_mem_before_call(struct vfs *v, vfs_mem_hook *hook, void *arg);
+void vfs_mem_lack(struct vfs *v, enum vfs_mem_call call); /* The file system has no PUNCH, or no LINK. */
 /* The nth call of this kind from now on (1 = the next) fails with `err`, once. A failing write writes its first half. */
 void vfs_mem_fail(struct vfs *v, enum vfs_mem_call call, unsigned nth, enum rgkv_err err);
 void vfs_mem_fail_writes(struct vfs *v, bool fail); /* Every write and sync of a file gives IO, also after a crash. */
@@ -35,7 +42,10 @@ void vfs_mem_halt_after(struct vfs *v, uint64_t n);
 bool vfs_mem_halted(const struct vfs *v);
 /* Bytes of all files together, what is reserved included; 0: no bound. */
 void vfs_mem_set_capacity(struct vfs *v, uint64_t bytes);
-uint64_t vfs_mem_used(const struct vfs *v);
+uint64_t vfs_mem_used(const struct vfs *v); /* Without holes. A file with several names counts once. */
+uint64_t vfs_mem_file_used(const struct vfs *v, const char *path); /* 0 if the file is missing. */
+uint64_t vfs_mem_calls(const struct vfs *v, enum vfs_mem_call call); /* So far, without those that a fault has hit. */
+unsigned vfs_mem_open_files(const struct vfs *v);
 /* preallocate makes files longer, with zeros (as fallocate does), rather than only counting the space. Off at first. */
 void vfs_mem_preallocate_grows(struct vfs *v, bool grows);
 /* Flips one bit on the disk. false: no such file or byte. */

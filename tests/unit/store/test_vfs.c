@@ -472,6 +472,37 @@ static void a_full_disk_refuses_what_does_not_fit_and_takes_what_does(void **sta
     v->ops->close(f);
 }
 
+static void an_unsynced_hole_or_link_is_kept_or_lost(void **state)
+{
+    static const uint8_t data[4 * VFS_MEM_BLOCK_BYTES] = {1, [VFS_MEM_BLOCK_BYTES] = 2};
+    unsigned holes[2] = {0}, links[2] = {0};
+    struct vfs_file *f;
+    struct prng luck;
+    prng_init(&luck, 1);
+    for (unsigned i = 0; i < 100; i++) {
+        struct vfs *v = vfs_mem_new();
+        bool syncs = i % 2;
+        write_synced(v, "file", "");
+        must(v->ops->open(v, "file", false, &f));
+        must(v->ops->append(f, bytes_of(data, sizeof(data))));
+        must(v->ops->sync(f));
+        must(v->ops->link(v, "file", "link"));
+        assert_false(v->ops->can_overwrite(f));
+        must(v->ops->punch(f, 1, 2 * VFS_MEM_BLOCK_BYTES));
+        assert_int_equal(vfs_mem_used(v), sizeof(data) - VFS_MEM_BLOCK_BYTES);
+        must(syncs ? v->ops->sync(f) : RGKV_OK);
+        must(syncs ? vfs_sync_parent(v, "link") : RGKV_OK);
+        v->ops->close(f);
+        vfs_mem_crash(v, &luck);
+        holes[syncs] += vfs_mem_used(v) < sizeof(data);
+        links[syncs] += exists(v, "link");
+        vfs_mem_free(v);
+    }
+    assert_in_range(holes[false], 1, 49);
+    assert_in_range(links[false], 1, 49);
+    assert_int_equal(holes[true] + links[true], 100);
+}
+
 #define BOTH(name) {"disk: " #name, name, posix_setup, posix_teardown, NULL}, {"memory: " #name, name, mem_setup, mem_teardown, NULL}
 #define DISK(name) cmocka_unit_test_setup_teardown(name, posix_setup, posix_teardown)
 #define MEMORY(name) cmocka_unit_test_setup_teardown(name, mem_setup, mem_teardown)
@@ -500,6 +531,7 @@ int main(void)
         MEMORY(B19_bytes_whose_sync_failed_are_not_saved_by_another_sync),
         MEMORY(B18_a_rename_without_a_sync_of_the_directory_may_be_lost),
         MEMORY(a_file_in_a_directory_that_was_lost_is_lost),
+        cmocka_unit_test(an_unsynced_hole_or_link_is_kept_or_lost),
         MEMORY(the_same_seed_gives_the_same_disk),
         MEMORY(a_full_disk_refuses_what_does_not_fit_and_takes_what_does),
     };
