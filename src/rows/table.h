@@ -38,8 +38,8 @@ struct table_change {
     struct bytes end;     /* TABLE_DELETE_RANGE: [key, end) */
 };
 
-/* How urgently the space of deleted rows is needed. */
-enum table_pressure { TABLE_HAS_ROOM, TABLE_SPACE_SHORT, TABLE_DISK_FULL };
+/* How urgently the space of deleted rows is needed. While the table refuses writes, no compaction may take room. */
+enum table_pressure { TABLE_HAS_ROOM, TABLE_SPACE_SHORT, TABLE_DISK_FULL, TABLE_REFUSES_WRITES };
 
 struct table_ops {
     void (*free)(struct table *t);
@@ -71,6 +71,8 @@ struct table_ops {
     uint64_t (*uncounted_bytes)(struct table *t, struct bytes from, struct bytes to);
     /* The bytes of deleted rows whose space returns only when the log is compacted. Never waits. NULL: none. */
     uint64_t (*logged_garbage_bytes)(struct table *t);
+    /* The part of range_bytes that lies in the log's files, and stays when the log goes. Never waits. NULL: none. */
+    uint64_t (*logged_live_bytes)(struct table *t);
     /* The same rows, only for reading, with a reference for each row that has an extent (rows/extent.h). May be NULL. */
     struct table *(*unresolved)(struct table *t);
 };

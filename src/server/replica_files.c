@@ -231,7 +231,7 @@ enum rgkv_err replica_table_collect(struct table *t, enum table_pressure pressur
 {
     struct table *inner = extent_table_inner(t);
     enum rgkv_err err = extent_table_collect(t, pressure, now_us, ret_more, why);
-    if (*ret_more || !inner->ops->has_garbage(inner))
+    if (*ret_more || pressure == TABLE_REFUSES_WRITES || !inner->ops->has_garbage(inner))
         return err;
     enum rgkv_err trimmed = table_rocks_trim_garbage(inner, pressure, now_us, ret_more);
     return err ? err : trimmed;

@@ -11,6 +11,11 @@ struct placed_entry {
     struct wal_payload_place place;
 };
 
+struct counted_segment {
+    uint64_t number;
+    struct wal_extent_bytes bytes;
+};
+
 struct wal_places {
     char *dir;
     size_t entry_bytes_min;
@@ -18,6 +23,9 @@ struct wal_places {
     uint64_t oldest;
     struct placed_entry *entries; /* In the order of their writes. */
     size_t n, cap;
+    struct counted_segment *segments; /* Unsorted. */
+    size_t n_segments, cap_segments;
+    struct wal_extent_bytes sum;
 };
 
 struct wal_places *wal_places_new(const char *log_dir, size_t entry_bytes_min)
@@ -34,6 +42,7 @@ void wal_places_free(struct wal_places *p)
         return;
     pthread_mutex_destroy(&p->lock);
     mem_free(p->entries);
+    mem_free(p->segments);
     mem_free(p->dir);
     mem_free(p);
 }
@@ -62,6 +71,40 @@ uint64_t wal_places_oldest(struct wal_places *p)
 const char *wal_places_path(const struct wal_places *p, uint64_t segment, struct buf *out)
 {
     return wal_file_path(p->dir, segment, out);
+}
+
+static void uncount(struct wal_places *p, size_t at)
+{
+    p->sum.live -= p->segments[at].bytes.live;
+    p->sum.dead -= p->segments[at].bytes.dead;
+    p->segments[at] = p->segments[--p->n_segments];
+}
+
+void wal_places_set_extents(struct wal_places *p, uint64_t segment, struct wal_extent_bytes bytes)
+{
+    pthread_mutex_lock(&p->lock);
+    if (segment >= p->oldest) {
+        size_t end = p->n_segments;
+        while (end && p->segments[end - 1].number != segment)
+            end--;
+        if (end)
+            uncount(p, end - 1);
+        ARRAY_RESERVE_ONE(p->segments, p->n_segments, p->cap_segments);
+        p->segments[p->n_segments++] = (struct counted_segment){segment, bytes};
+        p->sum.live += bytes.live;
+        p->sum.dead += bytes.dead;
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+struct wal_extent_bytes wal_places_extents(struct wal_places *p)
+{
+    if (!p)
+        return (struct wal_extent_bytes){0};
+    pthread_mutex_lock(&p->lock);
+    const struct wal_extent_bytes sum = p->sum;
+    pthread_mutex_unlock(&p->lock);
+    return sum;
 }
 
 static void forget_first(struct wal_places *p, size_t n)
@@ -93,5 +136,8 @@ void wal_places_set_oldest(struct wal_places *p, uint64_t segment)
     while (gone < p->n && p->entries[gone].place.segment < segment)
         gone++;
     forget_first(p, gone);
+    for (size_t at = p->n_segments; at--;)
+        if (p->segments[at].number < segment)
+            uncount(p, at);
     pthread_mutex_unlock(&p->lock);
 }

@@ -40,9 +40,10 @@ void save_offer_due(struct node *n, struct replica *r)
                    .kind = NODE_SAVE, .replica = r->id, .saving = o->saving, .offered = o->entries, .n_offered = o->n});
 }
 
+/* A log that is never compacted would never give the space of a dead extent back. */
 void save_offer_begin(struct node *n, struct replica *r, const struct kv_saving *saving)
 {
-    if (n->manifest.format >= FORMAT_EXTENTS)
+    if (n->manifest.format >= FORMAT_EXTENTS && n->options.snapshot_bytes >= 0)
         collect_entries(n, r);
     r->save_offer.saving = *saving;
     r->save_offer.deadline_us = n->now_us + LOG_WAIT_US;

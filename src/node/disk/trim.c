@@ -11,7 +11,7 @@
 
 static bool may_begin(const struct node *n, const struct replica *r)
 {
-    bool runs = r->kv && !r->install.incoming && r->rebuild.phase == REBUILD_NONE && !r->save.table_full;
+    bool runs = r->kv && !r->install.incoming && r->rebuild.phase == REBUILD_NONE;
     bool rebuilds = r->rebuild.phase == REBUILD_WAITING || r->rebuild.phase == REBUILD_REPLACING;
     return replica_votes(r) && (runs || rebuilds) && !r->trim.running && !n->stopping && n->now_us >= r->trim.next_us &&
            node_long_jobs(n) < LONG_JOBS_WITH_A_TRIM_MAX;
@@ -23,10 +23,11 @@ static void next_round(const struct node *n, struct replica *r)
     r->trim.next_us = n->now_us + TRIM_ROUND_US;
 }
 
-/* Deletions must reach the table first, or the compaction would rewrite the deleted rows. */
+/* Deletions must reach the table first, or the compaction would rewrite the deleted rows. A table that refuses writes
+ * only frees its dead extents, which needs no room. */
 static enum trim_phase first_phase(struct node *n, struct replica *r)
 {
-    if (!r->kv || (!r->trim.save_target && !kv_trim_begin(r->kv)))
+    if (!r->kv || r->save.table_full || (!r->trim.save_target && !kv_trim_begin(r->kv)))
         return TRIM_GARBAGE;
     return save_reaches(n, r, &r->trim.save_target) ? TRIM_SHARDS : TRIM_WAITING;
 }
@@ -53,25 +54,39 @@ void trim_reclaim(struct node *n, struct replica *r)
 }
 
 /* A compaction needs room for its output, so garbage goes well before the disk is full. */
-static enum table_pressure garbage_pressure(const struct node *n, const struct replica *r)
+enum table_pressure trim_pressure(const struct node *n, const struct replica *r)
 {
+    if (r->save.table_full)
+        return TABLE_REFUSES_WRITES;
     if (space_is_short(n, r) || replica_disk_full(n, r))
         return TABLE_DISK_FULL;
     return n->disk_free < MIN(n->disk_total / 10, TRIM_ROOM_BYTES) ? TABLE_SPACE_SHORT : TABLE_HAS_ROOM;
+}
+
+/* A later round takes these shards again. */
+static void postpone(struct replica *r, struct kv_trim *t)
+{
+    kv_trimmed(r->kv, t->shard, false, false);
+    buf_release(&t->from);
+    buf_release(&t->to);
 }
 
 /* Returns false at the end of the round. */
 static bool next_trim(const struct node *n, struct replica *r, struct node_effect *e)
 {
     struct kv_trim t;
-    if (r->trim.phase == TRIM_SHARDS && r->kv && kv_trim_next(r->kv, &t)) {
+    while (r->trim.phase == TRIM_SHARDS && r->kv && kv_trim_next(r->kv, &t)) {
+        if (r->save.table_full) {
+            postpone(r, &t);
+            continue;
+        }
         r->trim.shard = t.shard;
         *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .from = t.from, .to = t.to};
         e->number = t.more_than;
         return true;
     }
     r->trim.phase = TRIM_GARBAGE;
-    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = garbage_pressure(n, r)};
+    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = trim_pressure(n, r)};
     return r->table->ops->has_garbage(r->table);
 }
 
@@ -79,7 +94,7 @@ void trim_tick(struct node *n, struct replica *r)
 {
     struct node_effect e;
     trim_reclaim(n, r);
-    if (r->kv && forecast_awaits_save(r->kv) && garbage_pressure(n, r) != TABLE_HAS_ROOM)
+    if (r->kv && forecast_awaits_save(r->kv) && trim_pressure(n, r) != TABLE_HAS_ROOM)
         r->trim.next_us = MIN(r->trim.next_us, n->now_us + TRIM_HURRIED_US);
     if (!may_begin(n, r))
         return;
@@ -98,7 +113,8 @@ void trim_tick(struct node *n, struct replica *r)
 void trim_done(struct node *n, struct replica *r, const struct node_input *i)
 {
     r->trim.running = false;
-    if (i->err && i->err != RGKV_DAMAGED) /* The table reports its damage once. */
+    bool is_reported = i->err == RGKV_DAMAGED || (i->err == RGKV_NO_SPACE && r->save.table_full);
+    if (i->err && !is_reported)
         node_event(n, "group %llu: disk space could not be given back: %s", (unsigned long long)r->desc.gid, i->why ? i->why : rgkv_err_sentence(i->err));
     if (r->trim.phase == TRIM_GARBAGE && !i->took_more)
         next_round(n, r);

@@ -4,9 +4,11 @@
  * Every member also keeps the files for an absent voter, within a bound and while the disk has ample room (P61). */
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "store/garbage.h"
 
 #define FLUSH_RETRY_US 1000000u
 #define COMPACT_GAP_US 1000000u
+#define GROWTH_PARTS 32u
 #define RESERVE_BYTES_MIN (2 * DISK_LOW_WATER_BYTES)
 #define RESERVE_BYTES_MAX (4ull << 30)
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
@@ -32,6 +34,15 @@ void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)
 {
     n->logs_bytes += log_bytes - r->compact.log_bytes;
     r->compact.log_bytes = log_bytes;
+    const uint64_t before = r->compact.growth.log_bytes;
+    if (log_bytes < before || log_bytes > before + before / GROWTH_PARTS)
+        r->compact.growth = (struct log_growth){n->now_us, log_bytes};
+}
+
+uint64_t compact_own_bytes(const struct replica *r)
+{
+    uint64_t live = replica_votes(r) && r->table->ops->logged_live_bytes ? r->table->ops->logged_live_bytes(r->table) : 0;
+    return r->disk_bytes - MIN(r->disk_bytes, live);
 }
 
 /* The last entry, up to `index`, that every live follower has. Who gets a table needs what comes after that, and who lacks what is
@@ -70,10 +81,34 @@ static uint64_t flush_bound(const struct node *n, const struct replica *r, const
     return MIN(log_bound(n), MAX(member_disks_room(n, r, MARK_LOW_WATER) / 2, LOGS_ON_FULL_DISK_BYTES));
 }
 
+/* False while the last flush has not had its effect: the log is kept for a member, or its compaction is not over. */
+static bool log_can_shrink(const struct node *n, const struct replica *r, const struct raft_status *s)
+{
+    const struct compact *c = &r->compact;
+    if (s->kept_index + 1 < s->first_index || c->retry || r->pipeline.disk_full || n->now_us < c->next_us)
+        return false;
+    return s->role != RAFT_LEADER || s->first_index > c->flush_index || needed_after(r, s, c->flush_index) == c->flush_index;
+}
+
+/* Dead extents keep their space while the log has their segments (P114). A flush writes the log's other rows, so it
+ * begins at once only if it frees more than that. A log that grows will soon be flushed anyway (P110). */
+static bool garbage_needs_flush(const struct node *n, const struct replica *r, const struct raft_status *s)
+{
+    uint64_t garbage = r->table->ops->logged_garbage_bytes ? r->table->ops->logged_garbage_bytes(r->table) : 0;
+    if (garbage < GARBAGE_BYTES_MIN || !log_can_shrink(n, r, s))
+        return false;
+    return 2 * garbage >= compact_own_bytes(r) || trim_pressure(n, r) != TABLE_HAS_ROOM ||
+           n->now_us >= r->compact.growth.at_us + GARBAGE_OVERWRITES_QUIET_US;
+}
+
 static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
+    if (n->now_us < r->compact.flush_not_before_us)
+        return false;
+    if (garbage_needs_flush(n, r, s))
+        return true;
     uint64_t bound = flush_bound(n, r, s);
-    if (s->log_bytes <= bound || n->now_us < r->compact.flush_not_before_us)
+    if (s->log_bytes <= bound)
         return false;
     if (node_long_jobs(n) && s->log_bytes < n->logs_bytes / n->n_replicas)
         return false; /* the long logs first: few flushes run at once, and the same replicas would always get them */
@@ -99,7 +134,7 @@ static bool log_exceeds_bound(const struct node *n, const struct replica *r)
  * however much that is. It gets as much time again to catch up. */
 static bool log_is_too_long(const struct node *n, const struct replica *r)
 {
-    if (n->disk_total && n->disk_free < r->disk_bytes)
+    if (n->disk_total && n->disk_free < compact_own_bytes(r))
         return true;
     return r->disk_bytes > 2 * r->compact.transfer_log_bytes && log_exceeds_bound(n, r);
 }
@@ -109,15 +144,19 @@ static bool log_is_too_long(const struct node *n, const struct replica *r)
 static bool log_lacks_room(const struct node *n, const struct replica *r)
 {
     uint64_t wanted = MAX(RESERVE_BYTES_MIN, MIN(n->disk_total / 10, RESERVE_BYTES_MAX));
-    for (unsigned i = 0; i < n->n_replicas; i++)
-        wanted += MIN(n->replicas[i]->disk_bytes, r->disk_bytes);
+    const uint64_t own = compact_own_bytes(r);
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const uint64_t other = compact_own_bytes(n->replicas[i]);
+        wanted += MIN(other, own);
+    }
     return n->disk_total && n->disk_free < wanted && !MUTANT(kept_log_fills_disk);
 }
 
-/* Up to where the disk may forget: at most `evicted`. A voter before kept_index needs a snapshot anyway. */
+/* Up to where the disk may forget: at most `evicted`. A voter before kept_index needs a snapshot anyway. A member that is
+ * being rebuilt sends no entries, and needs the space of the extents that the rebuild deletes. */
 static uint64_t compaction_index(struct node *n, const struct replica *r, const struct raft_status *s, uint64_t evicted)
 {
-    if (r->pipeline.disk_full)
+    if (r->pipeline.disk_full || r->rebuild.phase != REBUILD_NONE)
         return evicted;
     uint64_t live = s->role == RAFT_LEADER ? MIN(needed_after(r, s, evicted), transfer_index(r)) : evicted;
     uint64_t absent = raft_lowest_position(r->raft, s->kept_index, live);
@@ -142,7 +181,7 @@ static void evict(struct node *n, struct replica *r)
     replica_step(n, r, &(struct raft_input){.kind = RAFT_EVICTED, .log_index = index, .log_term = term});
 }
 
-static void compact_files(struct node *n, struct replica *r)
+void compact_files(struct node *n, struct replica *r)
 {
     struct raft_status s;
     raft_status(r->raft, &s);

@@ -18,9 +18,15 @@ struct compact {
     uint64_t next_us;             /* Earliest time for the next check of the log's files. */
     /* Size of the log's files when the last snapshot was sent. 0: no member needs them any more. */
     uint64_t transfer_log_bytes;
+    struct log_growth {
+        uint64_t at_us, log_bytes;
+    } growth; /* When the entries in memory last shrank, or had grown by more than 1/32, and their size then. */
 };
 
-void compact_tick(struct node *n, struct replica *r); /* Starts a flush when the log has grown enough. */
+void compact_tick(struct node *n, struct replica *r);  /* Starts a flush if the log is long or holds garbage. */
+void compact_files(struct node *n, struct replica *r); /* Drops the flushed entries that no member needs. */
+/* The disk space that the log takes beside the table: its files without the live extents. In any state. */
+uint64_t compact_own_bytes(const struct replica *r);
 void compact_count(struct node *n, struct replica *r, uint64_t log_bytes); /* Records the log's size in memory. */
 void compact_flushed(struct node *n, struct replica *r, enum rgkv_err err);
 void compact_reset_log(struct node *n, struct replica *r); /* The log restarts after the applied entry (P23). */

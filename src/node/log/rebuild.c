@@ -165,6 +165,7 @@ static void close_machine(struct node *n, struct replica *r)
 {
     if (!install_is_idle(r) || n->manifest_saving)
         return;
+    compact_files(n, r);
     install_close_machine(n, r);
     r->state = REPLICA_REBUILDING;
     r->rebuild.phase = REBUILD_MARKING;

@@ -107,6 +107,8 @@ static struct index_edit lock_index(struct extent_table *t)
 static enum rgkv_err unlock_index(struct extent_table *t, struct index_edit *e)
 {
     enum rgkv_err err = index_edit_commit(e, NULL, 0);
+    if (!err)
+        index_edit_report(e, t->o.places);
     index_edit_release(e);
     extents_publish(t);
     pthread_mutex_unlock(&t->writing);
@@ -184,13 +186,13 @@ static enum rgkv_err step_unswept(struct extent_table *t, struct extent_pass *p,
     return err;
 }
 
-/* P114. Counts the extents that must wait. */
+/* P114. Counts the extents that wait for a flush. */
 static bool may_sweep(struct extent_table *t, uint32_t number, const struct index_segment *segment)
 {
     struct extent_collector *c = &t->collector;
     if (number >= oldest_logged(t))
-        c->pass.logged_bytes += intervals_bytes(segment->dead);
-    else if (extents_may_be_read(t, number, segment->serial) && !MUTANT(extent_punched_under_reader))
+        return false;
+    if (extents_may_be_read(t, number, segment->serial) && !MUTANT(extent_punched_under_reader))
         c->is_due = true;
     else if (segment->serial > c->flushed_serial && !MUTANT(extent_punched_unflushed))
         c->pass.unflushed_bytes += intervals_bytes(segment->dead);
@@ -238,7 +240,6 @@ static enum rgkv_err step_ending(struct extent_table *t, enum table_pressure pre
 {
     struct extent_collector *c = &t->collector;
     bool waits = c->pass.unflushed_bytes >= t->o.sizes.garbage_bytes_min;
-    c->logged_bytes = c->pass.logged_bytes;
     c->waiting_us = !waits ? 0 : c->waiting_us ? c->waiting_us : now_us;
     if (waits)
         c->is_due = true;

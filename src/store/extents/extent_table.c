@@ -2,10 +2,20 @@
 
 struct table *extent_table_inner(struct table *t) { return extent_table_of(t)->o.inner; }
 
+static uint64_t logged_garbage_bytes(struct table *t) { return wal_places_extents(extent_table_of(t)->o.places).dead; }
+static uint64_t logged_live_bytes(struct table *t) { return wal_places_extents(extent_table_of(t)->o.places).live; }
+
+/* Dead extents have no keys any more, so they count for a range that includes the index. The log counts its own. */
+static uint64_t garbage_bytes_before(struct extent_table *t, struct bytes to)
+{
+    const uint64_t all = t->returning_bytes, logged = logged_garbage_bytes(&t->table);
+    return bytes_eq(extents_visible_end(to), to) ? 0 : all - MIN(all, logged);
+}
+
 static uint64_t range_bytes(struct table *table, struct bytes from, struct bytes to)
 {
     struct extent_table *t = extent_table_of(table);
-    return t->o.inner->ops->range_bytes(t->o.inner, from, to) +
+    return t->o.inner->ops->range_bytes(t->o.inner, from, to) + garbage_bytes_before(t, to) +
            extent_index_bytes(&t->index, from, extents_visible_end(to));
 }
 
@@ -20,8 +30,6 @@ static bool has_garbage(struct table *table)
     struct extent_table *t = extent_table_of(table);
     return t->o.inner->ops->has_garbage(t->o.inner) || extents_are_due(t);
 }
-
-static uint64_t logged_garbage_bytes(struct table *t) { return extent_table_of(t)->collector.logged_bytes; }
 
 static void free_own(struct extent_table *t)
 {
@@ -66,6 +74,7 @@ static const struct table_ops ops = {
     .take_read_error = extents_take_read_error,
     .uncounted_bytes = uncounted_bytes,
     .logged_garbage_bytes = logged_garbage_bytes,
+    .logged_live_bytes = logged_live_bytes,
     .unresolved = extent_table_inner,
 };
 
@@ -80,6 +89,17 @@ static enum rgkv_err load(struct extent_table *t, struct buf *why)
     if (!extents_take_read_error(&t->table, why))
         buf_printf(why, "%s", rgkv_err_sentence(err));
     return err;
+}
+
+/* A segment whose rows cannot be read counts as if it had no extents. */
+static void report_unswept(struct extent_table *t)
+{
+    for (uint64_t segment = t->index.root.unswept; segment && segment <= t->index.root.newest; segment++) {
+        struct index_edit e = index_edit_begin(&t->index);
+        index_edit_segment(&e, (uint32_t)segment);
+        index_edit_report(&e, t->o.places);
+        index_edit_release(&e);
+    }
 }
 
 enum rgkv_err extent_table_open(const struct extent_table_options *o, struct table **ret_t, struct buf *why)
@@ -98,6 +118,7 @@ enum rgkv_err extent_table_open(const struct extent_table_options *o, struct tab
     }
     t->collector.flushed_serial = t->index.root.serial;
     t->collector.is_due = true;
+    report_unswept(t);
     extents_publish(t);
     *ret_t = &t->table;
     return RGKV_OK;

@@ -380,6 +380,17 @@ void index_edit_forget_dead(struct index_edit *e, uint32_t segment)
     buf_clear(row_change(e, segment_key(KIND_DEAD, segment)));
 }
 
+void index_edit_report(struct index_edit *e, struct wal_places *to)
+{
+    for (const struct index_row *row = e->rows; row; row = row->hh.next) {
+        if (row->key.data[KIND_KEY_BYTES - 1] != KIND_LIVE)
+            continue;
+        const uint32_t number = (uint32_t)number_in(key_bytes(&row->key));
+        const struct index_segment s = index_edit_segment(e, number);
+        wal_places_set_extents(to, number, (struct wal_extent_bytes){intervals_bytes(s.live), intervals_bytes(s.dead)});
+    }
+}
+
 /* ---- single extents ---- */
 
 static void item_key_encode(struct bytes key, uint8_t to[static ITEM_KEY_BYTES])

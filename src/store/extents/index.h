@@ -19,6 +19,7 @@
 #include "rows/extent.h"
 #include "rows/table.h"
 #include "store/extents/intervals.h"
+#include "store/wal_places.h"
 
 struct index_root {
     uint64_t serial;  /* 0: the table has no index. */
@@ -82,5 +83,7 @@ struct index_segment index_edit_segment(struct index_edit *e, uint32_t segment);
 /* Lists up to `n_max` segments with dead extents, from `first` on. Returns their number. */
 unsigned index_edit_list_dead(struct index_edit *e, uint32_t first, unsigned n_max, uint32_t *ret_segments);
 void index_edit_forget_dead(struct index_edit *e, uint32_t segment); /* Their space is durably free. */
+/* Reports the size of the extents in each segment that the edit has read or changed. Changes must be committed. */
+void index_edit_report(struct index_edit *e, struct wal_places *to);
 
 #endif

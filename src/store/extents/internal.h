@@ -37,7 +37,7 @@ struct extent_pass {
     unsigned range_steps;
     bool has_ranges_left, has_flushed;
     uint32_t next_segment;
-    uint64_t logged_bytes, unflushed_bytes; /* Of dead extents that wait for the log, and for a flush. */
+    uint64_t unflushed_bytes; /* Of dead extents that wait for a flush. */
 };
 
 struct extent_collector {
@@ -46,7 +46,6 @@ struct extent_collector {
     _Atomic uint64_t unswept;         /* As in the index. */
     _Atomic uint64_t flushed_serial;  /* The batches up to here are durable. */
     _Atomic uint64_t rewritten_bytes; /* Since the last flush: the values of the batches that made extents dead. */
-    _Atomic uint64_t logged_bytes;    /* As the last pass found. */
     uint64_t waiting_us;              /* Since when garbage waits for a flush, or 0. */
     struct extent_pass pass;
 };
@@ -61,7 +60,7 @@ struct extent_table {
     pthread_mutex_t writing; /* Guards the next three fields, and writes to the inner table. */
     struct extent_index index;
     struct extent_links links;
-    uint64_t returning_bytes; /* This table's part of extents_shared_returning_bytes(). */
+    _Atomic uint64_t returning_bytes; /* This table's part of extents_shared_returning_bytes(). */
     struct extent_readers readers;
     struct extent_collector collector;
 };

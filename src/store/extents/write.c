@@ -179,6 +179,8 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
         stored[i] = translate(&e, w->changes[i], is_candidate ? &w->candidates[next++] : NULL);
     }
     enum rgkv_err err = index_edit_commit(&e, stored, w->n);
+    if (!err)
+        index_edit_report(&e, t->o.places);
     if (!err && e.makes_garbage) {
         t->collector.rewritten_bytes += w->bytes - w->candidate_bytes;
         t->collector.is_due = true;
