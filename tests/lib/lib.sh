@@ -242,6 +242,9 @@ one_group() {
     m=$work/a
 }
 
+# random_text BYTES: random data that gets no extents. A table stores it as it is, because LZ4 finds no repeats.
+random_text() { base64 -w 0 /dev/urandom 2>/dev/null | head -c "$1"; }
+
 # ---- checking ----
 
 check() {

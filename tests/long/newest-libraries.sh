@@ -69,6 +69,7 @@ store() {
     for mount in ordinary newest; do
         mkdir "$work/want/$1-$mount"
         head -c 3M /dev/urandom >"$work/want/$1-$mount/random"
+        random_text 3M >"$work/want/$1-$mount/text"
         seq 300000 | tee "$work/want/$1-$mount/deleted" >"$work/want/$1-$mount/numbers"
         check "$1: the $mount mount stores files" cp -r "$work/want/$1-$mount" "$work/$mount/"
         check "$1: and deletes one" rm "$work"/{want,"$mount"}/"$1-$mount/deleted"

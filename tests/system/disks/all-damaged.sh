@@ -13,10 +13,10 @@ join_all 101 || exit 1
 mount_start v volume=v || exit 1
 mkdir "$work/originals" "$work/a/d"
 for file in a/d/only1 a/d/only2 a/d/only3 a/d/nowhere v/only2 v/nowhere; do
-    head -c 200000 /dev/urandom >"$work/originals/${file//\//-}"
+    random_text 200000 >"$work/originals/${file//\//-}"
     dd if="$work/originals/${file//\//-}" of="$work/$file" conv=fsync status=none || die "$file cannot be written"
 done
-head -c 6M /dev/urandom >"$work/a/filler" # The nodes then flush the files above into their tables.
+random_text 6M >"$work/a/filler" # The nodes then flush the files above into their tables.
 mount_stop v
 mount_stop a
 
@@ -76,10 +76,10 @@ check "with EIO" grep -q "Input/output error" "$work/waiter.err"
 rewrite_log() {
     local round
     for round in $(seq 50); do
-        head -c 2M /dev/urandom >"$work/a/d/new$round" && echo "$round" >>"$work/a/d/log" || return 1
+        random_text 2M >"$work/a/d/new$round" && echo "$round" >>"$work/a/d/log" || return 1
     done
 }
-export -f rewrite_log
+export -f rewrite_log random_text
 check "other files can be written" timeout 100 env work="$work" bash -c rewrite_log
 check_fails "no member halts" grep "halts" "$work"/node?.log
 mount_start b || exit 1

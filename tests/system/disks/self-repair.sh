@@ -9,7 +9,7 @@ mount_start a || exit 1
 join_all 101 || exit 1
 kv=$work/a
 mkdir "$kv/data"
-head -c 3000000 /dev/urandom >"$work/large"
+random_text 3000000 >"$work/large"
 cp "$work/large" "$kv/data/large"
 echo "heal 30m" >"$kv/.ctrl/machines"
 

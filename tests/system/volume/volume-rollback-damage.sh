@@ -11,8 +11,8 @@ overwrite() { dd if="$work/$1" of="$v/f" bs=1M conv=notrunc,fsync status=none; }
 # prepare NAME BYTES: creates the volume NAME. Its file f has the bytes of $work/NAME.old in the snapshot `old`, and is
 # then overwritten in place with $work/NAME.new.
 prepare() {
-    head -c "$2" /dev/urandom >"$work/$1.old"
-    head -c "$2" /dev/urandom >"$work/$1.new"
+    random_text "$2" >"$work/$1.old"
+    random_text "$2" >"$work/$1.new"
     volume create "$1" && owning "$1" overwrite "$1.old" && volume snapshot "$1@old" || die "no snapshot"
     owning "$1" overwrite "$1.new"
 }
@@ -25,7 +25,7 @@ has_bytes() { own "${1%.*}" && cmp "$work/$1" "$v/f"; }
 prepare large 2300000
 prepare small 40000
 prepare source 2300000
-head -c 6M /dev/urandom >"$m/filler" # The node then flushes the files above into its table.
+random_text 6M >"$m/filler" # The node then flushes the files above into its table.
 mount_stop a
 node_kill 1 TERM
 node_again 1 # It starts with empty caches.
