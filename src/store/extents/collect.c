@@ -59,7 +59,20 @@ static enum rgkv_err punch_gaps(const struct extent_table *t, struct vfs_file *f
 }
 
 /* A file is emptied before its link goes. So a mount's descriptor keeps no space, and the log does not reuse the file.
- * A link that never had a durable extent may name a file that the log has reused, so that file stays as it is. */
+ * A full disk may refuse the truncation, and needs the unlink most. The log's name then goes first: a power cut could
+ * bring the link back, and the repeated sweep would empty a reused file. */
+static enum rgkv_err empty_file(const struct extent_table *t, struct vfs_file *f, uint32_t segment)
+{
+    struct vfs *v = t->o.vfs;
+    struct buf path = {0};
+    if (v->ops->truncate(f, 0) == RGKV_OK)
+        return RGKV_OK;
+    enum rgkv_err err = v->ops->unlink(v, wal_places_path(t->o.places, segment, &path));
+    buf_release(&path);
+    return err == RGKV_NOT_FOUND ? RGKV_OK : err;
+}
+
+/* A link that never had a durable extent may name a file that the log has reused, so that file stays as it is. */
 static enum rgkv_err sweep(struct extent_table *t, const struct sweep *s)
 {
     struct vfs *v = t->o.vfs;
@@ -72,9 +85,9 @@ static enum rgkv_err sweep(struct extent_table *t, const struct sweep *s)
     if (s->kept.len)
         err = punch_gaps(t, f, s);
     else if (s->freed.len)
-        (void)v->ops->truncate(f, 0); /* It may fail on a full disk, where the unlink is needed most. */
+        err = empty_file(t, f, s->segment);
     v->ops->close(f);
-    return s->kept.len ? err : v->ops->unlink(v, path);
+    return err || s->kept.len ? err : v->ops->unlink(v, path);
 }
 
 /* Links go first, since a hole may need space. A link that is missing may have been removed without a sync. */

@@ -62,7 +62,7 @@ MUST_USE enum rgkv_err extent_table_flush(struct table *t); /* Flushes the inner
  * seconds later, if has_garbage is true. One call at a time for each table. The clock is monotonic and above 0. */
 MUST_USE enum rgkv_err extent_table_collect(struct table *t, enum table_pressure pressure, uint64_t now_us,
                                             bool *ret_more, struct buf *why);
-/* Reads the extents of [from, to) from the disk itself. DAMAGED: one is wrong or missing, or the disk cannot read it. */
+/* Reads the extents of [from, to) from the disk itself. DAMAGED: an extent is wrong, missing or unreadable. */
 MUST_USE enum rgkv_err extent_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
                                           struct buf *why);
 

@@ -1,5 +1,6 @@
 /* The index of a table's extents: rows of the inner table that no reader of the extent table sees. They change in the
- * same batch as the references, so both agree after any crash. The module is pure. Each key begins with EXTENT_INDEX_KEYS:
+ * same batch as the references, so both agree after any crash. The module is pure. Each key begins with
+ * EXTENT_INDEX_KEYS:
  *
  *     'a'                    root: le64 serial, first unswept segment, dead bytes, le32 newest segment
  *     'b' be16 shard         shard: le64 bytes of its listed extents, le64 the estimated part in deleted ranges

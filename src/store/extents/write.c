@@ -45,6 +45,8 @@ static bool make_link(struct extent_table *t, uint32_t segment)
     return MUTANT(extent_link_unsynced) || v->ops->sync_dir(v, t->dir) == RGKV_OK;
 }
 
+static bool links_late(const struct extent_table *t) { return MUTANT(extent_link_late) && t->index.root.unswept; }
+
 /* True if the segment may get new extents. The log is asked after the link is made: a log that drops the segment later
  * sees the link, and does not reuse the file. */
 static bool holds(struct extent_table *t, uint32_t segment, bool may_link)
@@ -53,7 +55,7 @@ static bool holds(struct extent_table *t, uint32_t segment, bool may_link)
     const struct interval number = {segment, segment + 1};
     if (may_link && !intervals_overlap(buf_bytes(&l->made), number) &&
         !intervals_overlap(buf_bytes(&l->refused), number))
-        intervals_add(make_link(t, segment) ? &l->made : &l->refused, number);
+        intervals_add(links_late(t) || make_link(t, segment) ? &l->made : &l->refused, number);
     return intervals_overlap(buf_bytes(&l->made), number) && segment >= wal_places_oldest(t->o.places);
 }
 
@@ -218,6 +220,8 @@ enum rgkv_err extents_write(struct table *table, const struct table_change *chan
         extents_publish(t); /* A snapshot that sees this batch must know its segments. */
     }
     enum rgkv_err err = t->index.root.unswept ? write_indexed(t, &w) : table_write(t->o.inner, changes, n);
+    for (size_t i = 0; links_late(t) && i < w.n_candidates; i++)
+        make_link(t, w.candidates[i].extent.segment);
     extents_publish(t);
     pthread_mutex_unlock(&t->writing);
     mem_free(w.candidates);
