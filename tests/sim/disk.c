@@ -4,6 +4,7 @@
 
 #include "kv/move/table_bytes.h"
 #include "store/table_mem.h"
+#include "tests/sim/extents/tables.h"
 #include "tests/sim/growth/growth.h"
 #include "tests/sim/reuse.h"
 #include "tests/sim/sim.h"
@@ -92,6 +93,7 @@ static struct sim_stored *stored_open(const struct sim *s, struct sim_machine *m
 static void stored_deleted(struct sim_stored *st)
 {
     wal_close(st->wal);
+    stored_extents_end(st);
     table_free(st->table);
     table_free(st->table_new);
     durable_release(&st->durable);
@@ -124,6 +126,7 @@ static enum rgkv_err stored_delete(struct sim_machine *m, struct sim_stored *st)
         enum rgkv_err err = bury(m, st);
         if (err)
             return err;
+        stored_remove_links(m, st);
         stored_deleted(st);
     }
     return vfs_sync_parent(m->disk, "deleted");
@@ -209,11 +212,11 @@ static void job_add(struct sim *s, struct sim_machine *m, struct sim_stored *st,
     work(s, m, st);
 }
 
-static void save_write(struct sim_stored *st)
+static void save_write(struct sim *s, const struct sim_machine *m, struct sim_stored *st)
 {
     if (st->save.done)
         return;
-    st->save.err = kv_saving_write(&st->save.what);
+    st->save.err = stored_save(s, m, st);
     st->save.done = true;
 }
 
@@ -222,10 +225,11 @@ static void save_begin(struct sim *s, struct sim_machine *m, struct sim_stored *
 {
     ASSERT(!st->save.under_way);
     st->save.what = e->saving;
+    stored_offer(m, st, e);
     st->save.under_way = true;
     st->save.done = false;
     if (prng_chance(&s->streams.disk, 1, 2))
-        save_write(st);
+        save_write(s, m, st);
     s->counts.saves++;
     sim_at(s, beside_time(s, m), (struct sim_event){.kind = SIM_SAVED, .who = m->index, .boot = m->boot, .replica = st->replica});
 }
@@ -234,7 +238,7 @@ void disk_save_ends(struct sim *s, struct sim_machine *m, struct sim_stored *st)
 {
     if (!st || !st->save.under_way) /* it was not waited for */
         return;
-    save_write(st);
+    save_write(s, m, st);
     st->save.under_way = false;
     machine_step(s, m, &(struct node_input){.kind = NODE_SAVED, .replica = st->replica, .err = st->save.err});
 }
@@ -244,7 +248,7 @@ static void flush_begin(struct sim *s, struct sim_machine *m, struct sim_stored 
 {
     bool before = !m->tables_full && prng_chance(&s->streams.disk, 2, 3);
     if (before)
-        table_mem_flush(st->table);
+        stored_table_flush(stored_table(st));
     s->counts.flushes++;
     uint64_t us = prng_chance(&s->streams.disk, 1, 4) ? prng_below(&s->streams.disk, 100000) : disk_time(s, m);
     sim_at(s, us, (struct sim_event){.kind = SIM_FLUSHED, .who = m->index, .boot = m->boot, .replica = st->replica, .up = before});
@@ -269,12 +273,14 @@ void disk_tables_hold(struct sim_machine *m, bool hold)
     }
 }
 
-/* Nothing to do in memory, but it takes its time. The whole table counts, so that trims happen that help nothing. */
+/* Only extents are freed, but each trim takes its time. The whole table counts, so that trims happen that help nothing. */
 static void trim(struct sim *s, struct sim_machine *m, const struct node_effect *e)
 {
     struct buf from = e->from, to = e->to;
-    struct table *t = disk_stored(m, e->replica)->table;
-    bool took_more = to.len && (!e->number || t->ops->range_bytes(t, BYTES_EMPTY, BYTES_EMPTY) > e->number);
+    struct sim_stored *st = disk_stored(m, e->replica);
+    struct table *t = stored_table(st);
+    bool took_more = to.len ? !e->number || t->ops->range_bytes(t, BYTES_EMPTY, BYTES_EMPTY) > e->number
+                            : stored_collect(s, m, st, (enum table_pressure)e->number);
     buf_release(&from);
     buf_release(&to);
     sim_at(s, disk_time(s, m), (struct sim_event){.kind = SIM_TRIMMED, .who = m->index, .boot = m->boot, .replica = e->replica, .up = took_more});
@@ -295,7 +301,7 @@ static void sizing_ends(struct sim *s, struct sim_machine *m, const struct sim_e
     if (s->growth)
         growth_sim_measure(s, m, st, &sizes);
     else
-        table_bytes_measure(st->table, e->from, NULL, &sizes);
+        table_bytes_measure(stored_table(st), e->from, NULL, &sizes);
     machine_step(s, m, &(struct node_input){.kind = NODE_TABLE_SIZED, .replica = e->replica, .sizes = buf_bytes(&sizes)});
     buf_release(&sizes);
 }
@@ -341,7 +347,7 @@ static void warm(struct sim *s, struct sim_machine *m, const struct node_effect 
     struct sim_fetch *f = mem_alloc(sizeof(*f));
     *f = (struct sim_fetch){.machine = m->index, .boot = m->boot, .job = (unsigned)e->number, .next = s->fetches};
     s->fetches = f;
-    kv_fetch(disk_stored(m, e->replica)->table, buf_bytes(&list), e->fetches ? &f->rows : NULL);
+    kv_fetch(stored_table(disk_stored(m, e->replica)), buf_bytes(&list), e->fetches ? &f->rows : NULL);
     buf_release(&list);
     s->counts.warmed++;
     sim_at(s, beside_time(s, m), (struct sim_event){.kind = SIM_WARMED, .who = m->index, .boot = m->boot, .replica = e->replica,
@@ -364,7 +370,7 @@ static void range_work(struct sim *s, const struct sim_machine *m, struct sim_re
     if (!r->range_err && j->work == RANGE_MARK && m->tables_full)
         r->range_err = RGKV_NO_SPACE;
     else if (!r->range_err && j->work == RANGE_MARK)
-        table_mem_flush(j->table);
+        stored_table_flush(j->table);
     s->counts.ranges_read += j->work == RANGE_READ;
     s->counts.ranges_skipped += !r->range_err && j->work == RANGE_COMPARE && j->agrees;
     s->counts.ranges_replaced += !r->range_err && j->work == RANGE_REPLACE && j->range->rows.len;
@@ -462,6 +468,7 @@ static void files_close(struct sim_stored *st)
 {
     if (st->wal)
         wal_close(st->wal);
+    stored_extents_end(st);
     if (st->table) {
         cache_remove(st->table);
         table_mem_crash(st->table);
@@ -482,11 +489,13 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
     disk_dir(st, dir, sizeof(dir));
     struct wal_identity id = {node_cluster(m->node), st->gid, st->incarnation, st->member};
     struct wal_options options = {.segment_bytes = SIM_SEGMENT_BYTES, .must_exist = !st->blank, .spares = m->spares,
-                                  .wanted_after = node_applied_in(st->table)};
+                                  .wanted_after = node_applied_in(st->table), .places = stored_extents_begin(s, st)};
     enum rgkv_err err = sickness_open_error(m, st);
     if (err)
         buf_printf(&why, "cannot open the table in %s: %s", dir, rgkv_err_sentence(err));
     else
+        err = stored_wrap(m, st, &why);
+    if (!err)
         err = wal_open(m->disk, dir, &id, &options, &st->wal, &recovered, &why);
     if (err == RGKV_NOT_FOUND) { /* as replica_files_open */
         recovered = (struct wal_recovered){.created = true};
@@ -501,7 +510,7 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         return err;
     }
     m->hurt |= m->rot.there;
-    struct node_input in = {.kind = NODE_REPLICA_OPENED, .replica = st->replica, .err = err, .recovered = &recovered, .table = st->table};
+    struct node_input in = {.kind = NODE_REPLICA_OPENED, .replica = st->replica, .err = err, .recovered = &recovered, .table = stored_table(st)};
     buf_put_u8(&why, 0);
     in.why = (const char *)why.data;
     machine_step(s, m, &in);
@@ -515,6 +524,7 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
 static void table_replace(struct sim_stored *st)
 {
     table_mem_flush(st->table_new);
+    stored_unwrap(st);
     table_free(st->table);
     st->table = st->table_new;
     st->table_new = NULL;
@@ -530,6 +540,18 @@ static enum rgkv_err reset_log(struct sim_stored *st, const struct node_effect *
     if (!err)
         durable_reset(&st->durable, e->index);
     return err;
+}
+
+static enum rgkv_err install(const struct sim_machine *m, struct sim_stored *st, const struct node_effect *e)
+{
+    struct buf why = {0};
+    if (st->table_new)
+        table_replace(st);
+    else
+        stored_table_flush(stored_table(st));
+    enum rgkv_err err = stored_wrap(m, st, &why);
+    buf_release(&why);
+    return err ? err : reset_log(st, e);
 }
 
 static enum rgkv_err commit(struct sim_stored *st, struct node_effect *e)
@@ -590,14 +612,8 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
         break;
     case NODE_SNAPSHOT_INSTALL:
         in->kind = NODE_SNAPSHOT_INSTALLED;
-        in->err = m->tables_full ? RGKV_NO_SPACE : RGKV_OK;
-        if (!in->err && st->table_new)
-            table_replace(st);
-        else if (!in->err)
-            table_mem_flush(st->table);
-        if (!in->err)
-            in->err = reset_log(st, e);
-        in->table = st->table;
+        in->err = m->tables_full ? RGKV_NO_SPACE : install(m, st, e);
+        in->table = stored_table(st);
         break;
     case NODE_DELETE_REPLICA:
         in->kind = NODE_REPLICA_DELETED;
@@ -624,7 +640,7 @@ static void flushed_event(struct sim *s, struct sim_machine *m, const struct sim
         return;
     bool full = !e->up && m->tables_full;
     if (!e->up && !full)
-        table_mem_flush(st->table);
+        stored_table_flush(stored_table(st));
     machine_step(s, m, &(struct node_input){.kind = NODE_FLUSHED, .replica = e->replica, .err = full ? RGKV_NO_SPACE : RGKV_OK});
 }
 

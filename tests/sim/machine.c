@@ -1,6 +1,7 @@
 /* One machine: a process that drives the node engine as the daemon does, with a clock of its own. */
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
+#include "tests/sim/extents/tables.h"
 #include "tests/sim/growth/growth.h"
 #include "tests/sim/reuse.h"
 #include "tests/sim/verification.h"
@@ -420,6 +421,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
     o.wall_us = SIM_WALL_START_US + s->now_us - s->wall_behind_us;
+    o.large_entry_bytes = sim_has_extents(s) ? SIM_LARGE_ENTRY_BYTES : 0;
     o.relay_bytes_min = s->relay_bytes_min;
     memcpy(o.addr, m->addr, sizeof(o.addr));
     if (s->host_names)

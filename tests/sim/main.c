@@ -116,6 +116,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"jumps", c->jumps}, {"resets", c->resets}, {"saves", c->saves}, {"flushes", c->flushes}, {"warmed", c->warmed}, {"chunks", c->chunks}, {"digests", c->digests},
         {"relayed_of_three", c->relayed_of_three}, {"relayed_of_five", c->relayed_of_five},
         {"ranges_skipped", c->ranges_skipped}, {"ranges_replaced", c->ranges_replaced}, {"segments_reused", c->segments_reused},
+        {"extent_links", c->extent_links}, {"extent_holes", c->extent_holes},
+        {"extent_bytes_made", c->extent_bytes_made}, {"extent_bytes_freed", c->extent_bytes_freed},
         {"installs", c->installs}, {"log_reads", c->log_reads}, {"moves", c->moves}, {"member_changes", c->member_changes}, {"disks_lost", c->wipes},
         {"operations", c->ops}, {"renames", c->renames}, {"top_dir_renames", c->top_dir_renames}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},

@@ -6,12 +6,13 @@
  *     source ─▶ rename ──▶ (unknown: probe) ─▶ look at the target ─▶ target put ─▶ open ─▶ pieces ─▶ commit ─▶ look at the value and
  *     at its copy ─▶ copy it ─▶ look at the target once more ─▶ …
  */
-#include "tests/sim/sim.h"
+#include "tests/sim/extents/rig.h"
+#include "tests/sim/extents/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PIECE_BYTES 8u
+#define LABEL_BYTES 8u /* The text at the start of a piece. */
 #define SLOT_VALUES 1000u
 
 enum step { STEP_SOURCE, STEP_RENAME, STEP_PROBE, STEP_LOOK_TARGET, STEP_TARGET, STEP_OPEN, STEP_PIECES, STEP_COMMIT, STEP_FENCE, STEP_LOOK_VALUE, STEP_LOOK_CLONE, STEP_CLONE, STEP_LOOK_LAST };
@@ -89,52 +90,55 @@ static void ask_rename(struct sim *s, struct sim_caller *c)
 
 static unsigned pieces_of(unsigned number) { return 2 + number % 3; }
 
-static void piece_text(char to[PIECE_BYTES + 1], unsigned number, unsigned i) { snprintf(to, PIECE_BYTES + 1, "%05u.%u|", number % 100000, i); }
-
-static struct kv_request piece(const struct sim_values *v, unsigned i, char text[PIECE_BYTES + 1], struct kv_range *range)
+static void put_piece(const struct sim *s, struct buf *out, unsigned number, unsigned i)
 {
-    piece_text(text, v->number, i);
-    *range = (struct kv_range){i * PIECE_BYTES, PIECE_BYTES};
-    return (struct kv_request){.op = KV_UPLOAD_WRITE, .upload.id = v->stage, .data = bytes_str(text), .n_ranges = 1, .ranges = range};
+    buf_printf(out, "%05u.%u|", number % 100000, i);
+    if (sim_has_extents(s))
+        rig_put_noise(out, (uint64_t)number << 8 | i, SIM_LARGE_ENTRY_BYTES);
+}
+
+static struct kv_request piece(const struct sim *s, const struct sim_values *v, unsigned i, struct buf *data, struct kv_range *range)
+{
+    buf_clear(data);
+    put_piece(s, data, v->number, i);
+    *range = (struct kv_range){i * data->len, data->len};
+    return (struct kv_request){.op = KV_UPLOAD_WRITE, .upload.id = v->stage, .data = buf_bytes(data), .n_ranges = 1, .ranges = range};
 }
 
 static void ask_pieces(struct sim *s, struct sim_caller *c)
 {
+    struct buf data = {0};
     for (unsigned i = 0; i < pieces_of(c->values.number); i++) {
-        char text[PIECE_BYTES + 1];
         struct kv_range range;
-        struct kv_request q = piece(&c->values, i, text, &range);
+        struct kv_request q = piece(s, &c->values, i, &data, &range);
         ask(s, c, &q, 'v', 0);
     }
+    buf_release(&data);
 }
 
 static void ask_commit(struct sim *s, struct sim_caller *c)
 {
     struct sim_values *v = &c->values;
     struct kv_upload staged = {.id = v->stage, .pieces = pieces_of(v->number)};
+    struct buf data = {0};
     for (unsigned i = 0; i < staged.pieces; i++) {
-        char text[PIECE_BYTES + 1];
         struct kv_range range;
-        struct kv_request q = piece(v, i, text, &range);
+        struct kv_request q = piece(s, v, i, &data, &range);
         staged.hash += kv_piece_hash(&q);
+        staged.length += data.len;
     }
-    staged.length = staged.pieces * PIECE_BYTES;
+    buf_release(&data);
     ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .upload = staged}, 'v', some_deadline(s));
 }
 
-static bool is_whole(struct bytes data, unsigned number)
+static bool is_whole(const struct sim *s, struct bytes data, unsigned number)
 {
-    char text[PIECE_BYTES + 1];
-    if (!number)
-        return data.len == 0;
-    if (data.len != pieces_of(number) * PIECE_BYTES)
-        return false;
-    for (unsigned i = 0; i < pieces_of(number); i++) {
-        piece_text(text, number, i);
-        if (memcmp(data.data + i * PIECE_BYTES, text, PIECE_BYTES))
-            return false;
-    }
-    return true;
+    struct buf whole = {0};
+    for (unsigned i = 0; number && i < pieces_of(number); i++)
+        put_piece(s, &whole, number, i);
+    bool is_equal = bytes_eq(data, buf_bytes(&whole));
+    buf_release(&whole);
+    return is_equal;
 }
 
 static void ask_clone(struct sim *s, struct sim_caller *c)
@@ -221,8 +225,8 @@ static void clone_seen(struct sim *s, struct sim_caller *c, enum rgkv_err err, s
     struct sim_values *v = &c->values;
     if (!settled_error(err))
         return;
-    if (!is_whole(data, v->clone))
-        sim_fail(s, "caller %u: the copy of its value is not %u: %.*s", c->index, v->clone, (int)data.len, (const char *)data.data);
+    if (!is_whole(s, data, v->clone))
+        sim_fail(s, "caller %u: the copy of its value is not %u: %.*s", c->index, v->clone, (int)MIN(data.len, LABEL_BYTES), (const char *)data.data);
     v->step = may_clone(c) ? STEP_CLONE : STEP_LOOK_LAST;
 }
 
@@ -243,9 +247,9 @@ static void value_seen(struct sim *s, struct sim_caller *c, enum rgkv_err err, c
     struct sim_values *v = &c->values;
     if (!settled_error(err))
         return;
-    bool old = is_whole(data, v->value), new = v->maybe && is_whole(data, v->maybe);
+    bool old = is_whole(s, data, v->value), new = v->maybe && is_whole(s, data, v->maybe);
     if (!old && !new)
-        sim_fail(s, "caller %u: its value is neither %u nor %u: %.*s", c->index, v->value, v->maybe, (int)data.len, (const char *)data.data);
+        sim_fail(s, "caller %u: its value is neither %u nor %u: %.*s", c->index, v->value, v->maybe, (int)MIN(data.len, LABEL_BYTES), (const char *)data.data);
     if (new)
         v->value = v->maybe;
     v->maybe = 0;

@@ -1,0 +1,170 @@
+/* Runs of the model (model.h). They need no cluster, and are scenarios so that they get seeds and mutants. */
+#include <inttypes.h>
+
+#include "tests/sim/extents/model.h"
+#include "tests/sim/scenario.h"
+
+#define RANDOM_RUNS 12u
+#define RANDOM_STEPS 500u
+#define CUT_CALLS 250u /* The length of a run in which each call is cut. */
+#define RECOVERIES 4u  /* The number of recoveries in which each call is cut. */
+#define STEPS_AFTER_CUT 10u
+
+static struct prng stream(const struct sim *s, uint64_t number) { return sim_stream(s, "extents", number); }
+
+static void restart(struct model *m, enum model_end how)
+{
+    model_end(m, how);
+    model_start(m);
+}
+
+/* The power cut shows a sweep that was recorded without being durable. */
+static void rest(struct model *m)
+{
+    for (unsigned round = 0; round < 2 && !m->failure; round++) {
+        model_settle(m);
+        model_check_at_rest(m);
+        if (round == 0)
+            restart(m, MODEL_POWER_CUT);
+    }
+}
+
+static struct model_counts finish(struct sim *s, struct model *m, const char *kind, uint64_t number)
+{
+    rest(m);
+    if (m->failure)
+        sim_fail(s, "%s (%s %" PRIu64 ")", m->failure, kind, number);
+    const struct model_counts counts = m->counts;
+    extent_model_free(m);
+    return counts;
+}
+
+/* ---- random faults ---- */
+
+static void random_step(struct model *m)
+{
+    uint64_t kind = prng_below(&m->draws, 200);
+    if (kind < 20)
+        model_step_with_fault(m);
+    else if (kind < 26)
+        m->cut_at = m->calls + prng_between(&m->draws, 1, 20);
+    else if (kind < 28)
+        model_check_damage_is_found(m);
+    else if (kind < 31 && !m->cut_at)
+        rest(m);
+    else
+        model_step(m);
+    if (m->must_restart)
+        restart(m, (enum model_end)prng_between(&m->draws, MODEL_KILL, MODEL_COPY));
+    else if (!m->failure)
+        model_check_rows(m);
+}
+
+static struct model_counts random_run(struct sim *s, struct model *m, unsigned run)
+{
+    model_start(m);
+    for (unsigned i = 0; i < RANDOM_STEPS && !m->failure; i++)
+        random_step(m);
+    m->cut_at = 0;
+    return finish(s, m, "run", run);
+}
+
+static void random_faults(struct sim *s)
+{
+    struct model_counts all = {0};
+    for (unsigned run = 0; run < RANDOM_RUNS && !s->failed; run++) {
+        const struct model_counts c = random_run(s, extent_model_new(stream(s, run)), run);
+        check(s, c.extent_bytes && c.holes, "each run makes extents and holes");
+        all.reuses += c.reuses;
+        all.saves_in_sweeps += c.saves_in_sweeps;
+        all.compactions_in_links += c.compactions_in_links;
+    }
+    check(s, all.reuses && all.saves_in_sweeps && all.compactions_in_links, "segments are reused, and threads overlap");
+}
+
+static void plain_file_systems(struct sim *s)
+{
+    for (unsigned run = 0; run < 2; run++) {
+        struct model *m = extent_model_new(stream(s, run));
+        vfs_mem_lack(m->rig.vfs, run ? VFS_MEM_LINK : VFS_MEM_PUNCH);
+        const struct model_counts c = random_run(s, m, run);
+        check(s, !c.extent_bytes && c.reuses, "all rows are stored whole, and segments are reused");
+    }
+}
+
+/* ---- a cut at each call ---- */
+
+/* All runs with one number are equal up to their cut. */
+static struct model *run_until_cut(struct sim *s, unsigned run, uint64_t call, enum model_end how)
+{
+    struct model *m = extent_model_new(stream(s, run));
+    m->luck = stream(s, call << 32 | how);
+    m->cut_at = call;
+    model_start(m);
+    while (!m->must_restart && !m->failure)
+        model_step(m);
+    model_end(m, how);
+    return m;
+}
+
+/* Returns the first run that frees extents within its CUT_CALLS calls. */
+static unsigned eventful_run(struct sim *s)
+{
+    for (unsigned run = 0; run < 100; run++) {
+        struct model *m = run_until_cut(s, run, CUT_CALLS, MODEL_KILL);
+        bool is_eventful = m->failure || m->counts.holes >= 10;
+        extent_model_free(m);
+        if (is_eventful)
+            return run;
+    }
+    sim_fail(s, "no run makes extents and holes");
+    return 0;
+}
+
+static void go_on(struct sim *s, struct model *m, uint64_t call)
+{
+    model_start(m);
+    for (unsigned i = 0; i < STEPS_AFTER_CUT; i++)
+        model_step(m);
+    finish(s, m, "cut at call", call);
+}
+
+static void cut_each_call(struct sim *s)
+{
+    unsigned run = eventful_run(s);
+    for (uint64_t call = 1; call <= CUT_CALLS && !s->failed; call++)
+        for (enum model_end how = MODEL_KILL; how <= MODEL_POWER_CUT; how++)
+            go_on(s, run_until_cut(s, run, call, how), call);
+}
+
+/* A recovery is a start and its first collection. False: the recovery has fewer calls. */
+static bool cut_recovery(struct sim *s, struct model *m, uint64_t call, enum model_end how)
+{
+    m->cut_at = m->calls + call;
+    model_start(m);
+    if (!m->must_restart && !m->failure)
+        model_collect_all(m);
+    bool was_cut = m->must_restart;
+    model_end(m, how);
+    go_on(s, m, call);
+    return was_cut && !s->failed;
+}
+
+static void cut_each_call_of_recoveries(struct sim *s)
+{
+    unsigned run = eventful_run(s);
+    for (unsigned i = 0; i < RECOVERIES; i++) {
+        uint64_t first_cut = 1 + draw(s, CUT_CALLS);
+        enum model_end first = i & 1 ? MODEL_KILL : MODEL_POWER_CUT, second = i & 2 ? MODEL_KILL : MODEL_POWER_CUT;
+        for (uint64_t call = 1; cut_recovery(s, run_until_cut(s, run, first_cut, first), call, second); call++)
+            ;
+    }
+}
+
+const struct scenario scenarios_extents[] = {
+    {"EX1", "extents through failed calls, crashes and copies", 3, -1, random_faults},
+    {"EX2", "extents through a crash or a power cut at each system call", 3, -1, cut_each_call},
+    {"EX3", "extents through a second crash at each system call of a recovery", 3, -1, cut_each_call_of_recoveries},
+    {"EX4", "a file system without holes or hard links gets no extents", 3, -1, plain_file_systems},
+    {0},
+};
