@@ -5,6 +5,8 @@
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/history-lib.sh" || exit 1
 limit 180
+blobs=8 # Moves yield to the loads, so the data decides the duration.
+[ -z "${RGKVFS_FULL:-}" ] || blobs=20
 node_options=(--snapshot-bytes 300000)
 nodes_start 9 3
 mount_start a || exit 1
@@ -12,11 +14,11 @@ mount_start b || exit 1
 join_group 101 4 5 6 || exit 1
 check_same "the first group has all shards" "$(shards_of 101)" 16
 head -c 900000 /dev/urandom >"$work/blob"
-for i in $(seq 20); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
+for i in $(seq $blobs); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
 mkdir -p "$work/a/tree/sub" && cp "$work/blob" "$work/a/tree/sub/blob" && ln -s sub/blob "$work/a/tree/link"
 blobs_are_right() {
     local i
-    for i in $(seq 20); do cmp "$work/blob" "$work/b/blob$i" || return 1; done
+    for i in $(seq $blobs); do cmp "$work/blob" "$work/b/blob$i" || return 1; done
     cmp "$work/blob" "$work/b/tree/link" && [ "$(readlink "$work/b/tree/link")" = sub/blob ]
 }
 

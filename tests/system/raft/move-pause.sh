@@ -2,11 +2,12 @@
 # P16: how long a moving shard stands still, under writes to it, by its size; and that writers to other shards do not feel it.
 # tests/bench/timing.sh has the limits. Six nodes: group 101 (also the controllers) and 102.
 #
-#     move-pause.sh [MB…]      default: 1 30; RGKVFS_FULL=1: 1 100 1024. $RGKVFS_MOVES of each size
+#     move-pause.sh [MB…]      default: 1 8; RGKVFS_FULL=1: 1 100 1024. $RGKVFS_MOVES of each size
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 full=${RGKVFS_FULL:-}
 [ -n "$full" ] && limit 1800 || limit 300
-sizes_mb=(1 30)
+sizes_mb=(1 8)
+[ -z "$timed" ] || sizes_mb=(1 30)
 [ -z "$full" ] || sizes_mb=(1 100 1024)
 [ $# = 0 ] || sizes_mb=("$@")
 pause() { python3 "$top_srcdir/tests/system/raft/pause.py" "$@"; }
@@ -58,7 +59,7 @@ for mb in "${sizes_mb[@]}"; do
     quiet=$(now_us)
     sleep 2 # this much of quiet is compared with
     busy=$(now_us)
-    for ((i = 0; i < ${RGKVFS_MOVES:-(mb > 500 ? 2 : mb > 10 ? 3 : 5)}; i++)); do move_once "$mb"; done
+    for ((i = 0; i < ${RGKVFS_MOVES:-(mb > 500 ? 2 : mb > 1 ? 3 : 5)}; i++)); do move_once "$mb"; done
     end=$(now_us)
     : >"$work/stop"
     wait "$writers" || fail "a writer to the moving shard"

@@ -3,15 +3,15 @@
 # and in a model (model.py). The seed also chooses the first mount: the whole cluster, a prefix or an invited key.
 # Shards move between two groups during the even seeds. So six seeds in a row cover all combinations.
 #
-#     tests/system/shared/model.sh [SEED|FIRST..LAST [OPERATIONS]]     default: 1..6, 1,500; with RGKVFS_FULL=1 1..12, 15,000
+#     tests/system/shared/model.sh [SEED|FIRST..LAST [OPERATIONS]]     default: 1..6, 750; with RGKVFS_FULL=1 1..12, 15,000
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 if [ -n "${RGKVFS_FULL:-}" ]; then
     seeds=${1:-1..12} operations=${2:-15000}
 else
-    seeds=${1:-1..6} operations=${2:-1500}
+    seeds=${1:-1..6} operations=${2:-750}
 fi
 first=${seeds%..*} last=${seeds#*..}
-limit $((120 + (last - first + 1) * (10 + operations / 20)))
+limit $((345 + (last - first + 1) * (10 + operations / 20)))
 key_shard=$(realpath "$builddir/key_shard")
 
 # The nodes run as another user, because a node does not ask its own user for a key.

@@ -7,7 +7,7 @@
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 400
 parts=${*:-paths tar others ls status ${RGKVFS_FULL:+venv}}
-files=200 below=1 changes=500
+files=200 below=1 changes=200
 [ -z "${RGKVFS_FULL:-}" ] || files=2000 below=11 changes=1500
 cluster_start 3
 mount_start a || exit 1

@@ -49,7 +49,8 @@ static void expect_bytes(struct bytes text, const char *wanted)
     parse(text, SIZE_MAX, &whole);
     if (!strstr(buf_string(&whole), wanted))
         fail_msg("is: %s\nwanted: %s", whole.data, wanted);
-    for (size_t size = 1; size < 8; size += 3) {
+    bool is_slow = text.len > TXN_TEXT_LINE_BYTES_MAX && !getenv("RGKVFS_FULL");
+    for (size_t size = is_slow ? 7 : 1; size < 8; size += 3) {
         struct buf split = {0};
         parse(text, size, &split);
         assert_string_equal(buf_string(&split), (char *)whole.data);

@@ -88,7 +88,7 @@ static void do_write(struct run *u)
 static void do_patch(struct run *u)
 {
     const char *path = some_path(u, KV_FILE);
-    unsigned repeats = below(u, 8) ? 1 : 40;
+    unsigned repeats = below(u, 8) ? 1 : getenv("RGKVFS_FULL") ? 40 : 20;
     for (unsigned i = 0; i < repeats; i++) {
         struct kv_request q = request(u, KV_PATCH, path);
         q.data = repeats == 1 ? some_bytes(u) : bytes_of(noise + i, 9);
@@ -392,7 +392,7 @@ static void run_seed(uint64_t seed)
 static void snapshots_equal_their_copies_and_leave_only_live_rows(void **state)
 {
     const char *wanted = getenv("SEEDS");
-    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : 40;
+    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : getenv("RGKVFS_FULL") ? 40 : 20;
     struct prng p;
     prng_init(&p, 0);
     for (size_t i = 0; i < sizeof(noise); i++)

@@ -246,8 +246,9 @@ static void one_connection_does_not_take_the_places_of_all_reads(void **state)
 {
     struct outside w = with_large_value();
     step(&w, (struct node_input){.kind = NODE_CONN_FULL, .conn = 9, .full = true});
-    read_large(&w, 9, 70000);
+    read_large(&w, 9, getenv("RGKVFS_FULL") ? 70000 : 9000);
     collect(&w);
+    assert_int_equal(reads_count(&w.n->replicas[0]->reads), 8192); /* of 65,536 places */
     w.replies_bytes = 0;
     read_large(&w, 8, 1);
     collect(&w);

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define SEEDS (getenv("RGKVFS_FULL") ? 1200u : 400u)
+
 enum act {
     ACT_ISOLATE_LEADER, ACT_ISOLATE, ACT_CUT, ACT_CONNECT, ACT_CONNECT_ALL,
     ACT_CRASH_LEADER, ACT_CRASH_BUSY, ACT_CRASH, ACT_RESTART, ACT_RESTART_ALL,
@@ -216,13 +218,13 @@ static void seeds_run(unsigned n, unsigned steps, bool members)
 static void no_history_breaks_an_invariant_and_every_group_lives_again(void **state)
 {
     (void)state;
-    seeds_run(1200, 300, false);
+    seeds_run(SEEDS, 300, false);
 }
 
 static void membership_changes_in_the_middle_of_it_break_nothing(void **state)
 {
     (void)state;
-    seeds_run(1200, 300, true);
+    seeds_run(SEEDS, 300, true);
 }
 
 int main(void)
