@@ -334,6 +334,8 @@ static void probe_ended(struct kv *k, struct bytes missed)
 {
     struct reader r = reader_of(missed);
     struct table *t = k->rows.table;
+    if (t->ops->unresolved) /* The guard is on the inner table. */
+        t = t->ops->unresolved(t);
     loop.prefetch_failed = missed.len && is_guarded(t);
     for (struct cold_range range; loop.prefetch_failed && cold_next(&r, &range);)
         loop.prefetch_failed = range.to.len && key_read(t, range.from, false);
