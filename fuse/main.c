@@ -394,6 +394,8 @@ static void ended(struct mount *m)
     reinvited_stop(&p->reinvited);
     remembered_stop(p->remembered);
     net_client_close(m->client, client_gone, m->loop);
+    if (m->volume)
+        volume_driver_close(m);
     events_close(m->events);
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)&p->shared.idle, NULL);

@@ -6,6 +6,7 @@
  *   dir_streams.c   the positions of open directories
  *   mtime.c     mapped pages come before a new mtime
  *   setid.c     when setuid and setgid are cleared
+ *   extent_reader.c, extent_process.c   reads from the segments of the local node
  *   caches.c    makes the kernel drop what it keeps */
 #ifndef RGKV_FUSE_VOLUME_DRIVER_H
 #define RGKV_FUSE_VOLUME_DRIVER_H
@@ -31,7 +32,8 @@ uint64_t volume_driver_queued(const struct mount *m);
 uint64_t volume_driver_stored(const struct mount *m);
 /* For the end of the mount. False: changes may be lost, and `why` has a sentence. */
 MUST_USE bool volume_driver_ended_well(const struct mount *m, struct buf *why);
-void volume_driver_free(struct mount *m); /* After the loop has ended. */
+void volume_driver_close(struct mount *m); /* After net_client_close(). */
+void volume_driver_free(struct mount *m);  /* After the loop has ended. */
 
 /* Saves or loads the state for an upgrade in place. Loading must directly follow volume_driver_start(). */
 void volume_driver_archive(struct archive *a, struct mount *m);

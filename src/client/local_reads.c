@@ -5,18 +5,16 @@
  *                         ▼
  *                    the leader, as an ordinary read ──▶ done
  *
- * A node that replies is working through its queue, so the timeout counts from its last reply. Each read that the
- * leader answers first adds to a *debt*, and each local success reduces the debt a little. At DEBT_MAX local reads
- * pause. The debt outlasts the pause, so one more win of the leader begins a pause of twice the length.
+ * A node that replies is working through its queue, so the timeout counts from its last reply. Local reads pause if
+ * the leader keeps answering first (local_record.h).
  *
  * On a busy machine the local node often misses the timeout and still answers first. The timeout is then extended for a
  * while, so that useless copies do not fill the link to the leader. */
 #include "base/mutant.h"
 #include "client/engine.h"
+#include "rows/extent_map.h"
 
-#define SILENCE_US 5000u  /* The base timeout. An SSD needs far less, a hard disk's seek more. */
-#define BYTES_PER_US 25u  /* The timeout grows with the size of a read, at this transfer rate. */
-#define QUEUED_US 200000u /* The longest wait for a node that replies to other reads. */
+#define SILENCE_US 5000u /* The base timeout. An SSD needs far less, a hard disk's seek more. */
 #define PATIENCE_FACTOR 8u
 #define PATIENCE_US 5000000u
 #define LOSS_DEBT 4u
@@ -26,8 +24,10 @@
 
 static uint64_t silence_us(const struct client *c, const struct group *g, const struct kv_request *q)
 {
+    if (q->flags & KV_MAP) /* No call waits for a map, and the leader can only refuse it. */
+        return LOCAL_QUEUED_US;
     uint64_t bytes = q->op == KV_GET ? MIN(q->length, DATA_BYTES_MAX) : q->op == KV_LIST ? DATA_BYTES_MAX / 8 : 0;
-    return (SILENCE_US + bytes / BYTES_PER_US) * (c->now_us < g->local.patient_until_us ? PATIENCE_FACTOR : 1);
+    return (SILENCE_US + bytes / LOCAL_BYTES_PER_US) * (c->now_us < g->local_patient_until_us ? PATIENCE_FACTOR : 1);
 }
 
 struct link *local_reads_route(struct client *c, struct group *g, struct request *r)
@@ -36,19 +36,21 @@ struct link *local_reads_route(struct client *c, struct group *g, struct request
     struct link *l = may && !r->cache.began ? group_local_link(c, g) : NULL;
     bool races = l && !(g->led && l == g->target) && !MUTANT(local_awaited);
     r->local_silence_us = races ? silence_us(c, g, &r->kv) : 0;
-    if (l)
+    if (l) {
         r->local_us = MAX(c->now_us, 1);
-    else
+    } else {
         r->kv.local = (struct kv_local_read){0};
+        r->kv.flags &= ~KV_MAP;
+    }
     return l;
 }
 
 uint64_t local_reads_due_us(const struct request *r)
 {
-    return MIN(MAX(r->sent_us, r->link->heard_us) + r->local_silence_us, r->sent_us + QUEUED_US);
+    return MIN(MAX(r->sent_us, r->link->heard_us) + r->local_silence_us, r->sent_us + LOCAL_QUEUED_US);
 }
 
-static void note_win(struct local_record *record)
+void local_record_win(struct local_record *record)
 {
     record->debt -= record->debt > 0;
     if (!record->debt)
@@ -56,7 +58,7 @@ static void note_win(struct local_record *record)
 }
 
 /* One stall of the local node lets the leader win all reads in flight, so these reads count as a single loss. */
-static void note_loss(struct local_record *record, uint64_t sent_us, uint64_t now_us)
+void local_record_loss(struct local_record *record, uint64_t sent_us, uint64_t now_us)
 {
     if (sent_us < record->lost_us)
         return;
@@ -71,12 +73,12 @@ static void note_loss(struct local_record *record, uint64_t sent_us, uint64_t no
 void local_reads_answered(struct client *c, const struct request *r, bool locally)
 {
     struct group *g = group_known(c, r->gid);
-    if (!g)
+    if (!g || (r->kv.op == KV_GET && !r->kv.length)) /* A map says little about the speed of reads. */
         return;
     if (locally && r->copies > 1)
-        g->local.patient_until_us = c->now_us + PATIENCE_US;
+        g->local_patient_until_us = c->now_us + PATIENCE_US;
     if (locally)
-        note_win(&g->local);
+        local_record_win(&g->local);
     else
-        note_loss(&g->local, r->local_us, c->now_us);
+        local_record_loss(&g->local, r->local_us, c->now_us);
 }

@@ -7,6 +7,7 @@
 #include "kv/txn/steps.h"
 #include "kv/volume/batch.h"
 #include "kv/watch/protocol.h"
+#include "rows/extent_map.h"
 
 /* Each operation is in the list of functions that its row asks for. */
 #define X(op, name, format, effect, subject, sender, ...) READS_##op = KV_DOES_##effect >= KV_DOES_READ, STEP_##op = KV_BY_##sender <= KV_BY_PEER,
@@ -64,7 +65,7 @@ static uint32_t flags_allowed(enum kv_op op)
 {
     static const uint32_t own[KV_OP_END] = {
         [KV_PUT] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO | KV_UPLOADED | KV_CLONE | KV_IF_EMPTY | KV_PUNCH,
-        [KV_APPEND] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO, [KV_GET] = KV_EXTENT,
+        [KV_APPEND] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO, [KV_GET] = KV_EXTENT | KV_MAP,
         [KV_PATCH] = KV_BASE_BEFORE | KV_UNCLOSED | KV_PUNCH | KV_GROW,
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
@@ -110,6 +111,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q) || !acl_fields_fit(q))
         return RGKV_INVALID;
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
+        return RGKV_INVALID;
+    if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
         return RGKV_INVALID;
     bool number_fits = kv_ino_shard(q->new_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
     if (q->flags & KV_AS_INO && !number_fits)
@@ -309,7 +312,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 static uint32_t format_of_fields(const struct kv_request *q)
 {
     if (kv_is_local_read(q))
-        return FORMAT_PAGES;
+        return q->flags & KV_MAP ? FORMAT_EXTENTS : FORMAT_PAGES;
     if (q->acls)
         return FORMAT_APPLICATIONS;
     if (q->flags & KV_KNOWS_VOLUMES)

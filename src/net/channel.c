@@ -16,12 +16,32 @@ struct channel {
     struct conn *conn; /* In the last two states. */
     uint8_t proof[CHANNEL_SECRET_BYTES];
     uint64_t retry_us;
+    bool has_pass;
+    struct segment_pass pass;
 };
 
 static bool is_proof(const struct channel *ch, const struct msg *m)
 {
     return m->kind == MSG_CHANNEL && m->channel.step == CHANNEL_PROOF &&
            digests_equal(m->channel.proof, bytes_of(ch->proof, sizeof(ch->proof)));
+}
+
+static void take_pass(struct channel *ch, const struct msg_channel *proof)
+{
+    ch->has_pass = proof->ticket.len == sizeof(ch->pass.secret);
+    if (!ch->has_pass)
+        return;
+    ch->pass.parent = proof->parent;
+    snprintf(ch->pass.addr, sizeof(ch->pass.addr), "%s", proof->addr);
+    memcpy(ch->pass.secret, proof->ticket.data, proof->ticket.len);
+    ch->all->passes.valid++;
+}
+
+static void end_pass(struct channel *ch)
+{
+    ch->all->passes.valid -= ch->has_pass;
+    ch->all->passes.ended += ch->has_pass;
+    ch->has_pass = false;
 }
 
 static void on_message(void *owner, struct conn *c, const struct msg *m)
@@ -31,6 +51,7 @@ static void on_message(void *owner, struct conn *c, const struct msg *m)
         ch->all->events->message(ch->all->arg, ch->addr, c, m);
     } else if (is_proof(ch, m)) {
         ch->state = UP;
+        take_pass(ch, &m->channel);
         conn_authenticated(c);
     } else {
         conn_close(c, NULL);
@@ -50,6 +71,7 @@ static void on_closed(void *owner, struct conn *c)
     struct channel *ch = owner;
     ch->state = DOWN;
     ch->conn = NULL;
+    end_pass(ch);
 }
 
 static const struct conn_events conn_events = {.message = on_message,
@@ -103,6 +125,7 @@ void channels_offered(struct channels *all, const char *addr, const struct msg_c
 static void channel_free(struct channels *all, struct channel *ch)
 {
     HASH_DEL(all->by_addr, ch);
+    end_pass(ch);
     if (ch->conn)
         conn_abandon(ch->conn);
     mem_free(ch);
@@ -119,4 +142,10 @@ void channels_drop_all(struct channels *all)
 {
     while (all->by_addr)
         channel_free(all, all->by_addr);
+}
+
+const struct segment_pass *channels_pass(const struct channels *all, const char *addr)
+{
+    const struct channel *ch = find(all, addr);
+    return ch && ch->has_pass ? &ch->pass : NULL;
 }

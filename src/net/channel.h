@@ -7,17 +7,26 @@
  *       ├── socket ── TICKET ───────────────────────────────▶│  the node now knows the mount
  *       │◀─ socket ── PROOF ─────────────────────────────────┤  the mount now knows the node
  *
- * The first local read begins this exchange, and no read waits for it: until the proof the parent carries the reads. */
+ * The first local read begins this exchange, and no read waits for it: until the proof the parent carries the reads.
+ * The PROOF may also bring a pass for segments (segment_socket.h), in the fields of an OFFER. */
 #ifndef RGKV_NET_CHANNEL_H
 #define RGKV_NET_CHANNEL_H
 
 #include "net/link.h"
+#include "net/segment_socket.h"
+
+struct net_client;
+
+struct pass_counts {
+    uint64_t valid, ended;
+};
 
 struct channels {
     struct conns *conns;
     const struct links_events *events; /* Borrowed. Only `message` and `busy` are called. */
     void *arg;
     struct channel *by_addr;
+    struct pass_counts passes;
 };
 
 /* Returns the connection for a local read to `addr`: the channel if it is up, or else `parent`. The node must know
@@ -26,5 +35,8 @@ struct conn *channels_choose(struct channels *all, const char *addr, struct conn
 void channels_offered(struct channels *all, const char *addr, const struct msg_channel *offer); /* From the parent. */
 void channels_drop(struct channels *all, const char *addr); /* The parent has ended. */
 void channels_drop_all(struct channels *all);
+const struct segment_pass *channels_pass(const struct channels *all, const char *addr); /* Or NULL. */
+
+const struct channels *net_client_channels(const struct net_client *c);
 
 #endif

@@ -2,10 +2,13 @@
  * network namespace, so another user could listen there and pass both secrets on. Only a mount in our namespace gets an
  * offer, because there the name is ours for as long as the ticket is valid.
  *
- * User ids play no part: in the service's user namespace all other users but root look alike. */
+ * User ids matter only for passes: in the service's user namespace all other users but root look alike. */
 #include "net/channel_server.h"
 
+#include <stdio.h>
+
 #include "base/hash_table.h"
+#include "net/conn_internal.h"
 #include "net/local.h"
 #include "tls/digest.h"
 
@@ -13,7 +16,8 @@ struct offer {
     uint64_t parent;
     uint64_t channel; /* The id of the connection that has shown the ticket. 0: none yet. */
     UT_hash_handle hh, channel_hh;
-    struct key_secret ticket, proof;
+    struct key_secret ticket, proof, pass;
+    bool has_pass;
 };
 
 struct channel_server {
@@ -21,7 +25,8 @@ struct channel_server {
     const struct channel_events *events;
     void *arg;
     uv_pipe_t listener;
-    char addr[ADDR_BYTES_MAX]; /* "": the server does not listen. */
+    char addr[ADDR_BYTES_MAX];          /* "": the server does not listen. */
+    char segments_addr[ADDR_BYTES_MAX]; /* "": no channel gets a pass. */
     uint64_t netns;
     struct offer *by_parent, *by_channel;
 };
@@ -83,6 +88,33 @@ void channel_server_parent_closed(struct channel_server *s, const struct conn *p
     offer_end(s, offer_of_parent(s, conn_id(parent)));
 }
 
+/* ---- passes ---- */
+
+void channel_server_give_passes(struct channel_server *s, const char *addr)
+{
+    snprintf(s->segments_addr, sizeof(s->segments_addr), "%s", addr);
+}
+
+/* Each parent is encrypted. One without a key of its own has proven the cluster secret. */
+static void add_pass(const struct channel_server *s, struct offer *o, const struct conn *c, struct msg_channel *proof)
+{
+    const struct conn *parent = conns_find(s->conns, o->parent);
+    o->has_pass = s->segments_addr[0] && parent && !conn_key(parent) && local_peer_is_root(&c->pipe);
+    if (!o->has_pass)
+        return;
+    key_new(&o->pass);
+    proof->parent = o->parent;
+    proof->ticket = secret_bytes(&o->pass);
+    memcpy(proof->addr, s->segments_addr, sizeof(proof->addr));
+}
+
+bool channel_server_knows_pass(const struct channel_server *s, const struct segment_pass *pass)
+{
+    const struct offer *o = offer_of_parent(s, pass->parent);
+    return o && o->has_pass && conns_find(s->conns, o->parent) &&
+           digests_equal(bytes_of(pass->secret, sizeof(pass->secret)), secret_bytes(&o->pass));
+}
+
 /* ---- channels ---- */
 
 static void take_ticket(struct channel_server *s, struct conn *c, const struct msg *m)
@@ -96,7 +128,9 @@ static void take_ticket(struct channel_server *s, struct conn *c, const struct m
     o->channel = conn_id(c);
     HASH_ADD(channel_hh, s->by_channel, channel, sizeof(o->channel), o);
     conn_authenticated(c);
-    conn_send_msg(c, &(struct msg){.kind = MSG_CHANNEL, .channel = {CHANNEL_PROOF, .proof = secret_bytes(&o->proof)}});
+    struct msg proof = {.kind = MSG_CHANNEL, .channel = {CHANNEL_PROOF, .proof = secret_bytes(&o->proof)}};
+    add_pass(s, o, c, &proof.channel);
+    conn_send_msg(c, &proof);
 }
 
 /* conns_find() skips a closing parent, so the channel's reads are dropped even before the parent's `closed` event. */

@@ -3,6 +3,7 @@
 #define RGKV_NET_CHANNEL_SERVER_H
 
 #include "net/conn.h"
+#include "net/segment_socket.h"
 
 struct channel_server;
 
@@ -22,5 +23,9 @@ void channel_server_free(struct channel_server *s);  /* After uv_run has returne
 /* Handles a MSG_CHANNEL of an admitted connection. A new offer ends the parent's earlier offer or channel. */
 void channel_server_request(struct channel_server *s, struct conn *parent, const struct msg_channel *request);
 void channel_server_parent_closed(struct channel_server *s, const struct conn *parent); /* Also without a channel. */
+
+/* From now on, root's channels with the cluster secret get a pass for the segment socket `addr`, unless that is "". */
+void channel_server_give_passes(struct channel_server *s, const char *addr);
+bool channel_server_knows_pass(const struct channel_server *s, const struct segment_pass *pass);
 
 #endif

@@ -88,6 +88,13 @@ int local_connect(const char *addr)
     return -1;
 }
 
+bool local_peer_is_root(const uv_pipe_t *connected)
+{
+    struct ucred peer;
+    int fd;
+    return !uv_fileno((const uv_handle_t *)connected, &fd) && owner_of_local(fd, &peer) != OWNER_UNKNOWN && !peer.uid;
+}
+
 /* The device and the inode number identify a namespace: see namespaces(7). */
 uint64_t local_netns(void)
 {

@@ -17,6 +17,7 @@ MUST_USE enum rgkv_err local_listen(uv_pipe_t *pipe, uv_connection_cb on_connect
  * the user that `addr` names. Only root connects to another user's socket. */
 int local_connect(const char *addr);
 int local_connect_any(const char *addr); /* The same for a listener of any user, which the caller must authenticate. */
+bool local_peer_is_root(const uv_pipe_t *connected);
 /* Identifies this kernel's boot and our network namespace. Processes with the same number reach the same socket by an
  * abstract name. 0: the system does not say. */
 uint64_t local_netns(void);

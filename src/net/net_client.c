@@ -482,6 +482,7 @@ const char *net_client_key_file(const struct net_client *c) { return c->key.path
 enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why) { return client_key_pin(&c->key, ret_pin, why); }
 bool net_client_has_own_key(const struct net_client *n) { return n->key.text.has_own && !n->key.text.has_cluster; }
 bool net_client_has_invite(const struct net_client *n) { return n->key.text.once; }
+const struct channels *net_client_channels(const struct net_client *c) { return &c->channels; }
 const struct client *net_client_engine(const struct net_client *c) { return c->engine; }
 
 struct net_watches *net_client_watches(struct net_client *c)

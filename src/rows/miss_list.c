@@ -1,5 +1,6 @@
 #include "rows/cold.h"
 
+#include "rows/extent_map.h"
 #include "rows/fetched.h"
 #include "rows/rows.h"
 
@@ -83,13 +84,26 @@ static void fetch(struct table *t, const struct cold_range *c, struct buf *resul
     buf_release(&end);
 }
 
+/* References are no rows for a read, so they only go into the cache. */
+static void prefetch_references(struct table *resolved, const struct cold_range *c)
+{
+    struct table *t = resolved->ops->unresolved(resolved);
+    struct table_iter *i = table_iter(t, NULL, c->from, c->to);
+    for (size_t bytes = 0; bytes < 2ul * MAP_WHOLE_BYTES_MAX && t->ops->iter_next(i);)
+        bytes += t->ops->iter_value(i).len;
+    t->ops->iter_free(i);
+}
+
 void kv_fetch(struct table *t, struct bytes cold, struct buf *result)
 {
     struct reader r = reader_of(cold);
     struct buf scratch = {0};
     for (struct cold_range c; cold_next(&r, &c);) {
         bool keeps = result && result->len < RESULT_BYTES_FULL && row_is_data(c.from);
-        fetch(t, &c, keeps ? result : &scratch, keeps);
+        if (c.rows == COLD_ROWS_OF_MAP)
+            prefetch_references(t, &c);
+        else
+            fetch(t, &c, keeps ? result : &scratch, keeps);
     }
     buf_release(&scratch);
 }

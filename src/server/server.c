@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "loop/clock.h"
+#include "node/request/local_reads.h"
 #include "server/backup_timer.h"
 #include "server/disk.h"
 #include "server/key_list.h"
@@ -18,6 +19,7 @@
 #include "net/local.h"
 #include "loop/pool.h"
 #include "server/replica_store.h"
+#include "store/extents/extent_table.h"
 #include "store/smallfile.h"
 
 #define SWEEP_MS 1000u
@@ -57,6 +59,7 @@ struct server {
     struct conns *conns;
     struct links *links;
     struct channel_server *channels;
+    struct segment_server *segments;
     struct replica_stores *stores;
     struct pool *pool;
     uv_prepare_t prepare;
@@ -173,6 +176,20 @@ static void on_conn_ready(void *owner, struct conn *c)
 }
 static const struct conn_events conn_events = {on_conn_message, on_conn_message, on_conn_closed, on_conn_full, on_conn_ready, NULL};
 static const struct channel_events channel_events = {pass_gate, on_conn_closed, on_conn_full};
+
+static bool resolve_segment(void *arg, const struct segment_request *q, struct buf *path)
+{
+    struct server *s = arg;
+    char name[VFS_PATH_BYTES];
+    if (!channel_server_knows_pass(s->channels, &q->pass))
+        return false;
+    struct table *t = local_reads_table(s->node, q->source.gid, q->source.member);
+    if (!t)
+        return false;
+    extent_table_path(t, q->segment, name);
+    buf_put(path, bytes_str(name));
+    return true;
+}
 
 static void on_link_message(void *arg, const char *addr, struct conn *c, const struct msg *m) { received(arg, c, m); }
 static void on_link_up(void *arg, const char *addr)
@@ -644,6 +661,8 @@ static void start_loop(struct server *s, const struct server_options *o)
     s->conns = conns_new(s->loop);
     s->links = links_new(s->loop, s->conns, &links_events, s);
     s->channels = channel_server_new(s->loop, s->conns, &channel_events, s);
+    s->segments = segment_server_new(s->loop, s->pool, resolve_segment, s);
+    channel_server_give_passes(s->channels, segment_server_addr(s->segments));
     conns_log(s->conns, s->events.line, s->arg);
     uv_pipe_init(s->loop, &s->local, 0);
     s->local.data = s;
@@ -739,6 +758,7 @@ void server_close(struct server *s)
     ticker_close(&s->ticker, NULL);
     links_close(s->links);
     channel_server_close(s->channels);
+    segment_server_close(s->segments);
     conns_close_all(s->conns);
     if (s->keys)
         key_list_close(s->keys);
@@ -757,6 +777,7 @@ void server_free(struct server *s)
     pool_free(s->pool);
     links_free(s->links);
     channel_server_free(s->channels);
+    segment_server_free(s->segments);
     conns_free(s->conns);
     key_list_free(s->keys);
     tls_identity_unref(s->identity);

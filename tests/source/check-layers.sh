@@ -25,7 +25,7 @@ src_order="rgkvd http server net loop auth node $node_folders store/extents stor
 # the commands are clients, so they know the node only through the network.
 knows="fuse base rows kv ctrl wire client tls loop auth net store/smallfile.h
 http base ctrl client loop net
-net base ctrl wire client tls loop auth
+net base rows/extent_map.h ctrl wire client tls loop auth
 loop base
 auth base kv ctrl wire tls client/no_change.h node/core/list_guard.h
 node base rows kv ctrl raft wire store tls/digest.h

@@ -182,6 +182,6 @@ int main(int argc, char **argv)
         return 1;
     }
     /* Each hanging call takes a thread, and statfs must still find one. */
-    char *arguments[] = {argv[0], "-f", "-omax_threads=100,max_idle_threads=100", argv[3], NULL};
+    char *arguments[] = {argv[0], "-f", "-oallow_other,max_threads=100,max_idle_threads=100", argv[3], NULL};
     return fuse_main(4, arguments, &operations, NULL);
 }

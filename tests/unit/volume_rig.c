@@ -119,6 +119,7 @@ static void send_request(struct world *w, const struct volume_effect *e)
     f->request.key2 = keep(&f->name, e->request.key2);
     f->request.data = keep(&f->data, e->request.data);
     w->n_sent[e->request.op]++;
+    w->n_maps += !!(e->request.flags & KV_MAP);
     w->n_batch_bytes += e->request.op == KV_VOLUME_BATCH ? e->request.data.len : 0;
 }
 
@@ -139,6 +140,8 @@ void world_take_effects(struct world *w)
     for (struct volume_effect e; volume_next(w->volume, w->now_us, &e);) {
         if (e.kind == VOLUME_SEND)
             send_request(w, &e);
+        else if (e.kind == VOLUME_READ_EXTENTS)
+            w->read_extents(e.slot, e.plan);
         else if (e.kind == VOLUME_DONE && w->done)
             w->done(e.tag, &e.result);
         else if (e.kind == VOLUME_DONE)
@@ -182,10 +185,14 @@ void flight_execute(struct world *w, unsigned i)
     } else if (kv_op_reads(f->request.op)) {
         assert_int_equal(kv_request_check(&f->request, 1), RGKV_OK);
         f->request.client = w->rig->client;
+        f->request.flags &= w->refuses_maps ? ~KV_MAP : ~0u;
         rig_read(w->rig, f->request);
         w->n_listed_bytes += f->request.op == KV_LIST ? w->rig->out.len : 0;
         f->reply = w->rig->reply;
-        f->reply.data = keep(&f->out, buf_bytes(&w->rig->out));
+        if (f->request.flags & KV_MAP)
+            map_source_put(&f->out, w->map_source);
+        buf_put(&f->out, buf_bytes(&w->rig->out));
+        f->reply.data = buf_bytes(&f->out);
     } else if (w->disks_are_full && is_checked_write(&f->request)) {
         f->reply = (struct kv_reply){.err = RGKV_NO_SPACE, .more = w->space_is_coming};
     } else {

@@ -4,6 +4,7 @@
 #define RGKV_TESTS_VOLUME_RIG_H
 
 #include "client/volume/volume.h"
+#include "rows/extent_map.h"
 #include "tests/unit/client_fake.h"
 #include "tests/unit/kv_help.h"
 
@@ -35,6 +36,10 @@ struct world {
     uint64_t n_listed_bytes; /* In the replies to KV_LIST. */
     uint64_t n_batch_bytes;  /* In the batches that were sent. */
     enum rgkv_err renewals_fail;
+    unsigned n_maps; /* Requests for maps. */
+    bool refuses_maps;
+    struct map_source map_source;
+    void (*read_extents)(unsigned slot, const struct extent_plan *plan);
     bool disks_are_full, space_is_coming; /* Full disks promise no room, and refuse checked writes. */
     /* If it is set, it gets all results of calls that have waited. Their tags need not be outcomes then. */
     void (*done)(void *tag, const struct volume_result *r);

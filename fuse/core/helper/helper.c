@@ -129,7 +129,8 @@ static void ready(uv_poll_t *poll, int status, int events)
         fail(h);
         return;
     }
-    send_some(h);
+    if (h->unsent.len)
+        send_some(h);
     for (ssize_t i = 0; i < count && !uv_is_closing((uv_handle_t *)poll); i++)
         h->hooks.acknowledged(h->hooks.arg, acks[i]);
 }

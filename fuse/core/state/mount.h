@@ -22,6 +22,7 @@
 
 struct mount_stats {
     uint64_t requests, replies, errors, interrupted;
+    uint64_t extent_reads, extent_read_failures; /* V17 */
     uint64_t round_trips;          /* questions to the cluster on behalf of operations */
     uint64_t reads, read_bytes, writes, write_bytes, commits, commit_failures;
     uint64_t kernel_requests;      /* all that was read from /dev/fuse */

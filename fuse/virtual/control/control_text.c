@@ -42,6 +42,8 @@ static void print_stats(const struct mount *m, struct buf *out)
     put_count(out, "cache_recalls", cache.recalls);
     put_count(out, "cache_renewals", cache.renewals);
     put_count(out, "cache_evictions", cache.evictions);
+    put_count(out, "extent_reads", m->stats.extent_reads);
+    put_count(out, "extent_read_failures", m->stats.extent_read_failures);
 }
 
 static enum ctrl_read what_to_read(enum control_kind kind)

@@ -253,7 +253,7 @@ enum rgkv_err call_fallocate(struct volume *v, struct call *c)
     return RGKV_OK;
 }
 
-/* Memory has none of a clone's bytes, so no edit or block of the file's earlier content may be left. */
+/* Memory has none of a clone's bytes, so no edit, block or map of the file's earlier content may be left. */
 enum rgkv_err call_clone(struct volume *v, struct call *c)
 {
     struct file *f = c->file;
@@ -271,6 +271,7 @@ enum rgkv_err call_clone(struct volume *v, struct call *c)
     if ((err = commit_with_attrs(v, c, change, c->args.set & KV_SET_ALL)))
         return err;
     blocks_drop(&v->memory, f);
+    maps_drop(&v->memory, f);
     resize(f, change.length, change.length, true);
     f->contents.settled_size = change.length;
     call_give_stat(c, f);

@@ -8,7 +8,7 @@
 #define LOOKUP_PAGE_NAMES 256u
 #define NAMES_PER_HIT 4u
 
-enum load_kind { LOAD_ATTRS, LOAD_TARGET, LOAD_XATTR_NAMES, LOAD_XATTR, LOAD_PAGE, LOAD_BLOCK, LOAD_ANSWER };
+enum load_kind { LOAD_ATTRS, LOAD_TARGET, LOAD_XATTR_NAMES, LOAD_XATTR, LOAD_PAGE, LOAD_BLOCK, LOAD_MAP, LOAD_ANSWER };
 
 struct load {
     uint64_t id;
@@ -17,6 +17,8 @@ struct load {
     uint64_t stored; /* The reply has at least the changes up to this serial. */
     struct kv_request request;
     struct block *block;
+    uint64_t began_us;
+    bool by_extents; /* The request is only the fallback of an extent read. */
     size_t name_len; /* A page's first name, or that of an attribute. */
     uint8_t name[KEY_COMPONENT_BYTES_MAX], after[KEY_COMPONENT_BYTES_MAX], key[KEY_NUMBER_BYTES];
     struct load *prev, *next;
@@ -55,6 +57,7 @@ static struct load *load_new(struct volume *v, enum load_kind kind, struct file 
 {
     struct load *l = mem_alloc(sizeof *l);
     *l = (struct load){.id = ++v->last_load, .kind = kind, .file = f, .stored = queue_stored(v->queue), .request = *q};
+    l->began_us = v->now_us;
     l->name_len = q->xattr_name.len;
     if (l->name_len)
         memcpy(l->name, q->xattr_name.data, l->name_len);
@@ -151,6 +154,16 @@ enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f)
     return need(v, c, name.len ? LOAD_XATTR : LOAD_XATTR_NAMES, f, &q);
 }
 
+static void route_block(struct volume *v, struct load *l)
+{
+    if (!kv_is_local_read(&l->request) || !cluster_has_format(v, FORMAT_EXTENTS))
+        return;
+    const struct block_route route = extent_reads_route(&v->extent_reads, &v->memory, l->block, v->now_us);
+    l->by_extents = route.by_extents;
+    if (route.map_offset != NO_MAP)
+        load_new(v, LOAD_MAP, l->file, &(struct kv_request){.op = KV_GET, .flags = KV_MAP, .offset = route.map_offset});
+}
+
 /* The block that has the first byte of `span`. A new one ends where the next one begins. */
 static struct block *block_for(struct volume *v, struct file *f, struct kv_span span)
 {
@@ -162,6 +175,7 @@ static struct block *block_for(struct volume *v, struct file *f, struct kv_span 
     struct load *l = load_new(v, LOAD_BLOCK, f, &q);
     l->block = block_new(&v->memory, f, span);
     l->block->load = l->id;
+    route_block(v, l);
     return l->block;
 }
 
@@ -295,6 +309,7 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
         return absorb_page(m, l, r);
     case LOAD_BLOCK:
         return absorb_block(l->block, r->data);
+    case LOAD_MAP:
     case LOAD_ANSWER:
         break;
     }
@@ -335,27 +350,65 @@ static enum rgkv_err outcome_of(struct volume *v, const struct load *l, const st
     return done->reply && absorb(v, l, done->reply) ? RGKV_OK : RGKV_PROTOCOL;
 }
 
-void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done)
+static struct load *load_find(const struct volume *v, uint64_t id)
 {
     struct load *l;
     DL_SEARCH_SCALAR(v->loads, l, id, id);
-    if (!l)
-        return;
-    enum rgkv_err err = outcome_of(v, l, done);
+    return l;
+}
+
+static void load_end(struct volume *v, struct load *l, enum rgkv_err err, const struct kv_reply *r)
+{
     if (err && l->block)
         block_free(&v->memory, l->block);
     for (struct call *c = v->calls; c; c = c->next)
-        if (c->load == id)
-            inform(c, l, err, done->reply);
+        if (c->load == l->id)
+            inform(c, l, err, r);
     load_free(v, l);
+}
+
+void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done)
+{
+    struct load *l = load_find(v, id);
+    if (!l)
+        return;
+    enum rgkv_err err = outcome_of(v, l, done);
+    if (l->kind == LOAD_MAP) {
+        const struct map_reply map = {l->file, l->request.offset, l->began_us, err ? BYTES_EMPTY : done->reply->data};
+        extent_reads_mapped(&v->extent_reads, &v->memory, &map, v->now_us);
+    }
+    if (l->by_extents)
+        extent_reads_overtaken(&v->extent_reads, l->began_us, v->now_us);
+    load_end(v, l, err, done->reply);
+}
+
+void loads_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer)
+{
+    struct load *l = load_find(v, extent_reads_load(&v->extent_reads, slot));
+    extent_reads_done(&v->extent_reads, slot, l ? l->block : NULL, buffer, v->now_us);
+    if (l && buffer) {
+        l->block->load = 0;
+        load_end(v, l, RGKV_OK, NULL);
+    } else if (l) {
+        maps_forget(&v->memory, l->file, l->block->span);
+    }
+}
+
+static const struct load *take_unsent(struct volume *v)
+{
+    const struct load *l = v->unsent;
+    while (l && l->by_extents)
+        l = l->next;
+    v->unsent = l ? l->next : NULL;
+    return l;
 }
 
 bool loads_next(struct volume *v, uint64_t *ret_id, struct kv_request *ret_q)
 {
-    const struct load *l = v->unsent;
+    uint64_t fallback = extent_reads_next_fallback(&v->extent_reads, v->now_us);
+    const struct load *l = fallback ? load_find(v, fallback) : take_unsent(v);
     if (!l)
         return false;
-    v->unsent = l->next;
     *ret_id = l->id;
     *ret_q = l->request;
     return true;

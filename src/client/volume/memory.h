@@ -68,6 +68,7 @@ struct block {
 struct contents {
     struct edit *edits; /* The unsettled edits, oldest first. */
     struct block *blocks;
+    struct window *windows;       /* maps.h */
     uint64_t settled_size;        /* The size before `edits`. */
     uint64_t read_end, run_bytes; /* The end and the length of the present run of sequential reads. */
     bool holes_guessed;           /* `allocated_bytes` may be too high. */
@@ -107,6 +108,11 @@ struct file {
     UT_hash_handle hh;
 };
 
+struct maps { /* maps.h */
+    struct window *by_key, *by_use;
+    uint64_t bytes; /* A part of memory.bytes. */
+};
+
 struct memory {
     struct file *files, *root;
     struct file *unsettled_files; /* This list and the next two are sorted by serial. */
@@ -116,6 +122,7 @@ struct memory {
     struct file *cached_extras;
     struct block *blocks;
     struct file *chores; /* Files for which a CHANGE_CLOSE or a CHANGE_RELEASE may have to be queued. */
+    struct maps maps;
     uint64_t limit_bytes;
     uint64_t bytes;       /* The memory in use, without the edits, which the queue bounds. */
     uint64_t block_bytes; /* The part of `bytes` that blocks use. */

@@ -34,6 +34,7 @@ void volume_free(struct volume *v)
         return;
     calls_release(v);
     loads_release(v);
+    extent_reads_release(&v->extent_reads);
     memory_release(&v->memory);
     if (v->queue)
         queue_free(v->queue);
@@ -203,11 +204,22 @@ static bool next_of_lease(struct volume *v, struct volume_effect *ret_e)
     return true;
 }
 
+static bool next_extent_read(struct volume *v, struct volume_effect *ret_e)
+{
+    unsigned slot;
+    const struct extent_plan *plan = extent_reads_next(&v->extent_reads, &slot);
+    if (plan)
+        *ret_e = (struct volume_effect){.kind = VOLUME_READ_EXTENTS, .slot = slot, .plan = plan};
+    return plan != NULL;
+}
+
 static bool next_of_store(struct volume *v, struct volume_effect *ret_e)
 {
     struct queue_request r;
     if (!is_sending(v))
         return false;
+    if (next_extent_read(v, ret_e))
+        return true;
     if (loads_next(v, &r.id, &r.kv))
         return send_effect(ret_e, SENT_BY_LOADS, r.id, &r.kv);
     return queue_next(v->queue, v->now_us, &r) && send_effect(ret_e, SENT_BY_QUEUE, r.id, &r.kv);
@@ -269,7 +281,8 @@ uint64_t volume_deadline_us(const struct volume *v)
 {
     uint64_t queue_us = is_sending(v) ? MIN(queue_deadline_us(v->queue), write_back_deadline_us(v)) : UINT64_MAX;
     uint64_t retry_us = v->space_retry_us ? v->space_retry_us : UINT64_MAX;
-    return MIN(volume_lease_deadline_us(v->lease), MIN(queue_us, retry_us));
+    uint64_t reads_us = is_sending(v) ? extent_reads_deadline_us(&v->extent_reads) : UINT64_MAX;
+    return MIN(MIN(volume_lease_deadline_us(v->lease), reads_us), MIN(queue_us, retry_us));
 }
 
 /* ---- replies ---- */
@@ -339,6 +352,19 @@ void volume_replied(struct volume *v, uint64_t id, const struct client_effect *d
         begin_owning(v);
     if (v->queue)
         memory_settle(&v->memory, MUTANT(settled_early) ? queue_newest(v->queue) : loads_settled_serial(v));
+}
+
+void volume_allow_extent_reads(struct volume *v, bool allowed)
+{
+    extent_reads_allow(&v->extent_reads, &v->memory, allowed);
+}
+
+void volume_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer, uint64_t now_us)
+{
+    v->now_us = now_us;
+    v->woken = true;
+    loads_extents_read(v, slot, buffer);
+    memory_settle(&v->memory, loads_settled_serial(v));
 }
 
 void volume_archive(struct archive *a, struct volume *v)

@@ -1,5 +1,6 @@
 /* Reads: between runs of commands, in one go, so that what is seen together was true together (P24). */
 #include "kv/fs/fs.h"
+#include "kv/fs/value_map.h"
 #include "kv/pin/pins.h"
 #include "kv/txn/reserve.h"
 #include "kv/volume/owners.h"
@@ -234,6 +235,10 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
         return RGKV_IS_DIR;
     r->attr = m->attr;
     r->has_attr = true;
+    if (o->q->flags & KV_MAP) {
+        value_map(o->rows, o->q->shard, m, o->q->offset, out);
+        return RGKV_OK;
+    }
     if (o->q->flags & KV_EXTENT) {
         struct kv_span data = value_extent(o->rows, o->q->shard, m, o->q->offset, UINT64_MAX);
         buf_put_le64(out, data.from);

@@ -7,10 +7,19 @@
  * the command's prefetch cannot foresee the list that the command's own writes will leave. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
+#include "kv/fs/value_map.h"
+#include "rows/extent.h"
 
 #define CHUNK VALUE_CHUNK_BYTES
 #define LISTED_READ_BYTES_MAX (CHUNK / 2)
 #define IDLE_ROWS_MAX 8u /* A scan steps over this many useless rows before it seeks, since a seek costs more. */
+#define MAP_RUNS_MAX 16u /* Of data between holes. Each run needs a scan. */
+
+struct mapping {
+    struct buf *out;
+    unsigned n_pieces;
+    size_t whole_bytes; /* Of the painted rows that have no extent. */
+};
 
 /* A read of the bytes [offset, end) of a value into `out`, which is all zeros at first. */
 struct row_read {
@@ -18,8 +27,9 @@ struct row_read {
     uint32_t shard;
     uint64_t offset, end;
     uint8_t *out;
-    uint64_t chunk;     /* The chunk that is being painted; UINT64_MAX: none yet. */
-    struct cover cover; /* The bytes of that chunk that are painted, or not wanted. */
+    struct mapping *map; /* If not NULL, it takes the place of `out`. */
+    uint64_t chunk;      /* The chunk that is being painted; UINT64_MAX: none yet. */
+    struct cover cover;  /* The bytes of that chunk that are painted, or not wanted. */
 };
 
 /* ---- painting ---- */
@@ -48,6 +58,42 @@ static void paint(struct row_read *r, struct bytes row)
         r->rows->err = RGKV_DAMAGED;
 }
 
+static bool map_is_full(const struct mapping *map)
+{
+    return map && (map->n_pieces == MAP_PIECES_MAX || map->whole_bytes > MAP_WHOLE_BYTES_MAX);
+}
+
+static void paint_reference(struct row_read *r, const struct extent *e)
+{
+    uint32_t from = e->head & DATA_FROM, to = from + e->len, start = (uint32_t)(r->chunk * CHUNK % MAP_WINDOW_BYTES);
+    struct chunk_span s = cover_gap(&r->cover, (struct chunk_span){from, to});
+    for (; s.from < s.to && !map_is_full(r->map); s = cover_gap(&r->cover, (struct chunk_span){s.to, to})) {
+        const struct map_piece piece = {.from = start + s.from,
+                                        .len = s.to - s.from,
+                                        .skip = s.from - from,
+                                        .segment = e->segment,
+                                        .offset = e->offset,
+                                        .extent_len = e->len,
+                                        .checksum = e->checksum};
+        map_piece_put(r->map->out, &piece);
+        r->map->n_pieces++;
+    }
+}
+
+/* A row without an extent gets no piece, but hides older rows all the same. */
+static void paint_map(struct row_read *r, struct bytes key, struct bytes stored)
+{
+    struct reader in = reader_of(stored);
+    struct extent e = {.head = read_le32(&in)};
+    e.len = (uint32_t)in.rest.len;
+    if (extent_decode(key, stored, &e))
+        paint_reference(r, &e);
+    else if (!cover_has(&r->cover, data_span(e.head, e.len)))
+        r->map->whole_bytes += stored.len;
+    if (!in.ok || !cover_add(&r->cover, data_span(e.head, e.len)))
+        r->rows->err = RGKV_DAMAGED;
+}
+
 /* A point lookup is cheaper than a scan: it reads one file of the table, and a scan reads a file of every level. */
 static bool paint_by_key(struct row_read *r, const struct data_id *id)
 {
@@ -73,7 +119,7 @@ static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, ui
     struct data_id id;
     unsigned idle = 0;
     scan_open_for(&s, r->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
-    while (!is_painted(r, last) && scan_next(&s)) {
+    while (!is_painted(r, last) && !map_is_full(r->map) && scan_next(&s)) {
         if (!row_data_id(s.key, &id)) {
             r->rows->err = RGKV_DAMAGED;
             break;
@@ -82,7 +128,9 @@ static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, ui
             turn_to(r, id.chunk);
         bool behind = is_painted(r, id.chunk);
         idle = behind || id.revision > at ? idle + 1 : 0;
-        if (!idle)
+        if (!idle && r->map)
+            paint_map(r, s.key, s.value);
+        else if (!idle)
             paint(r, s.value);
         if (idle == IDLE_ROWS_MAX) {
             from = row_data(r->shard, generation, (uint64_t)id.chunk + behind, at);
@@ -210,5 +258,40 @@ void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_
     if (end > rows_end && len) {
         uint64_t first = MAX(offset, rows_end);
         memcpy(to + (first - offset), m->tail + (first - rows_end), end - first);
+    }
+}
+
+/* ---- maps ---- */
+
+/* A scan leaves no row in the overlay, so no later read meets a reference. Fetched rows have lost their references. */
+static void references_scan(struct row_read *r, const struct layer *l)
+{
+    struct overlay *o = r->rows;
+    struct table *resolved = o->table;
+    bool used_fetched = o->uses_fetched;
+    o->table = resolved->ops->unresolved(resolved);
+    o->uses_fetched = false;
+    chunks_scan(r, l->generation, l->at, r->offset / CHUNK, (r->end - 1) / CHUNK, COLD_ROWS_OF_MAP);
+    o->table = resolved;
+    o->uses_fetched = used_fetched;
+}
+
+void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, struct buf *out)
+{
+    struct layer layers[SHARED_MAX + 1];
+    if (!o->table->ops->unresolved || offset >= meta_rows_end(m) || !layers_of(m, m->attr.version, layers))
+        return;
+    struct mapping map = {.out = out};
+    uint64_t end = MIN(meta_rows_end(m), (uint64_t)layers->high * CHUNK);
+    end = MIN(end, offset - offset % MAP_WINDOW_BYTES + MAP_WINDOW_BYTES);
+    for (unsigned runs = 0; offset < end && runs < MAP_RUNS_MAX && !map_is_full(&map) && !(o->cold && o->missed);) {
+        uint32_t first = (uint32_t)(offset / CHUNK);
+        bool hole = chunk_is_hole(o, shard, m, first);
+        uint64_t next = holes_find(o, shard, m, first + 1, chunks_of(end), !hole);
+        struct row_read r = {o, shard, offset, MIN(next * CHUNK, end), .map = &map, .chunk = UINT64_MAX};
+        if (!hole)
+            references_scan(&r, layers);
+        runs += !hole;
+        offset = r.end;
     }
 }

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "kv/lock/state.h"
 #include "node/internal.h"
+#include "rows/extent_map.h"
 
 #define BATCH_WAIT_US 20000u
 #define WAITING_MAX 4096u /* Waiting reads of all kinds. Further local reads get BUSY, and go to the leader. */
@@ -42,6 +43,12 @@ static enum verdict verdict_of(const struct node *n, const struct replica *r, co
     return kv_volume_stored_batch(s) >= q->local.batch || MUTANT(local_lagging) ? VERDICT_SERVES : VERDICT_LAGS;
 }
 
+struct table *local_reads_table(struct node *n, uint64_t gid, uint64_t member)
+{
+    const struct replica *r = node_group(n, gid);
+    return r && r->kv && r->desc.member == member && is_sound(n, r) && keeps_table(r) ? r->table : NULL;
+}
+
 /* ---- waiting ---- */
 
 static struct local_read *read_of(struct pending *p) { return CONTAINER_OF(p, local_read, wait.pending); }
@@ -53,13 +60,26 @@ static void refuse(struct node *n, struct replica *r, struct pending *p)
     replica_refuse(n, NULL, p->conn, p->request_id, RGKV_NOT_LEADER);
 }
 
+/* Where another read would make the loop wait for the disk, a map stays empty (V17). */
+static enum rgkv_err read_map(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply,
+                              struct buf *misses)
+{
+    buf_clear(&n->scratch);
+    map_source_put(&n->scratch, (struct map_source){r->desc.gid, r->desc.member});
+    *ret_reply = (struct kv_reply){0};
+    enum rgkv_err err = misses ? prefetch_read_keys(n, r, q, ret_reply, misses) : RGKV_OK;
+    ret_reply->data = buf_bytes(&n->scratch);
+    return err;
+}
+
 /* False: the read waits for the disk. */
 static bool serve(struct node *n, struct replica *r, struct local_read *l)
 {
     struct msg m;
     m.kind = MSG_KV_REPLY;
     buf_clear(&n->scratch);
-    enum rgkv_err err = prefetch_read(n, r, prefetch_read_keys, &l->request, &l->prefetch, &m.kv_reply);
+    prefetch_reader *reader = l->request.flags & KV_MAP ? read_map : prefetch_read_keys;
+    enum rgkv_err err = prefetch_read(n, r, reader, &l->request, &l->prefetch, &m.kv_reply);
     if (err == RGKV_PENDING)
         return false;
     if (err)

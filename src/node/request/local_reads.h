@@ -8,5 +8,7 @@
  * replica, or NULL. The caller sends a returned error: NOT_LEADER, BUSY, or an error of kv_request_check(). */
 MUST_USE enum rgkv_err local_reads_add(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
 void local_reads_prefetched(struct replica *r, uint64_t job);
+/* The table of a member that may serve local reads now, or NULL. It is valid until the node's next input. */
+struct table *local_reads_table(struct node *n, uint64_t gid, uint64_t member);
 
 #endif

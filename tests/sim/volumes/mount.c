@@ -132,6 +132,9 @@ static void take_effect(struct volume_mount *m, const struct volume_effect *e)
     case VOLUME_APPLIED:
         programs_applied(m);
         break;
+    case VOLUME_READ_EXTENTS:
+        sim_fail(m->sim, "volume: client %u reads extents without a pass", m->caller->index);
+        break;
     }
 }
 

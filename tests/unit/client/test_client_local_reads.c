@@ -1,4 +1,5 @@
 /* When a read goes to the node on the client's machine, and when to the leader (V14). */
+#include "rows/extent_map.h"
 #include "rows/rows.h"
 #include "tests/unit/client_fake.h"
 
@@ -83,6 +84,22 @@ static void a_local_reply_ends_the_read_and_names_no_leader(void **state)
     assert_int_equal(f->n_done, 1);
     fake_get(f, 0, 0);
     expect_ordinary_copy(f);
+    fake_free(f);
+}
+
+static void a_map_waits_longer_and_reaches_the_leader_as_an_empty_read(void **state)
+{
+    struct fake *f = begin(FORMAT_EXTENTS, LOCAL);
+    uint8_t key[KEY_NUMBER_BYTES];
+    const struct bytes file = key_for_ino(UINT64_C(1) << INO_SHARD_BIT | 1, key);
+    for (unsigned i = 0; i < 4; i++) {
+        fake_kv(f, &(struct kv_request){.op = KV_GET, .flags = KV_MAP, .key = file, .local = {7, 3}}, 0);
+        fake_to(f, f->now + 199 * MS);
+        assert_true(is_local(fake_last(f)) && fake_last(f)->m.kv_request.request.flags & KV_MAP);
+        fake_to(f, f->now + MS);
+        assert_false(fake_last(f)->m.kv_request.request.flags & KV_MAP);
+        fake_reply(f, expect_ordinary_copy(f), RGKV_OK, NULL);
+    }
     fake_free(f);
 }
 
@@ -239,6 +256,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_local_reply_ends_the_read_and_names_no_leader),
+        TEST(a_map_waits_longer_and_reaches_the_leader_as_an_empty_read),
         TEST(older_clusters_and_other_machines_get_ordinary_reads),
         TEST(a_local_leader_is_preferred_and_gets_no_early_copy),
         TEST(any_local_error_sends_the_read_to_the_leader_at_once),

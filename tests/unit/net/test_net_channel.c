@@ -1,6 +1,9 @@
 /* Local channels (P112): a node's end and a mount's end in one loop, and a third party that knows no secret. */
 #include "tests/unit/unit.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "loop/clock.h"
 #include "net/addr.h"
 #include "net/channel.h"
@@ -302,6 +305,78 @@ static void another_request_ends_the_channel_and_a_new_one_opens_after_a_second(
     assert_serves(take_offer());
 }
 
+/* ---- passes for segments (V17) ---- */
+
+#define OTHER_USER 4343
+
+struct fetch {
+    struct pool_job job;
+    struct segment_request request;
+    int fd;
+    bool is_done;
+};
+
+static void fetch_work(struct pool_job *j)
+{
+    struct fetch *f = CONTAINER_OF(j, fetch, job);
+    f->fd = segment_socket_fetch(&f->request);
+}
+
+static void fetch_done(struct pool_job *j) { CONTAINER_OF(j, fetch, job)->is_done = true; }
+
+static bool gets_descriptor(struct pool *pool, const struct segment_pass *pass)
+{
+    struct fetch f = {{fetch_work, fetch_done}, {*pass}};
+    pool_run(pool, &f.job);
+    UNTIL(f.is_done);
+    if (f.fd < 0)
+        return false;
+    assert_int_equal(fcntl(f.fd, F_GETFL) & O_ACCMODE, O_RDONLY);
+    assert_int_equal(fcntl(f.fd, F_GETFD), FD_CLOEXEC);
+    return !close(f.fd);
+}
+
+static bool resolve(void *arg, const struct segment_request *q, struct buf *path)
+{
+    buf_printf(path, "/dev/null");
+    return channel_server_knows_pass(w.server, &q->pass);
+}
+
+static void check_pass_of_root(struct pool *pool, struct conn *channel)
+{
+    struct segment_pass pass = *channels_pass(&w.channels, NODE), wrong = pass;
+    wrong.secret[0] ^= 1;
+    assert_true(gets_descriptor(pool, &pass));
+    assert_false(gets_descriptor(pool, &wrong));
+    bool is_other = !seteuid(OTHER_USER); /* A user namespace may have no second user. */
+    assert_int_equal(gets_descriptor(pool, &pass), !is_other);
+    conn_close(channel, NULL);
+    UNTIL(w.channels_closed && w.channels.passes.ended);
+    get_offer(SECOND_US);
+    take_offer();
+    assert_int_equal(w.channels.passes.valid, !is_other);
+    assert_false(seteuid(0));
+    assert_false(gets_descriptor(pool, &pass));
+}
+
+static void only_root_gets_descriptors_and_only_while_its_channel_lasts(void **state)
+{
+    struct pool *pool;
+    assert_false(pool_new(&w.loop, 2, &pool, &(struct buf){0}));
+    struct segment_server *segments = segment_server_new(&w.loop, pool, resolve, NULL);
+    channel_server_give_passes(w.server, segment_server_addr(segments));
+    get_offer(0);
+    struct conn *channel = take_offer();
+    assert_int_equal(w.channels.passes.valid, !geteuid());
+    if (!geteuid())
+        check_pass_of_root(pool, channel);
+    segment_server_close(segments);
+    pool_close(pool);
+    turn();
+    segment_server_free(segments);
+    pool_free(pool);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -315,6 +390,7 @@ int main(void)
         TEST(a_mount_in_another_network_namespace_gets_no_offer),
         TEST(no_read_passes_once_the_parent_is_closed),
         TEST(another_request_ends_the_channel_and_a_new_one_opens_after_a_second),
+        TEST(only_root_gets_descriptors_and_only_while_its_channel_lasts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

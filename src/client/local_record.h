@@ -1,0 +1,23 @@
+/* Pauses a local way to read while the way that backs it up keeps answering first (V14, V17).
+ *
+ * Each lost read adds to a *debt*, and each success reduces the debt a little. At the highest debt the reads pause. The
+ * debt outlasts the pause, so one more loss begins a pause of twice the length. */
+#ifndef RGKV_CLIENT_LOCAL_RECORD_H
+#define RGKV_CLIENT_LOCAL_RECORD_H
+
+#include "base/base.h"
+
+#define LOCAL_BYTES_PER_US 25u  /* A timeout grows with the size of the read, at this transfer rate. */
+#define LOCAL_QUEUED_US 200000u /* The longest timeout, for a read that waits while other reads end. */
+
+struct local_record {
+    unsigned debt;
+    uint64_t lost_us;  /* The time of the last loss. */
+    uint64_t pause_us; /* The length of the last pause. */
+    uint64_t paused_until_us;
+};
+
+void local_record_win(struct local_record *record);
+void local_record_loss(struct local_record *record, uint64_t sent_us, uint64_t now_us);
+
+#endif

@@ -1,0 +1,37 @@
+/* The plan of one extent read (V17): which ranges of segments go where in a buffer, and where the file's bytes then lie.
+ * A plan has no pointers, so another process can carry it out. Pure. */
+#ifndef RGKV_CLIENT_VOLUME_EXTENT_PLAN_H
+#define RGKV_CLIENT_VOLUME_EXTENT_PLAN_H
+
+#include "rows/extent_map.h"
+
+#define EXTENT_READS_MAX 32u /* In flight. The node serves further reads. */
+#define PLAN_PARTS_MAX 64u
+#define PLAN_BUFFER_BYTES (768u << 10)
+#define PLAN_ALIGN_BYTES 4096u /* For O_DIRECT. */
+
+/* One read from the disk. It is aligned, so it may pass the end of the segment. */
+struct plan_run {
+    uint32_t segment, offset, len;
+    uint32_t at; /* In the buffer. */
+};
+
+struct plan_part {
+    uint32_t at, extent_len; /* An extent in the buffer. */
+    uint32_t skip, len;      /* The wanted bytes of that extent. */
+    uint64_t checksum;
+};
+
+struct extent_plan {
+    struct map_source source;
+    unsigned n_runs, n_parts;
+    struct plan_run runs[PLAN_PARTS_MAX];
+    struct plan_part parts[PLAN_PARTS_MAX]; /* In the order of the file. */
+};
+
+/* Appends `len` bytes of the piece, after its first `skip`. False: the plan is too large, and must be discarded. */
+MUST_USE bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len);
+MUST_USE bool extent_plan_verify(const struct extent_plan *p, const uint8_t *buffer); /* Checks all checksums. */
+void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *to);
+
+#endif

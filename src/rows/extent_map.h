@@ -1,0 +1,75 @@
+/* A *map* says which extents (extent.h) of one member hold the bytes of a part of a file (V17).
+ *
+ * The request is a local read (V14): a KV_GET with KV_MAP and the length 0. The map begins at `offset`, and ends with
+ * that offset's *window* at the latest. It may leave out any bytes. The leader's copy of the request lacks the flag,
+ * so a reply without data is a refusal.
+ *
+ *     reply    le64 group, le64 member, and the pieces in any order
+ *     piece    the fields of struct map_piece, little-endian */
+#ifndef RGKV_ROWS_EXTENT_MAP_H
+#define RGKV_ROWS_EXTENT_MAP_H
+
+#include "base/bytes.h"
+
+#define KV_MAP 0x80000000u /* The highest flag of a request, which enum kv_flag cannot hold. FORMAT_EXTENTS. */
+#define MAP_WINDOW_BYTES (8u << 20)
+#define MAP_PIECES_MAX 2048u
+#define MAP_WHOLE_BYTES_MAX (64u << 10) /* A map ends after so many bytes of rows that have no extent. */
+#define COLD_ROWS_OF_MAP UINT16_MAX /* The rows of a cold range (cold.h): those of one map, without their extents. */
+
+/* The replica whose segments a map names. */
+struct map_source {
+    uint64_t gid, member;
+};
+
+struct map_piece {
+    uint32_t from, len; /* In the window. */
+    uint32_t skip;      /* The bytes of the extent before the piece. */
+    uint32_t segment, offset, extent_len;
+    uint64_t checksum; /* Of the whole extent. */
+};
+
+static inline bool map_source_eq(struct map_source a, struct map_source b)
+{
+    return a.gid == b.gid && a.member == b.member;
+}
+
+static inline void map_source_put(struct buf *out, struct map_source s)
+{
+    buf_put_le64(out, s.gid);
+    buf_put_le64(out, s.member);
+}
+
+static inline struct map_source map_source_take(struct reader *r)
+{
+    uint64_t gid = read_le64(r);
+    return (struct map_source){gid, read_le64(r)};
+}
+
+static inline void map_piece_put(struct buf *out, const struct map_piece *p)
+{
+    buf_put_le32(out, p->from);
+    buf_put_le32(out, p->len);
+    buf_put_le32(out, p->skip);
+    buf_put_le32(out, p->segment);
+    buf_put_le32(out, p->offset);
+    buf_put_le32(out, p->extent_len);
+    buf_put_le64(out, p->checksum);
+}
+
+/* A piece that is empty, or exceeds its window or its extent, fails the reader. */
+static inline struct map_piece map_piece_take(struct reader *r)
+{
+    struct map_piece p;
+    p.from = read_at_most(r, sizeof(uint32_t), MAP_WINDOW_BYTES);
+    p.len = read_at_most(r, sizeof(uint32_t), MAP_WINDOW_BYTES - p.from);
+    p.skip = read_at_most(r, sizeof(uint32_t), VALUE_CHUNK_BYTES);
+    p.segment = read_le32(r);
+    p.offset = read_at_most(r, sizeof(uint32_t), INT32_MAX);
+    p.extent_len = read_at_most(r, sizeof(uint32_t), VALUE_CHUNK_BYTES);
+    p.checksum = read_le64(r);
+    r->ok &= p.len && p.skip + p.len <= p.extent_len;
+    return p;
+}
+
+#endif

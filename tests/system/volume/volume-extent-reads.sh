@@ -1,0 +1,128 @@
+#!/bin/bash
+# The owner of a volume reads extents itself (V17). Node 1 runs on the owner's machine as another user, like the service,
+# and its disk can hang. Nodes 2 and 3 have other network namespaces.
+. "${top_srcdir:-.}/tests/lib/own-net.sh"
+. "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
+limit 180
+
+# The sick disk gives all files to root, so links need CAP_FOWNER. A short log makes the nodes store the extents soon.
+as_other_user() {
+    local machine=${2#10.77.}
+    exec nsenter "--net=/run/netns/n${machine%%.*}" setpriv --reuid 4343 --regid 4343 --clear-groups \
+        --inh-caps +fowner --ambient-caps +fowner "$work/rgkvd" "$@" --snapshot-bytes 4M
+}
+
+has_extents() { find "$work/store" -name '*.ext' | grep -q .; }
+is_follower() { [ "$(leader_number 101)" != 1 ]; }
+counter() { awk -v name="$2" '$1 == name { print $2 }' "$work/$1/.ctrl/mount/stats"; }
+helpers() { pgrep -f -- " $work/$1 " | grep -Fx -f <(pgrep -x rgkv-extents); }
+has_helper() { helpers "$1" >/dev/null; }
+has_no_helper() { ! has_helper "$1"; }
+
+# Prints the octal flags of the segments that any process of the mount has open.
+open_segments() {
+    local pid
+    for pid in $(pgrep -f -- " $work/v "); do
+        find "/proc/$pid/fd" -lname '*.ext*' -printf "/proc/$pid/fdinfo/%f\n"
+    done 2>/dev/null | xargs -r sed -n 's/^flags:\s*//p' 2>/dev/null | sort -u
+}
+has_no_segments() { [ -z "$(open_segments)" ]; }
+
+reads_right() {
+    timeout 60 dd if="$work/$1/file" iflag=direct bs=512k count=8 status=none | cmp -n 4M - "$work/data" ||
+        die "the volume does not give what was written"
+}
+
+reads_extents() {
+    local before
+    before=$(counter v extent_reads)
+    reads_right v
+    (($(counter v extent_reads) > before))
+}
+reads_no_extents() { ! reads_extents; }
+
+reads_by_safe_descriptors() {
+    local flags cloexec=02000000 access_mode=3
+    reads_extents && flags=$(open_segments) && (((flags & (cloexec | access_mode)) == cloexec))
+}
+
+# True if a thread of the helper is stuck in a system call whose buffer and length are whole pages.
+hang_in_a_read() {
+    rm -f "$work/disk/hang"
+    reads_extents || return 1
+    touch "$work/disk/hang"
+    reads_right v
+    helpers v | xargs -I {} sh -c 'cat /proc/{}/task/*/syscall' | grep -qE '^[0-9]+ \w+ \w+000 \w+000 '
+}
+
+damage_an_extent() {
+    python3 - "$work" <<'PY'
+import pathlib, sys
+work = pathlib.Path(sys.argv[1])
+wanted = (work / "data").read_bytes()[3 << 20:][:32]
+path = next(path for path in (work / "store").rglob("*.ext") if wanted in path.read_bytes())
+with path.open("r+b") as segment:
+    segment.seek(segment.read().index(wanted))
+    segment.write(bytes(32))
+PY
+}
+
+netns_make 3
+mkdir "$work/store" "$work/disk" "$work/node1"
+{ cp "$rgkvd" "$work/rgkvd" && chown 4343 "$work" "$work/store"; } || die "no directory for the nodes' user"
+"$builddir/tests/tools/sick-disk" "$work/store" "$work/disk" "$work/node1" &
+mount_pids+=($!)
+disown $!
+trap 'rm -f "$work/disk/hang"; umount -l "$work/node1"; cleanup' EXIT
+wait_until 20 mountpoint "$work/node1" || die "no sick disk: make daemon-programs builds it"
+rgkvd=as_other_user n_nodes=3 shards=4 controllers=${node_addr[2]}
+node_start 2
+node_start 3
+node_start 1 --avoid-leading
+mount_start a || exit 1
+join_group 101 2 3 1 || exit 1
+wait_until 30 is_follower || die "node 1 leads"
+mount_env=(nsenter --net=/run/netns/n1)
+mount_start v volume=disk || exit 1
+head -c 16M /dev/urandom >"$work/data"
+dd if="$work/data" of="$work/v/file" bs=1M conv=fsync status=none
+
+wait_until 30 has_extents || die "node 1 stores no extents"
+wait_until 30 reads_extents || die "root's mount with the secret reads no extents"
+check "the metric shows extent reads" grep -q '^rgkv_mount_extent_reads_total.* [1-9]' "$work/v/.ctrl/metrics"
+check "the descriptors are read-only, and close at an exec" wait_until 30 reads_by_safe_descriptors
+for file in data v/file; do echo new | dd of="$work/$file" bs=1M seek=1 conv=notrunc,fsync status=none; done
+check "an overwrite replaces mapped bytes" reads_right v
+check "no descriptor stays open" wait_until 20 has_no_segments
+
+node_stop 1
+check "a frozen node ends extent reads" wait_until 20 reads_no_extents
+node_continue 1
+check "they return with the node" wait_until 40 reads_extents
+node_kill 1
+check "the end of the connection ends them" wait_until 20 reads_no_extents
+node_start 1 --avoid-leading
+check "a new connection brings them back" wait_until 40 reads_extents
+
+check "reads go on while the disk hangs" wait_until 60 hang_in_a_read
+check "the mount is upgraded meanwhile" "${mount_env[@]}" "$rgkvfs" upgrade "$work/v"
+check "it still reads" reads_right v
+check "it is unmounted meanwhile" mount_stop v
+rm "$work/disk/hang"
+check "the helper ends once the disk works" wait_until 20 has_no_helper v
+
+echo "web write disk" >"$work/a/.ctrl/invite"
+(umask 077 && cat "$work/a/.ctrl/invite" >"$work/web.key")
+mount_start web "volume=disk,key=$work/web.key" || exit 1
+for _ in 1 2 3; do reads_right web; done
+check "a mount with a credential reads no extents" has_no_helper web
+mount_stop web
+
+mount_start v volume=disk || exit 1
+check "a new mount reads extents" wait_until 40 reads_extents
+check "an extent is damaged" damage_an_extent
+check "its checksum sends the read elsewhere" reads_right v
+figure extent_read_failures "$(counter v extent_read_failures)"
+mount_stop v
+done_testing
