@@ -72,6 +72,19 @@ outgrow_log() {
     wait_until 120 segments_are_gone && rm -f "$work/a/filler"
 }
 
+# extents_kib I: the disk space of node I's files with extents, also of those that its logs still have.
+extents_kib() { du -ck "$work/node$1"/replicas/*/table.*/extents 2>/dev/null | tail -n 1 | cut -f 1; }
+extents_exceed() { [ "$(extents_kib "$1")" -gt $(($2 * 1024)) ]; } # I MIB
+
+# check_extents I MIB: the test's data has given node I more than MIB of extents.
+check_extents() {
+    check "node $1 has over $2 MiB of extents" wait_until 30 extents_exceed "$1" "$2"
+    echo "node $1 has $(extents_kib "$1") KiB of extents"
+}
+
+# mixed_data HALF: so many bytes that stay in the table's files, then as many that may become extents.
+mixed_data() { random_text "$1" && head -c "$1" /dev/urandom; }
+
 # every I… is up: applied as far as the others, as the group's members file says.
 all_up() { [ "$(grep -c 'state=up' "$work/a/.ctrl/nodes")" = "$1" ]; }
 

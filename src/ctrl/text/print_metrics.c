@@ -206,7 +206,8 @@ static const struct node_field replica_fields[] = {
     {"rgkv_raft_applied_index", "Newest entry that is applied.", offsetof(struct ctrl_report_replica, applied)},
     {"rgkv_raft_leader_member", "The member that leads, as this one knows; 0: nobody.", offsetof(struct ctrl_report_replica, leader_member)},
     {"rgkv_raft_log_bytes", "Payload bytes in the raft log.", offsetof(struct ctrl_report_replica, log_bytes)},
-    {"rgkv_replica_disk_bytes", "Disk space of the replica's log.", offsetof(struct ctrl_report_replica, disk_bytes)},
+    {"rgkv_replica_disk_bytes", "Disk space of the replica's log, without the extents of live files.",
+     offsetof(struct ctrl_report_replica, disk_bytes)},
 };
 
 static uint64_t field(const void *of, size_t at)

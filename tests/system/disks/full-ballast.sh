@@ -15,9 +15,10 @@ append() { dd if=/dev/urandom of="$v/kept" bs=1M count=1 oflag=append conv=notru
 # space returns.
 has_room_of_file() { [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 230 ]; }
 
-head -c 200M /dev/urandom >"$v/large"
+mixed_data 100M >"$v/large"
 head -c 2M /dev/urandom >"$work/kept"
 sync "$v"
+check_extents 1 70
 node_stop 1
 cat /dev/zero >"$work/node1/filler" 2>/dev/null
 node_continue 1

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Disks that were filled through the mount take writes again after files are deleted, before garbage collection would
-# remove the old versions. The long form also fills them with small files, and deletes only a part.
+# remove the old versions. One node crashes on its full disk, and needs room to store its unflushed rows whole (P115).
+# The long form also fills the disks with text and with small files, and deletes only a part.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 500
 for i in 1 2 3; do
@@ -13,6 +14,7 @@ mount_start a "timeout=10" || exit 1
 m=$work/a
 join_all 101 || exit 1
 head -c 10M /dev/urandom >"$work/large"
+random_text 10M >"$work/text"
 head -c 300K /dev/urandom >"$work/small"
 n=0
 
@@ -40,6 +42,9 @@ round() {
     mkdir -p "$m/d0" "$m/d1"
     check "$file files fill the disks" wait_until 100 is_full "$file"
     echo "free when full: $(free_mb 1) $(free_mb 2) $(free_mb 3) MB"
+    [ "$file" != large ] || check_extents 1 40
+    node_kill 3
+    node_again 3
     check "deleting works" rm -r "${@/#/$m/}"
     from=$SECONDS
     check "the space of the $file files comes back" wait_until 45 have_free "$mb"
@@ -51,6 +56,7 @@ round() {
 
 round large 140 d0 d1
 if [ -n "${RGKVFS_FULL:-}" ]; then
+    round text 140 d0 d1
     round small 140 d0 d1
     round large 90 d0
     round small 80 d0

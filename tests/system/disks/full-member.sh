@@ -21,6 +21,7 @@ node_kill 2
 # Each load is larger than the disk, because a trimmed log gives room back after the first refusal.
 check_errno ENOSPC "beside a dead machine a volume is refused" put_many "$v/f" 20
 check_errno ENOSPC "and so is a shared mount" put_many "$work/a/shared" 20
+check_extents 3 20
 rm -f "$v"/f* "$work"/a/shared*
 check "deleting works" timeout 60 sync "$v"
 has_room() { [ "$(free_kib)" -gt $((90 * 1024)) ]; }

@@ -7,8 +7,8 @@ nodes_start 1 1
 mount_start a "timeout=10" || exit 1
 m=$work/a
 join_group 101 1 || exit 1
-head -c 500K /dev/urandom >"$work/small"
-head -c 60M /dev/urandom >"$work/large"
+mixed_data 250K >"$work/small"
+mixed_data 30M >"$work/large"
 n=0
 
 add() { cp "$work/small" "$m/f$((n + 1))" 2>/dev/null && n=$((n + 1)); }
@@ -28,6 +28,7 @@ for errno in 28 122; do # ENOSPC, EDQUOT
     rm "$work/full"
     check "a large file is taken afterwards" wait_until 20 put_large "large$errno"
     check "and a small one" wait_until 20 add
+    check_extents 1 10
     check "by the same process" kill -0 "${node_pid[1]}"
     node_kill 1
     node_again 1

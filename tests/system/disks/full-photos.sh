@@ -1,6 +1,6 @@
 #!/bin/bash
 # Removed files give their space back on a full disk of over 1 GiB, where the table has levels of the usual size. The
-# files are too small to be ingested, so they fill the upper levels, which every deletion must pass.
+# files get no extents and are too small to be ingested, so they fill the upper levels, which every deletion must pass.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 300
 mkdir "$work/node1"
@@ -11,7 +11,7 @@ nodes_start 1 1 8
 mount_start a "timeout=30" || exit 1
 join_all 101 || exit 1
 m=$work/a/photos
-head -c 2M /dev/urandom >"$work/2M"
+random_text 2M >"$work/2M"
 head -c 50M /dev/urandom >"$work/50M"
 n=0
 

@@ -5,14 +5,14 @@
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 300
 for i in 1 2 3; do small_disk "$i" 250m; done
-node_options=(--snapshot-bytes 1000000 --nice -10) # As in the unit. Otherwise compactions starve on a busy machine.
+node_options=(--snapshot-bytes 3000000 --nice -10) # As in the unit. Otherwise compactions starve on a busy machine.
 nodes_start 3
 mount_start a || exit 1
 join_all 101 || exit 1
 volume_on host volume cam
 mkdir "$work/a/shared"
 archives=("$work/volume" "$work/a/shared")
-head -c 2M /dev/urandom >"$work/recording"
+mixed_data 1M >"$work/recording"
 
 record() { dd if="$work/recording" of="$1" bs=1M conv=fsync status=none; }
 room_mib() { echo $(($(stat -f -c %a "$1") / 256)); }
@@ -49,6 +49,7 @@ record_new() {
 for i in $(seq 100 124); do
     for archive in "${archives[@]}"; do record "$archive/old$i" || die "the archive does not fit"; done
 done
+check_extents 1 10
 wait_until 60 nothing_returns || die "the compactions do not end"
 check "df shows that the disks are full" wait_until 60 fill_disks
 

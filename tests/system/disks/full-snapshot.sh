@@ -1,6 +1,6 @@
 #!/bin/bash
 # A dropped snapshot gives its space back on a full disk, although the live files beside its rows are larger than the
-# free space. Little memory makes all rows pass through the levels of the table.
+# free space. The files get no extents, and little memory makes all rows pass through the levels of the table.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 200
 mkdir "$work/node1"
@@ -11,8 +11,8 @@ nodes_start 1 1 8
 mount_start a "timeout=10" || exit 1
 join_all 101 || exit 1
 m=$work/a
-head -c 5M /dev/urandom >"$work/5M"
-head -c 30M /dev/urandom >"$work/30M"
+random_text 5M >"$work/5M"
+random_text 30M >"$work/30M"
 n=0
 
 fill() { while cp "$work/5M" "$m/b/$((n += 1))" 2>"$work/why"; do :; done; grep -q "No space left" "$work/why"; }

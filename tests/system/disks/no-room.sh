@@ -6,6 +6,7 @@ limit 180
 small_disk_start 20m || exit 1
 fall_behind
 head -c 50000000 /dev/urandom >"$work/a/large" || fail "the large file"
+check_extents 1 10
 
 node_again 3
 check "its log says that room is missing" wait_until 60 said 3 "no room for"

@@ -27,6 +27,7 @@ for errno in 28 122; do # ENOSPC, EDQUOT
     check "they are there" wait_until 20 can_write
     write_much &
     writer=$!
+    check_extents 1 1
     for ((round = 1; round <= rounds; round++)); do
         touch "$work/full"
         sleep 4

@@ -11,7 +11,7 @@ mib=14 percent=75
 for i in 1 2; do small_disk $i $(((10 * mib + 125) * 16 / 15))m; done
 small_disk_start $((30 * mib))m || exit 1
 kv=$work/a
-store() { mkdir -p "$kv/$1" && head -c $(($2 * mib << 20)) /dev/urandom >"$kv/$1/file" || fail "the file in $1"; }
+store() { mkdir -p "$kv/$1" && mixed_data $(($2 * mib << 19)) >"$kv/$1/file" || fail "the file in $1"; }
 shard_of() { "$builddir/key_shard" "$shards" "$1" | cut -d ' ' -f 1; }
 used_kib() { du -sk --exclude=headroom "$work/node$1" 2>/dev/null | cut -f 1; } # Also without the ballast.
 log_is_short() { [ "$(du -sk "$work/node$1"/replicas/101-*/wal | cut -f 1)" -lt 4096 ]; }
@@ -25,6 +25,7 @@ echo "the canary sings" >"$kv/kept/canary"
 check "all have the files" wait_until 60 all_near
 # A node shortens its log while its disk fills. This disk shrinks while the node is off, and a long log would stay.
 check "node 3 has the files in its table" wait_until 60 log_is_short 3
+check_extents 3 $((2 * mib))
 node_kill 3 TERM # It writes all rows into files.
 node_again 3
 check "node 3 is back" wait_until 60 all_near

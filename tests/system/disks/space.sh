@@ -12,7 +12,9 @@ dir=big
 shard=$("$builddir/key_shard" "$shards" "$dir" | cut -d' ' -f1)
 mkdir "$work/a/$dir"
 head -c 1048576 /dev/urandom >"$work/mb"
-for i in $(seq 30); do cp "$work/mb" "$work/a/$dir/f$i" || die "filling"; done
+for i in 1 30; do cp "$work/mb" "$work/a/$dir/f$i" || die "filling"; done
+mixed_data 14M >"$work/a/$dir/large" || die "filling"
+check_extents 1 4
 used() { du -sb "$work/node$1/replicas/$2"* | awk '{ n += $1 } END { print n + 0 }'; }
 log_used() { du -sb "$work/node$1/replicas/$2"*/wal | awk '{ n += $1 } END { print n + 0 }'; }
 takes_at_most() { [ "$(used "$1" "$2")" -le "$3" ]; }

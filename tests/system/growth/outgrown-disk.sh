@@ -34,6 +34,7 @@ join_group 102 2 3 4 || exit 1
 films=$(directory_in 101) && photos=$(directory_in 102) || die "a group gets no directory"
 store "$films" 105
 store "$photos" 40
+check_extents 1 50
 grow on
 steps_lead_to "the directory gets the larger disk" holds 4 "$films"
 steps_lead_to "it leaves the small disk" has_left 1 "$films"

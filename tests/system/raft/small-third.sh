@@ -39,6 +39,7 @@ head -c 12000000 /dev/urandom >"$work/data"
 node_stop 3
 net_quiet thin 3 4000000
 check "writes do not wait for a stopped third" cp "$work/data" "$m/data"
+check_extents 1 2
 mount_start b cache=none
 check "nor do reads" cmp "$work/data" "$work/b/data"
 node_continue 3

@@ -47,6 +47,7 @@ for i in $neighbours; do
     check "all that volume $i has accepted is stored" timeout 50 sync "$work/v$i"
     check "as it was written" cmp "$work/v$i/old" "$m/v$i/old"
 done
+check_extents 2 1
 
 dictate_free 50 "$work"/node[23]
 rm "$work"/node[23]/filler

@@ -1,5 +1,5 @@
 /* A group of three in which one disk is short of room: whose room counts (V12), who gets entries, and how the member
- * comes back (P95). */
+ * comes back (P95). Also the room that extents take in its logs (P114). */
 #include "tests/unit/node_outside.h"
 
 #define MIB (1ull << 20)
@@ -10,6 +10,7 @@
 
 static struct outside node;
 static unsigned appends_to_small, rooms_to_small, wishes, must_go, handovers;
+static uint64_t reported_log_bytes;
 
 static void count(struct outside *w, uint64_t conn, const struct msg *m)
 {
@@ -19,6 +20,8 @@ static void count(struct outside *w, uint64_t conn, const struct msg *m)
     wishes += m->kind == MSG_ROOM && m->room.fits;
     if (m->kind == MSG_POLL && m->poll.has_report)
         must_go = ctrl_report_metric(&m->poll.report, 1, CTRL_METRIC_COPY_MUST_GO);
+    if (m->kind == MSG_POLL && m->poll.has_report && m->poll.report.n_replicas)
+        reported_log_bytes = m->poll.report.replicas[0].disk_bytes;
 }
 
 static struct replica *replica(void) { return node.n->replicas[0]; }
@@ -323,6 +326,159 @@ static void a_copy_with_room_for_its_log_but_not_for_its_table_must_go_once_the_
     assert_int_equal(must_go, 1);
 }
 
+/* ---- extents in a log of 200 MiB (P114) ---- */
+
+static struct {
+    uint64_t live_bytes, dead_bytes;
+    unsigned flushes; /* Those that have ended. */
+} logged;
+
+static uint64_t logged_live_bytes(struct table *t) { return logged.live_bytes; }
+static uint64_t logged_dead_bytes(struct table *t) { return logged.dead_bytes; }
+static uint64_t range_bytes(struct table *t, struct bytes from, struct bytes to) { return logged.live_bytes; }
+static bool has_garbage(struct table *t) { return logged.dead_bytes; }
+
+static void log_has_extents(uint64_t live_bytes, uint64_t dead_bytes)
+{
+    static struct table_ops ops;
+    ops = *node.tables[0]->ops;
+    ops.logged_live_bytes = logged_live_bytes;
+    ops.logged_garbage_bytes = logged_dead_bytes;
+    ops.range_bytes = range_bytes;
+    ops.has_garbage = has_garbage;
+    node.tables[0]->ops = &ops;
+    node.n->options.snapshot_bytes = 64 * MIB;
+    replica()->disk_bytes = node.log_bytes = 200 * MIB;
+    if (replica()->compact.flushing)
+        step(&node, (struct node_input){.kind = NODE_FLUSHED, .replica = 1});
+    logged.live_bytes = live_bytes;
+    logged.dead_bytes = dead_bytes;
+    logged.flushes = 0;
+}
+
+enum third { THIRD_FOLLOWS, THIRD_LAGS, THIRD_IS_ABSENT };
+
+/* Leads for so many seconds, with so many entries in each. Unless it follows, member 3 has only the first entries. */
+static void lead_for(unsigned seconds, unsigned entries, enum third third)
+{
+    if (!replica_is_leader(replica())) {
+        lead_after(&node, TERM - 1);
+        reports(3, AMPLE_BYTES, last_index());
+    }
+    for (unsigned i = 0, beats = 1000000 / BEAT_US; i < seconds * beats; i++) {
+        if (i % beats < entries)
+            propose(&node, 1);
+        reports(2, AMPLE_BYTES, last_index());
+        if (third != THIRD_IS_ABSENT)
+            reports(3, AMPLE_BYTES, third == THIRD_LAGS ? 2 : last_index());
+        logged.flushes += replica()->compact.flushing;
+        if (replica()->compact.flushing)
+            step(&node, (struct node_input){.kind = NODE_FLUSHED, .replica = 1});
+        tick(&node, BEAT_US);
+    }
+}
+
+static bool keeps_flushed_entries(void)
+{
+    struct raft_status s;
+    raft_status(replica()->raft, &s);
+    return s.kept_index + 1 < s.first_index;
+}
+
+static void an_idle_log_is_flushed_for_dead_extents_and_not_for_live_ones(void **state)
+{
+    log_has_extents(199 * MIB, MIB - 1);
+    lead_for(200, 0, THIRD_FOLLOWS);
+    assert_int_equal(logged.flushes, 0);
+    lead_for(1, 1, THIRD_FOLLOWS);
+    unsigned compactions = node.asked[NODE_COMPACT];
+    log_has_extents(190 * MIB, 9 * MIB);
+    lead_for(5, 0, THIRD_FOLLOWS);
+    assert_int_equal(logged.flushes, 1);
+    assert_int_equal(node.asked[NODE_COMPACT], compactions + 1);
+}
+
+static void dead_extents_among_many_other_rows_wait_for_a_pause(void **state)
+{
+    log_has_extents(0, 20 * MIB);
+    lead_for(300, 1, THIRD_FOLLOWS);
+    assert_int_equal(logged.flushes, 0);
+    lead_for(91, 0, THIRD_FOLLOWS);
+    assert_int_equal(logged.flushes, 1);
+}
+
+static void dead_extents_need_no_pause_on_a_short_disk(void **state)
+{
+    log_has_extents(0, 20 * MIB);
+    own_disk_has(100 * MIB);
+    lead_for(3, 10, THIRD_FOLLOWS);
+    assert_in_range(logged.flushes, 1, 3);
+}
+
+static void keep_log_for(enum third third)
+{
+    log_has_extents(0, 0);
+    lead_for(30, 1, third);
+    log_has_extents(0, 199 * MIB);
+    lead_for(30, 1, third);
+    assert_int_equal(logged.flushes, 1);
+}
+
+static void a_log_that_a_lagging_member_needs_is_flushed_again_when_it_has_caught_up(void **state)
+{
+    keep_log_for(THIRD_LAGS);
+    lead_for(5, 0, THIRD_FOLLOWS);
+    assert_int_equal(logged.flushes, 2);
+}
+
+static void live_extents_are_no_reason_to_drop_the_log_of_an_absent_member(void **state)
+{
+    keep_log_for(THIRD_IS_ABSENT);
+    log_has_extents(199 * MIB, 0);
+    own_disk_has(150 * MIB);
+    lead_for(3, 0, THIRD_IS_ABSENT);
+    assert_true(keeps_flushed_entries());
+    log_has_extents(100 * MIB, 99 * MIB);
+    lead_for(3, 0, THIRD_IS_ABSENT);
+    assert_false(keeps_flushed_entries());
+}
+
+static void extents_in_the_log_count_once(void **state)
+{
+    fill(false);
+    log_has_extents(190 * MIB, 0);
+    leader_has(190 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(wishes, 0);
+    assert_int_equal(reported_log_bytes, 10 * MIB);
+}
+
+static void a_full_table_frees_its_dead_extents(void **state)
+{
+    fill_table(MIB);
+    log_has_extents(0, 0);
+    while (replica()->trim.running)
+        step(&node, (struct node_input){.kind = NODE_TRIMMED, .replica = 1});
+    logged.dead_bytes = MIB;
+    leader_has(190 * MIB, 5000000);
+    assert_true(replica()->trim.running);
+    assert_int_equal(trim_pressure(node.n, replica()), TABLE_REFUSES_WRITES);
+}
+
+static void a_rebuild_first_drops_the_log_that_was_kept_for_others(void **state)
+{
+    other_says(&node, (struct raft_message){.kind = RAFT_HEARTBEAT, .term = 7, .position = {3 + 1, 1}});
+    log_has_extents(0, 199 * MIB);
+    tick(&node, BEAT_US);
+    log_has_extents(199 * MIB, 0);
+    assert_true(keeps_flushed_entries());
+    while (replica()->trim.running)
+        step(&node, (struct node_input){.kind = NODE_TRIMMED, .replica = 1});
+    leader_begins_a_pass();
+    tick(&node, BEAT_US);
+    assert_int_equal(replica()->state, REPLICA_REBUILDING);
+    assert_false(keeps_flushed_entries());
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -343,6 +499,14 @@ int main(void)
         TEST(a_rebuild_does_not_wait_for_entries_that_a_full_table_holds_up),
         TEST(a_copy_whose_table_has_no_room_for_the_mark_must_go),
         TEST(a_copy_with_room_for_its_log_but_not_for_its_table_must_go_once_the_data_fits),
+        TEST(an_idle_log_is_flushed_for_dead_extents_and_not_for_live_ones),
+        TEST(dead_extents_among_many_other_rows_wait_for_a_pause),
+        TEST(dead_extents_need_no_pause_on_a_short_disk),
+        TEST(a_log_that_a_lagging_member_needs_is_flushed_again_when_it_has_caught_up),
+        TEST(live_extents_are_no_reason_to_drop_the_log_of_an_absent_member),
+        TEST(extents_in_the_log_count_once),
+        TEST(a_full_table_frees_its_dead_extents),
+        TEST(a_rebuild_first_drops_the_log_that_was_kept_for_others),
     };
     return cmocka_run_group_tests_name("node shortage", tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* What a replica has on the disk: installed, deleted or lost, all of it is told from half of it at the next open. */
 #include "tests/unit/unit.h"
 
+#include "base/prng.h"
+#include "rows/rows.h"
 #include "server/replica_files.h"
 #include "store/smallfile.h"
 #include "tests/unit/store_dir.h"
@@ -395,6 +397,83 @@ static void P22_a_start_seals_the_log(void **state)
     expect_damage_in_the_only_write(*state);
 }
 
+/* ---- the sizes of extents ---- */
+
+#define FILE_CHUNKS 32u
+#define FILE_BYTES (FILE_CHUNKS * VALUE_CHUNK_BYTES)
+
+/* Each chunk has its own entry. Generation 1 begins at index 1. */
+static void store_file(struct disk *d, uint64_t generation)
+{
+    struct raft_entry entries[FILE_CHUNKS];
+    struct rowkey keys[FILE_CHUNKS];
+    struct table_change rows[FILE_CHUNKS];
+    struct wal_batch b = {0};
+    struct prng prng;
+    prng_init(&prng, generation);
+    for (unsigned i = 0; i < FILE_CHUNKS; i++) {
+        struct buf row = {0};
+        buf_put_le32(&row, 0);
+        while (row.len < VALUE_CHUNK_BYTES)
+            buf_put_le64(&row, prng_next(&prng));
+        entries[i] = (struct raft_entry){.index = (generation - 1) * FILE_CHUNKS + i + 1, .term = 1, .kind = RAFT_COMMAND,
+                                         .payload = blob_new(buf_bytes(&row))};
+        keys[i] = row_data(0, generation, i, 1);
+        rows[i] = (struct table_change){TABLE_PUT, rowkey_bytes(&keys[i]), blob_bytes(entries[i].payload)};
+        buf_release(&row);
+    }
+    wal_batch_add(&b, entries, FILE_CHUNKS, &(struct raft_hard_state){.term = 1}, true);
+    assert_int_equal(wal_commit(d->files.wal, &b), RGKV_OK);
+    extent_table_offer(d->files.table, entries, FILE_CHUNKS);
+    assert_int_equal(table_write(d->files.table, rows, FILE_CHUNKS), RGKV_OK);
+    extent_table_offer(d->files.table, NULL, 0);
+    wal_batch_release(&b);
+    for (unsigned i = 0; i < FILE_CHUNKS; i++)
+        blob_unref(entries[i].payload);
+}
+
+/* Also shows that an idle table wants no further job. */
+static void collect_all(struct disk *d)
+{
+    bool more;
+    for (unsigned steps = 0; d->files.table->ops->has_garbage(d->files.table); steps++) {
+        assert_true(steps < 100);
+        assert_int_equal(replica_table_collect(d->files.table, TABLE_HAS_ROOM, 1, &more, &d->why), RGKV_OK);
+    }
+}
+
+static void sizes_in_files_are(struct disk *d, unsigned table, unsigned logged_live, unsigned logged_dead)
+{
+    struct table *t = d->files.table;
+    assert_int_equal(t->ops->range_bytes(t, bytes_of("\0", 1), bytes_str("\xff\xff\xff")) / FILE_BYTES, table);
+    assert_int_equal(t->ops->logged_live_bytes(t), logged_live * FILE_BYTES);
+    assert_int_equal(t->ops->logged_garbage_bytes(t), logged_dead * FILE_BYTES);
+}
+
+static void a_dead_extent_counts_for_the_log_and_then_for_the_table_until_it_is_freed(void **state)
+{
+    struct disk *d = *state;
+    struct rowkey from = row_data(0, 1, 0, UINT64_MAX), to = row_data(0, 2, 0, UINT64_MAX);
+    const struct table_change removal = {TABLE_DELETE_RANGE, rowkey_bytes(&from), .end = rowkey_bytes(&to)};
+    open_again(d, NULL);
+    store_file(d, 1);
+    store_file(d, 2);
+    sizes_in_files_are(d, 2, 2, 0);
+    assert_int_equal(table_write(d->files.table, &removal, 1), RGKV_OK);
+    collect_all(d);
+    sizes_in_files_are(d, 1, 1, 1);
+    assert_int_equal(extent_table_flush(d->files.table), RGKV_OK);
+    open_again(d, NULL);
+    sizes_in_files_are(d, 1, 1, 1);
+    for (uint64_t last = 2 * FILE_CHUNKS; last < 2 * FILE_CHUNKS + 2; last++) {
+        log_entries(d, last + 1, 1); /* An entry comes during each flush. */
+        assert_int_equal(wal_compact(d->files.wal, last, NULL), RGKV_OK);
+    }
+    sizes_in_files_are(d, 2, 0, 0);
+    collect_all(d);
+    sizes_in_files_are(d, 1, 0, 0);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -415,6 +494,7 @@ int main(void)
         T(P22_a_start_seals_the_log),
         T(a_log_of_another_member_is_refused_with_a_sentence),
         T(a_damaged_pointer_is_told_and_nothing_is_opened),
+        T(a_dead_extent_counts_for_the_log_and_then_for_the_table_until_it_is_freed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
