@@ -182,7 +182,9 @@ bool replica_is_leader(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
 bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */
 bool replica_serves_shard(const struct replica *r, uint32_t shard); /* By the applied state. Any number is fine. */
-bool replica_disk_full(const struct node *n, const struct replica *r);   /* True if writes lack space (P29). */
+bool replica_disk_full(const struct node *n, const struct replica *r); /* True if writes lack space (P29). */
+/* The disk space that the log takes beside the table: its files without the live extents. In any state. */
+uint64_t replica_log_space(const struct replica *r);
 uint64_t replica_time_us(const struct node *n, const struct replica *r); /* The time for a new entry. */
 
 /* These mark the replica dirty. replica_step() asserts that raft takes the input. */

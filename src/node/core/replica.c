@@ -174,6 +174,12 @@ bool replica_disk_full(const struct node *n, const struct replica *r)
     return r->pipeline.disk_full || r->save.table_full || (n->disk_total && n->disk_free < disk_low_water_bytes(n->disk_total));
 }
 
+uint64_t replica_log_space(const struct replica *r)
+{
+    uint64_t live = replica_votes(r) && r->table->ops->logged_live_bytes ? r->table->ops->logged_live_bytes(r->table) : 0;
+    return r->disk_bytes - MIN(r->disk_bytes, live);
+}
+
 uint64_t replica_time_us(const struct node *n, const struct replica *r)
 {
     return r->clock.time_base_us + (n->now_us - r->clock.mono_base_us);

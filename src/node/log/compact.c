@@ -39,12 +39,6 @@ void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)
         r->compact.growth = (struct log_growth){n->now_us, log_bytes};
 }
 
-uint64_t compact_own_bytes(const struct replica *r)
-{
-    uint64_t live = replica_votes(r) && r->table->ops->logged_live_bytes ? r->table->ops->logged_live_bytes(r->table) : 0;
-    return r->disk_bytes - MIN(r->disk_bytes, live);
-}
-
 /* The last entry, up to `index`, that every live follower has. Who gets a table needs what comes after that, and who lacks what is
  * gone already will get one. */
 static uint64_t needed_after(const struct replica *r, const struct raft_status *s, uint64_t index)
@@ -97,7 +91,7 @@ static bool garbage_needs_flush(const struct node *n, const struct replica *r, c
     uint64_t garbage = r->table->ops->logged_garbage_bytes ? r->table->ops->logged_garbage_bytes(r->table) : 0;
     if (garbage < GARBAGE_BYTES_MIN || !log_can_shrink(n, r, s))
         return false;
-    return 2 * garbage >= compact_own_bytes(r) || trim_pressure(n, r) != TABLE_HAS_ROOM ||
+    return 2 * garbage >= replica_log_space(r) || trim_pressure(n, r) != TABLE_HAS_ROOM ||
            n->now_us >= r->compact.growth.at_us + GARBAGE_OVERWRITES_QUIET_US;
 }
 
@@ -134,7 +128,7 @@ static bool log_exceeds_bound(const struct node *n, const struct replica *r)
  * however much that is. It gets as much time again to catch up. */
 static bool log_is_too_long(const struct node *n, const struct replica *r)
 {
-    if (n->disk_total && n->disk_free < compact_own_bytes(r))
+    if (n->disk_total && n->disk_free < replica_log_space(r))
         return true;
     return r->disk_bytes > 2 * r->compact.transfer_log_bytes && log_exceeds_bound(n, r);
 }
@@ -144,9 +138,9 @@ static bool log_is_too_long(const struct node *n, const struct replica *r)
 static bool log_lacks_room(const struct node *n, const struct replica *r)
 {
     uint64_t wanted = MAX(RESERVE_BYTES_MIN, MIN(n->disk_total / 10, RESERVE_BYTES_MAX));
-    const uint64_t own = compact_own_bytes(r);
+    const uint64_t own = replica_log_space(r);
     for (unsigned i = 0; i < n->n_replicas; i++) {
-        const uint64_t other = compact_own_bytes(n->replicas[i]);
+        const uint64_t other = replica_log_space(n->replicas[i]);
         wanted += MIN(other, own);
     }
     return n->disk_total && n->disk_free < wanted && !MUTANT(kept_log_fills_disk);

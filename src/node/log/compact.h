@@ -25,8 +25,6 @@ struct compact {
 
 void compact_tick(struct node *n, struct replica *r);  /* Starts a flush if the log is long or holds garbage. */
 void compact_files(struct node *n, struct replica *r); /* Drops the flushed entries that no member needs. */
-/* The disk space that the log takes beside the table: its files without the live extents. In any state. */
-uint64_t compact_own_bytes(const struct replica *r);
 void compact_count(struct node *n, struct replica *r, uint64_t log_bytes); /* Records the log's size in memory. */
 void compact_flushed(struct node *n, struct replica *r, enum rgkv_err err);
 void compact_reset_log(struct node *n, struct replica *r); /* The log restarts after the applied entry (P23). */

@@ -26,7 +26,7 @@ bool pacing_applies(const struct node *n, const struct replica *r, uint64_t memb
         if (m->voter &&
             (m->id == member || is_short_of_room(n, r, m->id) || !health_is_dependable(member_health(n, r, m->id))))
             return false;
-    return compact_own_bytes(r) < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
+    return replica_log_space(r) < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
 }
 
 /* The pause is proportional to the burst's duration, so the copy backs off while disks, links or processors are

@@ -23,7 +23,7 @@ static bool is_fresh(const struct node *n, const struct replica *r)
 static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
 {
     double held = (double)(r->table->ops->range_bytes(r->table, bytes_of("\0", 1), bytes_str("\xff\xff\xff")) +
-                           compact_own_bytes(r));
+                           replica_log_space(r));
     double own = (double)r->shortage.data_bytes, ratio = held < own ? held / own : 1;
     double needed = (double)MIN(leader_bytes, (uint64_t)INT64_MAX / (4 * REPLICAS_MAX)) * ratio;
     return (int64_t)MAX(own * ratio - needed, held - needed - needed / ESTIMATE_PARTS);

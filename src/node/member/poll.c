@@ -50,7 +50,7 @@ static void report_replica(const struct node *n, const struct replica *r, struct
     raft_status(r->raft, &s);
     *to = (struct ctrl_report_replica){
         .gid = r->desc.gid, .incarnation = r->desc.incarnation, .member = r->desc.member, .leader = replica_leads(n, r),
-        .term = s.term, .applied = r->applied.index, .leader_member = s.leader, .log_bytes = s.log_bytes, .disk_bytes = compact_own_bytes(r),
+        .term = s.term, .applied = r->applied.index, .leader_member = s.leader, .log_bytes = s.log_bytes, .disk_bytes = replica_log_space(r),
         .has_sizes = r->table_sizes.shards != NULL, .table_bytes = r->table_sizes.total_bytes,
     };
     if (to->leader)
