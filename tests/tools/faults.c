@@ -1,13 +1,14 @@
 /* Faults at the system calls that durability is made of, for LD_PRELOAD. Counted are, in the order they are made by whichever
- * thread, calls that change files: open that creates, write, pwrite, truncate, fallocate, fsync, fdatasync, rename, unlink, mkdir,
- * rmdir, remove. Descriptors 0 to 2, sockets and pipes are left alone.
+ * thread, calls that change files: open that creates, write, pwrite, truncate, fallocate, fsync, fdatasync, rename, link, unlink,
+ * mkdir, rmdir, remove. Descriptors 0 to 2, sockets and pipes are left alone.
  *
  *     RGKV_FAULT_KILL=N       the process is killed (SIGKILL) instead of its Nth call
  *     RGKV_FAULT_TORN=1       … and if that is a write, its first half is written before
  *     RGKV_FAULT_ERROR=E      instead: calls fail with this errno (a number)
  *     RGKV_FAULT_FROM=N         … from the Nth on (1)
  *     RGKV_FAULT_TIMES=N        … so many of them (1; 0: for ever)
- *     RGKV_FAULT_CALLS=W        … of these: letters of w write, s sync, r rename, c create, t truncate or allocate, u remove (all)
+ *     RGKV_FAULT_CALLS=W      only these calls are counted: w write, s sync, r rename, c create or link, t truncate, allocate
+ *                             or punch, u remove; l link alone, h punch alone (all)
  *     RGKV_FAULT_DELAY_MS=T   instead: each of these calls takes so much longer
  *     RGKV_FAULT_PATH=TEXT    only files whose path has this text are counted
  *     RGKV_FAULT_WHILE=FILE   errors and delays only while this file exists
@@ -95,9 +96,9 @@ static void delay(void)
 
 enum verdict { GO_ON, FAIL, DIE };
 
-static enum verdict judge(char letter)
+static enum verdict judge(const char *letters)
 {
-    if ((faults.error || faults.delay_ms) && faults.calls && !strchr(faults.calls, letter))
+    if (faults.calls && !strpbrk(faults.calls, letters))
         return GO_ON;
     if (faults.only_while && access(faults.only_while, F_OK) != 0)
         return GO_ON;
@@ -118,9 +119,9 @@ static void die(void)
 }
 
 /* True: the call must not be made; errno is set. */
-static bool refused(char letter)
+static bool refused(const char *letters)
 {
-    switch (faults.ready ? judge(letter) : GO_ON) {
+    switch (faults.ready ? judge(letters) : GO_ON) {
     case GO_ON: return false;
     case DIE: die(); break;
     case FAIL: break;
@@ -131,7 +132,7 @@ static bool refused(char letter)
 
 static bool write_refused(int fd, const void *data, size_t len, off_t at)
 {
-    switch (faults.ready && counted_fd(fd) ? judge('w') : GO_ON) {
+    switch (faults.ready && counted_fd(fd) ? judge("w") : GO_ON) {
     case GO_ON: return false;
     case DIE:
         if (faults.torn) {
@@ -159,30 +160,32 @@ EXPORT ssize_t pwrite64(int fd, const void *data, size_t len, off_t at)
     return write_refused(fd, data, len, at) ? -1 : REAL(pwrite)(fd, data, len, at);
 }
 
-#define ON_FD(name, letter, arguments, given)                          \
+#define ON_FD(name, letters, arguments, given)                         \
     EXPORT int name arguments                                          \
     {                                                                  \
         bool counted = faults.ready && counted_fd(fd);                 \
-        return counted && refused(letter) ? -1 : REAL(name) given;     \
+        return counted && refused(letters) ? -1 : REAL(name) given;    \
     }
-ON_FD(fsync, 's', (int fd), (fd))
-ON_FD(fdatasync, 's', (int fd), (fd))
-ON_FD(ftruncate, 't', (int fd, off_t len), (fd, len))
-ON_FD(ftruncate64, 't', (int fd, off_t len), (fd, len))
-ON_FD(fallocate, 't', (int fd, int mode, off_t from, off_t len), (fd, mode, from, len))
-ON_FD(fallocate64, 't', (int fd, int mode, off_t from, off_t len), (fd, mode, from, len))
+ON_FD(fsync, "s", (int fd), (fd))
+ON_FD(fdatasync, "s", (int fd), (fd))
+ON_FD(ftruncate, "t", (int fd, off_t len), (fd, len))
+ON_FD(ftruncate64, "t", (int fd, off_t len), (fd, len))
+ON_FD(fallocate, mode & FALLOC_FL_PUNCH_HOLE ? "th" : "t", (int fd, int mode, off_t from, off_t len), (fd, mode, from, len))
+ON_FD(fallocate64, mode & FALLOC_FL_PUNCH_HOLE ? "th" : "t", (int fd, int mode, off_t from, off_t len), (fd, mode, from, len))
 
-#define ON_PATH(name, letter, arguments, given)                        \
+#define ON_PATH(name, letters, arguments, given)                       \
     EXPORT int name arguments                                          \
     {                                                                  \
         bool counted = faults.ready && counted_path(path);             \
-        return counted && refused(letter) ? -1 : REAL(name) given;     \
+        return counted && refused(letters) ? -1 : REAL(name) given;    \
     }
-ON_PATH(rename, 'r', (const char *path, const char *to), (path, to))
-ON_PATH(unlink, 'u', (const char *path), (path))
-ON_PATH(remove, 'u', (const char *path), (path))
-ON_PATH(rmdir, 'u', (const char *path), (path))
-ON_PATH(mkdir, 'c', (const char *path, mode_t mode), (path, mode))
+ON_PATH(rename, "r", (const char *path, const char *to), (path, to))
+ON_PATH(link, "cl", (const char *from, const char *path), (from, path))
+ON_PATH(linkat, "cl", (int from_dir, const char *from, int dir, const char *path, int flags), (from_dir, from, dir, path, flags))
+ON_PATH(unlink, "u", (const char *path), (path))
+ON_PATH(remove, "u", (const char *path), (path))
+ON_PATH(rmdir, "u", (const char *path), (path))
+ON_PATH(mkdir, "c", (const char *path, mode_t mode), (path, mode))
 
 static mode_t mode_of(int flags, va_list more) { return flags & (O_CREAT | O_TMPFILE) ? va_arg(more, mode_t) : 0; }
 
@@ -194,7 +197,7 @@ static mode_t mode_of(int flags, va_list more) { return flags & (O_CREAT | O_TMP
         mode_t mode = mode_of(flags, more);                                                      \
         va_end(more);                                                                            \
         bool creates = (flags & O_CREAT) && faults.ready && counted_path(path) && access(path, F_OK) != 0; \
-        return creates && refused('c') ? -1 : REAL(name)(path, flags, mode);                     \
+        return creates && refused("c") ? -1 : REAL(name)(path, flags, mode);                     \
     }
 ON_OPEN(open)
 ON_OPEN(open64)

@@ -100,6 +100,15 @@ interrupted() {
 }
 nothing_is_beneath() { [ -z "$(on "$1" unshare -m sh -ec "while umount -q $data; do :; done; ls -A $data")" ]; }
 
+# A verification makes the node save its rows. The log is short, so it keeps the linked segments.
+verifies() { wait_until 120 on 3 timeout 100 rgkvfs verify; }
+has_extents() { [ -n "$(on 3 find $data -name '*.ext' -links "$1")" ]; } # LINKS
+is_sound() { wait_until 120 on 3 timeout 20 rgkvfs check; }
+step "the cluster is sound" is_sound
+step "a large file is written" sh_on 3 'head -c 4M /dev/urandom >/mnt/kv/large'
+step "and saved" verifies
+step "the unit's sandbox allows extents" has_extents 2
+
 node=$(identity 3)
 new_disk 3 a /srv && declare_disk 3 a /srv && on 3 ln -s srv /link
 for dir in /srv/rgkv /link/rgkv /srv; do
@@ -122,6 +131,7 @@ step "it is interrupted before the deletion" interrupted 3 /srv/rgkv readlink
 step "it is repeated" moves 3 /srv/rgkv
 step "the copy is not the outdated one" on 3 grep -rqF "mark-$marks" /srv/rgkv
 step "the old copy is gone" nothing_is_beneath 3
+step "the copy has the hard links" has_extents 2
 step "once more does no harm" moves 3 /srv/rgkv
 step "the node is the same" runs_as 3 "$node"
 
@@ -129,7 +139,11 @@ step "the node is the same" runs_as 3 "$node"
 sh_on 3 'printf "[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=%s\n" \
     "sh -c \"until [ -e /dev/loop63 ]; do sleep 0.1; done\"" >/etc/systemd/system/unlock.service'
 new_disk 3 b /big && declare_disk 3 b /big ,x-systemd.requires=unlock.service && on 3 systemctl start /big
-step "the data moves to a bigger disk" moves 3 /big/rgkv
+sh_on 3 'cat >/faults.so' <"$build/tests/tools/faults.so"
+step "the data moves to a bigger disk, which refuses hard links" on 3 env LD_PRELOAD=/faults.so RGKV_FAULT_CALLS=l \
+    RGKV_FAULT_ERROR=1 RGKV_FAULT_TIMES=0 bash -ec "$(recipe /big/rgkv)"
+step "the links are split" has_extents 1
+step "and the extents are whole" verifies
 step "the first disk is empty" is_empty 3 /srv/rgkv
 step "the node writes to the second" stores_in 3 /big/rgkv
 
@@ -158,7 +172,6 @@ step "as a new node" runs_anew 2 "$node"
 
 # ---- the long form ----
 
-is_sound() { wait_until 120 on 3 timeout 20 rgkvfs check; }
 step "the cluster heals" is_sound
 node=$(identity 3)
 on 3 systemctl start /srv
