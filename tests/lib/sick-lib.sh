@@ -5,6 +5,7 @@
 # The data directory of machine $sick is on a sick-disk (tests/tools/sick_disk.c).
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/extents-lib.sh"
 
 declare -A service_pid
 
@@ -107,7 +108,10 @@ heal_on() { join_all 101 && "$rgkvfs" copies 3 "$work/a" >/dev/null && "$rgkvfs"
 table_files() { find "$work/store/data/replicas" -path '*/101-*' -name '*.sst'; }
 log_files() { find "$work/store/data/replicas" -path '*/101-*' -name '*.wal'; }
 
-# The old files end up in the tables, and in no cache: a short log pushes them there, and all processes start anew.
+has_old_extents() { extents hold "$work/large-$1" "$work"/store/data/replicas/101-*; }
+
+# The old files end up in the tables and in extents, and in no cache: a short log pushes them there, and all processes
+# start anew.
 sick_cluster_start() {
     local i
     n_nodes=3
@@ -116,11 +120,12 @@ sick_cluster_start() {
     trap 'sick_cleanup; cleanup' EXIT
     for i in 1 2 3; do
         disk_make $i
-        service_start $i --snapshot-bytes 500K
+        service_start $i "${extent_options[@]}"
         wait_until 20 is_ready $i || die "node $i is not ready"
     done
     mounts_start heal_on
     load seed || die "the old files are not written"
+    push_log && eventually has_old_extents a && eventually has_old_extents v || die "the large files are no extents"
     mounts_stop
     for i in 1 2 3; do service_kill $i; done
     for i in 1 2 3; do service_start $i; done
@@ -163,15 +168,22 @@ full_end() { rm "$work/store/filler"; }
 damage_is_met() { grep -qi "damaged\|checksum" "$work/node$sick.log"; }
 
 # The bit is in a file that this node will be asked for. No program reads from a follower, so a verification does.
-table_begin() {
+# flip_old PREFIX: see WHAT in sick_load.py. The standard input names the node's files.
+flip_old() {
     local files mount=a
     [ "$sick" != 2 ] || mount=v
-    mapfile -t files < <(table_files)
-    load flip $mount "${files[@]}" || return
+    mapfile -t files
+    load flip "$1$mount" "${files[@]}" || return
     [ "$sick" != 3 ] || echo start >"$work/a/.ctrl/verify"
 }
+
+table_begin() { table_files | flip_old ""; }
 table_is_met() { damage_is_met; }
 table_end() { :; }
+
+extent_begin() { find "$work/store/data/replicas" -name '*.ext' | flip_old large-; }
+extent_is_met() { grep -q '[.]ext\>' "$work/node$sick.log"; }
+extent_end() { :; }
 
 # A node reads its log when it starts, so it crashes.
 log_begin() {

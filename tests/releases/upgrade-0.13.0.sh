@@ -14,9 +14,26 @@ limit 500
 old_format=26
 . "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/busy-volumes-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/extents-lib.sh"
 busy=(db new)
 
-check_service() { check_work "$1"; }
+# Extents begin with the new format (P113). A verification makes all members save their rows.
+check_service() {
+    local i
+    check_work "$1"
+    case $1 in
+    one-new | two-new)
+        check "$1: a large file is written" store "$1" 4M "$work/b/large"
+        check "$1: the replicas agree on it" "$rgkvfs" verify "$work/b"
+        for i in 1 2 3; do check "$1: node $i has no extents" has_no_extents $i; done
+        ;;
+    new-format)
+        check "$1: an old mount writes a large file" store "$1" 4M "$work/a/large"
+        check "$1: the replicas agree on it" "$rgkvfs" verify "$work/b"
+        for i in 1 2 3; do check "$1: node $i gets extents" wait_until 60 has_extents $i; done
+        ;;
+    esac
+}
 
 order() { echo "$*" >"$work/b/.ctrl/machines" || die "$*: $(cat "$work/b/.ctrl/error")"; }
 lists() { grep -q -- "$1" "$work/b/.ctrl/machines"; }
@@ -63,6 +80,8 @@ sync "$work/db"
 csi_expect OK "$csi" CreateSnapshot "source_volume_id: 'db' name: 'old'"
 rm "$work/db/table"
 for name in "${busy[@]}"; do busy_begin "$name"; done
+mkdir "$work/a/large"
+check "the old nodes get a large file" store all-old 3M "$work/a/large"
 
 upgrade_nodes
 for mount in a b; do check "the mount $mount calls the cluster sound" wait_until 60 "$rgkvfs" check "$work/$mount"; done
@@ -82,5 +101,6 @@ check "the claim is rolled back to the old snapshot" "$rgkvfs" volume rollback d
 own old db
 check "an old mount then owns the snapshot's files" diff -r "$work/twin-snapshot" "$work/db"
 grow_and_shrink
+for mount in a b; do check "the mount $mount reads all large files" diff -r "$twin" "$work/$mount/large"; done
 check "the replicas agree" "$rgkvfs" verify "$work/b"
 done_testing

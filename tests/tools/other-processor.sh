@@ -1,14 +1,14 @@
 #!/bin/bash
-# A data directory that one processor wrote opens on the other, in both directions: with its table, and with a log that
-# a kill left behind. OTHER_RGKVD is the node for the other processor; tests/arm64.sh builds it and runs this test.
+# A data directory that one processor wrote opens on the other, in both directions: with its table, its extents, and a
+# log that a kill left behind. OTHER_RGKVD is the node for the other processor; tests/arm64.sh builds it and runs this.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 [ -x "${OTHER_RGKVD:-}" ] || die "OTHER_RGKVD is not set: run tests/arm64.sh"
 limit 600
 
 this=$rgkvd
-node_options=(--snapshot-bytes 300000 --election-ms 2000)
+node_options=(--snapshot-bytes 3M --election-ms 2000)
 m=$work/a want=$work/want
-head -c 1500000 /dev/urandom >"$work/large"
+{ random_text 1500000 && head -c 6M /dev/urandom; } >"$work/large"
 
 # change DIRECTORY ROUND: names with bytes above 127 sort differently where `char` is unsigned.
 change() {
@@ -33,6 +33,7 @@ travel() {
         change "$want" "$round"
         check "$1: changes of round $round" change "$m" "$round"
         check "$1: the table has a file" wait_until 60 compgen -G "$work/node1/replicas/101-*/table.*/*.sst"
+        check "$1: and extents" wait_until 60 compgen -G "$work/node1/replicas/101-*/table.*/extents/*.ext"
         mount_stop a
         node_kill 1
         rgkvd=${programs[round % 2]}

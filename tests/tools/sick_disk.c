@@ -4,9 +4,11 @@
  *
  * While one of these files exists in the directory CONTROL,
  *
- *     eio     reads, syncs and changes fail with EIO
- *     hang    reads, syncs and changes wait
- *     slow    each read and each sync takes SLOW_US
+ *     eio       reads, syncs and changes fail with EIO
+ *     hang      reads, syncs and changes wait
+ *     slow      each read and each sync takes SLOW_US
+ *     no-links  the file system has no hard links
+ *     no-holes  the file system punches no holes
  *
  * Looking up, listing and statfs always work, because a kernel answers them from memory. Each affected call appends a
  * line to CONTROL/met. Unlike ext4 on a failing device, the file system works again when the sickness is over. */
@@ -110,6 +112,8 @@ static int disk_truncate(const char *path, off_t len, struct fuse_file_info *fil
 
 static int disk_fallocate(const char *path, int mode, off_t at, off_t len, struct fuse_file_info *file)
 {
+    if (mode & FALLOC_FL_PUNCH_HOLE && has("no-holes"))
+        return -EOPNOTSUPP;
     return SUFFER(ACCESS_CHANGE, fallocate(fd_of(file), mode, at, len));
 }
 
@@ -129,7 +133,7 @@ static int disk_rename(const char *from, const char *to, unsigned flags)
 
 static int disk_link(const char *from, const char *to)
 {
-    return SUFFER(ACCESS_CHANGE, linkat(store, relative(from), store, relative(to), 0));
+    return has("no-links") ? -EPERM : SUFFER(ACCESS_CHANGE, linkat(store, relative(from), store, relative(to), 0));
 }
 
 static int disk_chmod(const char *path, mode_t mode, struct fuse_file_info *file)

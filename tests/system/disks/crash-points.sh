@@ -3,11 +3,14 @@
 # a scripted run: founding, join, puts and appends with compactions, a move of half of the shards, more writes. It is started
 # again at once and the run goes on; in the end everything acknowledged is there, once, also after one more kill and restart.
 # The node is alone in its groups: nobody else has what it would lose. The same for calls that fail, once, with EIO or ENOSPC (B19,
-# B20): the node goes on, or ends with a sentence and is started again.
+# B20): the node goes on, or ends with a sentence and is started again. At the end the same faults meet the calls on extent
+# files (P115): no byte is lost, and none leaks.
 #
 #     crash-points.sh [FIRST STEP LAST [kill|eio|enospc]]     every STEP-th call from FIRST on (LAST 0: the run's last call)
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
-limit "$([ -n "$full" ] && echo 14400 || echo 300)"
+. "$top_srcdir/tests/lib/extents-lib.sh"
+. "$top_srcdir/tests/lib/free-space-lib.sh"
+limit "$([ -n "$full" ] && echo 14400 || echo 500)"
 node_options=(--snapshot-bytes 60000)
 n_points=0
 
@@ -105,4 +108,31 @@ for kind in ${4:-kill eio enospc}; do
     check "$kind: nearly all points were reached ($n_reached of $n_points)" test "$n_reached" -ge 1 -a "$n_reached" -ge $((n_points - 1 - n_points / 10))
     echo "$kind: $n_points runs, at every $every. call from $first to $to of $calls; $n_hit reached it, and the process ended in $n_ended"
 done
+[ $# = 0 ] || done_testing
+
+# ---- extents ----
+
+revive() { with_dictated_space node_again "$1"; }
+# extent_point CALLS N VARIABLE=VALUE
+extent_point() {
+    check "extents: the fault $* is met" meet_extent_fault 1 "$2" RGKV_FAULT_CALLS="$1" RGKV_FAULT_FROM="$2" "$3"
+    check "extents: after the fault $* all are whole" copies_agree
+    [ "$failures" = 0 ] || done_testing
+}
+
+mount -t tmpfs -o size=900m tmpfs "$work/node1" && mounted[node1]=1 || die "no tmpfs"
+node_options=("${extent_options[@]}")
+shards=2
+node_again 1
+join_nodes 101 1 && mount_start a timeout=60 && mount_start v volume=v,timeout=60 || exit 1
+hurry_garbage 1
+for n in 2 ${full:+1 3 4 5}; do
+    for call in l h ${full:+s t u}; do
+        extent_point "$call" "$n" RGKV_FAULT_KILL="$n"
+        for error in ${full:+5 28}; do extent_point "$call" "$n" RGKV_FAULT_ERROR="$error"; done
+    done
+done
+extent_point h 1 RGKV_FAULT_ERROR=28
+check_nothing_leaks 1
+check_fails "extents: nothing that cannot be happened" grep -h "bug:" "$work"/logs/* "$work/node1.log"
 done_testing

@@ -2,13 +2,16 @@
 # Power cuts (B8, B14, B15, B18): every node has a file system of its own on a loop device; it is shut down under the running
 # process, which drops everything that is not durable, renames and new files too; the process is killed, the file system mounted again
 # (its journal replayed) and the node started. One node in turn, and all three at once, under load: everything acknowledged is there.
+# Then the power goes while a node links, punches or removes extent files (P115): no byte is lost, and none leaks.
 #
 #     power-cut.sh [ROUNDS]     RGKVFS_FULL=1: 24
 # In namespaces of its own: whoever makes one meanwhile would keep a copy of a file system that is to be shut down and gone.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 ip link set lo up || exit 1
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
-limit "$([ -n "$full" ] && echo 1200 || echo 150)"
+. "$top_srcdir/tests/lib/extents-lib.sh"
+. "$top_srcdir/tests/lib/free-space-lib.sh"
+limit "$([ -n "$full" ] && echo 1200 || echo 400)"
 rounds=${1:-${full:+24}}
 rounds=${rounds:-3}
 node_options=(--snapshot-bytes 200000)
@@ -68,4 +71,24 @@ for i in 1 2 3; do node_kill "$i"; done
 for i in 1 2 3; do node_again "$i"; done
 ledger_check load --value-bytes 3000
 echo "$rounds power cuts, every third of all three nodes: $(ledger_said load); $(cat "$work/load.check")"
+
+# ---- extents ----
+
+revive() { with_dictated_space cut 1 2 3; }
+node_options=("${extent_options[@]}")
+revive
+mount_start a timeout=60 && mount_start v volume=v,timeout=60 || exit 1
+hurry_garbage 1 2 3
+sync -f "$work"/node[123]
+churn || die "the volume takes no file"
+for n in 2 ${full:+1 3}; do
+    for call in h ${full:+l s t u}; do
+        check "the power goes at call $n of $call" meet_extent_fault 1 "$n" RGKV_FAULT_CALLS="$call" RGKV_FAULT_KILL="$n"
+        check "all members come back" wait_until 60 members_are_up 3
+        check "all extents are whole" copies_agree
+    done
+done
+check "dead extents go" eventually has_no_dead_extents 1
+revive # The index has forgotten those extents, so their holes must last.
+check_nothing_leaks 1 2 3
 done_testing

@@ -1,14 +1,14 @@
 #!/bin/bash
 # One sick machine of three never stops the others. SQLite commits on a volume, a program appends on a shared mount, and
-# both mounts read old files. Each case of the matrix, a cell, is named SICKNESS/ROLE/COMPANY, and has a cluster of its
-# own (sick-lib.sh). COMPANY is one of:
+# both mounts read old files. Large files, which are extents, are read and written, too. Each case of the matrix, a
+# cell, is named SICKNESS/ROLE/COMPANY, and has a cluster of its own (sick-lib.sh). COMPANY is one of:
 #
 #   alone   Programs see no error and no pause above 15 s. The state names the machine and the cause.
 #   dead    Another machine is dead. Programs may wait or fail, but the state names both machines and the cause.
 #
 # Afterwards the cluster becomes sound by itself, its copies are whole and equal, and no acknowledged write is lost or
 # doubled. RGKVFS_FULL=1 runs all cells, and CELLS='hang/leader/alone eio/*' those that match; JOBS run at a time.
-all_cells=({table,log,eio,hang,slow,full,lossy,starved}/{leader,follower,owner}/{alone,dead})
+all_cells=({table,extent,log,eio,hang,slow,full,lossy,starved}/{leader,follower,owner}/{alone,dead})
 short_cells="table/leader/alone hang/leader/alone eio/owner/alone full/follower/dead"
 
 run_cell() {
@@ -56,10 +56,11 @@ limit 400
 
 declare -A machine_of=([leader]=1 [owner]=2 [follower]=3) dead_beside=([leader]=3 [owner]=3 [follower]=1)
 slow_machine='[0-9] is slow|lags|their network is slow'
-declare -A cause_of=([table]=damaged [log]=damaged [eio]='input/output errors|reports errors' [slow]='disk is slow'
-    [hang]='disk hangs|disk has not finished' [full]='disk is full' [lossy]=$slow_machine [starved]=$slow_machine)
+declare -A cause_of=([table]=damaged [log]=damaged [eio]='input/output errors|reports errors' [extent]=damaged
+    [slow]='disk is slow' [hang]='disk hangs|disk has not finished' [full]='disk is full'
+    [lossy]=$slow_machine [starved]=$slow_machine)
 sick=${machine_of[$role]} dead=${dead_beside[$role]}
-programs=(sqlite appends shared-reads volume-reads)
+programs=(sqlite appends shared-reads volume-reads large-writes)
 pause_ms_max=$((15000 * time_factor))
 sick_seconds=8
 [ -z "${RGKVFS_FULL:-}" ] || sick_seconds=25
@@ -90,7 +91,7 @@ naming_dead() { grep -E "${node_addr[$dead]} has been silent|silent:[^;]* ${node
 state_names_cause() {
     case $sickness/$company in
     eio/dead | hang/dead | log/dead) present_state | grep ' first down: ' | naming_cause ;;
-    */dead | table/* | log/*) present_state | naming_cause ;;
+    */dead | table/* | extent/* | log/*) present_state | naming_cause ;;
     *) present_state | grep ' first degraded: ' | naming_cause ;;
     esac && { [ "$company" = alone ] || present_state | naming_dead; }
 }

@@ -5,9 +5,11 @@
     sick_load.py audit WORK                 checks that each acknowledged write is there, once and in order
     sick_load.py flip WORK WHAT FILE...     flips one bit of WHAT in these files of a node
 
-WHAT is `a` or `v` for the first old file of that mount, or `append` for an early append. Each program records its steps
-in WORK/PROGRAM.steps, as lines "NUMBER MILLISECONDS ok" or "NUMBER MILLISECONDS ERROR".
+WHAT is `a` or `v` for the first old file of that mount, `large-a` or `large-v` for its large file, or `append` for an
+early append. Each program records its steps in WORK/PROGRAM.steps, as lines "NUMBER MILLISECONDS ok"
+or "NUMBER MILLISECONDS ERROR".
 """
+import base64
 import itertools
 import json
 import os
@@ -18,12 +20,15 @@ import sys
 import threading
 import time
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import Callable
 
 OLD_FILES = 100
 OLD_BYTES = 12 << 10
 FIRST_BYTES = 300 << 10  # The middle of the first file shares no block of a table with rows that are read earlier.
+PIECE_BYTES = 128 << 10  # Large files are read and written in pieces.
+PIECES = 48
 WRITE_PERIOD_S = 0.1
 READ_PERIOD_S = 0.3
 STATE_PERIOD_S = 0.5
@@ -41,7 +46,19 @@ def old_path(mount: str, number: int) -> Path:
 
 
 def old_data(mount: str, number: int) -> bytes:
-    return random.Random(f"{mount}{number}").randbytes(OLD_BYTES if number else FIRST_BYTES)
+    """Text gets no extents, so the first file is in a table file."""
+    data = random.Random(f"{mount}{number}").randbytes(OLD_BYTES if number else FIRST_BYTES)
+    return data if number else base64.b64encode(data)[:FIRST_BYTES]
+
+
+def piece(name: str, number: int) -> bytes:
+    return random.Random(f"{name} {number}").randbytes(PIECE_BYTES)
+
+
+def read_piece(path: Path, number: int) -> bytes:
+    with open(path, "rb") as file:
+        file.seek(number % PIECES * PIECE_BYTES)
+        return file.read(PIECE_BYTES)
 
 
 def line(number: int) -> bytes:
@@ -54,10 +71,18 @@ def seed() -> None:
         old_path(mount, number).write_bytes(old_data(mount, number))
     with closing(sqlite3.connect(work / "v/db")) as db:
         db.executescript("PRAGMA journal_mode = WAL; CREATE TABLE steps (number INTEGER)")
+    (work / "v/ring").touch()
+    for mount in "av":
+        data = b"".join(piece(f"large-{mount}", number) for number in range(PIECES))
+        (work / mount / "large").write_bytes(data)
+        (work / f"large-{mount}").write_bytes(data)
 
 
 def flip(what: str, paths: list[str]) -> None:
-    wanted = line(2) if what == "append" else old_data(what, 0)[FIRST_BYTES // 2:][:32]
+    if what.startswith("large-"):
+        wanted = piece(what, PIECES // 2)[PIECE_BYTES // 4:][:32]
+    else:
+        wanted = line(2) if what == "append" else old_data(what, 0)[FIRST_BYTES // 2:][:32]
     for path in sorted(paths, reverse=True):
         with open(path, "r+b") as file:
             at = file.read().find(wanted)
@@ -80,6 +105,18 @@ def read_old(mount: str, number: int) -> None:
     with open(old_path(mount, number), "rb") as file:
         if file.read() != old_data(mount, number):
             raise WrongData(file.name)
+    number = (number + PIECES // 2) % PIECES
+    if read_piece(work / mount / "large", number) != piece(f"large-{mount}", number):
+        raise WrongData(f"{mount}/large")
+
+
+def write_ring(number: int) -> None:
+    """Makes new extents, and later dead ones."""
+    with open(work / "v/ring", "r+b") as file:
+        file.seek(number % PIECES * PIECE_BYTES)
+        file.write(piece("ring", number))
+        file.flush()
+        os.fsync(file.fileno())
 
 
 def repeat(name: str, period_s: float, step: Callable[[int], object]) -> None:
@@ -102,11 +139,11 @@ def run_sqlite() -> None:
         repeat("sqlite", WRITE_PERIOD_S, lambda number: db.execute("INSERT INTO steps VALUES (?)", [number]))
 
 
-def run_reader(name: str, mount: str) -> None:
-    """Starts reading only when the sickness begins, so that no cache has the old files."""
+def run_when_sick(name: str, period_s: float, step: Callable[[int], object]) -> None:
+    """Starts only when the sickness begins, so that no cache has the old files, and the log has the early appends."""
     while not (work / "sick").exists() and not (work / "stop").exists():
         time.sleep(0.05)
-    repeat(name, READ_PERIOD_S, lambda number: read_old(mount, number))
+    repeat(name, period_s, step)
 
 
 def record_states() -> None:
@@ -124,8 +161,9 @@ def record_states() -> None:
 def run() -> None:
     threading.Thread(target=run_sqlite).start()
     threading.Thread(target=repeat, args=("appends", WRITE_PERIOD_S, append)).start()
-    threading.Thread(target=run_reader, args=("shared-reads", "a")).start()
-    threading.Thread(target=run_reader, args=("volume-reads", "v")).start()
+    threading.Thread(target=run_when_sick, args=("shared-reads", READ_PERIOD_S, partial(read_old, "a"))).start()
+    threading.Thread(target=run_when_sick, args=("volume-reads", READ_PERIOD_S, partial(read_old, "v"))).start()
+    threading.Thread(target=run_when_sick, args=("large-writes", 2 * WRITE_PERIOD_S, write_ring)).start()
     record_states()
 
 
@@ -142,7 +180,15 @@ def audit_writes(name: str, stored: list[int]) -> None:
         sys.exit(f"{name}: writes are doubled, out of order or invented: {stored}")
 
 
+def audit_ring() -> None:
+    for text in (work / "large-writes.steps").read_text().splitlines()[-PIECES:]:
+        number = int(text.split()[0])
+        if text.endswith(" ok") and read_piece(work / "v/ring", number) != piece("ring", number):
+            sys.exit(f"the acknowledged large write {number} is lost")
+
+
 def audit() -> None:
+    audit_ring()
     audit_writes("appends", [int(text.split()[1]) for text in (work / "a/appends").read_text().splitlines()])
     with closing(sqlite3.connect(work / "v/db")) as db:
         if (verdict := db.execute("PRAGMA integrity_check").fetchall()) != [("ok",)]:

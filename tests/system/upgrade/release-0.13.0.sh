@@ -5,8 +5,8 @@
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/release-lib.sh"
 . "$top_srcdir/tests/lib/claim-lib.sh"
+. "$top_srcdir/tests/lib/extents-lib.sh"
 limit 200
-v=$work/v
 
 # check_volume DIRECTORY STATE TABLE: the file `state` tells which version of the volume DIRECTORY shows.
 check_volume() {
@@ -23,6 +23,12 @@ for page in 3 20; do patch_at "$work/overwritten" $((page * 4096)) "$(printf '%4
 check_volume "$m/db" last overwritten
 check_errno EROFS "the dead mount still owns the volume" touch "$m/db/new"
 check "the directory gets the new format" wait_until 20 has_new_format
+check "the old rows are not converted" has_no_extents 1
+check "a large file is written" store random 4M "$m"
+check "a verification saves its rows" copies_agree
+check "it gets extents" wait_until 60 has_extents 1
+check "and is whole" cmp "$twin/random" "$m/random"
+rm "$m/random"
 
 driver_start "$csi_program"
 check "the volume has its claim" grep -q shop/data <(volume list)

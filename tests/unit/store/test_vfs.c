@@ -205,6 +205,72 @@ static void a_file_with_a_second_name_or_a_hole_cannot_be_overwritten(void **sta
     v->ops->close(f);
 }
 
+static void a_link_shares_the_bytes_and_outlives_the_first_name(void **state)
+{
+    struct vfs *v = *state;
+    struct vfs_file *f;
+    const char *first = in_store_dir("segment"), *second = in_store_dir("link");
+    assert_int_equal(v->ops->link(v, first, second), RGKV_NOT_FOUND);
+    must(v->ops->open(v, first, true, &f));
+    must(v->ops->link(v, first, second));
+    assert_int_equal(v->ops->link(v, first, second), RGKV_EXISTS);
+    must(v->ops->append(f, bytes_str("later")));
+    assert_false(v->ops->can_overwrite(f));
+    v->ops->close(f);
+    must(v->ops->unlink(v, first));
+    assert_content(v, second, bytes_str("later"));
+}
+
+static struct vfs_file *create_patterned(struct vfs *v, const char *path, uint8_t *data, size_t len)
+{
+    struct vfs_file *f;
+    for (size_t i = 0; i < len; i++)
+        data[i] = (uint8_t)(1 + i % 251);
+    must(v->ops->open(v, path, true, &f));
+    must(v->ops->append(f, bytes_of(data, len)));
+    return f;
+}
+
+static void a_hole_reads_as_zeros_and_keeps_the_size(void **state)
+{
+    struct vfs *v = *state;
+    uint8_t data[3 * 4096 + 100];
+    struct vfs_file *f = create_patterned(v, in_store_dir("holes"), data, sizeof(data));
+    if (v->ops->can_punch(f)) { /* The question itself must change nothing. */
+        must(v->ops->punch(f, 4096, 4096));
+        must(v->ops->punch(f, 3 * 4096, 4096));
+        memset(data + 4096, 0, 4096);
+        memset(data + 3 * 4096, 0, 100);
+    }
+    must(v->ops->sync(f));
+    v->ops->close(f);
+    assert_content(v, in_store_dir("holes"), bytes_of(data, sizeof(data)));
+}
+
+static void an_uncached_read_takes_any_range_and_leaves_other_reads_working(void **state)
+{
+    static const size_t numbers[] = {0, 1, 4095, 4096, 4097, 9999, 10000, 20000};
+    struct vfs *v = *state;
+    struct vfs_file *f;
+    struct buf b = {0};
+    uint8_t data[10000];
+    assert_int_equal(v->ops->open_to_read(v, in_store_dir("uncached"), &f), RGKV_NOT_FOUND);
+    v->ops->close(create_patterned(v, in_store_dir("uncached"), data, sizeof(data)));
+    must(v->ops->open_to_read(v, in_store_dir("uncached"), &f));
+    ARRAY_FOR_EACH(const size_t, offset, numbers, ARRAY_LEN(numbers)) {
+        ARRAY_FOR_EACH(const size_t, len, numbers, ARRAY_LEN(numbers)) {
+            size_t from = MIN(*offset, sizeof(data));
+            buf_clear(&b);
+            must(v->ops->read(f, 7, 1, &b));
+            must(v->ops->read_uncached(f, *offset, *len, &b));
+            assert_int_equal(b.data[0], data[7]);
+            assert_true(bytes_eq(bytes_from(buf_bytes(&b), 1), bytes_of(data + from, MIN(*len, sizeof(data) - from))));
+        }
+    }
+    v->ops->close(f);
+    buf_release(&b);
+}
+
 static void a_rename_replaces_its_target(void **state)
 {
     struct vfs *v = *state;
@@ -515,6 +581,9 @@ int main(void)
         BOTH(writes_land_where_they_are_sent),
         BOTH(a_file_cut_and_grown_again_has_zeros_there),
         BOTH(reserved_space_reads_as_zeros_if_at_all),
+        BOTH(a_link_shares_the_bytes_and_outlives_the_first_name),
+        BOTH(a_hole_reads_as_zeros_and_keeps_the_size),
+        BOTH(an_uncached_read_takes_any_range_and_leaves_other_reads_working),
         BOTH(a_rename_replaces_its_target),
         BOTH(a_directory_is_renamed_with_all_in_it),
         BOTH(names_are_listed_in_order_and_trees_removed_whole),

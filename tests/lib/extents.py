@@ -1,0 +1,102 @@
+"""Looks for the bytes of random files in the directory of a REPLICA.
+
+    extents.py hold FILE REPLICA          succeeds if at least half of FILE is in extents that have left the log
+    extents.py only DIRECTORY REPLICA     succeeds if the extent files hold nothing but the files of DIRECTORY
+    extents.py flip|truncate|delete FILE REPLICA    damages an extent of FILE, and prints the path of the extent file
+    extents.py flip-disk FILE REPLICA IMAGE         the same in the disk's image; the page cache keeps the right bytes
+"""
+import fcntl
+import os
+import struct
+import sys
+from pathlib import Path
+
+ROW_BYTES = 64 << 10
+BLOCK_BYTES = 4096
+SAMPLE_BYTES = 16
+SAMPLES = 16
+FIBMAP = 1
+
+
+def extent_files(replica: Path) -> list[Path]:
+    return sorted(replica.glob("table.*/extents/*.ext"))
+
+
+def read_if_there(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return b""
+
+
+def read_tables(replica: Path) -> bytes:
+    """A compaction may replace files meanwhile."""
+    while True:
+        paths = set(replica.glob("table.*/*.sst"))
+        data = b"".join(map(read_if_there, paths))
+        if paths == set(replica.glob("table.*/*.sst")):
+            return data
+
+
+def places(original: Path, replica: Path) -> list[tuple[Path, int]]:
+    """The extent file and the offset of each sample that is neither in the log nor in a table file."""
+    content = original.read_bytes()
+    oldest_logged = min(int(path.stem, 16) for path in replica.glob("wal/*.wal"))
+    files = {path: read_if_there(path) for path in extent_files(replica) if int(path.stem, 16) < oldest_logged}
+    tables = read_tables(replica)
+    found = []
+    for number in range(SAMPLES):
+        start = len(content) * number // SAMPLES + ROW_BYTES // 2
+        sample = content[start:start + SAMPLE_BYTES]
+        if sample not in tables:
+            found += [(path, at) for path, data in files.items() if (at := data.find(sample)) >= 0][:1]
+    return found
+
+
+def check_only(directory: Path, replica: Path) -> None:
+    """Holes read as zeros. Dead bytes stay in the blocks at the ends of an extent, so only two dead samples count."""
+    live = b"".join(path.read_bytes() for path in directory.iterdir())
+    for path in extent_files(replica):
+        data = path.read_bytes()
+        if not data.strip(b"\0"):
+            sys.exit(f"{path} is empty")
+        for at in range(0, len(data), 2 * ROW_BYTES):
+            samples = [data[start:start + SAMPLE_BYTES] for start in (at, at + 3 * BLOCK_BYTES)]
+            if all(map(any, samples)) and not any(sample in live for sample in samples):
+                sys.exit(f"{path} has dead bytes at {at}")
+
+
+def flip(path: Path, at: int) -> None:
+    with path.open("r+b") as file:
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, at)[0] ^ 1]), at)
+
+
+def flip_disk(path: Path, at: int, image: Path) -> None:
+    with path.open("rb") as file:
+        block, = struct.unpack("i", fcntl.ioctl(file, FIBMAP, struct.pack("i", at // BLOCK_BYTES)))
+    flip(image, block * BLOCK_BYTES + at % BLOCK_BYTES)
+
+
+def main(verb: str, original: Path, replica: Path) -> None:
+    if verb == "only":
+        check_only(original, replica)
+        return
+    found = places(original, replica)
+    if len(found) < SAMPLES // 2:
+        sys.exit(f"only {len(found)} of {SAMPLES} samples of {original} are in extents of {replica}")
+    if verb == "hold":
+        return
+    path, at = found[len(found) // 2]
+    if verb == "flip":
+        flip(path, at)
+    elif verb == "flip-disk":
+        flip_disk(path, at, Path(sys.argv[4]))
+    elif verb == "truncate":
+        os.truncate(path, at)
+    else:
+        assert verb == "delete"
+        path.unlink()
+    print(path)
+
+
+main(sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3]))

@@ -1,0 +1,59 @@
+#!/bin/bash
+# A damaged extent file is found by a verification or a read, is named in the log, and is repaired. Another member
+# serves the read (P113). A member that catches up, a repaired member and a moved shard get extents.
+# RGKVFS_FULL=1 finds each kind of damage in each way.
+. "${top_srcdir:-.}/tests/lib/own-net.sh"
+ip link set lo up || exit 1
+. "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/extents-lib.sh"
+limit "$([ -n "$full" ] && echo 1200 || echo 400)"
+node_options=("${extent_options[@]}" --election-ms 1000)
+cases=(flip-disk/verify delete/read)
+[ -z "$full" ] || cases=(flip-disk/verify {flip,truncate,delete}/{verify,read})
+shared=$work/a/shared
+
+is_sound() { "$rgkvfs" check "$work/a"; }
+has_one_copy() { [ -d "$(echo "$work"/node1/replicas/101-*)" ]; }
+node_1_leads() {
+    sed -n "s/ addr=${node_addr[1]} .*//p" "$work/a/.ctrl/groups/101/members" >"$work/a/.ctrl/groups/101/leader"
+    [ "$(leader_of 101)" = 1 ]
+}
+damage_is_known() { "$rgkvfs" status "$work/a" | grep "${node_addr[1]}.*damaged"; }
+repair() { timeout 100 "$rgkvfs" repair "$work/a" | grep "has been replaced" >/dev/null; }
+
+find_by_verify() { ! copies_agree >/dev/null && grep -q "on ${node_addr[1]} has damaged files" "$work/verified"; }
+find_by_read() { wait_until 60 node_1_leads && cmp "$twin/$1" "$work/b/shared/$1"; }
+
+loop_disk ext4 node1 || skip "no loop devices here, or no mkfs.ext4"
+nodes_start 3 3 2
+join_nodes 101 1 2 3 && mount_start a timeout=60 && mount_start b timeout=60 && mount_start v volume=v,timeout=60 ||
+    exit 1
+mkdir "$shared"
+wait_until 60 is_sound || die "$(is_sound)"
+
+node_kill 1 TERM
+check "a file is written while a member is down" store missed 8M "$shared"
+node_again 1
+for i in 1 2 3; do check "node $i keeps it in extents" eventually in_extents "$twin/missed" $i; done
+
+name=missed
+for case in "${cases[@]}"; do
+    wait_until 60 is_sound || die "$(is_sound)"
+    file=$(extents "${case%/*}" "$twin/$name" "$work"/node1/replicas/101-* "$work/node1.img") || die "no damage"
+    check "$case: the damage is met" "find_by_${case#*/}" "$name"
+    check "$case: the log names the file" wait_until 30 said 1 "$file"
+    check "$case: the state names the machine" wait_until 30 damage_is_known
+    check "$case: the copy is repaired" repair
+    check "$case: the damaged copy is deleted" wait_until 60 has_one_copy
+    name=after-${case/\//-}
+    check "$case: a further file is written" store "$name" 6M "$shared"
+    check "$case: the new member keeps it in extents" eventually in_extents "$twin/$name" 1
+done
+check "all copies are whole" copies_agree
+
+join_nodes 102 2 || exit 1
+echo 101 >"$work/a/.ctrl/leave"
+check "all shards move" settled a
+check "the new group has extents" eventually in_extents "$twin/missed" 2 102
+check "and all files" diff -r "$twin" "$work/b/shared"
+done_testing
