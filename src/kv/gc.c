@@ -9,6 +9,7 @@
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */
 #define BUDGET_BYTES 1024u         /* of a row cost as much as another row */
+#define PROBE_CHUNK_COST 8u        /* A quarter of what a full chunk takes from a probe's budget, because files may be sparse. */
 #define GENERATION_ROWS_SINGLY 64u /* more, as far as is known before they are read or when they are, are deleted as one range: a range costs every later read of its neighbours a little */
 
 static bool is_large(const struct queue_item *i) { return i->chunk > GENERATION_ROWS_SINGLY; }
@@ -451,6 +452,18 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     }
 }
 
+/* The chunks that a collection will read count, too. Rows beyond the command's budget would only push the needed ones
+ * out of the cache. */
+static unsigned probe_cost(const struct queue_item *i, struct bytes value)
+{
+    uint32_t chunks = 0;
+    if (i->kind == QUEUE_GENERATION)
+        chunks = i->chunk;
+    else if (i->kind == QUEUE_CUT && value.len >= sizeof(uint32_t))
+        chunks = (uint32_t)le_read(value.data, sizeof(uint32_t)) - i->chunk;
+    return chunks > 1 && chunks <= GENERATION_ROWS_SINGLY ? (chunks - 1) * PROBE_CHUNK_COST : 1;
+}
+
 /* And the first that is not due: how long nothing is to be done is seen by it. */
 static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *budget, bool values)
 {
@@ -463,7 +476,7 @@ static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned 
         due = i.due_us <= now_us;
         if (due)
             probe_item(k, shard, &i, s.value, values);
-        --*budget;
+        *budget -= MIN(*budget, due ? probe_cost(&i, s.value) : 1);
     }
     scan_close(&s);
 }

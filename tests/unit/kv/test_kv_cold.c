@@ -325,9 +325,36 @@ static void a_probe_does_not_rely_on_a_row_that_is_about_to_be_swept(void **stat
     rig_free(r);
 }
 
+/* One command collects one such file. Prefetching all would push its rows out of the cache, again for each file. */
+static void a_collection_prefetches_few_large_files(void **state)
+{
+    static uint8_t data[8 * VALUE_CHUNK_BYTES];
+    for (int truncates = 0; truncates < 2; truncates++) {
+        struct rig *r = rig_new(1);
+        struct buf misses = {0};
+        struct cold_range range;
+        unsigned files = 0;
+        for (char name[] = "a"; name[0] <= 'p'; name[0]++) {
+            assert_int_equal(put(r, name, ""), RGKV_OK);
+            assert_int_equal(append(r, name, bytes_of(data, sizeof(data))), RGKV_OK);
+            assert_int_equal(truncates ? truncate_to(r, name, 5000) : put(r, name, ""), RGKV_OK);
+        }
+        rig_save(r);
+        assert_false(
+            kv_is_cached(r->kv, &(struct kv_command){.kind = KV_CLOCK, .time_us = r->time_us + 2 * OLD_VERSION_TTL_US},
+                         0, &misses));
+        for (struct reader list = reader_of(buf_bytes(&misses)); cold_next(&list, &range);)
+            files += row_is_data(range.from);
+        assert_in_range(files, 1, 4);
+        buf_release(&misses);
+        rig_free(r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_collection_prefetches_few_large_files),
         cmocka_unit_test(a_listing_has_no_name_that_a_range_deletion_took),
         cmocka_unit_test(a_few_names_of_a_large_directory_read_a_few_rows),
         cmocka_unit_test(a_name_in_memory_does_not_hide_missed_names_before_it),
