@@ -48,6 +48,12 @@ static inline bool extent_decode(struct bytes key, struct bytes stored, struct e
     return true;
 }
 
+/* True if no table takes this row from a state machine or a peer: it would pass for the index, or for a reference. */
+static inline bool extent_row_is_reserved(struct bytes key, struct bytes value)
+{
+    return bytes_cmp(key, bytes_str(EXTENT_INDEX_KEYS)) >= 0 || extent_decode(key, value, &(struct extent){0});
+}
+
 static inline void extent_encode(const struct extent *e, struct buf *out)
 {
     buf_put_le32(out, e->head | EXTENT_FLAG);

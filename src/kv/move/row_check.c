@@ -7,6 +7,7 @@
 #include "kv/txn/parts.h"
 #include "kv/usage/usage_rows.h"
 #include "kv/watch/history.h"
+#include "rows/extent.h"
 
 static bool key_of_shard(uint32_t shard, uint32_t nshards, struct bytes key)
 {
@@ -73,6 +74,8 @@ static bool data_row_valid(uint32_t format, struct bytes key, struct bytes value
     struct reader r = reader_of(value);
     uint32_t head = read_le32(&r);
     if (format < FORMAT_LARGE && (head & DATA_FILLS_HOLE || id.chunk >= chunks_of(OLD_VALUE_BYTES_MAX)))
+        return false;
+    if (format >= FORMAT_EXTENTS && extent_row_is_reserved(key, value))
         return false;
     return (head & DATA_FROM) + (value.len - DATA_HEAD_BYTES) <= VALUE_CHUNK_BYTES;
 }

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "kv/kv.h"
+#include "rows/extent.h"
 #include "tls/digest.h"
 #include "wire/snapshot_rows.h"
 
@@ -188,7 +189,8 @@ static bool rows_fit(const struct range *g)
     struct reader in = reader_of(buf_bytes(&g->rows));
     struct bytes key, value, last = BYTES_EMPTY;
     while (snapshot_row_next(&in, &key, &value)) {
-        if (is_local(key) || bytes_cmp(key, last) <= 0 || bytes_cmp(key, buf_bytes(&g->from)) < 0)
+        if (is_local(key) || extent_row_is_reserved(key, value) || bytes_cmp(key, last) <= 0 ||
+            bytes_cmp(key, buf_bytes(&g->from)) < 0)
             return false;
         last = key;
     }

@@ -196,11 +196,9 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
 
 static bool is_reserved(const struct table_change *c)
 {
-    struct extent e;
     if (c->kind == TABLE_DELETE_RANGE)
         return bytes_cmp(c->end, bytes_str(EXTENT_INDEX_KEYS)) > 0;
-    return bytes_cmp(c->key, bytes_str(EXTENT_INDEX_KEYS)) >= 0 ||
-           (c->kind == TABLE_PUT && extent_decode(c->key, c->value, &e));
+    return extent_row_is_reserved(c->key, c->kind == TABLE_PUT ? c->value : BYTES_EMPTY);
 }
 
 enum rgkv_err extents_write(struct table *table, const struct table_change *changes, size_t n)

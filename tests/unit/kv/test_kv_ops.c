@@ -1,7 +1,9 @@
 /* What each command does, and what it refuses. */
 #include "tests/unit/kv_help.h"
 
+#include "kv/move/move.h"
 #include "kv/watch/history.h"
+#include "rows/extent.h"
 
 static void a_put_is_read_back_with_its_attributes(void **state)
 {
@@ -788,9 +790,22 @@ static void closes_and_their_rows_need_their_format(void **state)
     rig_free(r);
 }
 
+/* The table would refuse the row at each save. */
+static void a_moved_row_may_not_look_like_a_reference(void **state)
+{
+    struct rowkey key = row_data(0, 1, 0, 1);
+    struct buf value = {0};
+    extent_encode(&(struct extent){0}, &value);
+    assert_false(row_valid(FORMAT_EXTENTS, 0, 1, rowkey_bytes(&key), buf_bytes(&value), NULL));
+    le_write(value.data, 0, DATA_HEAD_BYTES);
+    assert_true(row_valid(FORMAT_EXTENTS, 0, 1, rowkey_bytes(&key), buf_bytes(&value), NULL));
+    buf_release(&value);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_moved_row_may_not_look_like_a_reference),
         cmocka_unit_test(a_put_is_read_back_with_its_attributes),
         cmocka_unit_test(an_overwriting_put_keeps_mode_owner_and_inode_and_raises_the_version),
         cmocka_unit_test(put_may_set_attributes_in_the_same_command),

@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "node/log/range.h"
+#include "rows/extent.h"
 #include "store/table_mem.h"
 #include "tests/unit/unit.h"
 #include "wire/snapshot_rows.h"
@@ -110,6 +111,7 @@ static void rows_that_are_not_of_their_range_are_refused(void **state)
         {"b", "d", "c", "b"},
         {"b", "d", "c", "c"},
         {"b", "", "c", TABLE_APPLIED_KEY},
+        {"b", "", "c", EXTENT_STRIPE_KEYS},
         {"b", "", "c",
          "\xff\xff"
          "R"},
