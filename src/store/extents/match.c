@@ -147,18 +147,19 @@ bool matcher_find(struct matcher *m, struct bytes data, struct wal_payload_place
     return true;
 }
 
-/* Among random bytes one of 256 pairs is equal. Three times as many mean that a tenth of the bytes are zeros, or the
- * like. A table's compression keeps a block as it is unless it saves an eighth. */
+/* Counts the differences between adjacent bytes, because a table's compression gains nothing from a single byte that
+ * recurs, as in an array of numbers. In random data one of 256 pairs of differences is equal. Any text has twice as
+ * many, and so has data of which a sixteenth is a run of zeros. */
 static bool has_even_frequencies(struct bytes data)
 {
     uint16_t counts[256] = {0};
     size_t step = MAX(data.len / SAMPLES, SAMPLE_BYTES), n = 0, equal_pairs = 0;
     for (size_t i = 0; (i + 1) * step <= data.len; i++) {
         size_t at = i * step + i * SAMPLE_BYTES % (step - SAMPLE_BYTES + 1); /* Records may have the step's size. */
-        for (size_t k = 0; k < SAMPLE_BYTES; k++, n++)
-            equal_pairs += counts[data.data[at + k]]++;
+        for (size_t k = 1; k < SAMPLE_BYTES; k++, n++)
+            equal_pairs += counts[data.data[at + k] ^ data.data[at + k - 1]]++;
     }
-    return equal_pairs * 256 <= 3 * n * n / 2;
+    return equal_pairs * 256 <= n * n / 2 * 7 / 4;
 }
 
 /* Finds a pattern that repeats, even if it uses all bytes equally. */

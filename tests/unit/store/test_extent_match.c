@@ -85,6 +85,12 @@ static void video_packets(struct buf *b, unsigned i)
     rig_put_noise(b, i, 184);
 }
 
+static void floating_point_numbers(struct buf *b, unsigned i)
+{
+    rig_put_noise(b, i, 7);
+    buf_put_u8(b, 0x3f);
+}
+
 static void half_empty_pages(struct buf *b, unsigned i)
 {
     rig_put_noise(b, i, 4096);
@@ -113,6 +119,7 @@ static void encrypted_data_and_video_look_incompressible(void **state)
 {
     assert_int_equal(incompressible_rows(ciphertext), ROWS);
     assert_int_equal(incompressible_rows(video_packets), ROWS);
+    assert_int_equal(incompressible_rows(floating_point_numbers), ROWS);
 }
 
 static void text_sparse_pages_and_patterns_look_compressible(void **state)
