@@ -19,7 +19,8 @@ node_1_leads() {
     [ "$(leader_of 101)" = 1 ]
 }
 damage_is_known() { "$rgkvfs" status "$work/a" | grep "${node_addr[1]}.*damaged"; }
-repair() { timeout 100 "$rgkvfs" repair "$work/a" | grep "has been replaced" >/dev/null; }
+# Each further repair of one machine waits twice as long.
+repair() { timeout 200 "$rgkvfs" repair "$work/a" | grep "has been replaced" >/dev/null; }
 
 find_by_verify() { ! copies_agree >/dev/null && grep -q "on ${node_addr[1]} has damaged files" "$work/verified"; }
 find_by_read() { wait_until 60 node_1_leads && cmp "$twin/$1" "$work/b/shared/$1"; }
