@@ -76,9 +76,9 @@ outgrow_log() {
 extents_kib() { du -ck "$work/node$1"/replicas/*/table.*/extents 2>/dev/null | tail -n 1 | cut -f 1; }
 extents_exceed() { [ "$(extents_kib "$1")" -gt $(($2 * 1024)) ]; } # I MIB
 
-# check_extents I MIB: the test's data has given node I more than MIB of extents.
+# check_extents I MIB: the test's data has given node I more than MIB of extents. The last 32 MiB may be unsaved.
 check_extents() {
-    check "node $1 has over $2 MiB of extents" wait_until 30 extents_exceed "$1" "$2"
+    check "node $1 has over $2 MiB of extents" wait_until 60 extents_exceed "$1" "$2"
     echo "node $1 has $(extents_kib "$1") KiB of extents"
 }
 

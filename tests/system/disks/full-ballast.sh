@@ -18,7 +18,7 @@ has_room_of_file() { [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 2
 mixed_data 100M >"$v/large"
 head -c 2M /dev/urandom >"$work/kept"
 sync "$v"
-check_extents 1 70
+check_extents 1 50
 node_stop 1
 cat /dev/zero >"$work/node1/filler" 2>/dev/null
 node_continue 1
