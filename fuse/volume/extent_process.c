@@ -9,7 +9,7 @@
 #include "fuse/core/helper/helper.h"
 
 #define SEGMENTS_MAX 512u
-#define SWEEP_MS 3000 /* A sweep closes even busy descriptors, because their files may have been deleted. */
+#define SWEEP_MS 3000 /* How often all cached descriptors are dropped, because their files may have been deleted. */
 #define IDLE_SWEEPS_MAX 20u
 #define STACK_BYTES (256u << 10)
 
@@ -74,7 +74,7 @@ static struct segment *segment_fetch(const struct extent_slot *slot, uint32_t nu
 
 /* ---- the threads ---- */
 
-/* The checksums decide whether a short read was long enough. */
+/* A short read is no error, since a run may pass the end of the segment. Missing data fails the checksums later. */
 static bool read_run(struct extent_slot *slot, const struct plan_run *run)
 {
     struct segment *s = segment_find(slot->plan.source, run->segment);
@@ -116,7 +116,8 @@ static bool start_threads(void)
     return started;
 }
 
-/* A sweep also precedes the exit, because one hanging thread would keep all descriptors open. */
+/* The cached descriptors are also closed before the exit, because a thread that hangs in a read would keep them
+ * open. */
 void extent_process_run(struct extent_slot slots[static EXTENT_READS_MAX], int socket)
 {
     uint8_t byte;

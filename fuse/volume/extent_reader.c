@@ -54,7 +54,7 @@ static void process_ended(void *arg)
 
 static void send_byte(struct extent_reader *r) { helper_send(r->helper, bytes_of("", 1)); }
 
-/* Later children of the mount do not get the slots, so the memory ends with this process. */
+/* The first byte sent forks the helper. MADV_DONTFORK then stops later children from keeping the slots allocated. */
 static void start_process(struct extent_reader *r)
 {
     void *memory = mmap(NULL, SLOTS_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

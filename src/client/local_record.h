@@ -1,6 +1,7 @@
-/* Pauses a local way to read while the way that backs it up keeps answering first (V14, V17).
+/* Backoff for local reads (V14) and extent reads (V17). A read is a *loss* if its fallback answers first: the leader
+ * for a local read, the node for an extent read.
  *
- * Each lost read adds to a *debt*, and each success reduces the debt a little. At the highest debt the reads pause. The
+ * Each loss adds to a *debt*, and each success reduces the debt a little. At the highest debt the reads pause. The
  * debt outlasts the pause, so one more loss begins a pause of twice the length. */
 #ifndef RGKV_CLIENT_LOCAL_RECORD_H
 #define RGKV_CLIENT_LOCAL_RECORD_H

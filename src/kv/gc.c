@@ -452,8 +452,8 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     }
 }
 
-/* The chunks that a collection will read count, too. Rows beyond the command's budget would only push the needed ones
- * out of the cache. */
+/* What an item takes from the probe's budget, including the chunks that its collection will read. Prefetching more than
+ * one command collects would only push the needed rows out of the cache. */
 static unsigned probe_cost(const struct queue_item *i, struct bytes value)
 {
     uint32_t chunks = 0;

@@ -95,7 +95,8 @@ void channel_server_give_passes(struct channel_server *s, const char *addr)
     snprintf(s->segments_addr, sizeof(s->segments_addr), "%s", addr);
 }
 
-/* Each parent is encrypted. One without a key of its own has proven the cluster secret. */
+/* A pass needs root and the cluster secret. The parent is always a TLS connection, so if it has no credential
+ * (conn_key), it has proven that secret. */
 static void add_pass(const struct channel_server *s, struct offer *o, const struct conn *c, struct msg_channel *proof)
 {
     const struct conn *parent = conns_find(s->conns, o->parent);

@@ -1,8 +1,8 @@
 /* A *map* says which extents (extent.h) of one member hold the bytes of a part of a file (V17).
  *
  * The request is a local read (V14): a KV_GET with KV_MAP and the length 0. The map begins at `offset`, and ends with
- * that offset's *window* at the latest. It may leave out any bytes. The leader's copy of the request lacks the flag,
- * so a reply without data is a refusal.
+ * that offset's *window* at the latest. It may leave out any bytes. A request that falls back to the leader loses
+ * KV_MAP and reads 0 bytes, so a reply without data means that the local node has not served the map.
  *
  *     reply    le64 group, le64 member, and the pieces in any order
  *     piece    the fields of struct map_piece, little-endian */
@@ -15,7 +15,7 @@
 #define MAP_WINDOW_BYTES (8u << 20)
 #define MAP_PIECES_MAX 2048u
 #define MAP_WHOLE_BYTES_MAX (64u << 10) /* A map ends after so many bytes of rows that have no extent. */
-#define COLD_ROWS_OF_MAP UINT16_MAX /* The rows of a cold range (cold.h): those of one map, without their extents. */
+#define COLD_ROWS_OF_MAP UINT16_MAX /* As cold_range.rows (cold.h): prefetch a map's references, not their extents. */
 
 /* The replica whose segments a map names. */
 struct map_source {

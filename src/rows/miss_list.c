@@ -84,7 +84,7 @@ static void fetch(struct table *t, const struct cold_range *c, struct buf *resul
     buf_release(&end);
 }
 
-/* References are no rows for a read, so they only go into the cache. */
+/* Only warms the table's cache. The references are not returned, because a read would mistake them for data. */
 static void prefetch_references(struct table *resolved, const struct cold_range *c)
 {
     struct table *t = resolved->ops->unresolved(resolved);

@@ -3,7 +3,7 @@
  * Through the write buffers its bytes would be written two or three times: by the flush, and by the compactions of the
  * first levels, because every flush spans the whole key range. The rows of a large value are adjacent, and no older
  * file has keys between them. So they get a file of their own, which RocksDB puts on a level where nothing rewrites it.
- * A node then writes each byte twice: to the log, and to that file.
+ * A node then writes each byte twice: to the log, and to that file. Rows with extents (P113) need no such file.
  *
  *     the batch, by key     few bytes │ a large value │ few bytes
  *     files                 level 0   │ lowest level  │ level 0

@@ -7,8 +7,8 @@
  * The same bound cuts each new file where it overlaps too much of the level below. A file that was cut for a larger
  * bound may never fit its compaction. So the sizes are also adapted after each opening, and before each trim.
  *
- * A flush of large files holds little more than references (P113), and still causes its share of the rewrites of level
- * 1. So that level also shrinks while such files are nearly all that is written. */
+ * When nearly all written data goes to extents (P113), a flush holds little more than references, but its compaction
+ * still rewrites level 1. So level 1 is then made smaller too, which makes those rewrites cheaper. */
 #include "store/table_rocks_internal.h"
 
 #include <libgen.h>

@@ -318,7 +318,8 @@ enum rgkv_err wal_compact(struct wal *w, uint64_t index, struct buf *ret_names)
         return RGKV_OK;
     ASSERT(index <= w->terms.last_index);
     size_t gone = segments_before(w, index);
-    /* An only segment with dead extents is ended. Else a trickle of entries would keep it until it is full. */
+    /* If the log's only segment has dead extents, start a new segment, so that a later compaction can drop the old one.
+     * Otherwise a trickle of entries would keep that segment in the log until it is full. */
     if (gone == 0 && (w->n_segments > 1 || !wal_places_extents(w->places).dead))
         return RGKV_OK;
     struct wal_segment_start start = {.base_index = w->terms.last_index,

@@ -142,8 +142,8 @@ void wal_spares_reduce_slack(struct wal_spares *s, uint64_t bytes)
 
 /* ---- keeping and taking ---- */
 
-/* The only place that decides whether a segment's bytes may be overwritten. A segment with extents has a second link,
- * and is emptied before that link goes (P113). */
+/* The only place that decides whether a segment's bytes may be overwritten. A segment that has had extents is refused
+ * (P113): it still has its second link, or the sweep has emptied or unlinked it. */
 static bool is_reusable(struct vfs *v, const char *path, uint64_t *ret_bytes)
 {
     struct vfs_file *f;

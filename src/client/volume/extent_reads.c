@@ -1,5 +1,6 @@
-/* A map is wasted on a file without extents, and on random reads of more data than the cached maps cover. So maps run
- * up a debt, which reads pay off. Its unit is *work*: what a small read costs the node. */
+/* Map requests are rate-limited, because a map is wasted on a file without extents, and on random reads of more data
+ * than the cached maps cover. Each request adds to `map_debt`, each read reduces it, and at MAP_DEBT_MAX only the
+ * permit is still renewed. The unit is *work*: what a small read costs the node. */
 #include "client/volume/extent_reads.h"
 
 #define SMALL_FILE_BYTES (2u << 20) /* The blocks of such a file are requested before its map could arrive. */
@@ -7,19 +8,19 @@
 #define MAP_WORK 32
 #define FUTILE_MAP_WORK 512
 #define MAP_DEBT_MAX 4096
-#define EXTENT_READ_PAYS 8 /* Times as much as a read that the node serves. */
+#define EXTENT_READ_PAYS 8 /* An extent read repays this many times the debt that a read at the node repays. */
 #define USEFUL_MAP_BYTES (512u << 10)
-#define REMAP_WORK 16 /* Each futile map of the window doubles it. */
+#define REMAP_WORK 16 /* The reads' work between two maps of a window. Doubled after each map that adds little. */
 #define REMAP_DOUBLINGS_MAX 8u
 #define MAPS_IN_FLIGHT_MAX 8u
 #define SEQUENTIAL_BYTES (1u << 20)
 #define RENEWAL_OFFSET VALUE_BYTES_MAX /* No file has bytes there, so the reply is only a permit. */
 #define REFUSED_US 1000000u
-#define UNPERMITTED_US 10000000u /* Then the maps go, since the owner may have missed a refusal. */
+#define UNPERMITTED_US 10000000u /* Maps are dropped this long after the permit ends, in case of a missed refusal. */
 #define SILENCE_US 10000u
 
 struct extent_read {
-    enum { READ_PLANNED, READ_RUNNING, READ_LATE, READ_DOUBTED } state; /* The node has the request of a late one. */
+    enum { READ_PLANNED, READ_RUNNING, READ_LATE, READ_DOUBTED } state; /* LATE: timed out. DOUBTED: failed. */
     uint64_t load, began_us, timeout_us;
     struct extent_plan plan;
 };

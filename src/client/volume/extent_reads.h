@@ -1,7 +1,7 @@
 /* Decides about *extent reads* (V17): the loads of blocks that the owner takes from its node's segments. Pure.
  *
  *     a block ──mapped──▶ the disk ──right checksums──▶ done
- *        │                   │ doubt, timeout                      the first success wins
+ *        │                   │ failure, timeout                    the first success wins
  *        │ not mapped        ▼
  *        └──────────────▶ a local read (V14) ──▶ done              a map is requested beside it, for later blocks
  *
@@ -52,8 +52,8 @@ const struct extent_plan *extent_reads_next(struct extent_reads *x, unsigned *re
 uint64_t extent_reads_next_fallback(struct extent_reads *x, uint64_t now_us); /* A load to send to the node, or 0. */
 uint64_t extent_reads_deadline_us(const struct extent_reads *x);
 uint64_t extent_reads_load(const struct extent_reads *x, unsigned slot); /* The load may have ended. */
-/* Ends the read of a slot. `b` is its block, or NULL if the load has ended. `buffer` is NULL after a doubt. With both,
- * the block gets its bytes. */
+/* Ends the read of a slot, and copies its bytes from `buffer` into the block `b`. `b` is NULL if the load has already
+ * ended. `buffer` is NULL if the read has failed. */
 void extent_reads_done(struct extent_reads *x, unsigned slot, struct block *b, const uint8_t *buffer, uint64_t now_us);
 void extent_reads_overtaken(struct extent_reads *x, uint64_t began_us,
                             uint64_t now_us); /* A fallback has ended first. */

@@ -1,7 +1,7 @@
 /* The maps (rows/extent_map.h) in the owner's memory. Each cached piece names bytes that its file has now (V17):
  *
  *   - A new edit removes the pieces that it overlaps.
- *   - A map is a load, so it has all settled changes. At its arrival each unsettled edit removes pieces in the same way.
+ *   - A map that arrives may predate the unsettled edits (memory.h), so the pieces that they overlap are removed.
  *   - A clone, which makes no edit, drops the file's maps. So does the end of the struct file. */
 #ifndef RGKV_CLIENT_VOLUME_MAPS_H
 #define RGKV_CLIENT_VOLUME_MAPS_H
@@ -13,7 +13,7 @@
 struct window_requests {
     bool was_requested, is_in_flight;
     unsigned futile;   /* Replies in a row that have added little. */
-    int64_t wait_work; /* The node must first do this much for reads in the window. */
+    int64_t wait_work; /* Work of unmapped reads in this window that must precede the next request. */
 };
 
 struct window {

@@ -263,7 +263,8 @@ void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_
 
 /* ---- maps ---- */
 
-/* A scan leaves no row in the overlay, so no later read meets a reference. Fetched rows have lost their references. */
+/* Scans the unresolved table, which returns references in place of the extents' bytes. That is safe because a scan
+ * caches nothing in the overlay. Fetched rows are bypassed, because their references are already resolved. */
 static void references_scan(struct row_read *r, const struct layer *l)
 {
     struct overlay *o = r->rows;

@@ -40,7 +40,8 @@ void save_offer_due(struct node *n, struct replica *r)
                    .kind = NODE_SAVE, .replica = r->id, .saving = o->saving, .offered = o->entries, .n_offered = o->n});
 }
 
-/* A log that is never compacted would never give the space of a dead extent back. */
+/* No entries are offered if the log is never compacted (snapshot_bytes < 0), since dead extents could never be
+ * freed. */
 void save_offer_begin(struct node *n, struct replica *r, const struct kv_saving *saving)
 {
     if (n->manifest.format >= FORMAT_EXTENTS && n->options.snapshot_bytes >= 0)

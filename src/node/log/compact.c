@@ -84,8 +84,9 @@ static bool log_can_shrink(const struct node *n, const struct replica *r, const 
     return s->role != RAFT_LEADER || s->first_index > c->flush_index || needed_after(r, s, c->flush_index) == c->flush_index;
 }
 
-/* Dead extents keep their space while the log has their segments (P114). A flush writes the log's other rows, so it
- * begins at once only if it frees more than that. A log that grows will soon be flushed anyway (P110). */
+/* Dead extents keep their space until a flush lets the log drop their segments (P114). A flush also writes the log's
+ * other rows, so it begins at once only if dead extents are half of the log's space, or space is short. Otherwise it
+ * waits until the log stops growing, since a growing log will be flushed anyway (P110). */
 static bool garbage_needs_flush(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t garbage = r->table->ops->logged_garbage_bytes ? r->table->ops->logged_garbage_bytes(r->table) : 0;

@@ -60,7 +60,7 @@ static void refuse(struct node *n, struct replica *r, struct pending *p)
     replica_refuse(n, NULL, p->conn, p->request_id, RGKV_NOT_LEADER);
 }
 
-/* Where another read would make the loop wait for the disk, a map stays empty (V17). */
+/* Without `misses` a read could block the loop on the disk, so the reply is then a map without pieces (V17). */
 static enum rgkv_err read_map(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply,
                               struct buf *misses)
 {

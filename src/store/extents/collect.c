@@ -2,8 +2,8 @@
  * or to remove its link if there are none. A pass has three phases, each of bounded steps:
  *
  *     RANGES    The extents of deleted ranges become dead.
- *     UNSWEPT   Each segment that has left the log is swept once. It loses the bytes that were never extents. This also
- *               removes a link whose rows a crash has taken.
+ *     UNSWEPT   Each segment that has left the log gets a first sweep, which frees the bytes that were never extents.
+ *               This also removes a link whose references were all lost in a crash.
  *     DEAD      Segments are swept for their dead extents. If those are worth a flush, the phase runs again after it.
  *
  * The index records a sweep only when the sweep is durable, so a crash at any point just repeats work. A segment that
@@ -58,9 +58,9 @@ static enum rgkv_err punch_gaps(const struct extent_table *t, struct vfs_file *f
     return err || !has_punched || MUTANT(extent_hole_unsynced) ? err : ops->sync(f);
 }
 
-/* A file is emptied before its link goes. So a mount's descriptor keeps no space, and the log does not reuse the file.
- * A full disk may refuse the truncation, and needs the unlink most. The log's name then goes first: a power cut could
- * bring the link back, and the repeated sweep would empty a reused file. */
+/* Truncates a segment before its link is removed, so that a mount's open descriptor pins no space and the log does not
+ * reuse the file. If that fails, as it may on a full disk, the log's own name of the file is unlinked to prevent the
+ * reuse. Otherwise a power cut could bring our link back, and the repeated sweep would empty a reused file. */
 static enum rgkv_err empty_file(const struct extent_table *t, struct vfs_file *f, uint32_t segment)
 {
     struct vfs *v = t->o.vfs;
@@ -90,7 +90,8 @@ static enum rgkv_err sweep(struct extent_table *t, const struct sweep *s)
     return err || s->kept.len ? err : v->ops->unlink(v, path);
 }
 
-/* Links go first, since a hole may need space. A link that is missing may have been removed without a sync. */
+/* Unlinks come first, since punching a hole may need space. The directory is synced even if a link was already missing,
+ * because its removal may not be durable yet. */
 static enum rgkv_err sweeps_run(struct extent_table *t, const struct sweeps *s, struct buf *why)
 {
     struct vfs *v = t->o.vfs;
@@ -159,7 +160,7 @@ static bool flush_is_worth_it(const struct extent_collector *c, enum table_press
 
 /* ---- the phases ---- */
 
-static enum rgkv_err step_ranges(struct extent_table *t, struct extent_pass *p)
+static enum rgkv_err step_ranges(struct extent_table *t, struct collection *p)
 {
     struct index_edit e = lock_index(t);
     p->has_ranges_left = index_edit_resolve_ranges(&e, STEP_STRIPES);
@@ -173,7 +174,7 @@ static uint64_t oldest_logged(const struct extent_table *t)
     return wal_places_oldest(t->o.places) + MUTANT(extent_punched_in_log);
 }
 
-static enum rgkv_err step_unswept(struct extent_table *t, struct extent_pass *p, struct buf *why)
+static enum rgkv_err step_unswept(struct extent_table *t, struct collection *p, struct buf *why)
 {
     struct sweeps sweeps = {0};
     struct index_edit e = lock_index(t);
@@ -224,7 +225,7 @@ static enum rgkv_err forget_swept(struct extent_table *t, const struct sweeps *s
     return unlock_index(t, &e);
 }
 
-static enum rgkv_err step_dead(struct extent_table *t, struct extent_pass *p, struct buf *why)
+static enum rgkv_err step_dead(struct extent_table *t, struct collection *p, struct buf *why)
 {
     struct sweeps sweeps = {0};
     uint32_t numbers[STEP_SEGMENTS];
@@ -257,11 +258,11 @@ static enum rgkv_err step_ending(struct extent_table *t, enum table_pressure pre
     if (waits)
         c->is_due = true;
     if (!waits || c->pass.has_flushed || !flush_is_worth_it(c, pressure, now_us)) {
-        c->pass = (struct extent_pass){c->pass.has_ranges_left ? PASS_RANGES : PASS_NONE};
+        c->pass = (struct collection){c->pass.has_ranges_left ? PASS_RANGES : PASS_NONE};
         return RGKV_OK;
     }
     c->waiting_us = 0;
-    c->pass = (struct extent_pass){PASS_DEAD, .has_ranges_left = c->pass.has_ranges_left, .has_flushed = true};
+    c->pass = (struct collection){PASS_DEAD, .has_ranges_left = c->pass.has_ranges_left, .has_flushed = true};
     return extent_table_flush(&t->table);
 }
 

@@ -5,7 +5,8 @@ struct table *extent_table_inner(struct table *t) { return extent_table_of(t)->o
 static uint64_t logged_garbage_bytes(struct table *t) { return wal_places_extents(extent_table_of(t)->o.places).dead; }
 static uint64_t logged_live_bytes(struct table *t) { return wal_places_extents(extent_table_of(t)->o.places).live; }
 
-/* Dead extents have no keys any more, so they count for a range that includes the index. The log counts its own. */
+/* Dead extents have no keys, so their bytes are charged to any range that reaches into the index. Dead extents in
+ * segments that the log still has are left out, because they count as the log's space. */
 static uint64_t garbage_bytes_before(struct extent_table *t, struct bytes to)
 {
     const uint64_t all = t->returning_bytes, logged = logged_garbage_bytes(&t->table);
@@ -78,7 +79,8 @@ static const struct table_ops ops = {
     .unresolved = extent_table_inner,
 };
 
-/* Without an index, any links are of a first batch that a crash has taken. The next link syncs their removal. */
+/* Links without an index are left from a first batch that was lost in a crash, so they are removed. Making the next
+ * link syncs that removal. */
 static enum rgkv_err load(struct extent_table *t, struct buf *why)
 {
     struct vfs *v = t->o.vfs;

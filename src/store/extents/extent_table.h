@@ -46,8 +46,8 @@ struct extent_table_options {
     struct extent_sizes sizes;
 };
 
-/* Reads one row for each shard that has extents, and two for each segment of the log. DAMAGED, IO: the inner table is
- * still the caller's. */
+/* Reads one row for each shard that has extents, and two for each unswept segment up to the newest one with extents.
+ * After an error the caller must free the inner table. */
 MUST_USE enum rgkv_err extent_table_open(const struct extent_table_options *o, struct table **ret_t, struct buf *why);
 struct table *extent_table_inner(struct table *t);                            /* Never waits. */
 struct table_snapshot *extent_table_inner_snapshot(struct table_snapshot *s); /* Never waits. */

@@ -37,14 +37,15 @@ struct index_shard {
 struct extent_index {
     struct table *table;
     struct index_root root;
-    uint64_t stored_unswept;            /* The owner raises root.unswept and root.newest. A later batch stores both. */
+    uint64_t stored_unswept;            /* root.unswept as last stored. Callers raise root.unswept between batches. */
     uint64_t deleted_bytes;             /* Of all shards. */
     struct index_shard *_Atomic shards; /* NSHARDS_MAX of them, or NULL before the first extent. */
 };
 
 MUST_USE enum rgkv_err extent_index_load(struct extent_index *x, struct table *t); /* Release it after an error too. */
 void extent_index_release(struct extent_index *x);
-/* About the bytes of the extents in [from, to). Any thread. Only a part of a shard's data needs the disk. */
+/* Estimates the bytes of the extents in [from, to). Any thread may call. It reads the table only for a shard whose data
+ * the range covers in part. */
 uint64_t extent_index_bytes(const struct extent_index *x, struct bytes from, struct bytes to);
 /* Sets the range of the stripes that may list keys of [from, to). */
 void extent_index_stripes(struct bytes from, struct bytes to, struct buf *ret_from, struct buf *ret_to);

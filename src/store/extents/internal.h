@@ -9,16 +9,16 @@
 #include "store/extents/index.h"
 
 /* A get, an iterator or a snapshot. It may still see the extents that die after it began (P114). */
-struct extent_reader {
+struct row_reader {
     uint64_t serial;
     uint32_t newest_segment; /* It sees no extent in a later one. */
-    struct extent_reader *prev, *next;
+    struct row_reader *prev, *next;
 };
 
 /* The lock is never held during a system call, because the loop takes it. */
-struct extent_readers {
+struct row_readers {
     pthread_mutex_t lock;
-    struct extent_reader *all;
+    struct row_reader *all;
     uint64_t serial;         /* The inner table has at least this batch. */
     uint32_t newest_segment; /* No reference names a later one. */
     enum rgkv_err err;       /* Of the first read that has failed since take_read_error. */
@@ -32,7 +32,7 @@ struct extent_links {
 };
 
 /* One pass over the garbage (collect.c). */
-struct extent_pass {
+struct collection {
     enum { PASS_NONE, PASS_RANGES, PASS_UNSWEPT, PASS_DEAD, PASS_ENDING } phase;
     unsigned range_steps;
     bool has_ranges_left, has_flushed;
@@ -45,9 +45,9 @@ struct extent_collector {
     atomic_bool is_in_pass;
     _Atomic uint64_t unswept;         /* As in the index. */
     _Atomic uint64_t flushed_serial;  /* The batches up to here are durable. */
-    _Atomic uint64_t rewritten_bytes; /* Since the last flush: the values of the batches that made extents dead. */
+    _Atomic uint64_t rewritten_bytes; /* Non-extent bytes of the batches that made extents dead, since the flush. */
     uint64_t waiting_us;              /* Since when garbage waits for a flush, or 0. */
-    struct extent_pass pass;
+    struct collection pass;
 };
 
 struct extent_table {
@@ -61,7 +61,7 @@ struct extent_table {
     struct extent_index index;
     struct extent_links links;
     _Atomic uint64_t returning_bytes; /* This table's part of extents_shared_returning_bytes(). */
-    struct extent_readers readers;
+    struct row_readers readers;
     struct extent_collector collector;
 };
 

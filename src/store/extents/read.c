@@ -12,15 +12,15 @@
 /* ---- readers ---- */
 
 /* A reader begins before it reads the inner table, so it sees at least the batch of its serial. */
-static void reader_begin(struct extent_readers *all, struct extent_reader *r)
+static void reader_begin(struct row_readers *all, struct row_reader *r)
 {
     pthread_mutex_lock(&all->lock);
-    *r = (struct extent_reader){.serial = all->serial, .newest_segment = UINT32_MAX};
+    *r = (struct row_reader){.serial = all->serial, .newest_segment = UINT32_MAX};
     DL_APPEND(all->all, r);
     pthread_mutex_unlock(&all->lock);
 }
 
-static void reader_end(struct extent_readers *all, struct extent_reader *r)
+static void reader_end(struct row_readers *all, struct row_reader *r)
 {
     pthread_mutex_lock(&all->lock);
     DL_DELETE(all->all, r);
@@ -31,14 +31,14 @@ bool extents_may_be_read(struct extent_table *t, uint32_t segment, uint64_t seri
 {
     bool may = false;
     pthread_mutex_lock(&t->readers.lock);
-    for (const struct extent_reader *r = t->readers.all; r; r = r->next)
+    for (const struct row_reader *r = t->readers.all; r; r = r->next)
         may |= r->serial < serial && segment <= r->newest_segment;
     pthread_mutex_unlock(&t->readers.lock);
     return may;
 }
 
 struct extent_snapshot {
-    struct extent_reader reader;
+    struct row_reader reader;
     struct table_snapshot *inner;
 };
 
@@ -49,7 +49,7 @@ static struct table_snapshot *inner_snapshot(const struct table_snapshot *s)
 
 struct table_snapshot *extent_table_inner_snapshot(struct table_snapshot *s) { return inner_snapshot(s); }
 
-/* A snapshot may live for hours. It must not keep the files that are both written and deleted meanwhile. */
+/* A snapshot may live for hours, so it pins only the segments that have had extents so far, and no later ones. */
 struct table_snapshot *extents_snapshot(struct table *table)
 {
     struct extent_table *t = extent_table_of(table);
@@ -201,7 +201,7 @@ static enum rgkv_err resolve(struct extent_table *t, enum read_mode mode, struct
 enum rgkv_err extents_get(struct table *table, const struct table_snapshot *s, struct bytes key, struct buf *out)
 {
     struct extent_table *t = extent_table_of(table);
-    struct extent_reader reader;
+    struct row_reader reader;
     size_t before = out->len;
     reader_begin(&t->readers, &reader);
     enum rgkv_err err = table_get(t->o.inner, inner_snapshot(s), key, out);
@@ -225,7 +225,7 @@ struct extent_iter {
     struct table_skips skips;
     const struct table_ops *ops; /* Of the inner table. */
     struct table_iter *inner;
-    struct extent_reader reader;
+    struct row_reader reader;
     struct segment_reader segments;
     struct bytes value;
     struct buf row; /* Holds `value` if the row has an extent. */
@@ -238,7 +238,7 @@ static struct extent_iter *iter_new(struct extent_table *t, enum read_mode mode)
 {
     struct extent_iter *i = mem_alloc(sizeof(*i));
     *i = (struct extent_iter){.ops = t->o.inner->ops, .segments = {t, mode}};
-    if (mode == READ_CACHING) /* A snapshot is a reader already, and the cache outlives its extents. */
+    if (mode == READ_CACHING) /* READ_ONCE is protected by its snapshot, and READ_NOW reads no segment. */
         reader_begin(&t->readers, &i->reader);
     return i;
 }
@@ -269,7 +269,8 @@ struct table_iter *extents_iter_cached(struct table *table, struct bytes from, s
     return (struct table_iter *)i;
 }
 
-/* iter_now of the inner table may give a row of a deleted range. No prefetch would ever bring that row's extent. */
+/* iter_now of the inner table may return a row of a deleted range. Such a row must be skipped: no prefetch loads its
+ * extent, so the scan would stay PENDING. */
 static bool is_deleted(struct extent_iter *i)
 {
     return i->ops->get_now(i->segments.table->o.inner, i->ops->iter_key(i->inner), &i->row) == RGKV_NOT_FOUND;

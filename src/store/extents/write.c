@@ -4,7 +4,7 @@
 #include "store/extents/match.h"
 
 #define NUMBER_MAX INT32_MAX /* For segments and offsets, which are stored in 32 bits. */
-#define WORTH_PARTS 4u       /* Extents must be this part of a batch, for the log cannot reuse a linked segment. */
+#define WORTH_PARTS 4u       /* A link prevents a segment's reuse, so extents must be at least 1/4 of the batch. */
 
 /* ---- links ---- */
 
@@ -26,8 +26,8 @@ static bool make_dir(struct extent_table *t)
     return t->links.has_dir;
 }
 
-/* A link from before the start is refused. Somebody may have copied the directory meanwhile, and the two names may
- * then be two files, of which the log has extended only one. */
+/* Fails if the link exists from before the table was opened. A copy of the data directory may have split the two names
+ * into separate files, and the log's new entries would then be missing from ours. */
 static bool make_link(struct extent_table *t, uint32_t segment)
 {
     struct vfs *v = t->o.vfs;
