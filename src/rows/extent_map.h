@@ -14,8 +14,10 @@
 #define KV_MAP 0x80000000u /* The highest flag of a request, which enum kv_flag cannot hold. FORMAT_EXTENTS. */
 #define MAP_WINDOW_BYTES (8u << 20)
 #define MAP_PIECES_MAX 2048u
-#define MAP_WHOLE_BYTES_MAX (64u << 10) /* A map ends after so many bytes of rows that have no extent. */
 #define COLD_ROWS_OF_MAP UINT16_MAX /* As cold_range.rows (cold.h): prefetch a map's references, not their extents. */
+
+/* A map ends after so many bytes of rows without an extent. Unaligned writes leave such rows between the extents. */
+static inline size_t map_whole_bytes_max(size_t pieces) { return (64u << 10) + pieces * (4u << 10); }
 
 /* The replica whose segments a map names. */
 struct map_source {

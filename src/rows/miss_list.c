@@ -1,5 +1,6 @@
 #include "rows/cold.h"
 
+#include "rows/extent.h"
 #include "rows/extent_map.h"
 #include "rows/fetched.h"
 #include "rows/rows.h"
@@ -89,8 +90,12 @@ static void prefetch_references(struct table *resolved, const struct cold_range 
 {
     struct table *t = resolved->ops->unresolved(resolved);
     struct table_iter *i = table_iter(t, NULL, c->from, c->to);
-    for (size_t bytes = 0; bytes < 2ul * MAP_WHOLE_BYTES_MAX && t->ops->iter_next(i);)
-        bytes += t->ops->iter_value(i).len;
+    size_t bytes = 0, pieces = 0;
+    while (bytes < 2 * map_whole_bytes_max(pieces) && pieces <= MAP_PIECES_MAX && t->ops->iter_next(i)) {
+        const struct bytes value = t->ops->iter_value(i);
+        bytes += value.len;
+        pieces += extent_decode(t->ops->iter_key(i), value, &(struct extent){0});
+    }
     t->ops->iter_free(i);
 }
 

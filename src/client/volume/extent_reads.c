@@ -4,6 +4,7 @@
 #include "client/volume/extent_reads.h"
 
 #define SMALL_FILE_BYTES (2u << 20) /* The blocks of such a file are requested before its map could arrive. */
+#define GAP_BYTES_MAX (32u << 10)
 #define WORK_BYTES (64u << 10)
 #define MAP_WORK 32
 #define FUTILE_MAP_WORK 512
@@ -71,6 +72,13 @@ static uint64_t map_for_hit(struct extent_reads *x, struct memory *m, const stru
     return map_for_miss(x, m, f, ahead, 0);
 }
 
+/* A short gap before a run of extents is the edge of a write, which another map would not fill. */
+static bool is_short_gap(const struct memory *m, struct file *f, uint64_t offset)
+{
+    const struct kv_span ahead = {offset, offset + 4ul * GAP_BYTES_MAX};
+    return maps_first_run(m, f, ahead).from <= offset + GAP_BYTES_MAX;
+}
+
 static void absorb_map(struct extent_reads *x, struct memory *m, struct window *w, struct bytes pieces)
 {
     uint64_t before = window_mapped_bytes(w);
@@ -129,7 +137,8 @@ struct block_route extent_reads_route(struct extent_reads *x, struct memory *m, 
     if (route.by_extents)
         read_add(x, b, &plan, now_us);
     x->map_debt -= MIN(x->map_debt, route.by_extents ? EXTENT_READ_PAYS * work : work);
-    route.map_offset = end == b->span.to ? map_for_hit(x, m, b, now_us) : map_for_miss(x, m, b->file, end, work);
+    bool has_map = end == b->span.to || is_short_gap(m, b->file, end);
+    route.map_offset = has_map ? map_for_hit(x, m, b, now_us) : map_for_miss(x, m, b->file, end, work);
     x->maps_in_flight += route.map_offset != NO_MAP;
     return route;
 }

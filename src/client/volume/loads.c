@@ -164,13 +164,16 @@ static void route_block(struct volume *v, struct load *l)
         load_new(v, LOAD_MAP, l->file, &(struct kv_request){.op = KV_GET, .flags = KV_MAP, .offset = route.map_offset});
 }
 
-/* The block that has the first byte of `span`. A new one ends where the next one begins. */
+/* The block that has the first byte of `span`. A new one ends where the next one begins. It also ends where a run of
+ * extents begins or ends, so that the node serves only the gaps between the runs. */
 static struct block *block_for(struct volume *v, struct file *f, struct kv_span span)
 {
     struct block *b = block_from(f, span.from);
     if (b && b->span.from <= span.from)
         return b;
     span.to = MIN(MIN(span.to, span.from + BLOCK_BYTES_MAX), b ? b->span.from : UINT64_MAX);
+    const struct kv_span run = maps_first_run(&v->memory, f, span);
+    span.to = run.from > span.from ? run.from : run.to;
     const struct kv_request q = {.op = KV_GET, .offset = span.from, .length = span.to - span.from};
     struct load *l = load_new(v, LOAD_BLOCK, f, &q);
     l->block = block_new(&v->memory, f, span);

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#define RUN_BYTES_MIN (64u << 10)
+
 /* ---- windows ---- */
 
 static struct window_key key_of(const struct file *f, uint64_t offset)
@@ -149,6 +151,20 @@ void window_absorb(struct memory *m, struct window *w, struct bytes pieces)
     w->n_pieces += n;
     for (const struct edit *e = w->file->contents.edits; e; e = e->next_of_file)
         window_forget(w, e->span);
+}
+
+struct kv_span maps_first_run(const struct memory *m, const struct file *f, struct kv_span span)
+{
+    const struct window *w = f->contents.windows ? window_find(m, f, span.from) : NULL;
+    struct kv_span run = {span.from, span.from};
+    for (unsigned i = w ? first_ending_after(w, span.from) : 0; w && i < w->n_pieces; i++) {
+        const struct kv_span piece = span_of(w, &w->pieces[i]);
+        bool has_gap = piece.from > run.to;
+        if (piece.from >= span.to || (has_gap && run.to - run.from >= RUN_BYTES_MIN))
+            break;
+        run = (struct kv_span){has_gap ? piece.from : run.from, MIN(piece.to, span.to)};
+    }
+    return run.to - run.from >= RUN_BYTES_MIN ? run : (struct kv_span){span.to, span.to};
 }
 
 static uint64_t window_plan(const struct window *w, struct kv_span span, struct extent_plan *plan)

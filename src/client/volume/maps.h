@@ -33,6 +33,9 @@ struct window *window_get(struct memory *m, struct file *f, uint64_t offset);   
 uint64_t window_mapped_bytes(const struct window *w);
 void window_absorb(struct memory *m, struct window *w, struct bytes pieces); /* Ignores a malformed map. */
 
+/* Returns the first run of mapped bytes in `span` that is worth a read of its own, or else the empty span at its end.
+ * Only the window of span.from is searched. */
+struct kv_span maps_first_run(const struct memory *m, const struct file *f, struct kv_span span);
 /* Adds `span` to the plan. Returns the first offset that could not be added, or the end of the span. */
 uint64_t maps_plan(struct memory *m, const struct file *f, struct kv_span span, struct extent_plan *plan);
 void maps_forget(const struct memory *m, const struct file *f, struct kv_span span);

@@ -60,7 +60,7 @@ static void paint(struct row_read *r, struct bytes row)
 
 static bool map_is_full(const struct mapping *map)
 {
-    return map && (map->n_pieces == MAP_PIECES_MAX || map->whole_bytes > MAP_WHOLE_BYTES_MAX);
+    return map && (map->n_pieces == MAP_PIECES_MAX || map->whole_bytes > map_whole_bytes_max(map->n_pieces));
 }
 
 static void paint_reference(struct row_read *r, const struct extent *e)

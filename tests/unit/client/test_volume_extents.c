@@ -29,6 +29,7 @@ static struct fixture {
     struct buf log, reference; /* All segments in a row; the current value of an iterator. */
     bool has_no_extents;
     unsigned rows_seen, n_started;
+    uint64_t started_bytes;
     struct extent_plan plans[EXTENT_READS_MAX]; /* A free slot has no parts. */
     uint64_t ino;
     struct buf model; /* The file from BASE on. */
@@ -84,6 +85,8 @@ static void start_read(unsigned slot, const struct extent_plan *plan)
     assert_int_equal(t.plans[slot].n_parts, 0);
     t.plans[slot] = *plan;
     t.n_started++;
+    for (unsigned i = 0; i < plan->n_parts; i++)
+        t.started_bytes += plan->parts[i].len;
 }
 
 static void end_read(unsigned slot, bool rots)
@@ -234,6 +237,25 @@ static void mapped_blocks_need_no_request_and_few_reads_of_the_disk(void **state
     assert_in_range(t.plans[0].n_runs, 1, 2);
     settle();
     assert_int_equal(t.w->n_sent[KV_GET], sent);
+}
+
+/* As after `tar x`: the rows at the ends of each batch are too short for extents. */
+static void a_file_of_unaligned_writes_is_mostly_read_from_extents(void **state)
+{
+    const uint64_t step = BLOCK / 4;
+    for (uint64_t offset = MIB + step; offset < FILE_BYTES; offset += step) {
+        write_random(offset - 4000, 8000);
+        settle();
+    }
+    rig_save(t.w->rig);
+    get_maps();
+    for (uint64_t offset = MIB; offset < FILE_BYTES; offset += BLOCK) {
+        begin(reads, offset, BLOCK);
+        settle();
+        assert_true(reads->outcome.done);
+    }
+    assert_in_range(t.started_bytes, 2 * MIB * 9 / 10, 2 * MIB);
+    assert_int_equal(t.w->n_maps, 2);
 }
 
 static void a_write_outdates_only_its_pieces_also_in_a_map_in_flight(void **state)
@@ -499,6 +521,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(mapped_blocks_need_no_request_and_few_reads_of_the_disk),
+        TEST(a_file_of_unaligned_writes_is_mostly_read_from_extents),
         TEST(a_write_outdates_only_its_pieces_also_in_a_map_in_flight),
         TEST(a_clone_drops_the_maps_and_is_mapped_itself),
         TEST(maps_count_as_memory_and_end_with_their_file),
