@@ -120,7 +120,7 @@ sick_cluster_start() {
     trap 'sick_cleanup; cleanup' EXIT
     for i in 1 2 3; do
         disk_make $i
-        service_start $i "${extent_options[@]}"
+        service_start $i "${extent_options[@]}" --memory-bytes 512M # Small saves get no extents.
         wait_until 20 is_ready $i || die "node $i is not ready"
     done
     mounts_start heal_on
@@ -168,20 +168,24 @@ full_end() { rm "$work/store/filler"; }
 damage_is_met() { grep -qi "damaged\|checksum" "$work/node$sick.log"; }
 
 # The bit is in a file that this node will be asked for. No program reads from a follower, so a verification does.
-# flip_old PREFIX: see WHAT in sick_load.py. The standard input names the node's files.
-flip_old() {
-    local files mount=a
+flip_old() { # FUNCTION
+    local mount=a
     [ "$sick" != 2 ] || mount=v
-    mapfile -t files
-    load flip "$1$mount" "${files[@]}" || return
+    "$1" $mount || return
     [ "$sick" != 3 ] || echo start >"$work/a/.ctrl/verify"
 }
 
-table_begin() { table_files | flip_old ""; }
+flip_in_table() {
+    local files
+    mapfile -t files < <(table_files)
+    load flip "$1" "${files[@]}"
+}
+table_begin() { flip_old flip_in_table; }
 table_is_met() { damage_is_met; }
 table_end() { :; }
 
-extent_begin() { find "$work/store/data/replicas" -name '*.ext' | flip_old large-; }
+flip_in_extent() { extents flip "$work/large-$1" "$work"/store/data/replicas/101-* >/dev/null; }
+extent_begin() { flip_old flip_in_extent; }
 extent_is_met() { grep -q '[.]ext\>' "$work/node$sick.log"; }
 extent_end() { :; }
 

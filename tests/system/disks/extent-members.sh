@@ -52,9 +52,9 @@ for case in "${cases[@]}"; do
 done
 check "all copies are whole" copies_agree
 
-join_nodes 102 2 || exit 1
+ctl join "102 ${node_addr[2]}" && wait_until 200 ctl settled || die "group 102 gets no shard"
 echo 101 >"$work/a/.ctrl/leave"
-check "all shards move" settled a
+check "all shards move" wait_until 200 ctl settled
 check "the new group has extents" eventually in_extents "$twin/missed" 2 102
 check "and all files" diff -r "$twin" "$work/b/shared"
 done_testing

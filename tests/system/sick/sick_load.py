@@ -5,9 +5,8 @@
     sick_load.py audit WORK                 checks that each acknowledged write is there, once and in order
     sick_load.py flip WORK WHAT FILE...     flips one bit of WHAT in these files of a node
 
-WHAT is `a` or `v` for the first old file of that mount, `large-a` or `large-v` for its large file, or `append` for an
-early append. Each program records its steps in WORK/PROGRAM.steps, as lines "NUMBER MILLISECONDS ok"
-or "NUMBER MILLISECONDS ERROR".
+WHAT is `a` or `v` for the first old file of that mount, or `append` for an early append. Each program records its steps
+in WORK/PROGRAM.steps, as lines "NUMBER MILLISECONDS ok" or "NUMBER MILLISECONDS ERROR".
 """
 import base64
 import itertools
@@ -79,10 +78,7 @@ def seed() -> None:
 
 
 def flip(what: str, paths: list[str]) -> None:
-    if what.startswith("large-"):
-        wanted = piece(what, PIECES // 2)[PIECE_BYTES // 4:][:32]
-    else:
-        wanted = line(2) if what == "append" else old_data(what, 0)[FIRST_BYTES // 2:][:32]
+    wanted = line(2) if what == "append" else old_data(what, 0)[FIRST_BYTES // 2:][:32]
     for path in sorted(paths, reverse=True):
         with open(path, "r+b") as file:
             at = file.read().find(wanted)
@@ -105,7 +101,7 @@ def read_old(mount: str, number: int) -> None:
     with open(old_path(mount, number), "rb") as file:
         if file.read() != old_data(mount, number):
             raise WrongData(file.name)
-    number = (number + PIECES // 2) % PIECES
+    number = (number + PIECES // 4) % PIECES
     if read_piece(work / mount / "large", number) != piece(f"large-{mount}", number):
         raise WrongData(f"{mount}/large")
 
