@@ -13,8 +13,15 @@ as_other_user() {
         --inh-caps +fowner --ambient-caps +fowner "$work/rgkvd" "$@" --snapshot-bytes 4M
 }
 
+# True if node 1 does not lead. Otherwise node 2 is asked to.
+is_follower() {
+    local group=$work/a/.ctrl/groups/101
+    [ "$(leader_number 101)" = 1 ] || return 0
+    sed -n "s/ addr=${node_addr[2]} .*//p" "$group/members" >"$group/leader"
+    return 1
+}
+
 has_extents() { find "$work/store" -name '*.ext' | grep -q .; }
-is_follower() { [ "$(leader_number 101)" != 1 ]; }
 counter() { awk -v name="$2" '$1 == name { print $2 }' "$work/$1/.ctrl/mount/stats"; }
 helpers() { pgrep -f -- " $work/$1 " | grep -Fx -f <(pgrep -x rgkv-extents); }
 has_helper() { helpers "$1" >/dev/null; }
