@@ -4,7 +4,7 @@
  * would delay the mount's exit and its execve(2) for as long as the disk hangs.
  *
  * Each *slot* lies in shared memory, and has a thread. The mount fills the slot and posts `start`. The thread reads,
- * verifies, and acknowledges with the slot's number. Each byte from the mount makes the process close its descriptors. */
+ * verifies, and acknowledges with the slot's number. Each byte from the mount closes all descriptors. */
 #ifndef RGKV_FUSE_VOLUME_EXTENT_PROCESS_H
 #define RGKV_FUSE_VOLUME_EXTENT_PROCESS_H
 

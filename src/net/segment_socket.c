@@ -95,7 +95,8 @@ static bool is_admitted(struct segment_server *s, const struct peer *p)
 {
     struct reader r = reader_of(bytes_of(p->request, REQUEST_BYTES));
     struct segment_request q = {.pass.parent = read_le64(&r)};
-    memcpy(q.pass.secret, read_bytes(&r, sizeof q.pass.secret).data, sizeof q.pass.secret);
+    for (size_t i = 0; i < sizeof q.pass.secret; i++)
+        q.pass.secret[i] = read_u8(&r);
     q.source = map_source_take(&r);
     q.segment = read_le32(&r);
     buf_clear(&s->path);

@@ -208,8 +208,8 @@ mount_start() {
     echo "${mount_pids[-1]}" >>"$work/pids"
 }
 
-# mount_pid NAME: the process that serves it.
-mount_pid() { pgrep -f -x -- "$rgkvfs $controllers $work/$1 .*" | head -n 1; }
+# mount_pid NAME: the process that serves it. Its helpers are younger.
+mount_pid() { pgrep -o -f -x -- "$rgkvfs $controllers $work/$1 .*" || true; }
 process_gone() { ! kill -0 "$1" 2>/dev/null; }
 
 # mount_stop NAME: unmounts and waits for the daemon to end.

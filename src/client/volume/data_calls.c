@@ -66,6 +66,18 @@ static void prefetch(struct volume *v, struct file *f)
     prefetch_blocks(v, f, (struct kv_span){s->read_end, MIN(end, MIN(s->settled_size, f->stat.size))});
 }
 
+/* Most reads are exactly one block, which then needs no copy. */
+static struct bytes bytes_of_span(struct volume *v, struct file *f, struct kv_span span)
+{
+    mem_free(v->out_block);
+    v->out_block = contents_take_block(&v->memory, f, span);
+    if (v->out_block)
+        return bytes_of(v->out_block->data, span.to - span.from);
+    buf_clear(&v->out);
+    contents_read(&v->memory, f, span, buf_grow(&v->out, span.to - span.from));
+    return buf_bytes(&v->out);
+}
+
 enum rgkv_err call_read(struct volume *v, struct call *c)
 {
     struct file *f = c->file;
@@ -84,9 +96,7 @@ enum rgkv_err call_read(struct volume *v, struct call *c)
         return err;
     if (is_being_checked(v, f))
         return RGKV_PENDING;
-    buf_clear(&v->out);
-    contents_read(&v->memory, f, span, buf_grow(&v->out, span.to - span.from));
-    c->result.data = buf_bytes(&v->out);
+    c->result.data = bytes_of_span(v, f, span);
     return RGKV_OK;
 }
 

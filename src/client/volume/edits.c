@@ -114,13 +114,27 @@ void block_touch(struct memory *m, struct block *b)
     DL_APPEND(m->blocks, b);
 }
 
-void block_free(struct memory *m, struct block *b)
+static void block_detach(struct memory *m, struct block *b)
 {
     m->bytes -= block_cost(b);
     m->block_bytes -= block_cost(b);
     DL_DELETE(m->blocks, b);
     DL_DELETE2(b->file->contents.blocks, b, prev_of_file, next_of_file);
+}
+
+void block_free(struct memory *m, struct block *b)
+{
+    block_detach(m, b);
     mem_free(b);
+}
+
+struct block *contents_take_block(struct memory *m, struct file *f, struct kv_span span)
+{
+    struct block *b = f->contents.edits ? NULL : block_from(f, span.from);
+    if (!b || b->load || b->span.from != span.from || b->span.to != span.to)
+        return NULL;
+    block_detach(m, b);
+    return b;
 }
 
 void blocks_drop(struct memory *m, struct file *f)

@@ -1,4 +1,4 @@
-/* The plan of one extent read (V17): which ranges of segments go where in a buffer, and where the file's bytes then lie.
+/* The plan of one extent read (V17): which ranges of segments go where in a buffer, and where the file's bytes lie.
  * A plan has no pointers, so another process can carry it out. Pure. */
 #ifndef RGKV_CLIENT_VOLUME_EXTENT_PLAN_H
 #define RGKV_CLIENT_VOLUME_EXTENT_PLAN_H

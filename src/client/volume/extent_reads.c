@@ -49,11 +49,11 @@ void extent_reads_release(struct extent_reads *x)
 /* A window's first map may have ended early, so later ones begin at the missing bytes. */
 static uint64_t map_for_miss(struct extent_reads *x, struct memory *m, struct file *f, uint64_t offset, int64_t work)
 {
-    if (x->map_debt >= MAP_DEBT_MAX || x->maps_in_flight == MAPS_IN_FLIGHT_MAX)
+    if ((x->map_debt >= MAP_DEBT_MAX && !x->is_eager) || x->maps_in_flight == MAPS_IN_FLIGHT_MAX)
         return NO_MAP;
     struct window_requests *r = &window_get(m, f, offset)->requests;
     r->wait_work -= work;
-    if (r->is_in_flight || r->wait_work > 0)
+    if (r->is_in_flight || (r->wait_work > 0 && !x->is_eager))
         return NO_MAP;
     offset -= offset % (r->was_requested ? VALUE_CHUNK_BYTES : MAP_WINDOW_BYTES);
     r->was_requested = r->is_in_flight = true;
@@ -125,7 +125,7 @@ static void read_add(struct extent_reads *x, const struct block *b, const struct
 struct block_route extent_reads_route(struct extent_reads *x, struct memory *m, const struct block *b, uint64_t now_us)
 {
     struct block_route route = {.map_offset = NO_MAP};
-    if (!x->is_allowed || b->file->contents.settled_size <= SMALL_FILE_BYTES ||
+    if (!x->is_allowed || (b->file->contents.settled_size <= SMALL_FILE_BYTES && !x->is_eager) ||
         now_us < MAX(x->refused_until_us, x->record.paused_until_us))
         return route;
     if (x->permit_end_us && now_us >= x->permit_end_us + UNPERMITTED_US)

@@ -17,6 +17,7 @@
 
 struct extent_reads { /* {0} allows none. */
     bool is_allowed;
+    bool is_eager;            /* As volume_options.maps_eagerly. */
     struct map_source source; /* Of all cached maps. */
     uint64_t permit_end_us;
     uint64_t refused_until_us; /* No map is requested until then, and earlier requests do not count. */

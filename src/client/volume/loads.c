@@ -391,7 +391,7 @@ void loads_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer)
     extent_reads_done(&v->extent_reads, slot, l ? l->block : NULL, buffer, v->now_us);
     if (l && buffer) {
         l->block->load = 0;
-        load_end(v, l, RGKV_OK, NULL);
+        load_end(v, l, RGKV_OK, &(struct kv_reply){0});
     } else if (l) {
         maps_forget(&v->memory, l->file, l->block->span);
     }

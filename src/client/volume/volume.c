@@ -23,6 +23,7 @@ struct volume *volume_new(const struct client *engine, const struct volume_optio
     v->memory.limit_bytes = o->cache_bytes;
     v->now_us = now_us;
     v->clock_offset_ns = (uint64_t)o->now_ns - now_us * 1000;
+    v->extent_reads.is_eager = o->maps_eagerly;
     v->commit_each = o->commit_each;
     v->for_rollback = o->for_rollback;
     return v;
@@ -40,6 +41,7 @@ void volume_free(struct volume *v)
         queue_free(v->queue);
     volume_lease_free(v->lease);
     buf_release(&v->out);
+    mem_free(v->out_block);
     mem_free(v);
 }
 

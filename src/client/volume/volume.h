@@ -34,6 +34,7 @@ struct volume_options {
     bool must_exist;         /* A missing directory is refused, and not created. */
     bool commit_each;        /* Each change waits for the store (`commit=write`, `sync`). */
     bool for_rollback;       /* Takes it also if it has a rollback's mark, and allows VOLUME_MARK (FORMAT_ROLLBACK). */
+    bool maps_eagerly;       /* For the simulator's small files: each read without a map requests one (V17). */
 };
 
 /* Begins to take ownership of the volume. `engine` must outlive the result. */

@@ -1,4 +1,6 @@
 /* Programs choose calls as a kernel would send them: for held files of the right type. Many of them fail. */
+#include "tests/sim/extents/rig.h"
+#include "tests/sim/extents/tables.h"
 #include "tests/sim/volumes/model.h"
 
 #define FILES_MAX 20u
@@ -107,6 +109,21 @@ static bool has_overdraft(const struct volume_mount *m)
     return client_view(m->caller->client)->format >= FORMAT_RESERVES;
 }
 
+/* The write is too long for an inline value, and does not compress. */
+static void draw_extent(struct drawing *d)
+{
+    struct buf noise = {0};
+    d->c->call.length = VALUE_INLINE_BYTES + 1 + draw_below(d, 1000);
+    rig_put_noise(&noise, draw_below(d, UINT32_MAX), d->c->call.length);
+    d->c->data = blob_new(buf_bytes(&noise));
+    buf_release(&noise);
+}
+
+static bool wants_extents(struct drawing *d)
+{
+    return sim_has_extents(d->mount->sim) && d->z->file_bytes > VALUE_INLINE_BYTES && !one_in(d, 4);
+}
+
 static bool draw_content(struct drawing *d)
 {
     struct volume_call *q = &d->c->call;
@@ -120,7 +137,9 @@ static bool draw_content(struct drawing *d)
         q->flags = one_in(d, 3) ? 0 : VOLUME_PUNCH | (one_in(d, 2) ? VOLUME_KEEP_SIZE : 0);
     if (q->op == VOLUME_FALLOCATE && one_in(d, 2))
         q->flags |= VOLUME_RESERVE | (one_in(d, 4) ? VOLUME_KEEP_SIZE : 0);
-    if (q->op == VOLUME_WRITE) {
+    if (q->op == VOLUME_WRITE && wants_extents(d)) {
+        draw_extent(d);
+    } else if (q->op == VOLUME_WRITE) {
         q->flags = size < d->z->file_bytes && one_in(d, 4) ? VOLUME_APPEND : 0;
         if (q->offset + q->length <= size && has_overdraft(d->mount) && one_in(d, 2))
             q->flags = VOLUME_WRITE_BACK;
@@ -189,6 +208,10 @@ static bool draw_arguments(struct drawing *d)
     case VOLUME_READ:
         c->call.offset = one_in(d, 2) ? 0 : draw_size(d);
         c->call.length = one_in(d, 2) ? VOLUME_IO_BYTES_MAX : 1 + draw_size(d);
+        if (wants_extents(d)) {
+            c->call.offset = draw_below(d, VALUE_INLINE_BYTES);
+            c->call.length = 1 + draw_below(d, 500);
+        }
         return draw_file(d, S_IFREG, &c->file);
     case VOLUME_WRITE:
     case VOLUME_FALLOCATE:

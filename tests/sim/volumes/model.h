@@ -133,6 +133,10 @@ void mount_run(struct volume_mount *m); /* The same, and the client engine's. */
 void mount_unmount(struct volume_mount *m);
 void mount_upgrade_in_place(struct volume_mount *m);
 
+/* ---- extent_reads.c ---- */
+
+void mount_read_extents(struct volume_mount *m, const struct volume_effect *e); /* Some reads never end. */
+
 /* ---- draw.c ---- */
 
 bool draw_change(struct volume_mount *m, struct model_call *ret_c); /* False: none this time. */
@@ -154,7 +158,7 @@ void states_release(struct volume_mount *m);
 void states_note_load(struct volume_mount *m); /* A change whose call waits for a load is made only after that. */
 bool state_is_stored(const struct volume_mount *m, unsigned position);
 bool mount_loads_since(const struct volume_mount *m, uint64_t us); /* True if a load sent since then has no reply. */
-void mount_heard(struct volume_mount *m, uint64_t sent_us); /* A renewal was confirmed. */
+void mount_heard(struct volume_mount *m, uint64_t sent_us);        /* A renewal was confirmed. */
 
 /* ---- others.c ---- */
 

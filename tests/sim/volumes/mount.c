@@ -4,6 +4,7 @@
 
 #include "client/handover.h"
 #include "client/volume/queue.h"
+#include "tests/sim/extents/tables.h"
 #include "tests/sim/volumes/model.h"
 
 struct flight { /* A request of the volume. */
@@ -133,7 +134,7 @@ static void take_effect(struct volume_mount *m, const struct volume_effect *e)
         programs_applied(m);
         break;
     case VOLUME_READ_EXTENTS:
-        sim_fail(m->sim, "volume: client %u reads extents without a pass", m->caller->index);
+        mount_read_extents(m, e);
         break;
     }
 }
@@ -169,6 +170,12 @@ static uint32_t draw_machines(struct sim *s, const struct sim_caller *c)
     return machines;
 }
 
+static void process_begin(struct volume_mount *m)
+{
+    m->volume = volume_new(m->caller->client, &m->options, m->sim->now_us);
+    volume_allow_extent_reads(m->volume, sim_has_extents(m->sim));
+}
+
 struct volume_mount *mount_start(struct sim *s, uint64_t wait_us)
 {
     static const uint64_t cache_sizes[] = {1, 4u << 10, 64u << 10, 16u << 20};
@@ -184,11 +191,12 @@ struct volume_mount *mount_start(struct sim *s, uint64_t wait_us)
                                          .mode = 0755,
                                          .now_ns = ++z->clock_ns,
                                          .wait_us = wait_us,
+                                         .maps_eagerly = true,
                                          .cache_bytes = cache_sizes[volumes_draw(z, ARRAY_LEN(cache_sizes))],
                                          .commit_each = z->syncs && !volumes_draw(z, 8)};
     sim_trace(s, "volume: client %u mounts, with a cache of %" PRIu64 " bytes%s", m->caller->index,
               m->options.cache_bytes, m->options.commit_each ? " and commit=write" : "");
-    m->volume = volume_new(m->caller->client, &m->options, s->now_us);
+    process_begin(m);
     mount_run(m);
     volumes_later(s, m->caller, EVENT_PROGRAMS, 0);
     return m;
@@ -246,7 +254,7 @@ void mount_upgrade_in_place(struct volume_mount *m)
     process_archive(&a, m);
     process_end(m);
     caller_renew(s, m->caller);
-    m->volume = volume_new(m->caller->client, &m->options, s->now_us);
+    process_begin(m);
     archive_load(&loaded, buf_bytes(&saved.out), &a);
     process_archive(&a, m);
     archive_pass_release(&saved);

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The owner of a volume reads extents itself (V17). Node 1 runs on the owner's machine as another user, like the service,
-# and its disk can hang. Nodes 2 and 3 have other network namespaces.
+# The owner of a volume reads extents itself (V17). Node 1 runs on the owner's machine as another user, like the
+# service, and its disk can hang. Nodes 2 and 3 have other network namespaces.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
@@ -64,15 +64,10 @@ hang_in_a_read() {
 }
 
 damage_an_extent() {
-    python3 - "$work" <<'PY'
-import pathlib, sys
-work = pathlib.Path(sys.argv[1])
-wanted = (work / "data").read_bytes()[3 << 20:][:32]
-path = next(path for path in (work / "store").rglob("*.ext") if wanted in path.read_bytes())
-with path.open("r+b") as segment:
-    segment.seek(segment.read().index(wanted))
-    segment.write(bytes(32))
-PY
+    local found
+    found=$(LC_ALL=C grep -rabo --include='*.ext' a-marked-extent "$work/store" | head -n 1)
+    found=${found%:*}
+    printf x | dd of="${found%:*}" bs=1 seek="${found##*:}" conv=notrunc,nocreat status=none
 }
 
 netns_make 3
@@ -93,6 +88,7 @@ wait_until 30 is_follower || die "node 1 leads"
 mount_env=(nsenter --net=/run/netns/n1)
 mount_start v volume=disk || exit 1
 head -c 16M /dev/urandom >"$work/data"
+printf a-marked-extent | dd of="$work/data" bs=1M seek=3 conv=notrunc status=none
 dd if="$work/data" of="$work/v/file" bs=1M conv=fsync status=none
 
 wait_until 30 has_extents || die "node 1 stores no extents"
