@@ -494,6 +494,7 @@ void scenarios_bug_found(void)
 static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64_t *us)
 {
     struct sim *s = sim_new_for_a_scenario(seed, what->machines, what->one_founder ? 1 : 3, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
+    s->bed->has_extents = what->has_extents;
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
     s->reuses_segments = what->reuses_segments;

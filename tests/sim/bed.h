@@ -29,6 +29,7 @@ struct bed_late {              /* A frame that a scenario delivers again: scenar
     unsigned leader, follower; /* Machines of the scenario. */
 };
 struct bed {
+    bool has_extents; /* As in struct scenario. */
     struct bed_admin admins[BED_ADMINS];
     struct sim_op text_op;
     enum rgkv_err text_err;

@@ -28,6 +28,7 @@ struct scenario {
     bool host_names;           /* The machines are host0, host1, …, so the inventory runs. */
     bool grows;                /* Only the controllers boot, and all disks are small (growth/growth.h). */
     bool reuses_segments;      /* The logs have spare segments (reuse.h). */
+    bool has_extents;          /* The shard groups have extent tables (extents/tables.h). */
     bool old_release;          /* The release before this one founds the cluster. */
     bool oldest_release;       /* Likewise the first release. */
 };

@@ -3,8 +3,9 @@
  * permit is still renewed. The unit is *work*: what a small read costs the node. */
 #include "client/volume/extent_reads.h"
 
-#define SMALL_FILE_BYTES (2u << 20) /* The blocks of such a file are requested before its map could arrive. */
 #define GAP_BYTES_MAX (32u << 10)
+#define SMALL_FILE_BYTES (2u << 20)  /* The blocks of such a file are requested before its map could arrive. */
+#define CACHE_BYTES_MIN (512u << 10) /* A smaller cache would evict the maps before their use. */
 #define WORK_BYTES (64u << 10)
 #define MAP_WORK 32
 #define FUTILE_MAP_WORK 512
@@ -125,8 +126,8 @@ static void read_add(struct extent_reads *x, const struct block *b, const struct
 struct block_route extent_reads_route(struct extent_reads *x, struct memory *m, const struct block *b, uint64_t now_us)
 {
     struct block_route route = {.map_offset = NO_MAP};
-    if (!x->is_allowed || (b->file->contents.settled_size <= SMALL_FILE_BYTES && !x->is_eager) ||
-        now_us < MAX(x->refused_until_us, x->record.paused_until_us))
+    bool is_small = b->file->contents.settled_size <= SMALL_FILE_BYTES || m->limit_bytes < CACHE_BYTES_MIN;
+    if (!x->is_allowed || (is_small && !x->is_eager) || now_us < MAX(x->refused_until_us, x->record.paused_until_us))
         return route;
     if (x->permit_end_us && now_us >= x->permit_end_us + UNPERMITTED_US)
         end_permit(x, m);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "store/table_mem.h"
+#include "tests/sim/bed.h"
 #include "tests/sim/extents/rig.h"
 
 #define CACHE_BYTES 65536u
@@ -14,7 +15,10 @@ struct sim_extents {
 };
 
 /* The model of growth weighs the plain tables. */
-bool sim_has_extents(const struct sim *s) { return !s->bed && !s->growth && sim_one_in(s->seed, "has extents", 4); }
+bool sim_has_extents(const struct sim *s)
+{
+    return s->bed ? s->bed->has_extents : !s->growth && sim_one_in(s->seed, "has extents", 4);
+}
 
 static struct table *wrapper_of(const struct sim_stored *st) { return st->extents ? st->extents->table : NULL; }
 struct table *stored_table(const struct sim_stored *st) { return wrapper_of(st) ? wrapper_of(st) : st->table; }

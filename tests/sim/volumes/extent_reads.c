@@ -42,5 +42,6 @@ void mount_read_extents(struct volume_mount *m, const struct volume_effect *e)
     for (unsigned i = 0; i < s->n_machines && !is_verified; i++)
         is_verified = read_plan(&s->machines[i], e->plan, buffer);
     sim_trace(s, "volume: client %u reads extents: %s", m->caller->index, is_verified ? "verified" : "failed");
+    m->extent_reads += is_verified;
     volume_extents_read(m->volume, e->slot, is_verified ? buffer : NULL, s->now_us);
 }

@@ -4,9 +4,11 @@
 #include "ctrl/verify/record.h"
 #include "kv/volume/batch.h"
 #include "rows/rows.h"
+#include "store/table_mem.h"
 #include "tests/sim/bed.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/credentials/model.h"
+#include "tests/sim/extents/rig.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/verification.h"
 #include "tests/sim/volumes/model.h"
@@ -362,6 +364,69 @@ static void local_node_fails(struct sim *s)
     volumes_end(s);
 }
 
+/* ---- extent reads (V17) ---- */
+
+static void write_noise(struct volume_mount *m, uint64_t name)
+{
+    struct buf noise = {0};
+    rig_put_noise(&noise, name, 2ul * VALUE_INLINE_BYTES);
+    struct blob *data = blob_new(buf_bytes(&noise));
+    buf_release(&noise);
+    owner_calls(m, (struct model_call){{VOLUME_WRITE, .length = data->len}, .file = FILE_SLOT, .data = data});
+    owner_calls(m, (struct model_call){{VOLUME_SYNC}, .file = FILE_SLOT});
+}
+
+static bool reads_extents(struct volume_mount *m)
+{
+    unsigned before = m->extent_reads;
+    read_often(m, 20, US_PER_S, "the reads end");
+    return m->extent_reads > before;
+}
+
+/* A save may store the row whole, so this writes until the follower has an extent. A table whose cache keeps nothing
+ * would give only empty maps. */
+static void await_extent_reads(struct volume_mount *m, const char *what)
+{
+    struct sim *s = m->sim;
+    bool has_read = false;
+    for (unsigned i = 0; i < 20 && !has_read && !s->failed; i++) {
+        for (unsigned machine = FIRST_MACHINE; machine < s->n_machines; machine++)
+            table_mem_cold(s->machines[machine].stored[0].table, 0);
+        write_noise(m, s->now_us);
+        reads_extents(m);
+        pass(s, 1500);
+        has_read = reads_extents(m);
+    }
+    check(s, has_read, what);
+}
+
+static void extent_reads_end(struct sim *s)
+{
+    struct volume_mount *m = begin_with_idle_owner(s);
+    unsigned follower = follower_of(s, GROUP);
+    struct node_replica_info r = {0};
+    quicken(s);
+    m->caller->local_machines = 1u << follower;
+    mount_upgrade_in_place(m);
+    owner_calls(m, (struct model_call){{VOLUME_CREATE, .mode = S_IFREG | 0644}, .created = FILE_SLOT});
+    await_extent_reads(m, "the owner reads extents");
+    await_extent_reads(m, "it reads the new ones after an overwrite");
+
+    cut_from_nodes(s, follower, true);
+    owner_calls(m, (struct model_call){{VOLUME_SETATTR, .set = KV_SET_UID, .uid = 7}, .file = FILE_SLOT});
+    owner_calls(m, (struct model_call){{VOLUME_SYNC}, .file = FILE_SLOT});
+    pass(s, 1000);
+    check(s, !reads_extents(m), "a replica that lags ends extent reads within a second");
+    cut_from_nodes(s, follower, false);
+    await_extent_reads(m, "they return with the replica");
+
+    check(s, !s->failed && node_replica_info(s->machines[follower].node, 0, &r), "the machine has a replica");
+    verify(s, r.member);
+    pass(s, 1000);
+    check(s, !reads_extents(m), "a failed verification ends them, too");
+    volumes_end(s);
+}
+
 const struct scenario scenarios_local_reads[] = {
     {"W-local-lag", "a replica serves a local read only with its token and its batch", 6, -1, replica_lags},
     {"W-local-move", "local reads follow a shard that moves", 9, -1, shard_moves},
@@ -370,5 +435,6 @@ const struct scenario scenarios_local_reads[] = {
     {"W-local-lost", "a new life of the shard ends local reads", 6, -1, majority_is_lost},
     {"W-local-keys", "a follower confines local reads, and needs a new list of keys", 6, -1, gate_of_follower, true},
     {"W-local-slow", "a local node that is frozen, lags or refuses holds no read up", 6, -1, local_node_fails},
+    {"W-local-extents", "extent reads end with local reads", 6, 2000, extent_reads_end, .has_extents = true},
     {0},
 };

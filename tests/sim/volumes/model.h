@@ -42,7 +42,8 @@ struct volume_mount {
     uint64_t started_us, deadline_us;
     enum volume_state state;
     bool stopped;
-    unsigned batches; /* It has sent so many. */
+    unsigned batches;      /* It has sent so many. */
+    unsigned extent_reads; /* Those with right checksums. */
 
     uint64_t token;    /* By the log. 0: it has never owned the volume. */
     uint64_t ended_us; /* The log has ended that token then. 0: it has not. */

@@ -13,10 +13,10 @@ as_other_user() {
         --inh-caps +fowner --ambient-caps +fowner "$work/rgkvd" "$@" --snapshot-bytes 4M
 }
 
-# True if node 1 does not lead. Otherwise node 2 is asked to.
-is_follower() {
+# True if node 2 leads. Otherwise it is asked to.
+node_2_leads() {
     local group=$work/a/.ctrl/groups/101
-    [ "$(leader_number 101)" = 1 ] || return 0
+    grep -q " ${node_addr[2]}$" "$group/leader" && return 0
     sed -n "s/ addr=${node_addr[2]} .*//p" "$group/members" >"$group/leader"
     return 1
 }
@@ -84,7 +84,7 @@ node_start 3
 node_start 1 --avoid-leading
 mount_start a || exit 1
 join_group 101 2 3 1 || exit 1
-wait_until 30 is_follower || die "node 1 leads"
+wait_until 30 node_2_leads || die "node 2 does not lead"
 mount_env=(nsenter --net=/run/netns/n1)
 mount_start v volume=disk || exit 1
 head -c 16M /dev/urandom >"$work/data"

@@ -303,6 +303,8 @@ static void maps_count_as_memory_and_end_with_their_file(void **state)
     volume_set_cache(t.w->volume, 4096);
     world_take_effects(t.w);
     assert_int_equal(world_status(t.w).memory_bytes, without);
+    assert_false(reads_extents(0));
+    assert_int_equal(t.w->n_maps, 2);
     volume_set_cache(t.w->volume, LARGE_CACHE);
     get_maps();
     ok((struct volume_call){VOLUME_UNLINK, .ino = t.w->root, .name = bytes_str("f")});
