@@ -77,7 +77,7 @@ fuse/shared/inotify/steps.c
 fuse/shared/kernel/handover.c
     fuse/shared/kernel/state.h timeouts m notifier batches recalls removals suspended closed
 fuse/volume/driver.c
-    fuse/volume/state.h volume_mount m driver wakeup cache_bytes eviction
+    fuse/volume/state.h volume_mount m driver wakeup cache_bytes eviction extent_reader
 fuse/volume/dir_streams.c
     fuse/volume/dir_streams.h dir_streams
     fuse/volume/dir_streams.c dir_stream
@@ -142,14 +142,14 @@ fuse/shared/open/held.c
 src/client/volume/volume.c
     src/client/volume/calls.h volume engine now_us clock_offset_ns commit_each reported cursor checked handed n_calls
         space_is_coming space_retry_us
-        woken for_rollback evicts_first write_back loads unsent last_load out
+        woken for_rollback evicts_first write_back loads unsent last_load out out_block extent_reads
 src/client/volume/memory_archive.c
     src/client/volume/volume.h volume_stat
     src/client/volume/memory.h memory unsettled_files unsettled_names cached_names blocks chores limit_bytes bytes
-        block_bytes cached_extras extra_bytes n_cached n_asked pass
+        block_bytes cached_extras extra_bytes n_cached n_asked pass maps
     src/client/volume/memory.h file serial calls loads n_parked names extras prev_chore next_chore
     src/client/volume/memory.h children names n_present n_dirs n_hits
-    src/client/volume/memory.h contents blocks read_end run_bytes
+    src/client/volume/memory.h contents blocks read_end run_bytes windows
     src/client/volume/memory.h xattrs
     src/client/volume/memory.h name node prev_of_file next_of_file serial pass text
     src/client/volume/memory.h edit prev_of_file next_of_file serial
