@@ -31,6 +31,7 @@ static enum ailment cause_of(const struct member_signs *m, bool writes_slowly)
     const bool applies[] = {
         [AILMENT_DAMAGED] = m->disk.flags & DISK_DAMAGED,
         [AILMENT_FAILING] = m->disk.flags & DISK_FAILS,
+        [AILMENT_SHORTAGE] = m->disk.flags & DISK_SHORTAGE,
         [AILMENT_HANGS] = m->disk.wait_us >= HEALTH_HANG_US,
         [AILMENT_FULL] = m->full || m->disk.flags & DISK_NO_BYTE,
         [AILMENT_SILENT] = m->silent,
@@ -55,7 +56,7 @@ struct member_health health_judge(const struct member_signs *member, const struc
     return (struct member_health){
         .stores = stores,
         .has_room = stores && !member->full,
-        .reads = works && !member->unsound && !(flags & (DISK_DAMAGED | DISK_FAILS)),
+        .reads = works && !member->unsound && !(flags & (DISK_DAMAGED | DISK_FAILS | DISK_SHORTAGE)),
         .keeps_up = works && !writes_slowly && !stalls && !(flags & DISK_READS_SLOW),
         .cause = cause_of(member, writes_slowly),
     };
@@ -77,6 +78,7 @@ const char *ailment_phrase(enum ailment a)
     switch (a) {
     case AILMENT_DAMAGED: return "its copy is damaged";
     case AILMENT_FAILING: return "its disk reports errors";
+    case AILMENT_SHORTAGE: return "it lacks file descriptors or memory";
     case AILMENT_HANGS: return "its disk hangs";
     case AILMENT_FULL: return "its disk is full";
     case AILMENT_UNSOUND: return "its copy is not sound";

@@ -16,11 +16,16 @@
 
 /* The values are part of the wire protocol. */
 enum disk_flag {
-    DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or persistent input/output errors. */
+    DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or a block that stays unreadable. */
     DISK_FAILS = 1 << 1,      /* The disk has lately reported an input/output error. */
     DISK_READS_SLOW = 1 << 2, /* Other members have lately done the same reads far faster. */
     DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
+    DISK_SHORTAGE = 1 << 4,   /* The node has lately lacked file descriptors or memory for the replica's files. */
+    DISK_UNUSABLE = 1 << 5,   /* The errors stop the replica, and no bad block explains them: a new copy would fail. */
 };
+
+/* True for the errors of disk work that say nothing about the stored data (P122). */
+static inline bool disk_error_may_pass(enum rgkv_err err) { return err == RGKV_IO || err == RGKV_NO_MEMORY; }
 
 /* What a node has observed of its disk during ordinary I/O, without probes. {0}: nothing. */
 struct disk_signs {
@@ -43,6 +48,7 @@ enum ailment {
     AILMENT_NONE,
     AILMENT_DAMAGED,
     AILMENT_FAILING,
+    AILMENT_SHORTAGE,
     AILMENT_HANGS,
     AILMENT_FULL,
     AILMENT_SILENT,

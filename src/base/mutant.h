@@ -212,6 +212,11 @@
     X(sick_counted,          "P84: a member that is heard counts for \"can lose\", whatever its disk does")      \
     X(read_hangs_unseen,     "P84: a read that the disk does not finish is no sign of sickness")                 \
     X(damaged_by_silence,    "P86: a read gives EIO although a voter has not answered")                          \
+    X(outage_is_damage,      "P122: errors count as damage although the whole disk fails")                       \
+    X(bad_block_passes,      "P122: a block that stays unreadable never counts as damage")                       \
+    X(shortage_blames_disk,  "P122: a lack of file descriptors counts as an error of the disk")                  \
+    X(damage_never_doubted,  "P122: copies without a sound majority are never audited again")                    \
+    X(unusable_disk_stays,   "P123: a machine with an unusable disk is not replaced while it reports")           \
     X(repair_unverified,     "P50: a damaged copy is deleted without a fresh verification of the others")        \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(watch_skips_copy,      "a shard records no events while it is copied")                                     \

@@ -242,7 +242,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     }
     enum rgkv_err err = open_table(n, r, i->kv);
     if (err) {
-        refuse_replica(n, r, err == RGKV_IO ? err : RGKV_DAMAGED,
+        refuse_replica(n, r, disk_error_may_pass(err) ? err : RGKV_DAMAGED,
                        "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
         return;
     }
@@ -447,8 +447,10 @@ void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err)
         return;
     }
     if (err) {
-        node_event(n, "group %llu: the files of a removed member could not be deleted: %s",
-                   (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
+        if (!r->deletion_failed)
+            node_event(n, "group %llu: the files of a removed member could not be deleted: %s",
+                       (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
+        r->deletion_failed = true;
         r->delete_retry_us = n->now_us + DELETE_RETRY_US;
         return;
     }

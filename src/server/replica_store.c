@@ -9,6 +9,7 @@
 #include "loop/clock.h"
 #include "server/disk.h"
 #include "server/replica_files.h"
+#include "store/disk_errors.h"
 
 #define SPACE_CHECK_BYTES (1u << 20) /* A fast writer would pass the low-water mark between two of the periodic checks. */
 #define EXTENT_CACHE_PARTS 16u        /* Of the tables' budget. */
@@ -206,6 +207,13 @@ static enum rgkv_err digest_work(struct job *j)
     return scrubbed && read != RGKV_DAMAGED ? scrubbed : read;
 }
 
+static enum rgkv_err recheck_work(struct job *j)
+{
+    char manifest[VFS_PATH_BYTES];
+    vfs_path(manifest, j->store->set->dir, "../manifest");
+    return disk_errors_recheck(j->store->files.vfs, j->store->files.dir, manifest, &j->why);
+}
+
 static enum rgkv_err unlink_work(struct job *j)
 {
     wal_retire(j->store->files.vfs, j->store->files.spares, buf_bytes(&j->names));
@@ -268,6 +276,7 @@ static const struct row {
     {NODE_SNAPSHOT_DISCARD, DISK_ORDERED, 0, discard_work},
     {NODE_RANGE, DISK_BESIDE, NODE_RANGE_DONE, range_work},
     {NODE_DIGEST, DISK_BESIDE, NODE_DIGESTED, digest_work},
+    {NODE_RECHECK, DISK_BESIDE, NODE_RECHECKED, recheck_work},
     {NODE_DELETE_REPLICA, DISK_ALONE, NODE_REPLICA_DELETED, delete_work},
 };
 static const struct row retire_row = {0, DISK_ALONE, 0, retire_work};

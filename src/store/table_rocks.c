@@ -27,6 +27,7 @@
 #include "store/table_rocks_internal.h"
 
 #include "rows/rows.h"
+#include "store/disk_errors.h"
 
 #define WRITE_BUFFERS_WAITING 3   /* to be flushed: then no write is taken. More than three, and RocksDB slows writers down before */
 #define WRITE_BUFFER_BLOOM 0.05 /* of the buffer's size */
@@ -41,13 +42,15 @@
 
 /* ---- errors ---- */
 
-static enum rgkv_err error_of(const char *text)
+/* The errno counts before the status code, because RocksDB also calls a file corrupt that it could not open. */
+enum rgkv_err table_rocks_error_of(const char *text)
 {
-    if (strstr(text, "No space left") || strstr(text, "NoSpace") || strstr(text, "Disk quota"))
-        return RGKV_NO_SPACE;
     if (text_starts(text, "Result incomplete"))
         return RGKV_PENDING;
-    if (text_starts(text, TABLE_ROCKS_CORRUPTION))
+    enum rgkv_err err = strstr(text, "NoSpace") ? RGKV_NO_SPACE : disk_error_in(text);
+    if (err && err != RGKV_EXISTS)
+        return err == RGKV_NOT_FOUND ? RGKV_DAMAGED : err;
+    if (text_starts(text, TABLE_ROCKS_CORRUPTION) && !strstr(text, "IO error"))
         return RGKV_DAMAGED;
     if (text_starts(text, "IO error: While lock file") || text_starts(text, "IO error: lock "))
         return RGKV_CONFLICT;
@@ -58,7 +61,7 @@ enum rgkv_err table_rocks_failed(char *text, struct buf *why)
 {
     if (!text)
         return RGKV_OK;
-    enum rgkv_err err = error_of(text);
+    enum rgkv_err err = table_rocks_error_of(text);
     if (why)
         buf_printf(why, "%s", text);
     rocksdb_free(text);

@@ -17,6 +17,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "store/disk_errors.h"
+
 #define LARGE_ROW_BYTES (16u << 10)
 /* Least bytes in the large rows of a batch. Below that, two more syncs and a level-0 file cost more than they save. */
 #define LARGE_BYTES (8u << 20)
@@ -140,8 +142,9 @@ enum rgkv_err table_rocks_file_make(const struct table_rocks *t, const char *nam
     int error = fd < 0 ? errno : bytes ? posix_fallocate(fd, 0, (off_t)bytes) : 0;
     if (fd >= 0)
         close(fd);
+    enum rgkv_err err = error ? disk_error_of(error, path) : RGKV_OK;
     mem_free(path);
-    return !error ? RGKV_OK : error == ENOSPC || error == EDQUOT ? RGKV_NO_SPACE : RGKV_IO;
+    return err == RGKV_NOT_FOUND ? RGKV_DAMAGED : err;
 }
 
 void table_rocks_file_remove(const struct table_rocks *t, const char *name)

@@ -154,6 +154,7 @@ struct bytes table_rocks_iter_value(const struct table_iter *i);
 enum rgkv_err table_rocks_iter_error(const struct table_iter *i);
 void table_rocks_iter_free(struct table_iter *i);
 enum rgkv_err table_rocks_read_failed(struct table_rocks *t, char *text); /* As table_rocks_failed(), and keeps the error. */
+enum rgkv_err table_rocks_error_of(const char *text); /* A missing file is DAMAGED. */
 enum rgkv_err table_rocks_take_read_error(struct table *t, struct buf *why);
 
 /* ---- table_rocks_compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */

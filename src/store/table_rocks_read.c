@@ -33,7 +33,7 @@ struct table_iter {
 static enum rgkv_err keep_error(struct table_rocks *t, const struct table_rocks_error *e)
 {
     struct table_rocks_error *none = NULL;
-    if (e->err != RGKV_DAMAGED && e->err != RGKV_IO)
+    if (e->err != RGKV_DAMAGED && e->err != RGKV_IO && e->err != RGKV_NO_MEMORY)
         return e->err;
     struct table_rocks_error *copy = mem_alloc(sizeof(*copy));
     *copy = *e;

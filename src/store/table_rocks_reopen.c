@@ -38,7 +38,7 @@ enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err)
 
 enum rgkv_err table_rocks_change_failed(struct table_rocks *t, char *text)
 {
-    if (!text || !text_starts(text, TABLE_ROCKS_CORRUPTION))
+    if (!text || !text_starts(text, TABLE_ROCKS_CORRUPTION) || table_rocks_error_of(text) != RGKV_DAMAGED)
         return table_rocks_note(t, table_rocks_failed(text, NULL));
     enum rgkv_err err = table_rocks_read_failed(t, text);
     if (!t->damaged && !t->stopped)
@@ -212,7 +212,7 @@ static enum rgkv_err replace_database(struct table_rocks *t, const struct replay
     }
     buf_release(&keys);
     if (err)
-        return RGKV_IO;
+        return err == RGKV_NO_MEMORY ? err : RGKV_IO;
     table_rocks_shared_add(t);
     return t->stopped;
 }

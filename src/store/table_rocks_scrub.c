@@ -72,7 +72,7 @@ static void open_files(const struct table_rocks *t, struct table_snapshot *s, en
         read_range(s->scrub, bytes_str(TABLE_APPLIED_KEY), bytes_str(EXTENT_STRIPE_KEYS), ret_error);
 }
 
-/* An error closes the second database. */
+/* An error closes the second database. NOT_PERMITTED: the file system has no O_DIRECT. */
 static enum rgkv_err read_files(const struct table_rocks *t, struct table_snapshot *s, struct bytes from,
                                 struct bytes to, enum attempt attempt, struct buf *why)
 {
@@ -83,17 +83,19 @@ static enum rgkv_err read_files(const struct table_rocks *t, struct table_snapsh
         read_range(s->scrub, from, to, &error);
     if (error)
         table_rocks_scrub_end(s);
-    bool bad_sector = error && strstr(error, "Input/output error");
+    bool is_refused = error && (strstr(error, strerror(EINVAL)) || strstr(error, "not supported"));
     enum rgkv_err err = table_rocks_failed(error, why);
-    return bad_sector ? RGKV_DAMAGED : err;
+    return is_refused && attempt == ATTEMPT_DIRECT && err == RGKV_IO ? RGKV_NOT_PERMITTED : err;
 }
 
-/* The first attempt may meet a manifest that is being written, or a file system without O_DIRECT. */
+/* The first attempt may meet a manifest that is being written. No error of the disk leads to the page cache, which
+ * would hide a bad sector. */
 static enum rgkv_err read_twice(const struct table_rocks *t, struct table_snapshot *s, struct bytes from,
                                 struct bytes to, struct buf *why)
 {
     enum rgkv_err err = read_files(t, s, from, to, ATTEMPT_DIRECT, NULL);
-    return err ? read_files(t, s, from, to, err == RGKV_DAMAGED ? ATTEMPT_DIRECT : ATTEMPT_BUFFERED, why) : RGKV_OK;
+    enum attempt second = err == RGKV_NOT_PERMITTED ? ATTEMPT_BUFFERED : ATTEMPT_DIRECT;
+    return err ? read_files(t, s, from, to, second, why) : RGKV_OK;
 }
 
 /* RocksDB counts the calls, so that deletions begin again only after the last scrub. */

@@ -2,7 +2,7 @@
  * one in memory whose crashes forget what was not synced and tear the last write.
  *
  * All calls block. Paths are absolute or relative to the process; a `struct vfs_file` is open for reading and
- * writing at its end. Errors: NOT_FOUND, EXISTS, NO_SPACE, IO (with `vfs_error` text for a person), CONFLICT (lock held). */
+ * writing at its end. Errors: NOT_FOUND, EXISTS, NO_SPACE, NO_MEMORY, IO (with `vfs_error` text for a person), CONFLICT (lock held). */
 #ifndef RGKV_STORE_VFS_H
 #define RGKV_STORE_VFS_H
 

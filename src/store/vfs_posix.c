@@ -13,6 +13,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "store/disk_errors.h"
+
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
 #define DIRECT_BLOCK_BYTES 4096u
 #define CACHED_BYTES (1u << 20)    /* of the end of a log */
@@ -43,17 +45,7 @@ static enum rgkv_err failed(const char *what, const char *path)
 {
     int number = errno;
     snprintf(last_error, sizeof(last_error), "cannot %s %s: %s", what, path, strerror(number));
-    switch (number) {
-    case ENOENT:
-        return RGKV_NOT_FOUND;
-    case EEXIST:
-        return RGKV_EXISTS;
-    case ENOSPC:
-    case EDQUOT:
-        return RGKV_NO_SPACE;
-    default:
-        return RGKV_IO;
-    }
+    return disk_error_of(number, path);
 }
 
 static const char *posix_error(struct vfs *v) { return last_error; }

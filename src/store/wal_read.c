@@ -51,7 +51,8 @@ static enum rgkv_err cannot(struct reader_state *s, enum rgkv_err err, const cha
 
 static enum rgkv_err io(struct reader_state *s, enum rgkv_err err)
 {
-    return err ? cannot(s, RGKV_IO, s->w->vfs->ops->error(s->w->vfs)) : RGKV_OK;
+    enum rgkv_err meant = err == RGKV_NOT_FOUND ? RGKV_DAMAGED : err == RGKV_NO_MEMORY ? err : RGKV_IO;
+    return err ? cannot(s, meant, s->w->vfs->ops->error(s->w->vfs)) : RGKV_OK;
 }
 
 /* `len` bytes of the segment from `offset` on; fewer if they are not there. */

@@ -434,6 +434,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
     case NODE_SNAPSHOT_READ: case NODE_RANGE: read_begin(s, m, e); return true;
+    case NODE_RECHECK: job_add(s, m, disk_stored(m, e->replica), e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);
         job_add(s, m, disk_stored(m, e->replica), e);
@@ -582,6 +583,10 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
     case NODE_COMMIT:
         in->kind = NODE_COMMITTED;
         in->err = commit(st, e);
+        break;
+    case NODE_RECHECK:
+        in->kind = NODE_RECHECKED;
+        in->err = sickness_recheck(m, st);
         break;
     case NODE_COMPACT:
         in->kind = NODE_COMPACTED;

@@ -40,6 +40,13 @@ void sickness_fail_writes(struct sim *s, struct sim_machine *m)
     vfs_mem_fail_writes(m->disk, true);
 }
 
+void sickness_starve(struct sim *s, struct sim_machine *m) { fall_sick(s, m, "no descriptors")->starved = true; }
+
+void sickness_make_unreadable(struct sim *s, struct sim_machine *m)
+{
+    fall_sick(s, m, "damage is unreadable")->damage_is_unreadable = true;
+}
+
 void sickness_keep_full(struct sim_machine *m)
 {
     if (!m->sickness.full)
@@ -139,9 +146,44 @@ struct sickness_scope sickness_enter(struct sickness_scope scope)
 
 struct sickness_scope sickness_current(void) { return current; }
 
+static enum rgkv_err read_error(const struct sickness *k)
+{
+    return k->starved ? RGKV_NO_MEMORY : k->reads_fail || k->damage_is_unreadable ? RGKV_IO : RGKV_DAMAGED;
+}
+
+static bool is_unreadable(struct vfs *v, const char *dir, const char *name)
+{
+    char path[VFS_PATH_BYTES];
+    struct vfs_file *f;
+    struct buf data = {0};
+    vfs_path(path, dir, name);
+    if (v->ops->open_to_read(v, path, &f))
+        return false;
+    enum rgkv_err err = v->ops->read_uncached(f, 0, v->ops->size(f), &data);
+    v->ops->close(f);
+    buf_release(&data);
+    return err == RGKV_IO;
+}
+
+/* Each file of the log counts as a suspect. */
+enum rgkv_err sickness_recheck(struct sim_machine *m, const struct sim_stored *st)
+{
+    char dir[96];
+    struct buf names = {0};
+    if (m->sickness.reads_fail || m->sickness.writes_fail)
+        return RGKV_IO;
+    bool found = m->sickness.damage_is_unreadable && (st->damage.rows || st->damage.table);
+    disk_dir(st, dir, sizeof(dir));
+    if (m->disk->ops->list(m->disk, dir, &names) == RGKV_OK)
+        for (size_t at = 0; !found && at < names.len; at += strlen((const char *)names.data + at) + 1)
+            found = is_unreadable(m->disk, dir, (const char *)names.data + at);
+    buf_release(&names);
+    return found ? RGKV_DAMAGED : RGKV_OK;
+}
+
 enum rgkv_err sickness_open_error(const struct sim_machine *m, const struct sim_stored *st)
 {
-    return m->sickness.reads_fail ? RGKV_IO : st->damage.table ? RGKV_DAMAGED : RGKV_OK;
+    return m->sickness.reads_fail || m->sickness.starved || st->damage.table ? read_error(&m->sickness) : RGKV_OK;
 }
 
 static bool is_damaged_row(const struct damage *d, struct bytes key)
@@ -173,7 +215,7 @@ static enum rgkv_err read_slowly(struct sim *s, struct sim_machine *m, struct by
 static enum rgkv_err read_in_vain(const struct sim *s, struct sim_machine *m)
 {
     sickness_meet(s, m);
-    return m->sickness.reads_fail ? RGKV_IO : RGKV_DAMAGED;
+    return read_error(&m->sickness);
 }
 
 /* As in RocksDB, a block that cannot be read is never cached. */
@@ -185,7 +227,7 @@ static enum rgkv_err row_read(const struct table *t, struct bytes key, bool may_
     for (const struct sim_stored *st = m->stored; st < m->stored + m->n_stored; st++) {
         if (st->table != t)
             continue;
-        if (m->sickness.reads_fail || is_damaged_row(&st->damage, key))
+        if (m->sickness.reads_fail || m->sickness.starved || is_damaged_row(&st->damage, key))
             return may_wait ? read_in_vain(current.sim, m) : RGKV_PENDING;
         if (m->sickness.read_us && st->gid)
             return read_slowly(current.sim, m, key, may_wait);

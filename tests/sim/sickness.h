@@ -27,12 +27,15 @@ void sickness_delay_reads(struct sim *s, struct sim_machine *m, uint64_t us);
 void sickness_delay_writes(struct sim *s, struct sim_machine *m, uint64_t us);
 void sickness_fail_reads(struct sim *s, struct sim_machine *m);  /* Reading or opening any table gives IO. */
 void sickness_fail_writes(struct sim *s, struct sim_machine *m); /* Writing or syncing any log gives IO. */
+void sickness_starve(struct sim *s, struct sim_machine *m);      /* Reading or opening any table gives NO_MEMORY. */
 void sickness_fill(struct sim *s, struct sim_machine *m); /* The disk stays full even if the node deletes files. */
 
 /* These damage the machine's replica of group `gid`, and return false if it has none. */
 /* Reading a row whose key contains `text` gives DAMAGED, whether the row exists or not. "": all rows. */
 bool sickness_damage_rows(struct sim *s, struct sim_machine *m, uint64_t gid, const char *text);
 bool sickness_damage_table(struct sim *s, struct sim_machine *m, uint64_t gid); /* Its next opening gives DAMAGED. */
+/* From now on the damaged rows and tables of this machine give IO in place of DAMAGED, as bad sectors do. */
+void sickness_make_unreadable(struct sim *s, struct sim_machine *m);
 /* Flips a bit in the batch `which`, so that the next opening of the log finds it. Also returns false if the log has no
  * such batch. */
 enum damaged_batch { BATCH_BEFORE_OTHERS, BATCH_OF_LAST_ENTRY, BODY_OF_LAST_ENTRY };
@@ -45,7 +48,7 @@ bool sickness_is_damaged(const struct sim_machine *m);    /* True if a table or 
 
 struct sickness { /* Of one machine. */
     uint64_t read_us, write_us;
-    bool reads_fail, writes_fail, full;
+    bool reads_fail, writes_fail, full, starved, damage_is_unreadable;
     bool loop_hangs;
     uint64_t met_us;                           /* When the node first met the sickness. 0: it has not. */
     bool ever;                                 /* The disk has had a sickness, so the process may end with an error. */
@@ -77,6 +80,7 @@ void sickness_watch(struct table *t);                           /* Called for ea
 /* Returns true if a slow or hanging disk delays the event `e`. A copy of the event is then scheduled for later. */
 bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e);
 enum rgkv_err sickness_open_error(const struct sim_machine *m, const struct sim_stored *st);
+enum rgkv_err sickness_recheck(struct sim_machine *m, const struct sim_stored *st); /* As disk_errors_recheck(). */
 void sickness_keep_full(struct sim_machine *m); /* Called before the node learns its free space. */
 
 #endif

@@ -147,7 +147,7 @@ static void add_group(const struct fleet *f, struct layout *l, const struct ctrl
         if (!d || m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g->members, g->n, m->id))
             continue;
         enum ailment a = plan_member_ailment(f->plan, g, m->id, f->now_us);
-        d->is_healthy &= a != AILMENT_DAMAGED && a != AILMENT_FAILING;
+        d->is_healthy &= a != AILMENT_DAMAGED && a != AILMENT_FAILING && a != AILMENT_SHORTAGE;
         d->is_slow |= is_slow(a);
         added.disks[added.n++] = (unsigned)(d - l->disks);
     }

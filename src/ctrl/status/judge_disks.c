@@ -95,6 +95,16 @@ static void add_failing(struct status *s, const char *addr)
                            "errors go on, replace the disk: see rgkv-recovery(7).");
 }
 
+static void add_shortage(struct status *s, const char *addr)
+{
+    if (is_named(s, PROBLEM_SHORTAGE, addr))
+        return;
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_SHORTAGE, addr, "%s: the node lacks file descriptors or memory", addr);
+    buf_printf(&p->advice, "Its copies are kept, and the node keeps trying. Raise its limit of open files "
+                           "(LimitNOFILE, fs.file-max), or free memory there.");
+}
+
 static void add_slow(struct status *s, const struct plan_node *n, enum ailment cause)
 {
     const char *addr = n->report.addr;
@@ -117,6 +127,8 @@ static void judge_members(struct status *s, const struct status_group *g)
         const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
         if (n && cause == AILMENT_FAILING)
             add_failing(s, n->report.addr);
+        else if (n && cause == AILMENT_SHORTAGE)
+            add_shortage(s, n->report.addr);
         else if (n && (cause == AILMENT_SLOW_READS || cause == AILMENT_SLOW_WRITES))
             add_slow(s, n, cause);
     }

@@ -252,8 +252,8 @@ static void judge_member(struct status *s, const struct status_group *g, const s
     enum ailment cause = plan_member_ailment(s->plan, x.group, m->id, s->now_us);
     if (plan_is_old(x.node, x.group, m->id))
         add_old_copy(s, &x);
-    else if (cause == AILMENT_DAMAGED || cause == AILMENT_FAILING) /* judge_disks.c names these. */
-        return;
+    else if (cause == AILMENT_DAMAGED || cause == AILMENT_FAILING || cause == AILMENT_SHORTAGE)
+        return; /* judge_disks.c names these. */
     else if (x.replica ? x.replica->lost : x.pace.cut_off_us != 0)
         add_lost_replica(s, &x);
     else if (room_missing_bytes(&x))

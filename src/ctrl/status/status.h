@@ -49,6 +49,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(CUT_OFF, "machine_cut_off", DEGRADED)                                                                            \
     X(ONE_WAY, "machine_one_way", DEGRADED)                                                                            \
     X(DISK_FAILS, "disk_fails", DEGRADED)                                                                              \
+    X(SHORTAGE, "machine_lacks_resources", DEGRADED)                                                                   \
     X(DISK_HANGS, "disk_hangs", DEGRADED)                                                                              \
     X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
     X(REPLICA_FAULTY, "replica_faulty", DEGRADED)                                                                      \

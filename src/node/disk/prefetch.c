@@ -126,7 +126,7 @@ static enum rgkv_err noted(struct node *n, struct replica *r, enum rgkv_err err)
     disk_watch_table(n, r);
     if (err == RGKV_DAMAGED || !replica_disk_full(n, r))
         disk_watch_error(n, r, err, "a read failed");
-    return err;
+    return err == RGKV_NO_MEMORY ? RGKV_IO : err; /* After IO a client asks again. */
 }
 
 enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,

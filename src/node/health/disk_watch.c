@@ -4,7 +4,7 @@
 #define PAUSE_US 1500000u           /* The node gets a tick each second, so a longer gap is a pause of the process. */
 #define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
 #define FOLLOWER_HANGS_US 60000000u /* The limit while no call waits for the table. Load can starve compactions. */
-#define FAILS_AT_MOST_US 120000000u /* Input/output errors that go on for this long count as damage. */
+#define UNUSABLE_LASTS_US 12000000u /* Longer than the pause between two openings of a halted replica. */
 
 struct disk_job_in_flight {
     uint32_t replica; /* 0: the job saves the manifest. */
@@ -37,6 +37,7 @@ static enum node_input_kind outcome_of(enum node_effect_kind kind)
     case NODE_SNAPSHOT_INSTALL: return NODE_SNAPSHOT_INSTALLED;
     case NODE_RANGE: return NODE_RANGE_DONE;
     case NODE_DIGEST: return NODE_DIGESTED;
+    case NODE_RECHECK: return NODE_RECHECKED;
     case NODE_DELETE_REPLICA: return NODE_REPLICA_DELETED;
     case NODE_SNAPSHOT_DISCARD: case NODE_SEND: case NODE_REPLY: case NODE_EVENT: case NODE_FAILED: case NODE_AGAIN:
     case NODE_DUPLICATE: case NODE_STOPPED: break;
@@ -172,23 +173,65 @@ void disk_watch_reads_slow(struct node *n)
 
 /* ---- errors ---- */
 
+/* Returns true if the error begins a series. */
+static bool extend_sign(const struct node *n, uint64_t *until_us)
+{
+    bool begins = n->now_us >= *until_us;
+    *until_us = n->now_us + DISK_SIGN_LASTS_US;
+    return begins;
+}
+
 void disk_watch_error(struct node *n, struct replica *r, enum rgkv_err err, const char *why)
 {
     struct replica_faults *f = &r->faults;
-    if (err != RGKV_DAMAGED && err != RGKV_IO)
-        return;
-    bool begins = n->now_us >= f->fails_until_us, was_damaged = f->damaged;
-    if (begins)
-        f->fails_since_us = n->now_us;
-    f->fails_until_us = n->now_us + DISK_SIGN_LASTS_US;
-    f->damaged |= err == RGKV_DAMAGED || n->now_us >= f->fails_since_us + FAILS_AT_MOST_US;
-    if (was_damaged || (!begins && !f->damaged))
+    const char *news = NULL;
+    if (err == RGKV_DAMAGED && !f->damaged) {
+        f->damaged = true;
+        news = "damage was found in the copy of";
+    } else if (err == RGKV_IO || (err == RGKV_NO_MEMORY && MUTANT(shortage_blames_disk))) {
+        recheck_request(n, r);
+        news = extend_sign(n, &f->fails_until_us) ? "the disk reports an error to" : NULL;
+    } else if (err == RGKV_NO_MEMORY && extend_sign(n, &f->shortage_until_us)) {
+        news = "the node lacks file descriptors or memory for";
+    }
+    if (!news)
         return;
     if (why)
-        node_event(n, "group %lu: %s member %lu: %s", r->desc.gid,
-                   f->damaged ? "damage was found in the copy of" : "the disk reports an error to", r->desc.member,
-                   why);
+        node_event(n, "group %lu: %s member %lu: %s", r->desc.gid, news, r->desc.member, why);
     node_report_soon(n);
+}
+
+void disk_watch_refused(struct node *n, struct replica *r, enum rgkv_err err)
+{
+    disk_watch_error(n, r, err, NULL);
+    if (err == RGKV_IO && (!r->faults.recheck.unreadable || r->desc.old || r->state == REPLICA_DELETING))
+        r->faults.unusable_until_us = n->now_us + UNUSABLE_LASTS_US;
+}
+
+/* A job also gives IO if a full disk has closed its table. So only a recheck can show that the disk is at fault. */
+void disk_watch_job_failed(struct node *n, struct replica *r, const struct node_input *i)
+{
+    if (i->kind == NODE_REPLICA_DELETED)
+        disk_watch_refused(n, r, i->err);
+    else if (i->err == RGKV_IO)
+        recheck_request(n, r);
+    else if (i->kind == NODE_FLUSHED || i->kind == NODE_TRIMMED || i->kind == NODE_DIGESTED)
+        disk_watch_error(n, r, i->err, NULL);
+}
+
+bool disk_watch_means_damage(const struct replica *r, enum rgkv_err err)
+{
+    return err == RGKV_DAMAGED || (err == RGKV_IO && r->faults.recheck.found_damage && r->faults.recheck.unreadable);
+}
+
+/* A failing disk can take minutes to refuse an opening, and stays unusable meanwhile. */
+void disk_watch_tick(struct node *n, struct replica *r)
+{
+    if (n->now_us < r->faults.unusable_until_us && (r->state == REPLICA_HALTING || r->state == REPLICA_OPENING)) {
+        r->faults.unusable_until_us = n->now_us + UNUSABLE_LASTS_US;
+        r->faults.fails_until_us = MAX(r->faults.fails_until_us, r->faults.unusable_until_us);
+    }
+    recheck_tick(n, r);
 }
 
 void disk_watch_table(struct node *n, struct replica *r)
@@ -204,8 +247,11 @@ struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r
 {
     const struct disk_watch *w = &n->disk_watch;
     struct disk_signs s = w->signs;
-    s.flags = (r->faults.damaged ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
-              (n->now_us < r->faults.fails_until_us || n->manifest_fails ? DISK_FAILS : 0) |
+    const struct replica_faults *f = &r->faults;
+    s.flags = (f->damaged || f->recheck.found_damage ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
+              (n->now_us < f->fails_until_us || n->manifest_err == RGKV_IO ? DISK_FAILS : 0) |
+              (n->now_us < f->unusable_until_us || n->manifest_err == RGKV_IO ? DISK_UNUSABLE : 0) |
+              (n->now_us < f->shortage_until_us || n->manifest_err == RGKV_NO_MEMORY ? DISK_SHORTAGE : 0) |
               (n->now_us < w->reads_slow_until_us ? DISK_READS_SLOW : 0);
     return s;
 }

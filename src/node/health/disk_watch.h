@@ -1,8 +1,8 @@
-/* Derives struct disk_signs from the times and errors of the node's disk jobs (P84). It starts no job of its own. */
+/* Derives struct disk_signs from the times and errors of the node's disk jobs (P84). */
 #ifndef RGKV_NODE_DISK_WATCH_H
 #define RGKV_NODE_DISK_WATCH_H
 
-#include "node/node.h"
+#include "node/health/recheck.h"
 
 #define DISK_WRITES_KEPT 5u
 #define DISK_SIGN_LASTS_US 30000000u /* An error or a slow job is forgotten after this long without another one. */
@@ -18,8 +18,9 @@ struct disk_watch { /* Of a node. */
 };
 
 struct replica_faults { /* Of a replica. Kept while the replica is halted. */
-    bool damaged;
-    uint64_t fails_since_us, fails_until_us; /* The present series of input/output errors. */
+    bool damaged;       /* A checksum was wrong, or a file was missing or short. */
+    struct recheck recheck;
+    uint64_t fails_until_us, shortage_until_us, unusable_until_us; /* Ends of the flags with these names. */
 };
 
 void disk_watch_begun(struct node *n, const struct node_effect *e); /* For every effect that is handed out. */
@@ -29,8 +30,14 @@ void disk_watch_update(struct node *n);
 bool disk_watch_has_jobs(const struct node *n, const struct replica *r); /* Including jobs that are still queued. */
 void disk_watch_release(struct disk_watch *w);
 
-/* Records DAMAGED or IO, and ignores other results. Logs the first error of a series unless `why` is NULL. */
+/* Records DAMAGED, IO or NO_MEMORY, and no other result. Logs the first error of a series unless `why` is NULL. */
 void disk_watch_error(struct node *n, struct replica *r, enum rgkv_err err, const char *why);
+/* The same for an error after which the replica cannot use its files. */
+void disk_watch_refused(struct node *n, struct replica *r, enum rgkv_err err);
+void disk_watch_job_failed(struct node *n, struct replica *r, const struct node_input *i);
+/* True if a read with this result has met damage. IO counts only while a block of the replica stays unreadable. */
+bool disk_watch_means_damage(const struct replica *r, enum rgkv_err err);
+void disk_watch_tick(struct node *n, struct replica *r);
 void disk_watch_table(struct node *n, struct replica *r); /* Records the errors of all reads of the replica's table. */
 void disk_watch_reads_slow(struct node *n);
 struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r);

@@ -13,19 +13,19 @@ void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const ch
     va_start(args, format);
     vsnprintf(why, sizeof(why), format, args);
     va_end(args);
-    if (!halt_is_possible(n) || r->desc.alone || (err != RGKV_DAMAGED && err != RGKV_IO)) {
+    if (!halt_is_possible(n) || r->desc.alone || (err != RGKV_DAMAGED && !disk_error_may_pass(err))) {
         node_fail(n, "group %lu: %s", r->desc.gid, why);
         return;
     }
     if (n->failed || r->state == REPLICA_HALTING)
         return;
-    if (n->now_us >= r->faults.fails_until_us)
+    if (n->now_us >= MAX(r->faults.fails_until_us, r->faults.shortage_until_us))
         r->halt.pause_us = 0;
-    disk_watch_error(n, r, err, NULL);
+    disk_watch_refused(n, r, err);
     node_event(n, "group %lu: %s; member %lu halts%s", r->desc.gid, why, r->desc.member,
-               err == RGKV_IO ? ", and will try again" : " until it is repaired");
+               disk_error_may_pass(err) ? ", and will try again" : " until it is repaired");
     r->state = REPLICA_HALTING;
-    r->halt.may_pass = err == RGKV_IO;
+    r->halt.may_pass = disk_error_may_pass(err);
     r->halt.stepped_down = false;
     node_report_soon(n);
 }

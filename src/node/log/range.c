@@ -1,6 +1,7 @@
 /* The mark's value: le64 pass, index, term, next; then the cursor. */
 #include "node/log/range.h"
 
+#include "base/health.h"
 #include "base/mutant.h"
 #include "kv/kv.h"
 #include "rows/extent.h"
@@ -89,7 +90,7 @@ static enum rgkv_err remove_mark(const struct range_job *j)
     enum rgkv_err err = kv_open(j->table, j->group, j->nshards, &kv);
     kv_free(kv);
     if (err)
-        return err == RGKV_IO ? err : RGKV_PROTOCOL;
+        return disk_error_may_pass(err) ? err : RGKV_PROTOCOL;
     return table_write(j->table, changes, ARRAY_LEN(changes));
 }
 

@@ -5,12 +5,9 @@
 #define LOST_US 2000000u /* A disk is slow once its slow reads add up to this, not after a few delays. */
 #define REST_US 2000000u /* Pause after a trial that found no difference. It limits the extra reads. */
 
-/* An input/output error may be transient, so it means damage only once the replica counts as damaged. */
 static enum rgkv_err verdict_of(const struct replica *r, enum rgkv_err err)
 {
-    if (err == RGKV_OK || err == RGKV_DAMAGED)
-        return err;
-    return err == RGKV_IO && r->faults.damaged ? RGKV_DAMAGED : RGKV_IO;
+    return !err ? RGKV_OK : disk_watch_means_damage(r, err) ? RGKV_DAMAGED : RGKV_IO;
 }
 
 /* ---- at the leader ---- */

@@ -157,11 +157,12 @@ static void account(struct node *n, struct replica *r, const struct node_input *
     g->result.bytes = d->bytes;
     memcpy(g->result.digests, d->digests, sizeof(d->digests));
     g->result.miscounted = d->miscounted;
+    bool is_damage = disk_watch_means_damage(r, i->err);
     if (i->err)
         node_event(n, "group %" PRIu64 ": verification of member %" PRIu64 " %s: %s", r->desc.gid, r->desc.member,
-                   i->err == RGKV_DAMAGED ? "found damage" : "was interrupted", i->why);
+                   is_damage ? "found damage" : "was interrupted", i->why);
     if (i->err)
-        end(g, i->err == RGKV_DAMAGED ? READING_DAMAGED : READING_INTERRUPTED);
+        end(g, is_damage ? READING_DAMAGED : READING_INTERRUPTED);
     else if (d->done == d->count)
         end(g, READING_DONE);
     if (g->phase == PHASE_IDLE)

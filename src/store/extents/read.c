@@ -128,6 +128,13 @@ static void segment_close(struct segment_reader *r)
     r->file = NULL;
 }
 
+/* Turns the result of the vfs into that of a table's read. */
+static enum rgkv_err read_result(struct vfs *v, enum rgkv_err err, struct buf *why)
+{
+    vfs_explain(v, err, why);
+    return !err || err == RGKV_NO_MEMORY ? err : err == RGKV_NOT_FOUND ? RGKV_DAMAGED : RGKV_IO;
+}
+
 static enum rgkv_err segment_open(struct segment_reader *r, uint32_t segment, struct buf *why)
 {
     struct vfs *v = r->table->o.vfs;
@@ -137,8 +144,7 @@ static enum rgkv_err segment_open(struct segment_reader *r, uint32_t segment, st
     segment_close(r);
     r->segment = segment;
     extent_table_path(&r->table->table, segment, path);
-    enum rgkv_err err = vfs_explain(v, v->ops->open_to_read(v, path, &r->file), why);
-    return !err ? RGKV_OK : err == RGKV_NOT_FOUND ? RGKV_DAMAGED : RGKV_IO;
+    return read_result(v, v->ops->open_to_read(v, path, &r->file), why);
 }
 
 static enum rgkv_err check(struct extent_table *t, const struct extent *e, struct bytes data, struct buf *why)
@@ -158,8 +164,8 @@ static enum rgkv_err read_from_disk(struct segment_reader *r, const struct exten
     struct buf why = {0};
     size_t before = out->len;
     enum rgkv_err err = segment_open(r, e->segment, &why);
-    if (!err && v->ops->read(r->file, e->offset, MIN(e->len, VALUE_CHUNK_BYTES), out))
-        err = vfs_explain(v, RGKV_IO, &why);
+    if (!err)
+        err = read_result(v, v->ops->read(r->file, e->offset, MIN(e->len, VALUE_CHUNK_BYTES), out), &why);
     if (!err)
         err = check(t, e, bytes_from(buf_bytes(out), before), &why);
     if (err)
@@ -352,8 +358,10 @@ static enum rgkv_err check_run(struct scrub_run *run, struct buf *why)
     struct vfs *v = run->segments.table->o.vfs;
     enum rgkv_err err = segment_open(&run->segments, run->extents[0].segment, why);
     buf_clear(&run->data);
-    if (!err && v->ops->read_uncached(run->segments.file, run->extents[0].offset, run->bytes, &run->data))
-        err = vfs_explain(v, RGKV_DAMAGED, why);
+    if (!err) {
+        err = v->ops->read_uncached(run->segments.file, run->extents[0].offset, run->bytes, &run->data);
+        err = read_result(v, err, why);
+    }
     struct reader r = reader_of(buf_bytes(&run->data));
     for (size_t i = 0; !err && i < run->n; i++)
         err = check(run->segments.table, &run->extents[i], read_bytes(&r, run->extents[i].len), why);

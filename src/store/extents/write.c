@@ -188,7 +188,7 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
         t->collector.is_due = true;
     }
     if (e.err)
-        err = e.err == RGKV_DAMAGED ? write_past_damage(t, w) : RGKV_IO;
+        err = e.err == RGKV_DAMAGED ? write_past_damage(t, w) : e.err == RGKV_NO_MEMORY ? e.err : RGKV_IO;
     index_edit_release(&e);
     mem_free(stored);
     return err;
