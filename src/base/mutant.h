@@ -88,6 +88,7 @@
     X(extent_first_sweep_takes_dead, "P114: the first sweep of a segment frees its dead extents")                \
     X(extent_range_takes_newer, "P114: a deleted range frees the extents of later writes")                       \
     X(extent_late_death_forgotten, "P115: an extent that dies during a sweep keeps its space")                   \
+    X(older_table_opened,    "P120: a table that has lost flushed rows is opened, and deletes its extents")      \
     X(extent_hole_unsynced,  "P115: a sweep is recorded before its holes are durable")                           \
     X(extent_unlink_unsynced, "P115: a sweep is recorded before its unlink is durable")                          \
     X(wal_spare_early,       "P109: segments are reused before the manifest has the format")                     \

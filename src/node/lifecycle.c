@@ -42,6 +42,10 @@ void lifecycle_log_loss(struct node *n, struct replica *r)
     if (!r->loss_unlogged || r->state != REPLICA_REFUSED)
         return;
     r->loss_unlogged = false;
+    if (halt_is_possible(n) && !r->desc.alone) { /* P121 */
+        halt_replica(n, r, RGKV_DAMAGED, "the log of member %lu is missing: it will not vote again", r->desc.member);
+        return;
+    }
     node_event(n,
                "group %llu: the log of member %llu is missing: it will not vote again. Replace it%s: see \"A machine "
                "died\" in rgkv-recovery(7)",

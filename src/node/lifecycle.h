@@ -7,7 +7,7 @@
 void lifecycle_start_saved(struct node *n);  /* The manifest is durable: starts or opens the replicas that waited. */
 void lifecycle_drop_deleted(struct node *n); /* The manifest is durable: frees the replicas that it no longer names. */
 void lifecycle_opened(struct node *n, struct replica *r, const struct node_input *i);
-/* Logs once that the replica's log is lost, after the view's tombstones were obeyed or no controller has replied. */
+/* Reports a lost log once, as damage, after the view's tombstones were obeyed or no controller has replied. */
 void lifecycle_log_loss(struct node *n, struct replica *r);
 void lifecycle_end_recovery(struct node *n, struct replica *r); /* Clears the flag that node_give_up() has set. */
 void lifecycle_delete(struct node *n, struct replica *r);       /* Does nothing while a disk job uses the replica. */

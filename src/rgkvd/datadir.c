@@ -67,16 +67,17 @@ static enum rgkv_err check_blank(struct vfs *v, const char *dir, struct buf *why
 {
     char path[VFS_PATH_BYTES];
     vfs_path(path, dir, "replicas");
-    enum rgkv_err err = check_names(v, dir, harmless, "no data of a node: use an empty directory", why);
-    if (err)
-        return vfs_explain(v, err, why);
-    err = check_names(v, path, nothing, "the manifest of its node is missing: put that back, or remove the replicas", why);
-    return err == RGKV_NOT_FOUND ? RGKV_OK : vfs_explain(v, err, why);
+    enum rgkv_err err = check_names(v, path, nothing, "the manifest of its node is missing" DATADIR_REMEDY, why);
+    if (!err || err == RGKV_NOT_FOUND)
+        err = check_names(v, dir, harmless, "no data of a node: use an empty directory", why);
+    return vfs_explain(v, err, why);
 }
 
 static enum rgkv_err load(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why)
 {
     enum rgkv_err err = server_manifest_load(v, dir, ret_m, why);
+    if (err == RGKV_DAMAGED)
+        buf_printf(why, DATADIR_REMEDY);
     if (err != RGKV_NOT_FOUND)
         return err;
     buf_clear(why);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "auth/renewal.h"
+#include "rgkvd/datadir.h"
 
 #define LOG_INTERVAL_US (60u * 1000000u)
 
@@ -139,10 +140,7 @@ static enum rgkv_err check_contradictions(const struct options *o, const struct 
                                           struct buf *why)
 {
     if (created_with_key(m) && !found)
-        buf_printf(why,
-                   "%s/key is missing, and the cluster is encrypted: put it back, or replace this node "
-                   "(see rgkv-recovery(7))",
-                   o->data);
+        buf_printf(why, "%s/key is missing, and the cluster is encrypted" DATADIR_REMEDY, o->data);
     else if (created_with_key(m) && o->insecure && !o->key)
         buf_printf(why, "%s belongs to a cluster that is encrypted: start the node without --insecure", o->data);
     return why->len ? RGKV_CONFLICT : RGKV_OK;
@@ -173,12 +171,25 @@ static void find_files(struct keys *k, const struct options *o)
         key_file_default(k->shared);
 }
 
+/* The file has no checksum, and is still valid text if it is cut at the end of a line. */
+static enum rgkv_err read_own(struct keys *k, const struct manifest *m, struct buf *why)
+{
+    enum rgkv_err err = key_file_read(k->own, &k->text, why);
+    if (!m->cluster || err == RGKV_NOT_FOUND)
+        return err;
+    if (!err && (!k->text.has_cluster || !k->text.has_node))
+        err = FAILURE(why, RGKV_DAMAGED, "%s is damaged (it lacks a key)", k->own);
+    if (err && err != RGKV_NOT_PERMITTED)
+        buf_printf(why, DATADIR_REMEDY);
+    return err;
+}
+
 enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest *m, struct tls_identity **ret_i,
                         struct buf *why)
 {
     *ret_i = NULL;
     find_files(k, o);
-    enum rgkv_err err = key_file_read(k->own, &k->text, why);
+    enum rgkv_err err = read_own(k, m, why);
     bool found = !err;
     if (err && err != RGKV_NOT_FOUND)
         return err;

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "node/node.h"
+#include "node/request/apply.h"
 #include "store/extents/index.h"
 #include "store/smallfile.h"
 
@@ -25,7 +25,12 @@ static enum rgkv_err number_of(struct bytes content, const char *path, uint64_t 
     return RGKV_OK;
 }
 
-static bool is_table(const char *name) { return strncmp(name, "table.", 6) == 0; }
+/* A name like table.1.bak is not ours. */
+static bool is_table(const char *name)
+{
+    const char *number = text_starts(name, "table.") ? name + strlen("table.") : "";
+    return number[0] && strspn(number, "0123456789") == strlen(number);
+}
 
 /* Without the pointer the table is the first one, unless that was replaced: then the pointer is lost, and what is here must not be
  * taken for the remains of a crash and removed. */
@@ -33,7 +38,8 @@ static enum rgkv_err check_never_replaced(struct replica_files *f, const char *p
 {
     struct buf names = {0};
     bool first = false, other = false;
-    enum rgkv_err err = vfs_explain(f->vfs, f->vfs->ops->list(f->vfs, f->dir, &names), why);
+    enum rgkv_err err = f->vfs->ops->list(f->vfs, f->dir, &names);
+    err = err == RGKV_NOT_FOUND ? RGKV_OK : vfs_explain(f->vfs, err, why);
     for (size_t at = 0; !err && at < names.len; at += strlen((const char *)names.data + at) + 1) {
         const char *name = (const char *)names.data + at;
         first |= strcmp(name, "table.1") == 0;
@@ -140,42 +146,60 @@ static enum rgkv_err open_table(struct replica_files *f, uint64_t number, struct
     return err;
 }
 
-static enum rgkv_err open_dir(struct replica_files *f, struct buf *why)
+static enum rgkv_err probe_applied(struct replica_files *f, const char *table, uint64_t *ret_index, struct buf *why)
+{
+    struct buf row = {0};
+    struct raft_config config;
+    uint64_t term;
+    enum rgkv_err err = table_rocks_probe(table, f->shared, bytes_str(TABLE_APPLIED_KEY), &row, why);
+    *ret_index = 0;
+    if (!err && applied_row_decode(buf_bytes(&row), ret_index, &term, &config))
+        err = FAILURE(why, RGKV_DAMAGED, "the table in %s is damaged: its position in the log is not valid", table);
+    buf_release(&row);
+    return err == RGKV_NOT_FOUND ? RGKV_OK : err;
+}
+
+/* OK proves that the log has each entry that the table lacks. NOT_FOUND: the log is lost. */
+static enum rgkv_err open_log(struct replica_files *f, struct wal_recovered *ret_recovered, struct buf *why)
+{
+    char path[VFS_PATH_BYTES], table[VFS_PATH_BYTES];
+    vfs_path(path, f->dir, "wal");
+    table_path(f, table, f->number);
+    f->places = wal_places_new(path, WAL_LARGE_ENTRY_BYTES);
+    struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = !f->blank, .spares = f->spares,
+                                  .places = f->places, .table = table};
+    enum rgkv_err err = probe_applied(f, table, &options.wanted_after, why);
+    return err ? err : wal_open(f->vfs, path, &f->identity, &options, &f->wal, ret_recovered, why);
+}
+
+/* The process that wrote `current` may have ended before that file was durable. The table before goes only then. */
+static enum rgkv_err remove_other_tables(struct replica_files *f, struct buf *why)
 {
     char keep[32];
-    enum rgkv_err err = vfs_explain(f->vfs, make_dir(f->vfs, f->dir), why);
-    if (!err)
-        err = read_number(f, why);
-    if (err)
-        return err;
     snprintf(keep, sizeof(keep), "table.%llu", (unsigned long long)f->number);
-    err = f->vfs->ops->sync_dir(f->vfs, f->dir); /* who wrote the pointer may have ended before it was durable: the table before goes only then */
+    enum rgkv_err err = f->vfs->ops->sync_dir(f->vfs, f->dir);
     return vfs_explain(f->vfs, err ? err : remove_strays(f->vfs, f->dir, other_table, keep), why);
 }
 
+/* P120: nothing is deleted until the log and the table are known to fit. */
 enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *ret_recovered, struct buf *why)
 {
-    char path[VFS_PATH_BYTES];
-    enum rgkv_err err = open_dir(f, why);
+    struct wal_recovered recovered = {0};
+    enum rgkv_err err = f->blank ? vfs_explain(f->vfs, make_dir(f->vfs, f->dir), why) : RGKV_OK;
+    err = err ? err : read_number(f, why);
     if (err)
         return err;
-    vfs_path(path, f->dir, "wal");
-    f->places = wal_places_new(path, WAL_LARGE_ENTRY_BYTES);
-    struct wal_recovered recovered = {0};
-    /* The table first: of a long log only what it lacks is wanted in memory. Beside a log that is missing nothing is made. */
-    if (wal_exists(f->vfs, path))
-        err = open_table(f, f->number, &f->table, why);
-    struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = !f->blank, .spares = f->spares,
-                                  .places = f->places, .wanted_after = f->table ? node_applied_in(f->table) : 0};
-    if (!err)
-        err = wal_open(f->vfs, path, &f->identity, &options, &f->wal, &recovered, why);
-    if (err == RGKV_NOT_FOUND && !f->table) {
+    err = open_log(f, &recovered, why);
+    if (err == RGKV_NOT_FOUND) {
         replica_files_close(f);
         *ret_recovered = (struct wal_recovered){.created = true};
         return RGKV_OK;
     }
-    if (!err && !f->table)
-        err = open_table(f, f->number, &f->table, why);
+    if (!err || err == RGKV_NO_SPACE) { /* The log writes only after its checks, and may need these tables' space. */
+        enum rgkv_err removed = remove_other_tables(f, why);
+        err = err ? err : removed;
+    }
+    err = err ? err : open_table(f, f->number, &f->table, why);
     if (err) {
         wal_recovered_release(&recovered);
         replica_files_close(f);

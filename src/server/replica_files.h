@@ -42,7 +42,7 @@ struct replica_files {
 /* The set's directory: made if need be, and what deletions left there is cleared away. */
 MUST_USE enum rgkv_err replica_files_prepare(struct vfs *v, const char *dir, struct buf *why);
 /* A log that is missing and was not blank is told as created, and nothing is opened or made in its place: else the next start would take
- * what was made for the log that was lost (P1). */
+ * what was made for the log that was lost (P1). DAMAGED: no data was deleted (P120). */
 MUST_USE enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *ret_recovered, struct buf *why);
 void replica_files_close(struct replica_files *f);
 /* Closes, and removes all. One that is gone already is OK. */

@@ -100,7 +100,7 @@ static rocksdb_options_t *with_named_options(rocksdb_options_t *base)
     return o;
 }
 
-static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const char *dir)
+rocksdb_options_t *table_rocks_options_new(const struct table_rocks_shared *s, const char *dir)
 {
     rocksdb_options_t *o = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(o, 1);
@@ -335,7 +335,7 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
     pthread_mutex_init(&t->writing, NULL);
     t->table.ops = &rocks_ops;
     t->shared = shared;
-    t->options = options_new(shared, dir);
+    t->options = table_rocks_options_new(shared, dir);
     t->read = rocksdb_readoptions_create();
     t->read_now = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(t->read_now, TABLE_ROCKS_FROM_CACHE);

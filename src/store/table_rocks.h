@@ -20,6 +20,10 @@ struct table_rocks_shared;  /* cache, background threads */
 /* The threads that compact have the caller's nice value and `compaction_nice` more (of the first call: a process has them once). */
 struct table_rocks_shared *table_rocks_shared_new(uint64_t budget_bytes, int compaction_nice);
 void table_rocks_shared_free(struct table_rocks_shared *s);
+/* Appends the value that table_rocks_open() would find for `key`, and changes no file. NOT_FOUND: there is no such row,
+ * or no database yet. DAMAGED: a file is missing or wrong, and an open might delete the others. Blocks. */
+MUST_USE enum rgkv_err table_rocks_probe(const char *dir, struct table_rocks_shared *shared, struct bytes key,
+                                         struct buf *out, struct buf *why);
 /* Opens or creates; whoever names `dir` syncs the directory that it is in. `why` gets RocksDB's own words on failure (DAMAGED, IO, CONFLICT, NO_SPACE). */
 MUST_USE enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why);
 /* Makes everything written before the call durable; OK only if the write buffers are seen to hold none of it.

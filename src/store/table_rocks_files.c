@@ -154,8 +154,11 @@ void table_rocks_file_remove(const struct table_rocks *t, const char *name)
     mem_free(path);
 }
 
-bool table_rocks_was_ingesting(const struct table_rocks *t)
+/* RocksDB also tries the name that LevelDB gave a file, and reports the last one. */
+bool table_rocks_lost_ingestion(const struct table_rocks *t, const char *error)
 {
+    if (!strstr(error, "No such file") || (!strstr(error, ".sst") && !strstr(error, ".ldb")))
+        return false;
     char *path = named_path_new(t, INGESTING);
     bool marked = access(path, F_OK) == 0;
     mem_free(path);

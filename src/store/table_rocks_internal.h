@@ -89,6 +89,7 @@ static inline void table_rocks_count_nothing(void) { rocksdb_set_perf_level(rock
 /* What RocksDB said as an error; OK when it said nothing. Takes the text, and appends it to `why`, which may be NULL. */
 enum rgkv_err table_rocks_failed(char *text, struct buf *why);
 
+rocksdb_options_t *table_rocks_options_new(const struct table_rocks_shared *s, const char *dir);
 uint64_t table_rocks_property(struct table_rocks *t, const char *name); /* 0 if it is unknown */
 /* Writes one batch into the write buffers. The caller holds `writing`. */
 enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct table_change *changes, size_t n);
@@ -121,6 +122,11 @@ enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err); /* Ret
 MUST_USE enum rgkv_err table_rocks_check(struct table_rocks *t);          /* Also finds errors of background threads. */
 /* Opens a stopped table again. NO_SPACE, PENDING: not yet. */
 MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);
+
+/* ---- table_rocks_probe.c: the caller holds `writing`, and has ended the background work ---- */
+
+/* DAMAGED: a new open would not find all changes that were flushed. */
+MUST_USE enum rgkv_err table_rocks_probe_flushed(struct table_rocks *t);
 
 /* ---- table_rocks_levels.c ---- */
 
@@ -177,7 +183,8 @@ uint64_t table_rocks_uncounted_bytes(struct table *t, struct bytes from, struct 
 
 /* False: the batch is to be written as others are; nothing has happened. True: all of it was taken, or nothing, and *ret_err says why. */
 bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, enum rgkv_err *ret_err);
-bool table_rocks_was_ingesting(const struct table_rocks *t);    /* True after an ingestion that failed or was interrupted. */
+/* True if an ingestion that failed or was interrupted explains RocksDB's `error` of an open. */
+bool table_rocks_lost_ingestion(const struct table_rocks *t, const char *error);
 void table_rocks_remove_leftovers(const struct table_rocks *t); /* of a crash during that */
 /* A file of our own in the table's directory, with so many bytes allocated. NO_SPACE, IO. */
 MUST_USE enum rgkv_err table_rocks_file_make(const struct table_rocks *t, const char *name, uint64_t bytes);

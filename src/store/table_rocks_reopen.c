@@ -81,17 +81,6 @@ static void close_database(struct table_rocks *t)
     t->db = NULL;
 }
 
-static bool mentions(const struct buf *why, const char *message)
-{
-    return why->len && memmem(why->data, why->len, message, strlen(message));
-}
-
-/* RocksDB also tries the name that LevelDB gave a file, and reports the last one. */
-static bool lacks_a_file(const struct buf *why)
-{
-    return mentions(why, "No such file") && (mentions(why, ".sst") || mentions(why, ".ldb"));
-}
-
 /* RocksDB deletes the files of an ingestion whose MANIFEST record failed, although the record may be on the disk. No
  * record follows that one, so the last state that has all its files is the state before the batch. Without the mark of
  * an ingestion a missing file is damage. */
@@ -99,7 +88,7 @@ enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *setti
 {
     struct buf message = {0};
     enum rgkv_err err = open_with(t, settings, &message);
-    if (err && lacks_a_file(&message) && table_rocks_was_ingesting(t)) {
+    if (err && table_rocks_lost_ingestion(t, buf_string(&message))) {
         buf_clear(&message);
         err = open_with(t, "best_efforts_recovery=true;disable_auto_compactions=true", &message);
         if (!err) {
@@ -113,7 +102,7 @@ enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *setti
         t->levels.defers = false;
         table_rocks_levels_follow(t);
     } else if (why) {
-        buf_put(why, buf_bytes(&message));
+        buf_printf(why, "%s", buf_string(&message));
     }
     buf_release(&message);
     return err;
@@ -223,7 +212,9 @@ static enum rgkv_err reopen(struct table_rocks *t)
     struct timespec until;
     rocksdb_cancel_all_background_work(t->db, 1); /* This also ends a trim or flush on another thread. Reads go on. */
     table_rocks_unflushed_prune(t);
-    enum rgkv_err err = table_rocks_unflushed_read(t, &r);
+    enum rgkv_err err = table_rocks_probe_flushed(t);
+    if (!err)
+        err = table_rocks_unflushed_read(t, &r);
     if (err)
         return err;
     clock_gettime(CLOCK_REALTIME, &until);

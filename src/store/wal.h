@@ -39,16 +39,16 @@ struct wal_options {
     uint64_t segment_bytes;        /* start a new segment beyond this; default 16 MiB if 0 */
     bool must_exist;               /* there was a log here: none is founded in its place */
     uint64_t wanted_after;         /* entries up to here are not given, and need not be read: a table has them */
+    const char *table;             /* That table's path, or NULL. With a path, a log that begins later is DAMAGED. */
     struct wal_spares *spares;     /* Borrowed until wal_close. NULL: no segment is reused. */
     struct wal_places *places;     /* Borrowed until wal_close, and new for each wal_open. May be NULL. */
 };
 
-/* `dir` exists or is created. An empty directory is a new log; NOT_FOUND if it must exist. */
+/* An empty or missing directory becomes a new log; NOT_FOUND if the log must exist. */
 MUST_USE enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
                                 struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why);
 void wal_close(struct wal *w);
 void wal_recovered_release(struct wal_recovered *r);
-bool wal_exists(struct vfs *v, const char *dir); /* false, too, if that cannot be seen: wal_open will say why */
 
 /* {0} is an empty batch. */
 struct wal_batch {

@@ -30,6 +30,7 @@ struct recovery {
     struct buf path_text;
     struct raft_entry *entries; /* from the base, or wanted_after, + 1 */
     uint64_t wanted_after;      /* those up to here are at most checked */
+    const char *table;
     size_t n_entries, cap_entries;
     struct wal_place last_batch; /* of the newest segment; offset 0: none in it */
     uint64_t torn_bytes;
@@ -61,7 +62,8 @@ static bool parse_name(const char *name, uint64_t *ret_number)
 static enum rgkv_err list_segments(struct recovery *r)
 {
     struct buf names = {0};
-    enum rgkv_err err = io_failed(r, r->w->vfs->ops->list(r->w->vfs, r->w->dir, &names));
+    enum rgkv_err err = r->w->vfs->ops->list(r->w->vfs, r->w->dir, &names);
+    err = err == RGKV_NOT_FOUND ? RGKV_OK : io_failed(r, err);
     for (size_t at = 0; at < names.len; at += strlen((char *)names.data + at) + 1) {
         uint64_t number;
         if (!parse_name((char *)names.data + at, &number))
@@ -71,18 +73,6 @@ static enum rgkv_err list_segments(struct recovery *r)
     }
     buf_release(&names);
     return err;
-}
-
-bool wal_exists(struct vfs *v, const char *dir)
-{
-    struct buf names = {0};
-    uint64_t number;
-    bool found = false;
-    if (v->ops->list(v, dir, &names) == RGKV_OK)
-        for (size_t at = 0; !found && at < names.len; at += strlen((char *)names.data + at) + 1)
-            found = parse_name((char *)names.data + at, &number);
-    buf_release(&names);
-    return found;
 }
 
 static enum rgkv_err header_of(struct recovery *r, uint64_t number, struct wal_segment_header *ret_h, uint64_t *ret_seed)
@@ -212,6 +202,9 @@ static enum rgkv_err begin_segment(struct recovery *r, const struct wal_segment_
 {
     struct wal *w = r->w;
     if (w->n_segments == 0) {
+        if (r->table && h->base_index > r->wanted_after && !MUTANT(older_table_opened))
+            return FAILURE(r->why, RGKV_DAMAGED, "the table in %s is older than the beginning of its log, so files are "
+                           "missing or cut short: see FAILURES in rgkvd(8)", r->table);
         wal_terms_reset(&w->terms, h->base_index, h->base_term);
     } else {
         bool joins = h->first_sequence == w->next_sequence && wal_terms_has(&w->terms, h->base_index) &&
@@ -398,7 +391,8 @@ enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity
                        struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why)
 {
     struct recovery r = {.w = wal_new(v, dir, id, options), .why = ret_why, .wanted_after = options ? options->wanted_after : 0};
-    enum rgkv_err err = io_failed(&r, v->ops->mkdir(v, dir));
+    r.table = options ? options->table : NULL;
+    enum rgkv_err err = options && options->must_exist ? RGKV_OK : io_failed(&r, v->ops->mkdir(v, dir));
     if (!err)
         err = list_segments(&r);
     r.created = !err && r.n_numbers == 0;

@@ -47,6 +47,7 @@ struct extent_table_options {
 };
 
 /* Reads one row for each shard that has extents, and two for each unswept segment up to the newest one with extents.
+ * A table without an index deletes all links, so wal_open() must have accepted the inner table first (P120).
  * After an error the caller must free the inner table. */
 MUST_USE enum rgkv_err extent_table_open(const struct extent_table_options *o, struct table **ret_t, struct buf *why);
 struct table *extent_table_inner(struct table *t);                            /* Never waits. */

@@ -24,9 +24,13 @@ enum rgkv_err rig_open(struct extent_rig *r, struct wal_recovered *ret_recovered
                                                .places = r->places,
                                                .shared = r->shared,
                                                .sizes = r->sizes};
-    const struct wal_options wal = {.segment_bytes = r->segment_bytes, .spares = r->spares, .places = r->places};
-    enum rgkv_err err = extent_table_open(&table, &r->table, why);
-    return err ? err : wal_open(r->vfs, log, &(struct wal_identity){1, 2, 3, 4}, &wal, &r->wal, ret_recovered, why);
+    const struct wal_options wal = {.segment_bytes = r->segment_bytes,
+                                    .wanted_after = r->applied,
+                                    .table = r->table_name,
+                                    .spares = r->spares,
+                                    .places = r->places};
+    enum rgkv_err err = wal_open(r->vfs, log, &(struct wal_identity){1, 2, 3, 4}, &wal, &r->wal, ret_recovered, why);
+    return err ? err : extent_table_open(&table, &r->table, why);
 }
 
 void rig_close(struct extent_rig *r)

@@ -18,6 +18,8 @@ struct extent_rig {
     enum rgkv_err (*flush)(struct table *inner);
     struct extent_sizes sizes;
     uint64_t segment_bytes, cache_bytes;
+    const char *table_name; /* If set, the log is checked against `applied`, and gives only later entries. */
+    uint64_t applied;
     /* While the rig is open: */
     struct wal_spares *spares;
     struct wal_places *places;

@@ -1,6 +1,7 @@
 /* Runs of the model (model.h). They need no cluster, and are scenarios so that they get seeds and mutants. */
 #include <inttypes.h>
 
+#include "store/table_mem.h"
 #include "tests/sim/extents/model.h"
 #include "tests/sim/scenario.h"
 
@@ -161,10 +162,57 @@ static void cut_each_call_of_recoveries(struct sim *s)
     }
 }
 
+/* ---- a table that has lost flushed rows (P120) ---- */
+
+static void work_and_settle(struct model *m)
+{
+    for (unsigned i = 0; i < RANDOM_STEPS / 2 && !m->failure; i++)
+        model_step(m);
+    model_settle(m);
+}
+
+static enum rgkv_err start_with(const struct model *m, struct table *inner, uint64_t applied)
+{
+    struct extent_rig rig = m->rig;
+    struct wal_recovered found = {0};
+    struct buf why = {0};
+    rig.inner = inner;
+    rig.table_name = "table";
+    rig.applied = applied;
+    enum rgkv_err err = rig_open(&rig, &found, &why);
+    rig_close(&rig);
+    wal_recovered_release(&found);
+    buf_release(&why);
+    return err;
+}
+
+/* The older table is empty in run 0. The last start has the right table again, and must find all rows. */
+static void older_tables(struct sim *s)
+{
+    for (unsigned run = 0; run < 2 && !s->failed; run++) {
+        struct model *m = extent_model_new(stream(s, run));
+        model_start(m);
+        if (run)
+            work_and_settle(m);
+        struct table *older = table_mem_copy(m->rig.inner);
+        const unsigned applied = m->applied;
+        work_and_settle(m);
+        model_end(m, MODEL_POWER_CUT);
+        unsigned refusals = 0;
+        for (unsigned start = 0; start < 3; start++)
+            refusals += start_with(m, older, applied) == RGKV_DAMAGED;
+        table_free(older);
+        model_start(m);
+        finish(s, m, "run", run);
+        check(s, refusals == 3, "each start with the older table reports damage");
+    }
+}
+
 const struct scenario scenarios_extents[] = {
     {"EX1", "extents through failed calls, crashes and copies", 3, -1, random_faults},
     {"EX2", "extents through a crash or a power cut at each system call", 3, -1, cut_each_call},
     {"EX3", "extents through a second crash at each system call of a recovery", 3, -1, cut_each_call_of_recoveries},
     {"EX4", "a file system without holes or hard links gets no extents", 3, -1, plain_file_systems},
+    {"EX5", "a start with a table that has lost flushed rows deletes no extent", 3, -1, older_tables},
     {0},
 };

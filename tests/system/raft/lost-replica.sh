@@ -1,7 +1,7 @@
 #!/bin/bash
 # P1: a member whose log is gone never votes again, and the way out that rgkvd(8) names works: the node serves on, another
 # group takes the shards over, and what is left of the old group is deleted everywhere. Nor does a controller that lost its
-# whole directory vote (P2); it serves as a plain node.
+# whole directory vote (P2); it serves as a plain node. P121: `repair` replaces a member without a log.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 180
 nodes_start 4 3
@@ -9,6 +9,14 @@ mount_start a "timeout=4" || exit 1
 m=$work/a
 join_group 101 1 2 3 || exit 1
 for i in $(seq 20); do echo "value $i" >"$m/k$i" || fail "put"; done
+
+node_kill 1
+rm -r "$work"/node1/replicas/101-*/wal
+node_again 1
+check "a missing log is damage" wait_until 20 grep -q "rgkvfs repair" "$m/.ctrl/status"
+check "repair accepts it" "$rgkvfs" repair "$m"
+check "the copy is replaced" wait_until 60 grep -q "on ${node_addr[1]} was damaged .* been replaced" "$m/.ctrl/status"
+check "and the cluster is sound" wait_until 30 "$rgkvfs" check "$m"
 
 node_kill 3
 mkdir "$work/away"

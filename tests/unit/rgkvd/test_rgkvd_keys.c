@@ -105,6 +105,12 @@ static void a_node_of_a_cluster_uses_only_its_own_key_file(void **state)
     assert_int_equal(mode_of(w->shared), 0);
     assert_int_equal(open_keys(w, false, true, &id), RGKV_CONFLICT);
     assert_true(why_contains(w, "without --insecure"));
+    struct key_text cut;
+    assert_int_equal(key_file_read(w->own, &cut, &w->why), RGKV_OK);
+    cut.has_node = false;
+    assert_int_equal(key_file_replace(w->own, &cut, &w->why), RGKV_OK);
+    assert_int_equal(open_keys(w, false, false, &id), RGKV_DAMAGED);
+    assert_true(why_contains(w, "has lost its identity"));
     unlink(w->own);
     assert_int_equal(open_keys(w, false, false, &id), RGKV_CONFLICT);
     assert_true(why_contains(w, "/key is missing"));

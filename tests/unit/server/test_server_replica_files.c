@@ -2,6 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include "base/prng.h"
+#include "node/request/apply.h"
 #include "rows/rows.h"
 #include "server/replica_files.h"
 #include "store/smallfile.h"
@@ -64,6 +65,14 @@ static void table_set(struct table *t, const char *value)
     assert_int_equal(table_write(t, &c, 1), RGKV_OK);
 }
 
+static void table_set_applied(struct table *t, uint64_t index, uint64_t term)
+{
+    struct buf row = {0};
+    applied_row_encode(&row, index, term, &(struct raft_config){.n = 1, .members = {{.id = 4, .node = 1, .voter = true, .addr = "a:1"}}});
+    assert_int_equal(table_write(t, &(struct table_change){TABLE_PUT, bytes_str(TABLE_APPLIED_KEY), buf_bytes(&row)}, 1), RGKV_OK);
+    buf_release(&row);
+}
+
 static void table_holds(struct table *t, const char *value)
 {
     struct buf out = {0};
@@ -101,6 +110,7 @@ static void with_incoming(struct disk *d)
     table_set(d->files.table, "old");
     assert_int_equal(replica_files_incoming(&d->files, &d->why), RGKV_OK);
     table_set(d->files.incoming, "new");
+    table_set_applied(d->files.incoming, 100, 2);
 }
 
 static void log_and_flushed_table_come_back_at_the_next_open(void **state)
@@ -224,7 +234,7 @@ static void a_crash_between_table_and_log_leaves_the_new_table_with_the_old_log(
     assert_int_equal(small_file_write(d->vfs, in_store_dir("replicas/2-3-4/current"), buf_bytes(&two), &d->why), RGKV_OK);
     open_again(d, &r);
     table_holds(d->files.table, "new");
-    assert_int_equal(r.n_entries, 5); /* the node compares with the table's row and asks for a reset */
+    assert_int_equal(r.n_kept, 5); /* the node compares with the table's row and asks for a reset */
     assert_false(exists(d, "replicas/2-3-4/table.1"));
     wal_recovered_release(&r);
     buf_release(&two);
@@ -274,6 +284,7 @@ static void a_second_snapshot_replaces_the_first_one_that_was_not_finished(void 
     assert_int_equal(replica_files_incoming(&d->files, &d->why), RGKV_OK);
     table_holds(d->files.incoming, NULL);
     table_set(d->files.incoming, "second");
+    table_set_applied(d->files.incoming, 7, 1);
     assert_int_equal(replica_files_install(&d->files, 7, 1, &d->why), RGKV_OK);
     assert_int_equal(replica_files_retire(&d->files, &d->why), RGKV_OK);
     open_again(d, NULL);

@@ -4,6 +4,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -474,6 +476,26 @@ static void a_large_batch_is_written_over_a_damaged_block(void **state)
     buf_release(&found);
 }
 
+/* RocksDB would open the older state without an error, and delete the newer file. */
+static void P120_a_table_is_not_reopened_with_a_manifest_that_has_lost_a_flush(void **state)
+{
+    glob_t manifest;
+    struct stat before;
+    assert_int_equal(glob(in_store_dir("t/MANIFEST-*"), 0, NULL, &manifest), 0);
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(stat(manifest.gl_pathv[0], &before), 0);
+        put_row(i, 1);
+        assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    }
+    put_row(2, 1);
+    assert_int_equal(truncate(manifest.gl_pathv[0], before.st_size), 0);
+    table_rocks_note(table_rocks_of(t), RGKV_NO_SPACE);
+    assert_int_equal(table_rocks_flush(t), RGKV_DAMAGED);
+    assert_int_equal(unlink(in_store_dir("t/CURRENT")), 0);
+    assert_int_equal(table_rocks_flush(t), RGKV_DAMAGED);
+    globfree(&manifest);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -491,6 +513,7 @@ int main(void)
         TEST(a_scan_does_not_read_a_long_deleted_range),
         TEST(writes_go_on_after_a_trim_has_met_damage),
         TEST(writes_go_on_after_an_automatic_compaction_has_met_damage),
+        TEST(P120_a_table_is_not_reopened_with_a_manifest_that_has_lost_a_flush),
         TEST(a_large_batch_is_written_over_a_damaged_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
