@@ -94,7 +94,7 @@ struct replica {
     uint64_t elections;               /* Elections won in this run. */
     uint64_t disk_bytes;              /* Size of the log's files. */
     uint64_t delete_retry_us;         /* Time to repeat a failed deletion. 0: none has failed. */
-    bool deletion_failed; /* Only the first failure is logged. */
+    bool deletion_failed;             /* Only the first failure is logged. */
     bool loss_unlogged;               /* Its log is missing, and the node has not said so yet. */
     uint64_t stranger, stranger_conn; /* The last sender whose address is not known, and its connection. */
     struct leader_clock clock;

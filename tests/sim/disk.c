@@ -122,6 +122,8 @@ static enum rgkv_err bury(struct sim_machine *m, struct sim_stored *st)
 
 static enum rgkv_err stored_delete(struct sim_machine *m, struct sim_stored *st)
 {
+    if (m->sickness.read_only)
+        return RGKV_IO;
     if (st->gid != UINT64_MAX) { /* else only the last sync had failed */
         enum rgkv_err err = bury(m, st);
         if (err)

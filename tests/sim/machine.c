@@ -499,6 +499,11 @@ void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const st
 
 static void manifest_saved(struct sim *s, struct sim_machine *m)
 {
+    if (m->sickness.read_only) {
+        buf_release(&m->manifest_pending);
+        machine_step(s, m, &(struct node_input){.kind = NODE_MANIFEST_SAVED, .err = RGKV_IO});
+        return;
+    }
     buf_release(&m->manifest);
     m->manifest = m->manifest_pending;
     m->manifest_pending = (struct buf){0};

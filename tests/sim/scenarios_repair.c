@@ -12,6 +12,8 @@
 #define SPARE_MACHINE 6u
 #define REPAIR_MS 90000u
 #define STEP_MS 20u
+#define OUTAGE_MS 150000u
+#define SHORT_HEAL_S 10u
 
 /* ---- observations ---- */
 
@@ -252,6 +254,154 @@ static void errors_pass(struct sim *s)
     end(s);
 }
 
+static void repairs_do_not_slow_down(struct sim *s)
+{
+    begin(s, GIDS(GROUP), HEAL_S_DEFAULT);
+    for (unsigned i = 0; i < 8; i++) /* A doubling pause would exceed REPAIR_MS. */
+        damaged_at_start(s, GROUP, FIRST_MACHINE);
+    end(s);
+}
+
+/* ---- errors that are no damage (P122) ---- */
+
+static void expect_kept(struct sim *s, uint64_t gid, unsigned machine, uint64_t member)
+{
+    expect_text(s, CTRL_READ_STATUS, "sound: ");
+    check(s, has_no_damage(s), "no damage is recorded");
+    check(s, member_on(s, gid, machine) == member, "the member keeps its copy");
+}
+
+/* Odd seeds hit a majority of the group and of the controller. */
+static void long_outage(struct sim *s)
+{
+    begin(s, GIDS(GROUP), HEAL_S_DEFAULT);
+    uint64_t member = member_on(s, GROUP, FIRST_MACHINE), controller = member_on(s, 0, 0);
+    appenders_stop(s);
+    for (unsigned i = 0; i < s->n_machines; i++) {
+        if (i % 3 > s->seed % 2)
+            continue;
+        (draw(s, 2) ? sickness_fail_reads : sickness_fail_writes)(s, &s->machines[i]);
+        restart(s, i);
+    }
+    pass(s, OUTAGE_MS);
+    for (unsigned i = 0; i < s->n_machines; i++)
+        sickness_cure(s, &s->machines[i]);
+    pass(s, 10000);
+    expect_kept(s, GROUP, FIRST_MACHINE, member);
+    expect_kept(s, 0, 0, controller);
+    keys_check(s);
+}
+
+static void lack_of_descriptors(struct sim *s)
+{
+    begin(s, GIDS(GROUP), SHORT_HEAL_S);
+    unsigned machine = FIRST_MACHINE + draw(s, 3);
+    uint64_t member = member_on(s, GROUP, machine);
+    sickness_starve(s, &s->machines[machine]);
+    keys_leave_memory(s, GROUP);
+    expect_text(s, CTRL_READ_STATUS, "the node lacks file descriptors or memory");
+    pass(s, OUTAGE_MS);
+    check(s, has_no_damage(s) && !text_has(s, CTRL_READ_STATUS, "input/output"), "the disk is not blamed");
+    sickness_cure(s, &s->machines[machine]);
+    expect_kept(s, GROUP, machine, member);
+    end(s);
+}
+
+static void unreadable_blocks(struct sim *s)
+{
+    begin(s, GIDS(GROUP), SHORT_HEAL_S);
+    for (unsigned i = 0; i < s->n_machines; i++)
+        sickness_make_unreadable(s, &s->machines[i]);
+    damaged_at_start(s, GROUP, FIRST_MACHINE);
+    damaged_at_start(s, 0, draw(s, 3));
+    unsigned machine = FIRST_MACHINE + 1;
+    uint64_t member = member_on(s, GROUP, machine);
+    appenders_stop(s);
+    check(s, s->failed || sickness_damage_rows(s, &s->machines[machine], GROUP, s->bed->keys[0].name), "it has rows");
+    verify(s);
+    expect_replaced(s, GROUP, member);
+    check(s, member_on(s, GROUP, machine), "the new copy is on the same machine");
+    keys_check(s);
+}
+
+static void log_damage(struct sim *s, uint64_t gid, unsigned machine)
+{
+    check(s, s->failed || sickness_damage_table(s, &s->machines[machine], gid), "it has a replica");
+    sickness_make_unreadable(s, &s->machines[machine]);
+    restart(s, machine);
+    pass(s, 20000);
+    expect_text(s, CTRL_READ_STATUS, "has damaged files on its disk");
+    sickness_cure(s, &s->machines[machine]);
+    pass(s, 10000);
+}
+
+/* Two of three copies count as damaged, but their blocks become readable again. */
+static void damage_passes(struct sim *s)
+{
+    uint64_t gid = s->seed % 2 ? GROUP : 0;
+    unsigned machine = gid ? FIRST_MACHINE : 0;
+    begin(s, GIDS(GROUP), 0);
+    uint64_t member = member_on(s, gid, machine);
+    log_damage(s, gid, machine);
+    log_damage(s, gid, machine + 1);
+    pass(s, REPAIR_MS);
+    check(s, !text_has(s, CTRL_READ_STATUS, "no majority"), "the group has a sound majority again");
+    verify(s);
+    expect_kept(s, gid, machine, member);
+    end(s);
+}
+
+/* ---- disks that cannot hold a copy (P123) ---- */
+
+static void expect_spare(struct sim *s, uint64_t member)
+{
+    pass(s, SHORT_HEAL_S * 1000 / 2);
+    check(s, !member_on(s, GROUP, SPARE_MACHINE), "the spare waits for the healing time");
+    expect_replaced(s, GROUP, member);
+    check(s, member_on(s, GROUP, SPARE_MACHINE), "the spare has taken over");
+}
+
+static void read_only_disk(struct sim *s)
+{
+    begin(s, GIDS(GROUP), SHORT_HEAL_S);
+    struct sim_machine *m = &s->machines[FIRST_MACHINE + draw(s, 3)];
+    uint64_t member = member_on(s, GROUP, m->index);
+    sickness_make_read_only(s, m);
+    expect_text(s, CTRL_READ_STATUS, "the disk reports input/output errors");
+    sickness_cure(s, m);
+    expect_kept(s, GROUP, m->index, member);
+    sickness_make_read_only(s, m);
+    expect_text(s, CTRL_READ_STATUS, "replaces the machine in");
+    expect_spare(s, member);
+    expect_text(s, CTRL_READ_STATUS, "so the machine gets no copies");
+    sickness_cure(s, m);
+    pass(s, 20000);
+    check(s, !text_has(s, CTRL_READ_STATUS, "is failing"), "the cured disk is not named any more");
+    end(s);
+}
+
+/* The repair has begun on a disk that is read-only or full. In a third of the seeds the machine then dies. */
+static void repair_in_place_fails(struct sim *s)
+{
+    begin(s, GIDS(GROUP), 0);
+    struct sim_machine *m = &s->machines[FIRST_MACHINE];
+    uint64_t member = rot(s, FIRST_MACHINE);
+    verify(s);
+    (s->seed % 3 ? sickness_make_read_only : sickness_fill)(s, m);
+    appenders_stop(s);
+    keys_put(s, 3000); /* The new copy exceeds the space that the old one frees. */
+    appenders_start(s, 500000);
+    check(s, command(s, VERIFY_REPAIR) == RGKV_OK, "the repair is accepted");
+    pass(s, 20000);
+    if (s->seed % 3 == 2)
+        machine_down(s, FIRST_MACHINE);
+    set_healing(s, SHORT_HEAL_S);
+    expect_spare(s, member);
+    sickness_cure(s, m);
+    machine_up(s, FIRST_MACHINE);
+    end(s);
+}
+
 #define LONG .extra_s = 200
 const struct scenario scenarios_repair[] = {
     {"RE1", "A damaged follower and a damaged leader repair themselves", 6, 2000, follower_and_leader, LONG},
@@ -262,5 +412,12 @@ const struct scenario scenarios_repair[] = {
     {"RE6", "Copies that cannot be opened are repaired, also the controller's", 6, 2000, halted_members, LONG},
     {"RE7", "Verification calls a halted member damaged", 6, -1, verify_meets_halted_member, LONG},
     {"RE8", "Input/output errors that pass cost no copy", 6, -1, errors_pass, LONG},
+    {"RE9", "Repairs that succeed do not delay the next one", 6, 2000, repairs_do_not_slow_down, LONG},
+    {"RE10", "A long outage of the storage costs no copy", 6, -1, long_outage, LONG},
+    {"RE11", "A lack of descriptors is named, and costs no copy", 7, -1, lack_of_descriptors, LONG},
+    {"RE12", "Blocks that stay unreadable are repaired in place", 7, 2000, unreadable_blocks, LONG},
+    {"RE13", "Damage that has passed is forgotten, also the controller's", 6, -1, damage_passes, LONG},
+    {"RE14", "A read-only disk gives way to a spare", 7, 2000, read_only_disk, LONG},
+    {"RE15", "A repair that cannot end in place gives way to a spare", 7, -1, repair_in_place_fails, LONG},
     {0},
 };

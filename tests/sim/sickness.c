@@ -40,6 +40,12 @@ void sickness_fail_writes(struct sim *s, struct sim_machine *m)
     vfs_mem_fail_writes(m->disk, true);
 }
 
+void sickness_make_read_only(struct sim *s, struct sim_machine *m)
+{
+    sickness_fail_writes(s, m);
+    m->sickness.read_only = true;
+}
+
 void sickness_starve(struct sim *s, struct sim_machine *m) { fall_sick(s, m, "no descriptors")->starved = true; }
 
 void sickness_make_unreadable(struct sim *s, struct sim_machine *m)

@@ -25,9 +25,10 @@ struct sim_stored;
  * node pauses for that time. */
 void sickness_delay_reads(struct sim *s, struct sim_machine *m, uint64_t us);
 void sickness_delay_writes(struct sim *s, struct sim_machine *m, uint64_t us);
-void sickness_fail_reads(struct sim *s, struct sim_machine *m);  /* Reading or opening any table gives IO. */
-void sickness_fail_writes(struct sim *s, struct sim_machine *m); /* Writing or syncing any log gives IO. */
-void sickness_starve(struct sim *s, struct sim_machine *m);      /* Reading or opening any table gives NO_MEMORY. */
+void sickness_fail_reads(struct sim *s, struct sim_machine *m);     /* Reading or opening any table gives IO. */
+void sickness_fail_writes(struct sim *s, struct sim_machine *m);    /* Writing or syncing any log gives IO. */
+void sickness_make_read_only(struct sim *s, struct sim_machine *m); /* Also the manifest and deletions give IO. */
+void sickness_starve(struct sim *s, struct sim_machine *m);         /* Reading or opening any table gives NO_MEMORY. */
 void sickness_fill(struct sim *s, struct sim_machine *m); /* The disk stays full even if the node deletes files. */
 
 /* These damage the machine's replica of group `gid`, and return false if it has none. */
@@ -48,7 +49,7 @@ bool sickness_is_damaged(const struct sim_machine *m);    /* True if a table or 
 
 struct sickness { /* Of one machine. */
     uint64_t read_us, write_us;
-    bool reads_fail, writes_fail, full, starved, damage_is_unreadable;
+    bool reads_fail, writes_fail, read_only, full, starved, damage_is_unreadable;
     bool loop_hangs;
     uint64_t met_us;                           /* When the node first met the sickness. 0: it has not. */
     bool ever;                                 /* The disk has had a sickness, so the process may end with an error. */

@@ -21,12 +21,12 @@ static enum disk_use use_of(const struct fleet *f, uint64_t node)
     const struct machine_record *m = machines_record(f->stored, node);
     const struct plan_node *n = fleet_report(f, node);
     if (m && m->drains)
-        return n ? USE_LEAVING : USE_DEAD;
+        return n && !fleet_disk_refuses_copies(f, node) ? USE_LEAVING : USE_DEAD;
     if (fleet_phase(f, node) != MACHINE_ACTIVE)
         return USE_NONE;
     if (fleet_seats(f, node).data)
         return USE_ALL;
-    if (!n || fleet_is_dedicated_controller(f, node))
+    if (!n || fleet_is_dedicated_controller(f, node) || fleet_disk_is_unusable(f, node))
         return USE_NONE;
     return plan_metric(n, CTRL_METRIC_KEPT_SPARE) || fleet_takes_address(f, node) ? USE_SPARE : USE_ALL;
 }

@@ -10,9 +10,9 @@
 enum disk_use {
     USE_ALL,     /* Every step may copy to the disk. */
     USE_SPARE,   /* Only drains may copy to it. */
-    USE_NONE,    /* It is a dedicated controller, or its machine departs without a drain. */
+    USE_NONE,    /* It is a dedicated controller or unusable, or its machine departs without a drain. */
     USE_LEAVING, /* It drains, and its node runs. */
-    USE_DEAD,    /* It drains, and its node is silent. */
+    USE_DEAD,    /* It drains, and its node is silent or its disk refuses copies. */
 };
 
 /* The disk of one node. Its *fill* is used_bytes / limit_bytes. */

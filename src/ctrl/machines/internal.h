@@ -52,12 +52,20 @@ const char *fleet_member_fault(const struct fleet *f, const struct ctrl_group *g
 bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member);
 bool fleet_member_votes(const struct plan_leader *l, uint64_t member);
 
+/* ---- machines_disks.c ---- */
+
+uint64_t fleet_copy_bytes(const struct fleet *f, const struct plan_leader *l); /* The estimated size of a copy. */
+/* The free space that the node needs for copies of `bytes`. `n` may be NULL. */
+uint64_t fleet_needed_bytes(const struct fleet *f, const struct plan_node *n, uint64_t bytes);
+bool fleet_needs_healing(const struct fleet *f, uint64_t node); /* Nobody hears the node, or its disk refuses copies. */
+bool fleet_all_members_store(const struct fleet *f, uint64_t node);
+
 /* ---- machines_watch.c ---- */
 
 bool machines_watch_sample(struct ctrl_plan *p, const struct fleet *f); /* False: no round of planning is due yet. */
 struct machine_watch fleet_watch(const struct fleet *f, uint64_t node); /* {0} if it is not watched. */
 bool fleet_port_is_unknown(const struct fleet *f, uint64_t node);       /* The probes of its port have no result yet. */
-bool fleet_is_overdue(const struct fleet *f, uint64_t node);            /* It has been silent for the healing time. */
+bool fleet_is_overdue(const struct fleet *f, uint64_t node);            /* Its healing time has passed. */
 
 /* ---- machines_choice.c ---- */
 

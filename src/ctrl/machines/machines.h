@@ -9,6 +9,8 @@
  *        │  └── keep ─────────┐
  *        └─ remove, replace ─▶ LEAVING ── it is in no group ──▶ REMOVED
  *
+ * A machine whose disk refuses copies counts as silent (P123).
+ *
  * record.h changes the stored state, admin.h has the commands, roles.h the queries, and internal.h the planner. */
 #ifndef RGKV_CTRL_MACHINES_MACHINES_H
 #define RGKV_CTRL_MACHINES_MACHINES_H

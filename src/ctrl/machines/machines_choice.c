@@ -1,35 +1,8 @@
 /* Chooses the machine that takes a place. The controller and the groups prefer each other's machines, so that the rest
  * are whole spares. Controllers that have machines of their own keep them to themselves. No machine gets a
  * second member of a group (P93). */
-#include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
-#include "ctrl/plan/plan_room.h"
-
-#define HEADROOM_PERCENT 10u
-
-/* With growth the sizes are those of the tables. Else they are the sizes of the files, in which holes and clones count,
- * so the space in use on the leader's disk is the bound. */
-static uint64_t copy_bytes(const struct fleet *f, const struct plan_leader *l)
-{
-    bool by_tables = f->growth->mode != GROWTH_OFF && plan_sizes_are_known(l);
-    uint64_t bytes = 0;
-    if (!l->replica)
-        return 0;
-    ARRAY_FOR_EACH(const struct ctrl_report_shard, s, l->replica->shards, l->replica->n_shards)
-        bytes += by_tables ? plan_shard_table_bytes(l, s->shard) : ctrl_row_bytes(s->keys, s->bytes);
-    const struct ctrl_report *r = &l->node->report;
-    return r->disk_total ? MIN(bytes, r->disk_total - MIN(r->disk_total, r->disk_free)) : bytes;
-}
-
-/* The free space that a copy of `bytes` must leave. With growth the node may be receiving other groups, too. */
-static uint64_t kept_bytes(const struct fleet *f, const struct plan_node *n, uint64_t bytes)
-{
-    if (!n || !bytes || f->growth->mode == GROWTH_OFF)
-        return disk_low_water_bytes(n ? n->report.disk_total : 0);
-    return disk_step_reserve_bytes(n->report.disk_total) +
-           plan_incoming_bytes(f->plan, f->view, n->report.node, f->now_us);
-}
 
 static bool controllers_are_dedicated(const struct fleet *f)
 {
@@ -47,10 +20,10 @@ bool fleet_is_dedicated_controller(const struct fleet *f, uint64_t node)
 static struct candidate judge(const struct fleet *f, uint64_t node, uint64_t bytes, unsigned seats, bool must_wait)
 {
     const struct plan_node *n = fleet_report(f, node);
-    struct candidate c = {FIT_NOW, node, bytes + bytes / 100 * HEADROOM_PERCENT + kept_bytes(f, n, bytes)};
+    struct candidate c = {FIT_NOW, node, fleet_needed_bytes(f, n, bytes)};
     bool removed = fleet_phase(f, node) == MACHINE_REMOVED && !MUTANT(removed_admitted);
     if (!n || !n->report.addr[0] || n->format < f->view->format || removed || fleet_departs(f, node) ||
-        fleet_seats(f, node).all + seats > REPLICAS_MAX)
+        fleet_seats(f, node).all + seats > REPLICAS_MAX || fleet_disk_is_unusable(f, node))
         return (struct candidate){0};
     if (fleet_port_is_closed(f, node))
         c.fitness = FIT_PORT_CLOSED;
@@ -69,7 +42,7 @@ struct candidate fleet_judge_member(const struct fleet *f, const struct ctrl_gro
         return (struct candidate){0};
     if (!g->gid && !controllers_are_dedicated(f) && !fleet_seats(f, node).data) /* It follows the files. */
         return (struct candidate){0};
-    return judge(f, node, copy_bytes(f, &l), 1, fleet_must_delete(f, node, g));
+    return judge(f, node, fleet_copy_bytes(f, &l), 1, fleet_must_delete(f, node, g));
 }
 
 struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint64_t node)
@@ -80,7 +53,7 @@ struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint
     for (struct seat s = {0}; fleet_next_seat(f, old, &s);) {
         if (ctrl_group_has_node(&s.group, node))
             continue;
-        bytes += copy_bytes(f, &s.leader);
+        bytes += fleet_copy_bytes(f, &s.leader);
         seats++;
         must_wait |= fleet_must_delete(f, node, &s.group);
     }

@@ -106,6 +106,15 @@ bool fleet_hears(const struct fleet *f, uint64_t node)
     return false;
 }
 
+bool fleet_disk_is_unusable(const struct fleet *f, uint64_t node)
+{
+    const struct plan_node *n = fleet_report(f, node);
+    for (unsigned i = 0; n && f->view->format >= FORMAT_BAD_DISKS && i < n->report.n_replicas; i++)
+        if (plan_replica_metric(n, &n->report.replicas[i], CTRL_METRIC_DISK_FLAGS) & DISK_UNUSABLE)
+            return true;
+    return false;
+}
+
 bool fleet_has_majorities(const struct fleet *f, uint64_t node)
 {
     for (struct seat s = {0}; fleet_next_seat(f, node, &s);)

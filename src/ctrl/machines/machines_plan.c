@@ -43,11 +43,14 @@ static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct c
     return c.fitness == FIT_NOW ? k : no_step;
 }
 
+/* A successor on the same node is a repair in place, which must not keep the machine from being replaced. */
 static bool is_replaced_by_hand(const struct fleet *f, uint64_t node)
 {
-    for (struct seat s = {0}; fleet_next_seat(f, node, &s);)
-        if (ctrl_member_successor(s.group.members, s.group.n, s.member->id))
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
+        const struct ctrl_member *next = ctrl_member_successor(s.group.members, s.group.n, s.member->id);
+        if (next && next->node != node)
             return true;
+    }
     return false;
 }
 
@@ -55,7 +58,7 @@ static struct ctrl_command begin_healing(const struct fleet *f, uint64_t node)
 {
     bool overdue = fleet_is_overdue(f, node);
     uint64_t reinstalled = f->stored->policy.copies || f->stored->policy.heal_s ? fleet_reinstalled_as(f, node) : 0;
-    if ((!overdue && !reinstalled) || fleet_hears(f, node) || !fleet_has_majorities(f, node) ||
+    if ((!overdue && !reinstalled) || !fleet_needs_healing(f, node) || !fleet_has_majorities(f, node) ||
         fleet_predecessor(f, node) || is_replaced_by_hand(f, node))
         return no_step;
     struct candidate c = fleet_best_successor(f, node);
@@ -77,7 +80,7 @@ static struct ctrl_command follow_departure(const struct fleet *f, const struct 
 {
     bool failed = successor_has_failed(f, m);
     bool revocable = m->phase == MACHINE_HEALING || (m->phase == MACHINE_REPLACED && (failed || m->drains));
-    if (revocable && fleet_hears(f, m->node) && !MUTANT(healing_not_cancelled))
+    if (revocable && !fleet_needs_healing(f, m->node) && !MUTANT(healing_not_cancelled))
         return fleet_step(f, MACHINES_CANCEL, m->node);
     return failed ? assign(f, m->node, fleet_best_successor(f, m->node)) : no_step;
 }

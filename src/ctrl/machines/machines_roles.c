@@ -36,7 +36,7 @@ enum machine_role fleet_role(const struct fleet *f, uint64_t node)
 bool fleet_is_free_spare(const struct fleet *f, uint64_t node)
 {
     return fleet_role(f, node) == ROLE_SPARE && fleet_report(f, node) && !fleet_port_is_closed(f, node) &&
-           !fleet_predecessor(f, node) && !fleet_takes_address(f, node);
+           !fleet_predecessor(f, node) && !fleet_takes_address(f, node) && !fleet_disk_is_unusable(f, node);
 }
 
 uint64_t fleet_spare_beside_member(const struct fleet *f, uint64_t old)
@@ -76,14 +76,15 @@ struct healing fleet_healing(const struct fleet *f, uint64_t node)
                                 .spare = m->successor};
     struct candidate c = fleet_best_successor(f, node);
     bool at_once = c.fitness >= FIT_SOON && c.node == fleet_reinstalled_as(f, node);
-    if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF && fleet_seats(f, node).all && !fleet_hears(f, node)) {
+    bool is_needed = fleet_seats(f, node).all && fleet_needs_healing(f, node);
+    if (c.fitness < FIT_SOON && f->growth->mode != GROWTH_OFF && is_needed) {
         struct drain_forecast drain = growth_forecast_drain(f, node);
         if (drain_can_begin(drain.verdict))
             return (struct healing){HEALING_DRAIN_DUE, .left_us = left_us, .needed_bytes = drain.missing_bytes};
     }
     if (!heal_us && !(at_once && f->stored->policy.copies))
         return (struct healing){.state = HEALING_OFF, .spare = c.fitness >= FIT_SOON ? c.node : 0};
-    if (fleet_hears(f, node) || !fleet_seats(f, node).all)
+    if (!is_needed)
         return (struct healing){.state = HEALING_NOT_NEEDED};
     return (struct healing){
         .state = fleet_has_majorities(f, node) ? by_fitness[c.fitness] : HEALING_NO_MAJORITY,

@@ -79,6 +79,7 @@ bool fleet_port_is_unknown(const struct fleet *f, uint64_t node)
 
 /* ---- samples ---- */
 
+/* A member on a failing disk may work for a moment after each opening. That pauses the count, but does not reset it. */
 static void sample_silence(const struct fleet *f, struct machine_watch *w, uint64_t passed_us)
 {
     const struct machine_record *m = machines_record(f->stored, w->node);
@@ -87,9 +88,10 @@ static void sample_silence(const struct fleet *f, struct machine_watch *w, uint6
     if (recorded_s != w->recorded_s && !MUTANT(silence_forgotten))
         w->silent_us = recorded_s ? MAX(w->silent_us, recorded_s * US_PER_S) : 0;
     w->recorded_s = recorded_s;
-    if (!f->stored->policy.heal_s || fleet_hears(f, w->node) || !fleet_seats(f, w->node).all)
+    if (!f->stored->policy.heal_s || !fleet_needs_healing(f, w->node) || !fleet_seats(f, w->node).all)
         w->silent_us = 0;
-    else if (fleet_has_majorities(f, w->node) || MUTANT(outage_counted))
+    else if ((fleet_has_majorities(f, w->node) || MUTANT(outage_counted)) &&
+             !(fleet_hears(f, w->node) && fleet_all_members_store(f, w->node)))
         w->silent_us += passed_us;
 }
 
@@ -110,7 +112,8 @@ static bool is_stalled(const struct fleet *f, uint64_t node)
         if (s.member->state == CTRL_MEMBER_JOINING &&
             (copy_stands_still(f, &s) || fleet_member_fault(f, &s.group, s.member->id)))
             return true;
-    return fleet_predecessor(f, node) && (!fleet_report(f, node) || fleet_port_is_closed(f, node));
+    return fleet_predecessor(f, node) &&
+           (!fleet_report(f, node) || fleet_port_is_closed(f, node) || fleet_disk_is_unusable(f, node));
 }
 
 static struct machine_watch sample(const struct fleet *f, uint64_t node, uint64_t passed_us)

@@ -43,13 +43,16 @@ const char *machine_role_word(enum machine_role role);
 bool fleet_is_superseded(const struct fleet *f, uint64_t node);
 /* True if a node that could join a group reports, but does not reply to the probes of the controller's leader. */
 bool fleet_port_is_closed(const struct fleet *f, uint64_t node);
-/* True for a spare that runs, has an open port, and is not promised to another machine. */
+bool fleet_disk_is_unusable(const struct fleet *f, uint64_t node); /* The node reports DISK_UNUSABLE. */
+/* True if the node's disk is unusable, or has no room for the repair of a copy. */
+bool fleet_disk_refuses_copies(const struct fleet *f, uint64_t node);
+/* True for a spare that runs, has an open port and a usable disk, and is not promised to another machine. */
 bool fleet_is_free_spare(const struct fleet *f, uint64_t node);
 uint64_t fleet_spare_for(const struct fleet *f, uint64_t node); /* The spare that can replace `node` now, or 0. */
 /* Returns the machine that would join the group if it had *ret_needed_bytes free, or 0. */
 uint64_t fleet_spare_without_room(const struct fleet *f, const struct ctrl_group *g, uint64_t *ret_needed_bytes);
 
-/* Whether and when a silent machine will be replaced, and by which spare. */
+/* Whether and when a machine that is silent or refuses copies will be replaced, and by which spare. */
 struct healing {
     enum healing_state {
         HEALING_OFF,

@@ -95,13 +95,20 @@ static void settle(struct plan_round *r, const struct ctrl_group *g, const struc
         plan_ask(r, &k);
 }
 
+/* A new member on that disk would only block the replacement of the machine (P123). */
+static bool gives_way(const struct plan_round *r, uint64_t node)
+{
+    struct fleet f = fleet_of(r->v, r->p, r->now_us);
+    return machine_departs(machines_record(f.stored, node)) && fleet_disk_refuses_copies(&f, node);
+}
+
 /* Somebody must lead the group, or the new member would wait for it and be in the way. */
 static void renew_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
     for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
         if (m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
-            !ctrl_member_successor(g->members, g->n, m->id))
+            !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
     }
 }

@@ -4,15 +4,14 @@
 
 #include "ctrl/repair/damages.h"
 
-/* The back-off between audits for one cause, group and node. A successor inherits the back-off, so a disk that damages
- * each new copy does not cause constant audits. */
+/* The back-off between the audits of one damage. A later damage on the same machine begins without a back-off. */
 struct repair_backoff {
-    uint64_t node, gid;
+    uint64_t member;
     enum damage_cause cause;
     unsigned audits;
-    uint64_t retry_us;     /* Earliest start of the next audit. */
-    uint64_t whole_member; /* The damaged member, if it proved whole in the last audit. Else 0. */
-    bool differed;         /* The last audit failed because members differ. */
+    uint64_t retry_us; /* Earliest start of the next audit. */
+    bool proved_whole; /* The last audit found the damaged member whole. */
+    bool differed;     /* The last audit failed because members differ. */
 };
 
 struct plan_repairs {

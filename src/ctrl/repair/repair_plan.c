@@ -1,6 +1,7 @@
 #include "ctrl/repair/repair_plan.h"
 
 #include "base/array.h"
+#include "base/mutant.h"
 #include "ctrl/growth/outlook.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_state.h"
@@ -20,7 +21,7 @@ static const struct damages *damages_of(const struct fleet *f) { return f->plan-
 static struct repair_backoff *backoff_of(const struct plan_repairs *all, const struct copy_damage *d)
 {
     ARRAY_FOR_EACH(struct repair_backoff, b, all->backoffs, all->n_backoffs)
-        if (b->node == d->node && b->gid == d->gid && b->cause == d->cause)
+        if (b->member == d->member && b->cause == d->cause)
             return b;
     return NULL;
 }
@@ -36,12 +37,12 @@ void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const 
     if (!b) {
         all->backoffs = array_insert(all->backoffs, &all->n_backoffs, sizeof(*b), 0);
         b = all->backoffs;
-        *b = (struct repair_backoff){d->node, d->gid, d->cause};
+        *b = (struct repair_backoff){d->member, d->cause};
     }
     b->retry_us = now_us + MIN(BACKOFF_MIN_US << MIN(b->audits, BACKOFF_DOUBLINGS_MAX), BACKOFF_MAX_US);
     b->audits++;
-    b->whole_member = complete && member_set_has(&a->whole, d->member) ? d->member : 0;
-    b->differed = a->differed && !b->whole_member && (!complete || d->cause == DAMAGE_IO_ERRORS);
+    b->proved_whole = complete && member_set_has(&a->whole, d->member);
+    b->differed = a->differed && !b->proved_whole && (!complete || d->cause == DAMAGE_IO_ERRORS);
 }
 
 /* ---- what the nodes report ---- */
@@ -53,10 +54,12 @@ static const struct ctrl_report_replica *reported(const struct fleet *f, const s
     return n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
 }
 
+/* A member on an unusable disk opens its files again and again. Its audits would fail, and lengthen the back-off. */
 static bool runs(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     const struct ctrl_report_replica *r = reported(f, g, m);
-    return r && !r->lost;
+    return r && !r->lost &&
+           !(plan_replica_metric(plan_node(f->plan, m->node), r, CTRL_METRIC_DISK_FLAGS) & DISK_UNUSABLE);
 }
 
 /* Returns DAMAGE_CAUSE_COUNT if the member's node reports no damage. */
@@ -77,7 +80,48 @@ bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d
 {
     struct ctrl_group g;
     const struct ctrl_member *m = damage_member(f->view, d, &g);
-    return m && reported(f, &g, m) && !runs(f, &g, m);
+    const struct ctrl_report_replica *r = m ? reported(f, &g, m) : NULL;
+    return r && r->lost;
+}
+
+/* ---- doubted damage ---- */
+
+static bool later_run_has_ended(const struct fleet *f, const struct copy_damage *d)
+{
+    const struct verify_record *r = f->plan->verification.record;
+    return r && !r->running && r->run > d->run && r->result != RESULT_STOPPED;
+}
+
+/* A damage is *doubted* if its member runs and reports none, and nothing else would end the record: no repair is
+ * possible, or a verification has run, which leaves the controller out. An audit then checks the member itself. */
+static bool is_doubted(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    const struct verify_record *r = f->plan->verification.record;
+    const struct ctrl_member *m = d ? damage_member(f->view, d, &g) : NULL;
+    if (!m || d->cause != DAMAGE_CORRUPT || d->state == DAMAGE_ORDERED || MUTANT(damage_never_doubted) ||
+        (r && verify_find(r, d->member, FAULT_DAMAGED)))
+        return false;
+    return runs(f, &g, m) && reported_cause(f, &g, m) == DAMAGE_CAUSE_COUNT &&
+           (!repair_is_possible(damages_of(f), &g) || (!d->gid && later_run_has_ended(f, d)));
+}
+
+bool repair_condemns(const struct fleet *f, uint64_t member)
+{
+    return damages_condemn(damages_of(f), member) && !is_doubted(f, damages_find(damages_of(f), member));
+}
+
+static bool may_prove_whole(const struct fleet *f, const struct ctrl_member *m)
+{
+    return repair_may_prove_whole(damages_of(f), m) || is_doubted(f, damages_find(damages_of(f), m->id));
+}
+
+static bool majority_may_prove_whole(const struct fleet *f, const struct ctrl_group *g)
+{
+    unsigned n = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        n += m->state == CTRL_MEMBER_IN && may_prove_whole(f, m);
+    return repair_is_majority(g, n);
 }
 
 /* ---- the stage ---- */
@@ -88,7 +132,7 @@ struct member_set repair_candidates(const struct fleet *f, const struct ctrl_gro
     struct member_set set = {0};
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         bool is_up = damages_find(damages_of(f), m->id) ? runs(f, g, m) : plan_member_commits(&leader, m->id);
-        if (is_up && repair_may_prove_whole(damages_of(f), m))
+        if (is_up && may_prove_whole(f, m))
             set.ids[set.n++] = m->id;
     }
     return set;
@@ -103,7 +147,7 @@ static bool can_audit(const struct fleet *f, const struct ctrl_group *g)
     unsigned voters = 0;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         voters += m->state == CTRL_MEMBER_IN && member_set_has(&candidates, m->id);
-    return leader.replica && !damages_condemn(damages_of(f), leader.replica->member) && repair_is_majority(g, voters) &&
+    return leader.replica && !repair_condemns(f, leader.replica->member) && repair_is_majority(g, voters) &&
            !ctrl_recovery_runs(f->view);
 }
 
@@ -147,12 +191,12 @@ enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *
     struct ctrl_group g;
     const struct ctrl_member *m = damage_member(f->view, d, &g);
     const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
-    bool may_pass = d->cause == DAMAGE_IO_ERRORS;
+    bool may_pass = !repair_condemns(f, d->member);
     if (!m)
         return REPAIR_CLOSED;
     if (m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g.members, g.n, m->id) || has_retired(f, &g, d))
         return REPAIR_REPLACES;
-    if (!repair_is_possible(damages_of(f), &g) || (!may_pass && is_only_voter(f, &g, d)))
+    if (!majority_may_prove_whole(f, &g) || (!may_pass && is_only_voter(f, &g, d)))
         return REPAIR_IMPOSSIBLE;
     if (!may_pass && d->state == DAMAGE_NOTED && !f->stored->policy.heal_s)
         return REPAIR_NEEDS_REQUEST;
@@ -176,9 +220,8 @@ struct ctrl_command repair_command_for(enum repair_action action, const struct c
 
 static bool later_run_found_sound(const struct fleet *f, const struct copy_damage *d, const struct ctrl_member *m)
 {
-    const struct verify_record *r = f->plan->verification.record;
-    return r && !r->running && r->run > d->run && r->result != RESULT_STOPPED && verify_is_sound(r, d->member) &&
-           d->gid && m->state == CTRL_MEMBER_IN && ctrl_view_is_holder(f->view, d->gid);
+    return later_run_has_ended(f, d) && verify_is_sound(f->plan->verification.record, d->member) && d->gid &&
+           m->state == CTRL_MEMBER_IN && ctrl_view_is_holder(f->view, d->gid);
 }
 
 bool repair_may_drop(const struct fleet *f, const struct copy_damage *d)
@@ -188,9 +231,9 @@ bool repair_may_drop(const struct fleet *f, const struct copy_damage *d)
     const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
     if (!m || d->state == DAMAGE_ORDERED || !runs(f, &g, m) || reported_cause(f, &g, m) != DAMAGE_CAUSE_COUNT)
         return false;
-    if (d->cause == DAMAGE_IO_ERRORS)
-        return b && b->whole_member == d->member;
-    return d->cause == DAMAGE_NO_ROOM || later_run_found_sound(f, d, m);
+    if (b && b->proved_whole && !repair_condemns(f, d->member))
+        return true;
+    return d->cause == DAMAGE_NO_ROOM || (d->cause == DAMAGE_CORRUPT && later_run_found_sound(f, d, m));
 }
 
 static struct ctrl_command next_note(const struct fleet *f, const struct ctrl_group *g)
@@ -244,9 +287,10 @@ struct ctrl_command repair_next_command(const struct fleet *f)
     return k;
 }
 
-void repair_forget_proof(struct ctrl_plan *p, uint64_t member)
+void repair_forget_audits(struct ctrl_plan *p, uint64_t member)
 {
-    ARRAY_FOR_EACH(struct repair_backoff, b, p->repairs.backoffs, p->repairs.n_backoffs)
-        if (b->whole_member == member)
-            b->whole_member = 0;
+    struct plan_repairs *all = &p->repairs;
+    for (unsigned i = all->n_backoffs; i-- > 0;)
+        if (all->backoffs[i].member == member)
+            array_remove(all->backoffs, &all->n_backoffs, sizeof(*all->backoffs), i);
 }

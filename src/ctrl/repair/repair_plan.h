@@ -22,6 +22,8 @@ enum repair_stage {
 struct plan_repairs *ctrl_plan_repairs(struct ctrl_plan *p);
 enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d);
 bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d); /* As its node reports. */
+/* As damages_condemn(), but false while an audit shall check whether the damage has passed (P122). */
+bool repair_condemns(const struct fleet *f, uint64_t member);
 /* The members that are up, and that may prove whole in an audit. */
 struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g);
 bool repair_may_retire(const struct fleet *f, const struct copy_damage *d); /* True if MSG_RETIRE may be sent now. */
@@ -32,6 +34,6 @@ struct ctrl_command repair_command_for(enum repair_action action, const struct c
 /* Starts the back-off for a damage that was audited. `complete`: the audit has checked all shards. */
 void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const struct repair_audit *a, bool complete,
                         uint64_t now_us);
-void repair_forget_proof(struct ctrl_plan *p, uint64_t member); /* New errors of the member need a new audit. */
+void repair_forget_audits(struct ctrl_plan *p, uint64_t member); /* New errors of the member need a new audit. */
 
 #endif

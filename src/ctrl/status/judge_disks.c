@@ -85,14 +85,38 @@ static void judge_wait(struct status *s, const struct plan_node *n)
     buf_printf(&p->advice, "See the kernel's log there: the disk may be failing, frozen, overloaded or cut off.");
 }
 
-static void add_failing(struct status *s, const char *addr)
+static void advise_healing(const struct status *s, uint64_t node, struct problem *p)
 {
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    struct healing h = f.stored->policy.heal_s ? fleet_healing(&f, node) : (struct healing){HEALING_OFF};
+    if (h.state == HEALING_DUE)
+        buf_printf(&p->advice, " The spare %s replaces the machine in %s.", fleet_addr(&f, h.spare),
+                   phrase_duration(h.left_us).text);
+    else if (h.state == HEALING_DRAIN_DUE)
+        buf_printf(&p->advice, " Its copies go to the other machines in %s.", phrase_duration(h.left_us).text);
+}
+
+/* Healing makes such a machine a spare, which nobody should rely on. */
+static void judge_spare(struct status *s, const struct ctrl_report *r)
+{
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    if (!fleet_disk_is_unusable(&f, r->node) || fleet_role(&f, r->node) != ROLE_SPARE)
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_DISK_UNRELIABLE, r->addr,
+                                    "the disk of %s is failing, so the machine gets no copies", r->addr);
+    buf_printf(&p->advice, "Repair its file system, or give the machine a new disk: see rgkv-recovery(7).");
+}
+
+static void add_failing(struct status *s, const struct plan_node *n)
+{
+    const char *addr = n->report.addr;
     if (is_named(s, PROBLEM_DISK_FAILS, addr))
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_DISK_FAILS, addr, "%s: the disk reports input/output errors", addr);
     buf_printf(&p->advice, "The logs of rgkvd and of the kernel there have the details. The node keeps trying. If the "
                            "errors go on, replace the disk: see rgkv-recovery(7).");
+    advise_healing(s, n->report.node, p);
 }
 
 static void add_shortage(struct status *s, const char *addr)
@@ -126,7 +150,7 @@ static void judge_members(struct status *s, const struct status_group *g)
         enum ailment cause = health_of(s, g, m).cause;
         const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
         if (n && cause == AILMENT_FAILING)
-            add_failing(s, n->report.addr);
+            add_failing(s, n);
         else if (n && cause == AILMENT_SHORTAGE)
             add_shortage(s, n->report.addr);
         else if (n && (cause == AILMENT_SLOW_READS || cause == AILMENT_SLOW_WRITES))
@@ -189,6 +213,7 @@ void judge_disks(struct status *s)
         if (plan_fresh(n, s->now_us) && n->report.n_replicas) {
             judge_disk(s, n);
             judge_wait(s, n);
+            judge_spare(s, &n->report);
         }
     for (unsigned i = 0; i < s->n_groups; i++)
         judge_members(s, &s->groups[i]);

@@ -14,7 +14,7 @@ static void propose(struct node *n, struct replica *r, struct ctrl_command k)
 {
     struct raft_status s;
     if (k.repair.action == REPAIR_DROP)
-        repair_forget_proof(r->plan, k.member);
+        repair_forget_audits(r->plan, k.member);
     k.repair.wall_s = ctrl_plan_repairs(r->plan)->wall_s;
     replica_propose_ctrl(n, r, &k);
     raft_status(r->raft, &s);
@@ -60,7 +60,7 @@ static void end_audit(struct node *n, struct replica *r, bool complete)
             propose(n, r, repair_command_for(REPAIR_DROP, d));
     }
     ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
-        if (!complete || !member_set_has(&p->subjects, d->member) || !damages_condemn(all, d->member))
+        if (!complete || !member_set_has(&p->subjects, d->member) || !repair_condemns(&f, d->member))
             continue;
         struct ctrl_command k = repair_command_for(REPAIR_ORDER, d);
         char name[32];
@@ -103,11 +103,12 @@ static void end_check(struct node *n, struct replica *r)
 }
 
 /* Leaves out members whose copies were condemned meanwhile: they may have halted, and cannot be witnesses anyway. */
-static struct member_set awaited(const struct replica *r)
+static struct member_set awaited(const struct node *n, const struct replica *r)
 {
+    struct fleet f = fleet(n, r);
     struct member_set set = {0};
     ARRAY_FOR_EACH(const uint64_t, id, r->repairer.audit.whole.ids, r->repairer.audit.whole.n)
-        if (!damages_condemn(ctrl_damages(r->ctrl), *id))
+        if (!repair_condemns(&f, *id))
             set.ids[set.n++] = *id;
     return set;
 }
@@ -130,14 +131,14 @@ static void advance_audit(struct node *n, struct replica *r)
         forget_audit(p);
         return;
     }
-    struct member_set members = awaited(r);
+    struct member_set members = awaited(n, r);
     enum checker_outcome outcome =
         checker_is_current(&p->checker, v) ? checker_outcome(n, &p->checker, &members) : CHECKER_REPEATS;
     if (outcome == CHECKER_WAITS)
         return;
     if (outcome == CHECKER_ENDED)
         end_check(n, r);
-    if (!repair_is_majority(&g, awaited(r).n))
+    if (!repair_is_majority(&g, awaited(n, r).n))
         end_audit(n, r, false);
     else if (repair_audit_next(&p->audit, v, &shard))
         begin_check(n, r, &g, shard);

@@ -155,6 +155,23 @@ static void heals_without_a_spare(struct sim *s)
     end(s);
 }
 
+static void read_only_disk_drains(struct sim *s)
+{
+    unsigned sick = draw(s, 5);
+    begin(s, 600);
+    grow_to(s, 5);
+    fleet_order(s, "heal 5s");
+    sickness_make_read_only(s, &s->machines[sick]);
+    drains(s, sick);
+    await_words(s, "may_fail 1");
+    balance_settles(s);
+    stays_idle(s, "no step uses the read-only disk");
+    sickness_cure(s, &s->machines[sick]);
+    expect(s, step_await(s, WAIT_MS * 1000ull), "the cured disk is used again");
+    balance_settles(s);
+    end(s);
+}
+
 static void healing_waits_for_room(struct sim *s)
 {
     begin(s, 700);
@@ -334,5 +351,6 @@ const struct scenario scenarios_growth[] = {
     {"GR10", "machines crash, fall sick and fill up during steps", 5, 20000, steps_meet_faults, GROWS},
     {"GR11", "machines connect during a recovery", 6, 20000, grows_after_a_recovery, GROWS},
     {"GR12", "a restart moves no data", 4, 20000, restarts_move_nothing, GROWS},
+    {"GR13", "a machine with a read-only disk drains", 5, 20000, read_only_disk_drains, GROWS},
     {0},
 };

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/health.h"
 #include "ctrl/repair/repair_text.h"
 #include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
@@ -20,8 +21,8 @@ struct fixture {
     struct world w;
     struct ctrl_plan *plan;
     uint64_t now_us;
-    uint64_t silent, without_room; /* Members, or 0. */
-    bool c_is_alone;               /* The others are lost, and have left the raft configuration. */
+    uint64_t silent, without_room, damaged; /* Members, or 0. */
+    bool c_is_alone;                        /* The others are lost, and have left the raft configuration. */
     struct buf text;
 };
 
@@ -38,10 +39,12 @@ static void report(struct fixture *f)
     for (uint64_t member = A; member <= C; member++) {
         struct ctrl_report_replica r = {GID, ctrl_view_group(view(f), GID)->incarnation, member, member == C,
                                         .term = 1};
-        struct ctrl_report_metric must_go = {1, CTRL_METRIC_COPY_MUST_GO, .value = member == f->without_room};
+        struct ctrl_report_metric metrics[] = {{1, CTRL_METRIC_COPY_MUST_GO, .value = member == f->without_room},
+                                               {1, CTRL_METRIC_DISK_FLAGS,
+                                                .value = member == f->damaged ? DISK_DAMAGED : 0}};
         for (uint64_t id = f->c_is_alone ? C : A; r.leader && id <= C; id++)
             r.members[r.n_members++] = (struct ctrl_report_member){id, true, id != f->silent};
-        struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 1, &must_go};
+        struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 2, metrics};
         snprintf(all.addr, sizeof(all.addr), "%c:1", (int)('a' + member - A));
         ctrl_plan_report(f->plan, &all, f->now_us);
     }
@@ -212,6 +215,8 @@ static void a_second_damage_stops_the_repair(void **state)
     heal(f);
     assert_int_equal(note(f, GID, A, DAMAGE_CORRUPT, NOW_S), RGKV_OK);
     assert_int_equal(order(f, A, (struct member_set){2, {B, C}}), RGKV_OK);
+    f->damaged = B;
+    report(f);
     assert_int_equal(note(f, GID, B, DAMAGE_CORRUPT, NOW_S), RGKV_OK);
     assert_false(may_retire(f, A));
     assert_int_equal(request(f), RGKV_CONFLICT);
@@ -257,6 +262,19 @@ static void errors_delete_no_copy_and_failed_audits_back_off(void **state)
     repair_audit_ended(f->plan, damage_of(f, A), &passed, true, f->now_us);
     assert_int_equal(run(f, next_command(f)), RGKV_OK);
     assert_null(damage_of(f, A));
+}
+
+static void an_audit_that_succeeds_delays_no_later_repair(void **state)
+{
+    struct fixture *f = *state;
+    struct repair_audit passed = {GID, {3, {A, B, C}}};
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(note(f, GID, A, DAMAGE_IO_ERRORS, NOW_S), RGKV_OK);
+        assert_int_equal(stage(f, A), REPAIR_AUDITS);
+        repair_audit_ended(f->plan, damage_of(f, A), &passed, true, f->now_us);
+        assert_int_equal(run(f, next_command(f)), RGKV_OK);
+        repair_forget_audits(f->plan, A);
+    }
 }
 
 static void incidents_count_once_and_for_30_days(void **state)
@@ -339,6 +357,7 @@ int main(void)
         TEST(a_second_damage_stops_the_repair),
         TEST(a_member_without_room_is_no_damage_of_the_disk),
         TEST(errors_delete_no_copy_and_failed_audits_back_off),
+        TEST(an_audit_that_succeeds_delays_no_later_repair),
         TEST(incidents_count_once_and_for_30_days),
         TEST(witnesses_are_equal_in_every_shard),
         TEST(a_shard_that_has_moved_is_checked_again),
