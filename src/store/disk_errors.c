@@ -56,13 +56,17 @@ static const struct meaning {
     int number;
     enum rgkv_err err;
 } meanings[] = {
-    {ENOSPC, RGKV_NO_SPACE},  {EDQUOT, RGKV_NO_SPACE}, {EMFILE, RGKV_NO_MEMORY}, {ENFILE, RGKV_NO_MEMORY},
-    {ENOMEM, RGKV_NO_MEMORY}, {EIO, RGKV_IO},          {ENODATA, RGKV_IO}, /* Under O_DIRECT: a medium error. */
+    /* clang-format off */
+    {ENOSPC, RGKV_NO_SPACE}, {EDQUOT, RGKV_NO_SPACE},
+    {EMFILE, RGKV_NO_MEMORY}, {ENFILE, RGKV_NO_MEMORY}, {ENOMEM, RGKV_NO_MEMORY},
+    {EIO, RGKV_IO},
+    {ENODATA, RGKV_IO},   /* Under O_DIRECT: a medium error. */
     {EILSEQ, RGKV_IO},    /* Under O_DIRECT: the device's integrity check has failed. */
     {EREMOTEIO, RGKV_IO}, /* Under O_DIRECT: a critical error of the target. */
     {EBADMSG, RGKV_IO},   /* ext4, XFS: metadata with a wrong checksum. */
     {EUCLEAN, RGKV_IO},   /* ext4, XFS: corrupt metadata. */
     {ENOENT, RGKV_NOT_FOUND}, {EEXIST, RGKV_EXISTS},
+    /* clang-format on */
 };
 
 enum rgkv_err disk_error_of(int number, const char *path)

@@ -254,6 +254,18 @@ static void errors_pass(struct sim *s)
     end(s);
 }
 
+static void log_file_is_missing(struct sim *s)
+{
+    begin(s, GIDS(GROUP), HEAL_S_DEFAULT);
+    struct sim_machine *m = &s->machines[FIRST_MACHINE + draw(s, 3)];
+    uint64_t member = rot(s, m->index);
+    unsigned boot = m->boot;
+    vfs_mem_fail(m->disk, VFS_MEM_WRITE, 1, RGKV_NOT_FOUND);
+    expect_replaced(s, GROUP, member);
+    check(s, m->boot == boot, "the node keeps running");
+    end(s);
+}
+
 static void repairs_do_not_slow_down(struct sim *s)
 {
     begin(s, GIDS(GROUP), HEAL_S_DEFAULT);
@@ -419,5 +431,6 @@ const struct scenario scenarios_repair[] = {
     {"RE13", "Damage that has passed is forgotten, also the controller's", 6, -1, damage_passes, LONG},
     {"RE14", "A read-only disk gives way to a spare", 7, 2000, read_only_disk, LONG},
     {"RE15", "A repair that cannot end in place gives way to a spare", 7, -1, repair_in_place_fails, LONG},
+    {"RE16", "A running node takes a missing file of its log for damage", 6, -1, log_file_is_missing, LONG},
     {0},
 };

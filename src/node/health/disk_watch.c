@@ -204,7 +204,8 @@ void disk_watch_error(struct node *n, struct replica *r, enum rgkv_err err, cons
 void disk_watch_refused(struct node *n, struct replica *r, enum rgkv_err err)
 {
     disk_watch_error(n, r, err, NULL);
-    if (err == RGKV_IO && (!r->faults.recheck.unreadable || r->desc.old || r->state == REPLICA_DELETING))
+    if (err == RGKV_IO &&
+        (!r->faults.recheck.unreadable || r->files == FILES_DISCARDING || r->state == REPLICA_DELETING))
         r->faults.unusable_until_us = n->now_us + UNUSABLE_LASTS_US;
 }
 
@@ -217,6 +218,15 @@ void disk_watch_job_failed(struct node *n, struct replica *r, const struct node_
         recheck_request(n, r);
     else if (i->kind == NODE_FLUSHED || i->kind == NODE_TRIMMED || i->kind == NODE_DIGESTED)
         disk_watch_error(n, r, i->err, NULL);
+}
+
+void disk_watch_rechecked(struct node *n, struct replica *r, const struct node_input *i)
+{
+    recheck_ended(n, r, i);
+    if (i->err == RGKV_DAMAGED) /* The disk has passed its test. */
+        r->faults.unusable_until_us = 0;
+    else
+        disk_watch_refused(n, r, i->err);
 }
 
 bool disk_watch_means_damage(const struct replica *r, enum rgkv_err err)

@@ -35,6 +35,7 @@ void disk_watch_error(struct node *n, struct replica *r, enum rgkv_err err, cons
 /* The same for an error after which the replica cannot use its files. */
 void disk_watch_refused(struct node *n, struct replica *r, enum rgkv_err err);
 void disk_watch_job_failed(struct node *n, struct replica *r, const struct node_input *i);
+void disk_watch_rechecked(struct node *n, struct replica *r, const struct node_input *i);
 /* True if a read with this result has met damage. IO counts only while a block of the replica stays unreadable. */
 bool disk_watch_means_damage(const struct replica *r, enum rgkv_err err);
 void disk_watch_tick(struct node *n, struct replica *r);

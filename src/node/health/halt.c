@@ -13,6 +13,8 @@ void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const ch
     va_start(args, format);
     vsnprintf(why, sizeof(why), format, args);
     va_end(args);
+    if (err == RGKV_NOT_FOUND) /* A file or directory of the replica is missing. */
+        err = RGKV_DAMAGED;
     if (!halt_is_possible(n) || r->desc.alone || (err != RGKV_DAMAGED && !disk_error_may_pass(err))) {
         node_fail(n, "group %lu: %s", r->desc.gid, why);
         return;

@@ -43,11 +43,6 @@ void recheck_ended(struct node *n, struct replica *r, const struct node_input *i
     if (is_damage != c->found_damage)
         node_report_soon(n);
     c->found_damage = is_damage;
-    if (!i->err)
-        return;
-    recheck_request(n, r);
-    if (is_unreadable)
-        r->faults.unusable_until_us = 0;
-    else
-        disk_watch_refused(n, r, i->err);
+    if (i->err)
+        recheck_request(n, r);
 }
