@@ -11,7 +11,7 @@
 # The guest is root and sees /usr, /etc, the sources and the build directory of this machine, read only. Its clock
 # counts instructions, one in each nanosecond, so neither the emulation nor the load of this machine makes a call time
 # out. That is still a slow processor: the limits of tests/lib/lib.sh are multiplied by RGKVFS_TIME_FACTOR (default 5).
-# The unpacked kernels stay in vm/ in the build directory, or in RGKVFS_KERNELS.
+# The unpacked kernels stay in vm/ in the build directory, or in RGKVFS_KERNELS. GUEST_FULL=1 runs the long forms.
 # Exit 77: skipped, with a reason. With CI=true a missing kernel and a skipped test are failures.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
@@ -71,7 +71,8 @@ unpack() {
         '*/kernel/drivers/block/loop.*' '*/kernel/drivers/net/veth.*' '*/kernel/arch/*/crypto/*' || return 1
     [ -d "$tree/lib" ] || ln -s usr/lib "$tree/lib"
     depmod -b "$tree" "$version" || return 1
-    for module in virtio_pci 9pnet_virtio 9p fuse overlay nf_tables tcp_diag loop crc32c_generic ext4 veth sch_tbf; do
+    for module in virtio_pci 9pnet_virtio 9p fuse overlay nf_tables tcp_diag loop crc32c_generic ext4 xfs veth \
+        sch_tbf; do
         modprobe -d "$tree" -S "$version" --show-depends $module || return 1
     done >"$tree/depends"
     while read -r file; do
@@ -115,6 +116,7 @@ INIT
 write_job() {
     declare -p tests
     echo "export RGKVFS_TIME_FACTOR=${RGKVFS_TIME_FACTOR:-5} VERBOSE=${VERBOSE:-} CI=${CI:-}"
+    echo "export RGKVFS_FULL=${GUEST_FULL:-}"
     cat <<'JOB'
 export HOME=/root PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 top_srcdir=/src top_builddir=/build
 export RGKVD=/job/rgkvd RGKVFS=/job/rgkvfs PYTHONPYCACHEPREFIX=/run/python

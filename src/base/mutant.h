@@ -76,6 +76,7 @@
     X(wal_unsynced,          "B8: the log is written but not synced")                                            \
     X(wal_sync_failure,      "B19: a failed sync of the log is no failure")                                      \
     X(wal_torn_taken,        "B16: a torn batch is taken for whole")                                             \
+    X(wal_cache_trusted,     "P116: a start believes the cached pages of a failed sync")                         \
     X(wal_unsealed,          "P22: damage to the last write of an idle log is cut off like a torn end")          \
     X(wal_middle_cut,        "B17: damage in the middle of the log is cut off like a torn end")                  \
     X(extent_link_late,      "P113: a segment is linked after the batch that names it")                          \

@@ -24,6 +24,8 @@ struct vfs_ops {
     enum rgkv_err (*write_at)(struct vfs_file *f, uint64_t offset, struct bytes data);
     enum rgkv_err (*truncate)(struct vfs_file *f, uint64_t len);
     enum rgkv_err (*sync)(struct vfs_file *f);                         /* fdatasync */
+    /* Drops the file's synced pages from the page cache, including the pages that a failed sync has left (P116). */
+    void (*evict)(struct vfs_file *f);
     enum rgkv_err (*preallocate)(struct vfs_file *f, uint64_t len);     /* reserves space, size may grow with zeros */
     uint64_t (*size)(struct vfs_file *f);
     /* True if overwriting the file needs no new space, and the file has no other hard link. */

@@ -204,6 +204,8 @@ static enum rgkv_err posix_sync(struct vfs_file *f)
     return fdatasync(f->fd) == 0 ? RGKV_OK : failed("sync", f->path);
 }
 
+static void posix_evict(struct vfs_file *f) { (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED); }
+
 /* Only logs grow this way, and they are rarely read. Their next bytes reuse the pages: a virtual machine is slow to touch new ones. */
 static void uncache_old(struct vfs_file *f)
 {
@@ -377,6 +379,7 @@ static const struct vfs_ops posix_ops = {
     .write_at = posix_write_at,
     .truncate = posix_truncate,
     .sync = posix_sync,
+    .evict = posix_evict,
     .preallocate = posix_preallocate,
     .size = posix_size,
     .can_overwrite = posix_can_overwrite,

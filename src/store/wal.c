@@ -3,7 +3,7 @@
  * What can go wrong, and what then:
  *   no space to reserve or write     nothing has changed, NO_SPACE; without entries the segment's reserve is used
  *   a write fails otherwise,         the log is broken for good: what the disk now holds is not known, and the kernel
- *   or a sync, rename, sync_dir      may have marked unwritten pages clean. The process must end and recover. */
+ *   or a sync, rename, sync_dir      may have marked unwritten pages clean. Only wal_open recovers (P116). */
 #include "base/mutant.h"
 #include "store/wal_internal.h"
 
@@ -141,6 +141,15 @@ static enum rgkv_err make_room(struct wal *w, const struct wal_batch *b)
     return keep_why(w, err);
 }
 
+/* Only this process knows exactly what was durable, so it removes the rest. Recent ext4 gives EIO for each read of the
+ * blocks of a failed sync, until they are truncated. */
+static enum rgkv_err sync_failed(struct wal *w, enum rgkv_err err)
+{
+    broken(w, err);
+    (void)w->vfs->ops->truncate(w->file, wal_last_segment(w)->bytes);
+    return err;
+}
+
 static enum rgkv_err write_here(struct wal *w, const struct wal_batch *b, const struct raft_hard_state *hard_state)
 {
     enum rgkv_err err = make_room(w, b);
@@ -154,7 +163,7 @@ static enum rgkv_err write_here(struct wal *w, const struct wal_batch *b, const 
         return cut_back(w, err);
     err = MUTANT(wal_unsynced) ? RGKV_OK : w->vfs->ops->sync(w->file);
     if (err && !MUTANT(wal_sync_failure))
-        return broken(w, err);
+        return sync_failed(w, err);
     s->bytes += w->encoded.len;
     wal_bytes_add(w, w->encoded.len);
     wal_reduce_slack(w, s, w->encoded.len);

@@ -6,11 +6,11 @@
  *   3. Batches are applied in order. Only the newest segment may end in a torn batch; that is cut off. A segment that
  *      is kept only for other members is not read, if the headers give its term. wal_read checks what it reads of it.
  *   4. The recorded commit must not be beyond the last entry.
- *   5. The last batch is written again and synced. It may be in the page cache only: its process was killed before the sync,
- *      or the sync failed and the kernel marked the pages clean, so that a sync alone would do nothing. The same holds
- *      for the names: the directory and its parent are synced again.
- *   6. Each reused segment that was read is truncated after its last batch. In the newest segment the old bytes may
- *      include parts of a torn batch, which a later torn write at the same offset could otherwise complete. */
+ *   5. The newest segment is synced before it is read, because its process may have been killed before a sync. It is
+ *      then read from the disk and not from the page cache, where a failed sync leaves pages that the disk lacks (P116).
+ *      The directory and its parent are synced again, too.
+ *   6. The newest segment, and each reused one that was read, is truncated after its last batch. Old bytes may include
+ *      parts of a torn batch, which a later torn write at the same offset could otherwise complete. */
 #include "store/wal_internal.h"
 
 #include <inttypes.h>
@@ -32,7 +32,6 @@ struct recovery {
     uint64_t wanted_after;      /* those up to here are at most checked */
     const char *table;
     size_t n_entries, cap_entries;
-    struct wal_place last_batch; /* of the newest segment; offset 0: none in it */
     uint64_t torn_bytes;
     bool has_old_bytes;          /* The segment that was read last is a reused file, and longer than its batches. */
     bool created;
@@ -100,7 +99,7 @@ static enum rgkv_err read_segment(struct recovery *r, uint64_t number, uint64_t 
     enum rgkv_err err = io_failed(r, ops->open(r->w->vfs, r->path, false, ret_f));
     if (err)
         return err;
-    err = io_failed(r, ops->read(*ret_f, 0, MIN(ops->size(*ret_f), len_max), &r->file));
+    err = io_failed(r, ops->read_uncached(*ret_f, 0, MIN(ops->size(*ret_f), len_max), &r->file));
     if (err)
         ops->close(*ret_f);
     return err;
@@ -231,7 +230,6 @@ static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_h
     struct wal_found found;
     enum wal_scanned what;
     wal_scan_init(&scan, buf_bytes(&r->file), seed, h);
-    r->last_batch = (struct wal_place){0};
     for (;;) {
         struct wal_place place = scan.next;
         what = wal_scan_next(&scan, &found);
@@ -240,7 +238,6 @@ static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_h
         enum rgkv_err err = apply_batch(r, &found, h->base_index, place.offset);
         if (err)
             return err;
-        r->last_batch = place;
     }
     if (what == WAL_DAMAGED || (next && ends_early(&scan, what, next)))
         return damaged(r, scan.next.offset, "a batch is not valid, and a later one was written");
@@ -313,30 +310,43 @@ static enum rgkv_err check_commit(struct recovery *r)
     return damaged(r, w->segments[w->n_segments - 1].bytes, "entries are missing that were recorded as committed");
 }
 
+/* A file system without direct reads serves read_uncached() from the cache, so the cache must be empty, too. */
+static enum rgkv_err sync_and_evict(struct recovery *r, uint64_t number)
+{
+    const struct vfs_ops *ops = r->w->vfs->ops;
+    struct vfs_file *f;
+    enum rgkv_err err = ops->open(r->w->vfs, wal_segment_path(r->w, number, &r->path_text), false, &f);
+    if (err)
+        return io_failed(r, err);
+    err = ops->sync(f);
+    if (!MUTANT(wal_cache_trusted))
+        ops->evict(f);
+    ops->close(f);
+    return io_failed(r, err);
+}
+
+/* Even a tail of zeros is truncated, because the kernel may ignore an eviction. On ext4 of Linux 6.12, a cached page of
+ * a failed sync swallows all later writes: their syncs succeed, but the block reads as zeros after a reboot. */
 static enum rgkv_err make_durable(struct recovery *r)
 {
     struct wal *w = r->w;
     const struct vfs_ops *ops = w->vfs->ops;
-    uint64_t end = wal_last_segment(w)->bytes, from = r->last_batch.offset;
-    enum rgkv_err err = r->torn_bytes || r->has_old_bytes ? ops->truncate(w->file, end) : RGKV_OK;
-    if (!err)
-        err = ops->write_at(w->file, from, bytes_of(r->file.data + from, end - from));
-    if (!err)
-        err = ops->sync(w->file);
-    if (!err)
-        err = ops->sync_dir(w->vfs, w->dir);
-    if (!err)
-        err = vfs_sync_parent(w->vfs, w->dir);
+    w->reserved = wal_last_segment(w)->bytes;
+    enum rgkv_err err = ops->truncate(w->file, w->reserved);
     if (err)
         return io_failed(r, err);
-    w->reserved = ops->size(w->file);
-    wal_reserve_if_possible(w);
-    return RGKV_OK;
+    wal_reserve_if_possible(w); /* Before the sync, or another writer could take the freed space of a full disk. */
+    err = ops->sync(w->file);
+    if (!err)
+        err = ops->sync_dir(w->vfs, w->dir);
+    return io_failed(r, err ? err : vfs_sync_parent(w->vfs, w->dir));
 }
 
 static enum rgkv_err recover(struct recovery *r)
 {
-    enum rgkv_err err = choose_segments(r);
+    enum rgkv_err err = sync_and_evict(r, r->numbers[r->n_numbers - 1]);
+    if (!err)
+        err = choose_segments(r);
     for (size_t i = 0; !err && i + 1 < r->n_numbers; i++)
         err = recover_older_segment(r, r->numbers[i]);
     if (!err)

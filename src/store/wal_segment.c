@@ -102,8 +102,9 @@ enum rgkv_err wal_reserve(struct wal *w, uint64_t to)
 
 void wal_reserve_if_possible(struct wal *w)
 {
-    enum rgkv_err err = wal_reserve(w, wal_last_segment(w)->bytes + WAL_RESERVE_BYTES);
-    (void)err;
+    uint64_t to = wal_last_segment(w)->bytes + WAL_RESERVE_BYTES;
+    if (wal_reserve(w, to) == RGKV_NO_SPACE) /* A truncation may have freed less than a whole step. */
+        (void)reserve_rounded(w, to, 1);
 }
 
 struct made {

@@ -267,7 +267,9 @@ static void failed_sync(struct sim *s)
     if (!idle_group(s))
         return;
     struct sim_machine *m = &s->machines[s->bed->late.follower];
+    pass(s, 2000); /* The next sync is then one of entries. */
     vfs_mem_fail(m->disk, VFS_MEM_SYNC, 1, RGKV_IO);
+    vfs_mem_fail(m->disk, VFS_MEM_TRUNCATE, 1, RGKV_IO);
     keys_put(s, 10);
     within(s, 500, follower_has_halted, "a replica halts when a sync of its log fails");
     pass(s, 3000);

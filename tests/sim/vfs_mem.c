@@ -17,6 +17,7 @@ struct inode {
     bool directory;
     struct buf data, durable;
     uint64_t dirty_from, dirty_to; /* empty if equal */
+    uint64_t lie_from, lie_to;     /* The cached pages of failed syncs: no sync stores them. Empty if equal. */
     bool length_dirty;
     uint64_t reserved;
     struct buf holes, durable_holes; /* One byte for each block: 1 for a hole. Later blocks are no holes. */
@@ -138,6 +139,8 @@ static void inode_resize(struct inode *i, uint64_t len)
     inode_dirty(i, MIN(len, i->data.len), MAX(len, i->data.len));
     i->length_dirty |= len != i->data.len;
     i->reserved = len < i->data.len ? 0 : i->reserved;
+    i->lie_from = MIN(i->lie_from, len);
+    i->lie_to = MIN(i->lie_to, len);
     set_length(&i->data, len);
     inode_count_holes(i);
 }
@@ -159,6 +162,7 @@ static void inode_punch(struct inode *i, uint64_t from, uint64_t to)
     if (from >= end)
         return;
     memset(i->data.data + from, 0, end - from);
+    i->lie_from = i->lie_to = 0; /* A hole is metadata, which no page holds up. */
     inode_dirty(i, from, end);
     set_length(&i->holes, blocks_in(i->data.len));
     for (uint64_t block = blocks_in(from); block < MIN(to / BLOCK, i->holes.len); block++)
@@ -172,12 +176,27 @@ static void inode_forget_dirty(struct inode *i)
     i->length_dirty = false;
 }
 
+static void inode_fail_sync(struct inode *i)
+{
+    inode_dirty(i, i->lie_from, i->lie_to);
+    i->lie_from = i->dirty_from;
+    i->lie_to = i->dirty_to;
+    inode_forget_dirty(i);
+}
+
+static void copy_range(struct buf *to, const struct buf *from, uint64_t begin, uint64_t end)
+{
+    end = MIN(end, MIN(to->len, from->len));
+    if (begin < end)
+        memcpy(to->data + begin, from->data + begin, end - begin);
+}
+
 static void inode_sync(struct inode *i)
 {
     set_length(&i->durable, i->data.len);
     uint64_t to = MIN(i->dirty_to, i->data.len);
-    if (i->dirty_from < to)
-        memcpy(i->durable.data + i->dirty_from, i->data.data + i->dirty_from, to - i->dirty_from);
+    copy_range(&i->durable, &i->data, i->dirty_from, MIN(to, i->lie_from));
+    copy_range(&i->durable, &i->data, MAX(i->dirty_from, i->lie_to), to);
     set_length(&i->durable_holes, i->holes.len);
     for (uint64_t block = i->dirty_from / BLOCK; block < MIN(blocks_in(to), i->holes.len); block++)
         i->durable_holes.data[block] = i->holes.data[block];
@@ -505,11 +524,20 @@ static enum rgkv_err mem_sync(struct vfs_file *f)
 {
     enum rgkv_err err = file_due(f, VFS_MEM_SYNC);
     if (err && f->epoch == f->disk->epoch && !vfs_mem_halted(&f->disk->vfs))
-        inode_forget_dirty(f->inode);
+        inode_fail_sync(f->inode);
     if (err)
         return err;
     inode_sync(f->inode);
     return RGKV_OK;
+}
+
+static void mem_evict(struct vfs_file *f)
+{
+    struct inode *i = f->inode;
+    if (i->dirty_from != i->dirty_to || i->durable.len != i->data.len)
+        return;
+    copy_range(&i->data, &i->durable, i->lie_from, i->lie_to);
+    i->lie_from = i->lie_to = 0;
 }
 
 static enum rgkv_err mem_preallocate(struct vfs_file *f, uint64_t len)
@@ -685,6 +713,7 @@ static const struct vfs_ops mem_ops = {
     .write_at = mem_write_at,
     .truncate = mem_truncate,
     .sync = mem_sync,
+    .evict = mem_evict,
     .preallocate = mem_preallocate,
     .size = mem_size,
     .can_overwrite = mem_can_overwrite,
@@ -758,6 +787,7 @@ static void inode_crash(struct inode *i, struct prng *p)
             i->holes.data[at / BLOCK] = is_hole(&i->durable_holes, at / BLOCK);
     buf_release(&i->data);
     i->data = after;
+    i->lie_from = i->lie_to = 0;
     inode_count_holes(i);
     inode_dirty(i, 0, MAX(len, i->durable.len));
     inode_sync(i);

@@ -5,8 +5,8 @@
  * A hole stays as a write does. Everything is decided by the generator that is handed in: the same calls give the
  * same disk. Single-threaded.
  *
- * A failed sync behaves as on Linux: the written bytes can still be read, but count as clean, so that a second sync
- * makes nothing durable. */
+ * A failed sync behaves as on ext4 of Linux 6.12: the written bytes can still be read, even by read_uncached. No later
+ * sync stores that range, even if it is written again, until it is evicted or truncated. */
 #ifndef RGKV_TESTS_SIM_VFS_MEM_H
 #define RGKV_TESTS_SIM_VFS_MEM_H
 

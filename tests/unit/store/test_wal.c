@@ -552,23 +552,27 @@ static void B19_after_a_failed_sync_the_log_refuses_everything(void **state)
     assert_int_equal(wal_reset(w->wal, 3, 1), RGKV_IO);
 }
 
-static void B19_a_batch_that_only_the_page_cache_has_is_made_durable_by_the_next_start(void **state)
+static void P116_what_follows_a_failed_sync_survives_a_power_cut(void **state)
 {
     struct world *w = *state;
     struct prng p;
     prng_init(&p, 1);
     reopen(w);
     for (unsigned round = 0; round < 30; round++) {
+        vfs_mem_preallocate_grows(w->vfs, round % 2);
         vfs_mem_fail(w->vfs, VFS_MEM_SYNC, 1, RGKV_IO);
-        assert_int_equal(append(w, next_index(w), 1, 1), RGKV_IO);
-        vfs_mem_process_ended(w->vfs);
-        reopen(w); /* reads the batch from the cache: from now on it counts as durable */
-        unsigned n = w->recovered.n_entries;
-        assert_int_equal(n, round + 1);
+        vfs_mem_fail(w->vfs, VFS_MEM_TRUNCATE, 1, RGKV_IO); /* As if the process were killed first. */
+        assert_int_equal(append(w, next_index(w), 5, 1), RGKV_IO);
+        if (round % 3) { /* A sync of the recovery fails, too. */
+            vfs_mem_fail(w->vfs, VFS_MEM_SYNC, round % 3, RGKV_IO);
+            assert_int_equal(open_log(w), RGKV_IO);
+        }
+        reopen(w);
+        assert_true(wal_model_matches(&w->model, &w->recovered)); /* Only the page cache has the failed batch. */
+        must(append(w, next_index(w), 1, 1));
         vfs_mem_crash(w->vfs, &p);
         reopen(w);
-        assert_int_equal(w->recovered.n_entries, n);
-        wal_model_put(&w->model, n, 1);
+        assert_true(wal_model_matches(&w->model, &w->recovered));
     }
 }
 
@@ -702,7 +706,7 @@ int main(void)
         TEST(P22_lost_entries_that_were_recorded_as_committed_are_damage),
         TEST(a_log_of_a_newer_format_is_refused_with_a_sentence),
         TEST(B19_after_a_failed_sync_the_log_refuses_everything),
-        TEST(B19_a_batch_that_only_the_page_cache_has_is_made_durable_by_the_next_start),
+        TEST(P116_what_follows_a_failed_sync_survives_a_power_cut),
         TEST(B20_a_full_disk_refuses_entries_takes_votes_and_goes_on_when_there_is_space),
         TEST(B20_a_full_disk_can_be_compacted),
         TEST(B20_a_write_that_ran_out_of_space_leaves_nothing_behind),
