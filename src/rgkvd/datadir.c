@@ -76,7 +76,7 @@ static enum rgkv_err check_blank(struct vfs *v, const char *dir, struct buf *why
 static enum rgkv_err load(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why)
 {
     enum rgkv_err err = server_manifest_load(v, dir, ret_m, why);
-    if (err == RGKV_DAMAGED)
+    if (err == RGKV_DAMAGED || err == RGKV_IO)
         buf_printf(why, DATADIR_REMEDY);
     if (err != RGKV_NOT_FOUND)
         return err;

@@ -1,5 +1,6 @@
 #include "server/replica_files.h"
 
+#include <libgen.h>
 #include <stdio.h>
 
 #include "node/request/apply.h"
@@ -123,6 +124,18 @@ static enum rgkv_err make_dir(struct vfs *v, const char *dir)
     return err ? err : vfs_sync_parent(v, dir);
 }
 
+/* The set's directory may have vanished with the copy that this one replaces. */
+static enum rgkv_err make_replica_dir(struct replica_files *f)
+{
+    enum rgkv_err err = make_dir(f->vfs, f->dir);
+    if (err != RGKV_NOT_FOUND)
+        return err;
+    char *copy = mem_strdup(f->dir);
+    err = make_dir(f->vfs, dirname(copy));
+    mem_free(copy);
+    return err ? err : make_dir(f->vfs, f->dir);
+}
+
 enum rgkv_err replica_files_prepare(struct vfs *v, const char *dir, struct buf *why)
 {
     enum rgkv_err err = make_dir(v, dir);
@@ -185,7 +198,7 @@ static enum rgkv_err remove_other_tables(struct replica_files *f, struct buf *wh
 enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *ret_recovered, struct buf *why)
 {
     struct wal_recovered recovered = {0};
-    enum rgkv_err err = f->blank ? vfs_explain(f->vfs, make_dir(f->vfs, f->dir), why) : RGKV_OK;
+    enum rgkv_err err = f->blank ? vfs_explain(f->vfs, make_replica_dir(f), why) : RGKV_OK;
     err = err ? err : read_number(f, why);
     if (err)
         return err;

@@ -58,9 +58,7 @@ static enum rgkv_err open_read_only(const struct table_rocks *t, rocksdb_t **ret
         text = NULL;
         *ret_db = open_with(t, "best_efforts_recovery=true", &text);
     }
-    bool lacks_a_file = text && strstr(text, "No such file");
-    err = table_rocks_failed(text, why);
-    return lacks_a_file ? RGKV_DAMAGED : err;
+    return table_rocks_failed(text, why);
 }
 
 static enum rgkv_err read_row(rocksdb_t *db, struct bytes key, struct buf *out, struct buf *why)

@@ -287,6 +287,28 @@ static void P1_a_lost_log_is_logged_once_with_or_without_a_controller(void **sta
     }
 }
 
+static void P121_a_missing_log_or_directory_is_damage_and_ends_no_node(void **state)
+{
+    for (unsigned is_error = 0; is_error < 2; is_error++) {
+        struct outside w = member();
+        struct wal_recovered lost = {.created = true};
+        w.manifest.format = FORMAT_HEALTH;
+        w.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 1, .boot = 1};
+        w.manifest.epochs[1] = (struct boot_epoch){.node = NODE + 1, .number = 1, .boot = 2};
+        w.manifest.n_epochs = 2;
+        w.manifest.replicas[0].blank = false;
+        w.opens_hang = true;
+        start(&w);
+        step(&w, (struct node_input){.kind = NODE_REPLICA_OPENED, .replica = 1, .recovered = &lost,
+                                     .err = is_error ? RGKV_NOT_FOUND : RGKV_OK});
+        ticks_for(&w, 20000000);
+        assert_false(w.failed);
+        assert_true(disk_watch_signs(w.n, w.n->replicas[0]).flags & DISK_DAMAGED);
+        assert_int_equal(w.n->replicas[0]->state, REPLICA_REFUSED);
+        stop(&w);
+    }
+}
+
 /* A node that holds as many replicas as it may, and is asked to hold one more. */
 static void a_place_is_taken_again_only_when_it_is_free_for_good(void **state)
 {
@@ -441,6 +463,7 @@ int main(void)
         cmocka_unit_test(P29_one_is_deleted_though_its_log_waits_to_begin_anew),
         cmocka_unit_test(P4_one_whose_log_was_lost_is_reported_until_it_is_deleted),
         cmocka_unit_test(a_removed_member_is_not_told_to_be_replaced_after_an_early_view),
+        cmocka_unit_test(P121_a_missing_log_or_directory_is_damage_and_ends_no_node),
         cmocka_unit_test(P1_a_lost_log_is_logged_once_with_or_without_a_controller),
         cmocka_unit_test(a_place_is_taken_again_only_when_it_is_free_for_good),
         cmocka_unit_test(P19_no_group_that_answers_is_given_up_by_a_controller_that_leads_since_a_moment_ago),

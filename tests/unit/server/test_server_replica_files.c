@@ -312,6 +312,16 @@ static void half_of_a_deleted_replica_is_cleared_away_at_the_next_start(void **s
     assert_false(exists(d, "replicas/2-3-4.dead"));
 }
 
+static void a_copy_is_replaced_after_the_directory_of_all_copies_has_vanished(void **state)
+{
+    struct disk *d = *state;
+    open_again(d, NULL);
+    assert_int_equal(rename(in_store_dir("replicas"), in_store_dir("lost+found")), 0);
+    assert_int_equal(replica_files_delete(&d->files, &d->why), RGKV_OK);
+    open_again(d, NULL);
+    log_entries(d, 1, 1);
+}
+
 static void P1_a_log_that_was_lost_is_lost_at_every_start(void **state)
 {
     struct disk *d = *state;
@@ -500,6 +510,7 @@ int main(void)
         T(a_second_snapshot_replaces_the_first_one_that_was_not_finished),
         T(a_deleted_replica_is_gone_and_may_be_deleted_again),
         T(half_of_a_deleted_replica_is_cleared_away_at_the_next_start),
+        T(a_copy_is_replaced_after_the_directory_of_all_copies_has_vanished),
         T(P1_a_log_that_was_lost_is_lost_at_every_start),
         T(P22_a_stop_seals_the_log),
         T(P22_a_start_seals_the_log),
