@@ -10,6 +10,8 @@
  *     no-links  the file system has no hard links
  *     no-holes  the file system punches no holes
  *
+ * A symbolic link CONTROL/bad-INODE whose target is an offset makes the block there unreadable, also after a write.
+ *
  * Looking up, listing and statfs always work, because a kernel answers them from memory. Each affected call appends a
  * line to CONTROL/met. Unlike ext4 on a failing device, the file system works again when the sickness is over. */
 #define FUSE_USE_VERSION 31
@@ -19,12 +21,14 @@
 #include <fuse.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #define SLOW_US 500000
 #define POLL_US 50000
+#define BLOCK_BYTES 4096
 
 enum access { ACCESS_READ, ACCESS_SYNC, ACCESS_CHANGE };
 
@@ -90,9 +94,22 @@ static int disk_readdir(const char *path, void *out, fuse_fill_dir_t fill, off_t
     return result(closedir(directory));
 }
 
+static bool meets_bad_block(int fd, size_t len, off_t at)
+{
+    struct stat st;
+    char name[32], target[32] = "";
+    if (fstat(fd, &st) != 0)
+        return false;
+    snprintf(name, sizeof(name), "bad-%llu", (unsigned long long)st.st_ino);
+    if (readlinkat(control, name, target, sizeof(target) - 1) < 0)
+        return false;
+    off_t bad = strtoll(target, NULL, 10);
+    return bad < st.st_size && at < bad + BLOCK_BYTES && bad < at + (off_t)len;
+}
+
 static int disk_read(const char *path, char *out, size_t len, off_t at, struct fuse_file_info *file)
 {
-    return SUFFER(ACCESS_READ, pread(fd_of(file), out, len, at));
+    return meets_bad_block(fd_of(file), len, at) ? -EIO : SUFFER(ACCESS_READ, pread(fd_of(file), out, len, at));
 }
 
 static int disk_write(const char *path, const char *data, size_t len, off_t at, struct fuse_file_info *file)
