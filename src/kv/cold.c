@@ -16,6 +16,7 @@
 #include "kv/volume/batch_apply.h"
 #include "kv/volume/growth.h"
 #include "kv/watch/record.h"
+#include "rows/extent.h"
 
 static void probe_request(struct kv *k, const struct kv_request *q);
 
@@ -28,8 +29,7 @@ static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 /* A patch reads on only for a chunk that it writes anew. */
 static bool is_enough(const struct scan *s, bool replaces)
 {
-    struct reader r = reader_of(s->value);
-    uint32_t head = read_le32(&r), behind = data_behind(head);
+    uint32_t head = row_summary_of(s->key, s->value).head, behind = data_behind(head);
     return data_is_whole(head) || (!replaces && behind && behind + 1 < CHUNK_ROWS_MAX);
 }
 
@@ -93,13 +93,13 @@ static uint32_t probe_chunks(struct op *o, const struct meta *m)
 }
 
 /* Since FORMAT_PAGES a whole row may be gone, because newer rows hide it. The rows of snapshots may follow then. */
-static void probe_live_rows(struct kv *k, uint32_t shard, uint64_t generation, uint64_t chunk)
+static void probe_live_rows(struct kv *k, uint32_t shard, uint64_t generation, uint64_t chunk, bool unresolved)
 {
     struct rowkey from = row_data(shard, generation, chunk, UINT64_MAX);
     struct rowkey to = row_data(shard, generation, chunk + 1, UINT64_MAX);
     struct scan s;
     unsigned wanted = CHUNK_ROWS_MAX + (k->format >= FORMAT_PAGES ? VALUE_CHUNK_BYTES / REWRITE_SLICE_BYTES : 1);
-    scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
+    (unresolved ? scan_open_unresolved : scan_open_for)(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
     for (unsigned n = 0; n < 2 * wanted && scan_next(&s) && !is_enough(&s, true); n++)
         ;
     scan_close(&s);
@@ -108,9 +108,9 @@ static void probe_live_rows(struct kv *k, uint32_t shard, uint64_t generation, u
 /* For a chunk that is written anew. Its scan asks the table even if the chunk has no rows there. */
 static void probe_whole_chunk(struct op *o, const struct meta *m, uint64_t chunk)
 {
-    probe_live_rows(o->k, o->q->shard, m->generation, chunk);
+    probe_live_rows(o->k, o->q->shard, m->generation, chunk, false);
     for (uint32_t i = 0; i < m->n_shared; i++)
-        probe_live_rows(o->k, o->q->shard, m->shared[i].generation, chunk);
+        probe_live_rows(o->k, o->q->shard, m->shared[i].generation, chunk, false);
 }
 
 /* For a value that is cut at `end`, or gets zeros from there on. */
@@ -180,7 +180,14 @@ static void probe_overwrite(struct op *o, const struct meta *m, uint64_t chunk, 
     bool reads = whole ? l.unlisted_revision != 0 : row_list_would_waste(&l, s.from, s.to - s.from, bytes);
     reads &= !o->rows->missed;
     o->rows->missed |= missed_before;
-    probe_tally_and_rows(o, m, chunk, reads);
+    if (!whole) {
+        probe_tally_and_rows(o, m, chunk, reads);
+        return;
+    }
+    tally_rows(o->k, o->q->shard, m->generation, (uint32_t)chunk);
+    chunk_is_hole(o->rows, o->q->shard, m, (uint32_t)chunk);
+    if (reads)
+        probe_live_rows(o->k, o->q->shard, m->generation, chunk, true);
 }
 
 /* For a value that ends at `size` before or after the change. Its tail may become rows. */

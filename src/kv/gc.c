@@ -1,18 +1,28 @@
 /* What goes by logged time: rows of values that were replaced, once nobody may be pinned to them, and sessions that
  * nobody used. What is due is collected by KV_CLOCK, a bounded amount per command; a queue row stays until its work
- * is done, so nothing is forgotten by a crash or a move. Rows that a snapshot needs go to its hold list (snapshot/keep.h). */
+ * is done, so nothing is forgotten by a crash or a move. Rows that a snapshot needs go to its hold list (snapshot/keep.h).
+ *
+ * The collector needs only the head and the length of a data row, so it reads no extent (P124). */
 #include "rows/cold.h"
 #include "kv/gc_range.h"
 #include "kv/move/move.h"
 #include "kv/pin/pins.h"
 #include "kv/usage/usage.h"
+#include "rows/extent.h"
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */
 #define BUDGET_BYTES 1024u         /* of a row cost as much as another row */
 #define PROBE_CHUNK_COST 8u        /* A quarter of what a full chunk takes from a probe's budget, because files may be sparse. */
 #define GENERATION_ROWS_SINGLY 64u /* more, as far as is known before they are read or when they are, are deleted as one range: a range costs every later read of its neighbours a little */
+/* Since FORMAT_BAD_DISKS: */
+#define SMALL_CHUNKS_MAX 12u       /* A longer file mostly exceeds GENERATION_ROWS_SINGLY, with four slices and a list for each chunk. */
+#define SMALL_CHUNK_COST 32u       /* The budget for each chunk of a small file, unless its queue row has a smaller size. */
 
-static bool is_large(const struct queue_item *i) { return i->chunk > GENERATION_ROWS_SINGLY; }
+/* True if the item's generation is deleted as a range, without a scan. With 0 chunks its length is unknown. */
+static bool goes_unread(const struct kv *k, const struct queue_item *i)
+{
+    return k->format >= FORMAT_BAD_DISKS ? !i->chunk || i->chunk > SMALL_CHUNKS_MAX : i->chunk > GENERATION_ROWS_SINGLY;
+}
 
 /* One run: how much may still be done. */
 struct collector {
@@ -21,11 +31,11 @@ struct collector {
     unsigned budget;
 };
 
-static bool spend(struct collector *c, struct bytes value)
+static bool spend(struct collector *c, size_t row_len)
 {
     if (c->budget == 0)
         return false;
-    c->budget -= MIN(c->budget, 1 + (unsigned)(value.len / BUDGET_BYTES));
+    c->budget -= MIN(c->budget, 1 + (unsigned)(row_len / BUDGET_BYTES));
     return true;
 }
 
@@ -37,9 +47,9 @@ static bool collect_until_newer(struct collector *c, const struct queue_item *i,
     struct scan s;
     struct data_id id;
     bool may = true, newer = false;
-    scan_open(&s, &c->k->rows, rowkey_bytes(&from), to);
+    scan_open_unresolved(&s, &c->k->rows, rowkey_bytes(&from), to, COLD_ROWS_MAX);
     while (may && !newer && scan_next(&s) && row_data_id(s.key, &id)) {
-        may = spend(c, s.value);
+        may = spend(c, row_summary_of(s.key, s.value).len);
         newer = id.revision >= i->revision;
         *chunk = id.chunk;
         if (may && !newer)
@@ -79,17 +89,17 @@ static bool collect_guarded(struct collector *c, const struct queue_item *i, uin
     struct data_id id;
     uint64_t chunk = UINT64_MAX;
     bool hidden = false, more;
-    scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    scan_open_unresolved(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX);
     while ((more = scan_next(&s) && row_data_id(s.key, &id)) && (c->budget || id.chunk == chunk)) {
-        struct reader value = reader_of(s.value);
+        const struct row_summary row = row_summary_of(s.key, s.value);
         hidden = hidden && id.chunk == chunk;
         chunk = id.chunk;
-        spend(c, s.value);
+        spend(c, row.len);
         if (id.revision >= i->revision || (hidden && catalog_holder(c->k, c->shard, id.revision, i->revision))) {
             seek_older(c, i, &s, chunk + hidden, end_chunk);
             continue;
         }
-        hidden = hidden || data_is_whole(read_le32(&value));
+        hidden = hidden || data_is_whole(row.head);
         if (!hold_data(c->k, c->shard, &id, i->revision))
             overlay_delete(&c->k->rows, s.key);
         if (hidden && c->k->format >= FORMAT_PAGES)
@@ -106,33 +116,57 @@ static void collect_range(struct collector *c, const struct queue_item *i)
     overlay_delete_range(&c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
 }
 
-/* A generation is begun with what is left and then ended: it has few rows, or goes as a range. */
-static void collect_generation(struct collector *c, const struct queue_item *i)
+/* Deletes the generation's first rows one by one, and charges `payer` for them. False: there are more. */
+static bool delete_singly(struct collector *payer, const struct queue_item *i)
 {
-    struct rowkey from = row_generation(c->shard, i->generation), to = rowkey_end(from);
+    struct overlay *rows = &payer->k->rows;
+    struct rowkey from = row_generation(payer->shard, i->generation), to = rowkey_end(from);
     struct scan s;
-    unsigned n = 0;
-    if (is_large(i)) {
-        collect_range(c, i);
-        return;
+    scan_open_unresolved(&s, rows, rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX);
+    for (unsigned n = 0; n < GENERATION_ROWS_SINGLY && scan_next(&s); n++) {
+        spend(payer, row_summary_of(s.key, s.value).len);
+        overlay_delete(rows, s.key);
     }
-    scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    while (n < GENERATION_ROWS_SINGLY && scan_next(&s)) {
-        overlay_delete(&c->k->rows, s.key);
-        spend(c, s.value);
-        n++;
-    }
-    bool large = scan_next(&s);
+    bool more = scan_next(&s);
     scan_close(&s);
-    if (large)
+    return !more;
+}
+
+/* A range for each small file would slow the table down, so the keys are looked up. But nothing depends on that scan:
+ * the charge follows from the item, and a member that cannot read the keys deletes the same rows as a range (P124).
+ * The table still reports its error to the node. */
+static void collect_small(struct collector *c, const struct queue_item *i, struct bytes size)
+{
+    struct overlay *rows = &c->k->rows;
+    enum rgkv_err before = rows->err;
+    uint64_t bytes = size.len == sizeof(uint64_t) ? le_read(size.data, sizeof(uint64_t)) : UINT64_MAX;
+    spend(c, MIN(bytes, (uint64_t)i->chunk * SMALL_CHUNK_COST * BUDGET_BYTES));
+    if (!delete_singly(&(struct collector){.k = c->k, .shard = c->shard}, i) || rows->err)
+        collect_range(c, i);
+    rows->err = before;
+}
+
+/* A generation is begun with what is left and then ended: it has few rows, or goes as a range. `size`: le64 its bytes, or empty. */
+static void collect_generation(struct collector *c, const struct queue_item *i, struct bytes size)
+{
+    bool unread = goes_unread(c->k, i);
+    if (!unread && c->k->format >= FORMAT_BAD_DISKS)
+        collect_small(c, i, size);
+    else if (unread || !delete_singly(c, i))
         collect_range(c, i);
 }
 
+/* On a damaged table the same rows go as a range, because only that lets scans pass a damaged block among them. */
 static void collect_value(struct collector *c, const struct queue_item *i)
 {
+    if (c->k->rows.has_met_damage && i->chunk > 2) {
+        collect_range(c, i);
+        c->budget -= MIN(c->budget, i->chunk);
+        return;
+    }
     for (uint32_t chunk = 0; chunk < i->chunk; chunk++) {
         row_delete(c->k, row_data(c->shard, i->generation, chunk, i->generation));
-        spend(c, BYTES_EMPTY);
+        spend(c, 0);
     }
 }
 
@@ -142,14 +176,14 @@ static void collect_listed(struct collector *c, const struct queue_item *i, stru
         const struct data_id id = data_id_unpack(i->generation, i->chunk, read_le64(&r));
         if (!hold_data(c->k, c->shard, &id, i->revision))
             row_delete(c->k, row_data_of(c->shard, &id));
-        spend(c, BYTES_EMPTY);
+        spend(c, 0);
     }
 }
 
 static void collect_shared(struct collector *c, const struct queue_item *i, struct bytes value)
 {
     if (hold_sharer_leaves(c->k, c->shard, i, value))
-        collect_generation(c, i);
+        collect_generation(c, i, bytes_from(value, MIN(value.len, sizeof(uint64_t))));
 }
 
 static void collect_released(struct collector *c, const struct queue_item *i)
@@ -176,7 +210,7 @@ static void collect_upload(struct collector *c, const struct queue_item *i)
 {
     uint64_t due;
     if (upload_expired(c->k, c->shard, i->generation, &due))
-        collect_generation(c, &(struct queue_item){.generation = i->generation});
+        collect_generation(c, &(struct queue_item){.generation = i->generation}, BYTES_EMPTY);
     else if (due)
         gc_queue_upload(c->k, c->shard, due, i->generation);
 }
@@ -218,7 +252,7 @@ static void backfill_indexes(struct collector *c, const struct queue_item *i)
     }
     scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     bool more;
-    while ((more = scan_next(&s)) && spend(c, s.value)) {
+    while ((more = scan_next(&s)) && spend(c, s.value.len)) {
         buf_clear(&dentry);
         if (row_meta_key(s.key, &dentry)) {
             index_backfill_row(c->k, c->shard, buf_bytes(&dentry), s.value);
@@ -257,7 +291,7 @@ static void collect(struct collector *c, const struct queue_item *i, struct byte
         collect_released(c, i);
         break;
     case QUEUE_GENERATION:
-        collect_generation(c, i);
+        collect_generation(c, i, value);
         break;
     case QUEUE_VALUE:
         collect_value(c, i);
@@ -302,7 +336,7 @@ static void collect_parked(struct collector *c, const struct queue_item *unpark)
     bool more;
     parked_range(c->shard, unpark, &from, &to, &head);
     scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    while ((more = scan_next(&s)) && spend(c, s.value)) {
+    while ((more = scan_next(&s)) && spend(c, s.value.len)) {
         if (!row_queue_item(bytes_from(s.key, head), &i) || s.value.len > QUEUE_LIST_BYTES_MAX) {
             c->k->rows.err = RGKV_DAMAGED;
             break;
@@ -354,7 +388,7 @@ static void collect_shard(struct collector *c, uint64_t early_us)
         }
         if (early_us && !is_old_version(&i))
             continue;
-        spend(c, s.value);
+        spend(c, s.value.len);
         uint8_t room[QUEUE_LIST_BYTES_MAX];
         struct bytes value = copy_value(s.value, room);
         overlay_delete(&c->k->rows, s.key); /* before collect(), which may queue the same again */
@@ -383,7 +417,7 @@ static void probe_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
     if (i->kind == QUEUE_CHUNK)
         to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
     k->rows.missed = true;
-    cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX});
+    cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX, .unresolved = true});
 }
 
 static void probe_listed(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes revisions)
@@ -405,7 +439,7 @@ static void probe_range(struct kv *k, uint32_t shard, const struct queue_item *i
     if (!values || step.unread_end >= step.read_end)
         return;
     k->rows.missed = true;
-    cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), BUDGET});
+    cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), BUDGET, .unresolved = true});
 }
 
 static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value, bool values)
@@ -424,16 +458,19 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
         break;
     case QUEUE_SHARED: /* mostly others still share its rows, and none goes: they are read beforehand only if a snapshot held them */
         row_get(k, row_shared(shard, i->generation));
-        if (values && value.len && !is_large(i))
+        if (values && value.len && !goes_unread(k, i))
             probe_rows(k, shard, i);
         break;
     case QUEUE_UPLOAD:
         row_get(k, row_upload(shard, i->generation));
         /* fall through */
+    case QUEUE_GENERATION:
+        if (values && !goes_unread(k, i))
+            probe_rows(k, shard, i);
+        break;
     case QUEUE_CHUNK:
     case QUEUE_CUT:
-    case QUEUE_GENERATION:
-        if (values && !(i->kind == QUEUE_GENERATION && is_large(i))) /* that goes as a range, unread */
+        if (values)
             probe_rows(k, shard, i);
         break;
     case QUEUE_SESSION:
@@ -454,10 +491,10 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
 
 /* What an item takes from the probe's budget, including the chunks that its collection will read. Prefetching more than
  * one command collects would only push the needed rows out of the cache. */
-static unsigned probe_cost(const struct queue_item *i, struct bytes value)
+static unsigned probe_cost(const struct kv *k, const struct queue_item *i, struct bytes value)
 {
     uint32_t chunks = 0;
-    if (i->kind == QUEUE_GENERATION)
+    if (i->kind == QUEUE_GENERATION && !goes_unread(k, i))
         chunks = i->chunk;
     else if (i->kind == QUEUE_CUT && value.len >= sizeof(uint32_t))
         chunks = (uint32_t)le_read(value.data, sizeof(uint32_t)) - i->chunk;
@@ -476,7 +513,7 @@ static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned 
         due = i.due_us <= now_us;
         if (due)
             probe_item(k, shard, &i, s.value, values);
-        *budget -= MIN(*budget, due ? probe_cost(&i, s.value) : 1);
+        *budget -= MIN(*budget, due ? probe_cost(k, &i, s.value) : 1);
     }
     scan_close(&s);
 }

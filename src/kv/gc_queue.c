@@ -2,6 +2,7 @@
 #include <endian.h>
 
 #include "kv/machine.h"
+#include "rows/extent.h"
 
 void gc_queue_row(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
 {
@@ -58,7 +59,9 @@ void gc_queue_own_rows(struct kv *k, uint32_t shard, const struct meta *m)
     if (!m->high)
         return;
     struct queue_item i = own_item(m, gc_old_version_due(k, shard));
-    gc_queue(k, shard, &i);
+    bool has_size = k->format >= FORMAT_BAD_DISKS && i.kind == QUEUE_GENERATION && m->high == 1;
+    uint64_t size = htole64(m->attr.size);
+    gc_queue_new(k, shard, &i, bytes_of(&size, has_size ? sizeof(size) : 0));
 }
 
 void gc_queue_value(struct kv *k, uint32_t shard, const struct meta *m)
@@ -108,10 +111,9 @@ static void list_replaced(struct kv *k, uint32_t shard, const struct data_id *by
     struct scan s;
     struct data_id id;
     bool whole = false;
-    scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    scan_open_unresolved(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX);
     while (!whole && list->len <= QUEUE_LIST_BYTES_MAX && scan_next(&s) && row_data_id(s.key, &id)) {
-        struct reader value = reader_of(s.value);
-        whole = data_is_whole(read_le32(&value));
+        whole = data_is_whole(row_summary_of(s.key, s.value).head);
         buf_put_le64(list, data_id_pack(id.revision, id.slice));
     }
     scan_close(&s);

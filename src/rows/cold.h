@@ -1,6 +1,6 @@
 /* Lists of rows that only a disk has. The loop names them (overlay.h, `cold`), and kv_prefetch reads them into the table's cache.
  *
- * Format, per range: le16 length and its first key; le16 length and the key where it ends; le16 number of rows. */
+ * Format, per range: le16 length and its first key; le16 length and the key where it ends; le16 number of rows; u8 unresolved. */
 #ifndef RGKV_ROWS_COLD_H
 #define RGKV_ROWS_COLD_H
 
@@ -14,6 +14,7 @@
 struct cold_range {
     struct bytes from, to;         /* no end: the one row `from` */
     unsigned rows;                 /* so many are wanted at most */
+    bool unresolved;               /* The reader takes references (extent.h), so no extent is prefetched. */
 };
 
 void cold_add(struct buf *list, const struct cold_range *c);

@@ -6,6 +6,7 @@
 #define RGKV_ROWS_EXTENT_H
 
 #include "rows/rows.h"
+#include "rows/table.h"
 
 #define EXTENT_FLAG 0x20000000u
 #define EXTENT_REFERENCE_BYTES 24u
@@ -47,6 +48,24 @@ static inline bool extent_decode(struct bytes key, struct bytes stored, struct e
     ret_e->checksum = read_le64(&r);
     return true;
 }
+
+/* What a data row's stored value says about the whole row, without a read of its extent. All members agree on it. */
+struct row_summary {
+    uint32_t head;
+    size_t len; /* With the head. */
+};
+
+static inline struct row_summary row_summary_of(struct bytes key, struct bytes stored)
+{
+    struct reader r = reader_of(stored);
+    struct extent e;
+    if (extent_decode(key, stored, &e))
+        return (struct row_summary){e.head, DATA_HEAD_BYTES + (size_t)e.len};
+    return (struct row_summary){read_le32(&r), stored.len};
+}
+
+/* The table whose values are the stored ones: references, or whole rows. */
+static inline struct table *table_unresolved(struct table *t) { return t->ops->unresolved ? t->ops->unresolved(t) : t; }
 
 /* True if no table takes this row from a state machine or a peer: it would pass for the index, or for a reference. */
 static inline bool extent_row_is_reserved(struct bytes key, struct bytes value)

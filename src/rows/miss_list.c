@@ -11,13 +11,14 @@
 void cold_add(struct buf *list, const struct cold_range *c)
 {
     ASSERT(c->from.len <= UINT16_MAX && c->to.len <= UINT16_MAX && c->rows <= UINT16_MAX);
-    if (list->len + 6 + c->from.len + c->to.len > COLD_LIST_BYTES_MAX)
+    if (list->len + 7 + c->from.len + c->to.len > COLD_LIST_BYTES_MAX)
         return;
     buf_put_le16(list, (uint16_t)c->from.len);
     buf_put(list, c->from);
     buf_put_le16(list, (uint16_t)c->to.len);
     buf_put(list, c->to);
     buf_put_le16(list, (uint16_t)c->rows);
+    buf_put_u8(list, c->unresolved);
 }
 
 bool cold_next(struct reader *r, struct cold_range *ret_c)
@@ -27,6 +28,7 @@ bool cold_next(struct reader *r, struct cold_range *ret_c)
     ret_c->from = read_bytes(r, read_le16(r));
     ret_c->to = read_bytes(r, read_le16(r));
     ret_c->rows = read_le16(r);
+    ret_c->unresolved = read_u8(r);
     return r->ok;
 }
 
@@ -85,10 +87,8 @@ static void fetch(struct table *t, const struct cold_range *c, struct buf *resul
     buf_release(&end);
 }
 
-/* Only warms the table's cache. The references are not returned, because a read would mistake them for data. */
-static void prefetch_references(struct table *resolved, const struct cold_range *c)
+static void prefetch_map(struct table *t, const struct cold_range *c)
 {
-    struct table *t = resolved->ops->unresolved(resolved);
     struct table_iter *i = table_iter(t, NULL, c->from, c->to);
     size_t bytes = 0, pieces = 0;
     while (bytes < 2 * map_whole_bytes_max(pieces) && pieces <= MAP_PIECES_MAX && t->ops->iter_next(i)) {
@@ -99,16 +99,18 @@ static void prefetch_references(struct table *resolved, const struct cold_range 
     t->ops->iter_free(i);
 }
 
+/* References are not returned, because a read would mistake them for data. */
 void kv_fetch(struct table *t, struct bytes cold, struct buf *result)
 {
     struct reader r = reader_of(cold);
     struct buf scratch = {0};
     for (struct cold_range c; cold_next(&r, &c);) {
-        bool keeps = result && result->len < RESULT_BYTES_FULL && row_is_data(c.from);
+        bool keeps = result && result->len < RESULT_BYTES_FULL && row_is_data(c.from) && !c.unresolved;
+        struct table *source = c.unresolved ? table_unresolved(t) : t;
         if (c.rows == COLD_ROWS_OF_MAP)
-            prefetch_references(t, &c);
+            prefetch_map(source, &c);
         else
-            fetch(t, &c, keeps ? result : &scratch, keeps);
+            fetch(source, &c, keeps ? result : &scratch, keeps);
     }
     buf_release(&scratch);
 }

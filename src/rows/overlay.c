@@ -12,7 +12,7 @@
 
 #include "base/mutant.h"
 #include "base/secret_hash.h"
-#include "rows/rows.h"
+#include "rows/extent.h"
 
 #define ROWS_FULL 65536u
 #define RANGES_FULL 16u
@@ -291,6 +291,7 @@ static void note_error(struct overlay *o, enum rgkv_err err)
 {
     if (err && err != RGKV_NOT_FOUND && !o->err)
         o->err = err == RGKV_NO_SPACE ? RGKV_IO : err;
+    o->has_met_damage |= err == RGKV_DAMAGED || err == RGKV_IO;
 }
 
 void overlay_read_ended(struct overlay *o, enum rgkv_err err, const struct cold_range *c)
@@ -303,15 +304,15 @@ void overlay_read_ended(struct overlay *o, enum rgkv_err err, const struct cold_
     cold_add(o->cold, c);
 }
 
-static enum rgkv_err table_row(struct overlay *o, struct bytes key, struct buf *out)
+static enum rgkv_err table_row(struct overlay *o, struct table *t, struct bytes key, struct buf *out)
 {
     struct fetched_cursor c;
     if (o->uses_fetched && fetched_seek(&o->fetched, key, &c) && fetched_next(&c) && bytes_eq(c.key, key)) {
         buf_put(out, c.value);
         return RGKV_OK;
     }
-    enum rgkv_err err = o->cold ? o->table->ops->get_now(o->table, key, out) : table_get(o->table, NULL, key, out);
-    overlay_read_ended(o, err, &(struct cold_range){.from = key});
+    enum rgkv_err err = o->cold ? t->ops->get_now(t, key, out) : table_get(t, NULL, key, out);
+    overlay_read_ended(o, err, &(struct cold_range){.from = key, .unresolved = t != o->table});
     return err;
 }
 
@@ -346,7 +347,7 @@ static bool probe_skips(const struct overlay *o, const struct overlay_row *r)
     return o->cold && !is_unsaved(o, r) && is_gone(o, r);
 }
 
-bool overlay_get(struct overlay *o, struct bytes key, struct buf *out)
+static bool get_from(struct overlay *o, struct table *t, struct bytes key, struct buf *out)
 {
     uint64_t hash = secret_hash(key);
     struct overlay_row *r = *row_at(o, key, hash);
@@ -360,10 +361,18 @@ bool overlay_get(struct overlay *o, struct bytes key, struct buf *out)
     }
     if (overlay_hides(o, key))
         return false;
-    enum rgkv_err err = table_row(o, key, out);
+    enum rgkv_err err = table_row(o, t, key, out);
     if (!r && (!err || err == RGKV_NOT_FOUND))
         row_keep(o, key, hash, buf_bytes(out), !err);
     return !err;
+}
+
+bool overlay_get(struct overlay *o, struct bytes key, struct buf *out) { return get_from(o, o->table, key, out); }
+
+/* Data rows are not kept in memory, so no later read finds the reference there. */
+bool overlay_get_unresolved(struct overlay *o, struct bytes key, struct buf *out)
+{
+    return get_from(o, table_unresolved(o->table), key, out);
 }
 
 struct bytes overlay_peek(const struct overlay *o, struct bytes key)
@@ -376,7 +385,7 @@ bool overlay_below(struct overlay *o, struct bytes key, struct buf *out)
 {
     ASSERT(!o->frozen);
     buf_clear(out);
-    return !table_row(o, key, out);
+    return !table_row(o, o->table, key, out);
 }
 
 /* ---- memos ---- */

@@ -63,6 +63,7 @@ struct overlay_journal {
 struct overlay {
     struct table *table;
     enum rgkv_err err;
+    bool has_met_damage;       /* Some read has failed since the start. Members differ in this. */
     struct buf *cold;          /* not NULL: nothing waits for a disk. cold.c */
     bool missed;
     bool scanned;              /* while `cold` is set, a scan may give rows that are gone (table.h), … */
@@ -98,6 +99,8 @@ bool overlay_changed(struct overlay *o, struct bytes prefix); /* was a row whose
 bool overlay_full(const struct overlay *o);            /* time to write it */
 /* The row's value takes the place of what is in out. False: none, or see err. */
 bool overlay_get(struct overlay *o, struct bytes key, struct buf *out);
+/* The same for a data row, without a read of its extent: `out` may get a reference (extent.h). */
+bool overlay_get_unresolved(struct overlay *o, struct bytes key, struct buf *out);
 struct bytes overlay_peek(const struct overlay *o, struct bytes key); /* its value if it is in memory, until the next call; else empty */
 /* As the table has it, without what changed since. Not while anything is frozen. */
 bool overlay_below(struct overlay *o, struct bytes key, struct buf *out);

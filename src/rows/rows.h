@@ -42,7 +42,8 @@
  *        'a' be64 version key                             a history row
  *        'c' be64 generation be32 chunk be64 rev          rows of this chunk that are older than rev. Since FORMAT_UNREAD the value may name
  *                                                         them: le64 rev of each, with the slice in its highest three bits
- *        'g' be64 generation be32 high                    all rows of a generation; high: as of its value, 0: not known
+ *        'g' be64 generation be32 high                    all rows of a generation; high: as of its value, 0: not known. Since FORMAT_BAD_DISKS
+ *                                                         the value is le64 the file's size, if high is 1
  *        'm' be64 ino                                     the index row of a file that went to another shard
  *        'p' 0 dentry                                     nothing: the meta rows after this dentry key get their index rows (dentry.c)
  *        'r' be64 snapshot rowkey                         the hold list of a dropped snapshot, from that row on

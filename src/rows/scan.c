@@ -3,6 +3,7 @@
 #include "rows/scan.h"
 
 #include "base/mutant.h"
+#include "rows/extent.h"
 
 static void scan_position(struct scan *s, struct bytes from)
 {
@@ -13,14 +14,14 @@ static void scan_position(struct scan *s, struct bytes from)
 static void iter_open(struct scan *s, struct bytes from, struct bytes to)
 {
     struct overlay *o = s->overlay;
-    const struct table_ops *ops = o->table->ops;
+    const struct table_ops *ops = s->table->ops;
     o->scanned = true;
     if (o->cold && !o->scans_cached)
-        s->iter = ops->iter_now(o->table, from, to);
+        s->iter = ops->iter_now(s->table, from, to);
     else if (o->cold && ops->iter_cached)
-        s->iter = ops->iter_cached(o->table, from, to);
+        s->iter = ops->iter_cached(s->table, from, to);
     else
-        s->iter = table_iter(o->table, NULL, from, to);
+        s->iter = table_iter(s->table, NULL, from, to);
 }
 
 /* The first rows of a cold range are often cached, because they share a block with the range before. After an
@@ -28,7 +29,7 @@ static void iter_open(struct scan *s, struct bytes from, struct bytes to)
  * cached rows would use up the prefetch's limit, so `start` is cleared once they exceed a quarter of that limit. */
 static void count_passed_row(struct scan *s)
 {
-    s->passed_bytes += s->overlay->table->ops->iter_value(s->iter).len + COLD_RANGE_BYTES_MAX / COLD_ROWS_MAX;
+    s->passed_bytes += s->table->ops->iter_value(s->iter).len + COLD_RANGE_BYTES_MAX / COLD_ROWS_MAX;
     if (s->passed_bytes > COLD_RANGE_BYTES_MAX / 4)
         buf_clear(&s->start);
 }
@@ -36,12 +37,13 @@ static void count_passed_row(struct scan *s)
 /* An error is noted at once, because `last` advances over rows in memory, and a moved iterator forgets its error. */
 static void iter_step(struct scan *s)
 {
-    const struct table_ops *ops = s->overlay->table->ops;
+    const struct table_ops *ops = s->table->ops;
     s->iter_has = ops->iter_next(s->iter);
     s->steps += s->steps_ahead + 1;
     s->steps_ahead = table_iter_skips(s->iter)->count;
     if (!s->iter_has) {
-        const struct cold_range rest = {buf_bytes(s->start.len ? &s->start : &s->last), buf_bytes(&s->to), s->wanted};
+        const struct cold_range rest = {buf_bytes(s->start.len ? &s->start : &s->last), buf_bytes(&s->to), s->wanted,
+                                        .unresolved = s->table != s->overlay->table};
         overlay_read_ended(s->overlay, ops->iter_error(s->iter), &rest);
     } else if (s->start.len) {
         count_passed_row(s);
@@ -61,7 +63,7 @@ static void scan_step(struct scan *s)
 
 static void scan_init(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
 {
-    *s = (struct scan){.overlay = o, .changes = o->changes, .wanted = wanted};
+    *s = (struct scan){.overlay = o, .table = o->table, .changes = o->changes, .wanted = wanted};
     scan_position(s, from);
     buf_put(&s->to, to);
     buf_put(&s->last, from);
@@ -82,6 +84,15 @@ void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct 
         s->wanted = COLD_ROWS_MAX;
 }
 
+/* Fetched rows are bypassed, because their references are already resolved. */
+void scan_open_unresolved(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
+{
+    scan_init(s, o, from, to, wanted);
+    s->table = table_unresolved(o->table);
+    iter_open(s, from, to);
+    scan_step(s);
+}
+
 static void scan_move(struct scan *s, struct bytes from)
 {
     buf_set(&s->last, from);
@@ -91,7 +102,7 @@ static void scan_move(struct scan *s, struct bytes from)
     s->steps_ahead = 0;
     buf_clear(&s->start);
     if (s->iter)
-        s->overlay->table->ops->iter_seek(s->iter, from);
+        s->table->ops->iter_seek(s->iter, from);
     else if (!fetched_seek(&s->overlay->fetched, from, &s->fetched))
         iter_open(s, from, buf_bytes(&s->bound));
     scan_step(s);
@@ -153,7 +164,7 @@ static const struct overlay_row *scan_overlay_row(struct scan *s)
 static struct bytes scan_table_key(struct scan *s)
 {
     const struct overlay *o = s->overlay;
-    const struct table_ops *ops = o->table->ops;
+    const struct table_ops *ops = s->table->ops;
     while (s->iter_has) {
         struct bytes key = s->iter ? ops->iter_key(s->iter) : s->fetched.key;
         if (bytes_cmp(key, buf_bytes(&s->to)) >= 0)
@@ -182,7 +193,7 @@ bool scan_next(struct scan *s)
         if (!r && !key.len)
             return false;
         if (!r || (key.len && bytes_cmp(key, overlay_row_key(r)) < 0)) {
-            scan_stand_on(s, key, s->iter ? s->overlay->table->ops->iter_value(s->iter) : s->fetched.value);
+            scan_stand_on(s, key, s->iter ? s->table->ops->iter_value(s->iter) : s->fetched.value);
             return true;
         }
         s->next += s->next < s->overlay->top.n_rows && s->overlay->top.rows[s->next] == r;
@@ -196,7 +207,7 @@ bool scan_next(struct scan *s)
 void scan_close(struct scan *s)
 {
     if (s->iter)
-        s->overlay->table->ops->iter_free(s->iter);
+        s->table->ops->iter_free(s->iter);
     buf_release(&s->bound);
     buf_release(&s->start);
     buf_release(&s->to);
@@ -258,7 +269,7 @@ static uint64_t steps_take(struct scan *s)
 {
     uint64_t steps = s->steps + s->steps_ahead;
     s->steps = 0;
-    if (s->steps_ahead && s->iter_has && was_given(s, s->overlay->table->ops->iter_key(s->iter)))
+    if (s->steps_ahead && s->iter_has && was_given(s, s->table->ops->iter_key(s->iter)))
         s->steps_ahead = 0;
     s->steps_ahead -= MIN(s->steps_ahead, GAP_STEPS);
     return steps;

@@ -9,6 +9,7 @@
  * or frozen. */
 struct scan {
     struct overlay *overlay;
+    struct table *table;     /* The overlay's table, or its unresolved one. */
     struct table_iter *iter; /* NULL: the table's rows come from `fetched`. */
     struct fetched_cursor fetched;
     struct buf bound;    /* While there is no iterator: the end of the first range. */
@@ -29,6 +30,8 @@ static inline void scan_open(struct scan *s, struct overlay *o, struct bytes fro
 {
     scan_open_for(s, o, from, to, COLD_ROWS_MAX);
 }
+/* Reads no extent (P124). The value of a data row may be a reference, so use row_summary_of (extent.h) on it. */
+void scan_open_unresolved(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted);
 /* Moves to another range within the first one, which costs less than a new scan. */
 void scan_seek(struct scan *s, struct bytes from, struct bytes to);
 bool scan_next(struct scan *s);

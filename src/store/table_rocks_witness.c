@@ -58,6 +58,13 @@ static rocksdb_readoptions_t *options_new(const struct witness *w)
 
 static const struct table_rocks_error lost_error = {.err = RGKV_IO, .text = "IO error: a read failed during a scan"};
 
+/* Frees RocksDB's text. */
+static void error_take(char *text, struct table_rocks_error *ret_e)
+{
+    snprintf(ret_e->text, sizeof(ret_e->text), "%s", text);
+    ret_e->err = table_rocks_failed(text, NULL);
+}
+
 /* True if a lookup proves that the witness's row is deleted. Otherwise *ret_why is set. */
 static bool row_is_hidden(const struct witness *w, struct table_rocks_error *ret_why)
 {
@@ -68,10 +75,8 @@ static bool row_is_hidden(const struct witness *w, struct table_rocks_error *ret
     bool hidden = !value && !text;
     if (value)
         *ret_why = lost_error;
-    if (text) {
-        snprintf(ret_why->text, sizeof(ret_why->text), "%s", text);
-        ret_why->err = table_rocks_failed(text, NULL);
-    }
+    if (text)
+        error_take(text, ret_why);
     rocksdb_pinnableslice_destroy(value);
     rocksdb_readoptions_destroy(read);
     return hidden;
@@ -146,6 +151,26 @@ static bool seek_again(rocksdb_iterator_t *main_iter)
 
 /* ---- following ---- */
 
+/* Steps on from a hidden row. An unreadable block inside a deleted range is jumped over, so that a table can be copied
+ * once its damaged files are deleted (P124). False: the scan has failed. */
+static bool leave_hidden_row(struct witness *w, rocksdb_iterator_t *main_iter)
+{
+    char *text = NULL;
+    buf_set(&w->hidden, key_of(w->iter));
+    rocksdb_iter_next(w->iter);
+    if (!rocksdb_iter_valid(w->iter))
+        rocksdb_iter_get_error(w->iter, &text);
+    if (!text)
+        return true;
+    error_take(text, &w->error);
+    seek(w->iter, buf_bytes(&w->hidden));
+    if (!rocksdb_iter_valid(w->iter) || !jump(w, main_iter) || !seek_again(main_iter))
+        return false;
+    w->error.err = RGKV_OK;
+    rocksdb_iter_next(w->iter);
+    return true;
+}
+
 /* Only with a snapshot do both iterators have the same rows. Scans of snapshots do not fill the cache, so each iterator
  * reads for itself, and the disk may fail for the main one alone. */
 static void catch_up(struct witness *w, rocksdb_iterator_t *main_iter)
@@ -159,8 +184,8 @@ static void catch_up(struct witness *w, rocksdb_iterator_t *main_iter)
             if (jump(w, main_iter) && !seek_again(main_iter))
                 return;
         }
-        if (rocksdb_iter_valid(w->iter))
-            rocksdb_iter_next(w->iter);
+        if (rocksdb_iter_valid(w->iter) && !leave_hidden_row(w, main_iter))
+            return;
     }
     if (!w->snapshot || !rocksdb_iter_valid(main_iter))
         return;
@@ -209,4 +234,5 @@ void witness_close(struct witness *w)
     if (w->iter)
         rocksdb_iter_destroy(w->iter);
     w->iter = NULL;
+    buf_release(&w->hidden);
 }

@@ -16,6 +16,7 @@ struct witness {
     /* An error that neither iterator reports: a lookup's error, or IO if the main iterator has lost an error that did
      * not recur. */
     struct table_rocks_error error;
+    struct buf hidden; /* The key of the last hidden row that the witness has passed. */
 };
 
 /* Must follow the creation of the main iterator with `read`, `snapshot` and `to`. Changes and restores `read`. */

@@ -3,9 +3,13 @@
     extents.py hold FILE REPLICA          succeeds if at least a quarter of FILE is in extents that have left the log
     extents.py only DIRECTORY REPLICA     succeeds if the extent files hold nothing but the files of DIRECTORY
     extents.py flip|truncate|delete FILE REPLICA    damages an extent of FILE, and prints the path of the extent file
-    extents.py flip-disk FILE REPLICA IMAGE         the same in the disk's image; the page cache keeps the right bytes
+    extents.py ruin FILE REPLICA                    flips a bit in each sampled extent of FILE
+    extents.py flip-disk FILE REPLICA IMAGE         flips one in the disk's image; the page cache keeps the right bytes
+    extents.py holes REPLICA...           succeeds if an extent file has a hole between two extents
+    extents.py pattern NAME               prints 2 MiB that get extents, although gzip compresses them
 """
 import fcntl
+import hashlib
 import os
 import struct
 import sys
@@ -77,6 +81,19 @@ def flip_disk(path: Path, at: int, image: Path) -> None:
     flip(image, block * BLOCK_BYTES + at % BLOCK_BYTES)
 
 
+def has_inner_hole(path: Path) -> bool:
+    with path.open("rb") as file:
+        data = file.read()
+        first, end = len(data) - len(data.lstrip(b"\0")), len(data.rstrip(b"\0"))
+        return first < end and os.lseek(file.fileno(), first, os.SEEK_HOLE) < end
+
+
+def pattern(name: str) -> bytes:
+    """Each block begins with its number, so no two rows are equal. The period is longer than a volume's rows."""
+    noise = hashlib.shake_128(name.encode()).digest(4 * BLOCK_BYTES + 1) * 128
+    return b"".join(struct.pack("<i", at) + noise[at + 4:at + BLOCK_BYTES] for at in range(0, 2 << 20, BLOCK_BYTES))
+
+
 def main(verb: str, original: Path, replica: Path) -> None:
     if verb == "only":
         check_only(original, replica)
@@ -85,6 +102,10 @@ def main(verb: str, original: Path, replica: Path) -> None:
     if len(found) < SAMPLES // 4:
         sys.exit(f"only {len(found)} of {SAMPLES} samples of {original} are in extents of {replica}")
     if verb == "hold":
+        return
+    if verb == "ruin":
+        for place in found:
+            flip(*place)
         return
     path, at = found[len(found) // 2]
     if verb == "flip":
@@ -99,4 +120,9 @@ def main(verb: str, original: Path, replica: Path) -> None:
     print(path)
 
 
-main(sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3]))
+if sys.argv[1] == "holes":
+    sys.exit(not any(has_inner_hole(path) for replica in sys.argv[2:] for path in extent_files(Path(replica))))
+elif sys.argv[1] == "pattern":
+    sys.stdout.buffer.write(pattern(sys.argv[2]))
+else:
+    main(sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3]))

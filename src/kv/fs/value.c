@@ -208,9 +208,10 @@ static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct
     struct buf *all = &v->k->chunk;
     uint32_t have = chunk_bytes(v, chunk), end = MAX(have, from + (uint32_t)bytes.len);
     buf_clear(all);
-    value_read(&v->k->rows, v->shard, v->meta, v->revision, (uint64_t)chunk * CHUNK, have, all);
-    if (end > have)
-        memset(buf_grow(all, end - have), 0, end - have);
+    uint32_t kept = !from && bytes.len >= have ? 0 : have; /* Bytes that are all replaced are not read (P124). */
+    value_read(&v->k->rows, v->shard, v->meta, v->revision, (uint64_t)chunk * CHUNK, kept, all);
+    if (end > kept)
+        memset(buf_grow(all, end - kept), 0, end - kept);
     if (bytes.len)
         memcpy(all->data + from, bytes.data, bytes.len);
     chunk_put(v, &(struct chunk_change){.chunk = chunk, .bytes = buf_bytes(all), .had_bytes = have, .rewrites = true});

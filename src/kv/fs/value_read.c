@@ -118,7 +118,7 @@ static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, ui
     struct scan s;
     struct data_id id;
     unsigned idle = 0;
-    scan_open_for(&s, r->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
+    (r->map ? scan_open_unresolved : scan_open_for)(&s, r->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
     while (!is_painted(r, last) && !map_is_full(r->map) && scan_next(&s)) {
         if (!row_data_id(s.key, &id)) {
             r->rows->err = RGKV_DAMAGED;
@@ -263,20 +263,6 @@ void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_
 
 /* ---- maps ---- */
 
-/* Scans the unresolved table, which returns references in place of the extents' bytes. That is safe because a scan
- * caches nothing in the overlay. Fetched rows are bypassed, because their references are already resolved. */
-static void references_scan(struct row_read *r, const struct layer *l)
-{
-    struct overlay *o = r->rows;
-    struct table *resolved = o->table;
-    bool used_fetched = o->uses_fetched;
-    o->table = resolved->ops->unresolved(resolved);
-    o->uses_fetched = false;
-    chunks_scan(r, l->generation, l->at, r->offset / CHUNK, (r->end - 1) / CHUNK, COLD_ROWS_OF_MAP);
-    o->table = resolved;
-    o->uses_fetched = used_fetched;
-}
-
 void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, struct buf *out)
 {
     struct layer layers[SHARED_MAX + 1];
@@ -291,7 +277,7 @@ void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t
         uint64_t next = holes_find(o, shard, m, first + 1, chunks_of(end), !hole);
         struct row_read r = {o, shard, offset, MIN(next * CHUNK, end), .map = &map, .chunk = UINT64_MAX};
         if (!hole)
-            references_scan(&r, layers);
+            chunks_scan(&r, layers->generation, layers->at, first, (r.end - 1) / CHUNK, COLD_ROWS_OF_MAP);
         runs += !hole;
         offset = r.end;
     }

@@ -141,6 +141,8 @@ static bool queue_value_valid(uint32_t format, uint8_t kind, struct bytes value)
     if (kind == QUEUE_CHUNK)
         return format >= (names_slices(value) ? FORMAT_PAGES : FORMAT_UNREAD) && value.len % 8 == 0 &&
                value.len <= QUEUE_LIST_BYTES_MAX;
+    if (kind == QUEUE_GENERATION)
+        return format >= FORMAT_BAD_DISKS && value.len == sizeof(uint64_t);
     if (kind == QUEUE_CUT && value.len == QUEUE_RANGE_BYTES)
         return format >= FORMAT_LARGE && le_read(value.data, sizeof(uint32_t)) <= VALUE_CHUNKS_MAX;
     return format >= FORMAT_SNAPSHOTS && (kind == QUEUE_CUT ? value.len == sizeof(uint32_t)

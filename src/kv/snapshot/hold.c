@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 #include "kv/snapshot/cells.h"
+#include "rows/extent.h"
 
 #define HOLD_BYTES 24u
 #define HOLD_SHARED_BYTES (HOLD_BYTES + 20u)
@@ -84,7 +85,7 @@ bool hold_add(struct kv *k, uint32_t shard, struct bytes rowkey, const struct ho
 static bool data_needs_item(struct kv *k, uint32_t shard, const struct shard_snapshot *s, struct bytes rowkey)
 {
     bool listed = row_get(k, row_hold(shard, s->id, bytes_from(rowkey, SHARD_BYTES)));
-    return overlay_get(&k->rows, rowkey, &k->row) && !listed;
+    return overlay_get_unresolved(&k->rows, rowkey, &k->row) && !listed;
 }
 
 bool hold_data(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t died)
@@ -93,9 +94,10 @@ bool hold_data(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t
     if (!s || MUTANT(chunkall))
         return false;
     struct rowkey key = row_data_of(shard, row);
-    if (data_needs_item(k, shard, s, rowkey_bytes(&key)))
-        hold_add(k, shard, rowkey_bytes(&key),
-                 &(struct hold){.born = row->revision, .died = died, .bytes = k->row.len});
+    if (data_needs_item(k, shard, s, rowkey_bytes(&key))) {
+        size_t len = row_summary_of(rowkey_bytes(&key), buf_bytes(&k->row)).len;
+        hold_add(k, shard, rowkey_bytes(&key), &(struct hold){.born = row->revision, .died = died, .bytes = len});
+    }
     return true;
 }
 

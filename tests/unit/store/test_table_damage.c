@@ -386,6 +386,18 @@ static void a_scan_does_not_read_a_long_deleted_range(void **state)
     assert_in_range(reads - before, 1, blocks / 2);
 }
 
+static void a_scan_passes_a_damaged_block_near_the_start_of_a_deleted_range(void **state)
+{
+    struct file f;
+    ingest_level(1);
+    file_find(0, &f);
+    flip_bit(&f, BLOCK_STRIDE * 3 / 2);
+    assert_int_equal(reopen(), RGKV_OK);
+    assert_int_equal(scan_in_each_way(), WAYS);
+    delete_range(5, 55);
+    assert_int_equal(scan_in_each_way(), 0);
+}
+
 /* ---- writes beside damage (P99) ---- */
 
 /* The node repeats a write that is PENDING. */
@@ -511,6 +523,7 @@ int main(void)
         TEST(a_range_is_deleted_although_its_first_live_row_is_unreadable),
         TEST(a_compaction_fails_at_a_damaged_first_block_and_drops_no_row),
         TEST(a_scan_does_not_read_a_long_deleted_range),
+        TEST(a_scan_passes_a_damaged_block_near_the_start_of_a_deleted_range),
         TEST(writes_go_on_after_a_trim_has_met_damage),
         TEST(writes_go_on_after_an_automatic_compaction_has_met_damage),
         TEST(P120_a_table_is_not_reopened_with_a_manifest_that_has_lost_a_flush),

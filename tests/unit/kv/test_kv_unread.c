@@ -1,0 +1,325 @@
+/* Deleting reads no extent, and needs no readable data row (P124).
+ *
+ * Two members apply the same commands. The sound member has a plain table. In the table of the damaged member, large
+ * rows become references to a segment that does not exist. After each command both must have the same rows. */
+#include "tests/unit/kv_help.h"
+
+#include "kv/lifetime.h"
+#include "rows/cold.h"
+#include "rows/extent.h"
+#include "store/extents/extent_table.h"
+#include "tests/unit/store_dir.h"
+
+#define CHUNK ((size_t)VALUE_CHUNK_BYTES)
+#define EXTENT_BYTES_MIN 1000u
+
+static uint8_t noise[4 * CHUNK];
+static struct {
+    struct rig *sound, *damaged;
+    struct extent_table_options extents;
+    bool rows_unreadable; /* The damaged member cannot read any data row. */
+    unsigned failed_reads;
+    uint64_t history; /* A hash of the rows after each command. */
+} t;
+
+/* ---- the two members ---- */
+
+static enum rgkv_err refuse_data(const struct table *table, struct bytes key, bool may_wait)
+{
+    t.failed_reads += row_is_data(key);
+    return row_is_data(key) ? RGKV_DAMAGED : RGKV_OK;
+}
+
+/* Replaces the large rows by references if `loses`. Returns a hash in which a row and its reference are equal. */
+static uint64_t visit_rows(struct table *table, bool loses)
+{
+    struct table_iter *i = table_iter(table, NULL, BYTES_EMPTY, bytes_str(TABLE_APPLIED_KEY));
+    struct buf reference = {0};
+    uint64_t hash = 0;
+    while (table->ops->iter_next(i)) {
+        struct table_change c = {TABLE_PUT, table->ops->iter_key(i), table->ops->iter_value(i)};
+        if (extent_key_fits(c.key) && c.value.len >= EXTENT_BYTES_MIN) {
+            struct reader r = reader_of(c.value);
+            uint32_t head = read_le32(&r);
+            buf_clear(&reference);
+            extent_encode(&(struct extent){head, 1, 0, (uint32_t)r.rest.len, hash64(r.rest)}, &reference);
+            c.value = buf_bytes(&reference);
+            assert_int_equal(table_write(table, &c, loses), RGKV_OK);
+        }
+        hash = hash64_seeded(c.value, hash64_seeded(c.key, hash));
+    }
+    table->ops->iter_free(i);
+    buf_release(&reference);
+    return hash;
+}
+
+/* Each read of an extent fails, also that of a prefetch. */
+static bool read_has_failed(void)
+{
+    return t.damaged->table->ops->take_read_error(t.damaged->table, &t.damaged->out) != RGKV_OK;
+}
+
+/* Some references are not cached at the first attempt, so they get onto the miss list. */
+static void prefetch(const struct kv_command *c)
+{
+    struct buf misses = {0};
+    for (unsigned every = 0; every < 5; every++) {
+        table_mem_cold(t.extents.inner, every);
+        kv_is_cached(t.damaged->kv, c, 0, &misses);
+        kv_prefetch(t.damaged->table, buf_bytes(&misses));
+        buf_clear(&misses);
+    }
+    table_mem_cold(t.extents.inner, 0);
+    buf_release(&misses);
+}
+
+static void apply(struct kv_command c)
+{
+    unsigned failed_before = t.failed_reads;
+    t.damaged->time_us = t.sound->time_us;
+    assert_int_equal(rig_apply(t.sound, &c), RGKV_OK);
+    rig_save(t.sound);
+    table_mem_before_read(t.extents.inner, t.rows_unreadable ? refuse_data : NULL);
+    prefetch(&c);
+    assert_int_equal(rig_apply(t.damaged, &c), RGKV_OK);
+    rig_save(t.damaged);
+    table_mem_before_read(t.extents.inner, NULL);
+    assert_int_equal(read_has_failed(), t.failed_reads > failed_before);
+    uint64_t rows = visit_rows(t.sound->table, false);
+    assert_int_equal(visit_rows(t.extents.inner, true), rows);
+    t.history = t.history * 31 + rows;
+}
+
+static void members_start(enum format format)
+{
+    memset(&t, 0, sizeof(t));
+    t.sound = rig_new_first(1);
+    t.damaged = rig_new_first(1);
+    t.extents = (struct extent_table_options){.inner = t.damaged->table,
+                                              .free = table_free,
+                                              .vfs = vfs_posix_new(),
+                                              .dir = in_store_dir("extents"),
+                                              .shared = extents_shared_new(CHUNK),
+                                              .places = wal_places_new(store_dir, WAL_LARGE_ENTRY_BYTES),
+                                              .sizes = EXTENT_SIZES_DEFAULT};
+    kv_free(t.damaged->kv);
+    assert_int_equal(extent_table_open(&t.extents, &t.damaged->table, NULL), RGKV_OK);
+    rig_open(t.damaged);
+    apply((struct kv_command){.kind = KV_FORMAT, .epoch = format});
+    apply((struct kv_command){.kind = KV_IMPORT, .epoch = 1});
+    apply((struct kv_command){.kind = KV_ACTIVATE, .epoch = 1});
+}
+
+static void members_free(void)
+{
+    rig_free(t.sound);
+    rig_free(t.damaged);
+    extents_shared_free(t.extents.shared);
+    wal_places_free(t.extents.places);
+    vfs_posix_free(t.extents.vfs);
+}
+
+/* ---- commands ---- */
+
+static struct kv_attr change(enum kv_op op, const char *name, struct kv_request q)
+{
+    q.op = op;
+    q.key = bytes_str(name);
+    q.client = t.sound->client;
+    q.seq = q.floor = ++t.sound->seq;
+    q.born_us = t.sound->time_us;
+    apply((struct kv_command){.kind = KV_REQUEST, .request = q});
+    return t.sound->last.reply.attr;
+}
+
+static struct kv_request with_data(size_t len) { return (struct kv_request){.data = bytes_of(noise, len)}; }
+static void remove_file(const char *name) { change(KV_DELETE, name, with_data(0)); }
+
+static void write_at(const char *name, uint64_t upload, uint64_t offset, size_t len)
+{
+    struct kv_range range = {offset, (uint32_t)len};
+    struct kv_request q = {.data = bytes_of(noise, len), .ranges = &range, .n_ranges = 1, .upload.id = upload};
+    change(upload ? KV_UPLOAD_WRITE : KV_PATCH, name, q);
+}
+
+/* Writes the file in pieces, as a volume does. */
+static void create(const char *name, size_t len)
+{
+    change(KV_PUT, name, with_data(0));
+    for (size_t at = 0; at < len; at += sizeof(noise))
+        write_at(name, 0, at, MIN(len - at, sizeof(noise)));
+}
+
+static void cut(const char *name, uint64_t size)
+{
+    change(KV_PATCH, name, (struct kv_request){.flags = KV_TRUNCATE, .new_size = size});
+}
+
+static uint64_t begin_upload(void)
+{
+    uint64_t id = change(KV_UPLOAD_OPEN, "upload", with_data(0)).version;
+    write_at("upload", id, 0, 3 * CHUNK);
+    return id;
+}
+
+static void pass_time(uint64_t us)
+{
+    t.sound->time_us += us + SECOND;
+    while (kv_clock_due(t.sound->kv, t.sound->time_us, 0))
+        apply((struct kv_command){.kind = KV_CLOCK});
+}
+
+static void take_snapshot(void) { apply((struct kv_command){.kind = KV_BARRIER, .fs_snapshot = 1}); }
+
+static void collect_everything(bool has_snapshot)
+{
+    pass_time(OLD_VERSION_TTL_US);
+    if (has_snapshot)
+        apply((struct kv_command){.kind = KV_DROP_SNAPSHOT, .fs_snapshot = 1});
+    pass_time(UPLOAD_TTL_US);
+    pass_time(OLD_VERSION_TTL_US);
+    assert_int_equal(rows_of_table(t.sound, "\0\0d", 3), 0);
+}
+
+/* ---- workloads ---- */
+
+static void end_files_in_each_way(size_t len, bool has_snapshot, bool rows_unreadable)
+{
+    const char *const names[] = {"removed", "put", "renamed over", "emptied", "expired", "cloned"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        create(names[i], len);
+    const struct kv_attr source = t.sound->last.reply.attr;
+    change(KV_PUT, "clone",
+           (struct kv_request){.flags = KV_CLONE, .key2 = bytes_str("cloned"), .clone = {source.ino, source.version}});
+    change(KV_XATTR_SET, "expired",
+           (struct kv_request){.xattr_name = bytes_str(LIFETIME_TTL_XATTR), .data = bytes_str("1")});
+    assert_int_equal(stat_of(t.sound, "expired"), RGKV_OK);
+    const struct kv_request expire = {.op = KV_EXPIRE, .flags = KV_IF_INO, .ino = t.sound->reply.attr.ino};
+    change(KV_PUT, "one put", with_data(3 * CHUNK));
+    begin_upload(); /* This one expires. */
+    uint64_t dropped = begin_upload();
+    if (has_snapshot)
+        take_snapshot();
+
+    t.rows_unreadable = rows_unreadable;
+    change(KV_UPLOAD_DROP, "upload", (struct kv_request){.upload.id = dropped});
+    remove_file("removed");
+    change(KV_PUT, "put", with_data(1));
+    change(KV_RENAME, "put", (struct kv_request){.key2 = bytes_str("renamed over")});
+    cut("emptied", 0);
+    remove_file("cloned");
+    remove_file("clone");
+    pass_time(SECOND + LIFETIME_GRACE_US);
+    apply((struct kv_command){.kind = KV_REQUEST, .request = expire});
+    remove_file("one put");
+    collect_everything(has_snapshot);
+}
+
+static void end_parts_of_files(bool has_snapshot)
+{
+    create("sliced", 20 * CHUNK);
+    change(KV_PUT, "unlisted", with_data(4 * CHUNK));
+    for (unsigned i = 0; i < 31; i++) /* The next write to this chunk rewrites it. */
+        write_at("unlisted", 0, i, 1);
+    if (has_snapshot)
+        take_snapshot();
+    write_at("sliced", 0, 0, 2 * CHUNK);
+    write_at("unlisted", 0, 0, 2 * CHUNK);
+    change(KV_PATCH, "sliced", (struct kv_request){.flags = KV_PUNCH, .large = true, .span = {3 * CHUNK, 5 * CHUNK}});
+    cut("sliced", 7 * CHUNK);
+    cut("unlisted", 3 * CHUNK);
+    pass_time(OLD_VERSION_TTL_US);
+    remove_file("sliced");
+    remove_file("unlisted");
+    collect_everything(has_snapshot);
+}
+
+static const size_t lengths[] = {20000, 2 * CHUNK + 5000, 12 * CHUNK, 20 * CHUNK};
+
+/* Returns a hash of all states that the members went through. */
+static uint64_t run_all_workloads(enum format format)
+{
+    uint64_t history = 0;
+    for (unsigned has_snapshot = 0; has_snapshot < 2; has_snapshot++) {
+        for (size_t i = 0; i <= ARRAY_LEN(lengths); i++) {
+            members_start(format);
+            if (i < ARRAY_LEN(lengths))
+                end_files_in_each_way(lengths[i], has_snapshot, false);
+            else
+                end_parts_of_files(has_snapshot);
+            history = history * 31 + t.history;
+            members_free();
+        }
+    }
+    return history;
+}
+
+/* ---- tests ---- */
+
+static void deleting_reads_no_extent(void **state) { run_all_workloads(FORMAT_NEWEST); }
+
+/* The hash comes from the code of release 0.14.0, with two sound members. It must never change (P11). */
+static void before_the_switch_each_command_leaves_the_rows_of_the_older_release(void **state)
+{
+    assert_int_equal(run_all_workloads(FORMAT_EXTENTS), 0x813e0c29dc029e8c);
+}
+
+static void files_are_deleted_although_the_table_cannot_read_their_rows(void **state)
+{
+    for (unsigned has_snapshot = 0; has_snapshot < 2; has_snapshot++) {
+        for (size_t i = 0; i < ARRAY_LEN(lengths); i++) {
+            members_start(FORMAT_NEWEST);
+            end_files_in_each_way(lengths[i], has_snapshot, true);
+            assert_true(t.failed_reads);
+            members_free();
+        }
+    }
+}
+
+static void one_command_collects_many_short_files(void **state)
+{
+    members_start(FORMAT_NEWEST);
+    for (unsigned i = 0; i < 21; i++)
+        create("file", 5000);
+    t.sound->time_us += OLD_VERSION_TTL_US + SECOND;
+    apply((struct kv_command){.kind = KV_CLOCK});
+    assert_int_equal(rows_of_table(t.sound, "\0\0d", 3), 1);
+    members_free();
+}
+
+static void a_start_and_the_drop_of_a_shard_read_no_extent(void **state)
+{
+    members_start(FORMAT_NEWEST);
+    create("file", CHUNK);
+    rig_reopen(t.damaged);
+    assert_false(read_has_failed());
+    apply((struct kv_command){.kind = KV_FREEZE, .epoch = 2});
+    apply((struct kv_command){.kind = KV_DROP, .epoch = 2});
+    assert_int_equal(rows_of_table(t.sound, "\0\0d", 3), 0);
+    members_free();
+}
+
+static void a_read_of_a_lost_extent_still_fails(void **state)
+{
+    const struct kv_request q = {.op = KV_GET, .key = bytes_str("file"), .length = CHUNK};
+    members_start(FORMAT_NEWEST);
+    create("file", CHUNK);
+    assert_int_equal(kv_read(t.damaged->kv, &q, &t.damaged->out, &t.damaged->reply), RGKV_DAMAGED);
+    assert_true(read_has_failed());
+    members_free();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(deleting_reads_no_extent),
+        cmocka_unit_test(before_the_switch_each_command_leaves_the_rows_of_the_older_release),
+        cmocka_unit_test(files_are_deleted_although_the_table_cannot_read_their_rows),
+        cmocka_unit_test(one_command_collects_many_short_files),
+        cmocka_unit_test(a_start_and_the_drop_of_a_shard_read_no_extent),
+        cmocka_unit_test(a_read_of_a_lost_extent_still_fails),
+    };
+    for (size_t i = 0; i < sizeof(noise); i++)
+        noise[i] = (uint8_t)(i * 131 + (i >> 8));
+    return cmocka_run_group_tests(tests, store_dir_make, store_dir_remove);
+}
