@@ -102,7 +102,7 @@ longest_tests = $(call named,shardkv trees shardkv-net model crash-points tools 
 # other, beside the DAEMON_JOBS.
 idle_tests = $(call named,quickstart progress state away outage boot forwarder keys disasters lost-majority lock-loss lock-list \
 	proc clones lock-election lost-replica release-0.8.0 expiry lost-leave plugin-faults release-0.12.0 \
-	release-0.13.0 full-disks full-member partitions catch-up shardctrler setup remove spares volume-umount)
+	release-0.13.0 release-0.14.0 full-disks full-member partitions catch-up shardctrler setup remove spares volume-umount)
 first_tests = $(deadline_tests) $(longest_tests)
 concurrent_tests = $(first_tests) $(filter-out $(first_tests) $(idle_tests),$(scheduled_tests))
 # Targets that read no clock. They use the processor time that the daemons leave.

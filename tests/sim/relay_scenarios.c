@@ -333,7 +333,7 @@ const struct scenario scenarios_relay[] = {
     {"RY6", "A member that avoids leading does not relay", 6, -1, unwilling_third, true},
     {"RY7", "A target checks the identity of the relay and of the leader", 6, -1, both_senders_count, true},
     {"RY8", "Relayed entries delay no election", 6, -1, late_entries_delay_no_election, true},
-    {"RY9", "An older release among the members prevents relaying", 6, -1, old_member, true, .old_release = true},
+    {"RY9", "An older release among the members prevents relaying", 6, -1, old_member, true, .release_0_13 = true},
     {"RY10", "Relayed entries do not overtake direct ones", 6, -1, nothing_overtakes, true},
     {0},
 };

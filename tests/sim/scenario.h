@@ -30,6 +30,7 @@ struct scenario {
     bool reuses_segments;      /* The logs have spare segments (reuse.h). */
     bool has_extents;          /* The shard groups have extent tables (extents/tables.h). */
     bool old_release;          /* The release before this one founds the cluster. */
+    bool release_0_13;         /* Likewise the last release without FORMAT_DATA_PATH. */
     bool oldest_release;       /* Likewise the first release. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */

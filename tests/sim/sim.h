@@ -50,7 +50,8 @@
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_BUSY_CHUNK_BYTES_MIN 1000u /* Nothing slows writers down for a move, so its pieces must outrun them. */
-#define SIM_RELEASES 5u
+#define SIM_RELEASES 6u
+#define SIM_RELEASE_0_13 3u /* Its index in upgrades.c. */
 #define SIM_WALL_START_US (1800000000ull * 1000000) /* in 2027 */
 #define SIM_RING 64u
 #define SIM_NSHARDS_MAX 12u

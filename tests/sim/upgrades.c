@@ -8,9 +8,9 @@
 #define RELEASE_NEWEST (SIM_RELEASES - 1)
 #define QUICK_RESTART_US 100000u
 
-/* The newest format of each release: 61cec24, 91b7544, 6760b08a, 07f1d2c1, and this one. */
-static const uint32_t formats[SIM_RELEASES] = {FORMAT_FIRST, FORMAT_UNREAD, FORMAT_APPLICATIONS, FORMAT_ROLLBACK,
-                                               FORMAT_NEWEST};
+/* The newest format of each release: 61cec24, 91b7544, 6760b08a, 07f1d2c1, 023eb32f, and this one. */
+static const uint32_t formats[SIM_RELEASES] = {FORMAT_FIRST,    FORMAT_UNREAD,  FORMAT_APPLICATIONS,
+                                               FORMAT_ROLLBACK, FORMAT_EXTENTS, FORMAT_NEWEST};
 
 static unsigned oldest_release_with(uint32_t format)
 {
@@ -31,7 +31,8 @@ void upgrades_init(struct sim *s)
     u->on = founder != RELEASE_NEWEST;
     u->founding_format = formats[founder];
     u->in_order = prng_chance(&u->prng, 1, 2);
-    u->gap_us = UINT64_C(200000) << prng_below(&u->prng, 5);
+    /* A run that goes through each release needs short gaps, or the faults would end before its later switches. */
+    u->gap_us = UINT64_C(200000) << prng_below(&u->prng, u->in_order ? 2 : 5);
     for (unsigned i = 0; i < s->n_machines; i++)
         s->machines[i].installed = founder;
 }
@@ -101,6 +102,8 @@ static void upgrade_one(struct sim *s, unsigned first)
     struct sim_upgrades *u = &s->upgrades;
     for (unsigned release = u->in_order ? 1 : RELEASE_NEWEST; release <= RELEASE_NEWEST; release++) {
         struct sim_machine *m = older_than(s, first, release);
+        if (u->in_order && u->format_seen < formats[release - 1]) /* Each release waits for the switch before it. */
+            return;
         if (m) {
             install(s, m, (unsigned)prng_between(&u->prng, m->installed + 1, release));
             return;

@@ -2,12 +2,12 @@
 # Makes tests/data/release-VERSION.tar.gz: the data directory of one node, written by that release's own programs.
 # release-VERSION.sh checks the contents. Run it as root, after build-release.sh.
 #
-#     make-release-data.sh 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0 DIRECTORY_OF_THAT_RELEASE
+#     make-release-data.sh 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0|0.14.0 DIRECTORY_OF_THAT_RELEASE
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
-[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
+[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0|0.14.0 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
 version=$1 RGKVD=$2/rgkvd RGKVFS=$2/rgkvfs
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
-limit 120
+limit 300
 "$rgkvd" --version | grep -qF "$version" || die "$rgkvd is not release $version"
 top_srcdir=$(realpath "$top_srcdir") # The files are written from within the mount.
 archive=$top_srcdir/tests/data/release-$version.tar.gz
@@ -150,10 +150,31 @@ write_0.13.0() {
     umount -l "$work/db"
 }
 
+# All that 0.8.0 has, and a volume with extents. The node dies while the volume has an owner.
+write_0.14.0() {
+    . "$top_srcdir/tests/lib/extents-lib.sh"
+    write_pattern() { extents pattern "$1" | copy_synced /dev/stdin "$v/$1" && copies_agree; }
+    mkdir "$v"
+    "$rgkvfs" "$controllers" "$v" -o volume=db
+    trap 'kill -KILL "$(mount_pid v)"; umount -l "$v"' EXIT
+    write_pattern punched
+    for kib in 128 1152; do fallocate -p -o ${kib}K -l 640K "$v/punched"; done
+    write_0.4.1
+    sleep 65 # The punched rows are collected after a minute.
+    eventually extents holes "$work"/node1/replicas/101-*
+    write_pattern removed
+    write_pattern logged
+    rm -f "$v"/{removed,filler}
+    sync "$v"
+    write_later_rows
+}
+
 ip link set lo up
 nodes_as_another_user # A node would let its own user in without a key.
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
-node_start 1 --snapshot-bytes 20000 # A small log, so that most of the data is in the tables.
+log_bytes=20000 # A small log, so that most of the data is in the tables.
+[ "$version" != 0.14.0 ] || log_bytes=3M # Smaller saves make no extents.
+node_start 1 --snapshot-bytes $log_bytes
 mount_start a || exit 1
 join_all 101 || exit 1
 if [ "$version" = 0.13.0 ]; then
@@ -169,6 +190,7 @@ fi
 
 find "$work/node1" -name 'LOG*' -delete # RocksDB's messages name this machine's paths.
 [ "$version" = 0.1.0 ] || cp -p "$work/web.key" "$work/node1/web.key"
-tar -C "$work/node1" --owner=0 --group=0 --sort=name -czf "$archive" . || die "$archive was not written"
+tar -C "$work/node1" --owner=0 --group=0 --sort=name --sparse -czf "$archive" . ||
+    die "$archive was not written"
 ls -l "$archive"
 done_testing
