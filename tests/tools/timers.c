@@ -3,7 +3,9 @@
  * RGKV_HELD names a directory. A timer is held while its file exists there:
  *
  *     idle     the mount does not commit a write buffer that has been idle for a second
- *     clock    the clock of the mount's client stands still, so no lease ends and no request times out */
+ *     clock    the clock of the mount's client stands still, so no lease ends and no request times out
+ *
+ * If the file `hurry` exists when an upload begins, the mount renews its uploads ten times a second. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
@@ -17,6 +19,8 @@
 #define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
 /* No other timer of the mount has this period (fuse/shared/open/commit.c). staging.sh fails if it changes. */
 #define IDLE_CHECK_MS 200
+#define RENEW_MS 29000 /* MULTIPART_RENEW_MS. slow-upload.sh fails if it changes. */
+#define HURRIED_MS 100
 
 static bool is_held(const char *name)
 {
@@ -45,6 +49,8 @@ int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_
         commit_idle = cb;
         cb = commit_unless_held;
     }
+    if (repeat == RENEW_MS && is_held("hurry"))
+        timeout = repeat = HURRIED_MS;
     return REAL(uv_timer_start)(handle, cb, timeout, repeat);
 }
 

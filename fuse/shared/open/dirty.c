@@ -18,7 +18,27 @@ static void set_listed(struct handle *h, bool listed)
         uv_timer_stop(&h->m->shared->idle);
 }
 
-void dirty_update_lists(struct handle *h) { set_listed(h, handle_is_dirty(h)); }
+/* A writer that never pauses may need longer to fill a piece than the nodes keep an upload. */
+static void renew_uploads(uv_timer_t *timer)
+{
+    const struct mount *m = timer->data;
+    bool any = false;
+    for (struct handle *h = m->shared->dirty; h; h = h->dirty.next) {
+        any |= h->pending.upload || h->commit.batch.upload;
+        if (h->pending.upload && !dirty_is_blocked(h))
+            multipart_renew(h->pending.upload);
+    }
+    if (!any)
+        uv_timer_stop(timer);
+}
+
+void dirty_update_lists(struct handle *h)
+{
+    uv_timer_t *timer = &h->m->shared->renew_timer;
+    set_listed(h, handle_is_dirty(h));
+    if (h->pending.upload && !uv_is_active((uv_handle_t *)timer))
+        uv_timer_start(timer, renew_uploads, MULTIPART_RENEW_MS, MULTIPART_RENEW_MS);
+}
 
 void dirty_drop_upload(struct handle *h)
 {

@@ -16,6 +16,7 @@ struct piece {
     struct buf data;
     size_t bytes;
     uint64_t from, to; /* The span of its ranges. */
+    bool renews;       /* The piece is empty, and only keeps the upload from expiring. */
     struct piece *prev, *next;
 };
 
@@ -37,6 +38,7 @@ struct multipart {
     unsigned refs; /* Requests in flight, and a running wake_waiters. */
     enum rgkv_err err;
     char why[160];
+    bool grew;           /* A piece was added since the last multipart_renew(). */
     bool ended, dropped; /* Committed or abandoned. It is freed when `refs` is 0. */
     struct multipart_waiter *waiters;
 };
@@ -168,12 +170,23 @@ static void pump(struct multipart *u)
     }
 }
 
+/* A renewal that was certainly not applied does no harm, because the next one may still be in time. */
+static void piece_failed(struct multipart *u, const struct piece *p, const struct client_effect *e)
+{
+    if (!p->renews || e->err == RGKV_UNKNOWN || e->err == RGKV_CANCELLED) {
+        fail(u, e->err, e->why);
+        return;
+    }
+    u->upload.pieces--;
+    u->upload.hash -= kv_piece_hash(&p->q);
+}
+
 static void piece_done(struct call *c, const struct client_effect *e)
 {
     struct piece *p = (struct piece *)c;
     struct multipart *u = p->u;
     if (e->err)
-        fail(u, e->err, e->why);
+        piece_failed(u, p, e);
     piece_free(u, &u->in_flight, p);
     pump(u);
     bool drop_waits = u->dropped;
@@ -208,13 +221,8 @@ static struct piece *piece_new(struct multipart *u, struct write_buffer *pending
     return p;
 }
 
-void multipart_add(struct multipart *u, struct write_buffer *pending)
+static void enqueue(struct multipart *u, struct piece *p)
 {
-    struct piece *p = piece_new(u, pending);
-    if (!p->q.n_ranges && !(p->q.flags & KV_TRUNCATE)) {
-        call_end(&p->call);
-        return;
-    }
     u->upload.pieces++;
     u->upload.hash += kv_piece_hash(&p->q);
     uint64_t written = u->size - u->gaps + p->bytes;
@@ -229,6 +237,28 @@ void multipart_add(struct multipart *u, struct write_buffer *pending)
     if (u->err)
         drop_queue(u);
     pump(u);
+}
+
+void multipart_add(struct multipart *u, struct write_buffer *pending)
+{
+    struct piece *p = piece_new(u, pending);
+    if (!p->q.n_ranges && !(p->q.flags & KV_TRUNCATE)) {
+        call_end(&p->call);
+        return;
+    }
+    u->grew = true;
+    enqueue(u, p);
+}
+
+void multipart_renew(struct multipart *u)
+{
+    bool is_due = !u->grew && !u->n && !u->err;
+    u->grew = false;
+    if (!is_due)
+        return;
+    struct piece *p = piece_new(u, &(struct write_buffer){.multipart = true});
+    p->renews = true;
+    enqueue(u, p);
 }
 
 bool multipart_has_room(const struct multipart *u)

@@ -15,6 +15,9 @@
 
 #define MULTIPART_PIECES_MAX 4u         /* Unacknowledged pieces of one value. */
 #define MULTIPART_BYTES_MAX (64u << 20) /* Of a mount. Beyond it each upload has one piece at a time. */
+#define MULTIPART_RENEW_MS 29000u       /* No other timer has this period (tests/tools/timers.c). */
+
+static_assert(MULTIPART_RENEW_MS <= UPLOAD_TTL_US / 1000 / 10, "an upload outlasts several failed renewals");
 
 struct multipart;
 
@@ -22,6 +25,8 @@ struct multipart;
 struct multipart *multipart_new(struct mount *m, struct inode *n);
 /* Takes the contents of the buffer, if there are any, as the next piece. */
 void multipart_add(struct multipart *u, struct write_buffer *pending);
+/* Call this every MULTIPART_RENEW_MS. It sends an empty piece if none was added, so the upload does not expire. */
+void multipart_renew(struct multipart *u);
 bool multipart_has_room(const struct multipart *u);
 bool multipart_busy(const struct multipart *u);     /* A piece is not acknowledged yet. */
 uint64_t multipart_gaps(const struct multipart *u); /* At least so many bytes of its size were never written. */

@@ -27,6 +27,7 @@ struct shared_mount {
     struct refresh_state refresh;
     struct handle *dirty;      /* Open files with writes that are buffered or in flight (dirty.h). */
     uv_timer_t idle;           /* Runs while `dirty` is not empty. */
+    uv_timer_t renew_timer;    /* Runs while a file in `dirty` may have a multipart upload. */
     struct handle *mapped;     /* Open files with `may_be_mapped` (handle.h). */
     struct retained *retained; /* Readers whose version may have to be retained (retain.h). */
     uv_timer_t retain_timer;   /* Runs while `retained` is not empty. */

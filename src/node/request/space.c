@@ -22,6 +22,8 @@ static bool may_grow(const struct kv_request *q)
         return txn_grows(q->data);
     if (q->op == KV_TXN_STEP) /* Only a PREPARE has lines, so a full disk never stops a FINISH. */
         return txn_step_parse(q->data, &step) && txn_grows(step.txn);
+    if (q->op == KV_UPLOAD_WRITE && !q->n_ranges && !(q->flags & KV_TRUNCATE)) /* It only renews the upload. */
+        return false;
     return kv_op_info(q->op)->disk && (q->op != KV_RENAME_TARGET || q->n_ranges) && !only_empties(q);
 }
 

@@ -164,6 +164,24 @@ static void a_retried_piece_counts_once(void **state)
     rig_free(r);
 }
 
+static void an_empty_piece_renews_an_upload_and_changes_no_byte(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct kv_upload s;
+    stage_noise(r, &s, BIG - 5);
+    for (unsigned i = 0; i < 4; i++) {
+        struct kv_request q = ask(KV_UPLOAD_WRITE, "f");
+        q.upload.id = s.id;
+        s.pieces++;
+        s.hash += kv_piece_hash(&q);
+        clock_to(r, r->time_us + UPLOAD_TTL_US / 2);
+        assert_int_equal(rig_do(r, q), RGKV_OK);
+    }
+    assert_int_equal(commit(r, "f", &s, 0), RGKV_OK);
+    assert_content(r, "f", noise, BIG - 5);
+    rig_free(r);
+}
+
 static void an_abandoned_stage_is_collected_with_its_rows_and_a_busy_one_is_not(void **state)
 {
     struct rig *r = rig_new(1);
@@ -392,6 +410,7 @@ int main(void)
         cmocka_unit_test(a_commit_that_is_refused_leaves_the_stage_open),
         cmocka_unit_test(a_piece_without_its_stage_is_refused),
         cmocka_unit_test(a_retried_piece_counts_once),
+        cmocka_unit_test(an_empty_piece_renews_an_upload_and_changes_no_byte),
         cmocka_unit_test(an_abandoned_stage_is_collected_with_its_rows_and_a_busy_one_is_not),
         cmocka_unit_test(a_committed_value_is_not_collected_as_an_abandoned_stage),
         cmocka_unit_test(a_dropped_stage_leaves_no_rows),
