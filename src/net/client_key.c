@@ -33,11 +33,16 @@ static void set_trouble(struct client_key *k, struct buf *sentence)
     k->trouble = *sentence;
 }
 
+static bool is_adopted(const struct client_key *k, const struct key_text *t)
+{
+    return k->identity && memcmp(t, &k->text, sizeof(*t)) == 0;
+}
+
 /* A mount with the cluster's key needs no lasting key of its own: it makes a new one here. */
 static void adopt(struct client_key *k, const struct key_text *now)
 {
     struct key_secret own;
-    if (k->identity && memcmp(now, &k->text, sizeof(*now)) == 0)
+    if (is_adopted(k, now))
         return;
     tls_identity_unref(k->identity);
     refusals_release(&k->refusals); /* They were about the previous key. */
@@ -62,6 +67,16 @@ enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pin[ED25519
         memcpy(ret_pin, t.pin, ED25519_BYTES);
     key_text_forget(&t);
     return RGKV_OK;
+}
+
+bool client_key_is_replaced(const struct client_key *k)
+{
+    struct key_text now;
+    struct buf why = {0};
+    bool differs = !key_file_read(k->path, &now, &why) && (k->refusals.unreadable || !is_adopted(k, &now));
+    key_text_forget(&now);
+    buf_release(&why);
+    return differs;
 }
 
 static bool identity(void *arg, struct tls_identity **ret_i)

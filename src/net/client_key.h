@@ -40,6 +40,7 @@ void client_key_init(struct client_key *k, const char *path); /* NULL: key_file_
 void client_key_release(struct client_key *k);
 /* Reads the cluster's public key from the file. Errors of key_file_read. */
 MUST_USE enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pin[ED25519_BYTES], struct buf *why);
+bool client_key_is_replaced(const struct client_key *k); /* The file has a key that no connection has tried yet. */
 /* Inspects each received message. A refusal of the key sets `trouble`. A HELLO may show that the cluster's key was
  * renewed; the key file is then updated. */
 void client_key_received(struct client_key *k, const char *addr, const struct conn *c, const struct msg *m);

@@ -17,6 +17,7 @@ struct links {
     struct prng prng;
     struct link *by_addr;        /* uthash */
     unsigned n_handles;          /* links whose timer or resolver had not its last turn yet */
+    bool paused;
     bool closing;
 };
 
@@ -219,6 +220,8 @@ static void attempt(struct link *l)
 {
     struct addr_parts parts;
     struct sockaddr_storage sa;
+    if (l->set->paused && l->mode == CONN_MODE_AUTO)
+        return;
     if (addr_split(l->addr, &parts))
         go_down(l);
     else if (addr_numeric(&parts, &sa) == RGKV_OK)
@@ -339,6 +342,16 @@ void links_drop(struct links *s, const char *addr)
     struct link *l = find(s, addr);
     if (l)
         remove_link(s, l);
+}
+
+void links_pause(struct links *s, bool paused)
+{
+    struct link *l, *next;
+    bool resumes = s->paused && !paused;
+    s->paused = paused;
+    HASH_ITER(hh, s->by_addr, l, next)
+        if (resumes && l->state == LINK_DOWN)
+            clock_arm(&l->timer, on_retry, 0);
 }
 
 struct conn *links_conn(struct links *s, const char *addr)

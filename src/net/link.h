@@ -51,6 +51,8 @@ bool links_closed(const struct links *l); /* every handle had its turn */
 void links_send(struct links *l, const char *addr, struct bytes frames);
 void links_want(struct links *l, const char *addr);
 void links_drop(struct links *l, const char *addr);
+/* While the set is paused, no link begins to connect. A link that a peer has just asked for its key still does. */
+void links_pause(struct links *l, bool paused);
 /* NULL unless up. */
 struct conn *links_conn(struct links *l, const char *addr);
 void links_sweep(struct links *l, uint64_t now_us); /* about once a second */

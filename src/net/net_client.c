@@ -45,6 +45,7 @@ struct net_client {
     struct express_conns express;
     struct channels channels;
     struct client_key key;
+    struct lockout lockout;
     struct links *asked;          /* For names and roll calls. The engine must not hear of these links. */
     net_client_node_reply *node_reply;
     void *node_reply_arg;
@@ -345,9 +346,19 @@ static void reconnect_refused(struct net_client *c)
     }
 }
 
+/* Each attempt costs a node a handshake and a line in its log. The attempts never end, because the cause of the
+ * refusal may be mended at the nodes. */
+static void pause_if_locked_out(struct net_client *c)
+{
+    if (!net_client_locked_out(c) || client_key_is_replaced(&c->key))
+        c->lockout = (struct lockout){0};
+    links_pause(c->links, !lockout_allows_attempt(&c->lockout, clock_now_us()));
+}
+
 static void on_sweep(uv_timer_t *timer)
 {
     struct net_client *c = timer->data;
+    pause_if_locked_out(c);
     reconnect_refused(c);
     conns_sweep(c->conns, clock_now_us());
     links_sweep(c->links, clock_now_us());

@@ -30,3 +30,14 @@ bool refusals_lock_out(const struct refusals *r, const struct ctrl_view *v, bool
         refusing += addr_listed(r->addrs, r->n, v->controllers[i].addr);
     return r->revoked || (!controller_reached && (r->unreadable || refusing > v->n_controllers / 2));
 }
+
+bool lockout_allows_attempt(struct lockout *l, uint64_t now_us)
+{
+    if (!l->since_us)
+        l->since_us = now_us;
+    if (now_us < l->next_us)
+        return false;
+    uint64_t age_us = now_us - l->since_us;
+    l->next_us = age_us < LOCKOUT_EAGER_US ? 0 : now_us + MIN(age_us / 2, LOCKOUT_PAUSE_US_MAX);
+    return true;
+}

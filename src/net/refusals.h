@@ -20,4 +20,15 @@ void refusals_accepted(struct refusals *r, const char *addr);
 /* Returns true if waiting is useless until a person has changed the key. */
 bool refusals_lock_out(const struct refusals *r, const struct ctrl_view *v, bool controller_reached);
 
+#define LOCKOUT_EAGER_US 10000000u /* A volume survives a shorter lockout, so the client does not pause before. */
+#define LOCKOUT_PAUSE_US_MAX 60000000u
+
+/* The back-off of a client that is locked out. {0}: the lockout has just begun. */
+struct lockout {
+    uint64_t since_us, next_us;
+};
+
+/* Returns true if the client may connect until the next call. Each pause is half as long as the lockout has lasted. */
+bool lockout_allows_attempt(struct lockout *l, uint64_t now_us);
+
 #endif

@@ -5,7 +5,7 @@
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
-limit 120
+limit 180
 
 netns_make 1
 netns_daemon
@@ -88,6 +88,10 @@ check "for good: the cache does not answer" rejected cat "$work/w/sub/page"
 check "a write fails at once, too" rejected cp "$work/large" "$work/w/late"
 check "a sentence says why" grep -q "EKEYREJECTED .*does not know the key: it was removed" "$work/w/.ctrl/error"
 check "and so does health" grep -q "^why the key of this mount is refused: .*removed" "$work/w/.ctrl/health"
+accepted() { grep "^rgkv_node_connections_accepted_total" "$c/metrics"; }
+is_quiet() { before=$(accepted) && sleep 3 && [ "$(accepted)" = "$before" ]; }
+check "the refused mount pauses between its connections" wait_until 60 is_quiet
+check "and its calls still fail at once" rejected cat "$work/w/sub/page"
 echo "web write projects/web" >"$c/invite"
 (umask 77; cat "$c/invite" >"$work/next.key")
 check "the machine is invited again" invited "$work/next.key" x
