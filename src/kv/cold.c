@@ -7,6 +7,8 @@
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/file_rights.h"
 #include "kv/guard.h"
+#include "kv/move/cached.h"
+#include "kv/move/move.h"
 #include "kv/pin/pins.h"
 #include "kv/snapshot/off.h"
 #include "kv/snapshot/read.h"
@@ -669,4 +671,50 @@ enum rgkv_err kv_lock_path(struct kv *k, uint32_t shard, uint64_t ino, uint64_t 
     if (err)
         out->len = before;
     return err;
+}
+
+/* ---- moves ---- */
+
+/* True if a dry run has scanned the table without a miss. The caller then runs again, with exact scans. */
+static bool exact_run_begins(struct kv *k)
+{
+    k->rows.scans_cached = k->rows.cold && k->rows.scanned && !k->rows.missed;
+    return k->rows.scans_cached;
+}
+
+enum rgkv_err kv_pull_now(struct kv *k, const struct kv_pull *q, struct buf *out, struct kv_pulled *ret_p,
+                          struct buf *misses)
+{
+    size_t before = out->len;
+    probe_begin(k, misses);
+    enum rgkv_err err = kv_pull(k, q, out, ret_p);
+    if (exact_run_begins(k)) {
+        out->len = before;
+        err = kv_pull(k, q, out, ret_p);
+    }
+    if (probe_end(k))
+        return err;
+    out->len = before;
+    return RGKV_PENDING;
+}
+
+enum rgkv_err kv_copy_next_now(struct kv *k, const struct kv_pull *q, struct kv_command *ret_c, uint64_t *ret_steps,
+                               struct buf *misses)
+{
+    probe_begin(k, misses);
+    bool is_due = kv_copy_next(k, q, ret_c, ret_steps);
+    if (exact_run_begins(k))
+        is_due = kv_copy_next(k, q, ret_c, ret_steps);
+    return !probe_end(k) ? RGKV_PENDING : is_due ? RGKV_OK : RGKV_NOT_FOUND;
+}
+
+enum rgkv_err kv_save_probe(struct kv *k, struct buf *misses)
+{
+    enum rgkv_err before = k->rows.err;
+    if (!misses || k->rows.frozen)
+        return RGKV_OK;
+    probe_begin(k, misses);
+    copy_probe_record(k);
+    k->rows.err = before;
+    return probe_end(k) ? RGKV_OK : RGKV_PENDING;
 }

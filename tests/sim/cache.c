@@ -500,7 +500,8 @@ EXCEPTED(enum rgkv_err, kv_open, (struct table * t, uint64_t gid, uint32_t nshar
          (t, gid, nshards, ret_kv))
 EXCEPTED(enum rgkv_err, mark_read, (struct table * t, struct mark *m), (t, m)) /* It has read the mark there, too. */
 
-/* The source of a moving shard reads the pieces, and the old values of rows that change meanwhile. */
+/* The source of a moving shard may use up its attempts, because no row is cached here before it has been read.
+ * tests/unit/node/test_node_throttle.c checks these prefetches. */
 EXCEPTED(enum rgkv_err, kv_pull, (struct kv * k, const struct kv_pull *q, struct buf *out, struct kv_pulled *ret_p),
          (k, q, out, ret_p))
 EXCEPTED(bool, kv_copy_next, (struct kv * k, const struct kv_pull *q, struct kv_command *ret_c, uint64_t *ret_steps),

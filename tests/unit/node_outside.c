@@ -162,7 +162,9 @@ static void carry_out(struct outside *w, struct node_effect *e)
     }
     case NODE_PREFETCH: {
         struct buf rows = {0};
+        w->prefetches = true;
         kv_fetch(w->tables[e->replica - 1], buf_bytes(&e->from), e->fetches ? &rows : NULL);
+        w->prefetches = false;
         buf_release(&e->from);
         w->warm = e->number;
         if (!w->reads_hang)

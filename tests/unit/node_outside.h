@@ -26,6 +26,7 @@ struct outside {
     uint64_t chunk_read;
     struct chunk_sink sink;    /* and written */
     uint64_t chunk_written;
+    bool prefetches;           /* such a job is reading the table now */
     uint64_t warm;             /* number of the last such job */
     unsigned n_tables;
     uint64_t now_us;

@@ -20,14 +20,33 @@
  * A shard that fits into a single piece is frozen at once: to read it takes no longer than to begin a copy.
  *
  * Totals: count and sum of hashes over all rows. A change subtracts what the row was and adds what it is now, so what is
- * needed besides is the sum at any one moment: the leader counts a snapshot of the table in pieces, takes off what had changed
- * until then, and logs the rest (KV_COPY_SUM). A freeze without a copy before it begins one: then all is read while frozen. */
+ * needed besides is the sum at the beginning. The leader counts the rows in steps, takes off what each row had changed by before it was
+ * counted, and logs the rest (KV_COPY_SUM). A freeze without a copy before it begins one: then all is read while frozen. */
 #include "base/mutant.h"
+#include "kv/move/cached.h"
 #include "kv/move/move.h"
 #include "kv/move/size.h"
 
-#define SUM_BYTES_PER_CALL (1u << 20)
+#define SUM_STEP_ROWS 8192u
 #define RECORDED_AT_ONCE 512u
+
+struct row_sum {
+    uint64_t count, hash;
+};
+
+struct copy_scan {
+    struct buf next; /* The rows before this key are counted. */
+    struct row_sum sum;
+    uint64_t steps, bytes;
+};
+
+static void copy_scan_free(struct shard *s)
+{
+    if (s->scan)
+        buf_release(&s->scan->next);
+    mem_free(s->scan);
+    s->scan = NULL;
+}
 
 /* ---- the record ---- */
 
@@ -43,7 +62,7 @@ void copy_end(struct kv *k, uint32_t shard)
     if (!s->copying.epoch)
         return;
     changed_forget(k, row_changed(shard, 0, BYTES_EMPTY));
-    copy_scan_free(k, s);
+    copy_scan_free(s);
     s->copying = (struct copying){0};
     s->copy_counted_bytes = s->copy_changed_bytes = 0;
     k->n_copying--;
@@ -78,7 +97,7 @@ static enum rgkv_err summed(struct kv *k, const struct kv_command *c)
     s->copying.summed = true;
     s->copying.count += c->count;
     s->copying.hash += c->hash;
-    copy_scan_free(k, s);
+    copy_scan_free(s);
     kv_shard_changed(k, c->shard);
     return RGKV_OK;
 }
@@ -102,13 +121,19 @@ static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r
 {
     struct copying *g = &k->shards[shard].copying;
     struct bytes key = overlay_row_key(r);
+    struct copy_scan *scan = k->shards[shard].scan;
+    struct row_sum change = {0};
+    if (r->value)
+        change = (struct row_sum){1, copy_row_hash(key, bytes_of(r->value, r->len))};
     if (overlay_below(&k->rows, key, &k->row)) {
-        g->count--;
-        g->hash -= copy_row_hash(key, buf_bytes(&k->row));
+        change.count--;
+        change.hash -= copy_row_hash(key, buf_bytes(&k->row));
     }
-    if (r->value) {
-        g->count++;
-        g->hash += copy_row_hash(key, bytes_of(r->value, r->len));
+    g->count += change.count;
+    g->hash += change.hash;
+    if (scan && bytes_cmp(key, buf_bytes(&scan->next)) >= 0) { /* The scan will count the changed row. */
+        scan->sum.count -= change.count;
+        scan->sum.hash -= change.hash;
     }
     k->shards[shard].copy_changed_bytes += PIECE_ROW_HEAD_BYTES + key.len + (r->value ? r->len : 0);
     if (!MUTANT(change_unrecorded) && (r->value || !MUTANT(deletion_unrecorded)))
@@ -134,6 +159,23 @@ void copy_record(struct kv *k)
             record_shard(k, s);
 }
 
+static void probe_shard(struct kv *k, uint32_t shard, size_t misses_end)
+{
+    struct rowkey from = row_shard_range(shard), to = rowkey_end(from);
+    struct overlay_layer *changed = &k->rows.top;
+    unsigned end = overlay_place(changed, rowkey_bytes(&to));
+    for (unsigned i = overlay_place(changed, rowkey_bytes(&from)); i < end && k->rows.cold->len < misses_end; i++)
+        overlay_below(&k->rows, overlay_row_key(changed->rows[i]), &k->row);
+}
+
+void copy_probe_record(struct kv *k)
+{
+    size_t misses_end = k->rows.cold->len + COPY_MISSES_BYTES_MAX;
+    for (uint32_t s = 0; k->n_copying && s < k->nshards; s++)
+        if (k->shards[s].copying.epoch)
+            probe_shard(k, s, misses_end);
+}
+
 /* What a save records belongs to one round, and what a round begins with is equal on all replicas, whenever they save. */
 bool copy_waits(struct kv *k, const struct kv_command *c)
 {
@@ -147,76 +189,99 @@ bool copy_full(const struct kv *k) { return k->n_copying && k->rows.top.n_rows >
 
 /* ---- the sum ---- */
 
-struct copy_scan {
-    struct table_snapshot *snapshot;
-    struct table_iter *iter;
-    uint64_t epoch, count, hash;
-    uint64_t steps, bytes;
-    bool done;
-};
-
-void copy_scan_free(struct kv *k, struct shard *s)
-{
-    if (!s->scan)
-        return;
-    k->rows.table->ops->iter_free(s->scan->iter);
-    table_snapshot_free(k->rows.table, s->scan->snapshot);
-    mem_free(s->scan);
-    s->scan = NULL;
-}
-
 void copy_release(struct kv *k)
 {
     for (uint32_t s = 0; s < k->nshards; s++)
-        copy_scan_free(k, &k->shards[s]);
+        copy_scan_free(&k->shards[s]);
 }
 
-/* `g` is the copy as of the table: what changed until this snapshot. */
-static void scan_begin(struct kv *k, uint32_t shard, const struct copying *g)
+static struct copy_scan *scan_new(const struct copying *g, struct bytes from)
 {
-    struct rowkey from = row_shard_range(shard), to = rowkey_end(from);
-    struct copy_scan *scan = mem_zalloc(sizeof(*scan));
-    *scan = (struct copy_scan){.epoch = g->epoch, .count = -g->count, .hash = -g->hash};
-    scan->snapshot = table_snapshot(k->rows.table);
-    scan->iter = table_iter(k->rows.table, scan->snapshot, rowkey_bytes(&from), rowkey_bytes(&to));
-    k->shards[shard].scan = scan;
+    struct copy_scan *scan = mem_alloc(sizeof(*scan));
+    *scan = (struct copy_scan){.sum = {-g->count, -g->hash}};
+    buf_put(&scan->next, from);
+    return scan;
 }
 
-static void scan_piece(struct kv *k, struct copy_scan *scan)
+/* A step ends before the last row that one prefetch of `rest` reads, so the step touches no other block. */
+static enum rgkv_err find_step_end(struct overlay *o, const struct cold_range *rest, struct buf *end)
 {
-    const struct table_ops *ops = k->rows.table->ops;
-    for (size_t bytes = 0; !scan->done && bytes < SUM_BYTES_PER_CALL;) {
-        scan->done = !ops->iter_next(scan->iter);
-        if (scan->done)
-            return;
-        struct bytes key = ops->iter_key(scan->iter), value = ops->iter_value(scan->iter);
-        scan->count++;
-        scan->hash += copy_row_hash(key, value);
-        scan->steps++;
-        scan->bytes += PIECE_ROW_HEAD_BYTES + key.len + value.len;
-        bytes += key.len + value.len;
+    const struct table_ops *ops = o->table->ops;
+    struct table_iter *i = o->cold ? ops->iter_now(o->table, rest->from, rest->to) : table_iter(o->table, NULL, rest->from, rest->to);
+    buf_set(end, rest->to);
+    for (size_t rows = 1, bytes = 0; ops->iter_next(i); rows++) {
+        bytes += ops->iter_value(i).len;
+        if (rows == rest->rows || (rows > 1 && bytes >= COLD_RANGE_BYTES_MAX)) {
+            buf_set(end, ops->iter_key(i));
+            break;
+        }
     }
+    enum rgkv_err err = ops->iter_error(i);
+    ops->iter_free(i);
+    if (err == RGKV_PENDING)
+        overlay_read_ended(o, err, rest);
+    return err;
+}
+
+static void count_row(struct copy_scan *scan, struct bytes key, struct bytes value)
+{
+    scan->sum.count++;
+    scan->sum.hash += copy_row_hash(key, value);
+    scan->steps++;
+    scan->bytes += PIECE_ROW_HEAD_BYTES + key.len + value.len;
+}
+
+static bool is_being_saved(struct overlay *o, struct bytes key)
+{
+    unsigned at = overlay_place(&o->under, key);
+    return at < o->under.n_rows && bytes_eq(overlay_row_key(o->under.rows[at]), key);
+}
+
+/* Counts the rows as they were last recorded. The rows of a running save come from memory: the table may not have them yet. */
+static enum rgkv_err count_rows(struct overlay *o, struct copy_scan *scan, struct bytes to)
+{
+    const struct table_ops *ops = o->table->ops;
+    const struct bytes from = buf_bytes(&scan->next);
+    struct table_iter *i = ops->iter_cached ? ops->iter_cached(o->table, from, to) : table_iter(o->table, NULL, from, to);
+    while (ops->iter_next(i))
+        if (!is_being_saved(o, ops->iter_key(i)))
+            count_row(scan, ops->iter_key(i), ops->iter_value(i));
+    enum rgkv_err err = ops->iter_error(i);
+    ops->iter_free(i);
+    for (unsigned at = overlay_place(&o->under, from), end = overlay_place(&o->under, to); at < end; at++) {
+        const struct overlay_row *r = o->under.rows[at];
+        if (r->value)
+            count_row(scan, overlay_row_key(r), bytes_of(r->value, r->len));
+    }
+    return err;
+}
+
+/* After a miss or an error the scan is unchanged, so the next call repeats the step. */
+static void count_step(struct overlay *o, struct copy_scan *scan, struct bytes to)
+{
+    const struct cold_range rest = {buf_bytes(&scan->next), to, SUM_STEP_ROWS};
+    struct copy_scan after = *scan;
+    struct buf end = {0};
+    if (!bytes_eq(rest.from, to) && !find_step_end(o, &rest, &end) && !count_rows(o, &after, buf_bytes(&end))) {
+        *scan = after;
+        buf_set(&scan->next, buf_bytes(&end));
+    }
+    buf_release(&end);
 }
 
 bool copy_sum(struct kv *k, uint32_t shard, struct kv_command *ret_c)
 {
-    struct copying g = k->shards[shard].copying;
+    struct rowkey from = row_shard_range(shard), to = rowkey_end(from);
     struct shard *s = &k->shards[shard];
-    if (s->scan && s->scan->epoch != g.epoch)
-        copy_scan_free(k, s);
     if (!s->scan && k->rows.frozen)
-        return false; /* `g` tells of what is being written, and the table may not have it yet */
+        return false; /* A save from before the copy may still delete ranges of the table. */
     if (!s->scan)
-        scan_begin(k, shard, &g);
-    scan_piece(k, s->scan);
+        s->scan = scan_new(&s->copying, rowkey_bytes(&from));
+    count_step(&k->rows, s->scan, rowkey_bytes(&to));
     s->copy_counted_bytes = s->scan->bytes;
-    if (!s->scan->done)
+    if (!bytes_eq(buf_bytes(&s->scan->next), rowkey_bytes(&to)))
         return false;
-    if (k->rows.table->ops->iter_error(s->scan->iter)) {
-        copy_scan_free(k, s); /* and once more from the beginning */
-        return false;
-    }
-    *ret_c = (struct kv_command){.kind = KV_COPY_SUM, .shard = shard, .epoch = g.epoch, .count = s->scan->count, .hash = s->scan->hash};
+    *ret_c = (struct kv_command){.kind = KV_COPY_SUM, .shard = shard, .epoch = s->copying.epoch, .count = s->scan->sum.count, .hash = s->scan->sum.hash};
     return true;
 }
 

@@ -20,14 +20,14 @@ void copy_begin(struct kv *k, uint32_t shard, uint64_t epoch);
 void copy_estimate_size(struct kv *k, uint32_t shard);
 void copy_end(struct kv *k, uint32_t shard); /* Deletes the record of a shard that is thawed or dropped. */
 void copy_record(struct kv *k);              /* Records the changes that are about to be saved. */
+void copy_probe_record(struct kv *k);        /* Looks for the rows that copy_record() reads. */
 bool copy_waits(struct kv *k, const struct kv_command *c); /* It begins a round, and earlier changes are unrecorded. */
 bool copy_full(const struct kv *k);                        /* There are enough changes to record. */
 uint64_t copy_row_hash(struct bytes key, struct bytes value); /* The hash of a shard is the sum over its rows. */
-/* Counts some more rows of a snapshot of the shard. True: the count is complete, and *ret_c is the command to log. */
+/* Counts some more rows of the shard. True: the count is complete, and *ret_c is the command to log. */
 bool copy_sum(struct kv *k, uint32_t shard, struct kv_command *ret_c);
 uint64_t copy_sum_steps(const struct shard *s);
-void copy_scan_free(struct kv *k, struct shard *s);
-void copy_release(struct kv *k); /* Must precede the closing of the table. */
+void copy_release(struct kv *k);
 
 /* ---- life.c: numbers above all that the shard has given out before `epoch` ---- */
 void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch);

@@ -3,6 +3,7 @@
  *
  * Format of a piece: per row le32 length and key, le32 length and value; ROW_GONE for a length: there is no such row. */
 #include "base/mutant.h"
+#include "kv/move/cached.h"
 #include "kv/move/move.h"
 
 #define COPY_ROUNDS_CALM 16u   /* then it is not waited any longer for a better moment */
@@ -64,6 +65,17 @@ static bool add_changed(struct kv *k, struct piece *p, struct bytes changed)
     return piece_add(p, key, there ? &value : NULL);
 }
 
+/* This takes a scan, because a probe cannot get a row with an empty value by its key (store/table_rocks_read.c). */
+static bool is_in_round_1(struct kv *k, uint32_t shard, struct bytes key)
+{
+    struct rowkey from = row_changed(shard, 1, key), to = round_from(&(struct kv_pull){.shard = shard, .round = 1, .after = key});
+    struct scan s;
+    scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), 1);
+    bool found = scan_next(&s);
+    scan_close(&s);
+    return found;
+}
+
 /* Round 1 sends the rows that have changed, so round 0 need not. Otherwise it would follow a writer that adds rows ahead of the cursor. */
 static bool skips(struct kv *k, const struct kv_pull *q, struct piece *p, const struct scan *s)
 {
@@ -71,7 +83,7 @@ static bool skips(struct kv *k, const struct kv_pull *q, struct piece *p, const 
     bool recorded = shard->state == KV_SERVING && shard->copying.epoch == q->epoch && shard->copying.round == 1;
     bool may = k->format >= FORMAT_PAGES && recorded && shard->copy_changed_bytes;
     if (!may || s->value.len < SKIPPED_ROW_BYTES_MIN || p->skipped_bytes >= SKIPPED_PIECES_MAX * p->bytes_max ||
-        !row_get(k, row_changed(q->shard, 1, s->key)))
+        !is_in_round_1(k, q->shard, s->key))
         return false;
     p->skipped_bytes += s->value.len;
     return true;
@@ -83,8 +95,10 @@ static bool rows_take(struct kv *k, const struct kv_pull *q, struct piece *p)
     struct rowkey from = round_from(q), to = rowkey_end(round_range(q));
     struct scan s;
     bool fits = true;
+    const struct buf *misses = k->rows.cold;
+    size_t misses_end = misses ? misses->len + COPY_MISSES_BYTES_MAX : 0;
     scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    while (fits && scan_next(&s))
+    while (fits && (!misses || misses->len < misses_end) && scan_next(&s))
         fits = q->round ? add_changed(k, p, s.key) : skips(k, q, p, &s) || piece_add(p, s.key, &s.value);
     scan_close(&s);
     return fits;
@@ -196,7 +210,7 @@ static bool fits_one_piece(struct kv *k, const struct kv_pull *q)
     struct piece piece = {.out = &k->data, .bytes_max = q->bytes_max};
     buf_clear(&k->data);
     bool fits = rows_take(k, &all, &piece);
-    return fits && kv_take_read_error(k) == RGKV_OK;
+    return kv_take_read_error(k) == RGKV_OK && fits;
 }
 
 /* Changes join the round only when they are saved, and a freeze saves them. */

@@ -38,6 +38,7 @@ struct moves {
 void moves_tick(struct node *n, struct replica *r);
 void moves_wake(struct replica *r); /* The view or the state machine was replaced. */
 void moves_pull_request(struct node *n, uint64_t conn, const struct msg *m);
+void moves_prefetched(struct node *n, struct replica *r, uint64_t job);
 uint64_t moves_steps(const struct replica *r, uint32_t shard);
 void moves_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result);
 /* True if the logged time is stale. A KV_CLOCK is then in flight, and a client must retry its KV_TIME (P5, P18). */

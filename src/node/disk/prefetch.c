@@ -16,7 +16,7 @@
  *   - Too many entries wait to be applied (apply_must_go_on in apply.c).
  *   - The rows are not on a miss list (kv/cold.c). tests/sim/cache.c fails a run for any but these:
  *       - rows of the controller
- *       - rows of a moving shard, and the old values of those that change during the move
+ *       - rows that the entries of a move read, as when the destination takes a piece
  *       - rows of the steps of a cross-shard rename, including the file that is sent
  *       - rows below a directory that the same transaction makes
  *       - rows to which only the earlier changes of the same batch of a volume lead
@@ -146,6 +146,23 @@ enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *
         return noted(n, r, reader(n, r, q, ret_reply, NULL));
     wait->job = job_of(n, queue, list);
     return err;
+}
+
+enum rgkv_err prefetch_run(struct node *n, struct replica *r, prefetch_task *task, void *arg,
+                           struct prefetch_wait *wait)
+{
+    struct prefetch_queue *queue = &r->prefetch.queues[PREFETCH_READS];
+    struct prefetch_list *list = list_for_read(queue);
+    size_t before = list->rows.len;
+    if (wait->job)
+        return RGKV_PENDING;
+    enum rgkv_err err = task(arg, &list->rows);
+    if (err == RGKV_PENDING && count_attempt(wait, list, before)) {
+        wait->job = job_of(n, queue, list);
+        return err;
+    }
+    *wait = (struct prefetch_wait){0};
+    return noted(n, r, err == RGKV_PENDING ? task(arg, NULL) : err);
 }
 
 void prefetch_wake(struct prefetch_wait *wait, uint64_t job)

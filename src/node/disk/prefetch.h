@@ -37,6 +37,10 @@ prefetch_reader prefetch_read_keys; /* The reader of ordinary requests. */
 /* Calls `reader`. PENDING: the read must be repeated when prefetch_wake() has cleared wait->job. */
 enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,
                             struct prefetch_wait *wait, struct kv_reply *ret_reply);
+/* As prefetch_read(), for the node's own work, which clients' reads must not starve. `misses` is as for a reader. */
+typedef enum rgkv_err prefetch_task(void *arg, struct buf *misses);
+enum rgkv_err prefetch_run(struct node *n, struct replica *r, prefetch_task *task, void *arg,
+                           struct prefetch_wait *wait);
 /* Ends a turn: frees the fetched rows of served reads, and starts jobs for the miss lists, within the limits. */
 void prefetch_start(struct node *n);
 void prefetch_done(struct replica *r, uint64_t job, struct buf *fetched);

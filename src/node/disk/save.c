@@ -6,6 +6,7 @@
  *
  * The loop never writes the table of a shard group. A controller's machine is small: the loop writes what it applied at once. */
 #include "base/mutant.h"
+#include "kv/move/cached.h"
 #include "node/internal.h"
 
 #define FULL_AGAIN_US 500000u
@@ -35,6 +36,8 @@ static void ended(struct node *n, struct replica *r, enum rgkv_err err)
         r->save.table_full = false;
 }
 
+static enum rgkv_err probe_old_rows(void *kv, struct buf *misses) { return kv_save_probe(kv, misses); }
+
 static void begin(struct node *n, struct replica *r)
 {
     struct kv_saving saving = {0};
@@ -45,6 +48,8 @@ static void begin(struct node *n, struct replica *r)
         ended(n, r, ctrl_finish(r->ctrl, buf_bytes(&r->applied.row)));
         return;
     }
+    if (prefetch_run(n, r, probe_old_rows, r->kv, &r->save.old_rows))
+        return;
     enum rgkv_err err = kv_save_begin(r->kv, &saving);
     r->save.entry_waits &= !err && saving.again;
     r->save.running = !err;
@@ -90,6 +95,15 @@ void save_due(struct node *n, struct replica *r)
     if (n->failed || r->state != REPLICA_RUNNING)
         return;
     if (r->save.retry_us || (r->kv && (r->save.entry_waits || kv_full(r->kv))))
+        begin(n, r);
+}
+
+void save_prefetched(struct node *n, struct replica *r, uint64_t job)
+{
+    if (r->save.old_rows.job != job)
+        return;
+    prefetch_wake(&r->save.old_rows, job);
+    if (r->state == REPLICA_RUNNING)
         begin(n, r);
 }
 

@@ -2,7 +2,7 @@
 #ifndef RGKV_NODE_SAVE_H
 #define RGKV_NODE_SAVE_H
 
-#include "node/node.h"
+#include "node/disk/prefetch.h"
 
 struct save {
     bool running; /* A NODE_SAVE is in flight. It covers the entries up to running_index. */
@@ -11,6 +11,7 @@ struct save {
     bool entry_waits;     /* The next entry cannot be applied before a save has begun. */
     bool table_full;      /* The table's disk has no space. */
     uint64_t retry_us;    /* Time to repeat a save that the table refused. 0: none was refused. */
+    struct prefetch_wait old_rows; /* The next save waits for the old values of a moving shard. */
 };
 
 /* If *target is 0, sets it to the applied index. Returns true and resets it once the table has all entries up to
@@ -20,6 +21,7 @@ uint64_t save_index(const struct replica *r); /* The table has at least the entr
 bool save_must_precede(struct replica *r, const struct kv_command *c); /* If true, the next save_due() starts it. */
 /* Starts a save if memory is full, an entry waits or a retry is due. */
 void save_due(struct node *n, struct replica *r);
+void save_prefetched(struct node *n, struct replica *r, uint64_t job);
 void save_ended(struct node *n, struct replica *r, enum rgkv_err err);
 void save_failed(struct node *n, struct replica *r, enum rgkv_err err); /* Schedules a retry, or fails the node. */
 void save_forget(struct replica *r); /* The machine is closed with its unsaved rows. No save may be running. */

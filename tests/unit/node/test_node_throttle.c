@@ -1,8 +1,9 @@
-/* The writers of a shard that is being copied do not outrun the copy (node/cross/throttle.h). The test plays the
- * destination, with a state machine of its own. */
+/* The writers of a shard that is being copied do not outrun the copy (node/cross/throttle.h), and the source's loop
+ * does not read the disk. The test plays the destination, with a state machine of its own. */
 #include "tests/unit/node_site.h"
 
 #include "kv/move/size.h"
+#include "rows/rows.h"
 
 #define WRITE_BYTES (256u << 10)
 #define FILE_BYTES (8u << 20)
@@ -221,6 +222,67 @@ static void a_deposed_leader_refuses_what_waits(void **state)
     assert_int_equal(s->mounts[ALICE].err, RGKV_NOT_LEADER);
 }
 
+/* ---- a cold table ---- */
+
+/* A cache of data rows that only prefetches fill. */
+static struct {
+    const struct outside *w;
+    uint64_t keys[4096];
+    unsigned n, loop_reads;
+} cache;
+
+static enum rgkv_err read_through_cache(const struct table *t, struct bytes key, bool may_wait)
+{
+    uint64_t hash = hash64(key);
+    for (unsigned i = 0; i < cache.n; i++)
+        if (cache.keys[i] == hash)
+            return RGKV_OK;
+    if (!row_is_data(key))
+        return RGKV_OK;
+    if (!may_wait)
+        return RGKV_PENDING;
+    assert_true(cache.n < ARRAY_LEN(cache.keys));
+    cache.keys[cache.n++] = hash;
+    cache.loop_reads += !cache.w->prefetches;
+    return RGKV_OK;
+}
+
+static void make_cold(struct site *s)
+{
+    cache = (__typeof__(cache)){.w = &s->w};
+    table_mem_before_read(s->w.tables[0], read_through_cache);
+}
+
+static void P125_the_loop_reads_no_cold_row_for_pieces_counts_or_saves(void **state)
+{
+    struct site *s = *state;
+    for (unsigned i = 0; destination_status().state != KV_PREPARED; i++) {
+        make_cold(s);
+        if (i < 12)
+            assert_int_equal(write_to(s, ALICE, "f"), RGKV_OK);
+        pull(s);
+        assert_int_equal(cache.loop_reads, 0);
+        assert_true(i < 1000);
+    }
+}
+
+static void P125_a_hanging_read_is_started_once_and_reported(void **state)
+{
+    struct site *s = *state;
+    const uint64_t bytes = destination.bytes, jobs = s->w.asked[NODE_PREFETCH];
+    make_cold(s);
+    s->w.reads_hang = true;
+    for (unsigned i = 0; i < HEALTH_STALL_US * 3 / 4 / PIECE_US; i++)
+        pull(s);
+    assert_int_equal(destination.bytes, bytes);
+    assert_int_equal(s->w.asked[NODE_PREFETCH], jobs + 1);
+    assert_true(s->w.n->disk_watch.waits_for_read);
+    s->w.reads_hang = false;
+    step(&s->w, (struct node_input){NODE_PREFETCHED, .replica = 1, .number = s->w.warm, .fetched = &(struct buf){0}});
+    site_wait(s, PIECE_US);
+    assert_true(destination.bytes > bytes);
+}
+
 #define MOVE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -234,6 +296,8 @@ int main(void)
         MOVE_TEST(a_large_piece_is_not_sent_again_at_once),
         MOVE_TEST(an_abort_frees_the_writers),
         MOVE_TEST(a_deposed_leader_refuses_what_waits),
+        MOVE_TEST(P125_the_loop_reads_no_cold_row_for_pieces_counts_or_saves),
+        MOVE_TEST(P125_a_hanging_read_is_started_once_and_reported),
     };
     return cmocka_run_group_tests_name("throttle", tests, NULL, NULL);
 }
