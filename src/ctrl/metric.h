@@ -80,7 +80,8 @@ enum ctrl_metric_label {
     X(DISK_FREE_SOON,  gauge,   NONE,    "rgkv_node_disk_free_soon_bytes", "Free space once deleted data is compacted, while there is such data.") \
     X(RETURNING_STAMP, gauge,   PRIVATE, NULL, NULL) \
     X(KEPT_SPARE,      gauge,   NONE,    "rgkv_node_kept_spare", "1: growth leaves the node free for healing (rgkvd --spare).") \
-    X(LARGEST_DIRECTORY, gauge, PRIVATE, NULL, NULL)
+    X(LARGEST_DIRECTORY, gauge, PRIVATE, NULL, NULL) \
+    X(SILENT_OWNER,    gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -44,6 +44,11 @@ unsigned largest_directory_to_rows(const struct largest_directory *d, uint32_t s
     return rows_put(head, bytes_str(d->name), ret_rows, room);
 }
 
+unsigned silent_owner_to_rows(struct bytes volume, uint32_t scope, struct ctrl_report_metric *ret_rows, unsigned room)
+{
+    return rows_put((struct ctrl_report_metric){scope, CTRL_METRIC_SILENT_OWNER, 0, 1}, volume, ret_rows, room);
+}
+
 /* Returns 0 behind the end of the name. */
 static uint8_t name_byte(const struct ctrl_report_metric *rows, unsigned n, size_t i)
 {
@@ -88,5 +93,17 @@ bool largest_directory_from_rows(const struct ctrl_report_metric *rows, unsigned
     *ret_d = (struct largest_directory){.shard = (uint32_t)rows->label, .used_bytes = rows->value};
     for (size_t i = 0; i + 1 < sizeof ret_d->name && name_byte(rows, n, i); i++)
         ret_d->name[i] = (char)name_byte(rows, n, i);
+    return true;
+}
+
+bool silent_owner_from_rows(const struct ctrl_report_metric *rows, unsigned n,
+                            char ret_volume[static KEY_COMPONENT_BYTES_MAX + 1])
+{
+    size_t len = 0;
+    if (!n || rows->id != CTRL_METRIC_SILENT_OWNER || !name_byte(rows, n, 0))
+        return false;
+    for (; len < KEY_COMPONENT_BYTES_MAX && name_byte(rows, n, len); len++)
+        ret_volume[len] = (char)name_byte(rows, n, len);
+    ret_volume[len] = 0;
     return true;
 }

@@ -4,6 +4,7 @@
  *     CTRL_METRIC_NEAR_LIMIT_NAME   label and value: the next 16 bytes of the name, little-endian, padded with zeros
  *     CTRL_METRIC_ROLLBACK          begins an unfinished rollback instead. Its name is VOLUME/SNAPSHOT
  *     CTRL_METRIC_LARGEST_DIRECTORY begins the largest directory of a shard. Label: the shard; value: the used bytes
+ *     CTRL_METRIC_SILENT_OWNER      begins a volume whose owner is silent
  *
  * The name rows directly follow the first row. All rows have the scope of the group's replica. */
 #ifndef RGKV_CTRL_NEAR_LIMIT_ROWS_H
@@ -27,5 +28,10 @@ bool rollback_from_rows(const struct ctrl_report_metric *rows, unsigned n, struc
 unsigned largest_directory_to_rows(const struct largest_directory *d, uint32_t scope,
                                    struct ctrl_report_metric *ret_rows, unsigned room);
 bool largest_directory_from_rows(const struct ctrl_report_metric *rows, unsigned n, struct largest_directory *ret_d);
+
+/* The same for the name of a volume whose owner is silent. */
+unsigned silent_owner_to_rows(struct bytes volume, uint32_t scope, struct ctrl_report_metric *ret_rows, unsigned room);
+bool silent_owner_from_rows(const struct ctrl_report_metric *rows, unsigned n,
+                            char ret_volume[static KEY_COMPONENT_BYTES_MAX + 1]);
 
 #endif

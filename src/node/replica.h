@@ -14,6 +14,7 @@
 #include "node/ctrl/fs_snapshot_sync.h"
 #include "node/ctrl/fs_snapshots.h"
 #include "node/ctrl/limit_survey.h"
+#include "node/ctrl/silent_owners.h"
 #include "node/disk/member_disks.h"
 #include "node/disk/pipeline.h"
 #include "node/disk/prefetch.h"
@@ -122,6 +123,7 @@ struct replica {
     struct members members;
     struct backlogs backlogs;
     struct limit_survey limit_survey;
+    struct silent_owners silent_owners;
     struct avoid_leading avoid_leading;
     struct moves moves;
     struct intents intents;

@@ -1,4 +1,4 @@
-/* Notices about volumes and other top-level directories that are near their limits, or whose rollback is unfinished. */
+/* Notices about volumes and other top-level directories: their limits, unfinished rollbacks and silent owners. */
 #include "base/quote.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/status/judge.h"
@@ -51,6 +51,25 @@ static void add_rollback_notice(struct status *s, const struct unfinished_rollba
     buf_put_u8(&p->commands, '\n');
 }
 
+static void add_owner_notice(struct status *s, const char *volume)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_OWNER_SILENT, NULL, "%s", "");
+    if (!s->plan->inventory.shows_directories) {
+        buf_printf(&p->text, "a volume is read-only, because its owner is silent");
+        buf_printf(&p->advice, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
+        return;
+    }
+    buf_put(&p->volume, bytes_str(volume));
+    buf_printf(&p->text, "the volume ");
+    quote_name(&p->text, buf_bytes(&p->volume));
+    buf_printf(&p->text, " is read-only, because its owner is silent");
+    buf_printf(&p->advice, "Bring the owner back, or mount the volume elsewhere. To write there through shared mounts, "
+                           "end the ownership; the owner then loses its unsynced changes:");
+    buf_printf(&p->commands, "rgkvfs evict %s", volume[0] == '-' ? "-- " : "");
+    quote_shell(&p->commands, buf_bytes(&p->volume));
+    buf_put_u8(&p->commands, '\n');
+}
+
 /* Filters duplicates: just after a shard has moved, two groups report its directories. `seen` has NUL-ended names. */
 static bool is_new(struct buf *seen, struct bytes name)
 {
@@ -64,7 +83,7 @@ static bool is_new(struct buf *seen, struct bytes name)
 
 void judge_limits(struct status *s)
 {
-    struct buf seen = {0}, seen_rollbacks = {0};
+    struct buf seen = {0}, seen_rollbacks = {0}, seen_owners = {0};
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         struct plan_leader l = status_leader(s, g);
         if (!l.replica)
@@ -72,6 +91,7 @@ void judge_limits(struct status *s)
         const struct ctrl_report *r = &l.node->report;
         struct near_limit d;
         struct unfinished_rollback u;
+        char volume[KEY_COMPONENT_BYTES_MAX + 1];
         for (unsigned i = 0; i < r->n_metrics; i++) {
             const struct ctrl_report_metric *rows = &r->metrics[i];
             if (rows->scope != l.replica - r->replicas + 1)
@@ -80,8 +100,11 @@ void judge_limits(struct status *s)
                 add_notice(s, &d);
             if (rollback_from_rows(rows, r->n_metrics - i, &u) && is_new(&seen_rollbacks, bytes_str(u.volume)))
                 add_rollback_notice(s, &u);
+            if (silent_owner_from_rows(rows, r->n_metrics - i, volume) && is_new(&seen_owners, bytes_str(volume)))
+                add_owner_notice(s, volume);
         }
     }
     buf_release(&seen);
     buf_release(&seen_rollbacks);
+    buf_release(&seen_owners);
 }

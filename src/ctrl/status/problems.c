@@ -77,7 +77,10 @@ static void print_sound(const struct problems *list, struct buf *out)
         if (list->all[i].kind == PROBLEM_VOLUME_FULL && !full++)
             buf_put(out, buf_bytes(&list->all[i].text));
     bool may_be_cut = full >= NEAR_LIMITS_MAX; /* A group lists its full directories first. */
-    if (!full)
+    const struct problem *owner = problem_find(list, PROBLEM_OWNER_SILENT);
+    if (!full && owner)
+        buf_put(out, buf_bytes(&owner->text));
+    else if (!full)
         buf_printf(out, "all files can be read and written");
     else if (full > 1)
         buf_printf(out, ", and so %s %s%u more", full == 2 ? "is" : "are", may_be_cut ? "at least " : "", full - 1);

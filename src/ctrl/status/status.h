@@ -74,6 +74,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
     X(ROLLBACK_UNFINISHED, "rollback_unfinished", SOUND)                                                               \
     X(VOLUME_FULL, "volume_full", SOUND)                                                                               \
+    X(OWNER_SILENT, "owner_silent", SOUND)                                                                             \
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
     X(DRAIN_BLOCKED, "drain_blocked", SOUND)                                                                           \
     X(BALANCE_BLOCKED, "balancing_blocked", SOUND)                                                                     \
@@ -140,7 +141,7 @@ void problems_explain_no_controller(struct problems *list, const char *leader, c
 const struct problem *problem_find(const struct problems *list, enum problem_kind kind); /* The first, or NULL. */
 enum cluster_state problems_state(const struct problems *list);
 bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
-/* Appends the state, a colon and the worst problem, without a newline. Of the notices only a full volume counts. */
+/* Appends the state, a colon and the worst problem, without a newline. Only notices of refused writes count. */
 void problems_print_summary(const struct problems *list, struct buf *out);
 /* Appends the text and the advice for two machines whose messages keep pausing. */
 void problem_explain_stutter(struct problem *p, const char *addr, const char *other);

@@ -7,7 +7,7 @@ const MOVES_SHOWN = 6;
 const COLOURS = 8; // --group-0 and so on, in page.css
 const UNKNOWN = "–";
 // Notices that announce trouble.
-const ALARMS = ["rollback_unfinished", "volume_full", "volume_nearly_full", "backup_never_succeeded",
+const ALARMS = ["rollback_unfinished", "volume_full", "owner_silent", "volume_nearly_full", "backup_never_succeeded",
     "disk_unreliable", "replica_repaired", "directory_near_maximum", "drain_blocked", "balancing_blocked"];
 
 // A sentence that begins with an address keeps its spelling.
@@ -43,7 +43,8 @@ export function headline(status) {
     if (status.state === "sound" && !hasReports(status))
         return "No fault is known. This page shows less until all nodes are upgraded.";
     const files = hasProblem(status, "volume_full") ? "All files can be read, and written outside of full directories"
-                                                    : "All files can be read and written";
+        : hasProblem(status, "owner_silent") ? "All files can be read, and written except in volumes with silent owners"
+        : "All files can be read and written";
     if (status.state === "sound")
         return status.problems.length > 0 ? `${files}. The notices below need attention.`
                                           : `${files}, and nothing needs repair.`;

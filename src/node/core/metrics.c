@@ -193,6 +193,14 @@ static void put_near_limits(const struct near_limits *list, uint32_t scope, stru
         to->n += largest_directory_to_rows(&list->largest, scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
 }
 
+static void put_silent_owners(struct bytes volumes, uint32_t scope, struct rows *to)
+{
+    while (volumes.len) {
+        struct bytes volume = bytes_take_field(&volumes, 0);
+        to->n += silent_owner_to_rows(volume, scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
+    }
+}
+
 /* Also reports the flags of replicas that have halted. */
 static void put_disk_signs(const struct node *n, const struct disk_signs *of_replicas, struct rows *to)
 {
@@ -228,6 +236,8 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->returning.stamp_us)
             put(&rows, i + 1, CTRL_METRIC_RETURNING_STAMP, 0, n->replicas[i]->returning.stamp_us);
+    for (uint32_t i = 0; i < n->n_replicas; i++)
+        put_silent_owners(buf_bytes(&n->replicas[i]->silent_owners.volumes), i + 1, &rows);
     to->metrics = rows.rows;
     to->n_metrics = rows.n;
 }

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Directories near their limits are named by `status`, `check`, the JSON and the alerts, and the cluster stays sound.
+# A volume whose owner is silent is a warning, too.
 . "${top_srcdir:-.}/tests/lib/state-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/hosts-lib.sh" || exit 1
@@ -14,7 +15,7 @@ print(*sorted(w["kind"] + ":" + w["subject"] for w in json.load(sys.stdin)["warn
 }
 as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
 rgkvfs() { "$rgkvfs" "$@"; }
-types_advice() { (cd "$m" && eval "$("$rgkvfs" status "$m" | grep -F "rgkvfs volume set " | grep -F -- "$1")"); }
+types_advice() { (cd "$m" && eval "$("$rgkvfs" status "$m" | grep -E "rgkvfs (volume set|evict) .*$1")"); }
 
 nodes_start 3 3 4
 serves_http 1
@@ -63,4 +64,15 @@ for i in 1 2 3; do node_again "$i"; done
 soon "restarted nodes find it on their disks" 0 "^volume_full:it's new\$" warnings "$m"
 check "the advice quotes the name" types_advice new
 soon "and ends that warning, too" 0 '^$' warnings "$m"
+
+volume_on alpha w "my db"
+kill -STOP "${mount_pids[-1]}"
+soon "a silent owner is a warning" 0 '^owner_silent:my db$' warnings "$m"
+soon "check names its volume" 0 '^sound: the volume "my db" is read-only, because its owner' "$rgkvfs" check "$m"
+soon "but not to other users" 0 '^sound: a volume is read-only' as_nobody "$rgkvfs" check "$m"
+check "shared mounts cannot write there" exits 1 "Read-only" touch "$m/my db/file"
+check "the advice evicts the owner" types_advice "my db"
+kill -CONT "${mount_pids[-1]}"
+soon "which ends the warning" 0 '^$' warnings "$m"
+check "and lets them write" touch "$m/my db/file"
 done_testing
