@@ -81,7 +81,8 @@ enum ctrl_metric_label {
     X(RETURNING_STAMP, gauge,   PRIVATE, NULL, NULL) \
     X(KEPT_SPARE,      gauge,   NONE,    "rgkv_node_kept_spare", "1: growth leaves the node free for healing (rgkvd --spare).") \
     X(LARGEST_DIRECTORY, gauge, PRIVATE, NULL, NULL) \
-    X(SILENT_OWNER,    gauge,   PRIVATE, NULL, NULL)
+    X(SILENT_OWNER,    gauge,   PRIVATE, NULL, NULL) \
+    X(AWAITS_SPACE,    gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -16,6 +16,7 @@
 
 #define ROWS_FULL 65536u
 #define RANGES_FULL 16u
+#define RANGES_OVERFULL 1024u     /* Each read compares its row with all deleted ranges. */
 #define NAMES_DELETED_FULL 2048u
 #define BYTES_FULL (32u << 20)
 #define BYTES_FULL_MIN (1u << 18)  /* of one among many, which together have half of their memory */
@@ -282,6 +283,11 @@ static uint64_t bytes_full(const struct overlay *o)
 bool overlay_full(const struct overlay *o)
 {
     return o->top.n_rows >= ROWS_FULL || o->top.gone.n >= RANGES_FULL || o->top.names_deleted >= NAMES_DELETED_FULL || o->top.bytes >= bytes_full(o);
+}
+
+bool overlay_overfull(const struct overlay *o)
+{
+    return o->top.n_rows >= 4 * ROWS_FULL || o->top.gone.n >= RANGES_OVERFULL || o->top.bytes >= bytes_full(o) + BYTES_FULL;
 }
 
 /* ---- reading ---- */

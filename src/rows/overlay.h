@@ -97,6 +97,7 @@ void overlay_share(struct overlay *o, struct row_memory *m); /* which must outli
 unsigned overlay_place(struct overlay_layer *l, struct bytes key); /* index of the first row that is not before key */
 bool overlay_changed(struct overlay *o, struct bytes prefix); /* was a row whose key begins so changed since the last freeze? */
 bool overlay_full(const struct overlay *o);            /* time to write it */
+bool overlay_overfull(const struct overlay *o); /* No further change may be made, even if no save can begin. */
 /* The row's value takes the place of what is in out. False: none, or see err. */
 bool overlay_get(struct overlay *o, struct bytes key, struct buf *out);
 /* The same for a data row, without a read of its extent: `out` may get a reference (extent.h). */

@@ -11,7 +11,7 @@ fuse/mount/handover/state.c
         gid request_clears_suid calls last_call interrupts parked control_forgotten stopping snapshots watch_nodes
         volume volume_loss lists_attributes notifier disks space_waited_us
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
-        mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
+        renew_timer mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
         volume wait_us idmap dirsync names_source snapshot
@@ -87,7 +87,7 @@ fuse/shared/lock/takers.c
     fuse/shared/lock/takers.c lock_takers survivors
     fuse/shared/lock/takers.c lock_taker cluster_locks
 fuse/shared/open/multipart.c
-    fuse/shared/open/multipart.c multipart queue in_flight ended dropped waiters
+    fuse/shared/open/multipart.c multipart queue in_flight grew ended dropped waiters
 fuse/shared/open/retain.c
     fuse/shared/open/retain.c retained m node reader busy prev next
 fuse/shared/open/orphan.c

@@ -223,6 +223,18 @@ json_t *health_report_json(const struct mount *m, const json_t *state, uint64_t 
     return o;
 }
 
+static bool knows_of_full_group(const struct mount *m)
+{
+    uint64_t age_us;
+    struct problems list = {0};
+    const json_t *state = health_verdict(m->health, &age_us);
+    if (state)
+        problems_from_json(state, &list);
+    bool is_full = problem_find(&list, PROBLEM_WRITES_REFUSED);
+    problems_release(&list);
+    return is_full;
+}
+
 void health_report_add_own(const struct mount *m, struct problems *list)
 {
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
@@ -242,6 +254,8 @@ void health_report_add_own(const struct mount *m, struct problems *list)
             continue;
         struct problem *p =
             problem_add(list, PROBLEM_GROUP_UNREACHABLE, NULL, "group %lu does not answer this mount", g->gid);
+        if (knows_of_full_group(m))
+            buf_printf(&p->advice, "Full disks can cause that, so make room on them first. ");
         buf_printf(&p->advice, "If this lasts, let the firewalls pass TCP from this machine to each of");
         for (unsigned k = 0; k < g->n; k++)
             buf_printf(&p->advice, " %s", g->members[k].addr);

@@ -41,14 +41,50 @@ static bool is_full_voter(const struct status *s, const struct plan_leader *l, c
     return reported && reported->voter && n && plan_node_signs(n).full;
 }
 
+static bool awaits_space(const struct status *s, const struct status_group *g, const struct ctrl_member *m)
+{
+    const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
+    const struct ctrl_report_replica *r = n ? plan_replica(n, g->group.gid, g->group.incarnation, m->id) : NULL;
+    return r && (plan_replica_metric(n, r, CTRL_METRIC_AWAITS_SPACE) ||
+                 (plan_replica_metric(n, r, CTRL_METRIC_ROOM_MISSING) && !health_of(s, g, m).stores));
+}
+
+/* Returns true if the group completes no change, not even a deletion, until somebody else frees space. */
+static bool judge_no_byte(struct status *s, const struct status_group *g)
+{
+    struct plan_leader l = status_leader(s, g);
+    struct buf waiting = {0};
+    unsigned committing = 0;
+    bool leader_waits = false;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
+        bool waits = is_full_voter(s, &l, m) && awaits_space(s, g, m);
+        if (waits)
+            buf_printf(&waiting, " %s", m->addr);
+        committing += !waits && plan_member_commits(&l, m->id);
+        leader_waits |= waits && m->id == g->leader;
+    }
+    bool stops = waiting.len && (leader_waits || 2 * committing <= g->voters);
+    if (stops) {
+        struct problem *p = problem_add(&s->problems, PROBLEM_WRITES_HANG, NULL,
+                                        "the writes of group %lu wait: the disk has no room even for deletions on%s",
+                                        g->group.gid, buf_string(&waiting));
+        buf_printf(&p->advice, "Reads may wait, too. Stop any other program that fills these disks, and delete its "
+                               "files or enlarge the disks. The group then goes on by itself.");
+    }
+    buf_release(&waiting);
+    return stops;
+}
+
 /* The rule is that of leadership_room() in the group's leader. */
 static void judge_room(struct status *s, const struct status_group *g)
 {
     struct plan_leader l = status_leader(s, g);
-    unsigned full = 0, with_room = 0;
+    unsigned full = 0, with_room = 0, committing = 0;
+    bool stops = judge_no_byte(s, g);
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
         const struct ctrl_report_member *reported = plan_member(&l, m->id);
         full += is_full_voter(s, &l, m);
+        committing += plan_member_commits(&l, m->id);
         with_room += reported && reported->voter && health_of(s, g, m).has_room;
     }
     if (!(s->view->format < FORMAT_BOOT_EPOCHS ? plan_disk_full(&l) : health_lacks_room(g->voters, with_room, full)))
@@ -62,7 +98,8 @@ static void judge_room(struct status *s, const struct status_group *g)
             buf_printf(&p->text, "%s %s", separator, m->addr);
             separator = "";
         }
-    buf_printf(&p->advice, "Reads and deletions still work.");
+    if (!stops && 2 * committing > g->voters)
+        buf_printf(&p->advice, "Reads and deletions still work.");
 }
 
 static bool is_named(const struct status *s, enum problem_kind kind, const char *addr)

@@ -127,7 +127,17 @@ static void put_node(const struct node *n, struct rows *to)
     put_latency(n, to);
 }
 
-static void put_replica(const struct replica *r, uint32_t scope, struct rows *to)
+/* True if the member has stopped for lack of space. A shorter wait usually ends by the release of the ballast. A
+ * follower with a full table goes on until its queue of entries overflows. */
+static bool awaits_space(const struct node *n, const struct replica *r)
+{
+    const struct pipeline *p = &r->pipeline;
+    bool table_stops = r->save.table_full && p->stalled_us && (r->role == RAFT_LEADER || p->drops_entries);
+    return (p->disk_full && n->now_us >= p->committing_us + HEALTH_HANG_US) ||
+           (table_stops && n->now_us >= p->stalled_us + HEALTH_HANG_US);
+}
+
+static void put_replica(const struct node *n, const struct replica *r, uint32_t scope, struct rows *to)
 {
     struct raft_status s;
     raft_status(r->raft, &s);
@@ -140,6 +150,8 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     uint64_t missing_bytes = MAX(r->install.room.missing_bytes, r->rebuild.room.missing_bytes);
     if (r->shortage.copy_must_go)
         put(to, scope, CTRL_METRIC_COPY_MUST_GO, 0, 1);
+    if (awaits_space(n, r))
+        put(to, scope, CTRL_METRIC_AWAITS_SPACE, 0, 1);
     if (missing_bytes)
         put(to, scope, CTRL_METRIC_ROOM_MISSING, 0, missing_bytes);
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
@@ -229,7 +241,7 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
         if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
             put(&rows, i + 1, CTRL_METRIC_OLD, 0, 1);
         else if (replica_votes(n->replicas[i]))
-            put_replica(n->replicas[i], i + 1, &rows);
+            put_replica(n, n->replicas[i], i + 1, &rows);
     put_node(n, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         put_near_limits(&n->replicas[i]->limit_survey.result, i + 1, &rows);

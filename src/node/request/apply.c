@@ -363,7 +363,11 @@ void apply_turn(struct node *n, struct replica *r)
     queue_drop(q, apply_run(n, r, q->entries + q->head, count, q->n - count));
 }
 
-static bool has_room(const struct replica *r) { return !r->kv || !kv_full(r->kv); }
+/* Reads wait for all committed entries. So a leader whose table has no space keeps more changes in memory (P29). */
+static bool has_room(const struct replica *r)
+{
+    return !r->kv || !kv_full(r->kv) || (r->save.table_full && replica_is_leader(r) && !kv_overfull(r->kv));
+}
 
 static bool entry_waits(const struct replica *r)
 {

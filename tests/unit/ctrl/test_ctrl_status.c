@@ -20,7 +20,7 @@
 struct machine {
     uint64_t node, disk_free, stall_us, match, disk_wait_s;
     bool silent, missed, deaf, lost_replica; /* Missed: the leader has no reply. Deaf: it does not hear the leader. */
-    bool backup_timer, disk_full;
+    bool backup_timer, disk_full, awaits_space;
     unsigned speed; /* Entries that it stores in a step. */
 };
 
@@ -62,6 +62,8 @@ static void report(struct cluster *c, unsigned i)
     r.n_replicas = m->node == FIRST_NODE + i;
     r.metrics = metrics;
     r.n_metrics = 5;
+    if (m->awaits_space)
+        metrics[r.n_metrics++] = (struct ctrl_report_metric){1, CTRL_METRIC_AWAITS_SPACE, 0, 1};
     for (unsigned k = 0; *c->rollback.volume && k <= c->repeats; k++)
         r.n_metrics += rollback_to_rows(&c->rollback, 1, metrics + r.n_metrics, ARRAY_LEN(metrics) - r.n_metrics);
     for (unsigned k = 0; c->near_limit.limit_bytes && k <= c->repeats; k++)
@@ -591,6 +593,22 @@ static void writes_are_refused_when_a_majority_of_the_disks_is_full(void **state
     assert_false(serves(c));
 }
 
+static void a_group_without_room_for_deletions_is_down(void **state)
+{
+    struct cluster *c = *state;
+    for (unsigned i = 0; i < 3; i++)
+        c->machines[i].disk_free = 0;
+    c->machines[2].awaits_space = true;
+    assert_stays(c, 1, "degraded: group 101 refuses writes");
+    assert_non_null(strstr(printed(c, ctrl_print_status), "deletions still work"));
+    c->machines[1].awaits_space = true;
+    assert_stays(c, 1, "down: the writes of group 101 wait: the disk has no room even for deletions on b:7401 c:7402");
+    assert_null(strstr(printed(c, ctrl_print_status), "still work"));
+    for (unsigned i = 0; i < 3; i++)
+        c->machines[i].awaits_space = i == 0; /* The leader alone applies the entries for which clients wait. */
+    assert_stays(c, 1, "down: the writes of group 101 wait: the disk has no room even for deletions on a:7400");
+}
+
 static void without_a_controller_the_state_is_down(void **state)
 {
     static const char controllers[][ADDR_BYTES_MAX] = {"a:1", "b:1", "c:1"};
@@ -658,6 +676,7 @@ int main(void)
         ON_SOUND(a_new_leader_of_the_controller_does_not_guess),
         ON_SOUND(a_new_leader_of_the_controller_names_the_address_that_a_machine_has_announced),
         ON_SOUND(writes_are_refused_when_a_majority_of_the_disks_is_full),
+        ON_SOUND(a_group_without_room_for_deletions_is_down),
         cmocka_unit_test(without_a_controller_the_state_is_down),
         ON_EMPTY(a_problem_of_a_newer_release_keeps_its_state_and_texts),
     };
