@@ -288,7 +288,8 @@ static void reconcile(struct call *c)
 static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    if (held_retries(c, h->node, e)) {
+    struct multipart *upload = h->commit.batch.upload;
+    if (held_retries(c, h->node, e) || (e->err == RGKV_STALE && upload && multipart_recount(upload))) {
         send_request(c, RGKV_OK, "");
         return;
     }

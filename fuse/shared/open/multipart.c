@@ -33,6 +33,7 @@ struct multipart {
     struct inode *node;      /* A reference. */
     struct kv_upload upload; /* The id is 0 until the upload is open. */
     uint64_t size, gaps;
+    uint64_t doubtful_renewals; /* They may have been applied, but `upload.pieces` does not count them. */
     struct piece *queue, *in_flight;
     unsigned n;    /* Pieces in both lists. */
     unsigned refs; /* Requests in flight, and a running wake_waiters. */
@@ -170,15 +171,15 @@ static void pump(struct multipart *u)
     }
 }
 
-/* A renewal that was certainly not applied does no harm, because the next one may still be in time. */
+/* A failed renewal does no harm, because the next one may still be in time. An empty piece adds nothing to the hash. */
 static void piece_failed(struct multipart *u, const struct piece *p, const struct client_effect *e)
 {
-    if (!p->renews || e->err == RGKV_UNKNOWN || e->err == RGKV_CANCELLED) {
+    if (!p->renews) {
         fail(u, e->err, e->why);
         return;
     }
     u->upload.pieces--;
-    u->upload.hash -= kv_piece_hash(&p->q);
+    u->doubtful_renewals += e->err == RGKV_UNKNOWN || e->err == RGKV_CANCELLED;
 }
 
 static void piece_done(struct call *c, const struct client_effect *e)
@@ -314,6 +315,16 @@ void multipart_request(const struct multipart *u, struct kv_request *q)
     q->data = BYTES_EMPTY;
 }
 
+/* The store's count of pieces only grows, so counting upwards finds it, also if a renewal is applied late. */
+bool multipart_recount(struct multipart *u)
+{
+    if (!u->doubtful_renewals)
+        return false;
+    u->doubtful_renewals--;
+    u->upload.pieces++;
+    return true;
+}
+
 void multipart_free(struct multipart *u)
 {
     u->ended = true;
@@ -368,4 +379,5 @@ void multipart_archive(struct archive *a, struct mount *m, struct inode *n, stru
     ARCHIVE_NUMBER(a, 5, (*u)->err);
     archive_text(a, 6, (*u)->why, sizeof(*u)->why);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, (*u)->gaps);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, (*u)->doubtful_renewals);
 }

@@ -37,6 +37,8 @@ enum rgkv_err multipart_failed(const struct multipart *u);
 void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *then);
 /* Makes `q` the commit of the upload. */
 void multipart_request(const struct multipart *u, struct kv_request *q);
+/* Call this if the commit got STALE. True: a renewal of unknown outcome now counts as a piece, so commit again. */
+bool multipart_recount(struct multipart *u);
 void multipart_free(struct multipart *u);    /* After the commit. */
 void multipart_abandon(struct multipart *u); /* Drops the upload in the background. NULL is fine. */
 /* No piece is unacknowledged. Loading sets *u. */

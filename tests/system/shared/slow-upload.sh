@@ -24,6 +24,14 @@ mount_start a commit=close && mount_start b && join_all 101 || exit 1
 open_log
 head -c 3333333 /dev/urandom | log
 check "the mount renews the upload" wait_until "$patience_s" has_pieces 15
+
+# A renewal times out, and the node applies it afterwards.
+echo timeout=1 >"$work/a/.ctrl/mount/options"
+node_stop 1
+for name in first second; do check_fails "the $name call in an outage fails" mkdir "$work/a/$name"; done
+echo timeout=30 >"$work/a/.ctrl/mount/options"
+node_continue 1
+check "the outage ends" wait_until 30 mkdir -p "$work/a/third"
 echo "one more line" | log
 check_fails "no renewal shows the unfinished file" test -s "$work/b/log"
 exec 3>&-
