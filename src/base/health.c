@@ -34,6 +34,7 @@ static enum ailment cause_of(const struct member_signs *m, bool writes_slowly)
         [AILMENT_SHORTAGE] = m->disk.flags & DISK_SHORTAGE,
         [AILMENT_HANGS] = m->disk.wait_us >= HEALTH_HANG_US,
         [AILMENT_FULL] = m->full || m->disk.flags & DISK_NO_BYTE,
+        [AILMENT_LOST_ENTRIES] = m->disk.flags & DISK_LOST_ENTRIES,
         [AILMENT_SILENT] = m->silent,
         [AILMENT_REBUILDS] = m->rebuilds,
         [AILMENT_UNSOUND] = m->unsound,
@@ -52,7 +53,7 @@ struct member_health health_judge(const struct member_signs *member, const struc
     const bool works = !member->silent && !member->rebuilds && member->disk.wait_us < HEALTH_HANG_US;
     const bool writes_slowly = holds_against_any(writes_far_slower, member, voters, n);
     const bool stalls = holds_against_any(stalls_alone, member, voters, n);
-    const bool stores = works && !(flags & DISK_NO_BYTE);
+    const bool stores = works && !(flags & (DISK_NO_BYTE | DISK_LOST_ENTRIES));
     return (struct member_health){
         .stores = stores,
         .has_room = stores && !member->full,
@@ -81,6 +82,7 @@ const char *ailment_phrase(enum ailment a)
     case AILMENT_SHORTAGE: return "it lacks file descriptors or memory";
     case AILMENT_HANGS: return "its disk hangs";
     case AILMENT_FULL: return "its disk is full";
+    case AILMENT_LOST_ENTRIES: return "its log has lost entries";
     case AILMENT_UNSOUND: return "its copy is not sound";
     case AILMENT_SLOW_READS: case AILMENT_SLOW_WRITES: return "its disk is slow";
     case AILMENT_NONE: case AILMENT_SILENT: case AILMENT_REBUILDS: break;

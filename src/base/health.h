@@ -22,6 +22,7 @@ enum disk_flag {
     DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
     DISK_SHORTAGE = 1 << 4,   /* The node has lately lacked file descriptors or memory for the replica's files. */
     DISK_UNUSABLE = 1 << 5,   /* The errors stop the replica, and no bad block explains them: a new copy would fail. */
+    DISK_LOST_ENTRIES = 1 << 6, /* The log has lost entries, and has not caught up yet (P118). */
 };
 
 /* True for the errors of disk work that say nothing about the stored data (P122). */
@@ -51,6 +52,7 @@ enum ailment {
     AILMENT_SHORTAGE,
     AILMENT_HANGS,
     AILMENT_FULL,
+    AILMENT_LOST_ENTRIES,
     AILMENT_SILENT,
     AILMENT_REBUILDS,
     AILMENT_UNSOUND,

@@ -77,7 +77,15 @@
     X(wal_sync_failure,      "B19: a failed sync of the log is no failure")                                      \
     X(wal_torn_taken,        "B16: a torn batch is taken for whole")                                             \
     X(wal_cache_trusted,     "P116: a start believes the cached pages of a failed sync")                         \
-    X(wal_unsealed,          "P22: damage to the last write of an idle log is cut off like a torn end")          \
+    X(wal_unsealed,          "P117: a running log never writes its seal")                                        \
+    X(wal_seal_ignored,      "P117: a log that ends before its seal passes for whole")                           \
+    X(wal_seal_optional,     "P117: a missing seal is made anew")                                                \
+    X(wal_loss_forgotten,    "P118: a restart forgets that entries were lost")                                   \
+    X(wal_loss_keeps_term,   "P118: a member that may have lost its vote stays in its term")                     \
+    X(loser_votes_freely,    "P118: a member that has lost entries votes for one that lacks them")               \
+    X(loser_campaigns,       "P118: a member that has lost entries may lead")                                    \
+    X(loss_unnoticed,        "P118: a follower ignores that it lacks acknowledged entries")                      \
+    X(stalled_counted,       "P84: a member that takes no entries counts for \"can lose\"")                      \
     X(wal_middle_cut,        "B17: damage in the middle of the log is cut off like a torn end")                  \
     X(extent_link_late,      "P113: a segment is linked after the batch that names it")                          \
     X(extent_link_unsynced,  "P113: a row names an extent before its link is durable")                           \

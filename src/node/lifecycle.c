@@ -83,6 +83,7 @@ static void start_raft(struct node *n, struct replica *r, const struct wal_recov
         .applied = MUTANT(replayed_from_log) ? MIN(r->applied.index, w->compacted_index) : r->applied.index,
         .mark_index = r->rebuild.mark.index,
         .mark_term = r->rebuild.mark.term,
+        .lost = w->lost,
         .n_entries = w->n_entries,
         .entries = w->entries,
     };
@@ -149,11 +150,35 @@ static bool refuse_if_old(struct node *n, struct replica *r, const struct wal_re
     return true;
 }
 
+static struct raft_entry_id last_entry(const struct replica *r, const struct wal_recovered *w)
+{
+    if (!w->n_entries || !log_fits_table(r, w))
+        return (struct raft_entry_id){r->applied.index, r->applied.term};
+    return (struct raft_entry_id){w->entries[w->n_entries - 1].index, w->entries[w->n_entries - 1].term};
+}
+
+/* An only voter can fetch its lost entries from nobody, so only an administrator may give them up (P119). */
+static bool refuse_if_entries_lost(struct node *n, struct replica *r, const struct wal_recovered *w)
+{
+    struct raft_config c;
+    latest_config(r, w, &c);
+    if (w->shortened_segment)
+        node_event(n, "group %lu: the end of wal/%016lx.wal of member %lu is damaged or missing", r->desc.gid,
+                   w->shortened_segment, r->desc.member);
+    if (!raft_entry_is_before(last_entry(r, w), w->lost) || r->desc.alone || raft_config_voters(&c) != 1 ||
+        !raft_config_has_voter(&c, r->desc.member))
+        return false;
+    refuse_replica(n, r, RGKV_DAMAGED,
+                   "its log has lost entries, and the group has no other voter. To continue without those changes, "
+                   "stop the node and run rgkvd --data DIRECTORY --salvage");
+    return true;
+}
+
 void lifecycle_end_recovery(struct node *n, struct replica *r)
 {
     if (!r->desc.alone)
         return;
-    r->desc.alone = false;
+    r->desc.alone = r->desc.salvages = false;
     r->desc.old &= r->state == REPLICA_REFUSED;
     replica_save_flags(n, r);
 }
@@ -186,7 +211,9 @@ static void recover_alone(struct node *n, struct replica *r)
     const struct raft_config *c = raft_config(r->raft);
     if (!r->desc.alone)
         return;
-    unsigned votes = surviving_voters(n, r, c) + raft_config_has_voter(c, r->desc.member);
+    unsigned votes = surviving_voters(n, r, c);
+    if (votes || !raft_lacks_entries(r->raft)) /* A member that has lost entries votes only for others. */
+        votes += raft_config_has_voter(c, r->desc.member);
     if (votes * 2 > raft_config_voters(c) || !raft_config_member(c, r->desc.member)) {
         lifecycle_end_recovery(n, r);
         return;
@@ -197,18 +224,34 @@ static void recover_alone(struct node *n, struct replica *r)
     }
     struct raft_status status;
     raft_status(r->raft, &status);
-    node_event(n,
-               "group %llu: most of its members were given up as lost for ever: it continues with the data of member "
-               "%llu, up to entry %llu",
-               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
-               (unsigned long long)status.last_index);
+    node_event(n, "group %lu: %s were given up as lost for ever: "
+               "it continues with the data of member %lu, up to entry %lu",
+               r->desc.gid, raft_lacks_entries(r->raft) ? "the last entries of its log" : "most of its members",
+               r->desc.member, status.last_index);
     recovery_go_on_alone(n, r);
+}
+
+/* Each open log has a seal (P117). Before the format, an older release may still write the log without one. */
+static void follow_log(struct node *n, struct replica *r)
+{
+    if (!r->desc.sealed && n->manifest.format >= FORMAT_BAD_DISKS) {
+        r->desc.sealed = true;
+        replica_save_flags(n, r);
+    }
+    if (r->faults.lacks_entries == raft_lacks_entries(r->raft))
+        return;
+    r->faults.lacks_entries = !r->faults.lacks_entries;
+    node_event(n, "group %lu: member %lu %s", r->desc.gid, r->desc.member,
+               r->faults.lacks_entries ? "has lost entries of its log, and waits for a member that has them"
+                                       : "has caught up after its loss of entries");
+    node_report_soon(n);
 }
 
 static void start(struct node *n, struct replica *r, const struct wal_recovered *w)
 {
     start_raft(n, r, w);
     recover_alone(n, r);
+    follow_log(n, r);
     node_report_soon(n);
 }
 
@@ -260,11 +303,14 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
             "its table is older than the beginning of its log, so files are missing: see FAILURES in rgkvd(8)");
         return;
     }
+    if (refuse_if_entries_lost(n, r, w))
+        return;
     if (w->torn_bytes)
         node_event(n, "group %llu: removed %llu bytes of an unfinished write from the end of the log",
                    (unsigned long long)r->desc.gid, (unsigned long long)w->torn_bytes);
     if (r->desc.blank) { /* From here on a missing log means a lost disk, never a new member (P1). */
         r->desc.blank = false;
+        r->desc.sealed = n->manifest.format >= FORMAT_BAD_DISKS;
         replica_save_flags(n, r);
     }
     /* A new member must not vote before the manifest's `blank` is durably cleared. */
@@ -419,6 +465,8 @@ void lifecycle_tick(struct node *n, struct replica *r)
 {
     if (n->poll.logged_silence)
         lifecycle_log_loss(n, r);
+    if (replica_votes(r))
+        follow_log(n, r);
     if (replica_votes(r) && lifecycle_is_retiring(r))
         finish_retiring(n, r);
     if (n->now_us >= lifecycle_deadline_us(n, r)) {

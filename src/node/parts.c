@@ -30,7 +30,7 @@ struct part {
     PART(NULL, avoid_leading_tick, NULL, NULL, NULL, NULL, NULL)
 #define DISK_PARTS \
     PART(NULL, apply_tick, NULL, NULL, NULL, NULL, apply_release), \
-    PART(NULL, pipeline_seal_tick, NULL, pipeline_seal_deadline_us, NULL, NULL, pipeline_release), \
+    PART(NULL, NULL, NULL, NULL, NULL, NULL, pipeline_release), /* node.c ticks it, also during a rebuild. */ \
     PART(NULL, disk_watch_table, NULL, NULL, NULL, NULL, NULL), \
     PART(leadership_elected, leadership_tick, NULL, NULL, NULL, NULL, NULL), \
     PART(NULL, NULL, NULL, save_deadline_us, NULL, NULL, NULL), \

@@ -255,8 +255,7 @@ void raft_peer_ended(struct raft *r, uint64_t peer)
 /* Section 3.6.1: who votes must not know more than who asks. */
 static bool log_is_behind(const struct raft *r, const struct raft_message *m)
 {
-    uint64_t term = MUTANT(vote_for_ignorant) ? 0 : raft_log_last_term(&r->log);
-    return m->log_term < term || (m->log_term == term && m->log_index < raft_log_last(&r->log));
+    return raft_entry_is_before((struct raft_entry_id){m->log_index, m->log_term}, raft_last_promised(r)) && !MUTANT(vote_for_ignorant);
 }
 
 /* Two followers of a leader that has ended may ask at the same moment. If each granted the other, they would split the vote and wait for a whole

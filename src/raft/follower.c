@@ -101,6 +101,8 @@ void raft_append_take(struct raft *r, const struct raft_message *m)
 
 void raft_receive_heartbeat(struct raft *r, const struct raft_message *m)
 {
+    if (raft_loss_is_shown(r, m))
+        return;
     raft_follow(r, m->from);
     if (m->log_term && m->commit == m->log_index && raft_term_at(r, m->log_index) == m->log_term)
         raft_commit_to(r, m->commit);

@@ -10,6 +10,7 @@
  *     fetch.c       the leader: entries that left the memory and a peer needs
  *     positions.c   every role: how much of the log each member holds
  *     rebuild.c     a member whose table is being replaced in place
+ *     loss.c        a member whose disk has lost entries
  *     transfer.c    handing leadership over
  *     read.c        linearizable reads
  *     members.c     changes of the log, the configuration in force, the peers it gives, quorums
@@ -101,6 +102,7 @@ struct raft_peer {
     uint64_t contact_us;         /* last word from it in this term, or when this leader began */
     bool heard;                  /* there was one */
     uint64_t progress_us;        /* last time match moved, or sending began */
+    uint64_t denied_us;          /* Since then it refuses the entries that follow `match`. 0: it does not. */
     uint64_t ack_us;             /* The longest wait for one of its last acknowledgements. */
     uint64_t round;              /* newest round it has answered */
     bool quick;                  /* it is asked for read rounds: read.c */
@@ -156,6 +158,7 @@ struct raft {
     uint64_t handed;             /* last committed index handed out */
     uint64_t persisted, applied;
     uint64_t mark_index, mark_term; /* See RAFT_MARKED. 0: the table is whole. */
+    struct raft_entry_id lost;   /* See raft_restored. */
 
     enum raft_role role, role_given;
     uint64_t leader, leader_given;
@@ -281,6 +284,11 @@ void raft_position_take(struct raft *r, const struct raft_message *heartbeat);
 /* rebuild.c */
 bool raft_mark_refuses(struct raft *r, const struct raft_message *m); /* If true, it has replied. */
 void raft_mark_learn(struct raft *r, struct raft_peer *p, const struct raft_message *m);
+
+/* loss.c */
+struct raft_entry_id raft_last_promised(const struct raft *r); /* The last entry of the log, or a later lost one. */
+bool raft_loss_is_shown(struct raft *r, const struct raft_message *heartbeat); /* If true, the term has changed. */
+void raft_loss_collect(struct raft *r, struct raft_ready *ready);
 
 /* transfer.c */
 enum rgkv_err raft_transfer(struct raft *r, uint64_t peer);

@@ -294,10 +294,21 @@ static uint64_t agreed_until(const struct raft *r, const struct raft_message *m)
     return MIN(m->hint_index, m->log_index < base ? committed : found);
 }
 
+/* A peer that keeps refusing what follows its own acknowledgement has lost entries. Usually a heartbeat shows the peer
+ * its loss first (loss.c), so the leader waits for some heartbeats. A lower `match` is always safe. */
+static void doubt_match(const struct raft *r, struct raft_peer *p)
+{
+    p->denied_us = p->denied_us ? p->denied_us : r->now_us;
+    if (r->now_us >= p->denied_us + SLOW_HEARTBEATS * r->options.heartbeat_us)
+        p->match = p->denied_us = 0;
+}
+
 /* Old refusals come late and twice: only the answer to the probe that is out, or to something in the
- * pipeline, counts. Nothing ever goes back below match. */
+ * pipeline, counts. */
 static void peer_refused(struct raft *r, struct raft_peer *p, const struct raft_message *m)
 {
+    if (p->state == PEER_PROBE && m->log_index == p->match && p->next == p->match + 1)
+        doubt_match(r, p);
     if (m->log_index <= p->match)
         return;
     if (MUTANT(hint_believed))
@@ -320,6 +331,7 @@ void raft_receive_append_reply(struct raft *r, const struct raft_message *m)
         peer_refused(r, p, m);
     } else if (p) {
         p->applied = m->commit;
+        p->denied_us = 0;
         peer_acknowledged(r, p, m);
     }
 }

@@ -118,6 +118,6 @@ void raft_transfer_away(struct raft *r)
 void raft_receive_timeout_now(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_FOLLOWER && r->leader == m->from && m->transfer && raft_is_voter(r, r->options.id) &&
-        !r->mark_index)
+        raft_may_campaign(r))
         raft_campaign(r, true);
 }

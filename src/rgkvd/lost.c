@@ -186,6 +186,20 @@ static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct
     return node_give_up(m, lost, n, why);
 }
 
+/* A shortened log needs only the flag `alone`, which give_up() has set. */
+static void note_salvage(struct manifest *m, struct buf *out)
+{
+    ARRAY_FOR_EACH(struct manifest_replica, r, m->replicas, m->n_replicas)
+        r->salvages = m->format >= FORMAT_BAD_DISKS;
+    buf_printf(out,
+               "At its next start this node cuts each damaged log off at the damage. Whole logs stay as they are.\n"
+               "A group without another voter then continues, and the changes that were cut off are lost for "
+               "ever.\nAny other group fetches those changes from its other members.\n");
+    if (m->format < FORMAT_BAD_DISKS)
+        buf_printf(out, "Until all nodes run release %s, this works only for damage at the end of a log.\n",
+                   FORMAT_RELEASE(FORMAT_BAD_DISKS));
+}
+
 /* Root runs this command, but the service's user must be able to read the file. */
 static bool chown_like_dir(const char *dir, const char *path)
 {
@@ -233,7 +247,9 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         machines_add_known(buf_bytes(&groups), m, &others);
     if (!err)
         err = give_up(o, m, &others, why);
-    if (!err) {
+    if (!err && o->salvage)
+        note_salvage(m, out);
+    if (!err && o->n_lost) {
         print_consequences(o, m, out);
         print_lacking(o, m, buf_bytes(&groups), out);
         choose_format(o, m, &others, out);

@@ -28,6 +28,7 @@ struct options {
     unsigned n_lost;            /* of OPTIONS_LOST */
     char lost[OPTIONS_LOST_MAX][ADDR_BYTES_MAX];
     bool yes;
+    bool salvage;               /* Of OPTIONS_LOST: damaged logs are cut off, and `lost` may be empty. */
     bool upgraded;              /* Of OPTIONS_LOST: all machines that are left know FORMAT_RECOVERY. */
     uint32_t nshards;
     int64_t snapshot_bytes;     /* -1: never */

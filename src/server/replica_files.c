@@ -180,7 +180,7 @@ static enum rgkv_err open_log(struct replica_files *f, struct wal_recovered *ret
     table_path(f, table, f->number);
     f->places = wal_places_new(path, WAL_LARGE_ENTRY_BYTES);
     struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = !f->blank, .spares = f->spares,
-                                  .places = f->places, .table = table};
+                                  .places = f->places, .table = table, .must_have_seal = f->sealed, .salvages = f->salvages};
     enum rgkv_err err = probe_applied(f, table, &options.wanted_after, why);
     return err ? err : wal_open(f->vfs, path, &f->identity, &options, &f->wal, ret_recovered, why);
 }

@@ -30,6 +30,7 @@ struct replica_files {
     uint64_t segment_bytes;         /* of the log; 0: its default */
     struct wal_spares *spares;      /* NULL: the log reuses no segment. */
     bool blank;                     /* it has promised nothing yet: a missing log is a new one */
+    bool sealed, salvages;          /* As in struct manifest_replica. */
     struct wal *wal;                /* these: NULL or 0 until opened */
     struct wal_places *places;
     struct table *table;            /* Each table is an extent table around one of RocksDB. */

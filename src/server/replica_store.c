@@ -508,7 +508,6 @@ static struct store *store_new(struct replica_stores *s, const struct node_effec
     t->files.extents = s->extents;
     t->files.segment_bytes = s->options.segment_bytes;
     t->files.spares = s->options.spares;
-    t->files.blank = d->blank;
     t->files.identity = (struct wal_identity){e->cluster, d->gid, d->incarnation, d->member};
     int len = snprintf(t->files.dir, sizeof(t->files.dir), "%s/%llu-%llu-%llu", s->dir, (unsigned long long)d->gid,
                        (unsigned long long)d->incarnation, (unsigned long long)d->member);
@@ -524,10 +523,12 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     if (!row)
         return false;
     struct store *t = find(s, e->replica);
-    if (e->kind == NODE_OPEN_REPLICA && t) /* A reopening after a halt. No job reads `blank` meanwhile. */
+    if (e->kind == NODE_OPEN_REPLICA) { /* After a halt the store exists, but no job reads these flags. */
+        t = t ? t : store_new(s, e);
         t->files.blank = e->descriptor->blank;
-    else if (e->kind == NODE_OPEN_REPLICA)
-        t = store_new(s, e);
+        t->files.sealed = e->descriptor->sealed;
+        t->files.salvages = e->descriptor->salvages;
+    }
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,

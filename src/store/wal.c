@@ -22,6 +22,47 @@ static enum rgkv_err broken(struct wal *w, enum rgkv_err err)
     return keep_why(w, err);
 }
 
+/* A shortened log keeps its old position in the seal until it has a new segment. So a start in between finds it shortened again. */
+struct seal_record wal_seal_record(const struct wal *w, uint64_t term)
+{
+    struct seal_record record = w->seal.newer;
+    if (w->file) {
+        record.segment = w->segments[w->n_segments - 1].number;
+        record.offset = w->segments[w->n_segments - 1].bytes;
+    }
+    record.last = (struct raft_entry_id){w->terms.last_index, wal_terms_at(&w->terms, w->terms.last_index)};
+    record.commit = w->hard_state.commit;
+    record.term_max = MAX(record.term_max, term + RAFT_TERM_MARGIN);
+    record.lost = raft_entry_is_before(record.last, w->lost) && !MUTANT(wal_loss_forgotten) ? w->lost : (struct raft_entry_id){0};
+    return record;
+}
+
+/* After a failed write the seal gets a new file. */
+static enum rgkv_err write_seal(struct wal *w, uint64_t term, unsigned slots)
+{
+    const struct seal_record record = wal_seal_record(w, term);
+    enum rgkv_err err = w->seal.file ? RGKV_OK : seal_create(&w->seal, w->vfs, w->dir, &w->id, &record);
+    w->lost = record.lost;
+    while (!err && slots--)
+        err = seal_write(&w->seal, w->vfs, &record);
+    if (!err || w->broken) /* The sentence of the first error stays. */
+        return err;
+    return err == RGKV_NO_SPACE ? keep_why(w, err) : broken(w, err);
+}
+
+/* Must precede each write of `term` to the log. An ordinary election stays within the margin, and costs no write here.
+ * A loss always exceeds the margin, so the seal has the loss before the log goes on. */
+static enum rgkv_err allow_term(struct wal *w, uint64_t term)
+{
+    return term > w->seal.older.term_max ? write_seal(w, term, WAL_SEAL_SLOTS) : RGKV_OK;
+}
+
+void wal_seal(struct wal *w)
+{
+    if (w->file)
+        (void)write_seal(w, w->hard_state.term, WAL_SEAL_SLOTS);
+}
+
 /* Entries from `index` on are replaced by what is added now: a batch never goes back within itself, so that its first entry is its
  * lowest and a segment may begin just before it. */
 static void batch_cut(struct wal_batch *b, uint64_t index)
@@ -173,8 +214,11 @@ static enum rgkv_err write_here(struct wal *w, const struct wal_batch *b, const 
 /* The reserve of the last segment is given up for the new one, which brings its own; taken back if even that is not enough. */
 static enum rgkv_err start_squeezing(struct wal *w, const struct wal_segment_start *start)
 {
-    enum rgkv_err err = wal_segment_start(w, start);
-    if (err != RGKV_NO_SPACE || w->broken)
+    enum rgkv_err err = allow_term(w, start->hard_state.term);
+    if (err)
+        return err;
+    err = wal_segment_start(w, start);
+    if (err != RGKV_NO_SPACE || w->broken || !w->file)
         return err;
     err = cut(w);
     if (err)
@@ -218,7 +262,7 @@ static enum rgkv_err write_batch(struct wal *w, const struct wal_batch *b, uint6
 {
     const struct wal_segment *s = wal_last_segment(w);
     uint64_t base = lowest ? lowest - 1 : w->terms.last_index;
-    if (base < s->base_index)
+    if (base < s->base_index || !w->file)
         return write_in_new(w, b, base, true, after);
     if (s->bytes > WAL_SEGMENT_HEADER_BYTES && s->bytes + w->encoded.len > segment_limit(w, s)) {
         enum rgkv_err err = write_in_new(w, b, base, false, after);
@@ -239,10 +283,8 @@ static void note_places(struct wal *w, const struct wal_batch *b)
     }
 }
 
-enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
+static enum rgkv_err commit_batch(struct wal *w, const struct wal_batch *b)
 {
-    if (w->broken)
-        return RGKV_IO;
     if (wal_batch_is_empty(b))
         return RGKV_OK;
     if (w->uncut && cut(w))
@@ -251,8 +293,11 @@ enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
     struct raft_hard_state after = hard_state_after(w, b);
     bool promise = after.term != w->hard_state.term || after.vote != w->hard_state.vote;
     if (lowest || b->must_sync || promise) {
+        enum rgkv_err err = allow_term(w, after.term);
+        if (err)
+            return err;
         encode(w, b);
-        enum rgkv_err err = write_batch(w, b, lowest, &after);
+        err = write_batch(w, b, lowest, &after);
         if (!err)
             note_places(w, b);
         encoded_done(w);
@@ -260,17 +305,29 @@ enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
             return err;
         take_terms(w, b);
         w->next_sequence++;
-        w->unsealed = lowest || promise;
     }
     w->hard_state = after;
     return RGKV_OK;
 }
 
-void wal_seal(struct wal *w)
+enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b)
 {
-    const struct wal_batch empty = {.hard_state = w->hard_state, .has_hard_state = true, .must_sync = true};
-    if (w->unsealed)
-        (void)!wal_commit(w, &empty);
+    if (w->broken)
+        return RGKV_IO;
+    w->lost = raft_later_entry(w->lost, b->lost);
+    enum rgkv_err err = commit_batch(w, b);
+    if (!err && b->seals)
+        err = write_seal(w, w->hard_state.term, 1);
+    if (err) /* The replica now halts or waits for space, and asks for no seal meanwhile. */
+        wal_seal(w);
+    return err;
+}
+
+enum rgkv_err wal_rewrite(struct wal *w, uint64_t number, struct raft_entry_id base, const struct wal_batch *b)
+{
+    encode(w, b);
+    return wal_segment_start(w, &(struct wal_segment_start){.number = number, .base_index = base.index, .base_term = base.term, .alone = true,
+                                                            .hard_state = w->hard_state, .batch = b, .after_batch = w->hard_state});
 }
 
 /* How many of the oldest segments hold nothing after `index` that counts, if a new one is started now. Looked for from the
@@ -373,6 +430,7 @@ void wal_close(struct wal *w)
         return;
     if (w->file)
         w->vfs->ops->close(w->file);
+    seal_close(&w->seal, w->vfs);
     wal_spares_reduce_slack(w->spares, w->slack_bytes);
     wal_terms_release(&w->terms);
     buf_release(&w->why);

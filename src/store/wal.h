@@ -5,7 +5,8 @@
  * payloads; wal_commit encodes, writes and syncs it, and may run on a pool thread, one at a time, which only reads it.
  *
  * Recovery (wal_open) gives the hard state, and the entries that are wanted, in memory as blobs. wal_read reads older ones.
- * A torn last batch is cut off; any other damage: DAMAGED with a sentence (file, offset, what to do) in `ret_why`.
+ * A torn last batch is cut off. A log that ends before its seal (wal_seal.h) is *shortened*: it opens in a higher term, and says what is
+ * lost. Any other damage gives DAMAGED, with a sentence (file, offset, what to do) in `ret_why`. In both cases no file has changed (P120).
  * All that is recovered is durable when wal_open returns. The log may begin before the point it was last compacted to.
  * P7: each segment begins with the hard state and the term of (first index - 1).
  *
@@ -16,6 +17,8 @@
 
 #include "raft/raft.h"
 #include "store/vfs.h"
+
+#define WAL_SEAL_SLOTS 2u
 
 struct wal;
 struct wal_places;
@@ -32,12 +35,16 @@ struct wal_recovered {
     struct raft_entry *entries;    /* owned: wal_recovered_release */
     unsigned n_entries;
     uint64_t torn_bytes;           /* cut off at the end */
+    struct raft_entry_id lost;     /* As in raft_restored. */
+    uint64_t shortened_segment;    /* This opening found that segment shortened. 0: none. */
     bool created;                  /* there was no log: this is a new one */
 };
 
 struct wal_options {
     uint64_t segment_bytes;        /* start a new segment beyond this; default 16 MiB if 0 */
     bool must_exist;               /* there was a log here: none is founded in its place */
+    bool must_have_seal;           /* Otherwise a missing or damaged seal is made anew. */
+    bool salvages;                 /* A damaged log is cut off at the damage, for good (P119). */
     uint64_t wanted_after;         /* entries up to here are not given, and need not be read: a table has them */
     const char *table;             /* That table's path, or NULL. With a path, a log that begins later is DAMAGED. */
     struct wal_spares *spares;     /* Borrowed until wal_close. NULL: no segment is reused. */
@@ -58,6 +65,8 @@ struct wal_batch {
     struct raft_hard_state hard_state;
     bool has_hard_state;
     bool must_sync;
+    struct raft_entry_id lost;     /* As in raft_ready. */
+    bool seals;                    /* One slot of the seal is written after the batch, which may be empty. */
 };
 static inline bool wal_batch_is_empty(const struct wal_batch *b) { return !b->n_entries && !b->has_hard_state; }
 
@@ -74,8 +83,8 @@ void wal_batch_release(struct wal_batch *b);
  * NO_SPACE: nothing was written, the log stays usable. Each segment keeps a reserve for hard state (P29): a batch
  * without entries still succeeds for a while. IO: final. */
 MUST_USE enum rgkv_err wal_commit(struct wal *w, const struct wal_batch *b);
-/* Writes an empty batch if the last one has entries or a vote (P22). Blocks. A full disk leaves the log as it is, and
- * another failure shows at the next wal_commit. */
+/* Brings all slots of the seal up to date (P117), also after an error of the log. Blocks. A full disk leaves the seal as
+ * it is, and another failure shows at the next wal_commit. */
 void wal_seal(struct wal *w);
 /* Consecutive entries of the log, and the term of the one before them. */
 struct wal_range {

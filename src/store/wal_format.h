@@ -28,7 +28,7 @@
  *
  * Version 2 is a reused file (P109); a new file has version 1. In version 2 the zeros reach only to the end of the last
  * batch's block, and old bytes follow. The random salt makes the seed differ from the file's earlier seeds, and keeps
- * users from predicting the seed and forging a batch inside a value. A reused segment is complete if the sequence
+ * users from predicting the seed and forging a batch inside a value. A segment is complete if the sequence
  * number after its last batch is the first one of the next segment.
  *
  * A record whose index is at or below the last one replaces that entry and all after it. A segment never holds an

@@ -4,6 +4,7 @@
 
 #include "store/wal_format.h"
 #include "store/wal_places.h"
+#include "store/wal_seal.h"
 #include "store/wal_spares.h"
 #include "store/wal_terms.h"
 
@@ -37,7 +38,9 @@ struct wal {
     size_t n_segments, cap_segments;
     uint64_t bytes;               /* of all segments; atomic, for wal_bytes */
     uint64_t slack_bytes;         /* of all segments */
-    struct vfs_file *file;        /* of the last segment */
+    struct vfs_file *file;        /* of the last segment. NULL: that segment is shortened, and is never written again */
+    struct seal seal;
+    struct raft_entry_id lost;    /* For the next record of the seal. */
     uint64_t seed;
     uint64_t reserved;            /* the file has space up to here */
     uint64_t next_sequence;
@@ -47,7 +50,6 @@ struct wal {
     struct wal_reading reading;
     bool overwrites;              /* The last segment is a reused file, so writes are padded. */
     bool broken;                  /* a sync or a write failed: for ever */
-    bool unsealed;                /* the last batch has entries or a vote */
     bool uncut;                   /* half a batch may be behind the last one: there was no space to cut it off */
     struct buf why;
 };
@@ -65,6 +67,7 @@ MUST_USE enum rgkv_err wal_write_padded(struct wal *w, struct vfs_file *f, uint6
 
 struct wal_segment_start {
     uint64_t base_index, base_term;
+    uint64_t number;           /* 0: the one after the last segment's */
     bool alone;                /* older segments are not needed */
     uint64_t oldest_needed;    /* unless alone */
     struct raft_hard_state hard_state;
@@ -79,5 +82,11 @@ MUST_USE enum rgkv_err wal_segment_start(struct wal *w, const struct wal_segment
 MUST_USE enum rgkv_err wal_reserve(struct wal *w, uint64_t to);
 /* The reserve for hard state; that it cannot be had is found out again by the next batch. */
 void wal_reserve_if_possible(struct wal *w);
+
+struct seal_record wal_seal_record(const struct wal *w, uint64_t term); /* Of the log as it is, and `term` allowed. */
+/* Writes the segment `number` with the entries of `b`, as a log of its own. Only wal_close may follow. */
+MUST_USE enum rgkv_err wal_rewrite(struct wal *w, uint64_t number, struct raft_entry_id base, const struct wal_batch *b);
+/* `numbers` are those of the n > 0 segment files, and `applied` is the table's position. Only wal_close may follow. */
+MUST_USE enum rgkv_err wal_salvage(struct wal *w, const uint64_t *numbers, size_t n, uint64_t applied, struct buf *why);
 
 #endif

@@ -1,16 +1,15 @@
 /* Recovery: from a directory to hard state and entries.
  *
- *   1. The newest segment's header says which segments are needed; older ones are leftovers of a deletion, and go once its name is durable.
- *   2. Each needed segment must be there, be ours, and continue the one before: its base is an entry that the log has,
- *      its first batch has the next sequence number.
- *   3. Batches are applied in order. Only the newest segment may end in a torn batch; that is cut off. A segment that
- *      is kept only for other members is not read, if the headers give its term. wal_read checks what it reads of it.
- *   4. The recorded commit must not be beyond the last entry.
- *   5. The newest segment is synced before it is read, because its process may have been killed before a sync. It is
- *      then read from the disk and not from the page cache, where a failed sync leaves pages that the disk lacks (P116).
- *      The directory and its parent are synced again, too.
- *   6. The newest segment, and each reused one that was read, is truncated after its last batch. Old bytes may include
- *      parts of a torn batch, which a later torn write at the same offset could otherwise complete. */
+ *   1. The newest segment is synced, because its process may have been killed before a sync. All reads then come from
+ *      the disk and not from the page cache, where a failed sync leaves pages that the disk lacks (P116).
+ *   2. The newest segment's header says which segments are needed. Each must be there, be ours, and continue the one
+ *      before: its base is an entry that the log has, its first batch has the next sequence number.
+ *   3. Batches are applied in order. A segment that is kept only for other members is not read, if the headers give its
+ *      term. wal_read checks what it reads of it.
+ *   4. The recorded commit must not be beyond the last entry. A log that ends before its seal is shortened (P117).
+ *   5. Only now do files change, and only those of a whole log (P120). The newest segment is truncated after its last
+ *      batch: a later torn write at the same offset could otherwise complete the parts of a torn batch. The directory
+ *      and its parent are synced again. Then the segments that are not needed go, and the old bytes of reused ones. */
 #include "store/wal_internal.h"
 
 #include <inttypes.h>
@@ -18,7 +17,7 @@
 
 #include "base/mutant.h"
 
-#define WAY_OUT "do not repair it, the other members have the data: see FAILURES in rgkvd(8)"
+#define WAY_OUT "do not repair or remove any file: see FAILURES in rgkvd(8)"
 
 struct recovery {
     struct wal *w;
@@ -33,7 +32,11 @@ struct recovery {
     const char *table;
     size_t n_entries, cap_entries;
     uint64_t torn_bytes;
-    bool has_old_bytes;          /* The segment that was read last is a reused file, and longer than its batches. */
+    size_t n_unneeded;           /* So many of the first numbers are leftovers of a deletion. */
+    bool must_have_seal;
+    bool is_shortened;
+    bool table_is_old;
+    struct buf read_error;       /* Of a block of the newest segment that was taken for zeros. Empty: there is none. */
     bool created;
 };
 
@@ -90,6 +93,32 @@ static enum rgkv_err header_of(struct recovery *r, uint64_t number, struct wal_s
     return RGKV_OK;
 }
 
+static uint64_t newest_number(const struct recovery *r) { return r->numbers[r->n_numbers - 1]; }
+
+/* The blocks of a failed sync or a torn write can be unreadable. Such a block is taken for zeros if it fails twice while
+ * the first block is readable. read_log() checks that the log does not need the block. */
+static enum rgkv_err read_around_bad_blocks(struct recovery *r, struct vfs_file *f)
+{
+    const struct vfs_ops *ops = r->w->vfs->ops;
+    struct buf first = {0};
+    enum rgkv_err err = RGKV_OK;
+    for (uint64_t at = 0, failures = 0; !err && at < ops->size(f);) {
+        size_t len = MIN(ops->size(f) - at, WAL_BLOCK_BYTES);
+        if (failures == 2) {
+            vfs_explain(r->w->vfs, RGKV_IO, &r->read_error);
+            memset(buf_grow(&r->file, len), 0, len);
+        } else if ((err = ops->read_uncached(f, at, len, &r->file)) == RGKV_IO) {
+            failures++;
+            err = ops->read_uncached(f, 0, 1, &first);
+            continue;
+        }
+        at += len;
+        failures = 0;
+    }
+    buf_release(&first);
+    return err;
+}
+
 /* Reads up to len bytes of a segment into r->file; leaves it open in *ret_f. */
 static enum rgkv_err read_segment(struct recovery *r, uint64_t number, uint64_t len_max, struct vfs_file **ret_f)
 {
@@ -99,34 +128,17 @@ static enum rgkv_err read_segment(struct recovery *r, uint64_t number, uint64_t 
     enum rgkv_err err = io_failed(r, ops->open(r->w->vfs, r->path, false, ret_f));
     if (err)
         return err;
-    err = io_failed(r, ops->read_uncached(*ret_f, 0, MIN(ops->size(*ret_f), len_max), &r->file));
+    err = ops->read_uncached(*ret_f, 0, MIN(ops->size(*ret_f), len_max), &r->file);
+    if (err == RGKV_IO && len_max == UINT64_MAX && number == newest_number(r) && r->w->seal.file)
+        err = read_around_bad_blocks(r, *ret_f);
     if (err)
         ops->close(*ret_f);
-    return err;
+    return io_failed(r, err);
 }
 
-/* Who made the newest segment may have ended before its name was durable: a power cut could then take that and leave the deletions. */
-static enum rgkv_err delete_before(struct recovery *r, uint64_t number)
+static enum rgkv_err missing(struct recovery *r, uint64_t number)
 {
-    size_t gone = 0;
-    enum rgkv_err err = r->numbers[0] < number ? io_failed(r, r->w->vfs->ops->sync_dir(r->w->vfs, r->w->dir)) : RGKV_OK;
-    while (!err && gone < r->n_numbers && r->numbers[gone] < number) {
-        (void)r->w->vfs->ops->unlink(r->w->vfs, wal_segment_path(r->w, r->numbers[gone], &r->path_text));
-        gone++;
-    }
-    r->n_numbers -= gone;
-    memmove(r->numbers, r->numbers + gone, r->n_numbers * sizeof(*r->numbers));
-    return err;
-}
-
-static enum rgkv_err check_none_missing(struct recovery *r, uint64_t oldest)
-{
-    for (size_t i = 0; i < r->n_numbers; i++) {
-        if (r->numbers[i] == oldest + i)
-            continue;
-        return FAILURE(r->why, RGKV_DAMAGED, "%s is missing; " WAY_OUT, wal_segment_path(r->w, oldest + i, &r->path_text));
-    }
-    return RGKV_OK;
+    return FAILURE(r->why, RGKV_DAMAGED, "%s is missing; " WAY_OUT, wal_segment_path(r->w, number, &r->path_text));
 }
 
 static enum rgkv_err read_header(struct recovery *r, uint64_t number, struct wal_segment_header *ret_h,
@@ -146,11 +158,15 @@ static enum rgkv_err choose_segments(struct recovery *r)
 {
     struct wal_segment_header h;
     uint64_t bytes;
-    enum rgkv_err err = read_header(r, r->numbers[r->n_numbers - 1], &h, &bytes);
+    enum rgkv_err err = read_header(r, newest_number(r), &h, &bytes);
     if (err)
         return err;
-    err = delete_before(r, h.oldest_needed);
-    return err ? err : check_none_missing(r, h.oldest_needed);
+    while (r->numbers[r->n_unneeded] < h.oldest_needed)
+        r->n_unneeded++;
+    for (size_t i = 0; r->n_unneeded + i < r->n_numbers; i++)
+        if (r->numbers[r->n_unneeded + i] != h.oldest_needed + i)
+            return missing(r, h.oldest_needed + i);
+    return RGKV_OK;
 }
 
 static uint64_t wanted_after(const struct recovery *r) { return MUTANT(replayed_from_log) ? 0 : r->wanted_after; }
@@ -191,8 +207,6 @@ static enum rgkv_err apply_batch(struct recovery *r, const struct wal_found *fou
     }
     if (!ok || n != found->n_records)
         return damaged(r, offset, "a batch is malformed");
-    const struct raft_hard_state *before = &r->w->hard_state;
-    r->w->unsealed = n || found->hard_state.term != before->term || found->hard_state.vote != before->vote;
     r->w->hard_state = found->hard_state;
     return RGKV_OK;
 }
@@ -201,7 +215,8 @@ static enum rgkv_err begin_segment(struct recovery *r, const struct wal_segment_
 {
     struct wal *w = r->w;
     if (w->n_segments == 0) {
-        if (r->table && h->base_index > r->wanted_after && !MUTANT(older_table_opened))
+        r->table_is_old = r->table && h->base_index > r->wanted_after && !MUTANT(older_table_opened);
+        if (r->table_is_old)
             return FAILURE(r->why, RGKV_DAMAGED, "the table in %s is older than the beginning of its log, so files are "
                            "missing or cut short: see FAILURES in rgkvd(8)", r->table);
         wal_terms_reset(&w->terms, h->base_index, h->base_term);
@@ -217,12 +232,7 @@ static enum rgkv_err begin_segment(struct recovery *r, const struct wal_segment_
     return RGKV_OK;
 }
 
-/* Old bytes may follow the batches of a reused file, so only the next header shows whether a batch is missing. */
-static bool ends_early(const struct wal_scan *scan, enum wal_scanned what, const struct wal_segment_header *next)
-{
-    return scan->is_reused ? scan->next.sequence != next->first_sequence : what == WAL_TORN;
-}
-
+/* Old bytes or a lost tail may follow the batches of an older segment, so only the next header shows whether a batch is missing. */
 static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_header *h, uint64_t seed,
                                   const struct wal_segment_header *next, uint64_t *ret_end)
 {
@@ -239,10 +249,9 @@ static enum rgkv_err read_batches(struct recovery *r, const struct wal_segment_h
         if (err)
             return err;
     }
-    if (what == WAL_DAMAGED || (next && ends_early(&scan, what, next)))
+    if (what == WAL_DAMAGED || (next && scan.next.sequence != next->first_sequence))
         return damaged(r, scan.next.offset, "a batch is not valid, and a later one was written");
     r->torn_bytes = what == WAL_TORN ? wal_scan_torn_bytes(&scan) : 0;
-    r->has_old_bytes = scan.is_reused && scan.next.offset < r->file.len;
     r->w->next_sequence = scan.next.sequence;
     *ret_end = scan.next.offset;
     return RGKV_OK;
@@ -262,8 +271,6 @@ static enum rgkv_err recover_segment(struct recovery *r, uint64_t number, const 
         err = begin_segment(r, &h);
     if (!err)
         err = read_batches(r, &h, seed, next, &end);
-    if (!err && next && r->has_old_bytes)
-        (void)r->w->vfs->ops->truncate(f, end); /* A failure only wastes space. */
     if (err || next) {
         r->w->vfs->ops->close(f);
     } else {
@@ -342,18 +349,98 @@ static enum rgkv_err make_durable(struct recovery *r)
     return io_failed(r, err ? err : vfs_sync_parent(w->vfs, w->dir));
 }
 
+/* A segment with a second link is left to the sweep of its extents, which may lie in a lost tail. */
+static void drop_old_bytes(struct recovery *r, const struct wal_segment *s)
+{
+    const struct vfs_ops *ops = r->w->vfs->ops;
+    struct vfs_file *f;
+    if (ops->open(r->w->vfs, wal_segment_path(r->w, s->number, &r->path_text), false, &f))
+        return;
+    if (ops->size(f) > s->bytes && ops->can_overwrite(f))
+        (void)ops->truncate(f, s->bytes);
+    ops->close(f);
+}
+
+/* The newest segment's name is durable by now. A failure only wastes space. */
+static void drop_leftovers(struct recovery *r)
+{
+    for (size_t i = 0; i < r->n_unneeded; i++)
+        (void)r->w->vfs->ops->unlink(r->w->vfs, wal_segment_path(r->w, r->numbers[i], &r->path_text));
+    for (size_t i = 0; i + 1 < r->w->n_segments; i++)
+        drop_old_bytes(r, &r->w->segments[i]);
+}
+
+static enum rgkv_err read_seal(struct recovery *r)
+{
+    enum rgkv_err err = seal_open(&r->w->seal, r->w->vfs, r->w->dir, &r->w->id);
+    return err == RGKV_NOT_FOUND || err == RGKV_DAMAGED ? RGKV_OK : io_failed(r, err);
+}
+
+/* Only a log of an older release may lack its seal. */
+static enum rgkv_err check_sealed_files(struct recovery *r)
+{
+    const struct seal *seal = &r->w->seal;
+    if (!seal->file && r->must_have_seal && !MUTANT(wal_seal_optional))
+        return FAILURE(r->why, RGKV_DAMAGED, "%s/" WAL_SEAL_NAME " is missing or damaged; " WAY_OUT, r->w->dir);
+    return seal->newer.segment > newest_number(r) && !MUTANT(wal_seal_ignored) ? missing(r, seal->newer.segment) : RGKV_OK;
+}
+
+/* The table may have extents in a lost tail, so that segment stays as it is, and the next write begins a new one. */
+static void compare_with_seal(struct recovery *r)
+{
+    struct wal *w = r->w;
+    const struct seal_record *sealed = &w->seal.newer;
+    const struct wal_segment *s = wal_last_segment(w);
+    r->is_shortened = s->number == sealed->segment && s->bytes < sealed->offset && !MUTANT(wal_seal_ignored);
+    w->lost = sealed->lost;
+    if (!r->is_shortened) {
+        w->hard_state.commit = MAX(w->hard_state.commit, MIN(sealed->commit, w->terms.last_index));
+        return;
+    }
+    w->lost = raft_later_entry(sealed->lost, sealed->last);
+    if (!MUTANT(wal_loss_keeps_term))
+        w->hard_state = (struct raft_hard_state){.term = sealed->term_max + 1, .commit = w->hard_state.commit};
+    r->torn_bytes = 0;
+}
+
+static enum rgkv_err read_log(struct recovery *r)
+{
+    enum rgkv_err err = sync_and_evict(r, newest_number(r));
+    err = err ? err : read_seal(r);
+    err = err ? err : choose_segments(r);
+    for (size_t i = r->n_unneeded; !err && i + 1 < r->n_numbers; i++)
+        err = recover_older_segment(r, r->numbers[i]);
+    err = err ? err : recover_segment(r, newest_number(r), NULL);
+    err = err ? err : check_commit(r);
+    err = err ? err : check_sealed_files(r);
+    if (!err)
+        compare_with_seal(r);
+    if (!r->read_error.len || (!err && !r->is_shortened))
+        return err;
+    buf_clear(r->why); /* The log needs the unreadable block, and the error may pass (P122). */
+    return FAILURE(r->why, RGKV_IO, "%s", buf_string(&r->read_error));
+}
+
 static enum rgkv_err recover(struct recovery *r)
 {
-    enum rgkv_err err = sync_and_evict(r, r->numbers[r->n_numbers - 1]);
+    enum rgkv_err err = read_log(r);
+    if (r->w->file && (err || r->is_shortened)) {
+        r->w->vfs->ops->close(r->w->file);
+        r->w->file = NULL;
+    }
+    if (!r->w->file)
+        return err;
+    err = make_durable(r);
     if (!err)
-        err = choose_segments(r);
-    for (size_t i = 0; !err && i + 1 < r->n_numbers; i++)
-        err = recover_older_segment(r, r->numbers[i]);
-    if (!err)
-        err = recover_segment(r, r->numbers[r->n_numbers - 1], NULL);
-    if (!err)
-        err = check_commit(r);
-    return err ? err : make_durable(r);
+        drop_leftovers(r);
+    return err;
+}
+
+static enum rgkv_err create_seal(struct recovery *r)
+{
+    struct wal *w = r->w;
+    const struct seal_record record = wal_seal_record(w, w->hard_state.term);
+    return io_failed(r, seal_create(&w->seal, w->vfs, w->dir, &w->id, &record));
 }
 
 static enum rgkv_err found_log(struct recovery *r)
@@ -361,7 +448,7 @@ static enum rgkv_err found_log(struct recovery *r)
     struct wal *w = r->w;
     w->next_sequence = 1;
     wal_terms_reset(&w->terms, 0, 0);
-    enum rgkv_err err = wal_segment_start(w, &(struct wal_segment_start){.alone = true});
+    enum rgkv_err err = wal_segment_start(w, &(struct wal_segment_start){.number = 1, .alone = true});
     if (err)
         buf_printf(r->why, "%s", wal_error(w));
     return err ? err : io_failed(r, vfs_sync_parent(w->vfs, w->dir));
@@ -373,13 +460,13 @@ static struct wal *wal_new(struct vfs *v, const char *dir, const struct wal_iden
     w->vfs = v;
     w->dir = mem_strdup(dir);
     w->id = *id;
-    w->spares = options ? options->spares : NULL;
-    w->places = options ? options->places : NULL;
-    w->segment_bytes = options && options->segment_bytes ? options->segment_bytes : WAL_SEGMENT_BYTES_DEFAULT;
+    w->spares = options->spares;
+    w->places = options->places;
+    w->segment_bytes = options->segment_bytes ? options->segment_bytes : WAL_SEGMENT_BYTES_DEFAULT;
     return w;
 }
 
-static void give(struct recovery *r, struct wal_recovered *ret)
+static void give(struct recovery *r, struct wal **ret_wal, struct wal_recovered *ret)
 {
     const struct wal *w = r->w;
     uint64_t after = MIN(given_after(r), w->terms.last_index);
@@ -387,38 +474,59 @@ static void give(struct recovery *r, struct wal_recovered *ret)
                                   .compacted_term = wal_terms_at(&w->terms, after),
                                   .n_kept = after - wal_terms_base(&w->terms), .entries = r->entries,
                                   .n_entries = (unsigned)r->n_entries, .torn_bytes = r->torn_bytes,
+                                  .lost = w->lost, .shortened_segment = r->is_shortened ? newest_number(r) : 0,
                                   .created = r->created};
+    wal_places_set_oldest(w->places, w->segments[0].number);
+    *ret_wal = r->w;
+    r->w = NULL;
+    r->entries = NULL;
+    r->n_entries = 0;
 }
 
 static void recovery_release(struct recovery *r)
 {
+    wal_recovered_release(&(struct wal_recovered){.entries = r->entries, .n_entries = (unsigned)r->n_entries});
+    wal_close(r->w);
     mem_free(r->numbers);
     buf_release(&r->file);
     buf_release(&r->path_text);
+    buf_release(&r->read_error);
+    *r = (struct recovery){0};
+}
+
+/* Leaves the log in r->w, also after an error. */
+static enum rgkv_err open_once(struct recovery *r, struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
+                               struct buf *why)
+{
+    *r = (struct recovery){.w = wal_new(v, dir, id, options), .why = why, .wanted_after = options->wanted_after, .table = options->table,
+                           .must_have_seal = options->must_have_seal};
+    enum rgkv_err err = options->must_exist ? RGKV_OK : io_failed(r, v->ops->mkdir(v, dir));
+    if (!err)
+        err = list_segments(r);
+    r->created = !err && r->n_numbers == 0;
+    if (r->created && options->must_exist)
+        err = RGKV_NOT_FOUND;
+    if (!err)
+        err = r->created ? found_log(r) : recover(r);
+    return err || r->w->seal.file ? err : create_seal(r);
 }
 
 enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
                        struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why)
 {
-    struct recovery r = {.w = wal_new(v, dir, id, options), .why = ret_why, .wanted_after = options ? options->wanted_after : 0};
-    r.table = options ? options->table : NULL;
-    enum rgkv_err err = options && options->must_exist ? RGKV_OK : io_failed(&r, v->ops->mkdir(v, dir));
-    if (!err)
-        err = list_segments(&r);
-    r.created = !err && r.n_numbers == 0;
-    if (r.created && options && options->must_exist)
-        err = RGKV_NOT_FOUND;
-    if (!err)
-        err = r.created ? found_log(&r) : recover(&r);
-    recovery_release(&r);
-    if (!err) {
-        give(&r, ret_recovered);
-        wal_places_set_oldest(r.w->places, r.w->segments[0].number);
-        *ret_wal = r.w;
-        return RGKV_OK;
+    static const struct wal_options defaults;
+    struct recovery r;
+    options = options ? options : &defaults;
+    enum rgkv_err err = open_once(&r, v, dir, id, options, ret_why);
+    if (err == RGKV_DAMAGED && options->salvages && !r.table_is_old) {
+        buf_clear(ret_why);
+        err = wal_salvage(r.w, r.numbers, r.n_numbers, r.wanted_after, ret_why);
+        recovery_release(&r);
+        err = err ? err : open_once(&r, v, dir, id, options, ret_why);
     }
-    wal_recovered_release(&(struct wal_recovered){.entries = r.entries, .n_entries = (unsigned)r.n_entries});
-    wal_close(r.w);
+    if (!err)
+        give(&r, ret_wal, ret_recovered);
+    recovery_release(&r);
     return err;
 }
 

@@ -54,7 +54,7 @@ static void truncate_older(struct wal *w, const struct wal_segment *s)
 void wal_release_slack(struct wal *w)
 {
     struct wal_segment *last = wal_last_segment(w);
-    if (last->bytes + last->slack_bytes > w->reserved)
+    if (w->file && last->bytes + last->slack_bytes > w->reserved)
         (void)w->vfs->ops->truncate(w->file, MAX(w->reserved, last->bytes));
     for (struct wal_segment *s = w->segments; w->slack_bytes; s++) {
         if (s->slack_bytes && s != last)
@@ -240,7 +240,7 @@ static void make_last(struct wal *w, const struct made *made, uint64_t base_inde
 
 enum rgkv_err wal_segment_start(struct wal *w, const struct wal_segment_start *start)
 {
-    struct made made = {.bytes = WAL_SEGMENT_HEADER_BYTES, .number = w->n_segments ? wal_last_segment(w)->number + 1 : 1};
+    struct made made = {.bytes = WAL_SEGMENT_HEADER_BYTES, .number = start->number ? start->number : wal_last_segment(w)->number + 1};
     struct buf path = {0};
     struct wal_spare spare;
     made.spare = open_spare(w, &spare, &made.file) ? &spare : NULL;

@@ -433,6 +433,8 @@ struct manifest_replica {
     bool old;                     /* since FORMAT_BOOT_EPOCHS: its data is an older copy, or has failed verification: it takes no part any more */
     bool alone;                   /* since FORMAT_BOOT_EPOCHS: at the next start it goes on without the members that are lost for ever */
     bool rebuilding;              /* since FORMAT_LARGE: its table may be marked (P63). `rgkvd --lost` opens no table */
+    bool sealed;                  /* since FORMAT_BAD_DISKS: its log has a seal, so a missing one is damage (P117) */
+    bool salvages;                /* since FORMAT_BAD_DISKS, with `alone`: a damaged log is cut off (P119) */
     struct raft_config founding;  /* n = 0: an empty learner */
 };
 struct manifest {

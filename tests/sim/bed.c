@@ -536,7 +536,7 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
     const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
-                                       scenarios_pins, scenarios_volumes, scenarios_local_reads, scenarios_marks,
+                                       scenarios_pins, scenarios_volumes, scenarios_local_reads, scenarios_marks, scenarios_bad_disks,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair,
                                        scenarios_holes, scenarios_pages, scenarios_scopes, scenarios_relay, scenarios_reuse,

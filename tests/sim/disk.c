@@ -86,6 +86,8 @@ static struct sim_stored *stored_open(const struct sim *s, struct sim_machine *m
     table_mem_hold(st->table, m->tables_behind);
     st->replica = e->replica;
     st->blank = d->blank;
+    st->sealed = d->sealed;
+    st->salvages = d->salvages;
     st->ended = false;
     return st;
 }
@@ -492,6 +494,7 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
     disk_dir(st, dir, sizeof(dir));
     struct wal_identity id = {node_cluster(m->node), st->gid, st->incarnation, st->member};
     struct wal_options options = {.segment_bytes = SIM_SEGMENT_BYTES, .must_exist = !st->blank, .spares = m->spares,
+                                  .must_have_seal = st->sealed, .salvages = st->salvages,
                                   .wanted_after = node_applied_in(st->table), .places = stored_extents_begin(s, st)};
     enum rgkv_err err = sickness_open_error(m, st);
     if (err)
@@ -500,11 +503,13 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         err = stored_wrap(m, st, &why);
     if (!err)
         err = wal_open(m->disk, dir, &id, &options, &st->wal, &recovered, &why);
+    if (!err)
+        wal_seal(st->wal);
     if (err == RGKV_NOT_FOUND) { /* as replica_files_open */
         recovered = (struct wal_recovered){.created = true};
         err = RGKV_OK;
     }
-    if (!err)
+    if (!err && !(recovered.created && st->is_struck))
         durable_check_recovered(s, m, st, &recovered);
     if (err == RGKV_NO_SPACE) {
         buf_release(&why);
@@ -573,6 +578,7 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
     switch (e->kind) {
     case NODE_OPEN_REPLICA:
         if (st->wal) { /* after a halt */
+            wal_seal(st->wal);
             files_close(st);
             guard(s, m, st, st->table);
         }
@@ -585,6 +591,7 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
     case NODE_COMMIT:
         in->kind = NODE_COMMITTED;
         in->err = commit(st, e);
+        st->written_us = e->batch.must_sync ? s->now_us : st->written_us;
         break;
     case NODE_RECHECK:
         in->kind = NODE_RECHECKED;

@@ -1,5 +1,5 @@
 /* What goes wrong, when: each seed draws its own mixture (swarm testing), then moments within it. */
-#include "tests/sim/sim.h"
+#include "tests/sim/bad_disks/bad_disks.h"
 #include "tests/sim/verification.h"
 
 #define FAULT_GAP_US 1500000u
@@ -52,10 +52,12 @@ static void crash_one(struct sim *s, unsigned i)
     struct sim_machine *m = &s->machines[i];
     if (!m->node)
         return;
+    unsigned tails = bad_disk_losable_tails(s, m);
     if (prng_chance(&s->streams.faults, 2, 3))
         machine_crash(s, m);
     else
         machine_kill(s, m);
+    bad_disk_lose_tails(s, m, tails);
     sim_at(s, prng_between(&s->streams.faults, 1000, 2500000), (struct sim_event){.kind = SIM_RESTART, .who = i});
 }
 

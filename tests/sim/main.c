@@ -119,7 +119,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"extent_links", c->extent_links}, {"extent_holes", c->extent_holes},
         {"extent_bytes_made", c->extent_bytes_made}, {"extent_bytes_freed", c->extent_bytes_freed},
         {"installs", c->installs}, {"log_reads", c->log_reads}, {"moves", c->moves}, {"member_changes", c->member_changes}, {"disks_lost", c->wipes},
-        {"operations", c->ops}, {"renames", c->renames}, {"top_dir_renames", c->top_dir_renames}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
+        {"operations", c->ops}, {"renames", c->renames}, {"top_dir_renames", c->top_dir_renames}, {"lost_tails", c->lost_tails}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},
         {"by_number", c->by_number}, {"confined", c->confined}, {"root_changes", c->root_changes},
         {"upgrades", c->upgrades}, {"downgrades", c->downgrades}, {"switches_to_12", c->switches_to[1]},

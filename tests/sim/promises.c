@@ -29,6 +29,8 @@ static void put(struct sim_durable *d, uint64_t index, uint64_t term, struct byt
     }
     d->entries[index - d->base - 1] = (struct sim_durable_entry){term, hash64(payload)};
     d->n = index - d->base; /* a batch that goes back has cut off what followed */
+    if (!raft_entry_is_before((struct raft_entry_id){index, term}, d->lost))
+        d->lost = (struct raft_entry_id){0};
 }
 
 uint64_t durable_lowest(const struct wal_batch *b) { return b->n_entries ? b->entries[0].index : UINT64_MAX; }
@@ -54,12 +56,22 @@ static bool holds(const struct sim_durable *d, uint64_t index, uint64_t term)
     return index <= d->base || (index <= d->base + d->n && d->entries[index - d->base - 1].term == term);
 }
 
+static bool has_held(const struct sim_durable *d, uint64_t index, uint64_t term) { return holds(d, index, term) || index <= d->lost_index_max; }
+
 /* ---- after a crash ---- */
 
 static bool recovered(const struct wal_recovered *w, uint64_t index, const struct sim_durable_entry *e)
 {
     uint64_t at = index - w->compacted_index - 1;
     return at < w->n_entries && w->entries[at].term == e->term && hash64(blob_bytes(w->entries[at].payload)) == e->hash;
+}
+
+/* P118: a struck log may lack an entry if it says so. */
+static bool admits_loss(struct sim_stored *st, const struct wal_recovered *w, struct raft_entry_id e)
+{
+    st->durable.lost = raft_later_entry(st->durable.lost, e);
+    st->durable.lost_index_max = MAX(st->durable.lost_index_max, e.index);
+    return (st->is_struck || st->damage.log) && !raft_entry_is_before(w->lost, e);
 }
 
 static void check(struct sim *s, const struct sim_machine *m, struct sim_stored *st, const struct wal_recovered *w)
@@ -70,12 +82,18 @@ static void check(struct sim *s, const struct sim_machine *m, struct sim_stored 
         sim_fail(s, "%s, group %" PRIu64 ": term %" PRIu64 " and vote %" PRIu64 " were durable, but its log has %" PRIu64 " and %" PRIu64,
                  m->addr, st->gid, d->term, d->vote, h->term, h->vote);
     for (uint64_t i = MAX(d->base, w->compacted_index) + 1; i <= d->base + d->n && i < st->in_flight; i++)
-        if (!recovered(w, i, &d->entries[i - d->base - 1]))
+        if (!recovered(w, i, &d->entries[i - d->base - 1]) && !admits_loss(st, w, (struct raft_entry_id){i, d->entries[i - d->base - 1].term}))
             sim_fail(s, "%s, group %" PRIu64 ": entry %" PRIu64 " of term %" PRIu64 " was durable, but is not in its log", m->addr, st->gid, i,
                      d->entries[i - d->base - 1].term);
     durable_reset(d, w->compacted_index);
     for (unsigned i = 0; i < w->n_entries; i++)
         put(d, w->entries[i].index, w->entries[i].term, blob_bytes(w->entries[i].payload));
+    struct raft_entry_id base = {d->base, w->compacted_term};
+    if (raft_entry_is_before(raft_later_entry(base, w->lost), d->lost))
+        sim_fail(s, "%s, group %" PRIu64 ": its log has forgotten the loss of entry %" PRIu64, m->addr, st->gid, d->lost.index);
+    if (w->shortened_segment && !st->is_struck && !st->damage.log)
+        sim_fail(s, "%s, group %" PRIu64 ": its log counts as shortened after an ordinary crash", m->addr, st->gid);
+    s->counts.lost_tails += w->shortened_segment != 0;
     d->term = h->term;
     d->vote = h->vote;
     st->in_flight = UINT64_MAX;
@@ -111,7 +129,9 @@ void durable_check_recovered(struct sim *s, struct sim_machine *m, struct sim_st
     whole.entries = mem_alloc((w->n_kept + w->n_entries) * sizeof(*whole.entries));
     whole.n_entries = 0;
     if (!read_kept(st, &whole) && !(rot_read_failed(s, m, wal_error(st->wal)) && read_kept(st, &whole))) {
-        if (!st->damage.log)
+        if (st->is_struck)
+            check(s, m, st, w);
+        else if (!st->damage.log)
             sim_fail(s, "%s, group %" PRIu64 ": entry %" PRIu64 " cannot be read from its log: %s", m->addr, st->gid,
                      w->compacted_index - w->n_kept + whole.n_entries + 1, wal_error(st->wal));
     } else {
@@ -233,7 +253,7 @@ void durable_check_handover(struct sim *s, const struct sim_machine *m, const st
     if (to->durable.term > msg->raft.message.term) /* It ignores the message. A newer leader may have cut its log. */
         return;
     raft_status(i.raft, &status);
-    if (status.role == RAFT_LEADER && status.term == msg->raft.message.term && !holds(&to->durable, status.last_index, status.last_term))
+    if (status.role == RAFT_LEADER && status.term == msg->raft.message.term && !has_held(&to->durable, status.last_index, status.last_term))
         sim_fail(s, "group %" PRIu64 ": leadership goes from member %" PRIu64 " to %" PRIu64 ", which lacks entry %" PRIu64, i.gid, i.member,
                  msg->raft.message.to, status.last_index);
 }
@@ -252,7 +272,7 @@ void durable_check_commit(struct sim *s, const struct node_replica_info *i, uint
         }
         if (!st)
             return; /* the group is over: its files are being deleted (or it just begins) */
-        have += holds(&st->durable, commit, term);
+        have += has_held(&st->durable, commit, term);
     }
     /* A change that was appended since counts already; what was committed before it needed one voter less, perhaps. */
     unsigned voters = raft_config_voters(c) - (raft_config_index(i->raft) > commit);

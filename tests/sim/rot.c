@@ -19,7 +19,7 @@ static const char *name_at(struct bytes names, unsigned n)
 static unsigned names_count(struct bytes names)
 {
     unsigned n = 0;
-    while (name_at(names, n))
+    while (name_at(names, n) && strstr(name_at(names, n), ".wal")) /* The segments sort first. */
         n++;
     return n;
 }
@@ -38,6 +38,7 @@ struct segment_places {
     /* Where the last whole batch begins: what is before it has a whole batch behind it. (There may be pieces of others
      * behind: of those that a full disk refused.) */
     uint64_t settled;
+    uint64_t end;
     uint64_t last_entries; /* Where the last batch with entries begins, or 0. */
     uint64_t last_body;    /* The middle of that batch's body, or 0. */
 };
@@ -59,6 +60,7 @@ static struct segment_places places_in(struct vfs *v, const char *path)
         wal_scan_init(&scan, buf_bytes(&file), seed, &header);
         for (uint64_t at = scan.next.offset; wal_scan_next(&scan, &found) == WAL_BATCH; at = scan.next.offset) {
             places.settled = at;
+            places.end = scan.next.offset;
             if (!found.n_records)
                 continue;
             places.last_entries = at;
@@ -68,6 +70,8 @@ static struct segment_places places_in(struct vfs *v, const char *path)
     buf_release(&file);
     return places;
 }
+
+uint64_t rot_log_end(struct vfs *v, const char *path) { return places_in(v, path).end; }
 
 /* After a crash, a segment's former name may be back as a second name of a reused file. The next start removes that
  * name, so the bit could not be put back. */

@@ -39,7 +39,7 @@ extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_
 extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_relay[], scenarios_reuse[];
 extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[], scenarios_extents[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
-extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[];
+extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[], scenarios_bad_disks[];
 
 /* ---- the administrator ---- */
 

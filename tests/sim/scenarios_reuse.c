@@ -67,9 +67,10 @@ static void damage_is_found(struct sim *s)
     begin(s);
     write_until_reuse(s);
     key_put(s, 0, 10);
+    key_put(s, 1, 10);
     pass(s, 1500);
     group_crash(s, GIDS(GROUP));
-    check(s, sickness_damage_log(s, &s->machines[VICTIM], GROUP, BATCH_OF_LAST_ENTRY), "the log has entries");
+    check(s, sickness_damage_log(s, &s->machines[VICTIM], GROUP, BATCH_BEFORE_OTHERS), "the log has entries");
     machine_up(s, VICTIM);
     pass(s, 2000);
     check(s, !is_running(s), "the damaged replica is halted");

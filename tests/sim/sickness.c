@@ -93,6 +93,14 @@ static struct sim_stored *replica_to_damage(struct sim *s, struct sim_machine *m
     return found;
 }
 
+struct sim_stored *sickness_strike(struct sim *s, struct sim_machine *m, uint64_t gid)
+{
+    struct sim_stored *st = replica_to_damage(s, m, gid, "its disk goes bad");
+    if (st)
+        st->is_struck = true;
+    return st;
+}
+
 bool sickness_damage_rows(struct sim *s, struct sim_machine *m, uint64_t gid, const char *text)
 {
     struct sim_stored *st = replica_to_damage(s, m, gid, "rows are damaged");

@@ -41,6 +41,8 @@ void sickness_make_unreadable(struct sim *s, struct sim_machine *m);
  * such batch. */
 enum damaged_batch { BATCH_BEFORE_OTHERS, BATCH_OF_LAST_ENTRY, BODY_OF_LAST_ENTRY };
 bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid, enum damaged_batch which);
+/* Announces that the caller damages the replica's files, and returns the replica or NULL. */
+struct sim_stored *sickness_strike(struct sim *s, struct sim_machine *m, uint64_t gid);
 
 void sickness_cure(struct sim *s, struct sim_machine *m); /* Ends all faults except a damaged log. */
 bool sickness_is_damaged(const struct sim_machine *m);    /* True if a table or log is still damaged. */

@@ -23,6 +23,7 @@
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
  *   members.c     members come and go, machines lose their disks
  *   sickness.c    disks that stay damaged, slow, failing or full
+ *   bad_disks/    blocks and files that go bad (bad_disks.h)
  *   cache.c       the loop reads no row from disk
  *   upgrades.c    machines run different releases, and are upgraded
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
@@ -104,6 +105,8 @@ void sim_parcels_release(struct sim_parcels *home); /* all have come home */
 
 struct sim_durable {           /* what a replica's log has synced: the entries base + 1 … */
     uint64_t term, vote, base;
+    struct raft_entry_id lost; /* The last entry that a bad disk has taken, until the log is as up to date again. */
+    uint64_t lost_index_max;   /* Of all such entries. A leader may still count on them. */
     struct sim_durable_entry { uint64_t term, hash; } *entries;
     size_t n, cap;
 };
@@ -127,10 +130,13 @@ struct sim_seen {              /* what the invariants of a replica are about */
 struct sim_stored {            /* the files of one replica on one machine: outlive the process */
     uint64_t gid, incarnation, member;
     bool blank;                /* a missing log is a new one */
+    bool sealed, salvages;     /* As in struct manifest_replica. */
     struct table *table, *table_new;
     struct damage damage;
     uint64_t weight;           /* Of its shards, at the last measurement (growth/growth.h). */
     struct sim_durable durable;
+    uint64_t written_us;       /* Time of the log's last batch. */
+    bool is_struck;            /* Its files have had a fault of bad_disks/. */
     uint64_t in_flight;        /* lowest index of the batch that was being written when the process ended */
     /* of the running process: */
     uint32_t replica;
@@ -248,6 +254,7 @@ void cache_loop_end(void);
 void rot_begin(struct sim *s, struct sim_machine *m);   /* it is down */
 bool rot_read_failed(struct sim *s, struct sim_machine *m, const char *why); /* True: the bit was why, and is back. */
 bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st, enum damaged_batch which); /* Flips a bit for good. False: there is none. */
+uint64_t rot_log_end(struct vfs *v, const char *path); /* The offset behind the last whole batch of a segment, or 0. */
 void rot_opened(struct sim *s, struct sim_machine *m, const char *dir, enum rgkv_err err);
 
 /* ---- promises.c ---- */
@@ -564,7 +571,7 @@ struct sim_counts {
     uint64_t ranges_read, ranges_skipped, ranges_replaced, ranges_emptied;
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, fetched_reads, chunks, digests, installs, log_reads, segments_reused, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t extent_links, extent_bytes_made, extent_bytes_freed, extent_holes;
-    uint64_t top_dir_renames;
+    uint64_t top_dir_renames, lost_tails;
     uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t upgrades, downgrades, switches_to[SIM_RELEASES]; /* Only those during the faults count. */

@@ -18,6 +18,7 @@ struct inode {
     struct buf data, durable;
     uint64_t dirty_from, dirty_to; /* empty if equal */
     uint64_t lie_from, lie_to;     /* The cached pages of failed syncs: no sync stores them. Empty if equal. */
+    uint64_t bad_from, bad_to;     /* These bytes are unreadable. Empty if equal. */
     bool length_dirty;
     uint64_t reserved;
     struct buf holes, durable_holes; /* One byte for each block: 1 for a hole. Later blocks are no holes. */
@@ -59,6 +60,7 @@ struct vfs_mem {
     unsigned open_files;
     char **locks;
     size_t n_locks;
+    uint64_t torn_block_bytes;
     uint64_t capacity, epoch, halt_in, bytes_read;
     bool halting, grows, writes_fail;
     char error[256];
@@ -134,6 +136,12 @@ static void inode_count_holes(struct inode *i)
     }
 }
 
+static void inode_heal(struct inode *i, uint64_t from, uint64_t to)
+{
+    if (from <= i->bad_from && i->bad_to <= to)
+        i->bad_from = i->bad_to = 0;
+}
+
 static void inode_resize(struct inode *i, uint64_t len)
 {
     inode_dirty(i, MIN(len, i->data.len), MAX(len, i->data.len));
@@ -141,6 +149,7 @@ static void inode_resize(struct inode *i, uint64_t len)
     i->reserved = len < i->data.len ? 0 : i->reserved;
     i->lie_from = MIN(i->lie_from, len);
     i->lie_to = MIN(i->lie_to, len);
+    inode_heal(i, len, UINT64_MAX);
     set_length(&i->data, len);
     inode_count_holes(i);
 }
@@ -153,6 +162,7 @@ static void inode_write(struct inode *i, uint64_t offset, struct bytes data)
         inode_resize(i, offset + data.len);
     memcpy(i->data.data + offset, data.data, data.len);
     inode_dirty(i, offset, offset + data.len);
+    inode_heal(i, offset, offset + data.len);
     inode_count_holes(i);
 }
 
@@ -164,6 +174,7 @@ static void inode_punch(struct inode *i, uint64_t from, uint64_t to)
     memset(i->data.data + from, 0, end - from);
     i->lie_from = i->lie_to = 0; /* A hole is metadata, which no page holds up. */
     inode_dirty(i, from, end);
+    inode_heal(i, from, to);
     set_length(&i->holes, blocks_in(i->data.len));
     for (uint64_t block = blocks_in(from); block < MIN(to / BLOCK, i->holes.len); block++)
         i->holes.data[block] = 1;
@@ -487,6 +498,8 @@ static enum rgkv_err mem_read(struct vfs_file *f, uint64_t offset, size_t len, s
     enum rgkv_err err = file_due(f, VFS_MEM_READ);
     if (err)
         return err;
+    if (MAX(offset, f->inode->bad_from) < MIN(offset + len, f->inode->bad_to))
+        return failed(f->disk, RGKV_IO, "read", f->path);
     struct bytes all = buf_bytes(&f->inode->data);
     size_t before = out->len;
     if (offset < all.len)
@@ -768,7 +781,13 @@ static uint64_t length_after(const struct inode *i, const struct remains *r)
     return r->seed & 1 ? i->data.len : MAX(MIN(i->durable.len, i->data.len), MIN(r->cut, i->data.len));
 }
 
-static void inode_crash(struct inode *i, struct prng *p)
+static void garble(struct buf *b, uint64_t from, uint64_t to)
+{
+    for (uint64_t at = from; at < MIN(to, b->len); at++)
+        b->data[at] += 1 + at % 251;
+}
+
+static void inode_crash(struct inode *i, uint64_t torn_block_bytes, struct prng *p)
 {
     struct remains r = {.fate = (enum fate)prng_below(p, FATES), .cut = prng_between(p, i->dirty_from, i->dirty_to), .seed = prng_next(p)};
     struct buf after = {0};
@@ -785,6 +804,8 @@ static void inode_crash(struct inode *i, struct prng *p)
     for (uint64_t at = 0; at / BLOCK < i->holes.len; at += BLOCK)
         if (at < i->dirty_from || at >= to || !came_through(&r, at - at % SECTOR, at))
             i->holes.data[at / BLOCK] = is_hole(&i->durable_holes, at / BLOCK);
+    if (torn_block_bytes && i->dirty_from < MIN(i->dirty_to, i->data.len))
+        garble(&after, i->dirty_from - i->dirty_from % torn_block_bytes, roundup(i->dirty_to, torn_block_bytes));
     buf_release(&i->data);
     i->data = after;
     i->lie_from = i->lie_to = 0;
@@ -834,8 +855,9 @@ void vfs_mem_crash(struct vfs *v, struct prng *p)
     drop_orphans(&d->durable);
     for (size_t i = 0; i < d->durable.n; i++) {
         if (!d->durable.entries[i].inode->directory)
-            inode_crash(d->durable.entries[i].inode, p);
+            inode_crash(d->durable.entries[i].inode, d->torn_block_bytes, p);
     }
+    d->torn_block_bytes = 0;
     map_copy(&d->now, &d->durable);
 }
 
@@ -898,6 +920,7 @@ void vfs_mem_before_call(struct vfs *v, vfs_mem_hook *hook, void *arg)
     mem(v)->hook_arg = arg;
 }
 
+void vfs_mem_tear_blocks(struct vfs *v, uint64_t block_bytes) { mem(v)->torn_block_bytes = block_bytes; }
 void vfs_mem_lack(struct vfs *v, enum vfs_mem_call call) { mem(v)->lacks[call] = true; }
 void vfs_mem_fail_writes(struct vfs *v, bool fail) { mem(v)->writes_fail = fail; }
 
@@ -924,4 +947,33 @@ bool vfs_mem_corrupt(struct vfs *v, const char *path, uint64_t offset, unsigned 
     if (offset < i->durable.len)
         i->durable.data[offset] ^= (uint8_t)(1u << bit);
     return true;
+}
+
+void vfs_mem_damage(struct vfs *v, const char *path, enum vfs_mem_damage how, uint64_t offset, uint64_t len)
+{
+    struct inode *i = map_get(&mem(v)->now, path);
+    ASSERT(i && offset <= i->data.len);
+    uint64_t end = MIN(offset + len, i->data.len);
+    switch (how) {
+    case DAMAGE_GARBAGE:
+    case DAMAGE_ZEROS:
+        garble(&i->data, offset, end);
+        if (how == DAMAGE_ZEROS && offset < end)
+            memset(i->data.data + offset, 0, end - offset);
+        copy_range(&i->durable, &i->data, offset, end);
+        inode_count_holes(i);
+        break;
+    case DAMAGE_UNREADABLE:
+        i->bad_from = offset;
+        i->bad_to = end;
+        break;
+    case DAMAGE_CUT:
+        inode_resize(i, offset);
+        i->durable.len = MIN(i->durable.len, offset);
+        break;
+    case DAMAGE_MISSING:
+        map_remove(&mem(v)->now, path);
+        map_remove(&mem(v)->durable, path);
+        break;
+    }
 }

@@ -22,6 +22,8 @@ void vfs_mem_free(struct vfs *v); /* all files closed */
 /* The power goes: files go back to what is durable plus, by chance, parts of what is not. Locks are gone; a file that
  * is still open can only be closed. Faults and the halt are cleared, capacity stays. */
 void vfs_mem_crash(struct vfs *v, struct prng *p);
+/* The next crash turns each block with an unsynced byte into garbage, including the synced bytes of that block. */
+void vfs_mem_tear_blocks(struct vfs *v, uint64_t block_bytes);
 /* The process ends and the machine goes on: locks and halt are gone, nothing else. */
 void vfs_mem_process_ended(struct vfs *v);
 
@@ -50,6 +52,10 @@ unsigned vfs_mem_open_files(const struct vfs *v);
 void vfs_mem_preallocate_grows(struct vfs *v, bool grows);
 /* Flips one bit on the disk. false: no such file or byte. */
 bool vfs_mem_corrupt(struct vfs *v, const char *path, uint64_t offset, unsigned bit);
+/* Damages `len` bytes of a file, in the cache and on the disk. A cut removes all bytes from `offset` on. A file has at most one unreadable
+ * range, which heals when all of it is written, punched or truncated. */
+enum vfs_mem_damage { DAMAGE_GARBAGE, DAMAGE_ZEROS, DAMAGE_UNREADABLE, DAMAGE_CUT, DAMAGE_MISSING };
+void vfs_mem_damage(struct vfs *v, const char *path, enum vfs_mem_damage how, uint64_t offset, uint64_t len);
 uint64_t vfs_mem_bytes_read(const struct vfs *v);
 uint64_t vfs_mem_syncs(const struct vfs *v); /* of files, so far */
 

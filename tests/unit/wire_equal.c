@@ -299,7 +299,7 @@ bool manifest_eq(const struct manifest *a, const struct manifest *b)
     for (unsigned i = 0; eq && i < a->n_replicas; i++)
         eq = EQ(replicas[i].gid) && EQ(replicas[i].incarnation) && EQ(replicas[i].member) && EQ(replicas[i].nshards) &&
              EQ(replicas[i].blank) && EQ(replicas[i].old) && EQ(replicas[i].alone) && EQ(replicas[i].founding.n) &&
-             EQ(replicas[i].rebuilding) &&
+             EQ(replicas[i].rebuilding) && EQ(replicas[i].sealed) && EQ(replicas[i].salvages) &&
              raft_members_eq(a->replicas[i].founding.members, b->replicas[i].founding.members, a->replicas[i].founding.n);
     return eq && EQ(n_epochs) && starts_eq(a->epochs, b->epochs, a->n_epochs);
 }

@@ -762,6 +762,8 @@ void random_manifest(struct prng *p, struct manifest *ret_m)
         random_raft_members(p, r->founding.n, r->founding.members);
         r->old = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
         r->alone = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
+        r->sealed = ret_m->format >= FORMAT_BAD_DISKS && random_bool(p);
+        r->salvages = ret_m->format >= FORMAT_BAD_DISKS && random_bool(p);
         r->rebuilding = ret_m->format >= FORMAT_LARGE && random_bool(p);
     }
     ret_m->n_epochs = ret_m->format >= FORMAT_BOOT_EPOCHS ? random_count(p, BOOT_EPOCHS_MAX) : 0;

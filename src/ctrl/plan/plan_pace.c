@@ -28,6 +28,7 @@ struct plan_pace {
     bool slow, lagging;
     uint64_t goal, goal_us; /* The leader's last index at that time. The member has not reached it yet. */
     uint64_t lag_us;
+    uint64_t match, match_us; /* Its last acknowledged entry, and the last time at which it advanced or lacked none. */
     UT_hash_handle hh;
 };
 
@@ -95,7 +96,10 @@ static void sample_replies(struct plan_pace *pace, bool heard)
 static void sample_lag(struct plan_pace *pace, const struct plan_leader *l, uint64_t behind)
 {
     uint64_t last = plan_replica_metric(l->node, l->replica, CTRL_METRIC_LAST), at_us = l->node->received_us;
-    bool reached = !pace->goal_us || last - MIN(last, behind) >= MIN(pace->goal, last);
+    uint64_t match = last - MIN(last, behind);
+    pace->match_us = !behind || match > pace->match ? pace->sampled_us : pace->match_us;
+    pace->match = match;
+    bool reached = !pace->goal_us || match >= MIN(pace->goal, last);
     uint64_t lag_us = pace->goal_us ? at_us - MIN(at_us, pace->goal_us) : 0;
     if (!behind || (reached && lag_us <= LAG_ENDS_US))
         pace->lagging = false;
@@ -152,6 +156,7 @@ struct member_pace plan_member_pace(const struct ctrl_plan *p, uint64_t gid, uin
         .cut_off_us = pace->cut_off >= CUT_OFF_SAMPLES ? (uint64_t)pace->cut_off * PACE_SAMPLE_US : 0,
         .missed_percent = pace->slow ? 100 * count_bits(pace->misses) / PACE_WINDOW_SAMPLES : 0,
         .lag_us = pace->lagging ? MAX(pace->lag_us, LAG_ENDS_US) : 0,
+        .is_stalled = pace->lagging && pace->sampled_us >= pace->match_us + LAG_BEGINS_US,
     };
 }
 

@@ -22,6 +22,7 @@ struct member_pace {
     uint64_t cut_off_us;     /* Its node reports, but its leader has heard nothing of it for so long. */
     unsigned missed_percent; /* It is slow: its leader missed it repeatedly, for this share of the window. */
     uint64_t lag_us;         /* It lags: it lacks entries that the leader had so long ago. */
+    bool is_stalled;         /* It lags, and has acknowledged no entry for some seconds. */
 };
 struct member_pace plan_member_pace(const struct ctrl_plan *p, uint64_t gid, uint64_t member);
 

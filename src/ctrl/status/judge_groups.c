@@ -65,6 +65,14 @@ static void judge_founding(struct status *s, const struct ctrl_group *g)
     }
 }
 
+static bool has_lost_entries(const struct status *s, const struct status_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
+        if (plan_member_ailment(s->plan, &g->group, m->id, s->now_us) == AILMENT_LOST_ENTRIES)
+            return true;
+    return false;
+}
+
 static void judge_leaderless(struct status *s, const struct status_group *g)
 {
     struct problem *p =
@@ -81,6 +89,9 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     }
     if (2 * g->silent >= g->group.n)
         buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
+    else if (has_lost_entries(s, g))
+        buf_printf(&p->advice, "Bring back a machine that has those entries. If there is none, continue with rgkvd "
+                               "--lost: see \"A log has lost entries\" in rgkv-recovery(7).");
     else if (stopped)
         buf_printf(&p->advice,
                    "A member that cannot store cannot vote. Mend its disk, or bring a silent machine back.");

@@ -68,7 +68,7 @@ bool roll_call_finds_all_served(const struct roll_call *s, uint64_t now_us)
 static const char *sickness_of(const struct roll_call_machine *m)
 {
     const char *said = json_string_value(json_object_get(m->account, "sick"));
-    for (enum ailment a = AILMENT_DAMAGED; said && a <= AILMENT_FULL; a++)
+    for (enum ailment a = AILMENT_DAMAGED; said && a <= AILMENT_LOST_ENTRIES; a++)
         if (!strcmp(said, ailment_phrase(a)))
             return ailment_phrase(a);
     return NULL;

@@ -29,6 +29,8 @@ void replica_save_flags(struct node *n, const struct replica *r)
         m->old = r->desc.old;
         m->alone = r->desc.alone;
         m->rebuilding = r->desc.rebuilding;
+        m->sealed = r->desc.sealed;
+        m->salvages = r->desc.salvages;
     }
     node_save_manifest(n);
 }

@@ -3,7 +3,7 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-#define SEAL_AFTER_US 1000000u
+#define SEAL_AFTER_US 750000u /* With the write itself, an entry is sealed within a second. */
 
 struct held_frame { /* A message in batch.frames. */
     uint64_t member;
@@ -77,26 +77,22 @@ bool pipeline_is_idle(const struct replica *r)
     return !r->pipeline.committing && !b->wal.must_sync && b->n_held == 0; /* a moved commit index alone waits, maybe for ever */
 }
 
-/* ---- the seal (P22) ---- */
+/* ---- the seal (P117) ---- */
 
 uint64_t pipeline_seal_deadline_us(const struct node *n, const struct replica *r)
 {
-    return r->pipeline.seal_us && pipeline_is_idle(r) ? r->pipeline.seal_us : UINT64_MAX;
+    return r->pipeline.stale_slots && !r->pipeline.committing && replica_votes(r) && !MUTANT(wal_unsealed) ? r->pipeline.seal_us : UINT64_MAX;
 }
 
 void pipeline_seal_tick(struct node *n, struct replica *r) { r->dirty |= n->now_us >= pipeline_seal_deadline_us(n, r); }
 
-/* Appends an empty batch, the seal, to a log that has become idle. At a start, an invalid last batch counts as an
- * unfinished write and is removed. The seal keeps acknowledged entries from being last, so damage to them is detected.
- * A busy log needs no seal, because its next batch has the same effect. */
-static void seal(struct node *n, struct replica *r, const struct raft_ready *ready)
+/* A busy log writes one slot of its seal in each period. A log that has become idle goes on until no slot is stale. */
+static void schedule_seal(const struct node *n, struct replica *r, const struct wal_batch *written)
 {
-    if (ready->n_append || (ready->hard_state_changed && ready->must_sync)) {
-        r->pipeline.seal_us = MUTANT(wal_unsealed) ? 0 : n->now_us + SEAL_AFTER_US;
-    } else if (n->now_us >= pipeline_seal_deadline_us(n, r)) {
-        r->pipeline.seal_us = 0;
-        wal_batch_add(&filling(r)->wal, NULL, 0, &ready->hard_state, true);
-    }
+    struct pipeline *p = &r->pipeline;
+    if (written->seals || !p->stale_slots)
+        p->seal_us = n->now_us + SEAL_AFTER_US;
+    p->stale_slots = written->seals ? p->stale_slots - 1 : WAL_SEAL_SLOTS;
 }
 
 /* ---- writing ---- */
@@ -110,7 +106,7 @@ void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *r
     }
     if (ready->n_append || ready->hard_state_changed)
         wal_batch_add(&filling(r)->wal, ready->append, ready->n_append, ready->hard_state_changed ? &ready->hard_state : NULL, ready->must_sync);
-    seal(n, r, ready);
+    filling(r)->wal.lost = ready->lost;
     for (unsigned i = 0; i < ready->n_messages_after_sync; i++)
         hold(n, r, filling(r), &ready->messages_after_sync[i]);
 }
@@ -122,14 +118,17 @@ void pipeline_commit(struct node *n, struct replica *r)
         release_held(n, r, b);
     if (r->pipeline.committing)
         return; /* what is held may promise what that batch makes durable, with nothing to write itself */
-    if (!b->wal.must_sync) {
+    if (!b->wal.must_sync)
         release_held(n, r, b); /* every earlier batch is durable, and this one holds at most a moved commit index: that is written with the next */
+    bool seals = n->now_us >= pipeline_seal_deadline_us(n, r);
+    if (!b->wal.must_sync && !seals)
         return;
-    }
     r->pipeline.committing = true;
     r->pipeline.committing_us = n->now_us;
-    r->pipeline.filling = !r->pipeline.filling;
+    if (!seals || !b->wal.must_sync) /* Otherwise the seal goes first, with the empty batch: each job is one sync. */
+        r->pipeline.filling = !r->pipeline.filling;
     struct batch *c = committing(r);
+    c->wal.seals = seals;
     struct node_effect e = {.kind = NODE_COMMIT, .replica = r->id, .batch = c->wal};
     /* The entries are the outside's now; the numbers stay for RAFT_PERSISTED. */
     c->wal.entries = NULL;
@@ -177,6 +176,7 @@ void pipeline_committed(struct node *n, struct replica *r, const struct node_inp
     r->pipeline.disk_full = false;
     r->pipeline.committing = false;
     r->disk_bytes = i->disk_bytes;
+    schedule_seal(n, r, &committing(r)->wal);
     persisted(n, r, committing(r));
     pipeline_commit(n, r);
 }

@@ -16,7 +16,8 @@ struct pipeline {
     bool committing;  /* The other batch is being written, since committing_us. */
     bool disk_full;   /* That write waits for space. */
     uint64_t committing_us;
-    uint64_t seal_us;                   /* Time to write an empty batch after the last entry or vote. 0: none is due. */
+    unsigned stale_slots;               /* The slots of the seal that lack the last batch. */
+    uint64_t seal_us;                   /* Time to write the next such slot. */
     uint64_t stalled_us, stalled_index; /* Time (0: none) since which the table blocks the entry after this index. */
     bool drops_entries;                 /* So many entries wait for the table that no more are taken. */
 };

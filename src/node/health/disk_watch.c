@@ -262,6 +262,6 @@ struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r
               (n->now_us < f->fails_until_us || n->manifest_err == RGKV_IO ? DISK_FAILS : 0) |
               (n->now_us < f->unusable_until_us || n->manifest_err == RGKV_IO ? DISK_UNUSABLE : 0) |
               (n->now_us < f->shortage_until_us || n->manifest_err == RGKV_NO_MEMORY ? DISK_SHORTAGE : 0) |
-              (n->now_us < w->reads_slow_until_us ? DISK_READS_SLOW : 0);
+              (f->lacks_entries ? DISK_LOST_ENTRIES : 0) | (n->now_us < w->reads_slow_until_us ? DISK_READS_SLOW : 0);
     return s;
 }

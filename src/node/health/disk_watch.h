@@ -19,6 +19,7 @@ struct disk_watch { /* Of a node. */
 
 struct replica_faults { /* Of a replica. Kept while the replica is halted. */
     bool damaged;       /* A checksum was wrong, or a file was missing or short. */
+    bool lacks_entries; /* raft_lacks_entries(), as it was last logged. */
     struct recheck recheck;
     uint64_t fails_until_us, shortage_until_us, unusable_until_us; /* Ends of the flags with these names. */
 };

@@ -158,5 +158,5 @@ void model_check_at_rest(struct model *m)
     model_expect(m, !t->ops->has_garbage(t), "the collection does not end");
     model_expect(m, !extents_shared_returning_bytes(m->rig.shared) && !t->ops->logged_garbage_bytes(t),
                  "space is promised that never returns");
-    model_expect(m, vfs_mem_open_files(m->rig.vfs) == 1, "a segment stays open");
+    model_expect(m, vfs_mem_open_files(m->rig.vfs) == 2, "more files are open than the newest segment and the seal");
 }

@@ -105,8 +105,8 @@ static void no_more_entries_are_taken_when_too_many_wait_for_a_table_that_hangs(
     assert_in_range(replica(&w)->to_apply.bytes, 2 * APPLY_QUEUE_BYTES_MAX, (2 * APPLY_QUEUE_BYTES_MAX) + (2u << 20));
     uint64_t last = last_index(&w);
     assert_true(last < n);
+    tick(&w, 1000000); /* The seal is written. */
     unsigned committed = w.asked[NODE_COMMIT];
-    w.now_us += 1000000;
     other_says(&w, (struct raft_message){.kind = RAFT_VOTE, .term = 2, .log_index = last, .log_term = 1});
     assert_int_equal(w.asked[NODE_COMMIT], committed + 1);
     save_ends(&w);

@@ -206,8 +206,10 @@ static void fill(bool to_the_last_byte)
     struct raft_entry e = {.index = 2, .term = 7, .kind = RAFT_NOOP};
     node.hangs = to_the_last_byte;
     other_says(&node, (struct raft_message){RAFT_APPEND, .term = 7, 1, 7, .n_entries = 1, .entries = &e});
-    if (!to_the_last_byte)
+    for (unsigned slot = 0; !to_the_last_byte && slot < WAL_SEAL_SLOTS; slot++)
         tick(&node, 1000000); /* The log's seal reports the size of the log. */
+    while (replica()->trim.running)
+        step(&node, (struct node_input){.kind = NODE_TRIMMED, .replica = 1});
     replica()->disk_bytes = 200 * MIB;
     own_disk_has(to_the_last_byte ? 0 : MIB);
     if (to_the_last_byte)

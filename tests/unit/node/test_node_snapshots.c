@@ -448,7 +448,7 @@ static void B41_a_full_table_lets_the_log_go(void **state)
     unsigned compactions = w.asked[NODE_COMPACT];
     w.n->replicas[0]->save.table_full = true; /* as a save leaves it that finds no space */
     w.n->replicas[0]->save.retry_us = UINT64_MAX;
-    w.n->replicas[0]->disk_bytes = 1000000;
+    w.n->replicas[0]->disk_bytes = w.log_bytes = 1000000;
     step(&w, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = 0, .disk_total = 1000000});
     collect(&w);
     for (unsigned i = 0; i < 100; i++)
@@ -462,7 +462,7 @@ static void B41_a_compaction_without_space_is_tried_again(void **state)
     uint64_t last;
     struct outside w = keeps_old_entries(&last);
     unsigned compactions = w.asked[NODE_COMPACT];
-    w.n->replicas[0]->disk_bytes = 1000000;
+    w.n->replicas[0]->disk_bytes = w.log_bytes = 1000000;
     step(&w, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = 0, .disk_total = 1000000});
     collect(&w);
     for (unsigned i = 0; i < 100; i++) {

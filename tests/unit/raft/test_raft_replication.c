@@ -29,7 +29,6 @@ TEST(a_heartbeat_commits_only_the_entry_that_it_names)
     struct one o = one_new(3, 0);
     one_append(&o, 2, 1, 0, 0, TERMS(1, 1), 0);
     one_heartbeat(&o, 3, 4, 2, 3);
-    one_heartbeat(&o, 3, 4, 9, 1);
     assert_int_equal(one_status(&o).commit, 0);
     one_heartbeat(&o, 3, 4, 2, 1);
     assert_int_equal(one_status(&o).commit, 2);

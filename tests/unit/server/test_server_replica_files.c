@@ -392,23 +392,24 @@ static void kill_log(struct disk *d)
 /* The first record of the first batch begins at byte 192 (store/wal_format.h). */
 static void expect_damage_in_the_only_write(struct disk *d)
 {
-    struct wal_recovered unused;
+    struct wal_recovered r;
     replica_files_close(&d->files);
     FILE *segment = fopen(in_store_dir("replicas/2-3-4/wal/0000000000000001.wal"), "r+");
     assert_non_null(segment);
     assert_true(!fseek(segment, 200, SEEK_SET) && fputc(0xff, segment) != EOF && !fclose(segment));
     files_init(d);
-    assert_int_equal(replica_files_open(&d->files, &unused, &d->why), RGKV_DAMAGED);
+    assert_int_equal(replica_files_open(&d->files, &r, &d->why), RGKV_OK);
+    assert_true(r.n_entries == 0 && r.lost.index == 5);
 }
 
-static void P22_a_stop_seals_the_log(void **state)
+static void P117_a_stop_seals_the_log(void **state)
 {
     open_again(*state, NULL);
     log_entries(*state, 1, 5);
     expect_damage_in_the_only_write(*state);
 }
 
-static void P22_a_start_seals_the_log(void **state)
+static void P117_a_start_seals_the_log(void **state)
 {
     open_again(*state, NULL);
     log_entries(*state, 1, 5);
@@ -512,8 +513,8 @@ int main(void)
         T(half_of_a_deleted_replica_is_cleared_away_at_the_next_start),
         T(a_copy_is_replaced_after_the_directory_of_all_copies_has_vanished),
         T(P1_a_log_that_was_lost_is_lost_at_every_start),
-        T(P22_a_stop_seals_the_log),
-        T(P22_a_start_seals_the_log),
+        T(P117_a_stop_seals_the_log),
+        T(P117_a_start_seals_the_log),
         T(a_log_of_another_member_is_refused_with_a_sentence),
         T(a_damaged_pointer_is_told_and_nothing_is_opened),
         T(a_dead_extent_counts_for_the_log_and_then_for_the_table_until_it_is_freed),

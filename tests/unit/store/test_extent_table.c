@@ -227,9 +227,9 @@ static void a_scan_has_one_segment_open_and_fills_a_bounded_cache(void **state)
     grow(0, 10);
     struct table_iter *i = all_files(NULL);
     while (rig.table->ops->iter_next(i))
-        assert_int_equal(vfs_mem_open_files(rig.vfs), 2);
+        assert_int_equal(vfs_mem_open_files(rig.vfs), 3);
     rig.table->ops->iter_free(i);
-    assert_int_equal(vfs_mem_open_files(rig.vfs), 1);
+    assert_int_equal(vfs_mem_open_files(rig.vfs), 2); /* The log's newest segment, and its seal. */
     assert_in_range(extents_shared_cached_bytes(rig.shared), ROW_BYTES, rig.cache_bytes);
 }
 

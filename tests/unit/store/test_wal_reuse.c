@@ -38,6 +38,11 @@ static uint64_t held_bytes(struct world *w)
     return wal_spares_free_bytes(w->options.spares, AMPLE_BYTES, TOTAL_BYTES) - AMPLE_BYTES;
 }
 
+static uint64_t segments_used(struct world *w)
+{
+    return vfs_mem_used(w->vfs) - vfs_mem_file_used(w->vfs, DIR "/" WAL_SEAL_NAME);
+}
+
 static int tear_down_spares(void **state)
 {
     struct world *w = *state;
@@ -205,7 +210,7 @@ static void damage_to_any_header_or_batch_before_the_last_is_found(void **state)
         parts[n].from = last(w).number == before.number ? before.bytes : WAL_SEGMENT_HEADER_BYTES;
         parts[n].to = last(w).bytes;
     }
-    wal_seal(w->wal);
+    append(w);
     for (unsigned i = 0; i < n; i++) {
         uint64_t offsets[] = {i % WAL_SEGMENT_HEADER_BYTES, parts[i].from + i % WAL_BATCH_HEADER_BYTES,
                               parts[i].to - 1};
@@ -266,7 +271,7 @@ static void a_steady_log_grows_no_file_and_ends_each_write_at_a_block(void **sta
         compact(w);
     }
     w->vfs->ops = plain_ops;
-    assert_int_equal(wal_bytes(w->wal) + held_bytes(w), vfs_mem_used(w->vfs));
+    assert_int_equal(wal_bytes(w->wal) + held_bytes(w), segments_used(w));
 }
 
 /* ---- space ---- */
@@ -292,7 +297,7 @@ static void assert_all_goes(struct world *w, uint64_t now_us)
     assert_true(wal_spares_slack_is_due(w->options.spares, 0, now_us));
     wal_release_slack(w->wal);
     assert_int_equal(held_bytes(w), 0);
-    assert_int_equal(vfs_mem_used(w->vfs), wal_bytes(w->wal) - last(w).bytes + w->wal->reserved);
+    assert_int_equal(segments_used(w), wal_bytes(w->wal) - last(w).bytes + w->wal->reserved);
 }
 
 static void a_short_disk_gets_all_back_and_the_log_keeps_its_reserve(void **state)
