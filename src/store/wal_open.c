@@ -329,7 +329,7 @@ static enum rgkv_err sync_and_evict(struct recovery *r, uint64_t number)
     if (!MUTANT(wal_cache_trusted))
         ops->evict(f);
     ops->close(f);
-    return io_failed(r, err);
+    return io_failed(r, err ? RGKV_IO : RGKV_OK);
 }
 
 /* Even a tail of zeros is truncated, because the kernel may ignore an eviction. On ext4 of Linux 6.12, a cached page of

@@ -71,7 +71,7 @@ enum rgkv_err seal_open(struct seal *s, struct vfs *v, const char *dir, const st
         return err;
     err = v->ops->sync(s->file);
     v->ops->evict(s->file);
-    err = err ? err : read_slots(s, v);
+    err = err ? RGKV_IO : read_slots(s, v);
     if (err)
         seal_close(s, v);
     return err;
