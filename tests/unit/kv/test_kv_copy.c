@@ -63,6 +63,49 @@ static void P16_what_changes_and_what_goes_during_the_copy_arrives(void **state)
     rig_free(b);
 }
 
+/* Creates, replaces or deletes files all over the shard. */
+static void change_many(struct rig *r, unsigned step)
+{
+    char name[16], value[901];
+    snprintf(value, sizeof(value), "%0900u", step);
+    for (unsigned i = 0; i < 8000; i += step ? 97 : 1) {
+        snprintf(name, sizeof(name), "n%u", i);
+        if ((i + step) % 5)
+            assert_int_equal(put(r, name, value), RGKV_OK);
+        else
+            on(r, KV_DELETE, name);
+    }
+}
+
+/* The destination compares the count with its rows. A step meets a save that has begun, is written, or has ended. */
+static void P125_the_count_is_right_although_rows_change_between_its_steps(void **state)
+{
+    struct rig *a = rig_new(1), *b = rig_new_blank(1);
+    struct kv_command sum;
+    uint64_t rows;
+    unsigned step = 0;
+    a->alone = true;
+    change_many(a, step);
+    rig_shard(b, KV_IMPORT, 0, 2, 1);
+    advance(a, 2, 0, BYTES_EMPTY);
+    rig_save(a);
+    while (!kv_copy_next(a->kv, &(struct kv_pull){.epoch = 2}, &sum, &rows)) {
+        rig_settle(a);
+        change_many(a, ++step);
+        rig_save_before(a, &(struct kv_command){.kind = KV_COPY});
+        if (step % 3 == 1)
+            rig_save_write(a);
+        else if (step % 3 == 2)
+            rig_settle(a);
+    }
+    assert_true(step > 3 && sum.kind == KV_COPY_SUM);
+    assert_int_equal(rig_apply(a, &sum), RGKV_OK);
+    rig_copy(a, b, 2, PULL_CHUNK_BYTES);
+    assert_int_equal(status(b).state, KV_PREPARED);
+    rig_free(a);
+    rig_free(b);
+}
+
 static void P16_a_copy_goes_on_where_it_was_when_either_side_restarts(void **state)
 {
     struct rig *a = rig_new(1), *b = rig_new_blank(1);
@@ -214,6 +257,7 @@ int main(void)
         cmocka_unit_test(P16_a_shard_is_served_while_it_is_copied_and_frozen_only_for_a_piece),
         cmocka_unit_test(P16_a_shard_of_one_piece_is_frozen_at_once_and_sent_whole),
         cmocka_unit_test(P16_what_changes_and_what_goes_during_the_copy_arrives),
+        cmocka_unit_test(P125_the_count_is_right_although_rows_change_between_its_steps),
         cmocka_unit_test(P16_a_copy_goes_on_where_it_was_when_either_side_restarts),
         cmocka_unit_test(P16_a_destination_that_differs_is_never_prepared),
         cmocka_unit_test(P16_a_record_that_began_again_is_not_taken_for_the_first),
