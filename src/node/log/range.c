@@ -46,6 +46,15 @@ static enum rgkv_err iter_end(const struct table *t, struct table_iter *i)
     return err;
 }
 
+/* Iterates over table_unresolved(t), without the index of the extents. A member must not read the extents of rows that
+ * it only deletes (P124). */
+static struct table_iter *iter_unresolved(struct table *t, struct bytes from, struct bytes to)
+{
+    const struct bytes index = bytes_str(EXTENT_INDEX_KEYS);
+    bool reaches_index = t->ops->unresolved && (!to.len || bytes_cmp(to, index) > 0);
+    return table_iter(table_unresolved(t), NULL, from, reaches_index ? index : to);
+}
+
 enum rgkv_err mark_read(struct table *t, struct mark *m)
 {
     struct buf row = {0};
@@ -66,9 +75,9 @@ enum rgkv_err mark_read(struct table *t, struct mark *m)
 static enum rgkv_err write_mark(struct range_job *j)
 {
     const struct mark *m = j->mark;
-    struct table_iter *i = table_iter(j->table, NULL, buf_bytes(&m->cursor), BYTES_EMPTY);
-    j->empty = !next_shared(j->table, i);
-    enum rgkv_err err = iter_end(j->table, i);
+    struct table_iter *i = iter_unresolved(j->table, buf_bytes(&m->cursor), BYTES_EMPTY);
+    j->empty = !next_shared(table_unresolved(j->table), i);
+    enum rgkv_err err = iter_end(table_unresolved(j->table), i);
     if (err || MUTANT(rebuild_unmarked))
         return err;
     struct buf row = {0};
@@ -121,27 +130,51 @@ static enum rgkv_err read_range(const struct range_job *j)
     return j->table->ops->iter_error(j->iter);
 }
 
-/* The member may have any amount of rows there, so it reads only until it has more than the leader. */
+/* Appends the member's rows of the range as they are stored. *ret_bytes is their size as whole rows. The member may
+ * have any amount of rows there, so it reads only until it has more than the leader. */
+static enum rgkv_err read_stored(const struct range_job *j, struct buf *rows, uint64_t *ret_bytes)
+{
+    const struct range *g = j->range;
+    const struct table *t = table_unresolved(j->table);
+    struct table_iter *i = iter_unresolved(j->table, buf_bytes(&g->from), buf_bytes(&g->to));
+    uint64_t in_extents = 0;
+    while (rows->len + in_extents <= g->bytes && next_shared(t, i)) {
+        const struct bytes key = t->ops->iter_key(i), stored = t->ops->iter_value(i);
+        snapshot_row_put(rows, key, stored);
+        in_extents += row_summary_of(key, stored).len - stored.len;
+    }
+    *ret_bytes = rows->len + in_extents;
+    return iter_end(t, i);
+}
+
+/* Extents are read only if the sizes agree. A range with an unreadable extent differs, so it is replaced. */
 static enum rgkv_err compare(struct range_job *j)
 {
     const struct range *g = j->range;
-    struct table_iter *i = table_iter(j->table, NULL, buf_bytes(&g->from), buf_bytes(&g->to));
     struct buf rows = {0};
     uint8_t digest[SHA256_BYTES];
-    read_rows(j->table, i, g->bytes + 1, &rows);
-    j->agrees = rows.len == g->bytes;
+    uint64_t bytes;
+    enum rgkv_err err = read_stored(j, &rows, &bytes);
+    j->agrees = !err && bytes == g->bytes;
+    if (j->agrees && rows.len != bytes) {
+        struct table_iter *i = table_iter(j->table, NULL, buf_bytes(&g->from), buf_bytes(&g->to));
+        buf_clear(&rows);
+        read_rows(j->table, i, g->bytes + 1, &rows);
+        j->agrees = iter_end(j->table, i) == RGKV_OK;
+    }
     if (j->agrees) {
         sha256_of(buf_bytes(&rows), digest);
         j->agrees = bytes_eq(bytes_of(digest, sizeof(digest)), buf_bytes(&g->digest));
     }
     buf_release(&rows);
-    return iter_end(j->table, i);
+    return err;
 }
 
 /* ---- replacing ---- */
 
-struct merge { /* Collects the changes that turn the member's rows into the leader's. */
-    const struct table *table;
+struct merge {                 /* Collects the changes that turn the member's rows into the leader's. */
+    const struct table *table; /* Unresolved. */
+    struct table *resolved;
     struct table_iter *iter;
     bool has_row; /* The iterator stands on one of the member's rows. */
     struct table_change *changes;
@@ -175,11 +208,23 @@ static void delete_until(struct merge *m, struct bytes end)
     }
 }
 
+/* A row whose extent is unreadable differs, so the leader's row takes its place. */
+static bool own_value_is(const struct merge *m, struct bytes value)
+{
+    const struct bytes stored = m->table->ops->iter_value(m->iter);
+    if (!extent_decode(own_key(m), stored, &(struct extent){0}))
+        return bytes_eq(stored, value);
+    struct buf row = {0};
+    bool equal = table_get(m->resolved, NULL, own_key(m), &row) == RGKV_OK && bytes_eq(buf_bytes(&row), value);
+    buf_release(&row);
+    return equal;
+}
+
 static void merge_row(struct merge *m, struct bytes key, struct bytes value)
 {
     delete_until(m, key);
     bool exists = m->has_row && bytes_eq(own_key(m), key);
-    if (!exists || !bytes_eq(m->table->ops->iter_value(m->iter), value))
+    if (!exists || !own_value_is(m, value))
         add(m, (struct table_change){TABLE_PUT, key, value});
     if (exists)
         m->has_row = next_shared(m->table, m->iter);
@@ -212,7 +257,9 @@ static enum rgkv_err replace(const struct range_job *j)
     const struct range *g = j->range;
     if (!rows_fit(g))
         return RGKV_PROTOCOL;
-    struct merge m = {.table = j->table, .iter = table_iter(j->table, NULL, buf_bytes(&g->from), buf_bytes(&g->to))};
+    struct merge m = {.table = table_unresolved(j->table),
+                      .resolved = j->table,
+                      .iter = iter_unresolved(j->table, buf_bytes(&g->from), buf_bytes(&g->to))};
     struct reader in = reader_of(buf_bytes(&g->rows));
     struct bytes key, value;
     m.has_row = next_shared(m.table, m.iter);

@@ -4,7 +4,9 @@
 #include "base/prng.h"
 #include "node/log/range.h"
 #include "rows/extent.h"
+#include "store/extents/extent_table.h"
 #include "store/table_mem.h"
+#include "tests/unit/store_dir.h"
 #include "tests/unit/unit.h"
 #include "wire/snapshot_rows.h"
 
@@ -102,6 +104,45 @@ static void a_pass_copies_all_rows_but_the_local_ones(void **state)
     }
 }
 
+/* The member's only row has an extent in a segment that is missing. True: the pass has tried to read that extent. */
+static bool pass_reads_lost_extent(bool leader_has_row)
+{
+    const struct rowkey key = row_data(0, 1, 0, 1);
+    const struct extent_table_options o = {.inner = table_mem_new(),
+                                           .free = table_free,
+                                           .vfs = vfs_posix_new(),
+                                           .dir = in_store_dir("extents"),
+                                           .places = wal_places_new(store_dir, WAL_LARGE_ENTRY_BYTES),
+                                           .shared = extents_shared_new(0),
+                                           .sizes = EXTENT_SIZES_DEFAULT};
+    const char *row = "HEAD and more bytes than a reference has";
+    struct table *leader = table_mem_new(), *member;
+    struct buf reference = {0}, why = {0};
+    assert_int_equal(extent_table_open(&o, &member, &why), RGKV_OK);
+    extent_encode(&(struct extent){.segment = 1, .len = (uint32_t)strlen(row) - DATA_HEAD_BYTES}, &reference);
+    const struct table_change c = {TABLE_PUT, rowkey_bytes(&key), buf_bytes(&reference)};
+    assert_int_equal(table_write(o.inner, &c, 1), RGKV_OK);
+    if (leader_has_row)
+        put(leader, rowkey_bytes(&key), row);
+
+    mark(member, 0, "");
+    assert_int_equal(run_pass(leader, member, 1000), 1);
+    assert_int_equal(run_pass(leader, member, 1000), 0);
+    bool has_read = member->ops->take_read_error(member, &why) != RGKV_OK;
+
+    buf_release(&reference);
+    buf_release(&why);
+    table_free(leader);
+    table_free(member);
+    extents_shared_free(o.shared);
+    wal_places_free(o.places);
+    vfs_posix_free(o.vfs);
+    return has_read;
+}
+
+static void a_row_is_deleted_without_a_read_of_its_extent(void **state) { assert_false(pass_reads_lost_extent(false)); }
+static void a_row_with_a_lost_extent_is_replaced(void **state) { assert_true(pass_reads_lost_extent(true)); }
+
 static void rows_that_are_not_of_their_range_are_refused(void **state)
 {
     static const char *const cases[][4] = {
@@ -160,8 +201,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pass_copies_all_rows_but_the_local_ones),
+        cmocka_unit_test(a_row_is_deleted_without_a_read_of_its_extent),
+        cmocka_unit_test(a_row_with_a_lost_extent_is_replaced),
         cmocka_unit_test(rows_that_are_not_of_their_range_are_refused),
         cmocka_unit_test(the_mark_goes_together_with_the_old_position),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, store_dir_make, store_dir_remove);
 }
