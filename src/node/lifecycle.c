@@ -284,6 +284,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     r->table = i->table;
     r->disk_bytes = i->disk_bytes;
     if (refuse_if_log_lost(r, w)) {
+        node_report_soon(n);
         kv_free(i->kv);
         return;
     }

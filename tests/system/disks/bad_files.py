@@ -112,9 +112,9 @@ class Damage:
         """Returns a description."""
         while True:
             try:
-                paths = sorted((node.disk / "data").glob(self.pattern))
+                paths = sorted(node.data.glob(self.pattern))
                 path = paths[int(self.file_share * len(paths))]
-                return f"{path.relative_to(node.disk / 'data')} {self.strike_file(node, path)}"
+                return f"{path.relative_to(node.data)} {self.strike_file(node, path)}"
             except FileNotFoundError:  # The node has just removed that file.
                 continue
 
@@ -122,7 +122,7 @@ class Damage:
         content = b"" if path.is_dir() else path.read_bytes()
         used = [at for at in range(0, len(content), BLOCK_BYTES) if content[at:at + BLOCK_BYTES].strip(b"\0")]
         if self.kind == "missing" or not used:
-            path.rename(node.disk / "lost+found")
+            path.rename(node.data.with_name("lost+found"))
             return "missing"
         offset = used[round(self.offset_share * (len(used) - 1))]
         block = content[offset:offset + BLOCK_BYTES]
@@ -176,12 +176,12 @@ def run(stack: ExitStack, work: Path, draws: random.Random, story: list[str]) ->
         if draws.random() < 0.5:
             load.add_photo()
         load.advance()
-        cluster.make_sound()
+        cluster.make_sound(victim)
         story.append("restarted")
         victim.end(draws.choice([signal.SIGTERM, signal.SIGKILL]))
     cluster.start_node(victim)
     load.advance()
-    cluster.make_sound()
+    cluster.make_sound(victim)
     story += cluster.remedies + ["replaced"] * ("was damaged" in cluster.read("status"))
 
     members = list(cluster.members())

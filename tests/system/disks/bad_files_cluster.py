@@ -118,30 +118,32 @@ class Cluster:
         self.write("machines", "copies 3")
         self.write("machines", f"heal {heal}")
 
-    def members(self) -> dict[Node, str]:
-        """The nodes of group 101, with their member ids."""
-        ids = {address: member for member, address in re.findall(r"(\d+) addr=(\S+)", self.read("groups/101/members"))}
-        return {node: ids[node.address] for node in self.nodes if node.address in ids}
+    def members(self, group: str = "101") -> dict[Node, str]:
+        """The group's nodes, with their member ids."""
+        listed = re.findall(r"(\d+) addr=(\S+)", self.read(f"groups/{group}/members"))
+        return {node: member for node in self.nodes for member, address in listed if address == node.address}
+
+    def takes_lead(self, node: Node, group: str) -> bool:
+        try:
+            self.write(f"groups/{group}/leader", self.members(group)[node])
+            return self.read(f"groups/{group}/leader").endswith(f" {node.address}\n")
+        except OSError:  # The group is between two leaders, or the member cannot lead.
+            return False
 
     def make_leader(self, node: Node) -> None:
-        def leads() -> bool:
-            try:
-                self.write("groups/101/leader", self.members()[node])
-                return self.read("groups/101/leader").endswith(f" {node.address}\n")
-            except OSError:  # The group is between two leaders.
-                return False
-
-        self.wait(f"{node.address} leads", leads)
+        self.wait(f"{node.address} leads", lambda: self.takes_lead(node, "101"))
 
     def is_sound(self) -> bool:
         return ('"state": "sound"' in self.read("json/state") and "\nmay_fail 1\n" in "\n" + self.read("machines") and
                 all(node.process for node in self.members()))
 
-    def make_sound(self) -> None:
-        """A verification finds the damage that no call has met."""
+    def make_sound(self, node: Node) -> None:
+        """The state may be older than the node's start. So the node must also show that both its copies work: one
+        leads the controller, and the other passes a verification, which finds the damage that no call has met."""
         def is_verified() -> bool:
             if self.is_sound():
-                return self.run("verify") and self.is_sound()
+                controls = node not in self.members("ctl") or self.takes_lead(node, "ctl")
+                return controls and self.run("verify") and self.is_sound()
             if "rgkvfs repair" in self.read("status"):
                 self.remedies.append("rgkvfs repair")
                 self.run("repair")

@@ -299,8 +299,11 @@ static void P121_a_missing_log_or_directory_is_damage_and_ends_no_node(void **st
         w.manifest.replicas[0].blank = false;
         w.opens_hang = true;
         start(&w);
+        ticks_for(&w, 100000);
         step(&w, (struct node_input){.kind = NODE_REPLICA_OPENED, .replica = 1, .recovered = &lost,
                                      .err = is_error ? RGKV_NOT_FOUND : RGKV_OK});
+        ticks_for(&w, 100000);
+        assert_int_equal(w.lost, 1); /* The report does not wait for the next poll. */
         ticks_for(&w, 20000000);
         assert_false(w.failed);
         assert_true(disk_watch_signs(w.n, w.n->replicas[0]).flags & DISK_DAMAGED);
