@@ -271,6 +271,16 @@ static void loss_outlasts_restarts(struct sim *s)
     works_without(s, c.whole);
 }
 
+/* 0 if the machine's member does not run. */
+static uint64_t term_of(const struct sim_machine *m)
+{
+    struct raft_status status = {0};
+    struct node_replica_info info;
+    if (m->node && node_replica_info(m->node, 0, &info) && info.raft)
+        raft_status(info.raft, &status);
+    return status.term;
+}
+
 /* The copy has the same boot epoch, and a seal that fits its log. The group is idle afterwards. */
 static void recent_copy_catches_up(struct sim *s)
 {
@@ -279,10 +289,52 @@ static void recent_copy_catches_up(struct sim *s)
     struct sim_copy *copy = machine_copy(m);
     keys_put(s, 100);
     pass(s, 2000);
+    uint64_t term = term_of(m);
     machine_crash(s, m);
     machine_set_back(m, copy);
     machine_up(s, m->index);
+    pass(s, 500); /* The member opens its files. */
     within(s, 3000, truth_caught_up, "the member catches up");
+    check(s, term_of(m) > term + RAFT_TERM_MARGIN, "the member skips the terms in which it may have voted");
+    becomes_sound(s);
+    works_without(s, c.whole);
+}
+
+/* The failed batch stays in the cache, because the truncation fails too. */
+static void failed_sync_leaves_no_hole(struct sim *s)
+{
+    struct cast c = begin(s, GROUP);
+    struct sim_machine *m = follower(s, &c);
+    appenders_start(s, 50000);
+    pass(s, draw(s, 500));
+    vfs_mem_fail(m->disk, VFS_MEM_SYNC, 1, RGKV_IO);
+    vfs_mem_fail(m->disk, VFS_MEM_TRUNCATE, 1, RGKV_IO);
+    pass(s, 8000);
+    appenders_stop(s);
+    uint64_t term = term_of(m);
+    cut_off(s, m, true);
+    machine_crash(s, m);
+    machine_up(s, m->index);
+    pass(s, 1000);
+    check(s, term && term_of(m) == term, "the log is whole after a crash");
+    cut_off(s, m, false);
+}
+
+static void loss_without_seal_halts(struct sim *s)
+{
+    struct cast c = begin(s, GROUP);
+    char dir[96], seal[VFS_PATH_BYTES];
+    set_healing(s, HEAL_S_DEFAULT);
+    sickness_strike(s, c.bad, GROUP);
+    crash_with_lost_tail(s, &c, 100);
+    disk_dir(&c.bad->stored[0], dir, sizeof(dir));
+    vfs_path(seal, dir, WAL_SEAL_NAME);
+    vfs_mem_damage(c.bad->disk, seal, DAMAGE_MISSING, 0, 0);
+    cut_off(s, c.bad, true);
+    machine_up(s, c.bad->index);
+    pass(s, 1000);
+    check(s, !term_of(c.bad), "the member takes no part");
+    cut_off(s, c.bad, false);
     becomes_sound(s);
     works_without(s, c.whole);
 }
@@ -295,5 +347,7 @@ const struct scenario scenarios_bad_disks[] = {
     {"BD4", "A member that takes no entries does not count", 6, -1, member_without_entries_does_not_count},
     {"BD5", "A loss of entries outlasts restarts", 6, -1, loss_outlasts_restarts},
     {"BD6", "A data directory from a moment ago catches up", 6, -1, recent_copy_catches_up},
+    {"BD7", "A failed sync leaves no hole in the log", 6, -1, failed_sync_leaves_no_hole},
+    {"BD8", "A log without its seal is replaced", 6, -1, loss_without_seal_halts},
     {0},
 };
