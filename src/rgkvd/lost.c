@@ -14,6 +14,7 @@
 #include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
 #include "store/smallfile.h"
+#include "store/wal_seal.h"
 
 #define ANSWER_MS 1000
 
@@ -61,13 +62,11 @@ static enum rgkv_err check_gone(const struct options *o, struct buf *why)
 /* ---- what may be missing ---- */
 
 /* The time of a replica's last change, which is the time of its newest log file. */
-static time_t last_written(const char *data, const struct manifest_replica *r)
+static time_t last_written(const char *log_dir)
 {
-    char path[VFS_PATH_BYTES];
     struct stat st;
     time_t newest = 0;
-    snprintf(path, sizeof(path), "%s/replicas/%lu-%lu-%lu/wal", data, r->gid, r->incarnation, r->member);
-    DIR *dir = opendir(path);
+    DIR *dir = opendir(log_dir);
     for (const struct dirent *e; dir && (e = readdir(dir));)
         if (e->d_name[0] != '.' && fstatat(dirfd(dir), e->d_name, &st, 0) == 0)
             newest = MAX(newest, st.st_mtime);
@@ -76,9 +75,21 @@ static time_t last_written(const char *data, const struct manifest_replica *r)
     return newest;
 }
 
-static void print_replica(const char *data, const struct manifest_replica *r, struct buf *out)
+/* A start also writes to the log, so only the log's position shows which of two copies has more changes. */
+static void print_position(struct vfs *v, const char *log_dir, const struct wal_identity *id, struct buf *out)
 {
-    time_t at = last_written(data, r);
+    struct seal seal;
+    if (seal_open(&seal, v, log_dir, id))
+        return;
+    const struct seal_record *s = &seal.newer;
+    buf_printf(out, "  %-16s its log reaches term %lu, entry %lu%s\n", "", s->last.term, s->last.index,
+               raft_entry_is_before(s->last, s->lost) ? ", and has lost later entries" : "");
+    seal_close(&seal, v);
+}
+
+static void print_replica(const char *log_dir, const struct manifest_replica *r, struct buf *out)
+{
+    time_t at = last_written(log_dir);
     char text[64] = "never";
     struct tm parts;
     if (at && localtime_r(&at, &parts))
@@ -92,17 +103,23 @@ static void print_replica(const char *data, const struct manifest_replica *r, st
         buf_printf(out, "  the controller   last written %s%s\n", text, r->old ? " (an older copy)" : "");
 }
 
-static void print_consequences(const struct options *o, const struct manifest *m, struct buf *out)
+static void print_consequences(struct vfs *v, const struct options *o, const struct manifest *m, struct buf *out)
 {
     buf_printf(out, "The node at %s goes on with what it has, without", m->addr);
     for (unsigned i = 0; i < o->n_lost; i++)
         buf_printf(out, " %s", o->lost[i]);
     buf_printf(out, ":\n");
-    for (unsigned i = 0; i < m->n_replicas; i++)
-        print_replica(o->data, &m->replicas[i], out);
+    ARRAY_FOR_EACH(const struct manifest_replica, r, m->replicas, m->n_replicas) {
+        char log_dir[VFS_PATH_BYTES];
+        snprintf(log_dir, sizeof(log_dir), "%s/replicas/%lu-%lu-%lu/wal", o->data, r->gid, r->incarnation, r->member);
+        print_replica(log_dir, r, out);
+        if (!r->rebuilding)
+            print_position(v, log_dir, &(struct wal_identity){m->cluster, r->gid, r->incarnation, r->member}, out);
+    }
     buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "
-                    "machine is left that wrote\n"
-                    "later, use that one. If a lost machine comes back after all, the data on its disk is refused.\n");
+                    "machine is left whose log\n"
+                    "reaches further, use that one. If a lost machine comes back after all, the data on its disk is "
+                    "refused.\n");
 }
 
 /* ---- the groups that this node lacks ---- */
@@ -250,7 +267,7 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
     if (!err && o->salvage)
         note_salvage(m, out);
     if (!err && o->n_lost) {
-        print_consequences(o, m, out);
+        print_consequences(v, o, m, out);
         print_lacking(o, m, buf_bytes(&groups), out);
         choose_format(o, m, &others, out);
     }

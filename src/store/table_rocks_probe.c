@@ -58,6 +58,9 @@ static enum rgkv_err open_read_only(const struct table_rocks *t, rocksdb_t **ret
         text = NULL;
         *ret_db = open_with(t, "best_efforts_recovery=true", &text);
     }
+    char *suffix = text ? strstr(text, ".ldb") : NULL; /* RocksDB names a missing file as LevelDB would. */
+    if (suffix)
+        memmove(suffix, ".sst", strlen(".sst"));
     return table_rocks_failed(text, why);
 }
 

@@ -17,7 +17,7 @@
 
 #include "base/mutant.h"
 
-#define WAY_OUT "do not repair or remove any file: see FAILURES in rgkvd(8)"
+#define WAY_OUT "do not repair or remove any file: see FAILURES in rgkvd(8), and --salvage if no other copy is left"
 
 struct recovery {
     struct wal *w;
@@ -376,13 +376,18 @@ static enum rgkv_err read_seal(struct recovery *r)
     return err == RGKV_NOT_FOUND || err == RGKV_DAMAGED ? RGKV_OK : io_failed(r, err);
 }
 
-/* Only a log of an older release may lack its seal. */
-static enum rgkv_err check_sealed_files(struct recovery *r)
+static enum rgkv_err check_sealed_segment(struct recovery *r)
 {
-    const struct seal *seal = &r->w->seal;
-    if (!seal->file && r->must_have_seal && !MUTANT(wal_seal_optional))
+    uint64_t sealed = r->w->seal.newer.segment;
+    return sealed > newest_number(r) && !MUTANT(wal_seal_ignored) ? missing(r, sealed) : RGKV_OK;
+}
+
+/* Only a log of an older release may lack its seal. */
+static enum rgkv_err check_has_seal(struct recovery *r)
+{
+    if (!r->w->seal.file && r->must_have_seal && !MUTANT(wal_seal_optional))
         return FAILURE(r->why, RGKV_DAMAGED, "%s/" WAL_SEAL_NAME " is missing or damaged; " WAY_OUT, r->w->dir);
-    return seal->newer.segment > newest_number(r) && !MUTANT(wal_seal_ignored) ? missing(r, seal->newer.segment) : RGKV_OK;
+    return RGKV_OK;
 }
 
 /* The table may have extents in a lost tail, so that segment stays as it is, and the next write begins a new one. */
@@ -407,12 +412,13 @@ static enum rgkv_err read_log(struct recovery *r)
 {
     enum rgkv_err err = sync_and_evict(r, newest_number(r));
     err = err ? err : read_seal(r);
+    err = err ? err : check_sealed_segment(r);
     err = err ? err : choose_segments(r);
     for (size_t i = r->n_unneeded; !err && i + 1 < r->n_numbers; i++)
         err = recover_older_segment(r, r->numbers[i]);
     err = err ? err : recover_segment(r, newest_number(r), NULL);
     err = err ? err : check_commit(r);
-    err = err ? err : check_sealed_files(r);
+    err = err ? err : check_has_seal(r);
     if (!err)
         compare_with_seal(r);
     if (!r->read_error.len || (!err && !r->is_shortened))

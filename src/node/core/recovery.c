@@ -28,10 +28,22 @@ static unsigned encode_entries(const struct node *n, const struct replica *r, st
     return 2;
 }
 
+/* A damaged log may have lost even the controller's first command. If the log has it, the repetition is refused. */
+static unsigned encode_first_command(const struct node *n, const struct replica *r, struct blob **ret_entry)
+{
+    struct admin_founders founders;
+    if (!r->ctrl || ctrl_initialised(r->ctrl) || !r->desc.founding.n || !raft_lacks_entries(r->raft))
+        return 0;
+    struct ctrl_command init = admin_first_command(n, r, &founders);
+    *ret_entry = ctrl_command_encode(&init);
+    return 1;
+}
+
 void recovery_go_on_alone(struct node *n, struct replica *r)
 {
-    struct blob *entries[2];
-    unsigned count = encode_entries(n, r, entries);
+    struct blob *entries[3];
+    unsigned count = encode_first_command(n, r, entries);
+    count += encode_entries(n, r, entries + count);
     replica_step(n, r, &(struct raft_input){.kind = RAFT_ALONE, .n_payloads = count, .payloads = entries});
     for (unsigned i = 0; i < count; i++)
         blob_unref(entries[i]);

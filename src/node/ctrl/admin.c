@@ -391,22 +391,28 @@ void admin_step_down(struct node *n, struct replica *r)
 }
 
 /* The founding controllers are part of it: from then on the wish is in the table (P20). */
+struct ctrl_command admin_first_command(const struct node *n, const struct replica *r, struct admin_founders *founders)
+{
+    struct ctrl_join_group *g = &founders->group;
+    *g = (struct ctrl_join_group){.n = r->desc.founding.n};
+    for (unsigned i = 0; i < g->n; i++) {
+        const struct raft_member *m = &r->desc.founding.members[i];
+        ASSERT(m->id == i + 1);
+        memcpy(g->addrs[i], m->addr, ADDR_BYTES_MAX);
+        founders->nodes[i] = m->node;
+    }
+    return (struct ctrl_command){.op = CTRL_INIT, .cluster = n->manifest.cluster, .nshards = r->desc.nshards,
+                                 .n_groups = 1, .groups = g, .n_gids = g->n, .gids = founders->nodes};
+}
+
 static void initialise(struct node *n, struct replica *r)
 {
-    struct ctrl_join_group g = {.n = r->desc.founding.n};
-    uint64_t nodes[MEMBERS_MAX];
+    struct admin_founders founders;
     struct raft_status s;
     raft_status(r->raft, &s);
     if (s.commit < s.last_index)
         return; /* it may be under way */
-    for (unsigned i = 0; i < g.n; i++) {
-        const struct raft_member *m = &r->desc.founding.members[i];
-        ASSERT(m->id == i + 1);
-        memcpy(g.addrs[i], m->addr, ADDR_BYTES_MAX);
-        nodes[i] = m->node;
-    }
-    struct ctrl_command init = {.op = CTRL_INIT, .cluster = n->manifest.cluster, .nshards = r->desc.nshards,
-                                .n_groups = 1, .groups = &g, .n_gids = g.n, .gids = nodes};
+    struct ctrl_command init = admin_first_command(n, r, &founders);
     replica_propose_ctrl(n, r, &init);
 }
 

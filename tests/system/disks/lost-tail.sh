@@ -44,6 +44,8 @@ append 21 30
 crash_after 3 30
 node_kill 2
 cut_at 3 26
+entry_of() { "$rgkvd" --data "$work/node$1" --lost "${node_addr[2]}" | sed -n '/group 101/{n;s/.*, entry //p}'; }
+check "--lost shows which log reaches further" test "$(entry_of 3)" -gt "$(entry_of 1)"
 check "--lost is accepted" "$rgkvd" --data "$work/node3" --lost "${node_addr[1]},${node_addr[2]}" --yes
 node_again 3
 remount
@@ -76,8 +78,9 @@ nodes_start 1 1 2
 mount_start a timeout=60 && join_all 101 || exit 1
 append 1 20
 crash_after 1 20
+truncate -s 0 "$work"/node1/replicas/0-*/wal/*.wal # The controller has lost all that it knew.
 printf X | dd of="$(segment_of 1)" bs=1 seek="$(offset_of 1 11)" conv=notrunc status=none
-salvaged 10 "wal is damaged at offset"
+salvaged 10 "wal is damaged at offset.*--salvage"
 append 11 20
 crash_after 1 20
 cut_at 1 16

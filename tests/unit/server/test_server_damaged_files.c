@@ -217,6 +217,16 @@ static void P120_no_damaged_file_costs_another_one(void **state)
     expect_all_rows();
 }
 
+static void a_missing_file_is_named(void **state)
+{
+    glob_t all = find("copy/table.2/*.sst");
+    for (char **path = all.gl_pathv; *path; path++) {
+        assert_true(is_refused(*path, MISSING, 0));
+        assert_non_null(strstr(buf_string(&why), *path));
+    }
+    globfree(&all);
+}
+
 static void P120_a_manifest_that_has_lost_a_flush_is_not_taken_for_a_crash(void **state)
 {
     glob_t manifest = find(MANIFEST);
@@ -303,6 +313,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(P120_no_damaged_file_costs_another_one),
+        TEST(a_missing_file_is_named),
         TEST(P120_a_manifest_that_has_lost_a_flush_is_not_taken_for_a_crash),
         TEST(P120_an_interrupted_ingestion_excuses_no_older_file),
         TEST(the_file_of_an_interrupted_flush_is_removed),

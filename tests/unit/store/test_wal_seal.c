@@ -1,4 +1,6 @@
 /* A log notices each loss of what it has sealed (P117), and can be salvaged (P119). */
+#include <stdio.h>
+
 #include "store/wal_internal.h"
 #include "tests/unit/wal_world.h"
 
@@ -189,6 +191,20 @@ static void a_salvage_keeps_the_entries_before_the_damage_through_a_power_cut_at
     }
 }
 
+/* The header of the segment before the missing one still asks for segments that were dropped since. */
+static void a_missing_newest_segment_is_named(void **state)
+{
+    struct world *w = *state;
+    char name[32];
+    w->options.segment_bytes = 700;
+    sealed_log(w);
+    must(wal_compact(w->wal, w->wal->segments[2].base_index + 1, NULL));
+    wal_seal(w->wal);
+    snprintf(name, sizeof(name), "%016lx.wal", wal_last_segment(w->wal)->number);
+    lose_segment(w, w->wal->n_segments - 1, DAMAGE_MISSING);
+    assert_non_null(strstr(buf_string(&w->why), name));
+}
+
 static void a_salvage_loses_no_entry_for_damage_that_the_table_covers(void **state)
 {
     struct world *w = *state;
@@ -235,6 +251,7 @@ int main(void)
         TEST(a_loss_that_raft_has_found_outlasts_a_restart),
         TEST(a_failed_write_seals_the_entries_before_it),
         TEST(one_bad_slot_is_written_anew_and_two_are_damage),
+        TEST(a_missing_newest_segment_is_named),
         TEST(an_unreadable_block_matters_only_before_the_sealed_end),
         TEST(a_salvage_keeps_the_entries_before_the_damage_through_a_power_cut_at_each_call),
         TEST(a_salvage_loses_no_entry_for_damage_that_the_table_covers),
