@@ -60,7 +60,7 @@
     X(RESTORES, "0.14.0", "rollbacks that always end; true sizes of held clones; schedules beside wrong clocks")       \
     X(GROWTH, "0.14.0", "machines that add room and speed; healing without a spare; moves that wait for room")         \
     X(DATA_PATH, "0.14.0", "followers that relay large writes; logs that reuse their files; local reads without TLS")  \
-    X(EXTENTS, "0.14.0", "large files that are written to each disk once; volumes that read straight from the disk") \
+    X(EXTENTS, "0.14.0", "large files that are written to each disk once; volumes that read straight from the disk")   \
     X(BAD_DISKS, "0.15.0", "members that notice a shortened log; deleting damaged files; spares for failing disks")
 
 enum format {

@@ -146,7 +146,8 @@ static void collect_small(struct collector *c, const struct queue_item *i, struc
     rows->err = before;
 }
 
-/* A generation is begun with what is left and then ended: it has few rows, or goes as a range. `size`: le64 its bytes, or empty. */
+/* A generation is deleted in one call, even beyond the budget: it has few rows, or takes one range deletion.
+ * `size` is the file's size in bytes as le64, or empty. */
 static void collect_generation(struct collector *c, const struct queue_item *i, struct bytes size)
 {
     bool unread = goes_unread(c->k, i);

@@ -20,7 +20,8 @@ void refusals_accepted(struct refusals *r, const char *addr);
 /* Returns true if waiting is useless until a person has changed the key. */
 bool refusals_lock_out(const struct refusals *r, const struct ctrl_view *v, bool controller_reached);
 
-#define LOCKOUT_EAGER_US 10000000u /* A volume survives a shorter lockout, so the client does not pause before. */
+/* The client retries without a back-off for this long, because a volume survives a lockout that ends in this time. */
+#define LOCKOUT_EAGER_US 10000000u
 #define LOCKOUT_PAUSE_US_MAX 60000000u
 
 /* The back-off of a client that is locked out. {0}: the lockout has just begun. */

@@ -170,7 +170,7 @@ static bool refuse_if_entries_lost(struct node *n, struct replica *r, const stru
         return false;
     refuse_replica(n, r, RGKV_DAMAGED,
                    "its log has lost entries, and the group has no other voter. To continue without those changes, "
-                   "stop the node and run rgkvd --data DIRECTORY --salvage");
+                   "stop the node and run rgkvd --data DIRECTORY --salvage: see rgkv-recovery(7)");
     return true;
 }
 
@@ -224,7 +224,8 @@ static void recover_alone(struct node *n, struct replica *r)
     }
     struct raft_status status;
     raft_status(r->raft, &status);
-    node_event(n, "group %lu: %s were given up as lost for ever: "
+    node_event(n,
+               "group %lu: %s were given up as lost for ever: "
                "it continues with the data of member %lu, up to entry %lu",
                r->desc.gid, raft_lacks_entries(r->raft) ? "the last entries of its log" : "most of its members",
                r->desc.member, status.last_index);
@@ -291,7 +292,8 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     enum rgkv_err err = open_table(n, r, i->kv);
     if (err) {
         refuse_replica(n, r, disk_error_may_pass(err) ? err : RGKV_DAMAGED,
-                       "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
+                       disk_error_may_pass(err) ? "its table cannot be read: see FAILURES in rgkvd(8)"
+                                                : "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
         return;
     }
     if (refuse_if_old(n, r, w)) {

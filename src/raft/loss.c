@@ -24,7 +24,9 @@ struct raft_entry_id raft_last_promised(const struct raft *r)
  * memory; the leader's own term is then an upper bound. */
 bool raft_loss_is_shown(struct raft *r, const struct raft_message *heartbeat)
 {
-    if (heartbeat->log_index <= raft_log_last(&r->log) || MUTANT(heartbeat_unverified) || MUTANT(loss_unnoticed))
+    if (heartbeat->log_index <= raft_log_last(&r->log) || MUTANT(loss_unnoticed))
+        return false;
+    if (MUTANT(heartbeat_unverified)) /* That bug's heartbeats name entries that nobody has acknowledged. */
         return false;
     struct raft_entry_id named = {heartbeat->log_index, heartbeat->log_term ? heartbeat->log_term : heartbeat->term};
     r->lost = raft_later_entry(r->lost, named);
@@ -32,7 +34,8 @@ bool raft_loss_is_shown(struct raft *r, const struct raft_message *heartbeat)
     return true;
 }
 
-/* A leader may later replace the entries that have made up for the loss, and the loss must not return then. */
+/* Forget the loss once the log has caught up. Otherwise a leader that later truncates the log would make
+ * raft_lacks_entries() true again. */
 void raft_loss_collect(struct raft *r, struct raft_ready *ready)
 {
     if (!raft_lacks_entries(r))

@@ -124,7 +124,7 @@ static enum rgkv_err make_dir(struct vfs *v, const char *dir)
     return err ? err : vfs_sync_parent(v, dir);
 }
 
-/* The set's directory may have vanished with the copy that this one replaces. */
+/* The parent directory, replicas/, may have vanished with the damaged copy, so it is created again if necessary. */
 static enum rgkv_err make_replica_dir(struct replica_files *f)
 {
     enum rgkv_err err = make_dir(f->vfs, f->dir);
@@ -185,7 +185,8 @@ static enum rgkv_err open_log(struct replica_files *f, struct wal_recovered *ret
     return err ? err : wal_open(f->vfs, path, &f->identity, &options, &f->wal, ret_recovered, why);
 }
 
-/* The process that wrote `current` may have ended before that file was durable. The table before goes only then. */
+/* The process that wrote `current` may have ended before that file was durable. So sync the directory before deleting
+ * the previous table. */
 static enum rgkv_err remove_other_tables(struct replica_files *f, struct buf *why)
 {
     char keep[32];

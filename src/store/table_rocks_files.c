@@ -154,7 +154,7 @@ void table_rocks_file_remove(const struct table_rocks *t, const char *name)
     mem_free(path);
 }
 
-/* RocksDB also tries the name that LevelDB gave a file, and reports the last one. */
+/* If N.sst is missing, RocksDB also tries LevelDB's name N.ldb, so the error may have either suffix. */
 bool table_rocks_lost_ingestion(const struct table_rocks *t, const char *error)
 {
     if (!strstr(error, "No such file") || (!strstr(error, ".sst") && !strstr(error, ".ldb")))

@@ -59,8 +59,8 @@ static enum rgkv_err open_read_only(const struct table_rocks *t, rocksdb_t **ret
         *ret_db = open_with(t, "best_efforts_recovery=true", &text);
     }
     char *suffix = text ? strstr(text, ".ldb") : NULL; /* RocksDB names a missing file as LevelDB would. */
-    if (suffix)
-        memmove(suffix, ".sst", strlen(".sst"));
+    for (const char *real = ".sst"; suffix && *real;)
+        *suffix++ = *real++;
     return table_rocks_failed(text, why);
 }
 

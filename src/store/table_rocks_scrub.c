@@ -88,8 +88,8 @@ static enum rgkv_err read_files(const struct table_rocks *t, struct table_snapsh
     return is_refused && attempt == ATTEMPT_DIRECT && err == RGKV_IO ? RGKV_NOT_PERMITTED : err;
 }
 
-/* The first attempt may meet a manifest that is being written. No error of the disk leads to the page cache, which
- * would hide a bad sector. */
+/* The first attempt may meet a manifest that is being written. The second attempt uses the page cache only if the
+ * file system lacks O_DIRECT, because the cache would hide a bad sector. */
 static enum rgkv_err read_twice(const struct table_rocks *t, struct table_snapshot *s, struct bytes from,
                                 struct bytes to, struct buf *why)
 {

@@ -51,7 +51,7 @@ static enum rgkv_err write_seal(struct wal *w, uint64_t term, unsigned slots)
 }
 
 /* Must precede each write of `term` to the log. An ordinary election stays within the margin, and costs no write here.
- * A loss always exceeds the margin, so the seal has the loss before the log goes on. */
+ * After a loss of entries the term always jumps beyond the margin, so this call also records the loss in the seal. */
 static enum rgkv_err allow_term(struct wal *w, uint64_t term)
 {
     return term > w->seal.older.term_max ? write_seal(w, term, WAL_SEAL_SLOTS) : RGKV_OK;

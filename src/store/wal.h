@@ -46,7 +46,7 @@ struct wal_options {
     bool must_have_seal;           /* Otherwise a missing or damaged seal is made anew. */
     bool salvages;                 /* A damaged log is cut off at the damage, for good (P119). */
     uint64_t wanted_after;         /* entries up to here are not given, and need not be read: a table has them */
-    const char *table;             /* That table's path, or NULL. With a path, a log that begins later is DAMAGED. */
+    const char *table;             /* That table's path, or NULL. If set, a gap between table and log gives DAMAGED. */
     struct wal_spares *spares;     /* Borrowed until wal_close. NULL: no segment is reused. */
     struct wal_places *places;     /* Borrowed until wal_close, and new for each wal_open. May be NULL. */
 };

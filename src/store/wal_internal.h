@@ -83,7 +83,8 @@ MUST_USE enum rgkv_err wal_reserve(struct wal *w, uint64_t to);
 /* The reserve for hard state; that it cannot be had is found out again by the next batch. */
 void wal_reserve_if_possible(struct wal *w);
 
-struct seal_record wal_seal_record(const struct wal *w, uint64_t term); /* Of the log as it is, and `term` allowed. */
+/* Returns the seal record for the log's present end. Its term_max is at least `term` + RAFT_TERM_MARGIN. */
+struct seal_record wal_seal_record(const struct wal *w, uint64_t term);
 /* Writes the segment `number` with the entries of `b`, as a log of its own. Only wal_close may follow. */
 MUST_USE enum rgkv_err wal_rewrite(struct wal *w, uint64_t number, struct raft_entry_id base, const struct wal_batch *b);
 /* `numbers` are those of the n > 0 segment files, and `applied` is the table's position. Only wal_close may follow. */

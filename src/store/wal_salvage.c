@@ -69,7 +69,8 @@ static enum rgkv_err read_segment(struct salvage *s, const struct wal *w, uint64
     return err;
 }
 
-/* Without a seal nobody knows what is lost, so the member vouches for no entry of any term that it may have had. */
+/* Without a seal the extent of the loss is unknown. So `lost` gets a term above all that the member may have had, and
+ * the member votes only for a candidate whose log reaches that term. */
 static struct seal_record seal_after(const struct wal *w, const struct salvage *s, uint64_t newest_number)
 {
     const struct seal_record *old = &w->seal.newer;

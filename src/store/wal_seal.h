@@ -20,7 +20,7 @@ struct seal_record {
     struct raft_entry_id last; /* The last entry of that part of the log. */
     uint64_t commit;
     uint64_t term_max;         /* The log gets no higher term until a newer record allows that term. */
-    struct raft_entry_id lost; /* The log has lost its entries up to this one, and lacks them still. {0}: none. */
+    struct raft_entry_id lost; /* The last entry of a lost tail that the log still lacks. {0}: none. */
 };
 
 struct seal {              /* {0} is a seal without a file. */

@@ -15,7 +15,7 @@
 
 #define MULTIPART_PIECES_MAX 4u         /* Unacknowledged pieces of one value. */
 #define MULTIPART_BYTES_MAX (64u << 20) /* Of a mount. Beyond it each upload has one piece at a time. */
-#define MULTIPART_RENEW_MS 29000u       /* No other timer has this period (tests/tools/timers.c). */
+#define MULTIPART_RENEW_MS 29000u       /* Keep it unique: tests/tools/timers.c finds the timer by this period. */
 
 static_assert(MULTIPART_RENEW_MS <= UPLOAD_TTL_US / 1000 / 10, "an upload outlasts several failed renewals");
 

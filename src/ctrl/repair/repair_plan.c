@@ -92,8 +92,9 @@ static bool later_run_has_ended(const struct fleet *f, const struct copy_damage 
     return r && !r->running && r->run > d->run && r->result != RESULT_STOPPED;
 }
 
-/* A damage is *doubted* if its member runs and reports none, and nothing else would end the record: no repair is
- * possible, or a verification has run, which leaves the controller out. An audit then checks the member itself. */
+/* A recorded damage is *doubted* if its member runs and no longer reports damage, and nothing else would clear the
+ * record. That is so if no repair is possible, or if the member is a controller and a later verification has ended:
+ * verifications skip the controller. An audit then checks the member itself. */
 static bool is_doubted(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;

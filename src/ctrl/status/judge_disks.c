@@ -130,7 +130,7 @@ static void advise_healing(const struct status *s, uint64_t node, struct problem
         buf_printf(&p->advice, " The spare %s replaces the machine in %s.", fleet_addr(&f, h.spare),
                    phrase_duration(h.left_us).text);
     else if (h.state == HEALING_DRAIN_DUE)
-        buf_printf(&p->advice, " Its copies go to the other machines in %s.", phrase_duration(h.left_us).text);
+        buf_printf(&p->advice, " The machine's copies go to the others in %s.", phrase_duration(h.left_us).text);
 }
 
 /* Healing makes such a machine a spare, which nobody should rely on. */

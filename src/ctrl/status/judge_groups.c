@@ -90,7 +90,7 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     if (2 * g->silent >= g->group.n)
         buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
     else if (has_lost_entries(s, g))
-        buf_printf(&p->advice, "Bring back a machine that has those entries. If there is none, continue with rgkvd "
+        buf_printf(&p->advice, "Bring back a machine that has the lost entries. If there is none, continue with rgkvd "
                                "--lost: see \"A log has lost entries\" in rgkv-recovery(7).");
     else if (stopped)
         buf_printf(&p->advice,

@@ -141,7 +141,8 @@ void problems_explain_no_controller(struct problems *list, const char *leader, c
 const struct problem *problem_find(const struct problems *list, enum problem_kind kind); /* The first, or NULL. */
 enum cluster_state problems_state(const struct problems *list);
 bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
-/* Appends the state, a colon and the worst problem, without a newline. Only notices of refused writes count. */
+/* Appends the state, a colon and the worst problem, without a newline. For a sound cluster it names an
+ * unfinished rollback, or else a full directory, or else a silent owner, and no other notice. */
 void problems_print_summary(const struct problems *list, struct buf *out);
 /* Appends the text and the advice for two machines whose messages keep pausing. */
 void problem_explain_stutter(struct problem *p, const char *addr, const char *other);

@@ -21,7 +21,8 @@ struct replica_faults { /* Of a replica. Kept while the replica is halted. */
     bool damaged;       /* A checksum was wrong, or a file was missing or short. */
     bool lacks_entries; /* raft_lacks_entries(), as it was last logged. */
     struct recheck recheck;
-    uint64_t fails_until_us, shortage_until_us, unusable_until_us; /* Ends of the flags with these names. */
+    /* Times at which DISK_FAILS, DISK_SHORTAGE and DISK_UNUSABLE expire. */
+    uint64_t fails_until_us, shortage_until_us, unusable_until_us;
 };
 
 void disk_watch_begun(struct node *n, const struct node_effect *e); /* For every effect that is handed out. */

@@ -14,7 +14,7 @@ if [ $# = 1 ]; then # One seed, in its own namespaces.
     exit
 fi
 
-seeds="2 6 375" # All copies vanish under a running node; a bad extent; a log loses its end.
+seeds="2 6 375" # In order: a running node loses all its copies; an extent is damaged; a log loses its end.
 [ -z "${RGKVFS_FULL:-}" ] || seeds=$(seq 30)
 check "all seeds pass" xargs -n 1 -P "${JOBS:-3}" "$top_srcdir/tests/isolate.sh" "$0" <<<"${SEEDS:-$seeds}"
 done_testing
