@@ -101,8 +101,10 @@ void raft_append_take(struct raft *r, const struct raft_message *m)
 
 void raft_receive_heartbeat(struct raft *r, const struct raft_message *m)
 {
-    if (raft_loss_is_shown(r, m))
+    if (raft_loss_is_shown(r, m)) {
+        raft_become_follower(r, r->hard.term + RAFT_TERM_MARGIN + 1, 0); /* Votes may be lost too (P118). */
         return;
+    }
     raft_follow(r, m->from);
     if (m->log_term && m->commit == m->log_index && raft_term_at(r, m->log_index) == m->log_term)
         raft_commit_to(r, m->commit);

@@ -287,7 +287,7 @@ void raft_mark_learn(struct raft *r, struct raft_peer *p, const struct raft_mess
 
 /* loss.c */
 struct raft_entry_id raft_last_promised(const struct raft *r); /* The last entry of the log, or a later lost one. */
-/* True if the heartbeat names an entry beyond the log. The call has then recorded the loss and raised the term. */
+/* True if the heartbeat names an entry beyond the log. The call has then recorded the loss. */
 bool raft_loss_is_shown(struct raft *r, const struct raft_message *heartbeat);
 void raft_loss_collect(struct raft *r, struct raft_ready *ready);
 

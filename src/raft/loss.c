@@ -30,7 +30,6 @@ bool raft_loss_is_shown(struct raft *r, const struct raft_message *heartbeat)
         return false;
     struct raft_entry_id named = {heartbeat->log_index, heartbeat->log_term ? heartbeat->log_term : heartbeat->term};
     r->lost = raft_later_entry(r->lost, named);
-    raft_become_follower(r, r->hard.term + RAFT_TERM_MARGIN + 1, 0);
     return true;
 }
 

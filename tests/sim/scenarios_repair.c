@@ -283,14 +283,14 @@ static void expect_kept(struct sim *s, uint64_t gid, unsigned machine, uint64_t 
     check(s, member_on(s, gid, machine) == member, "the member keeps its copy");
 }
 
-/* Odd seeds hit a majority of the group and of the controller. */
+/* Half of the seeds hit a majority of the group and of the controller. */
 static void long_outage(struct sim *s)
 {
     begin(s, GIDS(GROUP), HEAL_S_DEFAULT);
     uint64_t member = member_on(s, GROUP, FIRST_MACHINE), controller = member_on(s, 0, 0);
     appenders_stop(s);
-    for (unsigned i = 0; i < s->n_machines; i++) {
-        if (i % 3 > s->seed % 2)
+    for (unsigned i = 0, last_hit = draw(s, 2); i < s->n_machines; i++) {
+        if (i % 3 > last_hit)
             continue;
         (draw(s, 2) ? sickness_fail_reads : sickness_fail_writes)(s, &s->machines[i]);
         restart(s, i);
@@ -350,7 +350,7 @@ static void log_damage(struct sim *s, uint64_t gid, unsigned machine)
 /* Two of three copies count as damaged, but their blocks become readable again. */
 static void damage_passes(struct sim *s)
 {
-    uint64_t gid = s->seed % 2 ? GROUP : 0;
+    uint64_t gid = draw(s, 2) ? GROUP : 0;
     unsigned machine = gid ? FIRST_MACHINE : 0;
     begin(s, GIDS(GROUP), 0);
     uint64_t member = member_on(s, gid, machine);
@@ -399,13 +399,14 @@ static void repair_in_place_fails(struct sim *s)
     struct sim_machine *m = &s->machines[FIRST_MACHINE];
     uint64_t member = rot(s, FIRST_MACHINE);
     verify(s);
-    (s->seed % 3 ? sickness_make_read_only : sickness_fill)(s, m);
+    unsigned variant = draw(s, 3);
+    (variant ? sickness_make_read_only : sickness_fill)(s, m);
     appenders_stop(s);
     keys_put(s, 3000); /* The new copy exceeds the space that the old one frees. */
     appenders_start(s, 500000);
     check(s, command(s, VERIFY_REPAIR) == RGKV_OK, "the repair is accepted");
     pass(s, 20000);
-    if (s->seed % 3 == 2)
+    if (variant == 2)
         machine_down(s, FIRST_MACHINE);
     set_healing(s, SHORT_HEAL_S);
     expect_spare(s, member);

@@ -1,5 +1,6 @@
 #include "node/core/recovery.h"
 
+#include "node/core/first_command.h"
 #include "node/internal.h"
 
 bool recovery_choose_format(struct manifest *m)
@@ -31,10 +32,10 @@ static unsigned encode_entries(const struct node *n, const struct replica *r, st
 /* A damaged log may have lost even the controller's first command. If the log has it, the repetition is refused. */
 static unsigned encode_first_command(const struct node *n, const struct replica *r, struct blob **ret_entry)
 {
-    struct admin_founders founders;
+    struct first_members founders;
     if (!r->ctrl || ctrl_initialised(r->ctrl) || !r->desc.founding.n || !raft_lacks_entries(r->raft))
         return 0;
-    struct ctrl_command init = admin_first_command(n, r, &founders);
+    struct ctrl_command init = first_command(n, r, &founders);
     *ret_entry = ctrl_command_encode(&init);
     return 1;
 }

@@ -1,6 +1,7 @@
 /* The controller's leader: administrators' commands, the nodes' polls, reads of the controller, and the plan.
  *
  * Views are answers to polls: held until there is a newer one (P30), given only by a leader that heard of a quorum lately. */
+#include "node/core/first_command.h"
 #include "node/internal.h"
 
 #include <stdio.h>
@@ -390,29 +391,14 @@ void admin_step_down(struct node *n, struct replica *r)
     r->plan = NULL;
 }
 
-/* The founding controllers are part of it: from then on the wish is in the table (P20). */
-struct ctrl_command admin_first_command(const struct node *n, const struct replica *r, struct admin_founders *founders)
-{
-    struct ctrl_join_group *g = &founders->group;
-    *g = (struct ctrl_join_group){.n = r->desc.founding.n};
-    for (unsigned i = 0; i < g->n; i++) {
-        const struct raft_member *m = &r->desc.founding.members[i];
-        ASSERT(m->id == i + 1);
-        memcpy(g->addrs[i], m->addr, ADDR_BYTES_MAX);
-        founders->nodes[i] = m->node;
-    }
-    return (struct ctrl_command){.op = CTRL_INIT, .cluster = n->manifest.cluster, .nshards = r->desc.nshards,
-                                 .n_groups = 1, .groups = g, .n_gids = g->n, .gids = founders->nodes};
-}
-
 static void initialise(struct node *n, struct replica *r)
 {
-    struct admin_founders founders;
+    struct first_members founders;
     struct raft_status s;
     raft_status(r->raft, &s);
     if (s.commit < s.last_index)
         return; /* it may be under way */
-    struct ctrl_command init = admin_first_command(n, r, &founders);
+    struct ctrl_command init = first_command(n, r, &founders);
     replica_propose_ctrl(n, r, &init);
 }
 

@@ -13,13 +13,6 @@ struct admin {
     uint64_t plan_next_us;
 };
 
-struct admin_founders {
-    struct ctrl_join_group group;
-    uint64_t nodes[MEMBERS_MAX];
-};
-
-/* Returns the cluster's CTRL_INIT, which points into *founders. `r` is a founding member. */
-struct ctrl_command admin_first_command(const struct node *n, const struct replica *r, struct admin_founders *founders);
 void admin_request(struct node *n, uint64_t conn, const struct msg *m);
 void admin_reply(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
                  const struct ctrl_result *result);
