@@ -17,13 +17,20 @@
 #define REPORT_GAP_US 5000u    /* changes within this travel in one report … */
 #define REPORT_SHARD_US 5u     /* … which takes time for each shard */
 
+/* A new poll has a new timeout. So reports wait while the controller is silent, or else frequent reports would keep
+ * this node at a dead controller for ever. */
+static bool report_replaces_poll(const struct node *n)
+{
+    return n->report_due && (n->poll.held || n->now_us < n->poll.first_sent_us + POLL_HOLD_US);
+}
+
 uint64_t poll_deadline_us(const struct node *n)
 {
     if (n->founder || n->manifest.n_controllers == 0)
         return UINT64_MAX;
     if (!n->poll.id)
         return n->poll.next_us;
-    return n->report_due ? MIN(n->poll.deadline_us, n->poll.report_next_us) : n->poll.deadline_us;
+    return report_replaces_poll(n) ? MIN(n->poll.deadline_us, n->poll.report_next_us) : n->poll.deadline_us;
 }
 
 /* ---- the report ---- */
@@ -124,6 +131,8 @@ static void poll_send(struct node *n)
                     .poll = {.version = n->view.version, .hold_us = POLL_HOLD_US, .delta = n->view_state.accepts_delta, .has_report = !n->view_state.saving}};
     arena_reset(&n->arena);
     make_report(n, &n->arena, &m.poll.report);
+    if (!n->poll.id || n->poll.held)
+        n->poll.first_sent_us = n->now_us;
     n->poll.id = m.id;
     n->poll.sent_us = n->now_us;
     n->poll.held = false;
@@ -180,7 +189,7 @@ static void send_if_due(struct node *n)
         return;
     if (n->poll.id && n->now_us >= n->poll.deadline_us)
         poll_silent(n);
-    if (n->poll.id && (!n->report_due || n->now_us < n->poll.report_next_us))
+    if (n->poll.id && (!report_replaces_poll(n) || n->now_us < n->poll.report_next_us))
         return;
     if (!n->poll.id && n->now_us < n->poll.next_us)
         return;

@@ -7,6 +7,7 @@
 struct poll {
     uint64_t id; /* Request in flight. 0: none, and the next one is due at next_us. */
     uint64_t sent_us, deadline_us, next_us;
+    uint64_t first_sent_us;    /* Time of the first request to this controller since its last reply. */
     uint64_t report_next_us;   /* Earliest time for the next report of a change. */
     unsigned member;           /* Position in the list of controllers. */
     char addr[ADDR_BYTES_MAX]; /* Hint at the leader. It overrides `member` unless it is "". */

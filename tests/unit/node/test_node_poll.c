@@ -1,8 +1,9 @@
-/* Tests when a node logs that no controller leads. The controller's leader holds a node's long poll for a second. */
+/* Tests how a node notices a silent controller. The controller's leader holds a node's long poll for a second. */
 #include "tests/unit/node_outside.h"
 
 #define REPORT_GAP_US 200000u /* Below that second, so each report replaces a held poll. */
 #define REPORTS 50u           /* Together they take twice the time after which the node logs a silence. */
+#define TICK_US 10000u
 
 static void report_often(struct outside *w, bool controller_holds_polls)
 {
@@ -27,10 +28,42 @@ static void a_held_poll_shows_that_a_controller_leads(void **state)
     stop(&w);
 }
 
+/* True if the node polls its second controller within three seconds. Format 0: the node has no view yet. */
+static bool leaves_first_controller(uint32_t format, uint64_t report_gap_us, bool controller_holds_polls)
+{
+    struct outside w = member();
+    strcpy(w.manifest.controllers[w.manifest.n_controllers++], THIRD);
+    start(&w);
+    w.n->view.format = format;
+    bool has_left = false;
+    for (uint64_t us = 0; us < 3000000 && !has_left; us += TICK_US) {
+        if (us % report_gap_us == 0)
+            node_report_soon(w.n);
+        tick(&w, TICK_US);
+        if (controller_holds_polls) {
+            assert_true(us % report_gap_us || w.n->poll.sent_us == w.now_us); /* No report has to wait. */
+            receive(&w, &(struct msg){.kind = MSG_VIEW, .id = w.n->poll.id, .view = {.err = RGKV_PENDING}});
+        }
+        has_left = !strcmp(poll_controller(w.n), THIRD);
+    }
+    stop(&w);
+    return has_left;
+}
+
+static void frequent_reports_do_not_keep_a_node_at_a_dead_controller(void **state)
+{
+    for (uint64_t gap_us = TICK_US; gap_us <= 1000000; gap_us *= 10) {
+        assert_true(leaves_first_controller(0, gap_us, false));
+        assert_true(leaves_first_controller(FORMAT_GATE, gap_us, false));
+        assert_false(leaves_first_controller(FORMAT_GATE, gap_us, true));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_held_poll_shows_that_a_controller_leads),
+        cmocka_unit_test(frequent_reports_do_not_keep_a_node_at_a_dead_controller),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
