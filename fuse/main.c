@@ -623,9 +623,10 @@ static bool take_over(struct program *p, int argc, char **argv)
 static int serve(struct program *p)
 {
     io_flusher_become();
-    embedded_watch_start(&p->embedded_watch, &p->loop, &p->embedded);
+    embedded_watch_start(&p->embedded_watch, &p->mount, &p->embedded);
     uv_run(&p->loop, UV_RUN_DEFAULT);
     release(p);
+    buf_release(&p->mount.embedded_death);
     embedded_stop(&p->embedded);
     return p->exit_status;
 }

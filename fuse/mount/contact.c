@@ -126,6 +126,18 @@ MUST_USE static enum rgkv_err wait_settled(struct contact *c)
     return err;
 }
 
+/* The embedded node's controller answers while the node still opens the group's files, whose damage ends the node.
+ * Only that end is an error: a node that is slow to start is mounted all the same. */
+MUST_USE static enum rgkv_err wait_for_group(struct contact *c)
+{
+    struct kv_request any_read = {.op = KV_STAT, .key = bytes_str("probe")};
+    enum rgkv_err err = ask(c, &(struct client_request){.kind = CLIENT_KV, .kv = &any_read});
+    if (err && ended(c))
+        return err;
+    buf_clear(c->why);
+    return RGKV_OK;
+}
+
 enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struct embedded *e, uint64_t timeout_us, uint32_t *ret_nshards,
                       struct buf *why)
 {
@@ -137,6 +149,8 @@ enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struct embedde
         err = join_alone(&c);
     if (!err && e->child && c.config_num <= 1) /* A later config may wait for ever, for nodes that never come. */
         err = wait_settled(&c);
+    if (!err && e->child && c.config_num == 1)
+        err = wait_for_group(&c);
     if (!err)
         *ret_nshards = c.nshards;
     return err;

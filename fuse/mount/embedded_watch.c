@@ -19,6 +19,19 @@ static void start_again(uv_timer_t *pause)
     watch(w);
 }
 
+/* The mount keeps the line, because the next start empties the node's log. */
+static void report_death(struct embedded_watch *w)
+{
+    struct buf *line = &w->m->embedded_death;
+    buf_clear(line);
+    embedded_last_words(w->node, line);
+    struct buf sentence = {0};
+    buf_printf(&sentence, "the embedded node has died, and is started again; its last log line: %s", buf_string(line));
+    fprintf(stderr, "rgkvfs: %s\n", buf_string(&sentence));
+    mount_record(w->m, "node", EHOSTDOWN, buf_string(&sentence));
+    buf_release(&sentence);
+}
+
 static void on_end(uv_poll_t *end, int error, int events)
 {
     struct embedded_watch *w = end->data;
@@ -30,7 +43,7 @@ static void on_end(uv_poll_t *end, int error, int events)
     close(w->process);
     if (!status)
         return;
-    fprintf(stderr, "rgkvfs: the embedded node has died, and is started again\n");
+    report_death(w);
     watch(w);
 }
 
@@ -49,12 +62,13 @@ static void watch(struct embedded_watch *w)
     uv_unref((uv_handle_t *)&w->end);
 }
 
-void embedded_watch_start(struct embedded_watch *w, uv_loop_t *loop, struct embedded *node)
+void embedded_watch_start(struct embedded_watch *w, struct mount *m, struct embedded *node)
 {
     if (!node->addr[0])
         return;
     w->node = node;
-    uv_timer_init(loop, &w->pause);
+    w->m = m;
+    uv_timer_init(m->loop, &w->pause);
     w->pause.data = w;
     uv_unref((uv_handle_t *)&w->pause);
     watch(w);

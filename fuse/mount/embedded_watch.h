@@ -3,9 +3,11 @@
 #ifndef RGKV_FUSE_MOUNT_EMBEDDED_WATCH_H
 #define RGKV_FUSE_MOUNT_EMBEDDED_WATCH_H
 
+#include "fuse/core/state/mount.h"
 #include "fuse/mount/embedded.h"
 
 struct embedded_watch {
+    struct mount *m;
     struct embedded *node;
     int process; /* The pidfd that `end` polls. */
     uv_poll_t end;
@@ -13,6 +15,6 @@ struct embedded_watch {
 };
 
 /* Does nothing for a mount without such a node. The handles keep no loop alive; the caller closes them by uv_walk(). */
-void embedded_watch_start(struct embedded_watch *w, uv_loop_t *loop, struct embedded *node);
+void embedded_watch_start(struct embedded_watch *w, struct mount *m, struct embedded *node);
 
 #endif

@@ -41,4 +41,20 @@ check "it ends" wait_until 20 process_gone "$pid"
 check "another directory" start -o "data=$work/data"
 check_fails "is another store" cat "$work/m/f"
 check "its data is there" test -d "$work/data/node"
+
+# The node cannot start with a damaged log. It reads a long log for a while, and its controller answers meanwhile.
+head -c 30M /dev/urandom >"$work/m/f"
+node_pid[1]=$(node "$work/data")
+kill -STOP "${node_pid[1]}"
+segments=("$work"/data/node/replicas/1-*/wal/*.wal)
+for segment in "${segments[@]: -2}"; do truncate -s 4096 "$segment"; done
+kill -KILL "${node_pid[1]}"
+status_has() { grep -q -- "$1" <("$rgkvfs" status "$work/m" 2>&1); }
+check "the error log says why the node does not start" wait_until 20 grep -q "cannot start" "$work/m/.ctrl/error"
+check "so does status" wait_until 20 status_has "cannot start"
+kill -KILL "$pid"
+umount -l "$work/m"; unset "mounted[m]"
+start -o "data=$work/data" 2>"$work/stderr"
+check_same "a new mount fails" $? 32
+check "and says why" grep -q "cannot start" "$work/stderr"
 done_testing

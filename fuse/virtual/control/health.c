@@ -85,11 +85,23 @@ static bool all_is_served(const struct health *h, const struct unreached *u)
     return true;
 }
 
+bool health_advise_on_embedded(const struct health *h, struct problem *p)
+{
+    if (!h->m->embedded_death.len)
+        return false;
+    buf_clear(&p->commands);
+    buf_clear(&p->advice);
+    buf_printf(&p->advice, "When the embedded node last died, its log ended with: ");
+    buf_put(&p->advice, buf_bytes(&h->m->embedded_death));
+    return true;
+}
+
 void health_judge_unreached(const struct health *h, struct status *ret_s)
 {
     struct unreached u = roll_caller_findings(h->roll_caller);
     u.serves = all_is_served(h, &u);
     status_init_roll_call(ret_s, &u);
+    health_advise_on_embedded(h, &ret_s->problems.all[0]);
 }
 
 /* ---- asking ---- */

@@ -254,6 +254,8 @@ void health_report_add_own(const struct mount *m, struct problems *list)
             continue;
         struct problem *p =
             problem_add(list, PROBLEM_GROUP_UNREACHABLE, NULL, "group %lu does not answer this mount", g->gid);
+        if (health_advise_on_embedded(m->health, p))
+            continue;
         if (knows_of_full_group(m))
             buf_printf(&p->advice, "Full disks can cause that, so make room on them first. ");
         buf_printf(&p->advice, "If this lasts, let the firewalls pass TCP from this machine to each of");
