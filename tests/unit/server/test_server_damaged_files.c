@@ -217,6 +217,20 @@ static void P120_no_damaged_file_costs_another_one(void **state)
     expect_all_rows();
 }
 
+/* After a failed sync the MANIFEST may be whole only in the page cache. */
+static void P116_no_start_keeps_relying_on_the_old_manifest(void **state)
+{
+    for (unsigned starts = 0; starts < 2; starts++) {
+        glob_t old = find(MANIFEST);
+        expect_all_rows();
+        replica_files_close(&files);
+        for (char **path = old.gl_pathv; *path; path++)
+            write_file(*path, BYTES_EMPTY);
+        globfree(&old);
+    }
+    expect_all_rows();
+}
+
 static void a_missing_file_is_named(void **state)
 {
     glob_t all = find("copy/table.2/*.sst");
@@ -313,6 +327,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(P120_no_damaged_file_costs_another_one),
+        TEST(P116_no_start_keeps_relying_on_the_old_manifest),
         TEST(a_missing_file_is_named),
         TEST(P120_a_manifest_that_has_lost_a_flush_is_not_taken_for_a_crash),
         TEST(P120_an_interrupted_ingestion_excuses_no_older_file),
