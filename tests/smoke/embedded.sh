@@ -54,7 +54,9 @@ check "the error log says why the node does not start" wait_until 20 grep -q "ca
 check "so does status" wait_until 20 status_has "cannot start"
 kill -KILL "$pid"
 umount -l "$work/m"; unset "mounted[m]"
+all_have_ended() { process_gone "$pid" && ! node "$work/data"; } # A restarted node may still hold the directory's lock.
+check "the mount and its node end" wait_until 20 all_have_ended
 start -o "data=$work/data" 2>"$work/stderr"
 check_same "a new mount fails" $? 32
-check "and says why" grep -q "cannot start" "$work/stderr"
+check "and says why: $(<"$work/stderr")" grep -q "cannot start" "$work/stderr"
 done_testing
