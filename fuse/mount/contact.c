@@ -19,6 +19,7 @@ struct contact {
     enum rgkv_err err;
     uint32_t nshards;
     uint64_t config_num;
+    bool controller_recovers;
     struct kv_attr attr;           /* of what was asked about */
     struct buf *why;
 };
@@ -39,6 +40,7 @@ static void answered(void *arg, const struct client_effect *e)
     if (e->view) {
         c->nshards = e->view->nshards;
         c->config_num = e->view->config_num;
+        c->controller_recovers = e->view->recovery.running;
     }
 }
 
@@ -117,6 +119,17 @@ static void wait_for_format(struct contact *c)
         pause_look(c);
 }
 
+/* After `rgkvd --salvage` the controller may have forgotten the embedded group. The store is not new then. */
+MUST_USE static enum rgkv_err wait_for_adoption(struct contact *c)
+{
+    enum rgkv_err err = RGKV_OK;
+    while (!err && c->controller_recovers && !c->config_num && now_us() < c->until_us) {
+        pause_look(c);
+        err = ask(c, &(struct client_request){.kind = CLIENT_VIEW});
+    }
+    return err;
+}
+
 /* Until the shards are where they belong: the first command on a new mount should not have to wait for it. */
 MUST_USE static enum rgkv_err wait_settled(struct contact *c)
 {
@@ -145,7 +158,9 @@ enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struct embedde
     enum rgkv_err err = ask(&c, &(struct client_request){.kind = CLIENT_VIEW});
     if (!err)
         wait_for_format(&c);
-    if (!err && e->child && !c.config_num)
+    if (!err && e->child)
+        err = wait_for_adoption(&c);
+    if (!err && e->child && !c.config_num && !c.controller_recovers)
         err = join_alone(&c);
     if (!err && e->child && c.config_num <= 1) /* A later config may wait for ever, for nodes that never come. */
         err = wait_settled(&c);

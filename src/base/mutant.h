@@ -255,6 +255,7 @@
     X(lost_any_copy,         "a recovery takes the first copy of a shard, and not the newest")                   \
     X(lost_discards_early,   "a survivor deletes a copy that the recovery may still need")                       \
     X(lost_placement_believed, "a recovered controller believes its old placement")                              \
+    X(lost_group_rejoined,   "P34: a join overtakes the adoption of a missed group")                             \
     X(lost_members_unadopted, "a recovered controller ignores the groups that it has missed")                    \
     X(lost_snapshot_ids,     "a recovered controller gives out the ids of lost snapshots again")                 \
     X(gate_unconfined,       "the gate does not confine a credential's request to its directory")                \

@@ -516,6 +516,9 @@ static void missed_group(struct sim *s)
     keys_check_append(s);
     lose_majorities(s, &d);
     start_survivor(s, &d, CONTROLLER);
+    join_begin(s, 0, GIDS(102));
+    bed_await(s, &s->bed->admins[0].op, "a second join");
+    check(s, s->bed->admins[0].err == RGKV_EXISTS, "no new group hides the missed one");
     check_all(s, &d);
     check(s, shards_at(s, 102), "the group that the controller has missed keeps its place");
     machine_down(s, 5);

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A mount without a cluster: the embedded node.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
-limit 60
+limit 120
 controllers=
 mkdir "$work/m" "$work/home"
 export XDG_DATA_HOME=$work/home
@@ -54,9 +54,23 @@ check "the error log says why the node does not start" wait_until 20 grep -q "ca
 check "so does status" wait_until 20 status_has "cannot start"
 kill -KILL "$pid"
 umount -l "$work/m"; unset "mounted[m]"
-all_have_ended() { process_gone "$pid" && ! node "$work/data"; } # A restarted node may still hold the directory's lock.
-check "the mount and its node end" wait_until 20 all_have_ended
+all_have_ended() { process_gone "$pid" && ! node "$work/$1"; } # A restarted node may still hold the directory's lock.
+check "the mount and its node end" wait_until 20 all_have_ended data
 start -o "data=$work/data" 2>"$work/stderr"
 check_same "a new mount fails" $? 32
 check "and says why: $(<"$work/stderr")" grep -q "cannot start" "$work/stderr"
+
+# The controller loses its whole log, and with it the group.
+start -o "data=$work/third" && echo kept >"$work/m/f" || die "the third store does not work"
+log=$(echo "$work"/third/node/replicas/0-*/wal)
+has_sealed_entry() { [ "$(od -An -tu8 -j 24 -N 8 "$log/seal")" -gt 0 ]; } # See store/wal_seal.h.
+wait_until 20 has_sealed_entry || die "the controller's log is not sealed"
+node_pid[1]=$(node "$work/third")
+kill -KILL "${node_pid[1]}" "$pid"
+umount -l "$work/m"; unset "mounted[m]"
+wait_until 20 all_have_ended third && wait_until 20 process_gone "${node_pid[1]}" || die "the third store does not end"
+truncate -s 0 "$log"/*.wal
+check "--salvage is accepted" "$rgkvd" --data "$work/third/node" --salvage --yes
+check "the salvaged store mounts" start -o "data=$work/third"
+check_same "and has its files" "$(cat "$work/m/f")" kept
 done_testing

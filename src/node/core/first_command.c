@@ -13,6 +13,11 @@ struct ctrl_command first_command(const struct node *n, const struct replica *r,
         memcpy(g->addrs[i], m->addr, ADDR_BYTES_MAX);
         founders->nodes[i] = m->node;
     }
-    return (struct ctrl_command){.op = CTRL_INIT, .cluster = n->manifest.cluster, .nshards = r->desc.nshards,
-                                 .n_groups = 1, .groups = g, .n_gids = g->n, .gids = founders->nodes};
+    return (struct ctrl_command){.op = CTRL_INIT,
+                                 .cluster = n->manifest.cluster,
+                                 .nshards = r->desc.nshards,
+                                 .n_groups = 1,
+                                 .groups = g,
+                                 .n_gids = g->n,
+                                 .gids = founders->nodes};
 }

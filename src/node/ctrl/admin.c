@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "base/mutant.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/backup/backup_text.h"
 #include "ctrl/machines/admin.h"
@@ -118,6 +119,13 @@ static enum rgkv_err resolve_machines(const struct node *n, const struct replica
     return err;
 }
 
+/* A recovering controller may not know a running group yet. A new group with the same number would hide that group's
+ * files, so a join is asked again until the nodes have reported, and their groups are adopted. */
+static bool join_awaits_adoption(const struct node *n, const struct replica *r, const struct ctrl_command *c)
+{
+    return c->op == CTRL_JOIN && ctrl_view(r->ctrl)->recovery.running && !can_judge(n, r) && !MUTANT(lost_group_rejoined);
+}
+
 void admin_request(struct node *n, uint64_t conn, const struct msg *m)
 {
     struct replica *r = node_group(n, 0);
@@ -131,6 +139,8 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
         if (c.op == CTRL_SNAPSHOT_TAKE && fs_snapshots_intercept(n, r, conn, m))
             return;
         result.err = check(&c, ctrl_view(r->ctrl)->format, &result);
+        if (!result.err && join_awaits_adoption(n, r, &c))
+            result.err = RGKV_BUSY;
         if (!result.err)
             result.err = check_gone(n, r, &c, &result);
         if (!result.err)

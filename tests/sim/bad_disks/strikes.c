@@ -93,7 +93,8 @@ bool bad_disk_lose_tail(struct sim *s, struct sim_machine *m, struct sim_stored 
         return false;
     uint64_t from = end - MIN(bytes + WAL_BATCH_HEADER_BYTES, end - WAL_SEGMENT_HEADER_BYTES);
     st->is_struck = true;
-    damage(s, m, files.paths[files.n - 1], kinds[sim_below(s, "kind of loss", end, ARRAY_LEN(kinds))], from, UINT32_MAX);
+    damage(s, m, files.paths[files.n - 1], kinds[sim_below(s, "kind of loss", end, ARRAY_LEN(kinds))], from,
+           UINT32_MAX);
     return true;
 }
 
