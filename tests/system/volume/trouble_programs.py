@@ -6,7 +6,7 @@ import subprocess
 from collections.abc import Sequence
 
 import volume_programs
-from volume_machine import AS_NOBODY, PATIENCE_S, WORK, read_text, run, wait_until
+from volume_machine import AS_NOBODY, PATIENCE_S, WORK, read_text, run
 
 BALLAST_BYTES = 8 << 20
 
@@ -99,16 +99,11 @@ class MariaDB(Program, volume_programs.MariaDB):
 
 class Redis(Program, volume_programs.Redis):
     refusal = Program.refusal + "|Short write"
+    rewrite_percent_after_check = 0
     ends_when_full = True
 
     def grow_command(self) -> str:
         return f"""eval "redis.call('rpush', 'big', ARGV[1])" 0 {os.urandom(128 << 10).hex()}"""
-
-    def check(self) -> None:
-        """redis-check-aof must not meet a rewrite of the log."""
-        self.ask("config set auto-aof-rewrite-percentage 0")
-        wait_until(lambda: "aof_rewrite_in_progress:0" in self.ask("info"), "the rewrite ends")
-        super().check()
 
 
 class MappedStore(Program):

@@ -153,6 +153,7 @@ class MariaDB(Program):
 
 class Redis(Program):
     appendfsync = "always"
+    rewrite_percent_after_check = 20
 
     def server_command(self) -> Sequence[str]:
         return ("redis-server", "--port", "0", "--unixsocket", self.socket, "--dir", self.data, "--save", "",
@@ -173,7 +174,11 @@ class Redis(Program):
         return self.ask("hkeys t").split(), int(self.ask("get n") or 0)
 
     def check(self) -> None:
+        """redis-check-aof must not meet a rewrite of the log."""
+        self.ask("config set auto-aof-rewrite-percentage 0")
+        wait_until(lambda: "aof_rewrite_in_progress:0" in self.ask("info"), "the rewrite ends")
         run(*AS_NOBODY, "redis-check-aof", f"{self.data}/appendonlydir/appendonly.aof.manifest")
+        self.ask(f"config set auto-aof-rewrite-percentage {self.rewrite_percent_after_check}")
 
 
 class SQLite(Program):

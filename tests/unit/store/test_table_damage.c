@@ -494,13 +494,14 @@ static void P120_a_table_is_not_reopened_with_a_manifest_that_has_lost_a_flush(v
     glob_t manifest;
     struct stat before;
     assert_int_equal(glob(in_store_dir("t/MANIFEST-*"), 0, NULL, &manifest), 0);
+    const char *newest = manifest.gl_pathv[manifest.gl_pathc - 1]; /* An older one is deleted in the background. */
     for (unsigned i = 0; i < 2; i++) {
-        assert_int_equal(stat(manifest.gl_pathv[0], &before), 0);
+        assert_int_equal(stat(newest, &before), 0);
         put_row(i, 1);
         assert_int_equal(table_rocks_flush(t), RGKV_OK);
     }
     put_row(2, 1);
-    assert_int_equal(truncate(manifest.gl_pathv[0], before.st_size), 0);
+    assert_int_equal(truncate(newest, before.st_size), 0);
     table_rocks_note(table_rocks_of(t), RGKV_NO_SPACE);
     assert_int_equal(table_rocks_flush(t), RGKV_DAMAGED);
     assert_int_equal(unlink(in_store_dir("t/CURRENT")), 0);
