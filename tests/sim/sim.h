@@ -29,7 +29,7 @@
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
  *   ghosts.c      old answers, short appends
  *   watch.c       the steps of a shard's move     moves.c       … and a crash at each of them
- *   scenarios_*.c scenarios by number and name    bed.c         … what their scripts are made of
+ *   scenarios/    scenarios by number and name    bed.c         … what their scripts are made of
  *   sim.c         one run: set up, faults, heal, final checks
  *   streams.c     all random numbers, by name
  *   calls.c       a request and its outcome     tree.c        all names of a shard
@@ -456,7 +456,7 @@ void watch_message(struct sim *s, const struct msg *msg);
  * victim. */
 unsigned moves_table(uint64_t seed, unsigned stride, bool verbose);
 
-/* ---- bed.c, scenarios_ctrl.c, scenarios_shard.c ---- */
+/* ---- bed.c, scenarios/ctrl.c, scenarios/shard.c ---- */
 
 /* The scenarios of shardctrler and shardkv by number and name, each from nothing to its end: scenario.h. */
 struct bed;

@@ -15,7 +15,7 @@ shared=$(echo "$users" | cut -d ' ' -f 1 | uniq -d)
 # Only streams.c may create a generator or compute with the seed. The exceptions: the linearizability checker has a
 # fixed seed, and scenarios may choose their case by the seed.
 if grep -rnE --include='*.[ch]' 'prng_init|\bs->seed *[%^&|/*+]|&s->seed' . |
-    grep -vE '^\./(streams|linear|.*scenarios)\.c:'; then
+    grep -vE '^\./(streams|linear|scenarios/.*|.*scenarios)\.c:'; then
     fail "these lines must take their numbers from streams.h"
 fi
 
