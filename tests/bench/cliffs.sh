@@ -6,6 +6,15 @@
 #     cliffs.sh table       only by name, because it writes RGKVFS_GIB (64) to the disk
 #
 # The short form is a test, which compares requests, bytes and memory. Under timing.sh it compares times, too.
+#
+# These costs are known, and remain:
+#   * Old versions stay for a minute, and compacting them slows writes in place.
+#   * A write of 4 KiB reads old data every 32nd time, and for a chunk's first write after a restart or after truncated
+#     or snapshot data was collected.
+#   * One listing steps over removed names, and later ones skip them (src/rows/gaps.h). A snapshot's listing steps over
+#     the directory's present names.
+#   * Closing a file that was only created or emptied costs a system call for each descriptor of the program, because
+#     the kernel does not say which close is the last.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 ip link set lo up

@@ -1,13 +1,22 @@
 #!/bin/bash
 # Measures puts and gets a second with etcd, ZooKeeper, Redis and rgkvfs on this machine. It prints a table, and is no
-# part of `make check`. README.md says what each system promises.
+# part of `make check`.
 #
 #     compare.sh [ROUNDS [SECONDS]]     default: the median of 3 rounds of 5 s for each figure; whole seconds
 #
 # The systems take turns, and each gets the same three forms of load: one request at a time, 256 in flight on one
 # connection, and one in flight on each of 256 connections. Values have 256 bytes, and are read back after each run.
 # h2load can repeat only one request, so etcd gets one key. ZooKeeper gets a key for each request in flight, and the
-# others get 10,000 keys. The row of a missing program is left out:
+# others get 10,000 keys. No system uses TLS, and no mount takes part. A mount sends the requests of all its programs
+# through one connection to each node, so the second form is the limit for one mount, and the third for 256 mounts.
+#
+#                copies   a put is synced on   a get is                                   load generator
+#     rgkvfs     3        a majority           linearizable, uncached                     rgkv-bench, C
+#     etcd       3        a majority           linearizable                               h2load, C++
+#     ZooKeeper  3        a majority           sync and getData: almost linearizable      Python, on the same cores
+#     Redis      1        its one disk         local                                      redis-benchmark, C, in batches
+#
+# Redis runs with `appendfsync always`. The row of a missing program is left out:
 #
 #     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1

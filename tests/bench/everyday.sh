@@ -2,7 +2,8 @@
 # Times everyday work in a local directory, on a volume and a shared mount of rgkvfs, on its release 0.8.0, on MooseFS
 # and on GlusterFS, and prints a table. Each file system keeps three copies on this machine's disk and has its default
 # options; rgkvfs is mounted with allow_other, as in the README. A volume's clock stops when the store has all its
-# changes. The script needs root, and prints its progress on the standard error.
+# changes. The peers promise less than a shared mount: both may answer from stale caches, and before a change is synced.
+# The script needs root, and prints its progress on the standard error. `make bench-everyday` runs a short form.
 #
 #     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [--commit-delay MS] [SYSTEM…]
 #

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Small files with 16 threads in one directory: a mount of rgkvfs against one of GlusterFS, each with three copies on
 # this machine's disk. It prints a table, and is no part of `make check`. GlusterFS has its default settings.
+# The kernel lets one thread at a time create a file in a directory, so creations gain little from the threads.
 #
 #     gluster.sh [ROUNDS]     default 3; a figure is the median. It needs: apt-get install glusterfs-server
 . "${top_srcdir:-.}/tests/lib/own-net.sh"

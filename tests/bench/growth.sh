@@ -4,6 +4,13 @@
 #   growth.sh speed [RATE]          six writers in six volumes, on three machines and on six; default 40mbit
 #   growth.sh steps [RATE [KIB]]    a writer that syncs each KIB, while a member of its group is replaced and while a
 #                                   shard leaves it; default 200mbit and 256. MOVED=db moves the writer's own shard
+#
+# The disks are tmpfs. Each writer owns a volume on one of the machines, and appends and syncs blocks. Only new volumes
+# gain from further machines, because the earlier ones stay in their group.
+#
+# A writer in the moving shard may write only half as fast as the copy advances, or the move would never end. So on
+# overloaded processors that writer keeps less than half of its speed. No such limit protects a new member: it catches
+# up only while the writers leave it the larger share of the leader's link.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/netns-lib.sh"

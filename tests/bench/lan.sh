@@ -6,6 +6,21 @@
 #
 # It needs root, loop devices, and 40 GB in $TMPDIR: apt-get install fio postgresql, and the peers of everyday.sh.
 # The machines share this host's processors and its disk, so compare only figures of one run.
+#
+# The nodes have the command line and the environment of rgkvd.service, and a user of their own, but not the unit's
+# sandbox. The script checks the role of the client's node (--client) before and after each measurement.
+#
+#     processor time   All servers and mounts of a system, with their system calls and idle timers. Not fio, PostgreSQL
+#                      or the kernel's threads.
+#     busiest link     One direction of one machine's link, before TCP is cut into frames. The frames' headers take
+#                      4.4 % of a link, so no write exceeds 95.6 %.
+#     busiest disk     All writes to one machine's block device, with ext4's journal, until the disks are idle. A file
+#                      of a few MiB reaches only a node's log in that time, and the trims after the last write are left
+#                      out.
+#
+# Bytes hardly depend on the load of the host, but rates and processor times do. The bytes for a transaction depend on
+# pgbench's rate, so --tps gives all systems the same rate. PostgreSQL gets only 16 MB of buffers, and its tables and
+# the servers' files leave the page cache every two seconds.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 

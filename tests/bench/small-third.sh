@@ -5,7 +5,7 @@
 #   bash tests/bench/small-third.sh [SECONDS]       of each load; default 5
 #
 # The slow disk takes 100 ms for a sync. The thin link carries 1 MB/s; it is a proxy in Python that only the frames to
-# the third node pass.
+# the third node pass. A slow third can raise the rates, because it leaves the shared cores to the other two.
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/proxy-lib.sh"
 seconds=${1:-5}
