@@ -797,7 +797,8 @@ static void name_in_shard(const struct sim *s, uint32_t shard, char name[NAME_BY
     while (kv_key_shard(bytes_str(name), s->nshards) != shard);
 }
 
-static void expect(struct sim *s, unsigned caller, enum kv_op op, const char *key, const char *key2, enum rgkv_err want)
+static void expect_op(struct sim *s, unsigned caller, enum kv_op op, const char *key, const char *key2,
+                      enum rgkv_err want)
 {
     struct kv_request q = {.op = op, .key = bytes_str(key), .key2 = bytes_str(key2), .mode = 0755};
     enum rgkv_err err = bed_request(s, caller, &q);
@@ -808,7 +809,7 @@ static void expect(struct sim *s, unsigned caller, enum kv_op op, const char *ke
 /* The pause lets the group remove the redirect of the old name. */
 static void rename_dir(struct sim *s, const char *from, const char *to)
 {
-    expect(s, 1, KV_RENAME, from, to, RGKV_OK);
+    expect_op(s, 1, KV_RENAME, from, to, RGKV_OK);
     pass(s, 500);
 }
 
@@ -840,7 +841,7 @@ static void redirected_dir(struct sim *s, char first[NAME_BYTES], char second[NA
     join(s, GIDS(GROUP));
     settled(s);
     within(s, 20000, has_newest_format, "the group has the newest format");
-    expect(s, 1, KV_MKDIR, first, "", RGKV_OK);
+    expect_op(s, 1, KV_MKDIR, first, "", RGKV_OK);
     rename_dir(s, first, second);
 }
 
@@ -853,7 +854,7 @@ static void old_release(struct sim *s)
     rename_dir(s, second, first);
     rename_dir(s, first, second);
     deliver_again(s);
-    expect(s, 2, KV_STAT, second, "", RGKV_OK);
+    expect_op(s, 2, KV_STAT, second, "", RGKV_OK);
 }
 
 /* A file is renamed into the directory, and shard 1 redirects it. When shard 1 later has a directory of that name, the
@@ -864,15 +865,15 @@ static void old_rename_target(struct sim *s)
     redirected_dir(s, first, second);
     name_in_shard(s, 2, file);
     snprintf(target, sizeof(target), "%s/f", second);
-    expect(s, 2, KV_PUT, file, "", RGKV_OK);
+    expect_op(s, 2, KV_PUT, file, "", RGKV_OK);
     record_next(s, KV_RENAME_TARGET);
-    expect(s, 2, KV_RENAME, file, target, RGKV_OK);
+    expect_op(s, 2, KV_RENAME, file, target, RGKV_OK);
     const struct sim_parcel *p = s->bed->late.parcel;
     check(s, p && p->msg.kv_request.request.shard == 1, "the file was first sent to the shard of the name");
     rename_dir(s, second, first);
-    expect(s, 1, KV_MKDIR, second, "", RGKV_OK);
+    expect_op(s, 1, KV_MKDIR, second, "", RGKV_OK);
     deliver_again(s);
-    expect(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
+    expect_op(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
 }
 
 static bool follows_no_redirects(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
@@ -889,13 +890,13 @@ static void rename_of_old_client(struct sim *s)
     redirected_dir(s, first, second);
     name_in_shard(s, 2, file);
     snprintf(target, sizeof(target), "%s/f", second);
-    expect(s, 2, KV_PUT, file, "", RGKV_OK);
+    expect_op(s, 2, KV_PUT, file, "", RGKV_OK);
     s->bed->late.passes = follows_no_redirects;
-    expect(s, 2, KV_RENAME, file, target, RGKV_NOT_PERMITTED);
-    expect(s, 2, KV_RENAME, file, second, RGKV_NOT_PERMITTED);
+    expect_op(s, 2, KV_RENAME, file, target, RGKV_NOT_PERMITTED);
+    expect_op(s, 2, KV_RENAME, file, second, RGKV_NOT_PERMITTED);
     s->bed->late.passes = NULL;
-    expect(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
-    expect(s, 3, KV_RENAME, file, target, RGKV_OK);
+    expect_op(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
+    expect_op(s, 3, KV_RENAME, file, target, RGKV_OK);
 }
 
 static bool rename_waits(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
@@ -919,12 +920,12 @@ static void write_during_rename(struct sim *s)
     join(s, GIDS(GROUP));
     settled(s);
     within(s, 20000, has_newest_format, "the group has the newest format");
-    expect(s, 1, KV_MKDIR, dir, "", RGKV_OK);
-    expect(s, 1, KV_PUT, old, "", RGKV_OK);
+    expect_op(s, 1, KV_MKDIR, dir, "", RGKV_OK);
+    expect_op(s, 1, KV_PUT, old, "", RGKV_OK);
     struct kv_request q = {.op = KV_APPEND, .key = bytes_str(old), .data = bytes_str("x")};
     q.flags = KV_IF_INO | KV_MUST_EXIST;
     q.ino = s->bed->request_attr.ino;
-    expect(s, 1, KV_RENAME, old, from, RGKV_OK);
+    expect_op(s, 1, KV_RENAME, old, from, RGKV_OK);
     s->bed->late.passes = rename_waits;
     struct kv_request moving = {.op = KV_RENAME, .key = bytes_str(from), .key2 = bytes_str(to)};
     call_begin(s, call_caller_new(s, NULL), &rename, &moving, 0);
@@ -936,7 +937,7 @@ static void write_during_rename(struct sim *s)
     s->bed->late.passes = NULL;
     pass(s, 10000);
     check(s, !rename.busy && !rename.err && !append.busy && !append.err, "both succeed");
-    expect(s, 1, KV_STAT, to, "", RGKV_OK);
+    expect_op(s, 1, KV_STAT, to, "", RGKV_OK);
     check(s, s->bed->request_attr.size == 1, "the renamed file has the appended byte");
     call_release(&rename);
     call_release(&append);
@@ -980,7 +981,7 @@ static void refusals_after_lost_reply(struct sim *s)
     pass(s, 9000);
     check(s, !put.busy && put.err == RGKV_UNKNOWN, "the outcome of the put is unknown");
     s->bed->late.passes = NULL;
-    expect(s, 1, KV_STAT, "second", "", RGKV_OK);
+    expect_op(s, 1, KV_STAT, "second", "", RGKV_OK);
     call_release(&put);
 }
 
@@ -1040,7 +1041,7 @@ static void late_pieces(struct sim *s)
     join(s, GIDS(GROUP, GROUP + 1));
     settled(s);
     within(s, 20000, has_newest_format, "the group has the newest format");
-    expect(s, 1, KV_MKDIR, dir, "", RGKV_OK);
+    expect_op(s, 1, KV_MKDIR, dir, "", RGKV_OK);
     uint64_t ino = s->bed->request_attr.ino;
     for_each_file(s, dir, KV_PUT, RGKV_OK);
     s->bed->late.passes = delays_pieces;
