@@ -535,7 +535,11 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
-    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
+    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal,
+                                       scenarios_late_catch_up, scenarios_late_deposed, scenarios_late_elections, scenarios_late_formats,
+                                       scenarios_late_log, scenarios_late_logged_time, scenarios_late_members, scenarios_late_reads,
+                                       scenarios_late_renames, scenarios_late_requests, scenarios_late_shard_copy, scenarios_late_views,
+                                       scenarios_locks,
                                        scenarios_pins, scenarios_volumes, scenarios_local_reads, scenarios_marks, scenarios_bad_disks,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair,

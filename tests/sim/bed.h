@@ -21,7 +21,7 @@ struct bed_question {          /* somebody else reads a key, and nobody waits */
     enum rgkv_err err;
     bool asked;
 };
-struct bed_late {              /* A frame that a scenario delivers again: scenarios/late.c. */
+struct bed_late {              /* A frame that a scenario delivers again: scenarios/late/late.h. */
     bool (*passes)(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p); /* Sees each frame; false drops it. May be NULL. */
     struct sim_parcel *parcel; /* NULL: none is recorded. */
     unsigned from, to;

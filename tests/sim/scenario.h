@@ -33,13 +33,17 @@ struct scenario {
     bool release_0_13;         /* Likewise the last release without FORMAT_DATA_PATH. */
     bool oldest_release;       /* Likewise the first release. */
 };
-extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
+extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
 extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_relay[], scenarios_reuse[];
 extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[], scenarios_extents[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[], scenarios_bad_disks[];
+extern const struct scenario scenarios_late_catch_up[], scenarios_late_deposed[], scenarios_late_elections[];
+extern const struct scenario scenarios_late_formats[], scenarios_late_log[], scenarios_late_logged_time[];
+extern const struct scenario scenarios_late_members[], scenarios_late_reads[], scenarios_late_renames[];
+extern const struct scenario scenarios_late_requests[], scenarios_late_shard_copy[], scenarios_late_views[];
 
 /* ---- the administrator ---- */
 
