@@ -139,7 +139,7 @@ run() {
     load read_back "$data" "$size_mib" "$missed_mib" "$size_files" || die "the files do not hold what was written"
     measure "mixed work" load mixed "$data" $((seconds * 1000 / $1)) "$results.memory" "${node_pid[@]}"
     measure "rm -r" remove_all
-    exit $((failures != 0))
+    exit 0 # The trap turns a failed check into status 1.
 }
 
 # Each run is a process with a network of its own, whose bytes are those that its cluster has sent.

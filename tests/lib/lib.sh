@@ -8,8 +8,10 @@
 #     check "what must hold" command…
 #     done_testing
 #
-# Nothing waits for time to pass: wait_until asks again until a condition holds. All is undone by a trap: mounts are
-# detached, daemons are killed by the ids that were started here. Exit 77: skipped, with a reason.
+# To wait for something to happen, use wait_until, which asks again until a condition holds. A script sleeps only to pace
+# its load or faults, to outlast a timer of the product, or to show that something does not happen.
+# A failed check or a missing command fails the test, also in a subshell (failures-lib.sh). All is undone by a trap: mounts
+# are detached, daemons are killed by the ids that were started here. Exit 77: skipped, with a reason.
 
 set -u
 # The system's programs come first: a version manager's wrapper for python3 takes ten times as long to start.
@@ -25,7 +27,6 @@ rgkvd=${RGKVD:-$builddir/rgkvd}
 rgkvfs=${RGKVFS:-$builddir/rgkvfs}
 time_factor=${RGKVFS_TIME_FACTOR:-1} # for slow machines: it multiplies the times of limit and wait_until
 timed=${RGKVFS_TIMED:-} # tests/bench/timing.sh runs the script, on a quiet machine
-failures=0
 checks=0
 n_nodes=0
 declare -A node_pid node_addr mounted
@@ -33,8 +34,7 @@ mount_pids=()
 mount_env=()
 
 skip() { echo "SKIP: $*"; exit 77; }
-fail() { failures=$((failures + 1)); echo "FAIL: $*"; }
-die() { echo "FATAL: $*"; exit 1; }
+. "$top_srcdir/tests/lib/failures-lib.sh" || exit 1
 
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 [ "$(id -u)" = 0 ] || skip "mounting in tests wants root"
@@ -42,6 +42,7 @@ die() { echo "FATAL: $*"; exit 1; }
 rgkvd=$(realpath "$rgkvd")
 rgkvfs=$(realpath "$rgkvfs")
 work=$(mktemp -d "${TMPDIR:-/tmp}/rgkvfs-test.XXXXXX") || die "no temporary directory"
+failures_begin "$work" || die "no file for the failures"
 export RGKVFS_KEY=$work/key # of this test's clusters: nothing is left in /etc
 
 # terminate PID…: ends them with SIGTERM, and waits. LeakSanitizer checks only a process that exits by itself.
@@ -57,9 +58,14 @@ terminate() {
     done
 }
 
+# A script that has more to undo defines this again. A trap of its own could lose the exit status.
+before_cleanup() { :; }
+
 cleanup() {
     local status=$? name pid
     trap - EXIT INT TERM
+    nothing_failed || status=1 # Before the daemons end: that may make background jobs fail.
+    before_cleanup
     [ -n "${watchdog:-}" ] && kill "$watchdog" 2>/dev/null
     if [ -n "${RGKVFS_CHECK_LEAKS:-}" ] && [ "$status" = 0 ]; then
         terminate "${mount_pids[@]}" && terminate "${node_pid[@]}" || status=1
@@ -69,6 +75,7 @@ cleanup() {
     for pid in "${node_pid[@]}"; do kill -CONT "$pid" 2>/dev/null; kill -KILL "$pid" 2>/dev/null; done
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then
         tail -n 20 "$work"/node*.log 2>/dev/null
+        failures_print
     fi
     [ -n "${KEEP:-}" ] || rm -rf --one-file-system "$work"
     exit "$status"
@@ -90,7 +97,7 @@ children_of() { ps -o pid= --ppid "$1"; }
 
 # over_limit TEST SECONDS: what the test would do at its end, for a shell that may be stuck; then the shell itself.
 over_limit() {
-    echo "FATAL: over the time limit of $2 s"
+    failure_record "FATAL: over the time limit of $2 s"
     abort_mounts
     kill -TERM "$1" 2>/dev/null
     sleep 3
@@ -122,12 +129,13 @@ has() {
     return 1
 }
 
-# wait_until SECONDS COMMAND…: asks again until it succeeds. Fails when the time is over.
+# wait_until SECONDS COMMAND…: asks again until it succeeds. When the time is over, returns the command's last status.
 wait_until() {
-    local end=$((SECONDS + $1 * time_factor)) wait_polls=0
+    local end=$((SECONDS + $1 * time_factor)) wait_polls=0 wait_status
     shift
     until "$@" >/dev/null 2>&1; do
-        [ "$SECONDS" -lt "$end" ] || return 1
+        wait_status=$?
+        [ "$SECONDS" -lt "$end" ] || return "$wait_status"
         # Each try starts processes, so a long wait tries less often, unless a benchmark measures it.
         if [ $((++wait_polls)) -le 25 ] || [ -n "$timed" ]; then sleep 0.02; else sleep 0.1; fi
     done
@@ -242,6 +250,28 @@ one_group() {
     m=$work/a
 }
 
+# ---- asking the cluster ----
+
+# status_says PATTERN [MOUNT]: does a line of .ctrl/status match the extended regular expression? The default mount is `a`.
+status_says() { grep -qE -- "$1" "$work/${2:-a}/.ctrl/status"; }
+
+# status_prints PATTERN: the same for `rgkvfs status`, which also explains an outage. Status 2 if that prints nothing.
+status_prints() {
+    local text
+    text=$("$rgkvfs" status "$work/a")
+    [ -n "$text" ] || return 2
+    grep -qE -- "$1" <<<"$text"
+}
+
+is_sound() { "$rgkvfs" check "$work/a"; }
+
+# shard_of PATH: prints the shard of a file. shard_of_name NAME: the shard that a top-level name hashes to.
+shard_of() { getfattr --absolute-names --only-values -n user.rgkv.shard "$1" && echo || fail "$1 has no shard" >&2; }
+shard_of_name() { "$builddir/key_shard" "$shards" "$1" | grep -oE '^[0-9]+' || fail "no shard for the name $1" >&2; }
+
+# first_shard_in GID: prints the first shard of a group.
+first_shard_in() { awk -v g="$1" '$2 == g { print $1; exit }' "$work/a/.ctrl/shards"; }
+
 # random_text BYTES: random data that gets no extents. A table stores it as it is, because LZ4 finds no repeats.
 random_text() { base64 -w 0 /dev/urandom 2>/dev/null | head -c "$1"; }
 
@@ -256,7 +286,27 @@ check() {
 
 same() { [ "$1" = "$2" ] || { echo "  is:     $1"; echo "  wanted: $2"; return 1; }; }
 check_same() { checks=$((checks + 1)); same "$2" "$3" || fail "$1"; }
-check_fails() { local what=$1; shift; checks=$((checks + 1)); if "$@" >/dev/null 2>&1; then fail "$what: succeeded ($*)"; fi; }
+
+# check_fails WHAT COMMAND…: the command runs and says no. These statuses do not count, for they say that it could not answer:
+# 2 (trouble of grep, cmp, diff and test; wrong usage), 124 and 125 (of timeout), 126 and 127 (no such program), and signals.
+check_fails() {
+    checks=$((checks + 1))
+    "${@:2}" >/dev/null 2>&1
+    set -- $? "$@"
+    if [ "$1" = 0 ]; then
+        fail "$2: succeeded (${*:3})"
+    elif [ "$1" = 2 ] || { [ "$1" -ge 124 ] && [ "$1" -le 192 ]; }; then
+        fail "$2: status $1 is no refusal (${*:3})"
+    fi
+}
+
+# check_status STATUSES WHAT COMMAND…: the command ends with that status, or with one of a list like 1,124.
+check_status() {
+    checks=$((checks + 1))
+    "${@:3}" >/dev/null 2>&1
+    set -- $? "$@"
+    [[ ,$2, == *,$1,* ]] || fail "$3: status $1, wanted $2 (${*:4})"
+}
 
 # figure NAME INTEGER: prints a time or a rate. A test does not judge it; tests/bench/timing.sh has its limit.
 figure() { echo "figure $1 $2"; }
@@ -284,11 +334,11 @@ check_errno() {
 }
 
 done_testing() {
-    if [ "$failures" = 0 ]; then
+    if nothing_failed; then
         echo "$checks checks hold"
         exit 0
     fi
-    echo "$failures of $checks failed"
+    echo "$(count_failures) of $checks failed"
     for name in "${!mounted[@]}"; do timeout 2 cat "$work/$name/.ctrl/error" 2>/dev/null; done
     exit 1
 }

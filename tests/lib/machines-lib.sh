@@ -32,8 +32,11 @@ n_machines=3
 
 remove_cgroups() { find "$1" -depth -type d -delete; }
 machines_end() {
+    local status=$?
+    nothing_failed || { status=1 && failures_print; }
     kill -KILL "${pid[@]}" 2>/dev/null || true
     wait_until 20 remove_cgroups "$cgroups" || echo "the cgroup ${cgroups##*/} is left"
+    exit "$status"
 }
 if [ -z "${RGKVFS_ATTACHED:-}" ]; then
     mkdir -p $work /run/netns
@@ -43,6 +46,8 @@ if [ -z "${RGKVFS_ATTACHED:-}" ]; then
     mkdir $work/cgroups
     mount -t cgroup2 none $work/cgroups
     cgroups=$(mktemp -d $work/cgroups/rgkvfs-machines.XXXXXX)
+    . "$source/tests/lib/failures-lib.sh"
+    failures_begin $work
     trap machines_end EXIT
 fi
 
@@ -142,6 +147,8 @@ on() {
     nsenter --target "${pid[$i]}" --all --root env -i -C / \
         PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 HOME=/root "$@"
 }
+# is_sound MACHINE: asks through the mount /mnt/kv.
+is_sound() { on "$1" rgkvfs check /mnt/kv; }
 is_up() { on "$1" systemctl is-active multi-user.target; }
 all() { local i; for ((i = 1; i <= n_machines; i++)); do "$@" $i || return 1; done; }
 # A power cut. The machine may be off already.

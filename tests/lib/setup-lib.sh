@@ -56,16 +56,13 @@ end() {
     done
 }
 
-machines_end() {
-    local status=$? i pid
+before_cleanup() {
+    local i pid
     for i in "${!holder[@]}"; do
         for pid in $(processes "$i" rgkvfs); do mount_pids+=("$pid"); done
         for pid in $(processes "$i" rgkvd) "${holder[$i]}"; do node_pid[$pid]=$pid; done
     done
-    (exit "$status")
-    cleanup
 }
-trap machines_end EXIT
 
 # run I ARGUMENT…: runs rgkvfs, with its output in $work/out.
 run() { on "$1" "$rgkvfs" "${@:2}" >"$work/out" 2>&1; }

@@ -90,7 +90,7 @@ mounts_start() {
 
 mounts_stop() { mount_stop v && mount_stop a; }
 
-is_sound() { "$rgkvfs" check "$work/a" && grep -qx "may_fail 1" "$work/a/.ctrl/machines"; }
+may_lose_one() { is_sound && grep -qx "may_fail 1" "$work/a/.ctrl/machines"; }
 is_ready() { grep -q "ready on" "$work/node$1.log"; }
 
 # leads GROUP: does machine 1? If not, it is asked to.
@@ -101,7 +101,7 @@ leads() {
     return 1
 }
 
-roles_are_taken() { leads ctl && leads 101 && is_sound; }
+roles_are_taken() { leads ctl && leads 101 && may_lose_one; }
 
 heal_on() { join_all 101 && "$rgkvfs" copies 3 "$work/a" >/dev/null && "$rgkvfs" heal 30m "$work/a" >/dev/null; }
 
@@ -117,7 +117,6 @@ sick_cluster_start() {
     n_nodes=3
     netns_make 3
     controllers=${node_addr[1]},${node_addr[2]},${node_addr[3]}
-    trap 'sick_cleanup; cleanup' EXIT
     for i in 1 2 3; do
         disk_make $i
         service_start $i "${extent_options[@]}" --memory-bytes 512M # Small saves get no extents.
@@ -134,11 +133,10 @@ sick_cluster_start() {
 }
 
 # It keeps the exit status for cleanup.
-sick_cleanup() {
-    local status=$? i
+before_cleanup() {
+    local i
     rm -f "$work"/disk/{hang,slow} "$work/starved"
     for i in "${!service_pid[@]}"; do service_kill "$i"; done 2>/dev/null
-    return $status
 }
 
 # ---- sicknesses: NAME_begin, NAME_is_met and NAME_end ----

@@ -18,13 +18,7 @@ limit 1500
 
 files=${SYSTEM:-$work/files}
 root=$work/root
-leave() {
-    local status=$?
-    umount -lR "$root" 2>/dev/null
-    (exit $status)
-    cleanup
-}
-trap leave EXIT
+before_cleanup() { umount -lR "$root" 2>/dev/null; }
 inside() {
     chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
         DEBIAN_FRONTEND=noninteractive "$@"
@@ -344,8 +338,8 @@ join_all 101 || exit 1
 # shellcheck disable=SC2086
 [ $# != 0 ] || set -- $programs
 for program in "$@"; do
-    begin=$SECONDS before=$failures
+    begin=$SECONDS before=$(count_failures)
     "test_$program"
-    echo "$program: $((failures - before)) failures, $((SECONDS - begin)) s"
+    echo "$program: $(($(count_failures) - before)) failures, $((SECONDS - begin)) s"
 done
 done_testing

@@ -68,7 +68,7 @@ check_errno ENOENT "its old name is gone" cat d/e/two
 check_fails "a directory below itself" mv d/ee d/ee/sub
 i=0; while [ $i -lt 8 ]; do echo "v$i" >"top$i"; mv "top$i" "moved$i" || fail "mv at the root"; i=$((i + 1)); done
 check_same "moved at the root, also across shards" "$(cat moved0 moved7)" $'v0\nv7'
-check_fails "source is gone" ls top3
+check_status 2 "source is gone" ls top3
 
 # links
 ln -s d/ee/target link

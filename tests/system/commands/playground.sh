@@ -22,14 +22,10 @@ data=$HOME/.rgkvfs-playground ctrl=$work/kv/.ctrl
 
 nodes() { pgrep -f -- "^$work/.build/quickstart/rgkvd "; }
 mount_processes() { pgrep -f -- "^$work/.build/quickstart/rgkvfs "; }
-end_all() {
-    local status=$?
+before_cleanup() {
     mounted=([kv]=1 [user/kv]=1)
     mapfile -t mount_pids < <(nodes; mount_processes)
-    (exit "$status")
-    cleanup
 }
-trap end_all EXIT
 is_gone() { [ -z "$(nodes; mount_processes)" ] && [ ! -e "$data" ] && ! grep -F " $work/" /proc/self/mounts; }
 printed() { grep -qF -- "$1" out || { cat out; return 1; }; }
 start() { sh fuse/quickstart.sh --cluster "$work/kv" >out 2>&1; }
@@ -113,7 +109,7 @@ check "a second end is harmless" sh fuse/playground.sh --end
 
 # ---- a mount point or a port in use ----
 
-check_fails "an option is no mount point" sh fuse/quickstart.sh --help
+check_status 2 "an option is no mount point" sh fuse/quickstart.sh --help
 check_fails "and no directory is made for it" test -e ./--help
 check "the plain quick start" sh fuse/quickstart.sh "$work/kv" >out
 check_fails "the playground refuses its mount point" start

@@ -55,7 +55,7 @@ point() {
     check_fails "nothing that cannot be happened" grep -h "bug:" "$work"/logs/* "$work/node1.log"
     n_points=$((n_points + 1))
     [ $((n_points % 50)) != 0 ] || echo "… $n_points runs, the last with $*"
-    if [ "$failures" != 0 ]; then
+    if ! nothing_failed; then
         echo "at: $*"
         tail -n 5 "$work"/logs/* "$work/node1.log"
         done_testing
@@ -117,7 +117,7 @@ revive() { with_dictated_space node_again "$1"; }
 extent_point() {
     check "extents: the fault $* is met" meet_extent_fault 1 "$2" RGKV_FAULT_CALLS="$1" RGKV_FAULT_FROM="$2" "$3"
     check "extents: after the fault $* all are whole" copies_agree
-    [ "$failures" = 0 ] || done_testing
+    nothing_failed || done_testing
 }
 
 mount -t tmpfs -o size=900m tmpfs "$work/node1" && mounted[node1]=1 || die "no tmpfs"

@@ -10,7 +10,7 @@ ip link set lo up || exit 1
 limit "$([ -n "$full" ] && echo 1200 || echo 300)"
 pool=$work/pool twin=$work/twin files=$work/a/files
 file_systems=(ext4 ${full:+xfs})
-trap 'status=$?; umount -l "$work"/node[23] "$pool" 2>/dev/null; (exit $status); cleanup' EXIT
+before_cleanup() { umount -l "$work"/node[23] "$pool" 2>/dev/null; }
 
 # put BYTES: stores a new file. $twin gets it once it is acknowledged. Large files become extents.
 put() {

@@ -50,7 +50,7 @@ mkdir "$work/try" && truncate -s 20M "$work/try.img" && mkfs.ext4 -q -F "$work/t
     mount -o loop "$work/try.img" "$work/try" 2>/dev/null || skip "no loop devices here, or no mkfs.ext4"
 umount "$work/try"
 
-trap 'status=$?; for pid in "${node_pid[@]}"; do kill -KILL "$pid" 2>/dev/null; done; unmount_all; (exit $status); cleanup' EXIT
+before_cleanup() { kill -KILL "${node_pid[@]}" 2>/dev/null; unmount_all; }
 for i in 1 2 3; do disk_make "$i" || skip "no loop devices for three disks"; done
 nodes_start 3
 join_nodes 101 1 2 3 || exit 1
@@ -62,7 +62,7 @@ for ((round = 1; round <= rounds; round++)); do
     1) cut "$(leader_number 101)" ;;
     2) cut $((round / 3 % 3 + 1)) ;;
     esac
-    [ "$failures" = 0 ] || break
+    nothing_failed || break
 done
 ledger_progress load 150
 ledger_stop load

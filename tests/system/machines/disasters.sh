@@ -35,7 +35,7 @@ mv "$work/older" "$work/node2"
 node_again 2
 node_again 3
 check "node 2 finds out that its disk is an older copy" wait_until 20 said 2 "this disk was set back to an older copy"
-check_fails "without node 1 nobody answers" can_write wrong
+check_status 1,124 "without node 1 nobody answers" can_write wrong
 node_again 1
 check "with it the group goes on" wait_until 20 can_write on
 check_same "and has the write" "$(cat "$m/acknowledged")" acknowledged
@@ -80,7 +80,7 @@ check_fails "nor can an unknown node" lost 1 127.0.0.1:1 --yes
 check "without --yes it describes the change" lost 1 "$others"
 check "… and changes nothing" grep -q "Nothing was changed" "$work/lost"
 node_again 1
-check_fails "one of three does nothing" can_write alone
+check_status 1,124 "one of three does nothing" can_write alone
 node_kill 1
 check "with --yes it makes the change" lost 1 "$others" --yes
 node_again 1

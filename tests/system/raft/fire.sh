@@ -67,7 +67,7 @@ round() {
     fi
 }
 rounds=0
-while writing && [ "$failures" = 0 ]; do
+while writing && nothing_failed; do
     round
     rounds=$((rounds + 1))
     [ "$kills" -lt 4 ] || [ "$admins" -lt 5 ] || : >"$work/enough"

@@ -28,7 +28,7 @@ during() {
     local way
     check "$1: writes go on" ledger_progress load 200
     # shellcheck disable=SC2086
-    for way in "${cuts[@]}"; do check_fails "$1: ${way/ / reaches }" reaches $way; done
+    for way in "${cuts[@]}"; do check_status 1,124 "$1: ${way/ / reaches }" reaches $way; done
     sleep "$hold_s" # that is what is tried
     check "$1: and after $hold_s s" ledger_progress load 200
     check "$1: the leader changes $2 times at least (it did $(($(leads) - before)))" test $(($(leads) - before)) -ge "$2"

@@ -35,7 +35,7 @@ put() {
 }
 puts() { local i; for i in $(seq "$2"); do put "$1$i" "$1-$i" || fail "write $1$i"; done; }
 # refused WHAT: two election timeouts are not enough for a write, since no majority is there.
-refused() { refused_value=$RANDOM; check_fails "$1" put alone "$refused_value" 1.2; }
+refused() { refused_value=$RANDOM; check_status 1,124 "$1" put alone "$refused_value" 1.2; }
 values_are() { local k; for k in "$work"/want/*; do cmp -s "$k" "$work/a/${k##*/}" || { echo "${k##*/} differs"; return 1; }; done; }
 
 # applied I: the newest entry of group 101 that node I says to have applied.
@@ -210,7 +210,7 @@ R11() {
     group 3
     first=$(leader_number 101)
     for i in $(others_of "$first"); do isolate "$i"; done
-    for i in 1 2 3; do check_fails "one of three acknowledges write $i" put "lost$i" "$i" 0.2; done
+    for i in 1 2 3; do check_status 1,124 "one of three acknowledges write $i" put "lost$i" "$i" 0.2; done
     connect_all
     isolate "$first"
     new_leader "$first"

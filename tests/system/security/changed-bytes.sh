@@ -98,5 +98,5 @@ done
 appends_stop
 check_same "no append failed" "$(cat "$work/appends.failed")" ""
 check "none was lost or doubled" lines_are "$work/a/log" "$(appends_done)"
-[ "$failures" = 0 ] || cat "$work/relay" "$work/relay.errors"
+nothing_failed || cat "$work/relay" "$work/relay.errors"
 done_testing

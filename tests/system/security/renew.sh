@@ -60,7 +60,7 @@ check "with the file there it has both" wait_until 10 status_says 'echo "renew e
 check "the thief still reads" test -d "$work/t/web"
 for name in a w; do check "the renewal is no obstacle to an upgrade of $name" "$rgkvfs" upgrade "$work/$name"; done
 echo "renew end" >"$c/keys" || cat "$c/error"
-check_fails "the old key is refused as soon as that returns" timeout 1 ls "$work/t/web"
+check_status 2,124 "the old key is refused as soon as that returns" timeout 1 ls "$work/t/web"
 check "its mount names the cause" \
     wait_until 10 grep -q "^why the key of this mount is refused: .*another cluster key" "$work/t/.ctrl/health"
 check_errno EKEYREJECTED "and its calls fail before their timeout" timeout 4 ls "$work/t/web"

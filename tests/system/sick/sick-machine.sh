@@ -130,7 +130,7 @@ present_state | tac | sed 's/^[0-9.]* /sick: /'
 
 "${sickness}_end" || die "the sickness does not end"
 [ "$company" = alone ] || machine_return "$dead"
-check "the cluster becomes sound by itself" await 90 is_sound
+check "the cluster becomes sound by itself" await 90 may_lose_one
 check "the programs go on afterwards" go_on "${programs[@]}"
 : >"$work/stop"
 await 40 process_gone "${load_pid[run]}" || die "a program hangs: $("$rgkvfs" status "$work/a")"

@@ -48,7 +48,7 @@ for ((i = 1; i <= upgrades; i++)); do
     lines=$(count_of append)
     check "upgrade $i" upgrade
     check "the appender goes on" wait_until 30 has_passed append "$lines"
-    [ "$failures" = 0 ] || break
+    nothing_failed || break
 done
 for name in sqlite rival churn; do check "$name goes on" wait_until 60 has_passed "$name" "$(count_of "$name")"; done
 touch "$work/stop"
@@ -68,7 +68,7 @@ check_same "the mounts have no errors" "$(cat "$work"/[ab]/.ctrl/error)" ""
 
 mapfile -t pauses < <(sed -n 's/.* pause of \([0-9]*\) ms$/\1/p' "$work/upgrades" | sort -n)
 check_same "each upgrade reports its pause" "${#pauses[@]}" "$upgrades"
-[ "$failures" = 0 ] || done_testing
+nothing_failed || done_testing
 median=${pauses[upgrades / 2]}
 echo "$upgrades upgrades under $lines lines and $rows rows: median pause $median ms, longest ${pauses[-1]} ms"
 figure median_pause_ms "$median"

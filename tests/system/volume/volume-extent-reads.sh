@@ -76,7 +76,7 @@ mkdir "$work/store" "$work/disk" "$work/node1"
 "$builddir/tests/tools/sick-disk" "$work/store" "$work/disk" "$work/node1" &
 mount_pids+=($!)
 disown $!
-trap 'rm -f "$work/disk/hang"; umount -l "$work/node1"; cleanup' EXIT
+before_cleanup() { rm -f "$work/disk/hang"; umount -l "$work/node1"; }
 wait_until 20 mountpoint "$work/node1" || die "no sick disk: make daemon-programs builds it"
 rgkvd=as_other_user n_nodes=3 shards=4 controllers=${node_addr[2]}
 node_start 2

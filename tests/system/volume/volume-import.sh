@@ -48,7 +48,7 @@ check "the volume equals the source" is_copy tree db
 check "a hole stays one" test "$(stat -c %b "$m/db/sparse")" -lt 1000
 check_same "hard links stay linked" "$(stat -c %i "$m/db/link")" "$(stat -c %i "$m/db/dir/data")"
 check_same "it has its limit, and no owner" "$(field db limit) $(field db owner)" "52428800 -"
-check_fails "it is private" as_user ls "$m/db"
+check_status 2 "it is private" as_user ls "$m/db"
 check_same "nothing hidden is left" "$(hidden)" ""
 check "an existing name is refused" exits 1 "already" import tree db
 ln -s tree ./-link
@@ -114,7 +114,7 @@ ends() { touch "$work/$1.open" && wait "$importer"; same "$? $(grep -c "$3" "$wo
 
 start changing no private=false
 check_fails "the volume has not appeared yet" test -e "$m/no"
-check_fails "users cannot enter the hidden directory" as_user ls "$m"/.staging-*
+check_status 2 "users cannot enter the hidden directory" as_user ls "$m"/.staging-*
 check_same "the mount is not on the host" "$(grep -c /run/rgkvfs/import /proc/self/mountinfo)" 0
 echo more >>small/f
 check "a source that changes fails the import" ends changing 1 "small/f has another size"
