@@ -115,7 +115,7 @@ has_plugin() { on "$1" systemctl -q is-active rgkvfs-plugin; }
 has_no_unfinished_step() { on "$1" test ! -e /var/lib/rgkvfs-install; }
 
 has_three_voters() { on 1 rgkvfs check && [ "$(on 1 sh -c 'grep -c " role=voter " /mnt/*/.ctrl/machines')" = 3 ]; }
-is_sound() { wait_until 120 has_three_voters || { on 1 rgkvfs status; return 1; }; }
+gets_three_voters() { wait_until 120 has_three_voters || { on 1 rgkvfs status; return 1; }; }
 
 # Prints each file outside /run and /tmp that the machine has changed, apart from the traces of a login, and the units
 # of rgkvfs.

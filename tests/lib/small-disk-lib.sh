@@ -24,5 +24,4 @@ fall_behind() {
 }
 
 free_kib() { df --output=avail -k "$work/node3" | tail -n 1; }
-status_says() { "$rgkvfs" status "$work/a" | grep -E "$1"; }
 all_near() { [ "$(grep -c "behind=[0-9] *$\|behind=[0-9] " "$work/a/.ctrl/groups/101/members")" = 3 ]; }

@@ -24,7 +24,6 @@ is_refused() {
 }
 # Unlike mv, this does not copy after EXDEV.
 rename() { python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/$1" "$work/$2"; }
-shard_of() { python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.rgkv.shard"))' "$work/b/$1"; }
 # names_mounts N REASON
 names_mounts() { [ "$(grep -c "^  [0-9.]*\(, key .*\)\?: it.*$2" "$work/b/.ctrl/status")" = "$1" ]; }
 lists_old_mounts() { [ "$(grep -cE '^  - +[0-9.]+ +< 0.8.0 .* locks=local' "$work/b/.ctrl/status")" = "$1" ]; }
@@ -44,9 +43,9 @@ check_old_mount_renames_claimed_files() {
     local other
     for other in other{1..20}; do
         mkdir "$work/b/$other"
-        [ "$(shard_of "$other")" = "$(shard_of locks)" ] || break
+        [ "$(shard_of "$work/b/$other")" = "$(shard_of "$work/b/locks")" ] || break
     done
-    check "two directories are in different shards" test "$(shard_of "$other")" != "$(shard_of locks)"
+    check "two directories are in different shards" test "$(shard_of "$work/b/$other")" != "$(shard_of "$work/b/locks")"
     hold b/locks/moved
     check "the old mount renames a locked file in its directory" rename a/locks/moved a/locks/renamed
     check "the lock follows the file" is_refused c/locks/renamed

@@ -141,7 +141,7 @@ roles() {
     local i before logins
     start debian12 debian13 bare debian12 bare debian12
     step "three systems make a cluster" installs --cluster /mnt/kv kv2 admin@kv3
-    step "with three voters" is_sound
+    step "with three voters" gets_three_voters
     step "kv1 has the packages" has_packages 1
     for i in 2 3; do step "kv$i has the bundle" has_bundle $i; done
     step "kv2 has no engine, and no plug-in" eval '! has_plugin 2'
@@ -151,7 +151,7 @@ roles() {
     step "the first command is typed again" installs --cluster /mnt/kv kv2 admin@kv3
     step "kv1 makes no new cluster" said_not "making the cluster"
     step "and reads the file" reads_greeting 1
-    step "the cluster has three voters again" is_sound
+    step "the cluster has three voters again" gets_three_voters
     for i in 1 2 3; do step "kv$i runs that build" runs_build second $i; done
 
     logins=$(n_logins 2)
@@ -183,7 +183,7 @@ roles() {
 
     step "the bundle of kv3 is removed" quietly on 3 sh /usr/local/lib/rgkvfs/bundle.sh remove
     step "the command installs it again" installs kv3
-    step "and the node returns with its data" is_sound
+    step "and the node returns with its data" gets_three_voters
     step "the packages are purged" quietly on 1 apt-get -y purge rgkvd rgkvfs
     for i in 2 3; do
         step "the bundle of kv$i is purged" quietly on $i sh /usr/local/lib/rgkvfs/bundle.sh purge
@@ -244,7 +244,7 @@ troubles() {
     step "the full machine is upgraded first" grep -q "^== kv3: upgrading" <(grep -m 1 ^== "$work/said")
     step "and was not refused" said_not "kv3: the cluster cannot spare"
     on 3 rm /srv/filler
-    step "with room again, the upgrade ends" eval 'is_sound && installs "${bundle[@]}" "${hosts[@]}"'
+    step "with room again, the upgrade ends" eval 'gets_three_voters && installs "${bundle[@]}" "${hosts[@]}"'
 
     for i in 1 2 3; do on $i systemctl stop rgkvd; done
     on 1 mkdir /mnt/kv/waits &
@@ -262,7 +262,7 @@ troubles() {
 # ---- interruptions ----
 
 has_finished() {
-    step "the cluster has three voters" is_sound
+    step "the cluster has three voters" gets_three_voters
     step "growth is on" test "$(on 1 rgkvfs grow /mnt/kv)" = on
     step "no step is unfinished" all has_no_unfinished_step
     step "kv1 writes" greet 1

@@ -11,7 +11,6 @@ fails() { ! "$@"; }
 is_off() { [ "$(on 1 systemctl is-enabled rgkvfs-notify.timer)" = disabled ]; }
 last_is() { [[ $(on 1 tail -n 1 /root/subjects) == "rgkvfs: $1"* ]]; }
 logged() { on 1 journalctl -u rgkvfs-notify | grep -F -- "$1"; }
-is_sound() { on 1 rgkvfs check /mnt/kv; }
 install_mail() {
     on 1 sh -c 'echo "$0" >/usr/local/bin/mail && chmod +x /usr/local/bin/mail' '#!/bin/sh
 test ! -e /root/broken || exit 7
@@ -29,7 +28,7 @@ hurry() {
 machines_start 1
 step "make install" install_build "$build"
 step "init" on 1 sh -c 'rgkvfs init /mnt/kv >/dev/null'
-step "the cluster is sound" wait_until 30 is_sound
+step "the cluster is sound" wait_until 30 is_sound 1
 step "the timer is off by default" is_off
 step "the service fails without a command" fails on 1 systemctl start rgkvfs-notify
 step "and says so" wait_until 20 logged "is not set in /etc/default/rgkvfs-notify"

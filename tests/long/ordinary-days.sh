@@ -121,7 +121,6 @@ has_lost_nothing() {
 uses_disk() {
     sh_on 3 "test /var/lib/rgkv/manifest -ef /srv/$disk/rgkv/manifest; ss -Hltn 'sport = 7400' | grep -q ."
 }
-is_sound() { on "$1" rgkvfs check /mnt/kv; }
 all_is_well() {
     local database
     step "the third node uses its disk" wait_until 60 uses_disk

@@ -19,7 +19,6 @@ addrs() { for i; do echo "${node_addr[$i]}"; done | paste -sd,; }
 lost() { "$rgkvd" --data "$work/node$1" --lost "${@:2}" >"$work/lost"; }
 warns_of() { grep WARNING "$work/lost" | grep -qF "${node_addr[$1]}"; }
 files_of() { find "$work/node$1/replicas" -printf '%p %s %T@\n' | sort; }
-status_says() { grep -qF -- "$1" "$m/.ctrl/status"; }
 has_all_files() { [ "$(cat "$m"/file* | wc -l)" = 20 ]; }
 is_level() { [ "$(cat "$m"/.ctrl/groups/*/members | grep -c 'behind=0\b')" = 9 ]; }
 # A report is up to a second old, so the nodes must have everything in two of them.

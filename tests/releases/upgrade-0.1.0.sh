@@ -19,7 +19,6 @@ node_becomes() {
     check "appends go on with node $1 as $(basename "$(dirname "$2")")" progress 50
 }
 member_at() { sed -n "s/^\([0-9]*\) addr=$1 .*/\1/p" "$work/b/.ctrl/groups/ctl/members"; }
-status_says() { grep -qF -- "$1" "$work/b/.ctrl/status"; }
 # Byte 29 of the manifest is the format. Release 0.1.0 demands a 0 there.
 is_upgraded() { [ "$(od -An -tu1 -j29 -N1 "$work/node$1/manifest")" -gt 1 ]; }
 
@@ -41,15 +40,15 @@ node_becomes 1 "$old/rgkvd"
 node_becomes 1 "$new"
 node_becomes 2 "$new"
 member_at "${node_addr[1]}" >"$work/b/.ctrl/groups/ctl/leader"
-check "status names the node that is waited for" wait_until 20 status_says "${node_addr[3]} runs release 0.1.0"
-check "and which releases run" status_says "0.1.0 on 1 node"
-check "and what waits" status_says "waits until all nodes are upgraded"
+check "status names the node that is waited for" wait_until 20 status_says "${node_addr[3]} runs release 0.1.0" b
+check "and which releases run" status_says "0.1.0 on 1 node" b
+check "and what waits" status_says "waits until all nodes are upgraded" b
 for i in 1 2; do check_fails "node $i could still go back" is_upgraded "$i"; done
 check_locks_before_format
 check_snapshots_before_format
 node_becomes 3 "$new"
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 is_upgraded "$i"; done
-check_fails "nothing waits any more" status_says "upgrade"
+check_fails "nothing waits any more" status_says "upgrade" b
 check_snapshots_after_format d/numbers
 check_locks_after_format 1
 hits() { sed -n 's/^cache_hits //p' "$work/b/.ctrl/mount/stats"; }

@@ -24,7 +24,6 @@ node_runs() {
 }
 format_of() { od -An -tu1 -j29 -N1 "$work/node$1/manifest"; }
 has_new_format() { [ "$(format_of "$1")" -gt "$old_format" ]; }
-status_says() { grep -qF -- "$1" "$work/b/.ctrl/status"; }
 caught_up() { [ "$(cat "$work"/a/.ctrl/groups/*/members | grep -cE 'state=(leader|follower) ')" = 6 ]; }
 # make_leader I: node I leads group 101, so that the mounts send it their requests.
 make_leader() {
@@ -51,9 +50,9 @@ check_moved_files() {
     local from name
     for from in from{1..20}; do
         mkdir "$work/a/$from"
-        [ "$(shard_of "$from")" = "$(shard_of d)" ] || break
+        [ "$(shard_of "$work/b/$from")" = "$(shard_of "$work/b/d")" ] || break
     done
-    check "two directories are in different shards" test "$(shard_of "$from")" != "$(shard_of d)"
+    check "two directories are in different shards" test "$(shard_of "$work/b/$from")" != "$(shard_of "$work/b/d")"
     for name in emptied large; do echo old >"$work/a/$from/$name" && mv "$work/a/$from/$name" "$work/a/d/"; done
     check "the new mount empties a file from another shard" timeout -s KILL 20 cp /dev/null "$work/b/d/emptied"
     check_same "the old mount sees that" "$(stat -c %s "$work/a/d/emptied")" 0
@@ -115,7 +114,7 @@ check_same "before the format, a new mount caches nothing" "$(cache_count b hits
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 replace_node 3 new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
-check_fails "status reports no upgrade any more" status_says upgrade
+check_fails "status reports no upgrade any more" status_says upgrade b
 check_service "the format is new"
 check_snapshots_after_format d/sub/numbers
 check "after the format, a transaction commits" wait_until 20 run_txn
@@ -125,7 +124,7 @@ check_watches_after_format
 check_errno EPERM "the old mount cannot set a TTL" set_ttl a
 check "after the format, a new mount can" wait_until 20 set_ttl b
 check "and the old mount sees the file go" wait_until 30 test ! -e "$work/a/short-lived"
-check "status names an old mount's key" status_says ", key web: "
+check "status names an old mount's key" status_says ", key web: " b
 
 history_stop
 appends_stop

@@ -12,7 +12,6 @@ limit 200
 ulimit -c 0
 "$rgkvd" --version | grep -qF 0.8.0 || die "$rgkvd is not release 0.8.0"
 
-shard_of() { getfattr --only-values --absolute-names -n user.rgkv.shard "$1"; }
 has_crashed() { grep -q "rgkv: bug:" "$work/node$1.log"; }
 
 for kind in $kinds; do

@@ -14,7 +14,6 @@ archive=$top_srcdir/tests/data/release-$version.tar.gz
 
 set_xattr() { python3 -c 'import os, sys; os.setxattr(sys.argv[1], sys.argv[2], sys.argv[3].encode())' "$@"; }
 patch_at() { printf %s "$3" | dd of="$1" bs=1 seek="$2" conv=notrunc status=none; }
-shard_of() { python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.rgkv.shard").decode())' "$1"; }
 
 write_0.1.0() {
     echo hello >greeting

@@ -20,7 +20,6 @@ order() { python3 -B "$top_srcdir/tests/system/backup/snapshot_order.py" "$@"; }
 written() { cat "$m/chain0"; }
 has_written() { [ "$(written)" -ge "$1" ]; }
 error_says() { tail -n 1 "$m/.ctrl/error" | grep -qF -- "$1"; }
-status_says() { grep -qE -- "$1" "$m/.ctrl/status"; }
 # listed EXPRESSION: prints a Python expression of `all`, the JSON list of the snapshots.
 listed() { "$rgkvfs" snapshots --json "$m" | python3 -c "import json, sys, time
 all = json.load(sys.stdin)

@@ -24,7 +24,6 @@ run() {
 }
 # shellcheck disable=SC2053 # The argument is a pattern.
 sends() { local got; got=$(run); [[ $got == $1 ]] || { echo "  $got"; cat "$work/said"; return 1; }; }
-is_sound() { "$rgkvfs" check "$work/a" >/dev/null; }
 is_down() { [[ $("$rgkvfs" check "$work/a") == down:* ]]; }
 has_lost() { [[ $("$rgkvfs" check "$work/a") == "degraded: ${node_addr[$1]} has been silent"* ]]; }
 

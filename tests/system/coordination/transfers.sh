@@ -10,8 +10,7 @@ for gid in 100 101 102; do echo "$gid ${controllers//,/ }" >"$m/.ctrl/join"; don
 settled a || exit 1
 
 transfers() { python3 -B "$top_srcdir/tests/system/coordination/transfers.py" "$@"; }
-shard_of() { python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.rgkv.shard").decode())' "$m/bank$1"; }
-place() { echo "$(shard_of "$1") $2" >"$m/.ctrl/move"; }
+place() { echo "$(shard_of "$m/bank$1") $2" >"$m/.ctrl/move"; }
 done_by() { grep -c ' done$' "$work/$1.log"; }
 has_done() { [ "$(done_by "$1")" -ge "$2" ]; }
 goes_on() { check "transfers go on $1" wait_until 90 has_done b $(($(done_by b) + 5)); }
@@ -27,7 +26,7 @@ for i in 0 1 2; do
     place $i 10$i
 done
 settled a || exit 1
-check_same "the accounts are in three shards" "$(for i in 0 1 2; do shard_of $i; done | sort -u | wc -l)" 3
+check_same "the accounts are in three shards" "$(for i in 0 1 2; do shard_of "$m/bank$i"; done | sort -u | wc -l)" 3
 
 pids=()
 for name in a b victim; do

@@ -12,7 +12,6 @@ cases=(flip-disk/verify delete/read)
 [ -z "$full" ] || cases=(flip-disk/verify {flip,truncate,delete}/{verify,read})
 shared=$work/a/shared
 
-is_sound() { "$rgkvfs" check "$work/a"; }
 has_one_copy() { [ -d "$(echo "$work"/node1/replicas/101-*)" ]; }
 node_1_leads() {
     sed -n "s/ addr=${node_addr[1]} .*//p" "$work/a/.ctrl/groups/101/members" >"$work/a/.ctrl/groups/101/leader"

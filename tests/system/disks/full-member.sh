@@ -31,7 +31,7 @@ node_again 2
 check "the third machine catches up" wait_until 60 all_near
 
 check "beside two sound machines nobody notices the full disk" put_many "$v/f" 16
-check "status names it" wait_until 30 status_says "${node_addr[3]}: the disk is full"
+check "status names it" wait_until 30 status_prints "${node_addr[3]}: the disk is full"
 rm "$v"/f*
 sync "$v"
 check "the member is rebuilt once the data fits" wait_until 180 said 3 "group 101: installed a snapshot at"

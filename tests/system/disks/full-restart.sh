@@ -5,7 +5,7 @@
 limit 240
 small_disk_start 200m || exit 1
 fill_disk() { cat /dev/zero >>"$work/node3/filler" 2>/dev/null; }
-is_reported_full() { status_says "${node_addr[3]}: the disk is full"; }
+is_reported_full() { status_prints "${node_addr[3]}: the disk is full"; }
 echo kept >"$work/a/file"
 check "the node has its headroom" wait_until 30 test -s "$work/node3/headroom"
 
@@ -26,10 +26,10 @@ node_again 3
 check "without the headroom the node waits" wait_until 30 said 3 "waits for space"
 waits_are_named() { [ "$(grep -c "state=up" "$work/a/.ctrl/nodes")" = 3 ] && is_reported_full; }
 check "status names the full disk" wait_until 60 waits_are_named
-names_a_port() { status_says "TCP port|one direction"; }
+names_a_port() { status_prints "TCP port|one direction"; }
 check_fails "and no closed port" wait_until 15 names_a_port
 node_kill 2
-is_named_in_an_outage() { status_says "no controller|controller (is|could)" && is_reported_full; }
+is_named_in_an_outage() { status_prints "no controller|controller (is|could)" && is_reported_full; }
 check "it is also named while no controller leads" wait_until 60 is_named_in_an_outage
 node_again 2
 rm "$work/node3/filler"

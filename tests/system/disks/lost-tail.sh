@@ -10,7 +10,6 @@ segment_of() { echo "$(log_of "$1")"/*.wal; }
 append() { for n in $(seq "$1" "$2"); do echo "line-$n-" >>"$m/log" || die "append $n fails"; done; }
 has_lines() { seq -f 'line-%g-' "$1" | cmp - "$m/log"; }
 offset_of() { grep -abo "line-$2-" "$(segment_of "$1")" | head -n 1 | cut -d : -f 1 | grep .; }
-status_says() { "$rgkvfs" status "$m" | grep -qF "$1"; }
 # The third number of a slot is the durable length of the segment (store/wal_seal.h).
 is_sealed() { [ "$(od -An -tu8 -j 16 -N 8 "$(log_of "$1")/seal")" -gt "$(offset_of "$1" "$2")" ]; }
 
@@ -31,8 +30,8 @@ node_kill 1
 cut_at 2 15
 node_again 2
 node_again 3
-check "the group waits, and the state says why" wait_until 40 status_says "Bring back a machine that has"
-check "the state names the member" wait_until 40 status_says "${node_addr[2]} cannot store, because its log has lost"
+check "the group waits, and the state says why" wait_until 40 status_prints "Bring back a machine that has"
+check "the state names the member" wait_until 40 status_prints "${node_addr[2]} cannot store, because its log has lost"
 check_fails "nobody leads without the appends" grep 'group 101: .* leads' "$work"/node[23].log
 node_again 1
 check "no append is lost" has_lines 20

@@ -11,7 +11,7 @@ check_extents 1 10
 node_again 3
 check "its log says that room is missing" wait_until 60 said 3 "no room for"
 check "status says how much" wait_until 60 \
-    status_says "${node_addr[3]} cannot catch up .* lacks up to [34][0-9][0-9.]* MiB"
+    status_prints "${node_addr[3]} cannot catch up .* lacks up to [34][0-9][0-9.]* MiB"
 check "its disk is not full" test "$(free_kib)" -gt 0
 
 for i in 3 1 2; do node_kill "$i"; done
@@ -26,9 +26,9 @@ rm -r "${work:?}"/node3/*
 mount -o remount,size=20m "$work/node3" && cp -a "$work/node3.copy/." "$work/node3" || fail "the disk is restored"
 
 for i in 1 2 3; do node_again "$i"; done
-check "after a restart room is still missing" wait_until 60 status_says "${node_addr[3]} cannot catch up"
+check "after a restart room is still missing" wait_until 60 status_prints "${node_addr[3]} cannot catch up"
 mount -o remount,size=200m "$work/node3" || fail "the disk cannot grow"
 check "it goes on by itself" wait_until 60 said 3 "group 101: installed a snapshot at"
-is_forgotten() { ! status_says "cannot catch up"; }
+is_forgotten() { ! status_prints "cannot catch up"; }
 check "status forgets the problem" wait_until 30 is_forgotten
 done_testing

@@ -12,13 +12,12 @@ for i in 1 2; do small_disk $i $(((10 * mib + 125) * 16 / 15))m; done
 small_disk_start $((30 * mib))m || exit 1
 kv=$work/a
 store() { mkdir -p "$kv/$1" && mixed_data $(($2 * mib << 19)) >"$kv/$1/file" || fail "the file in $1"; }
-shard_of() { "$builddir/key_shard" "$shards" "$1" | cut -d ' ' -f 1; }
 used_kib() { du -sk --exclude=headroom "$work/node$1" 2>/dev/null | cut -f 1; } # Also without the ballast.
 log_is_short() { [ "$(du -sk "$work/node$1"/replicas/101-*/wal | cut -f 1)" -lt 4096 ]; }
 
 # The new rows come before the removed ones in the table.
 new=one old=two
-[ "$(shard_of $new)" -lt "$(shard_of $old)" ] || new=two old=one
+[ "$(shard_of_name $new)" -lt "$(shard_of_name $old)" ] || new=two old=one
 store kept 6
 store $old 4
 echo "the canary sings" >"$kv/kept/canary"

@@ -19,7 +19,6 @@ ended_with() { same "$code" "$1" && grep -q -- "$2" <<<"$out" || { echo "$out"; 
 table_of() { echo "$work/node$1"/replicas/101-*/table.*; }
 a_follower() { echo $(($(leader_of 101) % 3 + 1)); }
 another_leads() { [ "$(leader_of 101)" != "$1" ]; }
-is_sound() { "$rgkvfs" check "$kv" >/dev/null; }
 status_has() { grep -q -- "$1" "$kv/.ctrl/status"; }
 
 # A node writes its table's files when it stops.

@@ -6,7 +6,6 @@ node_options+=(--http 0)
 fleet_shards=16
 fleet_start 400 400 400
 
-status_says() { grep -qE -- "$1" "$m/.ctrl/status"; }
 soon() { steps_lead_to "$1" status_says "$2"; }
 has_metric() { grep -qE -- "^$1$" "$m/.ctrl/metrics"; }
 json_holds() { python3 -c "import json, sys; j = json.load(sys.stdin); sys.exit(not ($1))" <"$m/.ctrl/json/status"; }

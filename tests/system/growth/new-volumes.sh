@@ -12,8 +12,7 @@ m=$work/a
 
 volume() { "$rgkvfs" volume "$@" "$m"; }
 holder() { awk -v shard="$1" '$1 == shard { print $2 }' "$m/.ctrl/shards"; }
-shard_of() { getfattr --absolute-names --only-values -n user.rgkv.shard "$m/$1"; }
-group_of() { holder "$(shard_of "$1")"; }
+group_of() { holder "$(shard_of "$m/$1")"; }
 shows_mib() { [ $(($(stat -f -c %a "$work/$1") / 256)) = "$2" ]; }
 hidden() { find "$m" "$m/.volumes" -maxdepth 1 -name '.staging-*' -o -name '.mkdir-*'; }
 nothing_is_hidden() { [ -z "$(hidden)" ]; }
@@ -60,7 +59,7 @@ check "a volume shows the room of its data's group" wait_until 30 shows_mib firs
 check "a snapshot is taken" volume snapshot "$imported@old"
 check "the volume takes writes" cp "$0" "$m/$imported/file"
 check "it is cloned" volume clone "$imported@old" "$cloned"
-check_same "in its own shard" "$(shard_of "$cloned")" "$(shard_of "$imported")"
+check_same "in its own shard" "$(shard_of "$m/$cloned")" "$(shard_of "$m/$imported")"
 check "it is rolled back" volume rollback "$imported@old"
 check "renamed" volume rename "$imported" "$renamed"
 check "removed" volume remove "$renamed"

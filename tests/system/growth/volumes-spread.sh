@@ -9,8 +9,7 @@ free_mib() { echo $(($(stat -f -c %a "$m") / 256)); }
 shows_free() { (($(free_mib) >= $1 && $(free_mib) <= $2)); }
 shows_capacity() { (($(stat -f -c %b "$m") == $(sed -n "s/^capacity_bytes //p" "$m/.ctrl/machines") / 4096)); }
 holder() { awk -v shard="$1" '$1 == shard { print $2 }' "$m/.ctrl/shards"; }
-shard_of() { getfattr --absolute-names --only-values -n user.rgkv.shard "$m/$1"; }
-group_of() { holder "$(shard_of "$1")"; }
+group_of() { holder "$(shard_of "$m/$1")"; }
 names_in_shard() { "$builddir/key_shard" "$shards" "$2"{0..999} | sed -n "s/^$1 //p" | head -n "$3"; }
 
 # Machine 1 has the smallest disk, so the second group is founded without it.
@@ -34,11 +33,11 @@ read -r one other < <(names_in_shard 0 m 2 | xargs)
 volume_on alpha first "$one" hard
 volume_on alpha second "$other" hard
 check "so do those that mounts make" test "$(group_of "$one")" != "$(group_of "$other")"
-own=$(names_in_shard "$(shard_of "$one")" t 1)
+own=$(names_in_shard "$(shard_of "$m/$one")" t 1)
 echo "tenant write $own" >"$m/.ctrl/invite" && (umask 77 && cat "$m/.ctrl/invite" >"$work/tenant.key") ||
     die "no invite"
 volume_on bravo tenant "$own" "hard,key=$work/tenant.key"
-check_same "a credential for one directory makes it in the name's shard" "$(shard_of "$own")" "$(shard_of "$one")"
+check_same "a credential for one directory makes it in the name's shard" "$(shard_of "$m/$own")" "$(shard_of "$m/$one")"
 
 # The command by hand keeps the planner from relieving group 101.
 echo "$(awk '$2 != 101 { print $1; exit }' "$m/.ctrl/shards") 101" >"$m/.ctrl/move" && settled a || die "no move"

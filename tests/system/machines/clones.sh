@@ -10,8 +10,6 @@ join_all 101 || exit 1
 node_addr[4]=127.0.0.1:$(free_ports 1)
 moved=${node_addr[1]},${node_addr[2]},${node_addr[4]}
 
-is_sound() { "$rgkvfs" check "$m" >/dev/null; }
-status_says() { grep -qF -- "$1" "$m/.ctrl/status"; }
 status_lacks() { status_says sound && ! status_says "$1"; }
 json_says() { "$rgkvfs" status --json "$m" | grep -qF -- "$1"; }
 members() { cat "$m"/.ctrl/groups/{ctl,101}/members | cut -d' ' -f1,2; }

@@ -29,11 +29,12 @@ identity() { on "$1" cksum /var/lib/rgkv/key; }
 listens() { [ -n "$(on "$1" ss -Hltn 'sport = 7400')" ]; }
 runs_as() { wait_until 60 listens "$1" && [ "$(identity "$1")" = "$2" ]; }
 runs_anew() { wait_until 60 listens "$1" && [ "$(identity "$1")" != "$2" ]; }
-status_says() { on "$1" systemctl status rgkvd | grep "Status: .*$2" >/dev/null; }
+unit_status_says() { on "$1" systemctl status rgkvd | grep "Status: .*$2" >/dev/null; }
 logged() { on "$1" journalctl -u rgkvd | grep "$2" >/dev/null; }
 waits_for() {
     local text="waits for its data disk: $2 is not mounted. To go on without"
-    wait_until 60 status_says "$1" "$text" && wait_until 60 logged "$1" "$text" && ! listens "$1" && is_empty "$1" $data
+    wait_until 60 unit_status_says "$1" "$text" && wait_until 60 logged "$1" "$text" &&
+        ! listens "$1" && is_empty "$1" $data
 }
 stores_in() {
     on 1 timeout 60 sh -c "echo mark-$((++marks)) >/mnt/kv/mark" && wait_until 60 on "$1" grep -rqF "mark-$marks" "$2"
@@ -103,8 +104,8 @@ nothing_is_beneath() { [ -z "$(on "$1" unshare -m sh -ec "while umount -q $data;
 # A verification makes the node save its rows. The log is short, so it keeps the linked segments.
 verifies() { wait_until 120 on 3 timeout 100 rgkvfs verify; }
 has_extents() { [ -n "$(on 3 find $data -name '*.ext' -links "$1")" ]; } # LINKS
-is_sound() { wait_until 120 on 3 timeout 20 rgkvfs check; }
-step "the cluster is sound" is_sound
+becomes_sound() { wait_until 120 on 3 timeout 20 rgkvfs check; }
+step "the cluster is sound" becomes_sound
 step "a large file is written" sh_on 3 'head -c 4M /dev/urandom >/mnt/kv/large'
 step "and saved" verifies
 step "the unit's sandbox allows extents" has_extents 2
@@ -174,7 +175,7 @@ step "as a new node" runs_anew 2 "$node"
 
 # ---- the long form ----
 
-step "the cluster heals" is_sound
+step "the cluster heals" becomes_sound
 node=$(identity 3)
 on 3 systemctl start /srv
 places=(/srv/rgkv /big/rgkv) n=0
@@ -194,7 +195,7 @@ new_disk 3 b /big
 step "a new disk takes the place" on 3 systemctl start rgkvd
 step "it gets a new node" runs_anew 3 "$node"
 step "which copies the files" stores_in 3 /big/rgkv
-step "the cluster heals" is_sound
+step "the cluster heals" becomes_sound
 
 node=$(identity 1)
 step "the machine with a disk at /var/lib/rgkv boots without it" reboots 1

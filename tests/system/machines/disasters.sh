@@ -17,7 +17,6 @@ all_whole() { is_whole 101 && is_whole ctl; }
 can_write() { timeout 10 bash -c "echo '$1' >'$m/$1'"; }
 # started I N: node I has boot epoch N, and the other nodes have had time to learn it.
 started() { grep -q "^rgkv_node_start{node=\"${node_addr[$1]}\"} $2\$" "$m/.ctrl/metrics" && sleep 1; }
-status_says() { grep -qF -- "$1" "$m/.ctrl/status"; }
 
 # ---- a copy of a disk ----
 

@@ -74,7 +74,7 @@ step "the command then ends well, with a password for sudo" installs_on_terminal
 step "it says how many machines may fail" said "1 machine may fail"
 step "and the price of growth" said "no single machine holds all files"
 step "which is on" test "$(on 3 rgkvfs grow "$kv")" = on
-step "the cluster has three voters" is_sound
+step "the cluster has three voters" gets_three_voters
 step "Debian has the packages" eval 'has_packages 1 && has_packages 3'
 step "and the other system has the bundle" has_bundle 2
 step "no step is unfinished" all has_no_unfinished_step
@@ -121,7 +121,7 @@ step "the reason is named" said "kv1: the cluster cannot spare this machine now"
 step "with that node" said "10.0.0.3:7400"
 step "and kv1 runs as before" test "$(state_of_kv1)" = "$before"
 on 3 systemctl start rgkvd
-step "the node returns" is_sound
+step "the node returns" gets_three_voters
 
 # Prints when the node began to stop and when it ran again. All machines have one clock.
 downtime_of() {

@@ -8,7 +8,6 @@ mount_start a "timeout=40" || exit 1
 m=$work/a
 join_group 101 1 2 3 && join_group 102 4 || exit 1
 
-status_says() { grep -qF -- "$1" "$m/.ctrl/status"; }
 has_recovered() {
     tee -a "$work/statuses" <"$m/.ctrl/status" >"$work/status"
     grep -q "lost in a recovery" "$work/status" && ! grep -q "wait for the recovery\|has not ended" "$work/status"

@@ -9,11 +9,9 @@ m=$work/a
 join_group 101 1 2 3 && join_group 102 4 5 6 || exit 1
 
 xattr() { getfattr --absolute-names --only-values -n "user.$1" "$m/$2"; }
-shard_of() { xattr rgkv.shard "$1"; }
-place() { echo "$(shard_of "$1") $2" >"$m/.ctrl/move" && settled a; }
+place() { echo "$(shard_of "$m/$1") $2" >"$m/.ctrl/move" && settled a; }
 txn() { printf '%s\n' "$@" commit >"$m/.ctrl/txn"; }
 acknowledge() { echo "$1" >"$m/.ctrl/acknowledge"; }
-status_says() { grep -qF -- "$1" "$m/.ctrl/status"; }
 # json FILE EXPRESSION: prints the Python expression, in which j is that file of .ctrl/json.
 json() { python3 -c "import json, sys; j = json.load(sys.stdin); print($2)" <"$m/.ctrl/json/$1"; }
 has_recovered() { [ "$(json status 'j["recovery"]["running"]' 2>/dev/null)" = False ] && settled a; }
@@ -34,8 +32,8 @@ declare -A used
 dirs=()
 for i in $(seq 100); do
     mkdir "$m/d$i"
-    [ -n "${used[$(shard_of "d$i")]:-}" ] || dirs+=("d$i")
-    used[$(shard_of "d$i")]=1
+    [ -n "${used[$(shard_of "$m/d$i")]:-}" ] || dirs+=("d$i")
+    used[$(shard_of "$m/d$i")]=1
     [ "${#dirs[@]}" -lt 4 ] || break
 done
 lagging=${dirs[0]} healthy=${dirs[1]} arrives=${dirs[2]} leaves=${dirs[3]}
@@ -97,7 +95,7 @@ check "a new one can be taken" mkdir "$m/.snapshots/after"
 
 check "status reports the recovery" status_says "changes may have been lost in a recovery by group 102"
 check "and what may be half done" status_says "Renames and transactions between groups may be half done"
-check_same "JSON names the empty shard" "$(json status 'j["recovery"]["empty_shards"]')" "[$(shard_of "$arrives")]"
+check_same "JSON names the empty shard" "$(json status 'j["recovery"]["empty_shards"]')" "[$(shard_of "$m/$arrives")]"
 check_errno EINVAL "another word acknowledges nothing" acknowledge yes
 check "the recovery is acknowledged" acknowledge recovery
 check_fails "which ends the notice" status_says "lost in a recovery"

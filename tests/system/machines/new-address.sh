@@ -35,7 +35,6 @@ mount_first() {
 }
 members() { cat "$m"/.ctrl/groups/{ctl,101}/members; }
 is_member() { [ "$(members | grep -v change= | grep -cE "addr=${node_addr[$1]} .*state=(leader|follower)")" = 2 ]; }
-status_says() { cat "$m/.ctrl/status" >"$work/status" && grep -q -- "$1" "$work/status"; }
 remembers() { grep -qF "$1" "$RGKVFS_KEY".controllers-????????????????; }
 
 # ---- a cluster of one machine ----
@@ -91,7 +90,10 @@ check "as the same member" wait_until 60 is_member 2
 # ---- an address in --listen ----
 
 address 3 10.78.0.13
-check "status names the changed address" wait_until 60 status_says "address of 10.78.0.3:7400 has changed, but"
+names_the_change() {
+    cat "$m/.ctrl/status" >"$work/status" && grep -q "address of 10.78.0.3:7400 has changed, but" "$work/status"
+}
+check "status names the changed address" wait_until 60 names_the_change
 check_fails "and no firewall" grep "10.78.0.3:7400 is reachable in one direction" "$work/status"
 command=$(grep -o 'sed -i .* /etc/default/rgkvd' "$work/status")
 node_kill 3

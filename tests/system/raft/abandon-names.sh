@@ -7,12 +7,11 @@ m=$work/a
 nodes_start 4 1
 mount_start a hard || exit 1
 for i in 1 2 3; do join_group 10$i $((i + 1)) || exit 1; done
-shard_of() { awk -v g="$1" '$2 == g { print $1; exit }' "$m/.ctrl/shards"; }
 names_in() { "$builddir/key_shard" "$shards" k{0..999} | awk -v s="$1" '$1 == s { printf "%s ", $2 }'; }
 abandons() { echo 101 101 >"$m/.ctrl/abandon"; }
 is_back() { [ "$(cat "$m/$1/file" 2>/dev/null)" = "$1" ]; }
 
-lost_shard=$(shard_of 101) kept_shard=$(shard_of 102)
+lost_shard=$(first_shard_in 101) kept_shard=$(first_shard_in 102)
 read -r free taken aside _ <<<"$(names_in "$lost_shard")"
 read -r first _ <<<"$(names_in "$kept_shard")"
 for name in "$free" "$taken"; do

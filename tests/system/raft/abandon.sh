@@ -10,9 +10,8 @@ join_group 101 2 || exit 1
 join_group 102 3 || exit 1
 moves_say() { grep -q "$1" "$work/a/.ctrl/moves"; }
 key_in() { "$builddir/key_shard" "$shards" k{0..999} | awk -v s="$1" '$1 == s { print $2; exit }'; }
-shard_of() { awk -v g="$1" '$2 == g { print $1; exit }' "$work/a/.ctrl/shards"; }
-dead=$(key_in "$(shard_of 101)")
-alive=$(key_in "$(shard_of 102)")
+dead=$(key_in "$(first_shard_in 101)")
+alive=$(key_in "$(first_shard_in 102)")
 echo old >"$work/a/$dead" && echo old >"$work/a/$alive" || fail "the first values"
 
 check_fails "a group that answers is not abandoned" bash -c "echo '101 101' >'$work/a/.ctrl/abandon'"

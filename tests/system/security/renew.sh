@@ -22,7 +22,6 @@ done
 mount_start a || exit 1
 join_all 101 || exit 1
 c=$work/a/.ctrl
-status_says() { grep -qF -- "$1" "$c/status"; }
 
 # ---- a mount with its own key, and one with the stolen cluster key ----
 

@@ -17,7 +17,6 @@ alerts() {
 # Disks of test machines may be full.
 fires() { [ "$(alerts | sed 's/RgkvfsDiskNearlyFull //')" = "$1" ]; }
 health_says() { grep -qE -- "$1" "$c/health"; }
-status_says() { grep -qE -- "$1" "$c/status"; }
 
 check "all is well: nothing fires" wait_until 20 fires ""
 check "metrics have what rules and dashboard name" alerts

@@ -9,7 +9,6 @@ mount_start a || exit 1
 m=$work/a
 join_group 101 1 && join_group 102 2 || exit 1
 
-shard_of() { getfattr --absolute-names --only-values -n user.rgkv.shard "$1"; }
 mkdir -p "$m/db/sub" "$m/db/empty"
 echo old >"$m/db/sub/f"
 for ((i = 0; i < 200; i++)); do # One neighbour in the volume's shard, and one in another.

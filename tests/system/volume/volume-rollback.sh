@@ -32,7 +32,6 @@ option() { getfattr --only-values -n "$2" "$m/$1" 2>/dev/null; }
 options() { echo "$(option "$1" user.rgkv.max) $(option "$1" user.rgkv.snapshots) $(option "$1" $private)"; }
 private=trusted.rgkv.private
 refuses_start() { mkdir -p "$v" && exits 32 "rgkvfs volume rollback $1@" "$rgkvfs" "$controllers" "$v" -o "volume=$1"; }
-status_says() { "$rgkvfs" status "$m" | grep -qF "$1"; }
 hidden() { find "$m" -maxdepth 1 -name '.staging-*' -printf '%f\n'; }
 
 sent_bytes() { awk -F '[: ]+' '$2 == "lo" { print $3 }' /proc/net/dev; }
@@ -189,7 +188,7 @@ if part "interruptions"; then
     mkdir "$m/.snapshots/source"
     volume rollback k@old
     interrupt k@source
-    check "status names the command that goes on" wait_until 30 status_says "rgkvfs volume rollback k@source"
+    check "status names the command that goes on" wait_until 30 status_prints "rgkvfs volume rollback k@source"
     check_errno EROFS "other mounts change nothing" touch "$m/k/new"
     check "half a volume is not cloned" refused "rgkvfs volume rollback k@source" clone k half
     mkdir "$m/.snapshots/half" && rmdir "$m/.snapshots/source"
