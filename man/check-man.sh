@@ -1,8 +1,11 @@
 #!/bin/sh
 # Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in rgkv(7).
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
-# The pages name no version but the present one, and the releases from which an upgrade is tested.
+# rgkv-monitoring(7) has each kind of problem in the table of its state, and no other kinds.
+# Only rgkv-releases(7) names older releases, and only those from which an upgrade is tested.
+# The other pages together have at most words_max words.
 set -eu
+words_max=62000
 for tool in man lexgrog lowdown python3; do
     command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
 done
@@ -26,7 +29,8 @@ for source in man/*.md; do
 done
 
 node_options=src/rgkvd/options.c mount_options=fuse/host/options.c commands=fuse/cli/command/table.c
-ls $node_options $mount_options $commands >/dev/null # The loops would pass if a file had moved.
+problems=src/ctrl/status/status.h notes=man/rgkv-releases.7.md
+ls $node_options $mount_options $commands $problems $notes >/dev/null # The loops would pass if a file had moved.
 for option in $(sed -n 's/^ *{ *"\(--\)\{0,1\}\([a-z][a-z-]*\)".*/\2/p' $node_options | sort -u); do
     grep -q -- "--$option" man/rgkvd.8.md || complain "man/rgkvd.8.md does not name --$option"
 done
@@ -38,10 +42,30 @@ for command in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' $commands); do
     grep -q "^| .*\`$command\`.* | " man/rgkvfs.8.md || complain "man/rgkvfs.8.md does not list the command $command"
 done
 
-for version in $(grep -ohE '[0-9][0-9.]*[0-9]' man/*.md | grep -xE '0\.[0-9]+\.[0-9]+' | sort -u); do
-    grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac || [ -e "tests/releases/upgrade-$version.sh" ] ||
-        complain "$version is no release, and is named in: $(grep -lwF "$version" man/*.md | xargs)"
+sed -n '/define PROBLEM_KINDS/,/^$/ s/^ *X([A-Z_]*, *"\(.*\)", *\([A-Z]*\)).*/\1 \2/p' $problems | sort >"$work/code"
+awk -F '`' '!/^\|/ { state = "" }
+    state && NF > 1 { print $2, state }
+    $0 == "| kind | the cluster is down |" { state = "DOWN" }
+    $0 == "| kind | the cluster is degraded |" { state = "DEGRADED" }
+    $0 == "| kind | notice |" { state = "SOUND" }' man/rgkv-monitoring.7.md | sort >"$work/manual"
+[ -s "$work/code" ] || complain "$problems has no PROBLEM_KINDS"
+diff -U 0 --label $problems --label man/rgkv-monitoring.7.md "$work/code" "$work/manual" ||
+    complain "man/rgkv-monitoring.7.md and PROBLEM_KINDS differ in these kinds"
+
+words=0
+for source in man/*.md; do
+    [ "$source" = $notes ] || words=$((words + $(wc -w <"$source")))
+    for version in $(grep -oE '[0-9][0-9.]*[0-9]' "$source" | grep -xE '0\.[0-9]+\.[0-9]+' | sort -u); do
+        if grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac; then
+            continue
+        elif [ "$source" != $notes ]; then
+            complain "$source names $version, which is not the present release: move that to $notes, and link to it"
+        elif [ ! -e "tests/releases/upgrade-$version.sh" ]; then
+            complain "$source names $version, which is no release"
+        fi
+    done
 done
+[ $words -le $words_max ] || complain "the manual has $words words without $notes, and may have $words_max"
 
 find README.md man src fuse tests -name '*.md' -exec python3 man/check_links.py {} + || bad=1
 exit $bad
