@@ -13,7 +13,7 @@ extent_files() { find "$work/node$1/" -ignore_readdir_race -name '*.ext' "${@:2}
 has_extents() { [ -n "$(extent_files "$1")" ]; }
 has_no_extents() { ! has_extents "$1"; }
 
-# in_extents FILE NODE [GROUP]: is at least a quarter of FILE in extents whose segments have left the log?
+# in_extents FILE NODE [GROUP]: is at least half of FILE in extents whose segments have left the log?
 in_extents() { extents hold "$1" "$work/node$2/replicas/${3:-101}"-*; }
 
 # has_no_dead_extents NODE: do the extent files hold only bytes of the files in $twin?

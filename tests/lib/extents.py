@@ -1,6 +1,6 @@
 """Looks for the bytes of random files in the directory of a REPLICA.
 
-    extents.py hold FILE REPLICA          succeeds if at least a quarter of FILE is in extents that have left the log
+    extents.py hold FILE REPLICA          succeeds if at least half of FILE is in extents that have left the log
     extents.py only DIRECTORY REPLICA     succeeds if the extent files hold nothing but the files of DIRECTORY
     extents.py flip|truncate|delete FILE REPLICA    damages an extent of FILE, and prints the path of the extent file
     extents.py ruin FILE REPLICA                    flips a bit in each sampled extent of FILE
@@ -99,7 +99,7 @@ def main(verb: str, original: Path, replica: Path) -> None:
         check_only(original, replica)
         return
     found = places(original, replica)
-    if len(found) < SAMPLES // 4:
+    if len(found) < SAMPLES // 2:
         sys.exit(f"only {len(found)} of {SAMPLES} samples of {original} are in extents of {replica}")
     if verb == "hold":
         return
