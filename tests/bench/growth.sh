@@ -94,7 +94,7 @@ speed() {
 attribute() { python3 -c 'import os, sys; print(int(os.getxattr(*sys.argv[1:])))' "$m/$moved" "user.rgkv.$1"; }
 member_joins() { grep -q 'change=joining' "$m/.ctrl/groups/101/members"; }
 member_has_joined() { ! member_joins; }
-shard_has_moved() { ! grep -q . "$m/.ctrl/moves"; }
+shard_has_moved() { no_match -q . "$m/.ctrl/moves"; }
 
 # measure_step NAME COMMAND: measures the writer until the command succeeds.
 measure_step() {

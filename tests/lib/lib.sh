@@ -308,6 +308,20 @@ check_status() {
     [[ ,$2, == *,$1,* ]] || fail "$3: status $1, wanted $2 (${*:4})"
 }
 
+# must COMMAND…: a step that later checks rely on, and that needs no sentence.
+must() { "$@" || fail "${BASH_SOURCE[1]:-$0}:${BASH_LINENO[0]}: $*"; }
+
+# These say that something is absent. Unlike `! grep` and a comparison with "", they fail if nothing could be read.
+#     no_match GREP_ARGUMENT…            grep has read all its files, and has found no line
+#     prints_no PATTERN COMMAND…         the command succeeds, and no line matches the extended regular expression
+#     prints_nothing COMMAND…            the command succeeds, and prints nothing
+no_match() { grep "$@"; [ $? = 1 ]; }
+prints_no() {
+    local prints_text
+    prints_text=$("${@:2}") && no_match -E -- "$1" <<<"$prints_text"
+}
+prints_nothing() { prints_no . "$@"; }
+
 # figure NAME INTEGER: prints a time or a rate. A test does not judge it; tests/bench/timing.sh has its limit.
 figure() { echo "figure $1 $2"; }
 

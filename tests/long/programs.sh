@@ -73,7 +73,7 @@ test_postgresql() {
     lister=$!
     step "pgbench, while its directory is listed" pg pgbench -h /tmp -c 4 -T 10 bench >"$work/pgbench" 2>&1
     grep -E '^(tps|number of transactions actually)' "$work/pgbench"
-    check_same "no error in its log" "$(grep -E 'ERROR|FATAL|PANIC' "$root/tmp/pg.log")" ""
+    check "no error in its log" no_match -E 'ERROR|FATAL|PANIC' "$root/tmp/pg.log"
     pg pgbench -h /tmp -c 4 -T 20 bench >/dev/null 2>&1 &
     sleep 3
     step "killed" kill_postgres
@@ -217,7 +217,7 @@ CONF
     done
     lines() { cat "$mnt"/log/messages* | grep -c '^ *line'; }
     all() { [ "$(lines)" = 5000 ]; }
-    wait_until 20 all
+    must wait_until 20 all
     check_same "each line is there once, beside rotation" \
         "$(cat "$mnt"/log/messages* | grep '^ *line' | sort -u | wc -l) of $(lines)" "5000 of 5000"
     kill "$(cat "$root/tmp/rsyslog.pid")"
@@ -254,7 +254,7 @@ test_git() {
     step "git commit" git commit -qm all
     step "git repack with threads" git -c pack.threads=8 repack -adfq
     step "git gc" git gc -q --prune=now
-    check_same "git status" "$(git status --porcelain)" ""
+    check "git status" prints_nothing git status --porcelain
     step "git fsck" git fsck --full --strict
 }
 
@@ -268,7 +268,7 @@ test_snapshot_postgresql() {
         pg pgbench -h /tmp -i -q -s 1 bench 2>/dev/null || fail "PostgreSQL does not start"
     pg pgbench -h /tmp -c 4 -T 8 bench >/dev/null 2>&1 &
     has_history() { [ "$(pg_says "select count(*) from pgbench_history")" -ge "$1" ]; }
-    wait_until 30 has_history 100
+    must wait_until 30 has_history 100
     pg_says checkpoint >/dev/null
     local committed
     committed=$(pg_says "select count(*) from pgbench_history")

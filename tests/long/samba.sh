@@ -16,7 +16,7 @@ scheduled_snapshot() {
     local before
     before=$(scheduled | tail -n 1)
     echo "every 1s keep 100" >/mnt/kv/.ctrl/schedule
-    wait_until 20 is_newer "$before"
+    must wait_until 20 is_newer "$before"
     echo off >/mnt/kv/.ctrl/schedule
     mkdir /mnt/kv/.snapshots/wait && rmdir /mnt/kv/.snapshots/wait # It waits for a snapshot that is pending.
     scheduled | tail -n 1

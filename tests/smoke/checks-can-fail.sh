@@ -43,4 +43,11 @@ ends 1 "status 2" 'check_fails a test "" -gt 1'
 ends 1 "status 124" 'check_fails a timeout 0.01 sleep 100'
 ends 1 "status 137" 'check_fails a sh -c "kill -KILL \$\$"'
 ends 1 "status 1, wanted 12,21" 'check_status 12,21 a false'
+
+# What cannot be read is not absent.
+ends 0 "3 checks hold" 'check a no_match x /dev/null; check b prints_no x echo y; check c prints_nothing :'
+ends 1 "FAIL: a" 'check a no_match text "$work/none"'
+ends 1 "FAIL: a" 'check a prints_no x echo x'
+ends 1 "FAIL: a" 'check a prints_nothing cat "$work/none"'
+ends 1 "wait_until 0 false" 'must wait_until 0 false'
 exit $bad

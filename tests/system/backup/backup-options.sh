@@ -34,7 +34,7 @@ keeps() {
     check "$1: the volumes have their limits and options" is_restored
     check_same "$1: no unfinished volume is restored, but a user's directory is" "$(cd $kv && echo .staging-*)" \
         .staging-mine
-    check_same "$1: a restored directory lists no new attribute" "$(getfattr -m - --absolute-names $kv/open)" ""
+    check "$1: a restored directory lists no new attribute" prints_nothing getfattr -m - --absolute-names $kv/open
     check "$1: an adopted directory stays" refuses "did not make" remove adopted
     check "$1: so does one that took a volume's place" refuses "did not make" remove replaced
     cp -a $kv/.volumes "$work/records"
@@ -77,7 +77,7 @@ check "a share prevents a removal" refuses "in use on" remove shared
 types "With rsync" 1
 check "rsync makes a backup" backs_up alpha
 check "which has the share" compgen -G "/var/backups/kv/.volumes/shared@*" >/dev/null
-check_same "an ordinary directory has no attribute" "$(getfattr -m - --absolute-names /var/backups/kv/.volumes)" ""
+check "an ordinary directory has no attribute" prints_nothing getfattr -m - --absolute-names /var/backups/kv/.volumes
 mkdir "$work/ramfs" && mount -t ramfs ramfs "$work/ramfs" || die "no ramfs"
 check "the manual's filter serves a target without attributes" rgkvfs backup $kv -- \
     rsync -aX --filter='-x trusted.*' --filter='-x system.*' ./ "$work/ramfs"

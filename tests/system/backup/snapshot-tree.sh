@@ -79,12 +79,12 @@ check_same "a top-level name in another shard shows how many links its file has"
 check "it has all contents, links, attributes, owners and times" diff "$work/then" <(describe "$s/one")
 check "another mount sees the same, also below .ctrl" diff "$work/then" <(describe "$work/b/.ctrl/snapshots/one")
 check_same "the snapshots are listed" "$(ls -m "$s")" "one, two"
-check_same "their directory is not" "$(find "$m" "$m/.ctrl" -maxdepth 1 -name '*snapshots')" ""
+check "their directory is not" prints_nothing find "$m" "$m/.ctrl" -maxdepth 1 -name '*snapshots'
 check_errno ENOENT "a snapshot has no control files" stat "$s/one/.ctrl"
 check "diff -r finds no change" diff -r --no-dereference -x pipe "$work/copy" "$s/one"
 check_same "diff -r finds the changes between snapshots" \
     "$(diff -rq --no-dereference -x pipe "$s/one/app" "$s/two/app" | wc -l)" 5
-check_same "rsync finds nothing to do" "$(rsync -aHXni --omit-dir-times "$s/one/" "$work/copy/")" ""
+check "rsync finds nothing to do" prints_nothing rsync -aHXni --omit-dir-times "$s/one/" "$work/copy/"
 mkdir "$work/untarred"
 check "tar reads it without a warning" tar -C "$s/one" --xattrs -cf "$work/one.tar" .
 tar -C "$work/untarred" --xattrs -xf "$work/one.tar"
@@ -132,7 +132,7 @@ read_before=$(stat_of a read_bytes) written_before=$(stat_of a write_bytes)
 check "cp -a restores a directory" cp -a "$s/one/app" "$m/"
 check "only the patched file is copied" test $(($(stat_of a write_bytes) - written_before)) -lt 3001000
 check "and read" test $(($(stat_of a read_bytes) - read_before)) -lt 3001000
-check_same "all is as it was" "$(rsync -aHXnic "$work/copy/app/" "$work/b/app/")" ""
+check "all is as it was" prints_nothing rsync -aHXnic "$work/copy/app/" "$work/b/app/"
 written_before=$(stat_of a write_bytes)
 check "cp -a restores over a file" cp -a "$s/one/app/large" "$m/app/large"
 check_same "by a clone" "$(stat_of a write_bytes)" "$written_before"
@@ -203,7 +203,7 @@ mount_start prefix prefix=renamed3/tenant,ctrl=none || exit 1
 for name in writer reader prefix; do
     own=$work/$name/.snapshots
     check "$name sees its directory" diff -r "$tenant" "$own/now"
-    check_same "$name does not see an earlier directory of that name" "$(ls -A "$own/earlier" && ls -A "$own/one")" ""
+    check "$name does not see an earlier directory of that name" prints_nothing find "$own"/{earlier,one} -mindepth 1
     check_errno ENOENT "nor a file in it" cat "$own/earlier/f"
     check_fails "$name takes no snapshot" mkdir "$own/x"
     check_fails "$name drops none" rmdir "$own/now"

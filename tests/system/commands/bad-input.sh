@@ -89,7 +89,7 @@ damaged() {
     cp -a "$work/node3" "$work/intact"
     # shellcheck disable=SC2086
     file=$(ls -d $work/node3/$2 | tail -n 1)
-    "${@:3}" "$file"
+    must "${@:3}" "$file"
     if [ "$2" = manifest ]; then
         refused 1 "$words" "$rgkvd" "${node3[@]}"
     else # Only the damaged replica halts (P87).

@@ -47,7 +47,7 @@ for words in 'config num=1' "group id=101 state=joined members=" 'group id=101 s
 done
 exec 8<"$c/events"
 timeout 1 cat <&8 >"$work/late"
-check_same "a reader gets what happens after its open" "$(cat "$work/late")" ""
+check "a reader gets what happens after its open" prints_nothing cat "$work/late"
 exec 8<&-
 
 # ---- texts ----
@@ -92,7 +92,7 @@ check "why" grep -q ' /.ctrl/shards EPERM this file can only be read$' "$c/error
 check_errno EPERM "mount/abort is not read" cat "$c/mount/abort"
 check "why not" grep -q ' /.ctrl/mount/abort EPERM this file can only be written$' "$c/error"
 : >"$c/error"
-check_same "truncation clears, too" "$(cat "$c/error")" ""
+check "truncation clears, too" prints_nothing cat "$c/error"
 check "a line of config is taken by move" bash -c "grep '^shard 3 ' '$c/config' > '$c/move'"
 check_same "and makes a config" "$(head -n 1 "$c/config")" "num 2"
 expected="abandon config configs error events groups health help join leave locks machines metrics mount move moves nodes query settled shards status version volumes"
@@ -175,7 +175,7 @@ reads_settled() { grep -q "op=ctrl-read .*settled" "$c/mount/inflight"; }
 check "the read of settled is in flight" wait_until 10 reads_settled
 check "the mount is upgraded meanwhile" "$rgkvfs" upgrade "${c%/.ctrl}"
 check "the read is still in flight" reads_settled
-check_same "settled waits" "$(cat "$work/settled.out")" ""
+check "settled waits" prints_nothing cat "$work/settled.out"
 check_same "health is not ok of the group alone that is served" "$(grep -c '^102 empty' "$c/health")" 1
 node_start 4; node_start 5; node_start 6
 wait "$waiting"

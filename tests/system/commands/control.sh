@@ -10,12 +10,12 @@ check_same "before any group the newest config is 0" "$(head -n 1 "$c/config")" 
 check_errno EHOSTDOWN "no group, no keys" bash -c "echo x > '$work/a/f'"
 check "its sentence is in error" grep -q "EHOSTDOWN no group" "$c/error"
 check "anything clears it" bash -c "echo > '$c/error'"
-check_same "cleared" "$(cat "$c/error")" ""
+check "cleared" prints_nothing cat "$c/error"
 for clearing in ': >"$1"' 'truncate -s 0 "$1"' 'python3 -c "import os, sys; os.ftruncate(os.open(sys.argv[1], os.O_RDWR), 0)" "$1"'; do
     cat "$c/mount/abort" 2>/dev/null
     check "something failed" grep -q EPERM "$c/error"
     check "truncation: $clearing" bash -c "$clearing" _ "$c/error"
-    check_same "clears it" "$(cat "$c/error")" ""
+    check "clears it" prints_nothing cat "$c/error"
 done
 
 check_errno EINVAL "join without members" bash -c "echo 7 > '$c/join'"
@@ -43,7 +43,7 @@ fd = os.open(sys.argv[1], os.O_RDWR); os.write(fd, b"0\n"); os.read(fd, 99); os.
 check_errno EINVAL "query of nonsense" bash -c "echo two > '$c/query'"
 check_same "shards" "$(wc -l <"$c/shards")" 16
 check_same "settled" "$(cat "$c/settled")" ok
-check_same "no moves" "$(cat "$c/moves")" ""
+check "no moves" prints_nothing cat "$c/moves"
 check "status is for people" grep -q 101 "$c/status"
 check_same "nodes" "$(wc -l <"$c/nodes")" 3
 check_same "groups" "$(ls "$c/groups" | tr '\n' ' ')" "101 ctl "
@@ -108,7 +108,7 @@ echo busy >"${c%/.ctrl}/busy" # An idle group is asked once a second.
 asked=$(probes)
 for _ in {1..60}; do echo busy >"${c%/.ctrl}/busy"; sleep 0.02; done
 check_same "a group that answers is not asked how it is" "$(probes)" "$asked"
-check_same "hidden" "$(ls -A "$work/a" | grep -c ctrl)" 0
+check "hidden" prints_no ctrl ls -A "$work/a"
 
 # an interrupted wait, and the local files with the cluster dead
 python3 -c '

@@ -11,7 +11,7 @@ mount_start a || exit 1
 m=$work/a
 
 check_same "it lists the volumes" "$("$rgkvfs" volumes --json "$m" 2>&1)" "[]"
-check_same "its locks hold across machines" "$(grep 'local:' "$m/.ctrl/locks")" ""
+check "its locks hold across machines" no_match 'local:' "$m/.ctrl/locks"
 check "it lists the snapshots" "$rgkvfs" snapshots "$m"
 check "it lists the machines" cat "$m/.ctrl/machines"
 done_testing

@@ -89,7 +89,7 @@ check "it finds the data" lines_are kv/count 1000
 
 mapfile -t pids < <(nodes; mount_processes)
 kill -KILL "${pids[@]}"
-for pid in "${pids[@]}"; do wait_until 30 process_gone "$pid"; done
+for pid in "${pids[@]}"; do must wait_until 30 process_gone "$pid"; done
 check "a start after all processes have died" start
 check "it finds the data, too" lines_are kv/count 1000
 

@@ -129,7 +129,7 @@ create ABORTED slow 16 "$once $(from volume db)"
 replies_with "being copied on kv1"
 check_same "no second copy begins" "$(tops '^.staging')" 1
 on 1 umount /mnt/user
-wait_until 30 has_no_owner $rival
+must wait_until 30 has_no_owner $rival
 
 snapshot OK twin tuesday
 run 1 volume snapshot twin@by-hand
@@ -148,7 +148,7 @@ mount_volume volume=twin
 delete FAILED_PRECONDITION twin
 replies_with "in use on kv1"
 on 1 umount /mnt/user
-wait_until 30 has_no_owner twin
+must wait_until 30 has_no_owner twin
 delete OK twin
 check_same "keep=0 leaves no files, and only the driver's snapshots" \
     "$(tops twin) $(snapshots)" "0 monday false tuesday true"
@@ -188,7 +188,8 @@ replies_with "volume remove VOLUME@SNAPSHOT"
 says 0 "$(printf "%-$((${#long} + 7))sTAKEN" SNAPSHOT)" 1 volume list back
 for name in friday "$long"; do run 1 volume remove "back@$name"; done
 for id in db@monday db@monday twin@tuesday back@friday; do gives OK DeleteSnapshot "snapshot_id: '$id'"; done
-check_same "no snapshot and no record is left" "$(snapshots)$(on 1 ls -A $kv/.volumes | grep snapshot)" ""
+check "no snapshot is left" prints_nothing snapshots
+check "no record is left" prints_no snapshot on 1 ls -A $kv/.volumes
 
 # Each night a backup tool clones a snapshot, and then deletes the clone and the snapshot.
 traces() { on 1 ls -A $kv $kv/.volumes && snapshots; }
@@ -216,10 +217,10 @@ delete FAILED_PRECONDITION web
 on 1 touch -d '1 hour ago' $kv/.volumes/web@dead@1
 mount_volume prefix=web
 web_is() { run 1 status --json $kv; [ "$(rows mounts directory web state)" = "$1" ]; }
-wait_until 60 web_is up
+must wait_until 60 web_is up
 delete FAILED_PRECONDITION web
 on 1 umount /mnt/user
-wait_until 60 web_is ""
+must wait_until 60 web_is ""
 delete OK web
 check_same "such a volume stays restorable" "$(tops removed-web-)" 1
 
@@ -233,7 +234,7 @@ if [ -n "${RGKVFS_FULL:-}" ]; then
         mount_volume "$how=dead-$how"
         share=$kv/.volumes/dead-$how@kv1@1
         [ $how = volume ] || on 1 sh -c "echo {} >$share; touch -d yesterday $share"
-        wait_until 60 eval "run 1 status $kv; grep -q dead-$how '$work/out'"
+        must wait_until 60 eval "run 1 status $kv; grep -q dead-$how '$work/out'"
         kill -KILL "$(pid_of 1 "/mnt/user -o $how=")"
         on 1 umount -l /mnt/user
         check "a dead mount does not block a deletion" wait_until 60 is_ok DeleteVolume "volume_id: 'dead-$how'"

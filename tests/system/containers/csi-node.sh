@@ -67,7 +67,7 @@ publish OK 1 solo b
 nsenter --target "${holder[1]}" --mount sh -c "cd $pods/b; : >$work/busy; exec sleep 1000" &
 busy=$!
 mount_pids+=($!)
-wait_until 20 test -e "$work/busy"
+must wait_until 20 test -e "$work/busy"
 check "a busy volume is unpublished" unpublish OK 1 solo b
 kill $busy
 wait $busy
@@ -115,7 +115,7 @@ nsenter --target "${holder[1]}" --mount unshare --mount --propagation slave sh -
 slave=$!
 mount_pids+=($!)
 disown
-wait_until 20 test -e "$work/slave"
+must wait_until 20 test -e "$work/slave"
 check "harmless flags are taken" publish OK 1 db b "" "" "mount_flags: ['noexec,noatime', 'ro']"
 check "the bind appears with them" grep -q '/pods/b ro,nosuid,nodev,noexec,noatime ' /proc/$slave/mountinfo
 check_same "the other pod has none" "$(binds 1 a | cut -d' ' -f6)" "$(cut -d' ' -f6 <<<"$line")"
@@ -248,7 +248,7 @@ check "a mount with former addresses serves its own cluster" publish OK 1 db b
 unpublish OK 1 db b
 plugin_start 1
 check "it gets the present ones" wait_until 30 grep -q "db has the new addresses" "$work/node-plugin1.log"
-check "but the other cluster's mount does not" eval "! grep 'aside has the new addresses' '$work/node-plugin1.log'"
+check "but the other cluster's mount does not" no_match "aside has the new addresses" "$work/node-plugin1.log"
 unpublish OK other aside o
 node=$(processes 1 rgkvd)
 kill -STOP "$node"

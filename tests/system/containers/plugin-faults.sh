@@ -55,7 +55,7 @@ dies_with_containers() {
     for name in service monitor bystander; do check_fails "the $name lives" has_ended $name; done
     container_kill service
     container_kill monitor
-    wait_until 20 eval "! supervisor_of 2 $1"
+    must wait_until 20 eval "! supervisor_of 2 $1"
     check_fails "nothing mounts it again by itself" mount_of 2 "$1"
 }
 dies_with_containers db mount_of KILL
@@ -67,7 +67,7 @@ jail db two
 on 2 umount $volumes/db
 check "an unmount ends the containers, also one in a jail" wait_until 30 eval 'has_ended one && has_ended two'
 check "and leaves no directory" is_gone 2 db
-wait_until 20 eval '! supervisor_of 2 db'
+must wait_until 20 eval '! supervisor_of 2 db'
 on 2 mkdir -p $volumes/db/stray $volumes/unmounted/stray
 check "a new Mount takes the volume again" container_start 2 db three
 check_same "with all that was synced" "$(inside three 'xargs <log')" "synced synced"
@@ -193,7 +193,7 @@ container_pid[engine]=$!
 mount_pids+=($!)
 disown
 users=/run/rgkvfs-plugin/slots/copied/users
-wait_until 60 on 1 grep -qs copy $users
+must wait_until 60 on 1 grep -qs copy $users
 a_minute_passes() {
     on 1 flock ${users%/*}/lock sed -i -E 's/("used_us": )[0-9]+/\10/' $users
     wait_until 90 eval "! on 1 grep -qs 'used_us.: 0' $users"
@@ -216,7 +216,7 @@ container_stop bystander
 for way in thread socket; do
     check "nor one that only a $way has" wait_until 20 is_mounted 2 $way
     : >"$work/$way.go"
-    wait_until 20 has_ended $way
+    must wait_until 20 has_ended $way
     succeeds 2 Unmount "$(named $way id)"
     check "the mount ends after that use" wait_until 30 eval "! supervisor_of 2 $way"
     check_same "and has stored its write" "$(get 1 $way/$way)" kept

@@ -61,7 +61,7 @@ check_same "which has changed nothing" "$(root "ls $kv/app; getfattr -d $kv/app"
 check "root's does" txn $kv "if app/config exists" root
 check_errno EACCES "a user does not watch it" user "timeout 20 head -n 1 $kv/.ctrl/watch/app/config"
 user "exec <$kv/.ctrl/watch; echo begun; sed /app$/q" >"$work/events" &
-wait_until 20 grep -q begun "$work/events"
+must wait_until 20 grep -q begun "$work/events"
 root "touch $kv/app/secret; chmod 755 $kv/app"
 wait $!
 check "a watch of the root has the directory" grep -q ' app$' "$work/events"
@@ -81,7 +81,7 @@ check "also as a working directory" wait_until 20 inside bound "env pwd -P >/dev
 check_same "a bind below a prefix stays" "$(root "cat /mnt/prefix/secret; umount /mnt/prefix/secret")" bound
 container_root="setpriv --bounding-set -sys_admin"
 check_errno EPERM "a container's root does not remove the mark" inside bound "$container_root setfattr -n $mark -v 0 ."
-check_same "nor sees it" "$(inside bound "$container_root getfattr -m - .")" ""
+check "nor sees it" prints_nothing inside bound "$container_root getfattr -m - ."
 container_kill bound
 
 check "a container gets the volume" container_start 1 app one

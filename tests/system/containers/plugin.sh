@@ -37,7 +37,7 @@ done
 check "a misspelt option is named" refuses "did you mean size?" 1 Create "$(with_options x '{"sise":"1G"}')"
 check "a size has no further options" refuses "write a size" 1 Create "$(with_options x '{"size":"1G,ro"}')"
 check "mount options are none" refuses "its options are size" 1 Create "$(with_options x '{"o":"prefix=/"}')"
-check_same "none of that made a file" "$(on 1 ls -A /mnt/kv)" ""
+check "none of that made a file" prints_nothing on 1 ls -A /mnt/kv
 
 # ---- one owner ----
 
@@ -76,7 +76,7 @@ container_stop beside
 check "the mount stays for the first container" inside one 'echo last >>file'
 patience=1 call 2 Mount "$(named db impatient)"
 post 2 VolumeDriver.Mount "$(named db two)" >"$work/waiter" &
-wait_until 20 mount_of 2 db
+must wait_until 20 mount_of 2 db
 check "it ends with its last container" container_stop one
 check "and leaves no directory" wait_until 20 is_gone 1 db
 wait $!
@@ -86,7 +86,7 @@ check "a request that its engine gave up is no user" is_gone 2 db
 
 container_start 1 db one
 post 2 VolumeDriver.Mount "$(named db late)" >"$work/waiter" &
-wait_until 20 mount_of 2 db
+must wait_until 20 mount_of 2 db
 kill -STOP "$(mount_of 2 db)"
 container_stop one
 check "a volume is removed while a standby waits for it" wait_until 20 call 1 Remove "$(named db)"
@@ -153,7 +153,7 @@ check "a standby removes a stopped database" succeeds 2 Remove "$(named db)"
 check_same "for all machines" "$(listed 1)" photos
 says 0 "was=db kept_until=$(date -u -d '7 days' +%Y-%m)" 1 plugin list
 check "the name is free" succeeds 1 Create "$(with_options db {})"
-check_same "for an empty volume" "$(on 1 ls -A /mnt/kv/db)" ""
+check "for an empty volume" prints_nothing on 1 ls -A /mnt/kv/db
 says 1 "add a new name" 1 plugin restore db
 says 3 "no name for a volume" 1 plugin restore db ../db
 for odd in '[]' 7 '{"name": [], "volume": 1, "delete_logged_s": "x"}'; do put 1 ".volumes/.removed-${#odd}" "$odd"; done

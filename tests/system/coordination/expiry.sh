@@ -40,7 +40,7 @@ check "the mount says what a TTL is" error_says a "whole number of seconds"
 check_errno EINVAL "another owner" setfattr -n user.rgkv.owner -v "mount x" "$a/dir/f"
 check_errno EISDIR "a directory" ttl 1 "$a/dir"
 check "a TTL is set" ttl 3600 "$a/dir/f"
-check_same "it is not listed" "$(getfattr -d -m - "$b/dir/f")" ""
+check "it is not listed" prints_nothing getfattr -d -m - "$b/dir/f"
 check_same "another mount reads it" "$(value ttl "$b/dir/f") $(value owner "$b/svc/alive")" "3600 mount"
 echo y >"$b/dir/f"
 check_same "overwriting keeps it" "$(value ttl "$a/dir/f")" 3600
@@ -101,7 +101,7 @@ touch_once() {
     touch -c "$b/dir/touched"
     is_gone "$b/dir/touched" || { touched_ms=$before && has_passed 3000 "$began_ms"; }
 }
-wait_until 30 touch_once
+must wait_until 30 touch_once
 check "a file goes when nobody touches it any more" goes "$a/dir/touched"
 check "and not before its TTL has passed since the last touch" has_passed 2000 "$touched_ms"
 

@@ -208,7 +208,7 @@ for options in $variants; do
     mount_start b "$options" || exit 1
     [[ $options == prefix* ]] && same_dir=$m/top || same_dir=$m
     check "events with -o $options" cases "$same_dir" "$work/b" "$options" <"$work/events.py"
-    check_same "no error is recorded" "$(grep inotify "$work/b/.ctrl/error")" ""
+    check "no error is recorded" no_match inotify "$work/b/.ctrl/error"
     mount_stop b
 done
 

@@ -30,7 +30,7 @@ done
 
 "$rgkvfs" watch --ready "$work/invited" >"$work/revoked" 2>&1 &
 reader=$!
-wait_until 30 test -s "$work/revoked"
+must wait_until 30 test -s "$work/revoked"
 echo "remove web" >"$m/.ctrl/keys"
 check "a revoked credential ends a watch" wait_until 30 grep -q "refuses this machine's credential" "$work/revoked"
 check "and the mount says so" grep -q "watch /.ctrl/watch" "$work/invited/.ctrl/error"
@@ -48,7 +48,7 @@ mkdir "$work/contained"
 unshare --pid --fork --kill-child "$rgkvfs" "$controllers" "$work/contained" -f &
 container=$!
 echo $container >>"$work/pids"
-wait_until 30 test -e "$work/contained/.ctrl/version"
+must wait_until 30 test -e "$work/contained/.ctrl/version"
 open_often() { for _ in $(seq 20); do : <"$work/contained/.ctrl/watch/apps/$1"; done; }
 mkdir "$m"/apps/own{1..6}
 check_same "they open the watches of different directories at once" \
@@ -62,13 +62,13 @@ wait $container
 
 setpriv --reuid 4444 --regid 4444 --clear-groups cat "$work/b/.ctrl/watch/@" >"$work/user" &
 reader=$!
-wait_until 30 test -s "$work/user"
+must wait_until 30 test -s "$work/user"
 exec 3<"$work/b/.ctrl/watch/@"
 for mode in 700 711 755; do
     chmod "$mode" "$m"
-    wait_until 30 has_root_mode "$mode"
+    must wait_until 30 has_root_mode "$mode"
     mkdir "$m/apps/under$mode"
-    timeout 60 grep -q "under$mode" <&3
+    must timeout 60 grep -q "under$mode" <&3
     has_root_mode "$mode" # The user's line may wait for the same read of the root.
 done
 exec 3<&-

@@ -54,7 +54,7 @@ done
 check "the texts go" rm "$v"/*-text "$twin"/v/*-text {"$m","$twin"}/shared/text
 sync "$v"
 hurry_garbage 1
-wait_until 150 is_decided
+must wait_until 150 is_decided
 ! has_halted || die "a member has halted"
 check "the new members catch up" has_three_voters
 restore_free "$work/node1"

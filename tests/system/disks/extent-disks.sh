@@ -78,7 +78,8 @@ for i in 1 2; do check "${disk_of[i]} reuses segments" eventually reuses_segment
 for i in "${with_extents[@]}"; do check "${disk_of[i]} has no extents yet" has_no_extents "$i"; done
 
 check_new_extents first
-check_same "no linked segment waits for reuse" "$(find "$work"/node[12]/spare-segments -type f -links +1)" ""
+check "no linked segment waits for reuse" \
+    prints_nothing find "$work"/node[12]/spare-segments -ignore_readdir_race -type f -links +1
 [ -n "$full" ] || hurry_garbage "${!disk_of[@]}"
 check "the file gets holes" punch first
 

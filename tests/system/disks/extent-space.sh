@@ -16,7 +16,7 @@ head -c 3M /dev/urandom >"$work/new"
 
 store() { dd if="$work/$1" of="$v/$2" bs=1M conv=notrunc,fsync status=none || die "$2 is not stored"; }
 takes_at_most() { [ "$(du -sk "$work"/node1/replicas/101-* | cut -f 1)" -le $(($1 * 1024)) ]; }
-nothing_returns() { ! grep -q disk_free_soon "$work/a/.ctrl/nodes"; }
+nothing_returns() { no_match -q disk_free_soon "$work/a/.ctrl/nodes"; }
 changes() { find "$work"/node1/replicas/101-* -printf '%p %C@\n'; }
 # The pause is longer than a round of the garbage collector.
 stays_unchanged() { before=$(changes) && sleep 4 && [ "$(changes)" = "$before" ]; }

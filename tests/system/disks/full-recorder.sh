@@ -16,7 +16,7 @@ mixed_data 1M >"$work/recording"
 
 record() { dd if="$work/recording" of="$1" bs=1M conv=fsync status=none; }
 room_mib() { echo $(($(stat -f -c %a "$1") / 256)); }
-nothing_returns() { ! grep -q disk_free_soon "$work/a/.ctrl/nodes"; }
+nothing_returns() { no_match -q disk_free_soon "$work/a/.ctrl/nodes"; }
 room_is_below() { [ "$(room_mib "$1")" -lt "$2" ]; }
 within() { [ "$1" -ge "$2" ] && [ "$1" -le "$3" ] || { echo "  $1 is not within $2 and $3"; return 1; }; }
 

@@ -29,6 +29,6 @@ for i in 1 2 3; do node_again "$i"; done
 check "after a restart room is still missing" wait_until 60 status_prints "${node_addr[3]} cannot catch up"
 mount -o remount,size=200m "$work/node3" || fail "the disk cannot grow"
 check "it goes on by itself" wait_until 60 said 3 "group 101: installed a snapshot at"
-is_forgotten() { ! status_prints "cannot catch up"; }
+is_forgotten() { status_prints "cannot catch up"; [ $? = 1 ]; }
 check "status forgets the problem" wait_until 30 is_forgotten
 done_testing

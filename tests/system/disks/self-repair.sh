@@ -47,7 +47,7 @@ check "and the cluster is sound" wait_until 30 is_sound
 check "all replicas agree" verify_ends_with 0
 
 appends_stop
-check_same "no append failed" "$(cat "$work/appends.failed")" ""
+check "no append failed" prints_nothing cat "$work/appends.failed"
 check "none was lost or doubled" lines_are "$kv/log" "$(appends_done)"
 check "the large file is intact" cmp "$work/large" "$kv/data/large"
 done_testing

@@ -74,7 +74,7 @@ check "monitoring sees it" ended_with 1 "damaged"
 repairs "a follower's flipped byte"
 
 leader=$(leader_of 101)
-cmp "$work/large" "$kv/data/large"
+must cmp "$work/large" "$kv/data/large"
 flip_a_byte "$leader"
 run verify
 check "the leader's flipped byte is found" ended_with 1 "on ${node_addr[$leader]} has damaged files"
@@ -90,7 +90,7 @@ check "it is found, and its shard named" \
 repairs "an altered row"
 
 appends_stop
-check_same "no append failed" "$(cat "$work/appends.failed")" ""
+check "no append failed" prints_nothing cat "$work/appends.failed"
 check "none was lost or doubled" lines_are "$kv/log" "$(appends_done)"
 mount_start b cache=none || exit 1
 for member in $(cut -d ' ' -f 1 "$kv/.ctrl/groups/101/members"); do

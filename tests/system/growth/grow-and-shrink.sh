@@ -143,7 +143,7 @@ programs_check() {
     check "no write of the recorder has failed" wait "$recorder"
     check "pgbench still runs" kill "$load"
     wait "$load"
-    check_same "no transaction has failed" "$(grep -E 'error|abort|ERROR|PANIC' "$work"/{pgbench,postgres}.log)" ""
+    check "no transaction has failed" no_match -E 'error|abort|ERROR|PANIC' "$work"/{pgbench,postgres}.log
     committed=$(commits)
     server_stop
     mount_stop db
@@ -164,7 +164,7 @@ all_have_three_voters() {
     done
     lists "^may_fail 1"
 }
-is_healed() { ! grep -q "addr=${node_addr[1]} " "$m"/.ctrl/groups/*/members && all_have_three_voters; }
+is_healed() { no_match -q "addr=${node_addr[1]} " "$m"/.ctrl/groups/*/members && all_have_three_voters; }
 has_one_group() { [ "$(data_groups | wc -l)" = 1 ]; }
 
 fleet_start "${disks[@]:0:3}"

@@ -15,7 +15,7 @@ holder() { awk -v shard="$1" '$1 == shard { print $2 }' "$m/.ctrl/shards"; }
 group_of() { holder "$(shard_of "$m/$1")"; }
 shows_mib() { [ $(($(stat -f -c %a "$work/$1") / 256)) = "$2" ]; }
 hidden() { find "$m" "$m/.volumes" -maxdepth 1 -name '.staging-*' -o -name '.mkdir-*'; }
-nothing_is_hidden() { [ -z "$(hidden)" ]; }
+nothing_is_hidden() { prints_nothing hidden; }
 
 # leave_free MIB MIB: on the disks of $full and $roomy, of which 64 MiB each are the reserve.
 leave_free() {

@@ -10,13 +10,13 @@ join_all 101 || exit 1
 node_addr[4]=127.0.0.1:$(free_ports 1)
 moved=${node_addr[1]},${node_addr[2]},${node_addr[4]}
 
-status_lacks() { status_says sound && ! status_says "$1"; }
+status_lacks() { status_says sound && no_match -F -- "$1" "$m/.ctrl/status"; }
 json_says() { "$rgkvfs" status --json "$m" | grep -qF -- "$1"; }
 members() { cat "$m"/.ctrl/groups/{ctl,101}/members | cut -d' ' -f1,2; }
 replicas() { ls "$work/node$1/replicas"; }
 has_format() { grep -q "^rgkv_node_start{node=\"${node_addr[3]}\"} [1-9]" "$m/.ctrl/metrics" && is_sound; }
 is_member() { [ "$(cat "$m"/.ctrl/groups/*/members | grep -cE "addr=${node_addr[$1]} .*state=(leader|follow)")" = 2 ]; }
-is_settled_member() { is_member "$1" && ! grep -q change= "$m"/.ctrl/groups/*/members; }
+is_settled_member() { is_member "$1" && no_match -q change= "$m"/.ctrl/groups/*/members; }
 
 # clone: node 4 gets the disk of node 3, which is stopped.
 clone() {

@@ -10,7 +10,7 @@ join_all 101 || exit 1
 members=$m/.ctrl/groups
 
 is_whole() {
-    ! grep -q 'change=\|role=learner' "$members/$1/members" &&
+    no_match -q 'change=\|role=learner' "$members/$1/members" &&
         [ "$(grep -c 'state=\(leader\|follower\).*role=voter' "$members/$1/members")" = 3 ]
 }
 all_whole() { is_whole 101 && is_whole ctl; }

@@ -13,7 +13,7 @@ has_recovered() {
     grep -q "lost in a recovery" "$work/status" && ! grep -q "wait for the recovery\|has not ended" "$work/status"
 }
 largest_keys_age() { { echo 0 && grep -oP "not heard for \K\d+" "$work/statuses"; } | sort -n | tail -n 1; }
-has_no_copy() { [ -z "$(ls "$work/node4/replicas")" ]; }
+has_no_copy() { prints_nothing ls "$work/node4/replicas"; }
 is_level() { [ "$(cat "$m"/.ctrl/groups/{ctl,101}/members | grep -c 'behind=0\b')" = 6 ]; }
 # A report is up to a second old, so the nodes must have everything in two of them.
 have_everything() { is_level && sleep 1.2 && is_level; }

@@ -16,7 +16,9 @@ acknowledge() { echo "$1" >"$m/.ctrl/acknowledge"; }
 json() { python3 -c "import json, sys; j = json.load(sys.stdin); print($2)" <"$m/.ctrl/json/$1"; }
 has_recovered() { [ "$(json status 'j["recovery"]["running"]' 2>/dev/null)" = False ] && settled a; }
 # A report is up to a second old, so the node must have everything in two of them.
-is_level() { ! grep -h -F "addr=${node_addr[$1]} " "$m"/.ctrl/groups/*/members | grep -qv 'behind=0\b'; }
+is_level() {
+    grep -h -F "addr=${node_addr[$1]} " "$m"/.ctrl/groups/*/members >"$work/own" && no_match -v 'behind=0\b' "$work/own"
+}
 has_everything() { is_level "$1" && sleep 1.2 && is_level "$1"; }
 # recover SURVIVOR LOST LOST
 recover() {

@@ -7,7 +7,7 @@ mount_start a hard || exit 1
 join_group 101 1 2 3 && join_group 102 2 3 4 || exit 1
 writer_start
 is_missed() {
-    lists "^machine ${node_addr[$1]} .* state=silent" && ! grep -qx none "$m"/.ctrl/groups/*/leader
+    lists "^machine ${node_addr[$1]} .* state=silent" && no_match -qx none "$m"/.ctrl/groups/*/leader
 }
 eventually "an idle node is listed" role_is 5 spare
 

@@ -14,7 +14,7 @@ short=$(new_token 1 --ttl 5)
 short_end=$((EPOCHSECONDS + 5))
 end 1 rgkvd
 says 2 "rgkvd does not run there" 2 connect "$token" /mnt/kv
-wait_until 20 is_past $short_end
+must wait_until 20 is_past $short_end
 run 1 init /mnt/kv
 start_printed 1
 says 1 "has expired" 2 connect "$short" /mnt/kv

@@ -37,7 +37,7 @@ check_fails "there is no such group any more" bash -c "echo '101 101' >'$work/a/
 check "and the mount says that" grep -q "there is no group 101" "$work/a/.ctrl/error"
 
 node_again 2
-no_replica() { [ -z "$(find "$work/node2/replicas" -name '101-*')" ]; }
+no_replica() { prints_nothing find "$work/node2/replicas" -name '101-*'; }
 check "the machine that came back deletes what it had" wait_until 20 no_replica
 check_same "and changes nothing" "$(cat "$work/a/$dead")" new
 done_testing

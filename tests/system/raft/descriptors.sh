@@ -30,7 +30,7 @@ join_all 101 || exit 1
 echo one >"$work/a/log"
 python3 "$work/hold.py" "${node_addr[1]}" 140 >"$work/held" &
 holder=$!
-wait_until 40 test -s "$work/held"
+must wait_until 40 test -s "$work/held"
 held=$(cat "$work/held")
 for i in $(seq 100); do
     head -c 3000 /dev/zero >"$work/a/file$((i % 10))" || fail "put $i was refused"

@@ -105,7 +105,7 @@ comes_back() {
 
 # All at once again: how long until a write is acknowledged.
 for i in $members; do kill -KILL "${node_pid[$i]}"; done
-for i in $members; do wait_until 20 node_gone "$i"; done
+for i in $members; do must wait_until 20 node_gone "$i"; done
 began=$(date +%s%N)
 for i in $members; do node_again "$i"; done
 ready=$(date +%s%N)

@@ -17,7 +17,7 @@ appends_start "$m/log" 1000000 # until all is over
 # member_at GROUP NODE: the id of the member of that group there.
 member_at() { sed -n "s/^\([0-9]*\) addr=${node_addr[$2]} .*/\1/p" "$members/$1/members" | tail -n 1; }
 # Nothing is under way in GROUP, and it has N members that vote.
-is_whole() { ! grep -q 'change=\|role=learner' "$members/$1/members" && [ "$(grep -c 'role=voter' "$members/$1/members")" = "$2" ]; }
+is_whole() { no_match -q 'change=\|role=learner' "$members/$1/members" && [ "$(grep -c 'role=voter' "$members/$1/members")" = "$2" ]; }
 why() { tail -n 1 "$m/.ctrl/error"; }
 # refused GROUP TEXT SENTENCE
 refused() {

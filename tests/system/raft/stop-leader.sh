@@ -37,7 +37,7 @@ for who in write read; do
     "$tools/watch" "$who" --controllers "$controllers" key "$work/$who" &
     declare "$who=$!"
 done
-wait_until 20 lines_over "$work/write" 20
+must wait_until 20 lines_over "$work/write" 20
 for ((round = 0; round < rounds; round++)); do
     i=$(leader_number 101) || { fail "nobody leads"; break; }
     kill -STOP "$read"

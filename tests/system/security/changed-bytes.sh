@@ -96,7 +96,7 @@ for kind in flip drop double again; do
     done
 done
 appends_stop
-check_same "no append failed" "$(cat "$work/appends.failed")" ""
+check "no append failed" prints_nothing cat "$work/appends.failed"
 check "none was lost or doubled" lines_are "$work/a/log" "$(appends_done)"
 nothing_failed || cat "$work/relay" "$work/relay.errors"
 done_testing

@@ -34,7 +34,7 @@ while read -r file; do
     check_errno EROFS "truncating $file" python3 -Sc 'import os, sys; os.truncate(sys.argv[1], 0)' "$ro/.ctrl/$file"
 done < <(find "$m/.ctrl" -type f -perm -u+w -printf '%P\n')
 check "every writable file was tried" test "$n" -ge 15
-check_same "no mode promises a write" "$(find "$ro/.ctrl" -perm /222)" ""
+check "no mode promises a write" prints_nothing find "$ro/.ctrl" -perm /222
 check_errno EROFS "a reader cannot truncate the log" \
     python3 -Sc 'import os, sys; os.open(sys.argv[1], os.O_RDONLY | os.O_TRUNC)' "$ro/.ctrl/error"
 check "the log says why" grep -q "ctrl=ro" "$ro/.ctrl/error"
@@ -112,7 +112,7 @@ user 1001 flock "$s/d700/name700" true {held}<&- &
 check "a call waits" wait_until 20 grep -q name700 "$s/.ctrl/mount/inflight"
 check_same "and its path is private, too" "$(readers mount/inflight name700)" "0 1001"
 exec {held}<&-
-wait $!
+must wait $!
 
 # ---- remounts ----
 
@@ -125,7 +125,7 @@ done
 check "an ordinary mount cannot get the option" says "cannot change the option ctrl" remount "$m" ctrl=none
 check "a wrong value is refused" says "rw, ro or none" "$rgkvfs" "$controllers" "$work/x" -o ctrl=off
 
-check_same "no credential was made" "$(cat "$m/.ctrl/keys")" ""
+check "no credential was made" prints_nothing cat "$m/.ctrl/keys"
 echo "x read" >"$m/.ctrl/invite"
 check_same "stat has the length of an invite" "$(stat -c %s "$m/.ctrl/invite")" "$(wc -c < <(cat "$m/.ctrl/invite"))"
 check "rgkvfs umount needs no control files" "$rgkvfs" umount "$none"

@@ -30,7 +30,7 @@ mkdir "$a/gone" "$a/kept" "$work/backup"
 invite gone write gone
 cat "$c/keys" >"$work/backup/.rgkvfs-keys" # as in a backup of release 0.4.1
 tar -C "$work/backup" -cf "$work/old.tar" .rgkvfs-keys
-check_same "the root does not show the list" "$(find "$a" -maxdepth 1 -name "*keys*")" ""
+check "the root does not show the list" prints_nothing find "$a" -maxdepth 1 -name "*keys*"
 echo "remove gone" >"$c/keys"
 invite kept write kept
 before=$(cat "$c/keys")
@@ -98,7 +98,7 @@ wait "${writers[@]}"
 check "parallel writers stay within the limit" test "$(stored "$a/box")" -le 4194304
 rm -r "${q:?}"/*
 
-wait_until 20 fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three"
+wait_until 20 fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three" || fail "no file with three names"
 check_fails "a file beyond the limit is refused, after a count" fill "$q/other" 3000000
 # The mount drops a refused upload in the background, and it counts until then.
 check "a file with three names counts once" wait_until 20 fill "$q/other" 1900000
@@ -110,7 +110,7 @@ rm -r "${q:?}"/*
 
 long=$(printf '%0250d' 0)
 mkdir -p "$q/x/$long/$long/$long" "$q/y/$long/$long/$long"
-wait_until 20 fill "$q/y/$long/$long/$long/f" 3000000
+must wait_until 20 fill "$q/y/$long/$long/$long/f" 3000000
 mv "$q/y" "$q/x/$long/$long/$long/"
 out=$(fill "$q/f" 2000000 2>&1)
 check "a file at any depth counts ($out)" grep -q "quota exceeded" <<<"$out"

@@ -46,5 +46,5 @@ out=$(RGKVFS_KEY=$work/nothing timeout 20 "$rgkvfs" "$controllers" "$work/b" -o 
 check "now every mount needs one ($out)" grep -q "wants a key" <<<"$out"
 appends_stop
 check "no append was lost or doubled" lines_are "$work/a/log" "$(appends_done)"
-check_same "and none failed" "$(cat "$work/appends.failed")" ""
+check "and none failed" prints_nothing cat "$work/appends.failed"
 done_testing

@@ -64,11 +64,11 @@ check "its mount names the cause" \
     wait_until 10 grep -q "^why the key of this mount is refused: .*another cluster key" "$work/t/.ctrl/health"
 check_errno EKEYREJECTED "and its calls fail before their timeout" timeout 4 ls "$work/t/web"
 check "the old key is forgotten" wait_until 5 \
-    bash -c "! grep -q before= '$RGKVFS_KEY' '$work/machine2/key' '$work/node1/key' '$work/node2/key'"
-check "status says nothing more of it" wait_until 5 bash -c "! grep -q 'key of the cluster' '$c/status'"
+    no_match -q before= "$RGKVFS_KEY" "$work"/{machine2,node1,node2}/key
+check "status says nothing more of it" wait_until 5 no_match "key of the cluster" "$c/status"
 progress 20; progress 20 web
 appends_stop; appends_stop web
-check_same "no append failed" "$(cat "$work/appends.failed" "$work/web.failed")" ""
+check "no append failed" prints_nothing cat "$work/appends.failed" "$work/web.failed"
 check "none was lost or doubled" lines_are "$work/a/log" "$(appends_done)"
 check "nor of the mount with a key of its own" lines_are "$work/a/web/log" "$(appends_done web)"
 

@@ -158,7 +158,7 @@ lead() { echo "$(awk -v a="${node_addr[1]}" '$2 == "addr=" a { print $1 }' "$c/g
 wait_until 20 lead || fail "node 1 does not lead"
 head -c 60m /dev/zero >"$work/node1/filler"
 full() { ! echo x >"$work/b/probe"; }
-other_leads() { ! grep -qF " ${node_addr[1]}" "$c/groups/101/leader"; }
+other_leads() { no_match -qF " ${node_addr[1]}" "$c/groups/101/leader"; }
 check "who has no space hands over" wait_until 20 other_leads
 for tool in $tools; do one_tool beside "$tool"; done
 check_same "one full disk of three: none fails" "$(cat "$work"/beside.*.result | grep -vc '^0 ')" 0

@@ -44,7 +44,7 @@ check_same "the second group joined" "$(shards_of 102)" 8
 check "the first group leaves" bash -c "echo 101 >'$work/a/.ctrl/leave'"
 settled a
 check_same "and has nothing left" "$(shards_of 102)" 16
-wait "$copier"
+check "cp succeeds" wait "$copier"
 check_same "cp fails nowhere" "$(head -n 3 "$work/cp.stderr")" ""
 ms=$((($(date +%s%N) - start) / 1000000))
 echo "$names names, $bytes bytes copied in $ms ms: $((names * 1000 / (ms + 1))) names/s, $((bytes / (ms + 1))) kB/s"
@@ -56,5 +56,5 @@ for i in "${!node_pid[@]}"; do wait_until 20 node_gone "$i" || fail "node $i doe
 mount_start a || exit 1
 check "identical after a restart of every process" identical
 rm -r "$work"/a/* || fail "rm -r"
-check_same "and all can be removed" "$(ls "$work/a")" ""
+check "and all can be removed" prints_nothing ls "$work/a"
 done_testing

@@ -86,7 +86,7 @@ assert len(os.listdir(b + "/" + names[at])) == 500
 print("%d renames, %d listings" % (renames, listings))
 PY
 renamer=$!
-wait_until 20 test -e "$work/stop.begun"
+must wait_until 20 test -e "$work/stop.begun"
 for ((round = 0; round < rounds; round++)); do
     for node in $((round % 3 + 1)) $((round % 3 + 4)); do
         node_kill "$node"

@@ -50,7 +50,7 @@ check "then there is room" write_kib "$b/box/large" 3000
 
 check "cp -a copies the directory" cp -a "$a/box" "$a/copy"
 check_fails "but not its limit" value max "$a/copy"
-check_same "nothing is listed" "$(getfattr -d -m - "$b/box")" ""
+check "nothing is listed" prints_nothing getfattr -d -m - "$b/box"
 
 echo "boss admin" >"$a/.ctrl/invite"
 (umask 077 && cat "$a/.ctrl/invite" >"$work/boss.key")

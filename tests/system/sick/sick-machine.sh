@@ -143,7 +143,7 @@ if [ "$company" = alone ]; then
     check_same "programs see no error" "$(errors | head -n 3)" ""
     check "programs see no long pause" [ "$(longest_pause_ms)" -le $pause_ms_max ]
 fi
-check_same "programs read no wrong data" "$(errors | grep WrongData)" ""
+check "programs read no wrong data" no_match WrongData "$work"/*.steps
 check "the copies are whole and equal" copies_agree
 mounts_stop
 mounts_start

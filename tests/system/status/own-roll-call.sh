@@ -14,5 +14,5 @@ serves_http 1
 
 names_the_dead() { get 1 /health | grep -F "${node_addr[2]}"; }
 check "the roll call finds the dead nodes" wait_until 60 names_the_dead
-check_same "the node has refused nobody" "$(grep refused "$work/node1.log")" ""
+check "the node has refused nobody" no_match refused "$work/node1.log"
 done_testing

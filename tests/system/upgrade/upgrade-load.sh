@@ -60,11 +60,11 @@ check "the log has each line once" cmp "$work/b/volume/log" <(seq "$lines")
 tail_has_all() { seq "$lines" | cmp -s - "$work/tail.out"; }
 check "and so has the output of tail -f" wait_until 30 tail_has_all
 kill "${programs[tail]}"
-check_same "no program has complained" "$(cat "$work"/*.err)" ""
+check "no program has complained" prints_nothing cat "$work"/*.err
 check_same "the database is whole" "$(sql "$work/b/volume/db" 'pragma integrity_check')" ok
 check_same "it has each row once" "$(sql "$work/b/volume/db" 'select count(*), count(distinct n), max(n) from t')" \
     "$rows $rows $rows"
-check_same "the mounts have no errors" "$(cat "$work"/[ab]/.ctrl/error)" ""
+check "the mounts have no errors" prints_nothing cat "$work"/[ab]/.ctrl/error
 
 mapfile -t pauses < <(sed -n 's/.* pause of \([0-9]*\) ms$/\1/p' "$work/upgrades" | sort -n)
 check_same "each upgrade reports its pause" "${#pauses[@]}" "$upgrades"

@@ -45,7 +45,7 @@ check "other users may not read it" exits 1 "with sudo" \
 
 check "the page's node lists on demand" wait_until 20 page_holds \
     'j["complete"] and [(v["name"], v["owner"]) for v in j["volumes"]][:2] == [("db", "bravo"), ("photos", None)]'
-check_fails "it shows no deeper name" grep -q private- <(get 1 /volumes.json)
+check "it shows no deeper name" prints_no private- get 1 /volumes.json
 
 echo "guest write photos/private-album" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/guest.key")
 mount_start guest "key=$work/guest.key" || exit 1
@@ -139,7 +139,7 @@ node_continue 2
 
 volume_on echo killed other
 kill -KILL "$(mount_pid killed)"
-wait_until 20 process_gone "${mount_pids[-1]}"
+must wait_until 20 process_gone "${mount_pids[-1]}"
 unset 'mount_pids[-1]'
 check "a killed mount has not released its volume" exits 1 "had ended" "$rgkvfs" umount "$work/killed"
 mount_start killed || exit 1

@@ -40,7 +40,7 @@ for i in $neighbours; do
     dd if=/dev/urandom of="$work/v$i/old" bs=128k count=80 oflag=append conv=notrunc status=none 2>/dev/null &
     writers+=($!)
 done
-for i in $neighbours; do wait_until 30 grep -q " op=" "$work/v$i/.ctrl/mount/inflight"; done
+for i in $neighbours; do must wait_until 30 grep -q " op=" "$work/v$i/.ctrl/mount/inflight"; done
 for i in 1 2 3; do node_continue "$i"; done
 wait "${writers[@]}"
 for i in $neighbours; do

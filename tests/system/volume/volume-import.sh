@@ -49,7 +49,7 @@ check "a hole stays one" test "$(stat -c %b "$m/db/sparse")" -lt 1000
 check_same "hard links stay linked" "$(stat -c %i "$m/db/link")" "$(stat -c %i "$m/db/dir/data")"
 check_same "it has its limit, and no owner" "$(field db limit) $(field db owner)" "52428800 -"
 check_status 2 "it is private" as_user ls "$m/db"
-check_same "nothing hidden is left" "$(hidden)" ""
+check "nothing hidden is left" prints_nothing hidden
 check "an existing name is refused" exits 1 "already" import tree db
 ln -s tree ./-link
 check "the source may be a link that begins with a dash" "$rgkvfs" volume import -- -link open private=false "$m"
@@ -188,14 +188,14 @@ check "the kills have covered the steps" test "$step" -gt 15 -a "$step" -lt 200
 figure kills "$step"
 mv "$m"/.volumes/aside/.staging-* "$m/.volumes"
 for ((i = step - 6; i < step; i++)); do check "the command works again after a kill" import small "k$i"; done
-no_live_owner() { ! "$rgkvfs" volumes "$m" | grep -q 'silent_s=[0-8] '; }
+no_live_owner() { prints_no 'silent_s=[0-8] ' "$rgkvfs" volumes "$m"; }
 check "the owners' leases end" wait_until 30 no_live_owner
 check "an import works beside leftovers" import small beside
-check_fails "it erases those whose owner has died" grep -q '^.staging-.* silent_s=9' <("$rgkvfs" volumes "$m")
+check "it erases those whose owner has died" prints_no '^.staging-.* silent_s=9' "$rgkvfs" volumes "$m"
 check "and spares those that may be about to get one" test -n "$(hidden)"
 let_a_minute_pass
 check "the next import works" import small next
-check_same "and erases all leftovers" "$(hidden)" ""
+check "and erases all leftovers" prints_nothing hidden
 
 # ---- shards ----
 mapfile -t names < <("$builddir/key_shard" "$shards" v{0..999} | sed -n "s/^$(attribute user.rgkv.shard db) //p")
@@ -212,7 +212,7 @@ done
 wait "${racers[@]}"
 check_same "racing creations make it, or find it" "$(grep -vc "exists already" "$work/racers")" 0
 check "the volume is the plug-in's own" "$rgkvfs" volume remove "${names[2]}" "$m"
-check_same "and nothing hidden is left" "$(hidden)" ""
+check "and nothing hidden is left" prints_nothing hidden
 
 # ---- full disks ----
 start dead no
@@ -224,6 +224,6 @@ check_same "and leaves a running one alone" "$(hidden | wc -l)" 2
 { kill -KILL "$importer" && wait "$importer"; } 2>/dev/null
 sleep 10 # Waits for the lease to expire. On full disks the cluster does not show the expiry.
 check "the next one fails, too" exits 1 "full" import small no
-check_same "but it erases the leftover" "$(hidden)" ""
+check "but it erases the leftover" prints_nothing hidden
 cd / || exit 1
 done_testing

@@ -93,7 +93,7 @@ python3 -c 'import ctypes, signal, sys
 signal.signal(signal.SIGTERM, lambda *_: None)
 sys.exit(ctypes.CDLL(None).fsync(7))' &
 handler=$!
-wait_until 10 waits v fsync && kill -TERM "$handler"
+wait_until 10 waits v fsync && kill -TERM "$handler" || fail "no fsync waits"
 has_waited() { grep -qE ' op=fsync .* age_us=([4-9]|[0-9]{2})[0-9]{6} ' "$v/.ctrl/mount/inflight"; }
 check "a signal with a handler does not end it" wait_until 20 has_waited
 node_continue 1

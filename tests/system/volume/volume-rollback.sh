@@ -126,7 +126,7 @@ if part "options and refusals"; then
     volume create cam snapshots=off && echo film >"$m/cam/film"
     echo "every 1d keep 1" >"$m/.ctrl/schedule"
     scheduled() (cd "$m/.snapshots" && ls -d @GMT*)
-    wait_until 30 scheduled
+    must wait_until 30 scheduled
     echo off >"$m/.ctrl/schedule"
     check "nor is one that has left it out" refused "left the volume out" rollback "cam@$(scheduled)"
     check "such a snapshot is no source of a clone" refused "left the volume out" clone "cam@$(scheduled)" cam2
@@ -272,7 +272,7 @@ if part "full disks"; then
     check "the disks are full" wait_until 30 is_full
     check "a rollback fails then" refused "does not start" rollback --force big@old
     check "the volume stays refused" refuses_start big
-    wait_until 30 is_full
+    must wait_until 30 is_full
     check "a clone fails, too" refused "full" clone big@old big2
     check "the failed clone does not appear" test ! -e "$m/big2"
     restore_free "$work"/node[123]
@@ -372,7 +372,7 @@ if part "a lost majority"; then
     check "but an unfinished rollback goes on" volume rollback saved@old
     check "that rollback restores its snapshot" equals saved old
     check "an unfinished rollback can be undone" volume rollback "$undo"
-    check_same "the undo restores the earlier state" "$(ls "$m/undone")" ""
+    check "the undo restores the earlier state" prints_nothing ls "$m/undone"
     check "a finished rollback's snapshot is incomplete like any other" refused incomplete rollback saved@old
 fi
 echo "$SECONDS s"

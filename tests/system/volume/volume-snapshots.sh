@@ -170,7 +170,7 @@ check_same "a directory from deep in another shard is found" "$(reads risen@one)
 volume create cam && setfattr -n user.rgkv.snapshots -v off "$m/cam" || die "no camera"
 echo "every 1d keep 1" >"$m/.ctrl/schedule"
 scheduled() { (cd "$m/.snapshots" && compgen -G "@GMT-*"); }
-wait_until 20 scheduled >/dev/null
+must wait_until 20 scheduled
 check "a snapshot that left the volume out is not empty" no_mount 32 "left the volume out" "snapshot=cam@$(scheduled)"
 echo "102 ${node_addr[1]}" >"$m/.ctrl/join" && settled a || die "no second group"
 place() { echo "$(getfattr --absolute-names --only-values -n user.rgkv.shard "$m/$1") $2" >"$m/.ctrl/move"; }

@@ -74,7 +74,7 @@ kill -KILL "$pid" && wait_until 20 process_gone "$pid"
 check "a dead mount is unmounted" unmounts dead
 
 umount "$work/killed" 2>/dev/null &
-wait_until 20 helper_is_connected $! && kill -KILL "$(mount_pid killed)"
+wait_until 20 helper_is_connected $! && kill -KILL "$(mount_pid killed)" || fail "the helper does not connect"
 wait $!
 check_same "umount fails if the mount dies while it waits" $? 32
 
