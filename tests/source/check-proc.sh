@@ -11,6 +11,7 @@ only() {
     shift 2
     found=$(grep -rnE --include='*.c' "$pattern" . | sed 's|^\./||' |
         grep -vE -e '^[^:]*:[0-9]+: *(/?\*|//)' -e "$unless" || true)
+    [ -n "$found" ] || { echo "no line matches $pattern, so this check is blind"; bad=1; }
     for file; do found=$(echo "$found" | grep -v "^$file:" || true); done
     [ -z "$found" ] || { printf '%s\n    %s\n' "$found" "$why"; bad=1; }
 }
