@@ -107,20 +107,25 @@ for symbol in $(nm -u "$raft" | awk '$1 == "U" { print $2 }' | sort -u); do
     echo "$defined" | grep -qx "$symbol" || complain "libraft.a needs $symbol"
 done
 
-calls() { # a library, or objects: a line "caller.o callee.o" for each symbol that one file takes from another
+calls() { # objects: a line "caller.o callee.o" for each symbol that one file takes from another
     (cd "${top_builddir:-.}" && nm -g -A "$@") | awk '
-        { n = split($1, name, ":"); object = name[n - 1] }
+        { object = $1; sub(/:.*/, "", object) }
         $2 == "U" { uses[object, $3] }
         $2 ~ /^[TDRB]$/ { file[$3] = object }
         END { for (use in uses) { split(use, u, SUBSEP); if (u[2] in file) print u[1], file[u[2]] } }'
 }
 
-# Calls between the files of these libraries run one way: tsort finds a cycle.
-for library in libraft.a libkv.a libctrl.a libnode.a libclient.a; do
-    cycle=$(calls $library | tsort 2>&1 >/dev/null) || complain "files of $library call each other: $cycle"
+# An archive drops the folders from the names, so the checks of calls read the object of each source.
+objects_of() { (cd "$src" && find "src/$1" -name '*.c') | sed 's/c$/o/'; }
+
+# Calls between the files of these parts run one way: tsort finds a cycle.
+for part in raft kv ctrl node client; do
+    for object in $(objects_of $part); do [ -e "${top_builddir:-.}/$object" ] || complain "$object is missing"; done
+    # shellcheck disable=SC2046 # The paths are words.
+    cycle=$(calls $(objects_of $part) | tsort 2>&1 >/dev/null) || complain "files of src/$part call each other: $cycle"
 done
 
-# The same for all of fuse/. An archive drops the folders from the names, so this reads the object of each source.
+# The same for all of fuse/.
 objects=
 for f in $(cd "$src" && find fuse -name '*.c' ! -name '*.pb-c.c'); do
     case $f in fuse/csi/*) [ -e "${top_builddir:-.}/rgkvfs-csi" ] || continue ;; esac
@@ -135,10 +140,13 @@ done
 cycle=$(calls $objects | tsort 2>&1 >/dev/null) || complain "files of fuse/ call each other: $cycle"
 
 # node/internal.h shows every part to every other, so only the calls can tell whether a folder uses one above it.
-upward=$({
-    for folder in node $node_folders; do (cd "$src/src/$folder" && echo folder ./*.c); done
-    calls libnode.a
-} | awk '$1 == "folder" { for (i = 2; i <= NF; i++) depth[substr($i, 3, length($i) - 3) "o"] = NR; next }
-         depth[$1] > depth[$2] { print $1, "calls", $2 }')
+# shellcheck disable=SC2046 # The paths are words.
+upward=$(calls $(objects_of node) | awk -v order="node $node_folders" '
+    function depth(object) { sub(/\/[^\/]*$/, "", object); return floor[object] }
+    BEGIN {
+        for (i = split(order, floors); i; i--)
+            for (j = split(floors[i], names, "+"); j; j--) floor["src/" names[j]] = i
+    }
+    depth($1) > depth($2) { print $1, "calls", $2 }')
 [ -z "$upward" ] || complain "a folder of the node calls one above it: $upward"
 exit $bad
