@@ -53,3 +53,17 @@ void table_sizes_release(struct replica *r)
     mem_free(r->table_sizes.shards);
     r->table_sizes = (struct table_sizes){0};
 }
+
+uint64_t table_sizes_estimate(const struct replica *r)
+{
+    struct kv_shard_status st;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; r->kv && i < r->desc.nshards; i++) {
+        kv_shard_status(r->kv, i, &st);
+        bytes += ctrl_row_bytes(st.keys, st.bytes);
+    }
+    const struct kv_fs_snapshot *s;
+    for (unsigned i = 0; r->kv && (s = kv_fs_snapshot_at(r->kv, i)); i++)
+        bytes += s->held_bytes;
+    return bytes;
+}

@@ -19,5 +19,7 @@ struct table_sizes {
 void table_sizes_tick(struct node *n, struct replica *r); /* In any state. */
 void table_sizes_measured(struct node *n, struct replica *r, struct bytes sizes);
 void table_sizes_release(struct replica *r);
+/* The size of a raft snapshot of the table, before compression. It comes from counters, and needs no measurement. */
+uint64_t table_sizes_estimate(const struct replica *r);
 
 #endif

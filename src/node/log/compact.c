@@ -122,7 +122,7 @@ static uint64_t eviction_index(const struct node *n, const struct replica *r, co
 /* Sending entries is cheaper than sending the table as long as they are fewer bytes. */
 static bool log_exceeds_bound(const struct node *n, const struct replica *r)
 {
-    return r->disk_bytes > 16 * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > transfer_table_bytes(r);
+    return r->disk_bytes > 16 * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > table_sizes_estimate(r);
 }
 
 /* For a live member. The disk is for the data. But a member that got the table needs all that was written meanwhile,

@@ -86,7 +86,7 @@ void shortage_receive(struct node *n, struct replica *r, const struct msg_room *
                    r->desc.member);
     track(n, &s->since_us, is_short);
     if (r->kv)
-        s->data_bytes = transfer_table_bytes(r);
+        s->data_bytes = table_sizes_estimate(r);
     s->gain_bytes = gain_bytes(r, m->data_bytes);
     track(n, &s->stuck_since_us, is_stuck(n, r));
     if (!wants_snapshot(n, r))

@@ -81,20 +81,6 @@ uint64_t transfer_index(const struct replica *r)
     return index;
 }
 
-uint64_t transfer_table_bytes(const struct replica *r)
-{
-    struct kv_shard_status st;
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; r->kv && i < r->desc.nshards; i++) {
-        kv_shard_status(r->kv, i, &st);
-        bytes += ctrl_row_bytes(st.keys, st.bytes);
-    }
-    const struct kv_fs_snapshot *s;
-    for (unsigned i = 0; r->kv && (s = kv_fs_snapshot_at(r->kv, i)); i++)
-        bytes += s->held_bytes;
-    return bytes;
-}
-
 /* ---- chunks ---- */
 
 static void read_next(struct node *n, struct replica *r, struct outgoing *o)
@@ -196,7 +182,7 @@ void transfer_start(struct node *n, struct replica *r, uint64_t peer)
     if (o)
         drop(r, o);
     if (sends_ranges(n, r, peer)) {
-        pass_start(n, r, peer, transfer_table_bytes(r));
+        pass_start(n, r, peer, table_sizes_estimate(r));
         return;
     }
     o = mem_zalloc(sizeof(*o));
@@ -205,7 +191,7 @@ void transfer_start(struct node *n, struct replica *r, uint64_t peer)
     o->peer = peer;
     o->id = prng_next(&n->prng) | 1;
     o->index = save_index(r);
-    o->table_bytes = transfer_table_bytes(r);
+    o->table_bytes = table_sizes_estimate(r);
     o->progress_us = n->now_us;
     chunk_source_open(&o->source, r->table, r->desc.gid, n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES);
     read_next(n, r, o);

@@ -19,7 +19,6 @@ bool transfer_read_done(struct node *n, struct replica *r, uint64_t job); /* Tru
 void transfer_ack(struct node *n, struct replica *r, const struct msg *m);
 void transfer_tick(struct node *n, struct replica *r);
 uint64_t transfer_deadline_us(const struct node *n, const struct replica *r);
-void transfer_free(struct replica *r);                  /* No job may be reading the table. */
-uint64_t transfer_table_bytes(const struct replica *r); /* An estimate of the size of a snapshot. */
+void transfer_free(struct replica *r); /* No job may be reading the table. */
 
 #endif

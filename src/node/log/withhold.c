@@ -35,7 +35,7 @@ static void send_data_bytes(struct node *n, struct replica *r, uint64_t member)
 {
     struct buf *to = replica_out_to(n, r, member);
     struct msg m = {.kind = MSG_ROOM, .cluster = n->manifest.cluster};
-    m.room = (struct msg_room){{r->desc.gid, r->desc.incarnation, r->desc.member, member}, transfer_table_bytes(r)};
+    m.room = (struct msg_room){{r->desc.gid, r->desc.incarnation, r->desc.member, member}, table_sizes_estimate(r)};
     if (to)
         msg_encode(&m, to);
 }

@@ -698,9 +698,9 @@ static void the_size_of_a_table_includes_what_snapshots_of_the_file_system_hold(
     apply_command(&w, (struct kv_command){.kind = KV_REQUEST, .request = {
         .op = KV_DELETE, .client = 1, .seq = 2, .floor = 2, .shard = shard, .key = key}});
     assert_int_equal(status_of(&w, shard).bytes, 0);
-    assert_in_range(transfer_table_bytes(w.n->replicas[0]), DATA_BYTES_MAX, 2 * DATA_BYTES_MAX);
+    assert_in_range(table_sizes_estimate(w.n->replicas[0]), DATA_BYTES_MAX, 2 * DATA_BYTES_MAX);
     apply_command(&w, (struct kv_command){.kind = KV_DROP_SNAPSHOT, .fs_snapshot = 1});
-    assert_int_equal(transfer_table_bytes(w.n->replicas[0]), 0);
+    assert_int_equal(table_sizes_estimate(w.n->replicas[0]), 0);
     stop(&w);
 }
 
