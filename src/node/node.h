@@ -19,8 +19,8 @@
 #ifndef RGKV_NODE_NODE_H
 #define RGKV_NODE_NODE_H
 
-#include "node/log/chunk.h"
-#include "node/log/range.h"
+#include "node/catch_up/chunk.h"
+#include "node/catch_up/range.h"
 #include "node/verify/digest.h"
 #include "store/wal.h"
 #include "wire/msg.h"

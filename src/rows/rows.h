@@ -66,7 +66,7 @@
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
  *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)
  *   TABLE_APPLIED_KEY                                   applied: bytes of the owner of the log
- *   ffff 'R'                                            mark: the table is being replaced in place (node/log/range.c has the value)
+ *   ffff 'R'                                            mark: the table is being replaced in place (node/catch_up/range.c has the value)
  *   ffff 'h' be64 client                                lease holder: a client that may have read leases (kv/cache/facts.h). Value: u8 kernel
  *   ffff 'k'                                            machine: nshards, logged time of the group
  *   ffff 'c' be16 shard be64 round rowkey               changed: this row of the shard was, while it is being copied (copy.c)

@@ -65,7 +65,7 @@ enum msg_kind {
     MSG_VERIFY_REPLY,   /* also when the reading ends */
     MSG_RETIRE,         /* controller's leader -> member that is to be repaired; no reply, the next report shows it */
     MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/core/identity.c) */
-    MSG_RANGE,          /* leader's replica -> follower's, since FORMAT_LARGE (node/log/pass.c) */
+    MSG_RANGE,          /* leader's replica -> follower's, since FORMAT_LARGE (node/catch_up/pass.c) */
     MSG_RANGE_REPLY,
     MSG_PRESENCE,       /* node or mount -> controller's leader, since FORMAT_MACHINES; no reply */
     MSG_TRIAL,          /* leader's replica -> another voter's, since FORMAT_HEALTH (node/request/trial.h) */

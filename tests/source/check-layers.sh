@@ -6,9 +6,10 @@ src=${top_srcdir:-.}
 bad=0
 complain() { echo "$*"; bad=1; }
 
-# The folders of the node, from the top down. All of them know node/internal.h, the state that they share.
-node_folders="node/log node/request node/ctrl node/verify node/member node/cross node/watch node/lock node/cache"
-node_folders="$node_folders node/disk node/health node/core"
+# The folders of the node, from the top down. All of them know node/internal.h, the state that they share. A+B is one
+# floor: the log is kept for a member that catches up, and a rebuild compacts the log.
+node_folders="node/log+node/catch_up node/request node/ctrl node/verify node/member node/cross node/watch node/lock"
+node_folders="$node_folders node/cache node/disk node/health node/core"
 
 # All folders, from the top down. Each includes only itself and those after it. NAME/* is one floor: the folder NAME and
 # those of its subfolders that have no place of their own. They may include each other, but their calls run one way.
@@ -45,7 +46,8 @@ wrong=$(cd "$src" && grep -rE '^ *# *include *"' src fuse --include='*.[ch]' | s
         BEGIN {
             n = split(ENVIRON["FUSE"], names)
             for (i = n; i; i--) rank[names[i] == "." ? "fuse" : "fuse/" names[i]] = i
-            for (i = split(ENVIRON["SRC"], names); i; i--) rank[names[i]] = n + i
+            for (i = split(ENVIRON["SRC"], floors); i; i--)
+                for (j = split(floors[i], names, "+"); j; j--) rank[names[j]] = n + i
             for (i = split(ENVIRON["KNOWS"], rows, "\n"); i; i--) { split(rows[i], names); row[names[1]] = " " rows[i] " " }
         }
         !floor($1) { print $1, "is in a folder that has no place in the order"; next }

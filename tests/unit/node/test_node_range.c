@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "node/log/range.h"
+#include "node/catch_up/range.h"
 #include "rows/extent.h"
 #include "store/extents/extent_table.h"
 #include "store/table_mem.h"

@@ -1,5 +1,5 @@
 /* The mark's value: le64 pass, index, term, next; then the cursor. */
-#include "node/log/range.h"
+#include "node/catch_up/range.h"
 
 #include "base/health.h"
 #include "base/mutant.h"

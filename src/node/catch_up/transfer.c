@@ -10,8 +10,8 @@
 
 #include "base/mutant.h"
 #include "kv/snapshot/fs_snapshot.h"
+#include "node/catch_up/chunk.h"
 #include "node/internal.h"
-#include "node/log/chunk.h"
 
 #define CHUNK_TIMEOUT_US 500000u
 #define CHUNK_TIMEOUT_US_MAX 10000000u /* Then a chunk is sent again without proof that it was lost. */

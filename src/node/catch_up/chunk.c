@@ -1,4 +1,4 @@
-#include "node/log/chunk.h"
+#include "node/catch_up/chunk.h"
 
 #include "base/mutant.h"
 #include "ctrl/ctrl.h"
