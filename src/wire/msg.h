@@ -70,7 +70,7 @@ enum msg_kind {
     MSG_PRESENCE,       /* node or mount -> controller's leader, since FORMAT_MACHINES; no reply */
     MSG_TRIAL,          /* leader's replica -> another voter's, since FORMAT_HEALTH (node/request/trial.h) */
     MSG_TRIAL_REPLY,
-    MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/log/shortage.h) */
+    MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/space/shortage.h) */
     MSG_CHANNEL,        /* mount <-> node on its machine, since FORMAT_DATA_PATH (net/channel.h) */
     MSG_KIND_COUNT
 };
@@ -213,7 +213,7 @@ enum ctrl_read {
 /* The number of a CTRL_READ_NODES that any node answers with its account (ctrl/status/roll_call.h). Older releases ignore
  * the number and reply as usual, so a client can send this without knowing the cluster's format. */
 #define CTRL_READ_OWN_ACCOUNT 0x6f776eu
-/* With this `number`, the lines of CTRL_READ_NODES have the stamps of node/disk/returning.h (FORMAT_HEALTH). */
+/* With this `number`, the lines of CTRL_READ_NODES have the stamps of node/space/returning.h (FORMAT_HEALTH). */
 #define CTRL_READ_WITH_STAMPS 0x7374616du
 struct msg_ctrl_read {
     enum ctrl_read what;

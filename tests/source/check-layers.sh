@@ -9,7 +9,7 @@ complain() { echo "$*"; bad=1; }
 # The folders of the node, from the top down. All of them know node/internal.h, the state that they share. A+B is one
 # floor: the log is kept for a member that catches up, and a rebuild compacts the log.
 node_folders="node/log+node/catch_up node/request node/ctrl node/verify node/member node/cross node/watch node/lock"
-node_folders="$node_folders node/cache node/disk node/health node/core"
+node_folders="$node_folders node/cache node/disk node/space node/health node/core"
 
 # All folders, from the top down. Each includes only itself and those after it. NAME/* is one floor: the folder NAME and
 # those of its subfolders that have no place of their own. They may include each other, but their calls run one way.

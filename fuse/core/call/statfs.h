@@ -1,5 +1,5 @@
 /* statfs(2) of any mount. The free space is what the nodes report, plus what this mount has deleted since those reports
- * (node/disk/returning.h). The size limit of the mounted directory caps the result. */
+ * (node/space/returning.h). The size limit of the mounted directory caps the result. */
 #ifndef RGKV_FUSE_STATFS_H
 #define RGKV_FUSE_STATFS_H
 

@@ -1,5 +1,5 @@
 /* How much room the cluster has, for statfs: from the nodes' reports (ctrl_print_disks()). The room includes the
- * space that deleted data will give back (node/disk/returning.h). Pure. */
+ * space that deleted data will give back (node/space/returning.h). Pure. */
 #ifndef RGKV_FUSE_SPACE_H
 #define RGKV_FUSE_SPACE_H
 

@@ -39,7 +39,7 @@ void ctrl_print_lines(const char *prefix, struct bytes lines, struct buf *out); 
 MUST_USE enum rgkv_err ctrl_print_json(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, uint64_t part,
                                        struct buf *out);
 void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
-/* As ctrl_print_nodes(), for statfs: a line may end with stamps=GID:TIME,… (node/disk/returning.h).
+/* As ctrl_print_nodes(), for statfs: a line may end with stamps=GID:TIME,… (node/space/returning.h).
  * Unless growth is off, the first line is `growth copies=N`. While it is on, a node's line has tables=BYTES, and
  * machine=NUMBER if balancing may use the node. */
 void ctrl_print_disks(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);

@@ -2,8 +2,8 @@
 #ifndef RGKV_NODE_INSTALL_H
 #define RGKV_NODE_INSTALL_H
 
-#include "node/log/room.h"
 #include "node/node.h"
+#include "node/space/room.h"
 
 struct install {
     struct incoming *incoming; /* NULL: no snapshot is arriving. */

@@ -2,7 +2,7 @@
 #ifndef RGKV_NODE_REBUILD_H
 #define RGKV_NODE_REBUILD_H
 
-#include "node/log/rebuild_room.h"
+#include "node/space/rebuild_room.h"
 
 enum rebuild_phase {
     REBUILD_NONE,

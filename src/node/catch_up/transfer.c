@@ -9,7 +9,6 @@
 #include <utlist.h>
 
 #include "base/mutant.h"
-#include "kv/snapshot/fs_snapshot.h"
 #include "node/catch_up/chunk.h"
 #include "node/internal.h"
 

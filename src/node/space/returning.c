@@ -1,4 +1,4 @@
-#include "node/disk/returning.h"
+#include "node/space/returning.h"
 
 #include "kv/gc_forecast.h"
 #include "node/internal.h"

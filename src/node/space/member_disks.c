@@ -1,6 +1,6 @@
 /* A *promise* of disk space to a volume (V13) is not stored. It never exceeds the volume's share of the space that is
  * kept for accepted changes. So it holds under any leader, whatever other groups and shared mounts write meanwhile. */
-#include "node/disk/member_disks.h"
+#include "node/space/member_disks.h"
 
 #include "kv/lock/state.h"
 #include "node/internal.h"

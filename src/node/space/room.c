@@ -1,5 +1,5 @@
 /* Only an attempt shows how well a table compresses, so the first one is always made. */
-#include "node/log/room.h"
+#include "node/space/room.h"
 
 #define SHOWN_US 10000000u /* A leader offers its snapshot again much sooner, unless the log will do after all. */
 #define GARBAGE_US 600000000u

@@ -1,6 +1,7 @@
-#include "node/disk/table_sizes.h"
+#include "node/space/table_sizes.h"
 
 #include "kv/move/table_bytes.h"
+#include "kv/snapshot/fs_snapshot.h"
 #include "node/internal.h"
 
 #define GAP_US 500000u
