@@ -22,7 +22,7 @@
 #include "node/catch_up/chunk.h"
 #include "node/catch_up/range.h"
 #include "node/verify/digest.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 #include "wire/msg.h"
 
 struct node;

@@ -7,7 +7,7 @@
 
 #include "server/server.h"
 #include "store/headroom.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 #include "store/smallfile.h"
 
 #define CLONED_NAME "cloned"

@@ -3,7 +3,7 @@
  *     lock        held as long as a daemon runs
  *     manifest    who this node is and which replicas it has (a small file)
  *     headroom    space for a start on a full disk (store/headroom.h)
- *     spare-segments/   files for the logs to reuse, while the node runs (store/wal_spares.h)
+ *     spare-segments/   files for the logs to reuse, while the node runs (store/wal/spares.h)
  *     cloned      the cluster has refused this directory as a copy: no node starts while this file exists
  *     lost-addresses   the addresses to which the node may return (rgkvd/lost_addresses.h)
  *     replicas/   one directory each (server/replica_files.h)

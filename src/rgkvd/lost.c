@@ -14,7 +14,7 @@
 #include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
 #include "store/smallfile.h"
-#include "store/wal_seal.h"
+#include "store/wal/seal.h"
 
 #define ANSWER_MS 1000
 

@@ -17,7 +17,7 @@
 
 #include "store/extents/extent_table.h"
 #include "store/table_rocks.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 #define REPLICA_DEAD ".dead"
 

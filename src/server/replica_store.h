@@ -10,7 +10,7 @@
 #include "store/headroom.h"
 #include "store/table_rocks.h"
 #include "store/vfs.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 
 #define REPLICA_STORE_RETRY_US 500000u  /* a write that found the disk full is tried again */
 /* A table that found it full is flushed again. RocksDB 9 rests for 1 s after a failed flush, and begins to recover only when it has none to do. */

@@ -20,7 +20,7 @@ export cc flags srcdir
     cd "$srcdir"
     find src/base src/wire src/rows src/kv src/ctrl src/raft src/tls src/auth src/client src/net src/loop fuse -name '*.c' ! -name main.c \
         ! -path 'fuse/csi/*'
-    ls src/store/wal*.c src/store/vfs*.c src/store/smallfile.c src/store/table_mem.c tests/unit/wire_random.c tests/unit/wire_frame.c tests/sim/vfs_mem.c tests/fuzz/gaps.c
+    ls src/store/wal/*.c src/store/vfs*.c src/store/smallfile.c src/store/table_mem.c tests/unit/wire_random.c tests/unit/wire_frame.c tests/sim/vfs_mem.c tests/fuzz/gaps.c
 ) | xargs -n 1 -P "$(nproc)" sh -c '$cc $flags -fsanitize=fuzzer-no-link $CPPFLAGS -c "$srcdir/$0" -o "fuzz-new/objects/$(echo "$0" | tr / -).o"'
 ar rc fuzz-new/objects/all.a fuzz-new/objects/*.o
 

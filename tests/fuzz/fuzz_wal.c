@@ -1,7 +1,7 @@
 /* Input: u8 {how many batches to repair, FUZZ_RAW}, then a segment of the write-ahead log. Repaired are the segment's header
  * (magic, whose it is, its number, checksum) and of each batch the length, sequence and checksums. What recovery lets in is a log: contiguous, no commit
  * beyond its end, the same at the next start, and it can be appended to. */
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/sim/vfs_mem.h"
 #include "tests/unit/wire_frame.h"

@@ -11,7 +11,7 @@
 #include "kv/volume/batch.h"
 #include "rows/rows.h"
 #include "store/table_mem.h"
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 #include "tests/fuzz/seeds.h"
 #include "tests/unit/kv_save.h"
 #include "wire/snapshot_rows.h"

@@ -2,7 +2,7 @@
  * against it every vote, every acknowledgement and every commit of a leader. A disk that loses what was synced shows here too. */
 #include <inttypes.h>
 
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 #include "tests/sim/sim.h"
 
 void durable_release(struct sim_durable *d)

@@ -1,7 +1,7 @@
 #include "tests/sim/reuse.h"
 
 #include "base/format.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 
 void reuse_boot(const struct sim *s, struct sim_machine *m)
 {

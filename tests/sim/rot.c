@@ -3,7 +3,7 @@
  * nothing of it is served; the bit is put back, as by somebody who brings the disk's copy, and the machine starts again. */
 #include <stdio.h>
 
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 #include "tests/sim/sim.h"
 
 /* The nth of the names that vfs's list gave, or NULL. */

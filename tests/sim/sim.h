@@ -1,6 +1,6 @@
 /* The simulator: whole clusters (controller, groups, nodes, clients) in virtual time, driven by one seed.
  *
- * The engines are the daemons' own (node.h, client.h) and so are the log and its recovery (store/wal.h, on a disk in memory
+ * The engines are the daemons' own (node.h, client.h) and so are the log and its recovery (store/wal/wal.h, on a disk in memory
  * that forgets like a real one); only time, network, disks and the machine's end are simulated. Everything that happens is an event in one
  * heap, ordered by (time, number); every choice comes from the seed. So a seed replays exactly.
  *

@@ -63,7 +63,7 @@ check "and says why: $(<"$work/stderr")" grep -q "cannot start" "$work/stderr"
 # The controller loses its whole log, and with it the group.
 start -o "data=$work/third" && echo kept >"$work/m/f" || die "the third store does not work"
 log=$(echo "$work"/third/node/replicas/0-*/wal)
-has_sealed_entry() { [ "$(od -An -tu8 -j 24 -N 8 "$log/seal")" -gt 0 ]; } # See store/wal_seal.h.
+has_sealed_entry() { [ "$(od -An -tu8 -j 24 -N 8 "$log/seal")" -gt 0 ]; } # See store/wal/seal.h.
 wait_until 20 has_sealed_entry || die "the controller's log is not sealed"
 node_pid[1]=$(node "$work/third")
 kill -KILL "${node_pid[1]}" "$pid"

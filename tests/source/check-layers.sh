@@ -18,7 +18,7 @@ fuse_order=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/set
     volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open
     core/call core/state core/inode core/caller core/helper host"
-src_order="rgkvd http server net loop auth node $node_folders store/extents store tls
+src_order="rgkvd http server net loop auth node $node_folders store/extents store/wal store tls
     client/mirror client/volume client/volume_list client/shutdown client/lock client/owner client/pin client/watch
     client client/cache wire raft ctrl/text ctrl/status ctrl/* kv/* rows base"
 

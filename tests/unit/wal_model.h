@@ -3,7 +3,7 @@
 #define RGKV_TESTS_WAL_MODEL_H
 
 #include "base/prng.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 struct wal_model {
     struct raft_hard_state hard_state; /* of the last batch that had to be synced */

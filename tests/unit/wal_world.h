@@ -4,7 +4,7 @@
 
 #include "tests/unit/unit.h"
 
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 #include "tests/sim/vfs_mem.h"
 #include "tests/unit/wal_model.h"
 

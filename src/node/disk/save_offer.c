@@ -1,5 +1,5 @@
 #include "node/internal.h"
-#include "store/wal_places.h"
+#include "store/wal/places.h"
 
 #define LOG_WAIT_US 1000000u /* After this wait the table stores the rows of the missing entries whole. */
 

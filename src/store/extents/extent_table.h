@@ -11,7 +11,7 @@
 
 #include "rows/table.h"
 #include "store/vfs.h"
-#include "store/wal_places.h"
+#include "store/wal/places.h"
 
 /* ---- what the tables of a process share ---- */
 

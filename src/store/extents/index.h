@@ -20,7 +20,7 @@
 #include "rows/extent.h"
 #include "rows/table.h"
 #include "store/extents/intervals.h"
-#include "store/wal_places.h"
+#include "store/wal/places.h"
 
 struct index_root {
     uint64_t serial;  /* 0: the table has no index. */

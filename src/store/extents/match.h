@@ -3,7 +3,7 @@
 #ifndef RGKV_STORE_EXTENTS_MATCH_H
 #define RGKV_STORE_EXTENTS_MATCH_H
 
-#include "store/wal_places.h"
+#include "store/wal/places.h"
 
 struct matcher;
 

@@ -4,7 +4,7 @@
 
 #include "ctrl/repair/damages.h"
 #include "ctrl/verify/record.h"
-#include "store/wal_seal.h"
+#include "store/wal/seal.h"
 #include "tests/sim/bad_disks/bad_disks.h"
 #include "tests/sim/bed.h"
 #include "tests/sim/health/health.h"

@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 #include "tests/sim/bad_disks/bad_disks.h"
 
 #define FILES_MAX 256u

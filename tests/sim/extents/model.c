@@ -5,7 +5,7 @@
 #include "store/extents/intervals.h"
 #include "store/garbage.h"
 #include "store/table_mem.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 
 #define DIR "replica"
 #define LOG_PREFIX DIR "/log/"

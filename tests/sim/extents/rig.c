@@ -2,7 +2,7 @@
 
 #include "base/format.h"
 #include "store/table_mem.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 
 #define AMPLE_BYTES (1ull << 40)
 

@@ -4,7 +4,7 @@
 
 #include "rows/extent.h"
 #include "store/extents/extent_table.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 #include "tests/sim/vfs_mem.h"
 
 #define RIG_SMALL_SIZES ((struct extent_sizes){128, 1, 1, VFS_MEM_BLOCK_BYTES})

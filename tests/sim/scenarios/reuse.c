@@ -1,5 +1,5 @@
 /* Logs that reuse their segments (P109). Group 100 has the machines 3, 4 and 5, and the faults hit machine 3. */
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 #include "tests/sim/bed.h"
 
 #define GROUP 100u

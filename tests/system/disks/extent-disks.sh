@@ -33,7 +33,7 @@ check_new_extents() { # NAME
     for i in "${with_extents[@]}"; do check "${disk_of[i]} has its extents" eventually in_extents "$twin/$1" "$i"; done
 }
 
-# A reused segment has version 2 (store/wal_format.h).
+# A reused segment has version 2 (store/wal/format.h).
 reuses_segments() {
     local file
     for file in "$work/node$1"/replicas/101-*/wal/*.wal; do od -An -tu1 -j 8 -N 1 "$file"; done | grep -qw 2

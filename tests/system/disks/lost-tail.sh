@@ -10,7 +10,7 @@ segment_of() { echo "$(log_of "$1")"/*.wal; }
 append() { for n in $(seq "$1" "$2"); do echo "line-$n-" >>"$m/log" || die "append $n fails"; done; }
 has_lines() { seq -f 'line-%g-' "$1" | cmp - "$m/log"; }
 offset_of() { grep -abo "line-$2-" "$(segment_of "$1")" | head -n 1 | cut -d : -f 1 | grep .; }
-# The third number of a slot is the durable length of the segment (store/wal_seal.h).
+# The third number of a slot is the durable length of the segment (store/wal/seal.h).
 is_sealed() { [ "$(od -An -tu8 -j 16 -N 8 "$(log_of "$1")/seal")" -gt "$(offset_of "$1" "$2")" ]; }
 
 # crash_after I LINE: kills the node once that line is sealed. A stop would flush the table.

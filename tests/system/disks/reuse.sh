@@ -23,7 +23,7 @@ write_mib() {
     ledger_wait "$1"
 }
 newest_segment() { printf '%s\n' "$work"/node1/replicas/101-*/wal/*.wal | tail -n 1; }
-le32() { echo $(($(od -An -tu4 --endian=little -j "$2" -N 4 "$1"))); } # FILE OFFSET: see store/wal_format.h.
+le32() { echo $(($(od -An -tu4 --endian=little -j "$2" -N 4 "$1"))); } # FILE OFFSET: see store/wal/format.h.
 has_spares() { [ -n "$(ls "$spares" 2>/dev/null)" ]; }
 has_no_spares() { ! has_spares; }
 

@@ -1,6 +1,6 @@
 /* A save offers its large entries to the table, and waits a moment until the log has them (P113). */
 #include "node/lifecycle.h"
-#include "store/wal_places.h"
+#include "store/wal/places.h"
 #include "tests/unit/node_outside.h"
 
 #define LOG_WAIT_US 1000000u

@@ -389,7 +389,7 @@ static void kill_log(struct disk *d)
     d->files.wal = NULL;
 }
 
-/* The first record of the first batch begins at byte 192 (store/wal_format.h). */
+/* The first record of the first batch begins at byte 192 (store/wal/format.h). */
 static void expect_damage_in_the_only_write(struct disk *d)
 {
     struct wal_recovered r;

@@ -6,7 +6,7 @@
 
 #include "store/table_mem.h"
 #include "store/table_rocks.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 #include "tests/sim/extents/rig.h"
 #include "tests/unit/store_dir.h"
 

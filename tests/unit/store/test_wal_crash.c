@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/format.h"
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 #include "tests/sim/vfs_mem.h"
 #include "tests/unit/wal_model.h"
 

@@ -2,7 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include "base/prng.h"
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 
 #define BATCHES 8u
 

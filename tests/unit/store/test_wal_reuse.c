@@ -6,7 +6,7 @@
 
 #include "base/disk_marks.h"
 #include "base/format.h"
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 #define SEGMENT_BYTES ((uint64_t)128 << 10)
 #define BOUND_BYTES (WAL_SPARES_SEGMENTS * SEGMENT_BYTES)

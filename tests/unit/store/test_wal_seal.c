@@ -1,7 +1,7 @@
 /* A log notices each loss of what it has sealed (P117), and can be salvaged (P119). */
 #include <stdio.h>
 
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 #include "tests/unit/wal_world.h"
 
 #define SEAL DIR "/" WAL_SEAL_NAME

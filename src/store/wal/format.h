@@ -38,7 +38,7 @@
 #define RGKV_STORE_WAL_FORMAT_H
 
 #include "raft/raft.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 #define WAL_VERSION_NEW_FILE 1u
 #define WAL_VERSION_REUSED 2u

@@ -10,7 +10,7 @@
  *   5. Only now do files change, and only those of a whole log (P120). The newest segment is truncated after its last
  *      batch: a later torn write at the same offset could otherwise complete the parts of a torn batch. The directory
  *      and its parent are synced again. Then the segments that are not needed go, and the old bytes of reused ones. */
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

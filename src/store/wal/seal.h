@@ -11,7 +11,7 @@
 #ifndef RGKV_STORE_WAL_SEAL_H
 #define RGKV_STORE_WAL_SEAL_H
 
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 #define WAL_SEAL_NAME "seal"
 

@@ -1,8 +1,8 @@
-#include "store/wal_places.h"
+#include "store/wal/places.h"
 
 #include <pthread.h>
 
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 
 #define PLACES_MAX 8192u /* Half of them cover far more entries than a replica keeps unsaved. */
 

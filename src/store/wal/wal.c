@@ -5,7 +5,7 @@
  *   a write fails otherwise,         the log is broken for good: what the disk now holds is not known, and the kernel
  *   or a sync, rename, sync_dir      may have marked unwritten pages clean. Only wal_open recovers (P116). */
 #include "base/mutant.h"
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 static enum rgkv_err keep_why(struct wal *w, enum rgkv_err err)
 {

@@ -1,11 +1,11 @@
-/* The write-ahead log of one replica: raft entries and hard state, in segments. See wal_format.h for the format.
+/* The write-ahead log of one replica: raft entries and hard state, in segments. See format.h for the format.
  *
  * One batch = one collect of the core: entries (truncating from the first one's index), hard state. A batch is
  * written after the previous one's sync has returned (P22). It is filled and released on the loop, and only has references to the
  * payloads; wal_commit encodes, writes and syncs it, and may run on a pool thread, one at a time, which only reads it.
  *
  * Recovery (wal_open) gives the hard state, and the entries that are wanted, in memory as blobs. wal_read reads older ones.
- * A torn last batch is cut off. A log that ends before its seal (wal_seal.h) is *shortened*: it opens in a higher term, and says what is
+ * A torn last batch is cut off. A log that ends before its seal (seal.h) is *shortened*: it opens in a higher term, and says what is
  * lost. Any other damage gives DAMAGED, with a sentence (file, offset, what to do) in `ret_why`. In both cases no file has changed (P120).
  * All that is recovered is durable when wal_open returns. The log may begin before the point it was last compacted to.
  * P7: each segment begins with the hard state and the term of (first index - 1).
@@ -107,7 +107,7 @@ MUST_USE enum rgkv_err wal_read(struct wal *w, const struct raft_fetch *what, st
 MUST_USE enum rgkv_err wal_compact(struct wal *w, uint64_t index, struct buf *ret_names);
 /* Moves the files to `spares`, which may be NULL, or deletes them. Blocks. */
 void wal_retire(struct vfs *v, struct wal_spares *spares, struct bytes names);
-/* The bytes of reused files that the log has not overwritten (wal_spares.h). Same thread rule as wal_commit. */
+/* The bytes of reused files that the log has not overwritten (spares.h). Same thread rule as wal_commit. */
 uint64_t wal_slack_bytes(const struct wal *w);
 void wal_release_slack(struct wal *w); /* Truncates those files. Blocks; same thread rule. */
 /* After a snapshot was installed, or when table and log disagree at start: forget all entries, begin after (index, term),

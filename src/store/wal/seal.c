@@ -1,6 +1,6 @@
-#include "store/wal_seal.h"
+#include "store/wal/seal.h"
 
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 
 #define HASHED_BYTES (sizeof(uint64_t) + sizeof(struct seal_record))
 

@@ -4,7 +4,7 @@
  * is the one of its index whose term is the log's, and is in the last segment whose base is below it (a later segment with a
  * lower base would mean that it was truncated again). */
 #include "base/mutant.h"
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 #include <inttypes.h>
 

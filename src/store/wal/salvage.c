@@ -1,6 +1,6 @@
 /* Replaces a damaged log by one new segment, on an administrator's order (P119). That segment gets the entries that
  * follow the table's position, up to the first damage. The seal records that the later entries are lost. */
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 struct salvage {
     uint64_t applied;          /* The table has the entries up to here. */

@@ -2,7 +2,7 @@
  * be a second name of a live segment. A start therefore only unlinks what it finds.
  *
  * The lock is never held during a system call, because commits and the loop take it. */
-#include "store/wal_spares.h"
+#include "store/wal/spares.h"
 
 #include <inttypes.h>
 #include <pthread.h>

@@ -3,7 +3,7 @@
  * A segment is made under a temporary name with all that it begins with, synced, renamed, and its directory synced. So a file
  * with a segment's name always has a whole header, and what is wrong with one is damage, never an interrupted creation.
  * A reused file takes the same steps; its path in the spares' directory serves as the temporary name. */
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 #include "base/mutant.h"
 

@@ -1,5 +1,5 @@
 #include "base/mutant.h"
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 
 #define SEGMENT_MAGIC "RGKVWAL1"
 #define BATCH_MAGIC 0xb7a1c4e85d92f30bull

@@ -1,12 +1,12 @@
-/* What wal.c (writing), wal_open.c (recovery) and wal_read.c share. */
+/* What wal.c (writing), open.c (recovery) and read.c share. */
 #ifndef RGKV_STORE_WAL_INTERNAL_H
 #define RGKV_STORE_WAL_INTERNAL_H
 
-#include "store/wal_format.h"
-#include "store/wal_places.h"
-#include "store/wal_seal.h"
-#include "store/wal_spares.h"
-#include "store/wal_terms.h"
+#include "store/wal/format.h"
+#include "store/wal/places.h"
+#include "store/wal/seal.h"
+#include "store/wal/spares.h"
+#include "store/wal/terms.h"
 
 #define WAL_SEGMENT_BYTES_DEFAULT (16u << 20)
 #define WAL_RESERVE_BYTES (16u << 10)          /* kept for hard state when the disk is full: some 256 votes */

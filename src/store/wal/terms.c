@@ -1,4 +1,4 @@
-#include "store/wal_terms.h"
+#include "store/wal/terms.h"
 
 static void push(struct wal_terms *t, uint64_t first_index, uint64_t term)
 {
