@@ -1,6 +1,6 @@
 /* The ordered table that a state machine lives in: keys and values are bytes, keys sort by memcmp.
  *
- * An interface with two implementations (store/table_rocks.h on disk, store/table_mem.h in memory), chosen by
+ * An interface with two implementations (store/rocks/table_rocks.h on disk, store/table_mem.h in memory), chosen by
  * whoever puts a replica together; the state machines (kv, ctrl) see only this.
  *
  * A write batch is atomic and visible at once, but durable only after a flush: nothing here syncs by itself. After a

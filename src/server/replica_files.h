@@ -16,7 +16,7 @@
 #define RGKV_SERVER_REPLICA_FILES_H
 
 #include "store/extents/extent_table.h"
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 #include "store/wal/wal.h"
 
 #define REPLICA_DEAD ".dead"

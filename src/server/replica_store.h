@@ -8,7 +8,7 @@
 #include "node/node.h"
 #include "store/ballast.h"
 #include "store/headroom.h"
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 #include "store/vfs.h"
 #include "store/wal/spares.h"
 

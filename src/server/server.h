@@ -42,7 +42,7 @@ struct server_options {
     bool tcp_needs_key;           /* also if it listens on and advertises a loopback address (net/local.h) */
     uint64_t memory_bytes;        /* The budget of the whole process (memory_limit.h). 0: none. */
     uint64_t table_budget_bytes;
-    int compaction_nice;          /* store/table_rocks.h */
+    int compaction_nice;          /* store/rocks/table_rocks.h */
     unsigned conns_max;           /* 0: CONNS_MAX */
     size_t conns_bytes;           /* 0: CONNS_BYTES_MAX */
     struct node_options node;     /* addr, seed, boot, now_us are filled in here */

@@ -18,7 +18,7 @@ fuse_order=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/set
     volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open
     core/call core/state core/inode core/caller core/helper host"
-src_order="rgkvd http server net loop auth node $node_folders store/extents store/wal store tls
+src_order="rgkvd http server net loop auth node $node_folders store/extents store/rocks store/wal store tls
     client/mirror client/volume client/volume_list client/shutdown client/lock client/owner client/pin client/watch
     client client/cache wire raft ctrl/text ctrl/status ctrl/* kv/* rows base"
 
@@ -71,7 +71,7 @@ only 'nghttp2/.*\.h' "$src/fuse/csi/session.c"
 only 'protobuf-c/.*\.h' "$src/fuse/csi/*"
 only 'uthash\.h' "$src/src/base/hash_table.h"
 only 'tpl\.h' "$src/src/wire/*"
-only 'rocksdb/c\.h' "$src/src/store/*"
+only 'rocksdb/c\.h' "$src/src/store/rocks/*"
 only 'openssl/.*\.h' "$src/src/tls/*"
 
 # Only fuse/caller reads /proc about other processes. The commands and the plug-in are no part of the mount.

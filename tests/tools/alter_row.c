@@ -2,7 +2,7 @@
  * so its checksums are right. The node must be stopped. */
 #include <stdio.h>
 
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 
 #define MEMORY_BYTES (64u << 20)
 

@@ -65,7 +65,7 @@ static bool add_changed(struct kv *k, struct piece *p, struct bytes changed)
     return piece_add(p, key, there ? &value : NULL);
 }
 
-/* This takes a scan, because a probe cannot get a row with an empty value by its key (store/table_rocks_read.c). */
+/* This takes a scan, because a probe cannot get a row with an empty value by its key (store/rocks/read.c). */
 static bool is_in_round_1(struct kv *k, uint32_t shard, struct bytes key)
 {
     struct rowkey from = row_changed(shard, 1, key), to = round_from(&(struct kv_pull){.shard = shard, .round = 1, .after = key});

@@ -313,7 +313,7 @@ enum rgkv_err index_edit_commit(struct index_edit *e, const struct table_change 
     struct extent_index *x = e->index;
     if (!e->err && !has_changes(e) && (!n || x->root.unswept == x->stored_unswept))
         return n ? table_write(x->table, changes, n) : RGKV_OK;
-    if (!n) /* Each batch must have this row, or a later batch could become durable first (table_rocks_files.c). */
+    if (!n) /* Each batch must have this row, or a later batch could become durable first (rocks/files.c). */
         row_change(e, (struct short_key){sizeof(TABLE_APPLIED_KEY) - 1, TABLE_APPLIED_KEY});
     struct buf *root = row_change(e, kind_key(KIND_ROOT));
     e->root.unswept = x->root.unswept;

@@ -6,7 +6,7 @@
 
 #include "base/prng.h"
 #include "rows/scan.h"
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 #include "tests/unit/store_dir.h"
 
 enum { CACHE_BYTES = 4 << 20, ROW_BYTES = 65536, ROWS = 4 * CACHE_BYTES / ROW_BYTES, RANGE_ROWS = 8 };

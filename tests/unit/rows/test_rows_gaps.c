@@ -2,7 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include "rows/scan.h"
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 #include "tests/unit/store_dir.h"
 
 enum { DEAD = 4000, ROUNDS = 50 }; /* RocksDB compacts so few deletions only when its write buffer is full. */

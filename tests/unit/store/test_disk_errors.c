@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "store/disk_errors.h"
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 #include "tests/unit/store_dir.h"
 
 static struct vfs *v;

@@ -4,8 +4,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "store/rocks/table_rocks.h"
 #include "store/table_mem.h"
-#include "store/table_rocks.h"
 #include "store/wal/spares.h"
 #include "tests/sim/extents/rig.h"
 #include "tests/unit/store_dir.h"
@@ -327,7 +327,7 @@ static enum rgkv_err write_with_applied(struct table *t, const struct table_chan
     return RGKV_INVALID;
 }
 
-/* That row keeps an ingested batch from becoming durable before an earlier batch (store/table_rocks_files.c). */
+/* That row keeps an ingested batch from becoming durable before an earlier batch (store/rocks/files.c). */
 static void the_batches_of_a_collection_have_the_row_applied(void **state)
 {
     static struct table_ops ops;

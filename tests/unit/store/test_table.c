@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/prng.h"
+#include "store/rocks/internal.h"
 #include "store/table_mem.h"
-#include "store/table_rocks_internal.h"
 #include "tests/unit/store_dir.h"
 
 static struct table_rocks_shared *shared;

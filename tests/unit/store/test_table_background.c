@@ -9,7 +9,7 @@
 
 #include "rows/rows.h"
 #include "store/garbage.h"
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 #include "tests/unit/store_dir.h"
 
 #define MIB (1u << 20)

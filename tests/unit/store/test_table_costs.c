@@ -5,7 +5,7 @@
 
 #include "base/prng.h"
 #include "rows/extent.h"
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 #include "tests/unit/store_dir.h"
 
 #define CACHE_BYTES (1u << 20)

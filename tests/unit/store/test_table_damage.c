@@ -1,4 +1,4 @@
-/* A scan over a damaged table file gives the right rows, or fails. store/table_rocks_witness.c names the cases in which
+/* A scan over a damaged table file gives the right rows, or fails. store/rocks/witness.c names the cases in which
  * RocksDB 7.8 by itself goes on without the file. Writes go on beside the damage. */
 #include "tests/unit/unit.h"
 
@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 #include "tests/unit/store_dir.h"
 
 #define FILES 4u

@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 #include "tests/unit/store_dir.h"
 
 #define EXPORT __attribute__((visibility("default")))

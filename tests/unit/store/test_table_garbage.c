@@ -3,7 +3,7 @@
 
 #include "rows/rows.h"
 #include "store/garbage.h"
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 #include "tests/unit/store_dir.h"
 
 #define TABLE_BYTES 40000000u

@@ -3,7 +3,7 @@
  * An ordinary open deletes each table file that the MANIFEST does not list. RocksDB takes a MANIFEST that has lost its
  * end for the result of a crash, and a directory without CURRENT for a new database. So the files are first opened
  * read-only, and the caller compares their state with what must be durable. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include "store/vfs.h"
 

@@ -10,7 +10,7 @@
  *
  * The witness also sees the rows that range deletions hide, and these can be gigabytes. So it jumps over a long run of
  * hidden rows, if it can show that no read error has made the run look empty. If in doubt, it reads each row. */
-#include "store/table_rocks_witness.h"
+#include "store/rocks/witness.h"
 
 #include <stdio.h>
 

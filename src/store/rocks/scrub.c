@@ -5,7 +5,7 @@
  *
  * Opening costs as much as the table has files. So the second database stays open from step to step, as long as the
  * snapshot that is being verified. It is opened anew only after an error, mostly because a compaction took a file. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include "rows/extent.h"
 

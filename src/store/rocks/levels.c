@@ -9,7 +9,7 @@
  *
  * When nearly all written data goes to extents (P113), a flush holds little more than references, but its compaction
  * still rewrites level 1. So level 1 is then made smaller too, which makes those rewrites cheaper. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <libgen.h>
 #include <stdio.h>

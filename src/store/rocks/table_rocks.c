@@ -24,7 +24,7 @@
  *   XXH3 for blocks          Debian's build computes CRC32C without the processor's help: a tenth of the speed
  *
  * RocksDB reports errors as text: the first words are its status code. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include "rows/rows.h"
 #include "store/disk_errors.h"

@@ -13,7 +13,7 @@
  *
  * A compaction that meets a wrong checksum also makes RocksDB refuse all writes. But the member's vote may be needed
  * until its copy is repaired (P99). So the database is opened again, and runs without compactions from then on. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
-/* What table_rocks.c (opening and writing) and the other files table_rocks_*.c share. */
-#ifndef RGKV_STORE_TABLE_ROCKS_INTERNAL_H
-#define RGKV_STORE_TABLE_ROCKS_INTERNAL_H
+/* What table_rocks.c (opening and writing) and the other files of this folder share. */
+#ifndef RGKV_STORE_ROCKS_INTERNAL_H
+#define RGKV_STORE_ROCKS_INTERNAL_H
 
-#include "store/table_rocks.h"
+#include "store/rocks/table_rocks.h"
 
 #include <pthread.h>
 #include <rocksdb/c.h>
@@ -77,7 +77,7 @@ struct table_snapshot {
     const rocksdb_snapshot_t *snapshot; /* NULL: its database was closed. */
     rocksdb_readoptions_t *read;
     struct table_iter *iters;
-    rocksdb_t *scrub; /* The second database of table_rocks_scrub.c, or NULL. */
+    rocksdb_t *scrub; /* The second database of scrub.c, or NULL. */
     struct table_snapshot *prev, *next;
 };
 
@@ -96,7 +96,7 @@ enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct tab
 /* As table_rocks_trim, but it flushes only if the write buffers have keys of the range. The caller holds no lock. */
 MUST_USE enum rgkv_err table_rocks_rewrite(struct table_rocks *t, struct bytes from, struct bytes to);
 
-/* ---- table_rocks_unflushed.c: the caller holds `writing` ---- */
+/* ---- unflushed.c: the caller holds `writing` ---- */
 
 /* One batch that takes the files to the present state. Its keys are borrowed from the records. */
 struct replay {
@@ -111,7 +111,7 @@ void table_rocks_unflushed_bound(struct table_rocks *t); /* Prunes if the record
 MUST_USE enum rgkv_err table_rocks_unflushed_read(struct table_rocks *t, struct replay *ret_r);
 void table_rocks_replay_release(struct replay *r);
 
-/* ---- table_rocks_reopen.c: the caller holds `writing` ---- */
+/* ---- reopen.c: the caller holds `writing` ---- */
 
 /* Sets t->db. `settings` changes t->options, in RocksDB's syntax; `why` may be NULL. */
 MUST_USE enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *settings, struct buf *why);
@@ -123,12 +123,12 @@ MUST_USE enum rgkv_err table_rocks_check(struct table_rocks *t);          /* Als
 /* Opens a stopped table again. NO_SPACE, PENDING: not yet. */
 MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);
 
-/* ---- table_rocks_probe.c: the caller holds `writing`, and has ended the background work ---- */
+/* ---- probe.c: the caller holds `writing`, and has ended the background work ---- */
 
 /* DAMAGED: a new open would not find all changes that were flushed. */
 MUST_USE enum rgkv_err table_rocks_probe_flushed(struct table_rocks *t);
 
-/* ---- table_rocks_levels.c ---- */
+/* ---- levels.c ---- */
 
 void table_rocks_levels_configure(rocksdb_options_t *o, const char *dir); /* For the disk that will hold `dir`. */
 /* Adapts the upper levels to the free space. Returns the free space, or UINT64_MAX. The caller holds `writing`. */
@@ -140,7 +140,7 @@ void table_rocks_levels_count(struct table_rocks *t, const struct table_change *
 /* Sets whether level 0 collects more files before its compaction. The caller holds no lock. */
 void table_rocks_levels_defer(struct table_rocks *t, bool defers);
 
-/* ---- table_rocks_read.c: of table_ops ---- */
+/* ---- read.c: of table_ops ---- */
 
 struct table_snapshot *table_rocks_snapshot(struct table *t);
 void table_rocks_snapshot_free(struct table *t, struct table_snapshot *s);
@@ -163,13 +163,13 @@ enum rgkv_err table_rocks_read_failed(struct table_rocks *t, char *text); /* As 
 enum rgkv_err table_rocks_error_of(const char *text); /* A missing file is DAMAGED. */
 enum rgkv_err table_rocks_take_read_error(struct table *t, struct buf *why);
 
-/* ---- table_rocks_compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */
+/* ---- compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */
 
 void table_rocks_compact(struct table_rocks *t, struct bytes from, struct bytes to);
 /* Sets `end` to where the first piece of [from, to) ends: behind a file, after about so many bytes, or at `to`. */
 void table_rocks_piece_end(struct table_rocks *t, struct bytes from, struct bytes to, uint64_t bytes, struct buf *end);
 
-/* ---- table_rocks_garbage.c: the caller holds no lock ---- */
+/* ---- garbage.c: the caller holds no lock ---- */
 
 void table_rocks_garbage_open(struct table_rocks *t);
 void table_rocks_garbage_close(struct table_rocks *t);
@@ -177,7 +177,7 @@ void table_rocks_garbage_note(struct table_rocks *t, const struct table_change *
 bool table_rocks_has_garbage(struct table *t);
 uint64_t table_rocks_uncounted_bytes(struct table *t, struct bytes from, struct bytes to);
 
-/* ---- table_rocks_files.c ---- */
+/* ---- files.c ---- */
 
 #define TABLE_ROCKS_RESERVE "reserve" /* The file that holds the space for opening the database again. */
 
@@ -190,7 +190,7 @@ void table_rocks_remove_leftovers(const struct table_rocks *t); /* of a crash du
 MUST_USE enum rgkv_err table_rocks_file_make(const struct table_rocks *t, const char *name, uint64_t bytes);
 void table_rocks_file_remove(const struct table_rocks *t, const char *name);
 
-/* ---- table_rocks_shared.c ---- */
+/* ---- shared.c ---- */
 
 /* From when the database is open until it is closed. */
 void table_rocks_shared_add(struct table_rocks *t);

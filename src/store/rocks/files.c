@@ -10,7 +10,7 @@
  *
  * RocksDB ingests all files of a batch or none. Each batch has the row `applied`, so it overlaps the write buffers, and
  * RocksDB flushes those first. So a crash never leaves a batch without the earlier ones. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,14 +1,14 @@
 /* Reading a table of RocksDB: with the disk, or from its cache alone.
  *
- * The database may be opened again at any time (table_rocks_reopen.c). An iterator without a snapshot is short-lived and delays that until it is
+ * The database may be opened again at any time (reopen.c). An iterator without a snapshot is short-lived and delays that until it is
  * freed. Snapshots may live for hours, so they and their iterators end instead; such an iterator copies its row, which must outlive the database. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 #include <utlist.h>
 
-#include "store/table_rocks_witness.h"
+#include "store/rocks/witness.h"
 
 #define READ_ONCE_BYTES (1u << 20)
 #define FIRST_KEY_SKIPS_MAX 64u
@@ -227,7 +227,7 @@ struct table_iter *table_rocks_iter_cached(struct table *t, struct bytes from, s
 }
 
 /* A block that is not cached is a read error here. The iterator ignores range deletions, because RocksDB 7.8 may
- * otherwise lose such errors (table_rocks_witness.c). */
+ * otherwise lose such errors (witness.c). */
 struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, struct bytes to)
 {
     rocksdb_readoptions_t *read = options_without_readahead();

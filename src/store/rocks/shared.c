@@ -1,5 +1,5 @@
 /* What the tables of a process share: cache and threads. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

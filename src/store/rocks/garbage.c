@@ -2,7 +2,7 @@
  *
  * The file is written right after the batch with the deletions. A crash before that nearly always loses the batch, too,
  * and the log brings it again. Other releases ignore the file; notes that they have outdated are measured again. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <dirent.h>
 #include <stdatomic.h>

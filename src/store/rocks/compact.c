@@ -3,7 +3,7 @@
  * RocksDB bounds such a compaction by its input files and by what each of them overlaps on the next level. But it also
  * rewrites all that lies between two of them, and the output must fit on the disk beside the input. So a range that is
  * larger than the free space is compacted in pieces. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <stdlib.h>
 #include <sys/statvfs.h>

@@ -6,7 +6,7 @@
  *
  * A record is the kind (1 byte), the key and the end of the range (each le32 and bytes), and le32 the length of
  * the value. */
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 #include <stdlib.h>
 

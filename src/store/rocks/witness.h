@@ -2,10 +2,10 @@
  *
  * This *witness iterator* follows the ordinary iterator, the *main* one, row by row. It has nothing to do with the
  * witnesses of a repair (ctrl/repair/damages.h). All calls need the table's `in_use`. */
-#ifndef RGKV_STORE_TABLE_ROCKS_WITNESS_H
-#define RGKV_STORE_TABLE_ROCKS_WITNESS_H
+#ifndef RGKV_STORE_ROCKS_WITNESS_H
+#define RGKV_STORE_ROCKS_WITNESS_H
 
-#include "store/table_rocks_internal.h"
+#include "store/rocks/internal.h"
 
 /* With `iter` NULL there is no witness, and the calls below do nothing. */
 struct witness {
