@@ -9,7 +9,7 @@
 #define STALLED_US (10 * US_PER_S) /* The planner stops waiting for a copy that has been stalled this long. */
 #define SUCCESSOR_TIMEOUT_US (300 * US_PER_S) /* A copy that has taken hours should outlive a reboot. */
 
-/* ---- machines_fleet.c: facts of this moment ---- */
+/* ---- fleet.c: facts of this moment ---- */
 
 /* A *seat* is a node's membership in one group or in the controller. An iteration begins with {0}. */
 struct seat {
@@ -52,7 +52,7 @@ const char *fleet_member_fault(const struct fleet *f, const struct ctrl_group *g
 bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member);
 bool fleet_member_votes(const struct plan_leader *l, uint64_t member);
 
-/* ---- machines_disks.c ---- */
+/* ---- disks.c ---- */
 
 uint64_t fleet_copy_bytes(const struct fleet *f, const struct plan_leader *l); /* The estimated size of a copy. */
 /* The free space that the node needs for copies of `bytes`. `n` may be NULL. */
@@ -60,14 +60,14 @@ uint64_t fleet_needed_bytes(const struct fleet *f, const struct plan_node *n, ui
 bool fleet_needs_healing(const struct fleet *f, uint64_t node); /* Nobody hears the node, or its disk refuses copies. */
 bool fleet_all_members_store(const struct fleet *f, uint64_t node);
 
-/* ---- machines_watch.c ---- */
+/* ---- watch.c ---- */
 
 bool machines_watch_sample(struct ctrl_plan *p, const struct fleet *f); /* False: no round of planning is due yet. */
 struct machine_watch fleet_watch(const struct fleet *f, uint64_t node); /* {0} if it is not watched. */
 bool fleet_port_is_unknown(const struct fleet *f, uint64_t node);       /* The probes of its port have no result yet. */
 bool fleet_is_overdue(const struct fleet *f, uint64_t node);            /* Its healing time has passed. */
 
-/* ---- machines_choice.c ---- */
+/* ---- choice.c ---- */
 
 struct candidate {
     enum fitness { /* From worst to best. */
@@ -87,7 +87,7 @@ struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint
 struct candidate fleet_best_member(const struct fleet *f, const struct ctrl_group *g);
 struct candidate fleet_best_successor(const struct fleet *f, uint64_t old); /* Never the present successor of `old`. */
 
-/* ---- machines_groups.c ---- */
+/* ---- groups.c ---- */
 
 /* Steps are commands; one with op 0 is no step. */
 struct ctrl_command fleet_step(const struct fleet *f, enum machines_action action, uint64_t node);

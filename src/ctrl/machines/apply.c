@@ -1,4 +1,4 @@
-/* The controller's leader has judged each command by the reports (machines_admin.c, machines_plan.c). A step compares
+/* The controller's leader has judged each command by the reports (admin.c, plan.c). A step compares
  * the view's version, and each decision here raises that version. So a step meets the state that it was planned for. */
 #include "ctrl/machines/record.h"
 #include "ctrl/state.h"
