@@ -23,9 +23,9 @@ uint64_t forecast_measured_us(const struct kv *k);
 uint64_t forecast_bytes(const struct kv *k, uint64_t after_us, uint64_t until_us);
 void forecast_sweep(struct kv *k); /* Forgets the ranges whose queue rows were undone, parked or moved away. */
 bool forecast_awaits_save(const struct kv *k); /* Ranges are collected, and their save has not begun. */
-/* Counts the *handovers* of ranges from the forecast to the table's garbage. The count changes whenever a save with
- * collected ranges begins or ends, and is odd while such a save is under way. Those ranges may then count both in the
- * forecast and in the table, or in neither. */
+/* A sequence counter, as in a seqlock: it grows when a save that deletes collected ranges begins, and again when that
+ * save ends. The save moves their space from the forecast to the table's garbage. So the sum of the two figures is
+ * right only if the counter was even and did not change while both were read. */
 uint64_t forecast_handovers(const struct kv *k);
 
 #endif

@@ -41,7 +41,8 @@ static bool has_text(const struct problems *list, struct bytes text)
     return false;
 }
 
-/* Skips the text of a warning that is in `printed`, where it stands with its advice. */
+/* Counts all warnings, and lists them in `details`. A warning that is also among the `printed` problems is not listed,
+ * because `details` already has its text, with advice. */
 static void add_warnings(struct notice *n, const json_t *warnings, const struct problems *printed, struct buf *details)
 {
     size_t total = json_array_size(warnings);

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
-#define REPORT_WAIT_US 500000u /* mkdir must work without the controller. */
+/* How long mkdir waits for the controller's report on free space. Then mkdir goes on with the figures that the mount
+ * already has, so that it works while no controller answers. */
+#define REPORT_WAIT_US 500000u
 
 static struct top_mkdir *mkdir_of(struct call *c) { return CONTAINER_OF(c, top_mkdir, named.call); }
 static void removed(struct call *c, const struct client_effect *e) { call_end(c); }

@@ -104,7 +104,9 @@ static void setting_replied(struct call *call, const struct client_effect *e)
         xattr_reply(call, size, e->reply->data);
 }
 
-/* Prepends the directory itself, as the newest origin of its copy, unless a restore in place has stored it already. */
+/* A backup stores this reply, so that the restored copy knows which directories it stems from (host/origin.h). The
+ * reply therefore begins with this directory's own id. After a restore in place the stored list begins with that id
+ * already, and the id is not repeated. */
 static void origins_replied(struct call *call, const struct client_effect *e)
 {
     struct carried_call *c = (struct carried_call *)call;

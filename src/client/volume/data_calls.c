@@ -263,7 +263,8 @@ enum rgkv_err call_fallocate(struct volume *v, struct call *c)
     return RGKV_OK;
 }
 
-/* Memory has none of a clone's bytes, so no edit, block or map of the file's earlier content may be left. */
+/* A clone replaces the file's content in the cluster, and its bytes never pass through this client. Reads would find
+ * the old content in memory, so the call waits for the file's edits and loads, and then drops its blocks and maps. */
 enum rgkv_err call_clone(struct volume *v, struct call *c)
 {
     struct file *f = c->file;

@@ -22,7 +22,7 @@ struct extent_reads { /* {0} allows none. */
     uint64_t permit_end_us;
     uint64_t refused_until_us; /* No map is requested until then, and earlier requests do not count. */
     unsigned maps_in_flight;
-    int64_t map_debt; /* The work for maps that reads have not paid for yet. */
+    int64_t map_debt; /* Rate limit of map requests: each request raises it, and each read lowers it. */
     struct local_record record;
     uint64_t progress_us; /* When the disk last ended a read. */
     unsigned n_reads;

@@ -9,11 +9,11 @@
 #include "client/volume/extent_plan.h"
 #include "client/volume/memory.h"
 
-/* When a window's map is requested again (extent_reads.c). */
+/* When a window's map is requested again (extent_reads.c). A small read costs the node one unit of work. */
 struct window_requests {
     bool was_requested, is_in_flight;
     unsigned futile;   /* Replies in a row that have added little. */
-    int64_t wait_work; /* Work of unmapped reads in this window that must precede the next request. */
+    int64_t wait_work; /* Backoff: the next request waits until reads that miss the map have cost the node this much. */
 };
 
 struct window {

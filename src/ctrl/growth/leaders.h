@@ -1,5 +1,6 @@
-/* Spreads the leaders of the shard groups evenly over the nodes (P106). A leader sends each write to all followers, so
- * its link and its processor limit its groups. The decision is pure, and nothing is logged. */
+/* Spreads the leaders of the shard groups evenly over the nodes (P106). Every write to a group passes through its
+ * leader, also a write that followers relay, so a node that leads many groups is their bottleneck. The decision is
+ * pure, and nothing is logged. */
 #ifndef RGKV_CTRL_GROWTH_LEADERS_H
 #define RGKV_CTRL_GROWTH_LEADERS_H
 

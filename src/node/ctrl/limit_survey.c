@@ -86,7 +86,8 @@ static struct limit_cursor first_cursor(const struct replica *r)
                                  .sought_shard = largest};
 }
 
-/* The sizes of the shards follow the last entry with a delay. */
+/* True if a new round would give the same result. The shards' sizes are measured some time after the last entry, so a
+ * new size starts a round even if nothing has been applied since the last round. */
 static bool is_current(const struct replica *r)
 {
     const struct limit_survey *s = &r->limit_survey;
