@@ -2,97 +2,25 @@
 
 #include <unistd.h>
 
-#include "loop/clock.h"
 #include "node/request/local_reads.h"
 #include "server/backup_timer.h"
-#include "server/disk.h"
-#include "server/key_list.h"
+#include "server/data_dir.h"
+#include "server/internal.h"
 #include "server/key_token.h"
 #include "server/machine_id.h"
-#include "server/memory_limit.h"
-#include "loop/lag.h"
-#include "loop/line_limit.h"
 #include "net/addr.h"
-#include "net/channel_server.h"
-#include "net/link.h"
 #include "net/listener.h"
 #include "net/local.h"
-#include "loop/pool.h"
-#include "server/replica_store.h"
 #include "store/extents/extent_table.h"
-#include "store/smallfile.h"
 
 #define SWEEP_MS 1000u
-#define SPACE_TRIES 4u
-#define SPACE_DRIFT_BYTES (1u << 20)
 #define DISK_THREADS 24u      /* long jobs (compact.c, prefetch.c) and installations take some of them, logs need the others */
 #define ROUND_US 2000u     /* then what came in meanwhile is read */
 #define STALL_TOLD_US 200000u /* a heartbeat or four that did not go out */
 #define SEGMENT_BYTES_MIN (16u << 10)
 #define SEGMENT_BYTES_MAX (16u << 20)
 
-struct server {
-    uv_loop_t *loop;
-    struct vfs *vfs;
-    struct ballast *ballast;
-    struct headroom *headroom;
-    struct wal_spares *spares;
-    uint32_t saving_format; /* Of the manifest that is being saved. */
-    struct server_events events;
-    void *arg;
-    char *data_dir;
-    char addr[ADDR_BYTES_MAX], advertise[ADDR_BYTES_MAX];
-    char version[32];
-    struct tls_identity *identity;
-    bool both;                    /* server.h */
-    struct key_list *keys;        /* of mounts; NULL: an open node */
-    struct node *node;
-    bool dirty;                   /* inputs since the last collect */
-    bool closing, failed;
-    bool address_gone;
-
-    uv_tcp_t listener;
-    uv_pipe_t local;              /* listens only if handshake.local_addr is set */
-    char local_addr[ADDR_BYTES_MAX];
-    bool peers_give_proof;        /* the cluster is new, or has FORMAT_RECOVERY */
-    struct conns_handshake handshake;
-    struct conns *conns;
-    struct links *links;
-    struct channel_server *channels;
-    struct segment_server *segments;
-    struct replica_stores *stores;
-    struct pool *pool;
-    uv_prepare_t prepare;
-    uv_check_t check;
-    uv_idle_t again;              /* active: there is work left, the poll must not wait */
-    uv_timer_t sweep;
-    struct ticker ticker;
-    struct lag lag;
-    struct line_limit stalls;
-    struct memory_limit memory_limit;
-
-    /* the data directory's own jobs: the manifest (one at a time, the node sees to that) and what is left of the disk, used of memory */
-    struct disk_lane lane;
-    struct disk_job save, look;
-    struct buf manifest, save_why;
-    enum rgkv_err save_err, space_err;
-    bool looking, save_waits, save_runs;
-    uint64_t space_free, space_total;
-    struct table_rocks_returning returning;
-    uint64_t look_us; /* When the look began. */
-    struct table_rocks_memory memory, memory_seen; /* told; the job's */
-};
-
 /* ---- inputs ---- */
-
-static void step(struct server *s, struct node_input *in)
-{
-    if (s->closing)
-        return;
-    in->now_us = clock_now_us();
-    s->dirty = true;
-    node_step(s->node, in);
-}
 
 static void on_stored(void *arg, struct node_input *in) { step(arg, in); }
 static void on_store_line(void *arg, const char *text)
@@ -275,58 +203,7 @@ static void on_connection(uv_stream_t *listener, int status)
         conns_accept_all(s->conns, listener, &conn_events, s);
 }
 
-/* ---- the data directory ---- */
-
-enum rgkv_err server_manifest_load(struct vfs *v, const char *data_dir, struct manifest *ret_m, struct buf *why)
-{
-    char path[VFS_PATH_BYTES];
-    struct buf content = {0};
-    vfs_path(path, data_dir, "manifest");
-    enum rgkv_err err = small_file_read(v, path, &content, why);
-    if (!err && (err = manifest_decode(buf_bytes(&content), ret_m)))
-        buf_printf(why, err == RGKV_RANGE ? "%s is of a newer release: this cluster has been upgraded, and older releases cannot read its data any more"
-                                          : "%s is damaged or of another release", path);
-    buf_release(&content);
-    return err;
-}
-
-static enum rgkv_err write_manifest(void *arg)
-{
-    struct server *s = arg;
-    char path[VFS_PATH_BYTES];
-    vfs_path(path, s->data_dir, "manifest");
-    buf_clear(&s->save_why);
-    return small_file_write(s->vfs, path, buf_bytes(&s->manifest), &s->save_why);
-}
-
-static void save_work(struct disk_job *j)
-{
-    struct server *s = CONTAINER_OF(j, server, save);
-    s->save_err = headroom_run(s->headroom, HEADROOM_ALL, write_manifest, s);
-    buf_put_u8(&s->save_why, 0);
-}
-
-static void save_done(struct disk_job *j)
-{
-    struct server *s = CONTAINER_OF(j, server, save);
-    s->save_runs = false;
-    if (s->save_err == RGKV_NO_SPACE && !s->closing) {
-        if (!s->save_waits)
-            s->events.line(s->arg, "the manifest waits for space on the disk");
-        s->save_waits = true;
-        return; /* the next sweep tries again; the node waits for its answer meanwhile */
-    }
-    s->save_waits = false;
-    if (!s->save_err) /* Each start saves the manifest, for its boot epoch. */
-        replica_stores_set_format(s->stores, s->saving_format);
-    step(s, &(struct node_input){.kind = NODE_MANIFEST_SAVED, .err = s->save_err, .why = (const char *)s->save_why.data});
-}
-
-static void save_run(struct server *s)
-{
-    s->save_runs = true;
-    disk_run(&s->lane, &s->save);
-}
+/* ---- effects ---- */
 
 static void save_manifest(struct server *s, const struct manifest *m)
 {
@@ -336,59 +213,8 @@ static void save_manifest(struct server *s, const struct manifest *m)
     buf_clear(&s->manifest);
     manifest_encode(m, &s->manifest);
     s->saving_format = m->format;
-    save_run(s);
+    data_dir_save(s);
 }
-
-/* A compaction moves space between the tables and the free space, so both must be of one moment. */
-static void measure_space(struct server *s)
-{
-    s->returning = replica_stores_returning(s->stores);
-    for (unsigned i = 0; i < SPACE_TRIES; i++) {
-        uint64_t before = s->returning.dead_bytes + s->returning.compaction_bytes;
-        s->space_err = ballast_measure(s->ballast, clock_now_us(), &s->space_free, &s->space_total);
-        s->returning = replica_stores_returning(s->stores);
-        uint64_t after = s->returning.dead_bytes + s->returning.compaction_bytes;
-        if (MAX(before, after) - MIN(before, after) < SPACE_DRIFT_BYTES)
-            break;
-    }
-}
-
-/* Tables tell their memory under locks that their own threads hold meanwhile: not for the loop to wait for. */
-static void look_work(struct disk_job *j)
-{
-    struct server *s = CONTAINER_OF(j, server, look);
-    replica_stores_memory(s->stores, &s->memory_seen);
-    headroom_fill(s->headroom);
-    measure_space(s);
-    if (s->space_err)
-        return;
-    uint64_t measured = s->space_free;
-    s->space_free = wal_spares_free_bytes(s->spares, measured, s->space_total);
-    wal_spares_sweep(s->spares, clock_now_us(), measured, s->space_total);
-}
-
-static void look_done(struct disk_job *j)
-{
-    struct server *s = CONTAINER_OF(j, server, look);
-    s->looking = false;
-    s->memory = s->memory_seen;
-    if (s->space_err)
-        return;
-    step(s, &(struct node_input){.kind = NODE_DISK_SPACE, .disk_free = s->space_free, .disk_total = s->space_total});
-    step(s, &(struct node_input){.kind = NODE_GARBAGE, .disk_free = s->space_free,
-                                 .garbage = {s->returning.dead_bytes, s->returning.compaction_bytes, clock_now_us() - s->look_us}});
-}
-
-static void look(struct server *s)
-{
-    if (s->looking)
-        return; /* the disk hangs: one question is enough */
-    s->looking = true;
-    s->look_us = clock_now_us();
-    disk_run(&s->lane, &s->look);
-}
-
-/* ---- effects ---- */
 
 static void reply(struct server *s, const struct node_effect *e)
 {
@@ -556,10 +382,10 @@ static void on_sweep(uv_timer_t *timer)
         key_list_sweep(s->keys, s->node);
     links_sweep(s->links, now);
     replica_stores_sweep(s->stores, now);
-    look(s);
+    data_dir_look(s);
     tell_space_wait(s);
     if (s->save_waits && !s->save_runs)
-        save_run(s);
+        data_dir_save(s);
     memory_limit_check(&s->memory_limit, now);
     tell_vitals(s);
     step(s, &(struct node_input){.kind = NODE_WALL_CLOCK, .wall_us = clock_wall_us()});
@@ -655,9 +481,7 @@ static void start_loop(struct server *s, const struct server_options *o)
     s->stalls = (struct line_limit){.line = s->events.line, .arg = s->arg};
     s->memory_limit = (struct memory_limit){.pool = s->pool, .budget_bytes = o->memory_bytes};
     ticker_init(&s->ticker, s->loop, on_tick, s);
-    disk_lane_init(&s->lane, s->pool);
-    s->save = (struct disk_job){.kind = DISK_ORDERED, .work = save_work, .done = save_done};
-    s->look = (struct disk_job){.kind = DISK_BESIDE, .work = look_work, .done = look_done};
+    data_dir_init(s);
     s->conns = conns_new(s->loop);
     s->links = links_new(s->loop, s->conns, &links_events, s);
     s->channels = channel_server_new(s->loop, s->conns, &channel_events, s);
@@ -720,7 +544,7 @@ enum rgkv_err server_new(const struct server_options *o, struct server **ret_s, 
         return err;
     }
     s->dirty = true; /* a new node has effects already */
-    look(s);
+    data_dir_look(s);
     *ret_s = s;
     return RGKV_OK;
 }
