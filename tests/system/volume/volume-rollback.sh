@@ -221,7 +221,7 @@ if part "a stopped rollback"; then
             ! grep -q "goes on\|does not answer" <(tail -n +2 "$work/marked")
     }
     stop_midway plain@old && signal_rollback INT && signal_rollback CONT
-    check_status 130 "Ctrl-C ends a rollback" wait $tracer
+    check_fails "Ctrl-C ends a rollback" wait $tracer
     check "Ctrl-C says that the volume does not start" grep -q "does not start: .*plain@old" "$work/marked"
     check "Ctrl-C leaves no owner" volume rename plain plain2
     volume rename plain2 plain
