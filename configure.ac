@@ -55,7 +55,7 @@ AS_CASE([$rocksdb_version],
   [[11.1.[01] | 11.2.[0-3] | 11.3.[01] | 11.4.[0-2] | 11.5.0]],
   [AC_MSG_ERROR([RocksDB $rocksdb_version can delete live files: use 11.1.2, 11.2.4, 11.3.2, 11.4.3, 11.5.1 or later])],
   [[[78].*]], [ROCKSDB_CFLAGS="$ROCKSDB_CFLAGS -DROCKSDB_CAN_FORCE_DELETIONS"])
-# Some releases lose read errors in scans (src/store/rocks/witness.c), and from 8.1.0 on also in compactions.
+# Some releases lose read errors in scans (src/store/rocks/shadow_iter.c), and from 8.1.0 on also in compactions.
 AS_CASE([$rocksdb_version],
   [[8.[12].* | 8.3.[0-2] | 8.4.[0-3] | 8.5.[01]]],
   [AC_MSG_ERROR([RocksDB $rocksdb_version can lose rows after a read error: use 8.3.3, 8.4.4, 8.5.2 or later])],

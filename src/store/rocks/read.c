@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "store/rocks/witness.h"
+#include "store/rocks/shadow_iter.h"
 
 #define READ_ONCE_BYTES (1u << 20)
 #define FIRST_KEY_SKIPS_MAX 64u
@@ -19,7 +19,7 @@ struct table_iter {
     struct table_snapshot *snapshot; /* or NULL */
     struct table_iter *prev, *next;  /* Iterators of the same snapshot. */
     rocksdb_iterator_t *iter;        /* NULL: its database was closed. */
-    struct witness witness;
+    struct shadow_iter shadow;
     rocksdb_readoptions_t *read;
     struct buf from, to;       /* RocksDB keeps pointers to the bounds */
     struct buf key, value;     /* The current row, with a snapshot. */
@@ -84,7 +84,7 @@ static void snapshot_end(struct table_rocks *t, struct table_snapshot *s)
         if (i->iter)
             rocksdb_iter_destroy(i->iter);
         i->iter = NULL;
-        witness_close(&i->witness);
+        shadow_iter_close(&i->shadow);
     }
     if (s->snapshot)
         rocksdb_release_snapshot(t->db, s->snapshot);
@@ -192,7 +192,7 @@ static struct table_iter *iter_new(struct table *table, const struct table_snaps
     rocksdb_readoptions_set_snapshot(read, s ? s->snapshot : NULL);
     i->iter = is_readable(t, s) ? rocksdb_create_iterator(t->db, read) : NULL;
     if (i->iter && !rocksdb_readoptions_get_ignore_range_deletions(read))
-        witness_open(&i->witness, t->db, read, s ? s->snapshot : NULL, buf_bytes(&i->to));
+        shadow_iter_open(&i->shadow, t->db, read, s ? s->snapshot : NULL, buf_bytes(&i->to));
     if (!s)
         return i;
     pthread_mutex_lock(&t->snapshots_lock);
@@ -227,7 +227,7 @@ struct table_iter *table_rocks_iter_cached(struct table *t, struct bytes from, s
 }
 
 /* A block that is not cached is a read error here. The iterator ignores range deletions, because RocksDB 7.8 may
- * otherwise lose such errors (witness.c). */
+ * otherwise lose such errors (shadow_iter.c). */
 struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, struct bytes to)
 {
     rocksdb_readoptions_t *read = options_without_readahead();
@@ -263,15 +263,15 @@ static bool step(struct table_iter *i)
     if (!i->iter || (i->started && !i->has_row))
         return false;
     if (i->started)
-        witness_next(&i->witness);
+        shadow_iter_next(&i->shadow);
     else
-        witness_seek(&i->witness, buf_bytes(&i->from));
+        shadow_iter_seek(&i->shadow, buf_bytes(&i->from));
     if (i->skips.wanted && !i->snapshot)
         advance_counted(i);
     else
         advance(i);
     i->started = true;
-    i->has_row = witness_confirms(&i->witness, i->iter) && rocksdb_iter_valid(i->iter);
+    i->has_row = shadow_iter_confirms(&i->shadow, i->iter) && rocksdb_iter_valid(i->iter);
     return i->has_row;
 }
 
@@ -314,12 +314,12 @@ enum rgkv_err table_rocks_iter_error(const struct table_iter *i)
     bool ended = !i->iter;
     if (!ended)
         rocksdb_iter_get_error(i->iter, &text);
-    if (!text && i->witness.iter)
-        rocksdb_iter_get_error(i->witness.iter, &text);
+    if (!text && i->shadow.iter)
+        rocksdb_iter_get_error(i->shadow.iter, &text);
     pthread_rwlock_unlock(&i->table->in_use);
     if (ended)
         return RGKV_IO;
-    return text || !i->witness.error.err ? table_rocks_read_failed(i->table, text) : keep_error(i->table, &i->witness.error);
+    return text || !i->shadow.error.err ? table_rocks_read_failed(i->table, text) : keep_error(i->table, &i->shadow.error);
 }
 
 void table_rocks_iter_free(struct table_iter *i)
@@ -335,7 +335,7 @@ void table_rocks_iter_free(struct table_iter *i)
     }
     if (i->iter)
         rocksdb_iter_destroy(i->iter);
-    witness_close(&i->witness);
+    shadow_iter_close(&i->shadow);
     pthread_rwlock_unlock(&t->in_use);
     rocksdb_readoptions_destroy(i->read);
     buf_release(&i->from);

@@ -1,4 +1,4 @@
-/* A scan over a damaged table file gives the right rows, or fails. store/rocks/witness.c names the cases in which
+/* A scan over a damaged table file gives the right rows, or fails. store/rocks/shadow_iter.c names the cases in which
  * RocksDB 7.8 by itself goes on without the file. Writes go on beside the damage. */
 #include "tests/unit/unit.h"
 

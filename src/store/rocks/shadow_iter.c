@@ -5,12 +5,12 @@
  *     SeekImpl          in any block, if a range deletion then makes a lower level seek
  *
  * The iterator goes on without that level, so it lacks rows and shows older ones. Release 8.5.2 has fixed that.
- * Lookups, compactions, and iterators that ignore range deletions do not run that code. The witness is such an
+ * Lookups, compactions, and iterators that ignore range deletions do not run that code. The shadow is such an
  * iterator: it reads the same blocks, and keeps their errors. It steps first, so it is the one that meets the disk.
  *
- * The witness also sees the rows that range deletions hide, and these can be gigabytes. So it jumps over a long run of
+ * The shadow also sees the rows that range deletions hide, and these can be gigabytes. So it jumps over a long run of
  * hidden rows, if it can show that no read error has made the run look empty. If in doubt, it reads each row. */
-#include "store/rocks/witness.h"
+#include "store/rocks/shadow_iter.h"
 
 #include <stdio.h>
 
@@ -47,12 +47,12 @@ static bool is_before(const rocksdb_iterator_t *a, const rocksdb_iterator_t *b)
 }
 
 /* The caller destroys the result. Reads with these options fill the cache, and use RocksDB's default readahead. */
-static rocksdb_readoptions_t *options_new(const struct witness *w)
+static rocksdb_readoptions_t *options_new(const struct shadow_iter *sh)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_snapshot(read, w->snapshot);
-    if (w->to.len)
-        rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)w->to.data, w->to.len);
+    rocksdb_readoptions_set_snapshot(read, sh->snapshot);
+    if (sh->to.len)
+        rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)sh->to.data, sh->to.len);
     return read;
 }
 
@@ -65,13 +65,13 @@ static void error_take(char *text, struct table_rocks_error *ret_e)
     ret_e->err = table_rocks_failed(text, NULL);
 }
 
-/* True if a lookup proves that the witness's row is deleted. Otherwise *ret_why is set. */
-static bool row_is_hidden(const struct witness *w, struct table_rocks_error *ret_why)
+/* True if a lookup proves that the shadow's row is deleted. Otherwise *ret_why is set. */
+static bool row_is_hidden(const struct shadow_iter *sh, struct table_rocks_error *ret_why)
 {
     char *text = NULL;
-    struct bytes key = key_of(w->iter);
-    rocksdb_readoptions_t *read = options_new(w);
-    rocksdb_pinnableslice_t *value = rocksdb_get_pinned(w->db, read, (const char *)key.data, key.len, &text);
+    struct bytes key = key_of(sh->iter);
+    rocksdb_readoptions_t *read = options_new(sh);
+    rocksdb_pinnableslice_t *value = rocksdb_get_pinned(sh->db, read, (const char *)key.data, key.len, &text);
     bool hidden = !value && !text;
     if (value)
         *ret_why = lost_error;
@@ -86,10 +86,10 @@ static bool row_is_hidden(const struct witness *w, struct table_rocks_error *ret
 
 /* True if a new iterator finds no row from `from` up to the main iterator's row, and reads no block from a file for
  * that. An unreadable block never gets into the cache, so the new iterator has then met no unreadable block. */
-static bool cache_shows_no_row(const struct witness *w, struct bytes from, const rocksdb_iterator_t *main_iter)
+static bool cache_shows_no_row(const struct shadow_iter *sh, struct bytes from, const rocksdb_iterator_t *main_iter)
 {
-    rocksdb_readoptions_t *read = options_new(w);
-    rocksdb_iterator_t *i = rocksdb_create_iterator(w->db, read);
+    rocksdb_readoptions_t *read = options_new(sh);
+    rocksdb_iterator_t *i = rocksdb_create_iterator(sh->db, read);
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
     uint64_t reads = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count);
 
@@ -107,36 +107,36 @@ static bool cache_shows_no_row(const struct witness *w, struct bytes from, const
 
 /* True if the last row of the run is really deleted. A file with an unreadable footer fails without a block read, so
  * cache_shows_no_row() misses it. The rows lost from its level reach up to the next range deletion, so this check finds
- * them unless the run ends with such a deletion. Moves the witness. */
-static bool run_ends_hidden(struct witness *w, const rocksdb_iterator_t *main_iter)
+ * them unless the run ends with such a deletion. Moves the shadow. */
+static bool run_ends_hidden(struct shadow_iter *sh, const rocksdb_iterator_t *main_iter)
 {
     if (rocksdb_iter_valid(main_iter)) {
         struct bytes end = key_of(main_iter);
-        rocksdb_iter_seek_for_prev(w->iter, (const char *)end.data, end.len);
-        if (rocksdb_iter_valid(w->iter) && !is_before(w->iter, main_iter))
-            rocksdb_iter_prev(w->iter);
+        rocksdb_iter_seek_for_prev(sh->iter, (const char *)end.data, end.len);
+        if (rocksdb_iter_valid(sh->iter) && !is_before(sh->iter, main_iter))
+            rocksdb_iter_prev(sh->iter);
     } else {
-        rocksdb_iter_seek_to_last(w->iter);
+        rocksdb_iter_seek_to_last(sh->iter);
     }
-    return rocksdb_iter_valid(w->iter) && row_is_hidden(w, &(struct table_rocks_error){0});
+    return rocksdb_iter_valid(sh->iter) && row_is_hidden(sh, &(struct table_rocks_error){0});
 }
 
-/* True: the witness is on the last row of the run. Otherwise it stays where it is. */
-static bool jump(struct witness *w, const rocksdb_iterator_t *main_iter)
+/* True: the shadow is on the last row of the run. Otherwise it stays where it is. */
+static bool jump(struct shadow_iter *sh, const rocksdb_iterator_t *main_iter)
 {
     struct buf from = {0};
-    buf_put(&from, key_of(w->iter));
+    buf_put(&from, key_of(sh->iter));
     bool empty = false;
     for (unsigned attempt = 0; attempt < 2 && !empty; attempt++) /* The first attempt may have to fill the cache. */
-        empty = cache_shows_no_row(w, buf_bytes(&from), main_iter);
-    bool jumped = empty && run_ends_hidden(w, main_iter);
+        empty = cache_shows_no_row(sh, buf_bytes(&from), main_iter);
+    bool jumped = empty && run_ends_hidden(sh, main_iter);
     if (empty && !jumped)
-        seek(w->iter, buf_bytes(&from));
+        seek(sh->iter, buf_bytes(&from));
     buf_release(&from);
     return jumped;
 }
 
-/* The main iterator may have lost a level in the blocks that the witness has jumped over. A seek restores the level.
+/* The main iterator may have lost a level in the blocks that the shadow has jumped over. A seek restores the level.
  * False: the seek has failed. */
 static bool seek_again(rocksdb_iterator_t *main_iter)
 {
@@ -153,86 +153,86 @@ static bool seek_again(rocksdb_iterator_t *main_iter)
 
 /* Steps on from a hidden row. An unreadable block inside a deleted range is jumped over, so that a table can be copied
  * once its damaged files are deleted (P124). False: the scan has failed. */
-static bool leave_hidden_row(struct witness *w, rocksdb_iterator_t *main_iter)
+static bool leave_hidden_row(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
 {
     char *text = NULL;
-    buf_set(&w->hidden, key_of(w->iter));
-    rocksdb_iter_next(w->iter);
-    if (!rocksdb_iter_valid(w->iter))
-        rocksdb_iter_get_error(w->iter, &text);
+    buf_set(&sh->hidden, key_of(sh->iter));
+    rocksdb_iter_next(sh->iter);
+    if (!rocksdb_iter_valid(sh->iter))
+        rocksdb_iter_get_error(sh->iter, &text);
     if (!text)
         return true;
-    error_take(text, &w->error);
-    seek(w->iter, buf_bytes(&w->hidden));
-    if (!rocksdb_iter_valid(w->iter) || !jump(w, main_iter) || !seek_again(main_iter))
+    error_take(text, &sh->error);
+    seek(sh->iter, buf_bytes(&sh->hidden));
+    if (!rocksdb_iter_valid(sh->iter) || !jump(sh, main_iter) || !seek_again(main_iter))
         return false;
-    w->error.err = RGKV_OK;
-    rocksdb_iter_next(w->iter);
+    sh->error.err = RGKV_OK;
+    rocksdb_iter_next(sh->iter);
     return true;
 }
 
 /* Only with a snapshot do both iterators have the same rows. Scans of snapshots do not fill the cache, so each iterator
  * reads for itself, and the disk may fail for the main one alone. */
-static void catch_up(struct witness *w, rocksdb_iterator_t *main_iter)
+static void catch_up(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
 {
-    for (uint64_t rows = 0, jump_at = RUN_ROWS_BEFORE_JUMP; is_before(w->iter, main_iter);) {
-        if (w->snapshot && !row_is_hidden(w, &w->error))
+    for (uint64_t rows = 0, jump_at = RUN_ROWS_BEFORE_JUMP; is_before(sh->iter, main_iter);) {
+        if (sh->snapshot && !row_is_hidden(sh, &sh->error))
             return;
-        rows += 1 + value_of(w->iter).len / RUN_ROW_BYTES;
+        rows += 1 + value_of(sh->iter).len / RUN_ROW_BYTES;
         if (rows >= jump_at) {
             jump_at = 2 * rows;
-            if (jump(w, main_iter) && !seek_again(main_iter))
+            if (jump(sh, main_iter) && !seek_again(main_iter))
                 return;
         }
-        if (rocksdb_iter_valid(w->iter) && !leave_hidden_row(w, main_iter))
+        if (rocksdb_iter_valid(sh->iter) && !leave_hidden_row(sh, main_iter))
             return;
     }
-    if (!w->snapshot || !rocksdb_iter_valid(main_iter))
+    if (!sh->snapshot || !rocksdb_iter_valid(main_iter))
         return;
-    if (is_before(main_iter, w->iter) || !bytes_eq(value_of(w->iter), value_of(main_iter)))
-        w->error = lost_error;
+    if (is_before(main_iter, sh->iter) || !bytes_eq(value_of(sh->iter), value_of(main_iter)))
+        sh->error = lost_error;
 }
 
-bool witness_confirms(struct witness *w, rocksdb_iterator_t *main_iter)
+bool shadow_iter_confirms(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
 {
-    if (!w->iter)
+    if (!sh->iter)
         return true;
     if (!rocksdb_iter_valid(main_iter) && has_failed(main_iter))
         return false;
-    catch_up(w, main_iter);
-    return !w->error.err && (rocksdb_iter_valid(w->iter) || !has_failed(w->iter));
+    catch_up(sh, main_iter);
+    return !sh->error.err && (rocksdb_iter_valid(sh->iter) || !has_failed(sh->iter));
 }
 
-void witness_seek(struct witness *w, struct bytes from)
+void shadow_iter_seek(struct shadow_iter *sh, struct bytes from)
 {
-    w->error.err = RGKV_OK;
-    if (w->iter)
-        seek(w->iter, from);
+    sh->error.err = RGKV_OK;
+    if (sh->iter)
+        seek(sh->iter, from);
 }
 
-void witness_next(struct witness *w)
+void shadow_iter_next(struct shadow_iter *sh)
 {
-    if (w->iter && rocksdb_iter_valid(w->iter))
-        rocksdb_iter_next(w->iter);
+    if (sh->iter && rocksdb_iter_valid(sh->iter))
+        rocksdb_iter_next(sh->iter);
 }
 
 /* A compaction may end between the creation of the two iterators. That is harmless: the compaction has just read the
  * files that only the main iterator has. An iterator copies its options, so `read` can serve both. */
-void witness_open(struct witness *w, rocksdb_t *db, rocksdb_readoptions_t *read, const rocksdb_snapshot_t *snapshot,
-                  struct bytes to)
+void shadow_iter_open(struct shadow_iter *sh, rocksdb_t *db, rocksdb_readoptions_t *read,
+                      const rocksdb_snapshot_t *snapshot, struct bytes to)
 {
-    *w = (struct witness){.db = db, .snapshot = snapshot, .to = to};
+    *sh = (struct shadow_iter){.db = db, .snapshot = snapshot, .to = to};
 #ifndef ROCKSDB_KEEPS_READ_ERRORS
     rocksdb_readoptions_set_ignore_range_deletions(read, 1);
-    w->iter = rocksdb_create_iterator(db, read);
+    sh->iter = rocksdb_create_iterator(db, read);
     rocksdb_readoptions_set_ignore_range_deletions(read, 0);
 #endif
 }
 
-void witness_close(struct witness *w)
+void shadow_iter_close(struct shadow_iter *sh)
 {
-    if (w->iter)
-        rocksdb_iter_destroy(w->iter);
-    w->iter = NULL;
-    buf_release(&w->hidden);
+    if (sh->iter)
+        rocksdb_iter_destroy(sh->iter);
+    sh->iter = NULL;
+    buf_release(&sh->hidden);
 }
