@@ -102,7 +102,7 @@ void lock_probe_removed(struct op *o)
 {
     const struct locked_file *f = locked_file_find(o->k->locks, o->q->shard, o->q->ino);
     if (is_removed(o, f))
-        location_witness(o, f);
+        location_proof(o, f);
 }
 
 /* Programs may still have a removed file open, so it can be locked for as long as it has claims. NOT_FOUND lets the
@@ -114,11 +114,11 @@ static enum rgkv_err claim_create(struct op *o, const struct locked_file *f, con
     bool found = op_find_file(o, &m);
     if (!found && !is_removed(o, f))
         return RGKV_NOT_FOUND;
-    const struct claim *witness = found ? NULL : location_witness(o, f);
-    if (!found && !witness)
+    const struct claim *proof = found ? NULL : location_proof(o, f);
+    if (!found && !proof)
         return o->k->format >= FORMAT_RECOVERY ? RGKV_NOT_PERMITTED : RGKV_NOT_FOUND;
-    uint64_t dir = found ? location_top(o, &m) : witness->holder->session.dir;
-    uint64_t parent = found ? location_parent(o, &m) : witness->parent;
+    uint64_t dir = found ? location_top(o, &m) : proof->holder->session.dir;
+    uint64_t parent = found ? location_parent(o, &m) : proof->parent;
     if (dir == LOCK_ROOT && bar_covers(o->k, o->q->shard, o->q->client, u->root_epoch))
         return RGKV_STALE;
     if (u->n_wants == 0)

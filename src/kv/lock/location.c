@@ -87,7 +87,7 @@ uint64_t location_parent(struct op *o, const struct meta *file)
     return o->k->format >= FORMAT_RECOVERY && key_number(key_parent(name), &dir, &below) ? dir : 0;
 }
 
-const struct claim *location_witness(struct op *o, const struct locked_file *f)
+const struct claim *location_proof(struct op *o, const struct locked_file *f)
 {
     for (unsigned i = 0; i < f->n_claims; i++) {
         const struct claim *c = f->claims[i];

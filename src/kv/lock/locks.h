@@ -147,7 +147,7 @@ uint64_t location_top(struct op *o, const struct meta *file);
 uint64_t location_parent(struct op *o, const struct meta *file); /* After op_find_file: see claim.parent. */
 /* For a removed file: a claim which shows that it was in the request's `within`; any claim if there is no such limit.
  * NULL: there is none. */
-const struct claim *location_witness(struct op *o, const struct locked_file *f);
+const struct claim *location_proof(struct op *o, const struct locked_file *f);
 /* Gives the file and its top-level directory index rows, so that both are found by number. */
 void location_index(struct op *o, struct meta *file);
 bool location_concerns(const struct op *o, uint64_t dir); /* A key or the file of the request is in it, or is it. */
@@ -167,7 +167,7 @@ bool fencing_misses_rename(const struct kv *k, const struct lock_session *s);
 void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied);
 /* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
  * STALE: it opens a claim in the root with a barred epoch. NOT_PERMITTED: the file is removed and has claims, but no
- * location_witness. */
+ * location_proof. */
 enum rgkv_err lock_update_execute(struct op *o);
 void lock_probe_removed(struct op *o); /* Only reads the rows for that, if op_find_file has found nothing. */
 void holder_delete(struct op *o, struct holder *h); /* Ends the session, and frees it. */

@@ -1,5 +1,5 @@
 /* Directed runs with a reader that has a file in its cache and reads it all the time. A writer changes the file at the
- * worst moment, and a witness reads it. Neither of these two caches. The history of answers.c judges every answer. */
+ * worst moment, and an observer reads it. Neither of these two caches. The history of answers.c judges every answer. */
 #include "tests/sim/bed.h"
 #include "tests/sim/caching/model.h"
 
@@ -14,7 +14,7 @@
 static const struct edit PUT = {KV_PUT, PATH_AX};
 
 struct cast {
-    struct sim_reader *reader, *writer, *witness;
+    struct sim_reader *reader, *writer, *observer;
     struct tree *tree;
     struct query *stat, *get; /* Of PATH_AX. */
     uint64_t gid;             /* Its group, and the machine of that group's leader. */
@@ -63,7 +63,7 @@ static struct cast begin_cold(struct sim *s, bool kernel)
     struct cast c = {.tree = s->readers->trees};
     c.reader = reader_new(s, (struct cache_options){LARGE_CACHE_BYTES, kernel});
     c.writer = reader_new(s, (struct cache_options){0});
-    c.witness = reader_new(s, (struct cache_options){0});
+    c.observer = reader_new(s, (struct cache_options){0});
     c.stat = query_of(c.tree, KV_STAT, PATH_AX);
     c.get = query_of(c.tree, KV_GET, PATH_AX);
     change(&c, c.writer, (struct edit){KV_MKDIR, PATH_A}, 5000);
@@ -103,7 +103,7 @@ static struct cast begin(struct sim *s, bool kernel)
     struct cast c = begin_cold(s, kernel);
     poll_begin(c.reader, c.stat);
     pass(s, 500 + draw(s, 2000));
-    poll_begin(c.witness, c.stat);
+    poll_begin(c.observer, c.stat);
     await_renewal(c.reader);
     check_warm(&c);
     return c;
@@ -300,7 +300,7 @@ static void own_change_through_link(struct sim *s)
     poll_begin(c.reader, by_number);
     pass(s, 500);
     check_warm(&c);
-    poll_begin(c.witness, c.stat);
+    poll_begin(c.observer, c.stat);
     outage_cut(s, c.reader->caller, 0, ALL_MACHINES);
     reader_change(c.reader, c.tree, (struct edit){KV_APPEND, PATH_AY});
     end(&c);
@@ -314,7 +314,7 @@ static void large_file(struct sim *s)
     client_cache_set(c.reader->caller->client, &(struct cache_options){.bytes_max = 2 * size}, s->now_us);
     change(&c, c.writer, (struct edit){KV_PATCH, PATH_AX, .offset = size}, PROMPT_MS);
     poll_begin(c.reader, c.get);
-    poll_begin(c.witness, c.stat);
+    poll_begin(c.observer, c.stat);
     pass(s, 500);
     for (unsigned i = 0; i < 6; i++) {
         check_warm(&c);
