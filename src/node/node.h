@@ -45,7 +45,7 @@ struct node_options {
     uint64_t logs_bytes;           /* … or earlier, if all logs together have more than this in memory; 0: no such bound */
     uint64_t election_us, heartbeat_us; /* 0: defaults */
     bool avoid_leading;            /* The node hands leadership to other members (avoid_leading.h). */
-    bool spare;                    /* Growth leaves the node free for healing (ctrl/growth/survey.h). */
+    bool spare;                    /* Growth leaves the node free for healing (ctrl/growth/input.h). */
     uint32_t chunk_bytes;          /* of a snapshot or a shard on its way, and of what is applied in one turn; 0: defaults */
     uint64_t save_bytes;           /* enough for a save; 0: default */
     size_t large_entry_bytes;      /* Smaller entries give no extents; 0: WAL_LARGE_ENTRY_BYTES. */

@@ -1,6 +1,6 @@
 /* Growth: the cluster spreads its data over all its machines (since FORMAT_GROWTH; P100 to P102).
  *
- *     view, reports ──survey.h──▶ layout ──planner.h──▶ a step ──round.h──▶ CTRL_GROWTH_STEP ──record.h──▶ config
+ *     view, reports ──input.h──▶ layout ──planner.h──▶ a step ──round.h──▶ CTRL_GROWTH_STEP ──record.h──▶ config
  *                                   └──outlook.h──▶ status, and the refusals of `remove`
  *
  * A *step* only changes the config. The ordinary changes of members and moves of shards then copy the data. A machine

@@ -5,7 +5,7 @@
  * transfers cannot circle. If leadership does not stay with a member, its next turns come ever later. */
 #include "ctrl/growth/leaders.h"
 
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/plan/plan_state.h"
 
 #define RETRY_US 10000000ull /* After the first transfer to a member. Each further transfer quadruples it. */

@@ -1,6 +1,6 @@
 #include "base/array.h"
 #include "ctrl/growth/outlook.h"
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/machines/internal.h"
 
 /* ---- forecasts ---- */
@@ -28,7 +28,7 @@ static struct drain_forecast forecast(struct layout *l, uint64_t node)
 struct drain_forecast growth_forecast_drain(const struct fleet *f, uint64_t node)
 {
     struct layout l;
-    growth_survey(f, &l);
+    growth_build_layout(f, &l);
     struct drain_forecast result = forecast(&l, node);
     layout_release(&l);
     return result;
@@ -66,7 +66,7 @@ struct growth_outlook growth_outlook(const struct fleet *f)
 {
     struct growth_outlook o = {.is_known = f->stored->policy.copies && ctrl_plan_settled_in(f->plan, f->now_us)};
     struct layout l;
-    growth_survey(f, &l);
+    growth_build_layout(f, &l);
     ARRAY_FOR_EACH(const struct layout_group, g, l.groups, l.n_groups) {
         o.is_known &= g->is_measured;
         o.stored_bytes += g->bytes - LAYOUT_GROUP_BYTES;
@@ -179,7 +179,7 @@ bool growth_is_settled(const struct fleet *f)
             return false;
     if (f->growth->mode != GROWTH_ON || growth_obstacle(f))
         return f->growth->mode != GROWTH_ON;
-    growth_survey(f, &l);
+    growth_build_layout(f, &l);
     bool is_settled = !growth_awaits_node(f, &l) && !planner_drain(&l).kind && !planner_new_machine(&l).kind &&
                       !planner_balance(&l).kind && !planner_empty_shards(&l).kind;
     layout_release(&l);

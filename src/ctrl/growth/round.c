@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/disk_marks.h"
 #include "ctrl/growth/planner.h"
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_room.h"
 
@@ -173,7 +173,7 @@ void growth_round(struct plan_round *r)
     struct layout l;
     if (r->n || r->now_us < w->next_round_us || !has_work(&f) || !ctrl_plan_settled_in(r->p, r->now_us))
         return;
-    growth_survey(&f, &l);
+    growth_build_layout(&f, &l);
     for (unsigned slot = 0; !r->n && slot < SLOT_COUNT; slot++)
         if (f.growth->running[slot].kind)
             follow(r, &f, &l, slot);

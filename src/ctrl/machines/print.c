@@ -2,7 +2,7 @@
 #include "base/size.h"
 #include "ctrl/growth/outlook.h"
 #include "ctrl/growth/planner.h"
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/snapshot/schedule.h"
@@ -323,7 +323,7 @@ static void print_growth(const struct fleet *f, struct layout *ret_l, struct buf
     if (fewest < f->stored->policy.copies)
         buf_printf(out, "fewest_copies %u\n", fewest);
     if (ctrl_plan_settled_in(f->plan, f->now_us)) {
-        growth_survey(f, ret_l);
+        growth_build_layout(f, ret_l);
         buf_printf(out, "capacity_bytes %lu\n", layout_capacity_bytes(ret_l, 0));
     }
     buf_printf(out, "balance %s\n", growth_is_settled(f) ? "settled" : "busy");

@@ -1,7 +1,7 @@
 #include "ctrl/status/room.h"
 
 #include "base/prometheus.h"
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"

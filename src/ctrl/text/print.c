@@ -1,6 +1,6 @@
 /* Control files for programs: one thing a line, numbers as they are. */
 #include "base/json.h"
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/status_json.h"

@@ -1,7 +1,7 @@
 /* The notices of growth. Node N listens at hN:1, group 101 has the nodes 1 to 3 and all shards, and node 4 is empty. */
 #include <stdio.h>
 
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_state.h"

@@ -2,7 +2,7 @@
 #include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/growth/layout.h"
-#include "ctrl/growth/survey.h"
+#include "ctrl/growth/input.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/plan/plan_machines.h"
@@ -175,7 +175,7 @@ static void add_shard(const struct fleet *f, struct layout *l, uint32_t number, 
     }
 }
 
-void growth_survey(const struct fleet *f, struct layout *ret_l)
+void growth_build_layout(const struct fleet *f, struct layout *ret_l)
 {
     struct plan_leader *leaders = mem_zalloc(f->view->n_groups * sizeof(*leaders));
     *ret_l = (struct layout){.copies = f->stored->policy.copies, .last_gid = f->growth->last_gid};

@@ -1,13 +1,13 @@
 /* Turns the view and the nodes' reports into the planner's input. */
-#ifndef RGKV_CTRL_GROWTH_SURVEY_H
-#define RGKV_CTRL_GROWTH_SURVEY_H
+#ifndef RGKV_CTRL_GROWTH_INPUT_H
+#define RGKV_CTRL_GROWTH_INPUT_H
 
 #include "ctrl/machines/roles.h"
 
 #define GROWTH_REST_US 1500000u /* Delay after a step, so that the reports show its result. */
 
 struct layout;
-void growth_survey(const struct fleet *f, struct layout *ret_l); /* The caller releases the layout. */
+void growth_build_layout(const struct fleet *f, struct layout *ret_l); /* The caller releases the layout. */
 
 /* True if balancing may use the node: it is no spare, no dedicated controller, and does not depart. It may be
  * silent. */
