@@ -1,7 +1,7 @@
 /* The inventory: the machines with their host names, the mounts, and the latest events. It is a part of the
  * controller's state machine since FORMAT_MACHINES. The safety of files does not depend on it.
  *
- *     MSG_PRESENCE, polls ──▶ sightings.h ──▶ survey.h ──CTRL_INVENTORY──▶ struct inventory ──▶ status/roster.h
+ *     MSG_PRESENCE, polls ──▶ sightings.h ──▶ reconcile.h ──CTRL_INVENTORY──▶ struct inventory ──▶ status/roster.h
  *                             in the leader   the changes     records.h    in each controller   text and JSON
  *
  * Only changes are logged, so an idle cluster writes nothing. Times are the leader's, in seconds since 1970. */

@@ -1,11 +1,11 @@
 #include <stdio.h>
 
 #include "base/hash_table.h"
-#include "ctrl/inventory/survey.h"
+#include "ctrl/inventory/reconcile.h"
 #include "ctrl/plan/plan_state.h"
 #include "node/internal.h"
 
-#define SURVEY_GAP_US 1000000u
+#define RECONCILE_GAP_US 1000000u
 #define FIRST_RELEASE_WITH_PRESENCE FORMAT_RELEASE(FORMAT_MACHINES)
 
 struct greeting {
@@ -75,7 +75,7 @@ void census_release(struct census *c)
     sightings_release(&c->sightings);
 }
 
-/* ---- surveys ---- */
+/* ---- reconciliations ---- */
 
 void census_tick(struct node *n, struct replica *r)
 {
@@ -86,12 +86,14 @@ void census_tick(struct node *n, struct replica *r)
         return;
     }
     raft_status(r->raft, &log);
-    if (n->now_us < c->survey_us || r->applied.index != log.last_index || !replica_leads(n, r) || n->stopping ||
+    if (n->now_us < c->reconcile_us || r->applied.index != log.last_index || !replica_leads(n, r) || n->stopping ||
         replica_disk_full(n, r))
         return;
     struct buf changes = {0};
-    c->survey_us = n->now_us + SURVEY_GAP_US;
-    survey_run(&(struct survey){r->ctrl, r->plan, &c->sightings, n->now_us, node_wall_us(n) / 1000000}, &changes);
+    c->reconcile_us = n->now_us + RECONCILE_GAP_US;
+    inventory_reconcile(&(struct reconcile_input){r->ctrl, r->plan, &c->sightings, n->now_us,
+                                                  node_wall_us(n) / 1000000},
+                        &changes);
     if (changes.len)
         replica_propose_ctrl(n, r, &(struct ctrl_command){.op = CTRL_INVENTORY, .inventory = buf_bytes(&changes)});
     else
@@ -99,9 +101,9 @@ void census_tick(struct node *n, struct replica *r)
     buf_release(&changes);
 }
 
-static void survey_soon(struct node *n, struct replica *r)
+static void reconcile_soon(struct node *n, struct replica *r)
 {
-    n->census.survey_us = 0;
+    n->census.reconcile_us = 0;
     census_tick(n, r);
 }
 
@@ -152,7 +154,7 @@ static void note_mount(struct node *n, struct replica *r, const struct greeting 
         snprintf(m->description.options, sizeof(m->description.options), "locks=local");
     }
     if (sightings_note_mount(&n->census.sightings, &heard))
-        survey_soon(n, r);
+        reconcile_soon(n, r);
 }
 
 /* All nodes have a newer release, so an older client is a mount. A newer one may be a command, or a part of a node. */
@@ -173,5 +175,5 @@ void census_receive(struct node *n, const struct node_input *presence)
     if (!p->node && g)
         note_mount(n, r, g, p);
     else if (p->node && sightings_note_host(&n->census.sightings, p->node, p->host))
-        survey_soon(n, r);
+        reconcile_soon(n, r);
 }

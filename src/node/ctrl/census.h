@@ -8,7 +8,7 @@
 struct census {                 /* {0} is empty. */
     struct greeting *greetings; /* Of the connected clients. Every node keeps them, since it may come to lead. */
     struct sightings sightings; /* Only the leader has any. */
-    uint64_t survey_us;         /* Time of the next survey. */
+    uint64_t reconcile_us;      /* Time of the next reconciliation. */
 };
 
 void census_greeted(struct node *n, const struct node_input *hello);

@@ -1,8 +1,8 @@
-/* The inventory: a leader's surveys, second by second, applied to a real controller. */
+/* The inventory: a leader's reconciliations, second by second, applied to a real controller. */
 #include <stdio.h>
 
 #include "ctrl/inventory/records.h"
-#include "ctrl/inventory/survey.h"
+#include "ctrl/inventory/reconcile.h"
 #include "tests/unit/ctrl_world.h"
 #include "tests/unit/unit.h"
 
@@ -62,7 +62,8 @@ static void run(unsigned seconds)
         struct buf changes = {0};
         f.now_us += SECOND_US;
         hear_all();
-        survey_run(&(struct survey){f.w.c, f.plan, &f.sightings, f.now_us, f.now_us / SECOND_US}, &changes);
+        inventory_reconcile(&(struct reconcile_input){f.w.c, f.plan, &f.sightings, f.now_us, f.now_us / SECOND_US},
+                            &changes);
         assert_true(changes.len <= INVENTORY_CHANGES_BYTES_MAX);
         f.entries += changes.len > 0;
         assert_int_equal(apply(buf_bytes(&changes)), RGKV_OK);

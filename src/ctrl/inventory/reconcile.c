@@ -1,4 +1,4 @@
-#include "ctrl/inventory/survey.h"
+#include "ctrl/inventory/reconcile.h"
 
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/machines.h"
@@ -8,7 +8,7 @@
 #define STEP_BYTES_MAX 4096u /* More than the changes and events of one machine or mount. */
 
 struct round {
-    const struct survey *s;
+    const struct reconcile_input *s;
     const struct inventory *inv;
     struct buf *changes;
     uint64_t last_event;
@@ -36,7 +36,7 @@ static bool is_older(const struct round *r, uint64_t since_s, uint64_t age_s)
     return since_s && r->s->wall_s >= since_s + age_s;
 }
 
-/* Takes the encodings of a record before and after the survey. */
+/* Takes the encodings of a record before and after the reconciliation. */
 static void put_if_changed(struct round *r, struct buf *before, struct buf *after)
 {
     if (!bytes_eq(buf_bytes(before), buf_bytes(after)))
@@ -122,7 +122,7 @@ static void follow_standing(struct round *r, struct inventory_machine *m)
     }
 }
 
-static void survey_machine(struct round *r, const struct inventory_machine *stored)
+static void reconcile_machine(struct round *r, const struct inventory_machine *stored)
 {
     struct inventory_machine m = *stored;
     struct buf before = {0}, after = {0};
@@ -146,16 +146,16 @@ static void add_machine(struct round *r, uint64_t node)
     follow_machine_id(r, &m);
     follow_standing(r, &m);
     inventory_put_machine(r->changes, &m);
-    /* The members that the first surveys find are founders, or were there before the upgrade. */
+    /* The members that the first reconciliations find are founders, or were there before the upgrade. */
     if (m.standing != STANDING_MEMBER || r->s->now_us - r->s->sightings->began_us >= UNREACHABLE_US)
         add_event(r, (struct inventory_event){.kind = INVENTORY_ADDED, .machine = m.name});
 }
 
-static void survey_machines(struct round *r)
+static void reconcile_machines(struct round *r)
 {
     unsigned count = r->inv->n_machines;
     for (unsigned i = 0; i < r->inv->n_machines && has_room(r); i++)
-        survey_machine(r, &r->inv->machines[i]);
+        reconcile_machine(r, &r->inv->machines[i]);
     ARRAY_FOR_EACH(const struct machine_sighting, seen, r->s->sightings->machines, r->s->sightings->n_machines) {
         bool reports = seen->host[0] && plan_node_fresh(r->s->plan, seen->node, r->s->now_us);
         if (reports && !inventory_machine(r->inv, seen->node) && has_room(r) && count++ < NODES_MAX)
@@ -204,7 +204,7 @@ static bool is_obsolete(const struct round *r, const struct inventory_mount *m)
                                  is_older(r, m->silent_since_s, SILENT_MOUNT_KEPT_S) || is_mounted_again(r, m));
 }
 
-static void survey_mount(struct round *r, const struct inventory_mount *stored)
+static void reconcile_mount(struct round *r, const struct inventory_mount *stored)
 {
     const struct mount_sighting *seen = sightings_mount(r->s->sightings, stored->client);
     uint64_t age_us = sightings_mount_age_us(r->s->sightings, stored->client, r->s->now_us);
@@ -224,11 +224,11 @@ static void survey_mount(struct round *r, const struct inventory_mount *stored)
     put_if_changed(r, &before, &after);
 }
 
-static void survey_mounts(struct round *r)
+static void reconcile_mounts(struct round *r)
 {
     unsigned count = r->inv->n_mounts;
     for (unsigned i = 0; i < r->inv->n_mounts && has_room(r); i++)
-        survey_mount(r, &r->inv->mounts[i]);
+        reconcile_mount(r, &r->inv->mounts[i]);
     ARRAY_FOR_EACH(const struct mount_sighting, seen, r->s->sightings->mounts, r->s->sightings->n_mounts) {
         bool is_new = is_live(r, seen) && !inventory_mount(r->inv, seen->mount.client);
         if (is_new && has_room(r) && count++ < INVENTORY_MOUNTS_MAX)
@@ -236,10 +236,10 @@ static void survey_mounts(struct round *r)
     }
 }
 
-void survey_run(const struct survey *s, struct buf *changes)
+void inventory_reconcile(const struct reconcile_input *s, struct buf *changes)
 {
     const struct inventory *inv = ctrl_inventory(s->ctrl);
     struct round r = {s, inv, changes, inv->n_events ? inv->events[inv->n_events - 1].number : 0};
-    survey_machines(&r);
-    survey_mounts(&r);
+    reconcile_machines(&r);
+    reconcile_mounts(&r);
 }
