@@ -1,6 +1,6 @@
 /* Top-level directories that are near their size limits. A warning about such a directory takes this path:
  *
- *     kv/usage/limit_scan.h ──▶ node/ctrl/limit_survey.h ──▶ ctrl/near_limit_rows.h ──▶ ctrl/status/judge_limits.c
+ *     kv/usage/limit_scan.h ──▶ node/ctrl/limit_monitor.h ──▶ ctrl/near_limit_rows.h ──▶ ctrl/status/judge_limits.c
  *     a group's rows            its leader's list            in the node's report       the controller's notices */
 #ifndef RGKV_BASE_NEAR_LIMIT_H
 #define RGKV_BASE_NEAR_LIMIT_H
@@ -37,7 +37,7 @@ struct unfinished_rollback {
     char volume[KEY_COMPONENT_BYTES_MAX + 1], snapshot[UINT8_MAX + 1];
     uint32_t shard; /* `shard` and `token` name the owner's session, and are not reported. Token 0: no owner. */
     uint64_t token;
-    bool is_interrupted; /* The volume has no owner, or the owner's lease has expired. Set by the leader's survey. */
+    bool is_interrupted; /* The volume has no owner, or the owner's lease has expired. The leader sets it. */
 };
 struct unfinished_rollbacks {
     unsigned n;

@@ -62,7 +62,7 @@ static const struct part shard_group_parts[] = {
     PART(NULL, NULL, NULL, NULL, notices_conn_closed, notices_step_down, NULL),
     PART(NULL, NULL, NULL, watch_polls_deadline_us, NULL, NULL, watch_polls_release),
     PART(NULL, volume_space_tick, NULL, NULL, NULL, volume_space_step_down, NULL),
-    PART(NULL, limit_survey_tick, NULL, NULL, NULL, limit_survey_step_down, NULL),
+    PART(NULL, limit_monitor_tick, NULL, NULL, NULL, limit_monitor_step_down, NULL),
     PART(NULL, silent_owners_tick, NULL, NULL, NULL, silent_owners_step_down, NULL), /* After leases. */
     DISK_PARTS,
     PART(NULL, trim_tick, NULL, NULL, NULL, NULL, NULL),

@@ -18,7 +18,7 @@
 #include "node/ctrl/admin.h"
 #include "node/ctrl/fs_snapshot_sync.h"
 #include "node/ctrl/fs_snapshots.h"
-#include "node/ctrl/limit_survey.h"
+#include "node/ctrl/limit_monitor.h"
 #include "node/ctrl/silent_owners.h"
 #include "node/disk/pipeline.h"
 #include "node/disk/prefetch.h"
@@ -122,7 +122,7 @@ struct replica {
     struct reads reads;
     struct members members;
     struct backlogs backlogs;
-    struct limit_survey limit_survey;
+    struct limit_monitor limit_monitor;
     struct silent_owners silent_owners;
     struct avoid_leading avoid_leading;
     struct moves moves;

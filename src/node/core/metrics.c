@@ -244,7 +244,7 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
             put_replica(n, n->replicas[i], i + 1, &rows);
     put_node(n, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
-        put_near_limits(&n->replicas[i]->limit_survey.result, i + 1, &rows);
+        put_near_limits(&n->replicas[i]->limit_monitor.result, i + 1, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->returning.stamp_us)
             put(&rows, i + 1, CTRL_METRIC_RETURNING_STAMP, 0, n->replicas[i]->returning.stamp_us);

@@ -14,7 +14,7 @@ static bool is_silent_owner(const struct leases *l, const struct lock_session *s
 /* No user writes to removed volumes or staging directories, and an unfinished rollback has a notice of its own. */
 static bool needs_notice(const struct replica *r, struct bytes name)
 {
-    const struct unfinished_rollbacks *rollbacks = &r->limit_survey.result.unfinished;
+    const struct unfinished_rollbacks *rollbacks = &r->limit_monitor.result.unfinished;
     ARRAY_FOR_EACH(const struct unfinished_rollback, u, rollbacks->all, rollbacks->n)
         if (bytes_eq(name, bytes_str(u->volume)))
             return false;

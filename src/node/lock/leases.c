@@ -106,7 +106,7 @@ bool leases_is_expiring(const struct replica *r, const struct lock_session *s)
 
 static bool is_rollback(const struct replica *r, const struct lock_session *s)
 {
-    const struct unfinished_rollbacks *list = &r->limit_survey.result.unfinished;
+    const struct unfinished_rollbacks *list = &r->limit_monitor.result.unfinished;
     ARRAY_FOR_EACH(const struct unfinished_rollback, u, list->all, list->n)
         if (u->shard == s->shard && u->token == s->token)
             return true;

@@ -273,7 +273,7 @@ static void a_volume_with_a_mark_can_be_limited_removed_and_deleted(void **state
     assert_int_equal(rows_of_kind(r, ROW_USAGE), rows);
 }
 
-static void the_survey_names_the_owner_of_an_unfinished_rollback(void **state)
+static void the_limit_scan_names_the_owner_of_an_unfinished_rollback(void **state)
 {
     struct rig *r = *state;
     struct owner o = take_any(r, "v");
@@ -781,7 +781,7 @@ int main(void)
         ONE(no_file_expires_while_the_rollback_runs),
         ONE(a_directory_with_a_mark_is_deleted_once_it_has_no_owner),
         ONE(a_volume_with_a_mark_can_be_limited_removed_and_deleted),
-        ONE(the_survey_names_the_owner_of_an_unfinished_rollback),
+        ONE(the_limit_scan_names_the_owner_of_an_unfinished_rollback),
         ONE(a_mark_survives_a_recount_a_restart_a_move_and_a_recovery),
         ONE(only_the_snapshots_of_its_time_have_a_mark),
         ONE(a_mark_needs_no_room_and_fits_only_the_volume_itself),

@@ -1,8 +1,8 @@
 /* A group leader's list of the directories that are near their limits, for its reports (base/near_limit.h).
  *
  * A round reads all limits, one page at a time. The next round begins only after the table has changed. */
-#ifndef RGKV_NODE_CTRL_LIMIT_SURVEY_H
-#define RGKV_NODE_CTRL_LIMIT_SURVEY_H
+#ifndef RGKV_NODE_CTRL_LIMIT_MONITOR_H
+#define RGKV_NODE_CTRL_LIMIT_MONITOR_H
 
 #include "kv/usage/limit_scan.h"
 #include "node/node.h"
@@ -14,7 +14,7 @@ struct near_limits { /* The fullest comes first. */
     struct largest_directory largest; /* Of the group's largest shard. */
 };
 
-struct limit_survey {
+struct limit_monitor {
     struct near_limits result;  /* Of the last complete round. */
     struct near_limits growing; /* Of the running round. */
     bool running;
@@ -25,7 +25,7 @@ struct limit_survey {
     uint64_t next_us;           /* The earliest time of the next page. */
 };
 
-void limit_survey_tick(struct node *n, struct replica *r);
-void limit_survey_step_down(struct node *n, struct replica *r);
+void limit_monitor_tick(struct node *n, struct replica *r);
+void limit_monitor_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -40,13 +40,13 @@ static void keep_if_among_fullest(struct near_limits *list, const struct near_li
 static enum rgkv_err read_page(struct node *n, struct replica *r, const struct kv_request *q,
                                struct kv_reply *ret_reply, struct buf *misses)
 {
-    return kv_limit_page(r->kv, r->limit_survey.cursor, r->limit_survey.page, misses);
+    return kv_limit_page(r->kv, r->limit_monitor.cursor, r->limit_monitor.page, misses);
 }
 
 /* Each attempt has a fresh prefetch_wait, so it never falls back to a blocking read that would stall the loop. */
 static bool take_page(struct node *n, struct replica *r)
 {
-    struct limit_survey *s = &r->limit_survey;
+    struct limit_monitor *s = &r->limit_monitor;
     struct limit_page page;
     s->page = &page;
     enum rgkv_err err = prefetch_read(n, r, read_page, NULL, &(struct prefetch_wait){0}, NULL);
@@ -90,13 +90,13 @@ static struct limit_cursor first_cursor(const struct replica *r)
  * new size starts a round even if nothing has been applied since the last round. */
 static bool is_current(const struct replica *r)
 {
-    const struct limit_survey *s = &r->limit_survey;
+    const struct limit_monitor *s = &r->limit_monitor;
     return !s->running && s->began_index == r->applied.index && s->began_table_bytes == r->table_sizes.total_bytes;
 }
 
-void limit_survey_tick(struct node *n, struct replica *r)
+void limit_monitor_tick(struct node *n, struct replica *r)
 {
-    struct limit_survey *s = &r->limit_survey;
+    struct limit_monitor *s = &r->limit_monitor;
     judge_rollbacks(&r->leases, &s->result.unfinished);
     if (n->now_us < s->next_us || is_current(r) || !replica_serves(n, r))
         return;
@@ -119,9 +119,9 @@ void limit_survey_tick(struct node *n, struct replica *r)
     s->next_us = n->now_us + ROUND_GAP_US;
 }
 
-void limit_survey_step_down(struct node *n, struct replica *r)
+void limit_monitor_step_down(struct node *n, struct replica *r)
 {
-    mem_free(r->limit_survey.result.all);
-    mem_free(r->limit_survey.growing.all);
-    r->limit_survey = (struct limit_survey){0};
+    mem_free(r->limit_monitor.result.all);
+    mem_free(r->limit_monitor.growing.all);
+    r->limit_monitor = (struct limit_monitor){0};
 }
