@@ -8,7 +8,7 @@
 #include "fuse/catalog/rename.h"
 #include "net/own_addr.h"
 
-struct survey {
+struct candidates {
     struct shard_question question; /* It borrows the next two members. */
     struct space_disks disks;
     struct shard_use *uses;
@@ -20,11 +20,11 @@ enum rgkv_err placing_read_disks(struct cluster *c, struct buf *why)
     return cluster_ask(c, &q, why);
 }
 
-/* The caller releases the survey in each case. */
-static enum rgkv_err survey_init(struct survey *s, struct cluster *c, const char *name, struct expected_size size,
-                                 struct buf *why)
+/* The caller releases the candidates in each case. */
+static enum rgkv_err candidates_init(struct candidates *s, struct cluster *c, const char *name,
+                                     struct expected_size size, struct buf *why)
 {
-    *s = (struct survey){.uses = mem_zalloc(c->view.nshards * sizeof(*s->uses))};
+    *s = (struct candidates){.uses = mem_zalloc(c->view.nshards * sizeof(*s->uses))};
     s->question = (struct shard_question){.view = &c->view,
                                           .disks = &s->disks,
                                           .uses = s->uses,
@@ -38,7 +38,7 @@ static enum rgkv_err survey_init(struct survey *s, struct cluster *c, const char
     return err;
 }
 
-static void survey_release(struct survey *s)
+static void candidates_release(struct candidates *s)
 {
     space_disks_release(&s->disks);
     mem_free(s->uses);
@@ -46,7 +46,7 @@ static void survey_release(struct survey *s)
 
 /* A volume outside the group that its name hashes to needs both groups for a first lookup. So it is placed elsewhere
  * only with growth, or if that group lacks room. */
-static bool may_leave_group(const struct survey *s)
+static bool may_leave_group(const struct candidates *s)
 {
     return s->disks.growth_copies || shard_home_lacks_room(&s->question);
 }
@@ -76,7 +76,7 @@ static enum rgkv_err list_from(struct cluster *c, uint32_t first, bool is_local,
 }
 
 /* Reads at most two pages, because the root may have millions of files: from the home on, and from the first shard. */
-static enum rgkv_err list_group(struct cluster *c, struct survey *s, uint64_t gid, bool is_local, struct buf *why)
+static enum rgkv_err list_group(struct cluster *c, struct candidates *s, uint64_t gid, bool is_local, struct buf *why)
 {
     const uint32_t starts[] = {s->question.home, 0};
     enum rgkv_err err = RGKV_OK;
@@ -90,7 +90,7 @@ static enum rgkv_err list_group(struct cluster *c, struct survey *s, uint64_t gi
     return err;
 }
 
-static enum rgkv_err choose_in_own_group(struct cluster *c, struct survey *s, uint32_t *ret_shard, struct buf *why)
+static enum rgkv_err choose_in_own_group(struct cluster *c, struct candidates *s, uint32_t *ret_shard, struct buf *why)
 {
     uint32_t home = s->question.home, n = c->view.nshards, distance = 0;
     enum rgkv_err err = list_group(c, s, c->view.shards[home].holder, false, why);
@@ -109,7 +109,7 @@ static bool has_local_member(const struct ctrl_group *g)
 }
 
 /* A group that does not reply soon is passed over. */
-static uint32_t choose_in_any_group(struct cluster *c, struct survey *s)
+static uint32_t choose_in_any_group(struct cluster *c, struct candidates *s)
 {
     struct buf unused = {0};
     uint64_t timeout_us = c->timeout_us;
@@ -125,15 +125,15 @@ static uint32_t choose_in_any_group(struct cluster *c, struct survey *s)
 enum rgkv_err placing_choose_shard(struct cluster *c, const char *name, struct expected_size size, uint32_t *ret_shard,
                                    struct buf *why)
 {
-    struct survey s;
-    enum rgkv_err err = survey_init(&s, c, name, size, why);
+    struct candidates s;
+    enum rgkv_err err = candidates_init(&s, c, name, size, why);
     if (!err) /* Otherwise the records' shard would look empty. */
         err = records_prepare(c, why);
     if (!err && may_leave_group(&s))
         *ret_shard = choose_in_any_group(c, &s);
     else if (!err)
         err = choose_in_own_group(c, &s, ret_shard, why);
-    survey_release(&s);
+    candidates_release(&s);
     return err;
 }
 
@@ -150,12 +150,12 @@ static void make_in_shard(struct cluster *c, const char *name, uint32_t shard, s
 
 void placing_make_directory(struct cluster *c, const char *name, struct kv_request mkdir)
 {
-    struct survey s;
+    struct candidates s;
     struct buf unused = {0};
-    bool may_leave = !survey_init(&s, c, name, (struct expected_size){0}, &unused) && may_leave_group(&s);
+    bool may_leave = !candidates_init(&s, c, name, (struct expected_size){0}, &unused) && may_leave_group(&s);
     uint32_t shard = may_leave ? choose_in_any_group(c, &s) : s.question.home;
     if (shard != s.question.home)
         make_in_shard(c, name, shard, mkdir, &unused);
-    survey_release(&s);
+    candidates_release(&s);
     buf_release(&unused);
 }

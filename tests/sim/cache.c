@@ -375,10 +375,10 @@ bool __wrap_fetched_seek(const struct fetched *f, struct bytes from, struct fetc
 __typeof__(kv_apply) __real_kv_apply, __wrap_kv_apply;
 enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *ret_r)
 {
-    bool is_surveyed = c->kind == KV_REQUEST && loop.sim && loop.sim->credentials;
+    bool is_audited = c->kind == KV_REQUEST && loop.sim && loop.sim->credentials;
     struct sickness_scope of_node = sickness_enter((struct sickness_scope){.reader = READER_CHECK});
     loop.excepted = true;
-    if (is_surveyed)
+    if (is_audited)
         credentials_before_apply(loop.sim, k, &c->request);
     loop.command = c;
     loop.n_touched = 0;
@@ -392,7 +392,7 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     loop.excepted = true; /* The readers' history is read from the machine. */
     if (!err && c->kind == KV_REQUEST && loop.sim)
         coverage_applied(&loop.sim->counts.coverage, &c->request, ret_r);
-    if (!err && is_surveyed)
+    if (!err && is_audited)
         credentials_after_apply(loop.sim, k, &c->request);
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->readers)
         readers_applied(loop.sim, k, &c->request, ret_r);

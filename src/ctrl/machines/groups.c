@@ -5,7 +5,7 @@
 
 static const struct ctrl_command no_step;
 
-struct survey {
+struct group_facts {
     const struct fleet *f;
     const struct ctrl_group *g;
     struct plan_leader leader;
@@ -28,7 +28,8 @@ struct ctrl_command fleet_step(const struct fleet *f, enum machines_action actio
     return k;
 }
 
-static struct ctrl_command step(const struct survey *s, enum machines_action action, uint64_t member, uint64_t node)
+static struct ctrl_command step(const struct group_facts *s, enum machines_action action, uint64_t member,
+                                uint64_t node)
 {
     struct ctrl_command k = fleet_step(s->f, action, node);
     k.gid = s->g->gid;
@@ -53,7 +54,7 @@ bool fleet_majority_remains(const struct plan_leader *l, uint64_t without_member
 
 /* Of the non-voters on one machine, only the first may get a vote. Exception: a group's only voter can leave only after
  * another member has got a vote, so that voter's machine may have a second voter. */
-static bool is_surplus(const struct survey *s, const struct ctrl_member *m)
+static bool is_surplus(const struct group_facts *s, const struct ctrl_member *m)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, other, s->g->members, s->g->n) {
         bool comes_first = other->non_voter ? other < m : !(s->voters == 1 && s->departs);
@@ -63,7 +64,7 @@ static bool is_surplus(const struct survey *s, const struct ctrl_member *m)
     return false;
 }
 
-static void survey_non_voter(struct survey *s, const struct ctrl_member *m)
+static void note_non_voter(struct group_facts *s, const struct ctrl_member *m)
 {
     if (is_surplus(s, m))
         s->surplus = m->id;
@@ -73,9 +74,9 @@ static void survey_non_voter(struct survey *s, const struct ctrl_member *m)
         s->copying |= fleet_watch(s->f, m->node).stalled_us < STALLED_US;
 }
 
-static struct survey survey_of(const struct fleet *f, const struct ctrl_group *g)
+static struct group_facts facts_of(const struct fleet *f, const struct ctrl_group *g)
 {
-    struct survey s = {.f = f, .g = g, .leader = plan_leader(f->plan, g, f->now_us)};
+    struct group_facts s = {.f = f, .g = g, .leader = plan_leader(f->plan, g, f->now_us)};
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         if (m->state != CTRL_MEMBER_IN)
             continue;
@@ -85,13 +86,13 @@ static struct survey survey_of(const struct fleet *f, const struct ctrl_group *g
     }
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         if (m->non_voter)
-            survey_non_voter(&s, m);
+            note_non_voter(&s, m);
     return s;
 }
 
 /* ---- changes that cannot end ---- */
 
-static struct ctrl_command unblock(const struct survey *s, const struct ctrl_member *m)
+static struct ctrl_command unblock(const struct group_facts *s, const struct ctrl_member *m)
 {
     bool dispensable = fleet_majority_remains(&s->leader, m->id);
     bool stalled = fleet_watch(s->f, m->node).stalled_us >= STALLED_US;
@@ -107,7 +108,7 @@ static struct ctrl_command unblock(const struct survey *s, const struct ctrl_mem
 /* ---- machines that depart ---- */
 
 /* The controller comes last. Its quick copy would make a healing final before the files have moved. */
-static struct ctrl_command replace(const struct survey *s, const struct ctrl_member *m, uint64_t successor)
+static struct ctrl_command replace(const struct group_facts *s, const struct ctrl_member *m, uint64_t successor)
 {
     const struct ctrl_member *there = ctrl_member_at_addr(s->g->members, s->g->n, fleet_addr(s->f, successor));
     if ((!s->g->gid && fleet_seats(s->f, m->node).data) || s->g->n == MEMBERS_MAX || (there && there != m) ||
@@ -119,7 +120,7 @@ static struct ctrl_command replace(const struct survey *s, const struct ctrl_mem
 }
 
 /* The steps of growth replace the members of data groups. The controller is small, so any machine will do for it. */
-static struct ctrl_command drain(const struct survey *s, const struct ctrl_member *m)
+static struct ctrl_command drain(const struct group_facts *s, const struct ctrl_member *m)
 {
     if (s->g->gid || s->g->n == MEMBERS_MAX)
         return no_step;
@@ -130,7 +131,7 @@ static struct ctrl_command drain(const struct survey *s, const struct ctrl_membe
     return c.fitness == FIT_NOW ? replace(s, m, c.node) : no_step;
 }
 
-static struct ctrl_command depart(const struct survey *s, const struct ctrl_member *m)
+static struct ctrl_command depart(const struct group_facts *s, const struct ctrl_member *m)
 {
     const struct machine_record *record = machines_record(s->f->stored, m->node);
     uint64_t successor = record->successor;
@@ -147,7 +148,7 @@ static struct ctrl_command depart(const struct survey *s, const struct ctrl_memb
 }
 
 /* A silent member goes first, which strengthens the majority for the others. */
-static struct ctrl_command next_departure(const struct survey *s)
+static struct ctrl_command next_departure(const struct group_facts *s)
 {
     struct ctrl_command best = no_step;
     ARRAY_FOR_EACH(const struct ctrl_member, m, s->g->members, s->g->n) {
@@ -158,7 +159,7 @@ static struct ctrl_command next_departure(const struct survey *s)
     return best;
 }
 
-static bool silent_voter_can_depart(const struct survey *s)
+static bool silent_voter_can_depart(const struct group_facts *s)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, s->g->members, s->g->n)
         if (m->state == CTRL_MEMBER_IN && fleet_departs(s->f, m->node) && !plan_member_commits(&s->leader, m->id) &&
@@ -169,7 +170,7 @@ static bool silent_voter_can_depart(const struct survey *s)
 
 /* A successor on its predecessor's machine gets no vote while the group needs the predecessor for a majority. That
  * replacement gives way to the departure of a silent voter, and begins again afterwards. */
-static struct ctrl_command give_way(const struct survey *s, const struct ctrl_member *m)
+static struct ctrl_command give_way(const struct group_facts *s, const struct ctrl_member *m)
 {
     const struct ctrl_member *old = m->shares_machine ? ctrl_member_find(s->g->members, s->g->n, m->replaces) : NULL;
     if (!old || !fleet_departs(s->f, old->node) || !fleet_member_votes(&s->leader, old->id) ||
@@ -181,7 +182,7 @@ static struct ctrl_command give_way(const struct survey *s, const struct ctrl_me
 /* ---- the size ---- */
 
 /* All groups come to the same machine, because the first one's choice has then the fewest votes. */
-static unsigned worth(const struct survey *s, const struct ctrl_member *m)
+static unsigned worth(const struct group_facts *s, const struct ctrl_member *m)
 {
     const struct plan_node *n = fleet_report(s->f, m->node);
     if (!n || fleet_member_is_down(s->f, s->g, m))
@@ -190,7 +191,7 @@ static unsigned worth(const struct survey *s, const struct ctrl_member *m)
 }
 
 /* Among equals it takes the newest member. */
-static struct ctrl_command reduce(const struct survey *s, enum machines_action action)
+static struct ctrl_command reduce(const struct group_facts *s, enum machines_action action)
 {
     const struct ctrl_member *least = NULL;
     if (!ctrl_plan_settled_in(s->f->plan, s->f->now_us))
@@ -204,7 +205,7 @@ static struct ctrl_command reduce(const struct survey *s, enum machines_action a
 }
 
 /* With an overdue voter one vote is given alone, and that voter then loses its own. */
-static struct ctrl_command give_votes(const struct survey *s)
+static struct ctrl_command give_votes(const struct group_facts *s)
 {
     bool alone = s->voters % 2 == 0 || s->overdue || !s->f->stored->policy.copies || MUTANT(second_machine_votes);
     if (s->n_ready < (alone ? 1 : 2))
@@ -215,7 +216,7 @@ static struct ctrl_command give_votes(const struct survey *s)
 }
 
 /* A failure during a change can leave the controller and the only group on different machines, which costs a spare. */
-static struct ctrl_command follow_files(const struct survey *s)
+static struct ctrl_command follow_files(const struct group_facts *s)
 {
     const struct ctrl_view *v = s->f->view;
     const struct ctrl_member *apart = NULL;
@@ -231,7 +232,7 @@ static struct ctrl_command follow_files(const struct survey *s)
     return c.fitness == FIT_NOW ? step(s, MACHINES_ADD_MEMBER, apart->id, c.node) : no_step;
 }
 
-static struct ctrl_command resize(const struct survey *s)
+static struct ctrl_command resize(const struct group_facts *s)
 {
     unsigned copies = s->f->stored->policy.copies;
     if (s->surplus && s->g->n > 2) /* In a group of two, the surplus member is the only spare copy. */
@@ -253,7 +254,7 @@ static struct ctrl_command resize(const struct survey *s)
 
 struct ctrl_command fleet_group_step(const struct fleet *f, const struct ctrl_group *g)
 {
-    struct survey s = survey_of(f, g);
+    struct group_facts s = facts_of(f, g);
     if (!g->founded || !s.leader.replica || ctrl_recovery_runs(f->view))
         return no_step;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {

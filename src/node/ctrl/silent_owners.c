@@ -3,7 +3,7 @@
 #include "base/staging_name.h"
 #include "node/internal.h"
 
-#define SURVEY_GAP_US 1000000u
+#define CHECK_GAP_US 1000000u
 
 static bool is_silent_owner(const struct leases *l, const struct lock_session *s)
 {
@@ -45,13 +45,13 @@ static enum rgkv_err read_names(struct node *n, struct replica *r, const struct 
     return missed ? RGKV_PENDING : RGKV_OK;
 }
 
-/* Each attempt has a fresh prefetch_wait, so the survey never falls back to a read that would stall the loop. */
+/* Each attempt has a fresh prefetch_wait, so the check never falls back to a read that would stall the loop. */
 void silent_owners_tick(struct node *n, struct replica *r)
 {
     struct silent_owners *o = &r->silent_owners;
     if (n->now_us < o->next_us || !replica_serves(n, r))
         return;
-    o->next_us = n->now_us + SURVEY_GAP_US;
+    o->next_us = n->now_us + CHECK_GAP_US;
     if (!prefetch_read(n, r, read_names, NULL, &(struct prefetch_wait){0}, NULL))
         buf_set(&o->volumes, buf_bytes(&n->scratch));
 }

@@ -10,7 +10,7 @@
 
 struct silent_owners {
     struct buf volumes; /* Their names, each ended by a NUL. */
-    uint64_t next_us;   /* The earliest time of the next survey. */
+    uint64_t next_us;   /* The earliest time of the next check. */
 };
 
 void silent_owners_tick(struct node *n, struct replica *r);

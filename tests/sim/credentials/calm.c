@@ -42,7 +42,7 @@ static void end_pins(struct sim *s, const struct tenant *t)
     uint32_t shard = kv_ino_shard(s->credentials->dir.ino, s->nshards);
     struct node_replica_info r;
     const struct pin_record *p;
-    while (!s->failed && survey_leader(s, &r) && (p = pin_of_session(r.kv, shard, client_id(t->caller->client)))) {
+    while (!s->failed && audit_leader(s, &r) && (p = pin_of_session(r.kv, shard, client_id(t->caller->client)))) {
         uint8_t data[PIN_TARGET_BYTES];
         le_write(data, p->target.ino, 8);
         le_write(data + 8, p->target.version, 8);
@@ -162,7 +162,7 @@ static bool lead_with_another(struct sim *s, const struct node_replica_info *lea
 static void fill_through_another_leader(struct sim *s, const struct kv_request *fill)
 {
     struct node_replica_info first;
-    const struct sim_machine *m = s->failed ? NULL : survey_leader(s, &first);
+    const struct sim_machine *m = s->failed ? NULL : audit_leader(s, &first);
     bool has_left = m && lead_with_another(s, &first);
     writer_expects(s, *fill, "c", RGKV_OK, "filling the directory through another leader");
     s->counts.quota_leaders_back += has_left && lead_with(s, m, &first);
@@ -172,10 +172,10 @@ static void fill_through_another_leader(struct sim *s, const struct kv_request *
 static void append_after_election(struct sim *s, struct kv_request append)
 {
     char key[PATH_BYTES];
-    uint64_t estimated_before = survey_estimated_bytes();
+    uint64_t estimated_before = audit_estimated_bytes();
     append.key = inside(s, "c", key);
     enum rgkv_err err = call_and_wait(s, s->credentials->tenants[WRITER].caller, &s->credentials->call, &append);
-    if (err != RGKV_QUOTA && (err || survey_estimated_bytes() == estimated_before))
+    if (err != RGKV_QUOTA && (err || audit_estimated_bytes() == estimated_before))
         sim_fail(s, "credentials: one more byte after a write through another leader gives %s", rgkv_err_name(err));
 }
 
@@ -184,7 +184,7 @@ void calm_check_limit(struct sim *s)
     struct sim_credentials *z = s->credentials;
     struct buf value = {0};
     free_room(s);
-    uint64_t used = s->failed ? 0 : survey_used_bytes(s);
+    uint64_t used = s->failed ? 0 : audit_used_bytes(s);
     ASSERT(used + USAGE_NAME_BYTES < z->max_bytes);
     size_t room = z->max_bytes - used - USAGE_NAME_BYTES;
     memset(buf_grow(&value, room + 1), '.', room + 1);

@@ -5,7 +5,7 @@
  *   admin.c     the directories and the list of keys; their changes while the tenants work
  *   requests.c  what tenants send
  *   tenants.c   the tenants, and the checks of their replies: nothing from outside shows, and a removed key is refused
- *   survey.c    the checks of each applied request: nothing outside changes, and the limit holds
+ *   audit.c     the checks of each applied request: nothing outside changes, and the limit holds
  *   calm.c      after the faults: second keys and lines are confined; the limit is exact, also across a count and a
  *               change of leaders; a removal takes two seconds at most */
 #ifndef RGKV_TESTS_SIM_CREDENTIALS_H

@@ -61,7 +61,7 @@ struct chore { /* A few requests of the administrator, one after the other. */
     bool over;
 };
 
-struct survey {      /* Of the shard of a request. */
+struct audit {       /* Of the shard of a request. */
     uint64_t inside; /* A hash of the directory and all below it. */
     uint64_t outside;
     uint64_t used_bytes; /* As the manual counts them. */
@@ -89,9 +89,9 @@ struct sim_credentials {
     unsigned requests_left;
     bool finishing; /* The run waits for the last requests and chores. */
 
-    uint64_t revisions[SIM_NSHARDS_MAX]; /* The highest that a survey has seen. */
-    const struct tenant *surveyed;       /* The sender of the request that is being applied; or NULL. */
-    struct survey before;
+    uint64_t revisions[SIM_NSHARDS_MAX]; /* The highest that an audit has seen. */
+    const struct tenant *audited;        /* The sender of the request that is being applied; or NULL. */
+    struct audit before;
 };
 
 static inline unsigned credentials_draw(struct sim *s, uint64_t below)
@@ -126,13 +126,13 @@ void request_draw(struct sim *s, struct tenant_slot *slot, struct drawn_request 
 void request_lock(struct sim *s, uint64_t ino, enum lock_type type, struct kv_request *q, struct buf *data);
 void request_learn(struct tenant *t, const struct client_effect *e); /* From a success. */
 
-/* ---- survey.c ---- */
+/* ---- audit.c ---- */
 
-void survey_begin(void);
-uint64_t survey_estimated_bytes(void); /* Leaders have admitted so much by an estimate, because a count was late. */
+void audit_begin(void);
+uint64_t audit_estimated_bytes(void); /* Leaders have admitted so much by an estimate, because a count was late. */
 /* Finds the replica that leads the directory's group. NULL: there is none, and the run has failed. */
-const struct sim_machine *survey_leader(struct sim *s, struct node_replica_info *ret_r);
-uint64_t survey_used_bytes(struct sim *s); /* By the leader of the directory's group. */
+const struct sim_machine *audit_leader(struct sim *s, struct node_replica_info *ret_r);
+uint64_t audit_used_bytes(struct sim *s); /* By the leader of the directory's group. */
 
 /* ---- calm.c ---- */
 

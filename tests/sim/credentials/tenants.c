@@ -175,7 +175,7 @@ void credentials_begin(struct sim *s)
 {
     struct sim_credentials *z = s->credentials = mem_zalloc(sizeof(*z));
     z->prng = sim_stream(s, "credentials", 0);
-    survey_begin();
+    audit_begin();
     z->max_bytes = prng_between(&z->prng, 6000, 14000);
     z->requests_left = REQUESTS_IN_FAULTS;
     key_draw(s, z->key_for_all);

@@ -22,9 +22,9 @@ static bool is_first_name(const struct tree *t, const struct name_entry *e, uint
 }
 
 /* The directory's attributes are the tenant's, but its name is not. */
-static struct survey survey_take(struct kv *k, uint32_t shard, uint64_t dir)
+static struct audit audit_take(struct kv *k, uint32_t shard, uint64_t dir)
 {
-    struct survey v = {0};
+    struct audit v = {0};
     struct tree t = tree_read(k, shard);
     for (unsigned i = 0; i < t.n; i++) {
         const struct name_entry *e = &t.entries[i];
@@ -54,8 +54,8 @@ enum quota_verdict __wrap_quota_charge(struct quota *q, uint64_t max, const stru
     return verdict;
 }
 
-void survey_begin(void) { estimated_bytes = 0; }
-uint64_t survey_estimated_bytes(void) { return estimated_bytes; }
+void audit_begin(void) { estimated_bytes = 0; }
+uint64_t audit_estimated_bytes(void) { return estimated_bytes; }
 
 /* A counter is exact, unless it is still being counted. */
 static uint64_t bytes_allowed(const struct sim_credentials *z, struct kv *k, const struct kv_request *q)
@@ -79,21 +79,21 @@ void credentials_before_apply(struct sim *s, struct kv *k, const struct kv_reque
     struct kv_shard_status status;
     kv_shard_status(k, q->shard, &status);
     bool first = status.state == KV_SERVING && status.revision >= z->revisions[q->shard];
-    z->surveyed = first ? sender_of(z, q) : NULL;
-    if (z->surveyed)
-        z->before = survey_take(k, q->shard, z->dir.ino);
+    z->audited = first ? sender_of(z, q) : NULL;
+    if (z->audited)
+        z->before = audit_take(k, q->shard, z->dir.ino);
 }
 
 void credentials_after_apply(struct sim *s, struct kv *k, const struct kv_request *q)
 {
     struct sim_credentials *z = s->credentials;
-    const struct tenant *t = z->surveyed;
+    const struct tenant *t = z->audited;
     struct kv_shard_status status;
     if (!t)
         return;
     kv_shard_status(k, q->shard, &status);
     z->revisions[q->shard] = status.revision;
-    struct survey after = survey_take(k, q->shard, z->dir.ino);
+    struct audit after = audit_take(k, q->shard, z->dir.ino);
     const char *wrong = NULL;
     if (after.outside != z->before.outside)
         wrong = "has changed something outside its directory";
@@ -108,7 +108,7 @@ void credentials_after_apply(struct sim *s, struct kv *k, const struct kv_reques
     s->counts.tenant_changes += after.inside != z->before.inside;
 }
 
-const struct sim_machine *survey_leader(struct sim *s, struct node_replica_info *ret_r)
+const struct sim_machine *audit_leader(struct sim *s, struct node_replica_info *ret_r)
 {
     uint32_t shard = kv_ino_shard(s->credentials->dir.ino, s->nshards);
     for (const struct sim_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
@@ -124,10 +124,10 @@ const struct sim_machine *survey_leader(struct sim *s, struct node_replica_info 
     return NULL;
 }
 
-uint64_t survey_used_bytes(struct sim *s)
+uint64_t audit_used_bytes(struct sim *s)
 {
     uint64_t dir = s->credentials->dir.ino;
     struct node_replica_info r;
     uint32_t shard = kv_ino_shard(dir, s->nshards);
-    return survey_leader(s, &r) ? survey_take(r.kv, shard, dir).used_bytes + usage_nameless_bytes(r.kv, shard, dir) : 0;
+    return audit_leader(s, &r) ? audit_take(r.kv, shard, dir).used_bytes + usage_nameless_bytes(r.kv, shard, dir) : 0;
 }
