@@ -7,6 +7,7 @@
  *     eio       reads, syncs and changes fail with EIO
  *     hang      reads, syncs and changes wait
  *     slow      each read and each sync takes SLOW_US
+ *     garbled   root reads a wrong bit in each block; other users read the right bytes
  *     no-links  the file system has no hard links
  *     no-holes  the file system punches no holes
  *
@@ -109,7 +110,11 @@ static bool meets_bad_block(int fd, size_t len, off_t at)
 
 static int disk_read(const char *path, char *out, size_t len, off_t at, struct fuse_file_info *file)
 {
-    return meets_bad_block(fd_of(file), len, at) ? -EIO : SUFFER(ACCESS_READ, pread(fd_of(file), out, len, at));
+    int n = meets_bad_block(fd_of(file), len, at) ? -EIO : SUFFER(ACCESS_READ, pread(fd_of(file), out, len, at));
+    if (fuse_get_context()->uid == 0 && has("garbled"))
+        for (int i = 0; i < n; i += BLOCK_BYTES)
+            out[i] ^= 1;
+    return n;
 }
 
 static int disk_write(const char *path, const char *data, size_t len, off_t at, struct fuse_file_info *file)

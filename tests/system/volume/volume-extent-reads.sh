@@ -1,6 +1,6 @@
 #!/bin/bash
 # The owner of a volume reads extents itself (V17). Node 1 runs on the owner's machine as another user, like the
-# service, and its disk can hang. Nodes 2 and 3 have other network namespaces.
+# service, and its disk can hang or garble. Nodes 2 and 3 have other network namespaces.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
@@ -63,12 +63,8 @@ hang_in_a_read() {
     helpers v | xargs -I {} sh -c 'cat /proc/{}/task/*/syscall' | grep -qE '^[0-9]+ \w+ \w+000 \w+000 '
 }
 
-damage_an_extent() {
-    local found
-    found=$(LC_ALL=C grep -rabo --include='*.ext' a-marked-extent "$work/store" | head -n 1)
-    found=${found%:*}
-    printf x | dd of="${found%:*}" bs=1 seek="${found##*:}" conv=notrunc,nocreat status=none
-}
+# Reads the file, and is true if more than N extent reads have failed.
+fails_more_than() { reads_right v && (($(counter v extent_read_failures) > $1)); }
 
 netns_make 3
 mkdir "$work/store" "$work/disk" "$work/node1"
@@ -88,7 +84,6 @@ wait_until 30 node_2_leads || die "node 2 does not lead"
 mount_env=(nsenter --net=/run/netns/n1)
 mount_start v volume=disk || exit 1
 head -c 16M /dev/urandom >"$work/data"
-printf a-marked-extent | dd of="$work/data" bs=1M seek=3 conv=notrunc status=none
 dd if="$work/data" of="$work/v/file" bs=1M conv=fsync status=none
 
 wait_until 30 has_extents || die "node 1 stores no extents"
@@ -124,8 +119,11 @@ mount_stop web
 
 mount_start v volume=disk || exit 1
 check "a new mount reads extents" wait_until 40 reads_extents
-check "an extent is damaged" damage_an_extent
-check "its checksum sends the read elsewhere" reads_right v
-figure extent_read_failures "$(counter v extent_read_failures)"
+# Only the mount's helper gets the wrong bits. A node that met the damage first would end the extent reads.
+failed=$(counter v extent_read_failures)
+touch "$work/disk/garbled"
+check "the checksums send the reads elsewhere" wait_until 40 fails_more_than "$failed"
+rm "$work/disk/garbled"
+check "extent reads return with the right bytes" wait_until 40 reads_extents
 mount_stop v
 done_testing
