@@ -1,7 +1,8 @@
 #!/bin/bash
 # One of three machines has a small disk. While another machine is dead, the small disk limits the cluster: programs get
 # ENOSPC, and can delete (V12). While both other machines are sound, the small disk runs full and its member lags. That
-# member catches up by itself once files are deleted (P95).
+# member catches up by itself once files are deleted (P95). A real disk decides by chance whether the member keeps its
+# copy, so full-member-copy.sh tests both ways on dictated space.
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 400
@@ -35,9 +36,6 @@ check "status names it" wait_until 30 status_prints "${node_addr[3]}: the disk i
 rm "$v"/f*
 sync "$v"
 check "the member is rebuilt once the data fits" wait_until 180 said 3 "group 101: installed a snapshot at"
-# A flush or a compaction may take the last bytes. The rebuild cannot begin then, and healing replaces the copy.
-said 3 "disk is full: writes are refused" || said 3 "cannot be flushed" ||
-    check_fails "and its copy has stayed" said 3 "deleting its files"
 check "it is up to date" wait_until 60 all_near
 check "all replicas agree" "$rgkvfs" verify "$work/a"
 done_testing
