@@ -11,14 +11,18 @@ mounted[node1]=1
 volume_on host v v
 v=$work/v
 append() { dd if=/dev/urandom of="$v/kept" bs=1M count=1 oflag=append conv=notrunc,fsync status=none 2>/dev/null; }
-# Checks df, because a successful write proves nothing: trimming the log frees a few MiB long before the deleted file's
-# space returns.
-has_room_of_file() { [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 230 ]; }
+# A successful write proves nothing: trimming the log frees a few MiB long before the deleted file's space returns. Nor
+# does df alone, which also counts the released ballast.
+has_room_of_file() {
+    [ "$(du -smc "$work"/node1/replicas/101-*/table.* | tail -n 1 | cut -f 1)" -lt 10 ] &&
+        [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 200 ]
+}
 
-mixed_data 100M >"$v/large"
+# Of the random bytes, up to 32 MiB are unsaved, and up to 8 MiB share a save with too much text to become extents.
+{ random_text 100M && head -c 110M /dev/urandom; } >"$v/large"
 head -c 2M /dev/urandom >"$work/kept"
 sync "$v"
-check_extents 1 50
+check_extents 1 70
 node_stop 1
 cat /dev/zero >"$work/node1/filler" 2>/dev/null
 node_continue 1

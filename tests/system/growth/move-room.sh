@@ -26,7 +26,7 @@ truncate -s 10G "$m/films/holes" || die "no sparse file"
 shard=$(attribute shard)
 target=$((203 - $(attribute group)))
 
-check_extents 1 20
+check_extents 1 30
 resize_disk 200
 echo "$shard $target" >"$m/.ctrl/move" || die "the move is refused"
 eventually "the move says what is missing" lacks_room moves "^$shard .*state=waiting"
