@@ -60,7 +60,6 @@
 #define SNAPSHOT_BYTES_DEFAULT (64ll << 20)         /* compact a log beyond this */
 #define MEMORY_BYTES_DEFAULT (512ull << 20)         /* of a node: rgkvd(8) says how it is divided */
 #define MEMORY_BYTES_MIN (64ull << 20)
-#define DISK_LOW_WATER_BYTES (64ull << 20)          /* at least below this, what grows is refused (disk_marks.h) */
 #define TICK_US 10000u                              /* how often the outer layer ticks an engine */
 #define HEARTBEAT_US_DEFAULT 50000u
 #define ELECTION_US_DEFAULT 250000u                 /* timeouts are between 1 and 2 times this */

@@ -49,8 +49,8 @@ enum rgkv_err ballast_measure(struct ballast *b, uint64_t now_us, uint64_t *ret_
 {
     pthread_mutex_lock(&b->lock);
     enum rgkv_err err = b->vfs->ops->free_space(b->vfs, b->dir, ret_free, ret_total);
-    if (!err && !b->file && *ret_free < BALLAST_BELOW_BYTES) {
-        uint64_t bytes = MIN(*ret_total / BALLAST_DISK_PARTS, BALLAST_BYTES_MAX);
+    if (!err && !b->file && *ret_free < disk_mark_bytes(*ret_total, MARK_BALLAST)) {
+        uint64_t bytes = disk_ballast_bytes(*ret_total);
         *ret_free -= MIN(*ret_free, bytes);
         if (*ret_free >= disk_low_water_bytes(*ret_total) && now_us >= b->not_before_us)
             allocate(b, bytes, now_us);

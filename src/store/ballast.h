@@ -7,9 +7,6 @@
 
 #include "store/vfs.h"
 
-#define BALLAST_BYTES_MAX (256u << 20)
-#define BALLAST_DISK_PARTS 16u           /* The ballast takes at most 1/16 of the disk. */
-#define BALLAST_BELOW_BYTES (8ull << 30) /* A disk with more free space needs no ballast. */
 #define BALLAST_PAUSE_US 30000000u /* No allocation for this long after a release, so the failed write can retry. */
 
 struct ballast;

@@ -4,6 +4,8 @@
 
 #include <pthread.h>
 
+#include "base/disk_marks.h"
+
 #define STEP_BYTES (64u << 10)
 
 struct headroom {
@@ -41,7 +43,7 @@ static uint64_t measure(struct headroom *h)
     uint64_t free_bytes, total_bytes;
     if (h->vfs->ops->free_space(h->vfs, h->dir, &free_bytes, &total_bytes))
         return 0;
-    h->wanted_bytes = MIN(total_bytes / HEADROOM_DISK_PARTS, HEADROOM_BYTES_MAX);
+    h->wanted_bytes = disk_headroom_bytes(total_bytes);
     vfs_path(path, h->dir, HEADROOM_NAME);
     enum rgkv_err err = h->file ? RGKV_OK : h->vfs->ops->open(h->vfs, path, false, &h->file);
     if (err == RGKV_NOT_FOUND)

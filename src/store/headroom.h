@@ -9,8 +9,6 @@
 #include "store/vfs.h"
 
 #define HEADROOM_NAME "headroom"
-#define HEADROOM_BYTES_MAX (8u << 20)
-#define HEADROOM_DISK_PARTS 64u /* The headroom takes at most 1/64 of the disk. */
 
 enum headroom_share { HEADROOM_NONE, HEADROOM_HALF, HEADROOM_ALL }; /* The most that a write may borrow. */
 

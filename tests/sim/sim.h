@@ -38,6 +38,7 @@
 #ifndef RGKV_TESTS_SIM_H
 #define RGKV_TESTS_SIM_H
 
+#include "base/disk_marks.h"
 #include "client/client.h"
 #include "node/node.h"
 #include "tests/sim/coverage.h"

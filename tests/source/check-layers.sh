@@ -94,6 +94,13 @@ impure=$(grep -rnE '\b(clock_gettime|gettimeofday|time|rand|random|getrandom|ope
     grep -vE '^[^:]*:[0-9]+: *(/?\*|//)|buf_printf' || true)
 [ -z "$impure" ] || complain "a pure layer reaches outside: $impure"
 
+# A threshold of free space is a fraction of a disk's size, or a constant that the free space is compared with.
+marks=$(cd "$src" && grep -rnE --include='*.[ch]' \
+    -e '(disk_total|total_bytes|ret_total|f_blocks)\)? / [0-9A-Z]' \
+    -e '(disk_free|free_bytes|ret_free) [<>]=? \(?([0-9]+[a-z]* (<<|\* [A-Z])|[A-Z]+_)' src fuse |
+    grep -vE '^src/base/disk_marks\.h:|/ BLOCK_BYTES' || true)
+[ -z "$marks" ] || complain "thresholds of free space belong in src/base/disk_marks.h: $marks"
+
 # Only the driver for Kubernetes needs its two libraries.
 for program in rgkvfs rgkvd; do
     needs=$(readelf -d "${top_builddir:-.}/$program" | grep NEEDED)

@@ -205,7 +205,7 @@ struct group_room space_of_group(const struct space_disks *d, unsigned members, 
     if (m.n <= members / 2)
         return (struct group_room){FILL_UNKNOWN};
     const struct space_disk *deciding = &d->disks[m.disks[members / 2]];
-    bool is_ample = deciding->free >= disk_nearly_full_bytes(deciding->total);
+    bool is_ample = deciding->free >= disk_mark_bytes(deciding->total, MARK_NEARLY_FULL);
     return (struct group_room){is_ample ? FILL_AMPLE : room_of(deciding) ? FILL_NEARLY_FULL : FILL_FULL,
                                room_of(&d->disks[m.disks[m.n - 1]])};
 }
@@ -282,7 +282,7 @@ static struct pool pool_of(const struct space_disks *d)
         p.machines += i == p.machines;
         ids[i] = disk->machine;
         sizes[i] += less_reserve(disk, disk->ours);
-        p.is_tight |= disk->groups && disk->free < disk_step_reserve_bytes(disk->total);
+        p.is_tight |= disk->groups && disk->free < disk_mark_bytes(disk->total, MARK_STEP);
     }
     p.capacity_bytes = capacity_bytes(sizes, p.machines, d->growth_copies);
     mem_free(ids);

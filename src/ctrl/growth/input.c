@@ -8,7 +8,6 @@
 #include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_room.h"
 
-#define LIMIT_MARGIN_PARTS 20u           /* Steps leave this part of a disk to the programs. */
 #define EMPTY_BYTES_MAX (64u << 10)      /* A shard without keys still has some rows of its own. */
 #define STALL_SHUNNED_US (60 * US_PER_S) /* After a copy to a node has stalled, steps choose other nodes for so long. */
 #define REPORTED_BYTES_MAX (UINT64_C(1) << 50) /* Larger figures in reports are cut, so that sums cannot overflow. */
@@ -67,10 +66,10 @@ static void measure(const struct fleet *f, const struct layout *l, struct layout
     const struct plan_node *n = plan_node(f->plan, d->node);
     if (!n)
         return;
-    uint64_t total = n->report.disk_total, reserve = disk_step_reserve_bytes(total);
+    uint64_t total = n->report.disk_total, reserve = disk_mark_bytes(total, MARK_STEP);
     uint64_t ours = MIN(MIN(n->report.disk_free + table_bytes(f, l, n), total), REPORTED_BYTES_MAX);
     d->size_bytes = less(ours, disk_low_water_bytes(total));
-    d->limit_bytes = less(ours, MAX(reserve, ours / LIMIT_MARGIN_PARTS));
+    d->limit_bytes = less(ours, MAX(reserve, disk_mark_bytes(ours, MARK_PLANNED)));
     if (!plan_node_signs(n).full)
         d->free_bytes = less(n->report.disk_free, reserve + plan_incoming_bytes(f->plan, f->view, d->node, f->now_us));
 }

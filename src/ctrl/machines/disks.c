@@ -26,7 +26,7 @@ static uint64_t kept_bytes(const struct fleet *f, const struct plan_node *n, uin
 {
     if (!n || !bytes || f->growth->mode == GROWTH_OFF)
         return disk_low_water_bytes(n ? n->report.disk_total : 0);
-    return disk_step_reserve_bytes(n->report.disk_total) +
+    return disk_mark_bytes(n->report.disk_total, MARK_STEP) +
            plan_incoming_bytes(f->plan, f->view, n->report.node, f->now_us);
 }
 

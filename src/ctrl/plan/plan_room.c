@@ -5,7 +5,6 @@
 #define ESTIMATE_PARTS 8u /* A copy may take an eighth more than its original. */
 /* Rows pass through the log, which shrinks to about this as the disk fills (node/log/compact.c). */
 #define SHORT_LOG_BYTES (16u << 20)
-#define HEADROOM_BYTES (8u << 20) /* A move leaves so much above the low-water mark, or its own size if that is less. */
 
 bool plan_sizes_are_known(const struct plan_leader *l) { return l->replica && l->replica->has_sizes; }
 
@@ -142,7 +141,7 @@ struct plan_shortfall plan_room_shortfall(const struct plan_room *room, uint32_t
         uint64_t incoming = incoming_bytes(room, m->node);
         uint64_t needed = s->target ? incoming : plan_move_needs_bytes(incoming + bytes);
         uint64_t usable = usable_bytes(n, plan_replica(n, g->gid, g->incarnation, m->id), s->target != 0);
-        needed += disk_low_water_bytes(n->report.disk_total) + MIN(bytes, HEADROOM_BYTES);
+        needed += disk_low_water_bytes(n->report.disk_total) + MIN(bytes, DISK_MOVE_MARGIN_BYTES);
         if (needed > usable + worst.bytes)
             worst = (struct plan_shortfall){m->node, needed - usable};
     }

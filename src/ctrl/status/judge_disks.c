@@ -7,7 +7,7 @@
 
 static bool is_nearly_full(const struct ctrl_report *r)
 {
-    return r->disk_total && r->disk_free < disk_nearly_full_bytes(r->disk_total);
+    return r->disk_total && r->disk_free < disk_mark_bytes(r->disk_total, MARK_NEARLY_FULL);
 }
 
 static void judge_disk(struct status *s, const struct plan_node *n)

@@ -4,14 +4,13 @@
 #define REST_US_MAX 1000000u
 #define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
 #define LOG_PARTS 4u          /* Pacing stops once the log is 1/4 as large as the remaining room. */
-#define SHORT_DISK_PARTS 8u   /* Pacing also stops once less than 1/8 of a voter's disk is free. */
 
 /* True if the voter's disk is almost full. The copy may be meant to relieve that disk, so the copy must not pause. */
 static bool is_short_of_room(const struct node *n, const struct replica *r, uint64_t voter)
 {
     struct msg_disk d =
         voter == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, voter);
-    return d.free_bytes < d.total_bytes / SHORT_DISK_PARTS;
+    return d.free_bytes < disk_mark_bytes(d.total_bytes, MARK_PACING);
 }
 
 /* Pacing stops if the log, which is kept during a copy, threatens to fill the disks. It also stops once a voter fails,

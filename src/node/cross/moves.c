@@ -33,7 +33,6 @@
 #define SILENCES_MAX 4u
 #define TIME_STANDS_US (SESSION_TTL_US / 4) /* a client uses it as long again before it asks anew: that must not be near the TTL (P5) */
 #define HELD_PULLS_MAX 64u
-#define YIELD_BYTES (4u << 20) /* A larger import pauses this far above the low-water mark of any member. */
 #define HURRY_FACTOR 4u /* A piece is so many times as large while writers wait for the copy. */
 
 static_assert(HURRY_FACTOR * PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES <= DATA_BYTES_MAX, "a destination takes such a piece");
@@ -271,10 +270,10 @@ static void pull_silent(struct pulling *p)
 static bool yields_room(const struct node *n, const struct replica *r, const struct kv_shard_status *st)
 {
     const struct raft_config *c = raft_config(r->raft);
-    for (unsigned i = 0; st->import_round == 0 && st->import_bytes > YIELD_BYTES && i < c->n; i++) {
+    for (unsigned i = 0; st->import_round == 0 && st->import_bytes > DISK_IMPORT_MARGIN_BYTES && i < c->n; i++) {
         uint64_t id = c->members[i].id;
         struct msg_disk d = id == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, id);
-        if (d.total_bytes && d.free_bytes < disk_low_water_bytes(d.total_bytes) + YIELD_BYTES && member_health(n, r, id).stores)
+        if (d.total_bytes && d.free_bytes < disk_low_water_bytes(d.total_bytes) + DISK_IMPORT_MARGIN_BYTES && member_health(n, r, id).stores)
             return true;
     }
     return false;

@@ -7,7 +7,6 @@
 #define LONG_JOBS_WITH_A_TRIM_MAX 2u /* of these and flushes; those may be more, for the logs wait for them */
 #define TRIM_ROUND_US 3000000u       /* between two looks at all shards of a replica */
 #define TRIM_HURRIED_US 200000u      /* From the collection of a deleted file to the next round, if space is short. */
-#define TRIM_ROOM_BYTES (4ull << 30) /* Space is short below this, if that is also below a tenth of the disk. */
 
 static bool may_begin(const struct node *n, const struct replica *r)
 {
@@ -35,7 +34,7 @@ static enum trim_phase first_phase(struct node *n, struct replica *r)
 /* Logs and compactions take space and give it back, so a filled disk is below the low-water mark only now and then. */
 static bool space_is_short(const struct node *n, const struct replica *r)
 {
-    return (n->disk_total && n->disk_free < 2 * disk_low_water_bytes(n->disk_total)) || leadership_majority_is_full(n, r);
+    return (n->disk_total && n->disk_free < disk_mark_bytes(n->disk_total, MARK_RECLAIM)) || leadership_majority_is_full(n, r);
 }
 
 void trim_hurry(const struct node *n, struct replica *r) { r->trim.reclaim_until_us = n->now_us + OLD_VERSION_TTL_US; }
@@ -60,7 +59,7 @@ enum table_pressure trim_pressure(const struct node *n, const struct replica *r)
         return TABLE_REFUSES_WRITES;
     if (space_is_short(n, r) || replica_disk_full(n, r))
         return TABLE_DISK_FULL;
-    return n->disk_free < MIN(n->disk_total / 10, TRIM_ROOM_BYTES) ? TABLE_SPACE_SHORT : TABLE_HAS_ROOM;
+    return n->disk_free < disk_mark_bytes(n->disk_total, MARK_EARLY_TRIM) ? TABLE_SPACE_SHORT : TABLE_HAS_ROOM;
 }
 
 /* A later round takes these shards again. */

@@ -9,8 +9,6 @@
 #define FLUSH_RETRY_US 1000000u
 #define COMPACT_GAP_US 1000000u
 #define GROWTH_PARTS 32u
-#define RESERVE_BYTES_MIN (2 * DISK_LOW_WATER_BYTES)
-#define RESERVE_BYTES_MAX (4ull << 30)
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
 
 /* The rows of a log need space in the table before the log can give its own back. So logs get shorter as the disk fills up. */
@@ -18,7 +16,7 @@ static uint64_t space_bound(const struct node *n)
 {
     if (!n->disk_total)
         return UINT64_MAX;
-    uint64_t spare = n->disk_free - MIN(n->disk_free, DISK_LOW_WATER_BYTES);
+    uint64_t spare = n->disk_free - MIN(n->disk_free, disk_mark_bytes(n->disk_total, MARK_SHORT_LOGS));
     return MAX(spare / 2, LOGS_ON_FULL_DISK_BYTES);
 }
 
@@ -138,7 +136,7 @@ static bool log_is_too_long(const struct node *n, const struct replica *r)
  * Longer logs count only with the size of this one: they go first, and that may be enough. */
 static bool log_lacks_room(const struct node *n, const struct replica *r)
 {
-    uint64_t wanted = MAX(RESERVE_BYTES_MIN, MIN(n->disk_total / 10, RESERVE_BYTES_MAX));
+    uint64_t wanted = disk_mark_bytes(n->disk_total, MARK_ABSENT_LOG);
     const uint64_t own = replica_log_space(r);
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const uint64_t other = replica_log_space(n->replicas[i]);

@@ -4,8 +4,6 @@
 
 #include "node/node.h"
 
-#define LOGS_ON_FULL_DISK_BYTES (4u << 20) /* So much of all logs may stay unflushed for good. */
-
 struct compact {
     bool flushing;  /* A NODE_FLUSH is in flight. It covers the entries up to flush_index. */
     bool resetting; /* A NODE_RESET_LOG is in flight. */

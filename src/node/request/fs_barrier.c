@@ -72,7 +72,7 @@ static enum rgkv_err check_ready(struct node *n, struct replica *r, const struct
     enum rgkv_err err = leadership_room(n, r);
     if (err)
         return err == RGKV_NO_SPACE ? err : RGKV_MOVING;
-    return n->disk_free < disk_snapshot_reserve_bytes(n->disk_total) ? RGKV_NO_SPACE : RGKV_OK;
+    return n->disk_free < disk_mark_bytes(n->disk_total, MARK_SNAPSHOT) ? RGKV_NO_SPACE : RGKV_OK;
 }
 
 static void probe(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)

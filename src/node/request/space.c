@@ -6,7 +6,6 @@
 #include "node/internal.h"
 
 #define RECORD_BYTES_MAX 8192u            /* Of a record, or of a transaction with one. */
-#define KEPT_FOR_VOLUMES_BYTES (4u << 20) /* Records and redirects leave so much of the room for overwrites (V12). */
 
 /* An empty put that cannot create its file. */
 static bool only_empties(const struct kv_request *q)
@@ -95,7 +94,7 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
         return RGKV_OK;
     enum rgkv_err err = leadership_room(n, r);
     if (err == RGKV_NO_SPACE && n->view.n_groups > 1 && serves_other_group(q) &&
-        member_disks_room(n, r, MARK_RESERVE) > KEPT_FOR_VOLUMES_BYTES)
+        member_disks_room(n, r, MARK_RESERVE) > DISK_RECORD_MARGIN_BYTES)
         return RGKV_OK;
     return !err || may_use_reserve(r, q) ? RGKV_OK : err;
 }

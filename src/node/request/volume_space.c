@@ -84,7 +84,7 @@ enum rgkv_err volume_space_check(struct node *n, struct replica *r, const struct
     struct change c;
     bool checked = batch_checked_change(q->data, &c);
     uint64_t room_bytes = replica_disk_full(n, r) ? 0 : member_disks_room(n, r, MARK_LOW_WATER);
-    if (room_bytes > DISK_LOW_WATER_BYTES + (checked ? c.length : 0)) {
+    if (room_bytes > DISK_BATCH_MARGIN_BYTES + (checked ? c.length : 0)) {
         s->n = 0;
         return RGKV_OK;
     }

@@ -4,13 +4,12 @@
 #define WORTH_PARTS 4u  /* Room for this part of the missing rows is worth a pass. They may compress. */
 #define PAUSE_PASSES 4u /* Without it, the pause is so many times as long as the last pass. */
 #define PAUSE_US_MIN 5000000u
-#define COMPACTION_ROOM_BYTES (1ull << 30)
 
 /* A compaction writes its output first. A disk that was filled before it would never get its garbage back. */
-static uint64_t ample_reserve(const struct node *n) { return MIN(COMPACTION_ROOM_BYTES, n->disk_total / 4); }
+static uint64_t ample_reserve(const struct node *n) { return disk_mark_bytes(n->disk_total, MARK_REBUILD); }
 
 /* This is below the low-water mark, up to which the others fill their disks. */
-static uint64_t tight_reserve(const struct node *n) { return MIN(DISK_LOW_WATER_BYTES / 2, n->disk_total / 16); }
+static uint64_t tight_reserve(const struct node *n) { return disk_mark_bytes(n->disk_total, MARK_LAST_REBUILD); }
 
 static uint64_t spare_bytes(const struct node *n, const struct rebuild_room *room, bool tight)
 {

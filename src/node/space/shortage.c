@@ -1,16 +1,9 @@
 #include "node/internal.h"
 
 #define FRESH_US 5000000u
-#define SHORT_DISK_PARTS 16u /* On a tiny disk, these fractions of its size replace the thresholds. */
-#define FITS_DISK_PARTS 8u
 #define ESTIMATE_PARTS 8u /* A table may be 1/8 larger than the estimate of its data. */
 
-static uint64_t kept_bytes(uint64_t total_bytes)
-{
-    return MIN(disk_mark_bytes(total_bytes, MARK_ACCEPTED), total_bytes / SHORT_DISK_PARTS);
-}
-
-bool shortage_on(struct msg_disk disk) { return disk.free_bytes < kept_bytes(disk.total_bytes); }
+bool shortage_on(struct msg_disk disk) { return disk.free_bytes < disk_mark_bytes(disk.total_bytes, MARK_SHORTAGE); }
 
 static bool is_fresh(const struct node *n, const struct replica *r)
 {
@@ -29,14 +22,14 @@ static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
     return (int64_t)MAX(own * ratio - needed, held - needed - needed / ESTIMATE_PARTS);
 }
 
-/* All groups share the disk, so their gains are added up. Free space beyond kept_bytes() does not count: a disk that is
+/* All groups share the disk, so their gains are added up. Free space above MARK_SHORTAGE does not count: a disk that is
  * short of room despite such space has a quota, and only deletions show that the data fits. */
 static bool data_fits(const struct node *n, const struct replica *r)
 {
-    int64_t room = (int64_t)MIN(n->disk_free, kept_bytes(n->disk_total));
+    int64_t room = (int64_t)MIN(n->disk_free, disk_mark_bytes(n->disk_total, MARK_SHORTAGE));
     for (unsigned i = 0; i < n->n_replicas; i++)
         room += is_fresh(n, n->replicas[i]) ? n->replicas[i]->shortage.gain_bytes : 0;
-    uint64_t wanted = MIN(disk_low_water_bytes(n->disk_total), n->disk_total / FITS_DISK_PARTS);
+    uint64_t wanted = disk_mark_bytes(n->disk_total, MARK_COMEBACK);
     return n->disk_total && r->shortage.gain_bytes > 0 && room >= (int64_t)wanted;
 }
 

@@ -71,10 +71,10 @@ static void path_of(const struct wal_spares *s, const struct spare_file *f, char
 
 /* ---- space ---- */
 
-/* Even with all spares, the disk stays far above the highest threshold of free space. */
+/* Even with all spares, the disk stays far above the marks at which it warns or refuses. */
 static bool is_ample(const struct wal_spares *s, uint64_t free_bytes, uint64_t total_bytes)
 {
-    return free_bytes + s->held_bytes >= 2 * disk_step_reserve_bytes(total_bytes) + s->bytes_max;
+    return free_bytes + s->held_bytes >= disk_mark_bytes(total_bytes, MARK_SPARES) + s->bytes_max;
 }
 
 static void delete_files(struct wal_spares *s)

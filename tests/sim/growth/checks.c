@@ -43,7 +43,7 @@ static void check_room(struct sim *s, const struct ctrl_view *v, uint64_t node, 
     uint64_t used_bytes = machine_weight(s, v, m->index);
     if (s->now_us > d->foreign_since_us + REPORTED_US)
         used_bytes += d->foreign_bytes;
-    if (incoming_bytes && used_bytes + incoming_bytes + disk_step_reserve_bytes(d->total_bytes) > d->total_bytes)
+    if (incoming_bytes && used_bytes + incoming_bytes + disk_mark_bytes(d->total_bytes, MARK_STEP) > d->total_bytes)
         sim_fail(s, "growth: a step copies %lu MiB to %s, which uses %lu of %lu MiB", incoming_bytes / MIB(1), m->addr,
                  used_bytes / MIB(1), d->total_bytes / MIB(1));
 }

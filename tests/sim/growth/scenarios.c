@@ -128,7 +128,7 @@ static void grows_and_shrinks(struct sim *s)
     for (unsigned i = 0; i < 6; i++) {
         uint64_t total_bytes = s->growth->disks[i].total_bytes;
         expect(s, weight_on(s, i), "each machine holds data");
-        expect(s, weight_on(s, i) + disk_step_reserve_bytes(total_bytes) <= total_bytes, "each disk has room");
+        expect(s, weight_on(s, i) + disk_mark_bytes(total_bytes, MARK_STEP) <= total_bytes, "each disk has room");
     }
     stays_idle(s, "a settled cluster takes no step");
     weigh(s, 500);

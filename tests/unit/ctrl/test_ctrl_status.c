@@ -1,4 +1,5 @@
 /* The judgement of a cluster of three machines with one group, over simulated time. */
+#include "base/disk_marks.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* The shard of a new volume or directory. Groups 1 to 3 have three disks each, and hold the shards in turn. */
+#include "base/disk_marks.h"
 #include "tests/unit/unit.h"
 
 #include "fuse/core/state/shard_choice.h"

@@ -1,4 +1,5 @@
 /* The figures of df. */
+#include "base/disk_marks.h"
 #include "tests/unit/unit.h"
 
 #include "fuse/core/state/space.h"

@@ -1,6 +1,7 @@
 /* The ballast, on a disk that has no other file. */
 #include "tests/unit/unit.h"
 
+#include "base/disk_marks.h"
 #include "store/ballast.h"
 
 #define MIB (1ull << 20)
@@ -63,8 +64,8 @@ static void neither_a_full_disk_nor_an_ample_one_gets_it(void **state)
     struct ballast *b = ballast_new(&disk, ".");
     disk_bytes = 64 * MIB;
     assert_int_equal(free_mib(b, 0), 60);
-    disk_bytes = BALLAST_BELOW_BYTES;
-    assert_int_equal(free_mib(b, 0), BALLAST_BELOW_BYTES / MIB);
+    disk_bytes = disk_mark_bytes(0, MARK_BALLAST);
+    assert_int_equal(free_mib(b, 0), disk_bytes / MIB);
     assert_int_equal(used_bytes, 0);
     ballast_free(b);
 }

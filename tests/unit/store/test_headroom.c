@@ -1,6 +1,7 @@
 /* The headroom, on a disk that has one other writer. */
 #include "tests/unit/unit.h"
 
+#include "base/disk_marks.h"
 #include "store/headroom.h"
 
 #define MIB (1ull << 20)

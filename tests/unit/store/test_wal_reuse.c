@@ -303,7 +303,7 @@ static void assert_all_goes(struct world *w, uint64_t now_us)
 static void a_short_disk_gets_all_back_and_the_log_keeps_its_reserve(void **state)
 {
     struct world *w = *state;
-    uint64_t free_bytes = disk_step_reserve_bytes(TOTAL_BYTES) + BOUND_BYTES;
+    uint64_t free_bytes = disk_mark_bytes(TOTAL_BYTES, MARK_STEP) + BOUND_BYTES;
     begin_reuse(w);
     fill_segments(w, 2);
     assert_int_equal(wal_spares_free_bytes(w->options.spares, free_bytes, TOTAL_BYTES), free_bytes);
