@@ -1,4 +1,4 @@
-/* Free space: all thresholds (the *marks*), and the space that a node sets aside. A new
+/* Free space: all thresholds (the *marks*), the space that a node sets aside, and the room for a new copy. A new
  * threshold belongs here, and tests/source/check-layers.sh refuses one elsewhere. src/RULES.md has the rules.
  *
  * A filling disk meets the marks from top to bottom. The figures are free MiB, on disks of three sizes:
@@ -122,5 +122,22 @@ static inline uint64_t disk_mark_bytes(uint64_t total_bytes, enum disk_mark mark
 /* The sizes of the files of store/ballast.h and store/headroom.h. */
 static inline uint64_t disk_ballast_bytes(uint64_t total_bytes) { return MIN(total_bytes / 16, BALLAST_BYTES_MAX); }
 static inline uint64_t disk_headroom_bytes(uint64_t total_bytes) { return MIN(total_bytes / 64, HEADROOM_BYTES_MAX); }
+
+/* ---- the room for a new copy (P126) ---- */
+
+/* The room that a new copy of `data_bytes` needs above a mark: STEP while growth is on, and LOW_WATER otherwise. The
+ * sixteenth is for the copy's log, and for an error of the estimate. */
+static inline uint64_t disk_copy_bytes(uint64_t data_bytes) { return data_bytes + data_bytes / 16; }
+
+/* A shard that moves needs more, because its rows pass through the log and the upper levels of a table that is in use.
+ * That log shrinks to about DISK_MOVE_LOG_BYTES as the disk fills. */
+#define DISK_MOVE_LOG_BYTES (16u << 20)
+static inline uint64_t disk_move_bytes(uint64_t data_bytes)
+{
+    return disk_copy_bytes(data_bytes) + data_bytes / 16 + MIN(data_bytes, DISK_MOVE_LOG_BYTES);
+}
+
+/* A whole table that has filled the disk has shown that the estimate was too low, so its next attempt needs more. */
+static inline uint64_t disk_retry_bytes(uint64_t data_bytes) { return data_bytes + data_bytes / 4; }
 
 #endif

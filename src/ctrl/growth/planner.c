@@ -16,10 +16,10 @@
  *
  * The other steps give a machine its first group, remove a group that no machine needs, or deal out empty shards. */
 #include "base/array.h"
+#include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/growth/crowding.h"
 #include "ctrl/growth/planner.h"
-#include "ctrl/plan/plan_room.h"
 
 #include <float.h>
 #include <limits.h>
@@ -33,7 +33,6 @@
 /* Steps are ranked as if each also copied this part of the source's group. So a large step goes before many
  * small ones. */
 #define RANK_COST_PARTS 16.0
-#define MEMBER_SLACK_PARTS 16u /* A new member needs this part of its data as further room, for its log. */
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
 #define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by 1/8 of the group's size. */
 #define HEADROOM_PARTS 4u      /* If possible, evictions leave room for the group to grow by 1/4 during its copy. */
@@ -117,8 +116,6 @@ static bool may_receive(const struct search *s, const struct layout_group *to, u
     return true;
 }
 
-static uint64_t member_needs_bytes(const struct layout_group *g) { return g->bytes + g->bytes / MEMBER_SLACK_PARTS; }
-
 /* The room that the disk lacks for `needed_bytes`, once deleted data has freed its space. */
 static uint64_t shortfall(const struct layout_disk *d, uint64_t needed_bytes)
 {
@@ -149,7 +146,7 @@ static void try_replacing(struct search *s, const struct layout_group *g, unsign
     const struct layout_disk *old = &s->l->disks[replaced];
     for (unsigned disk = 0; disk < s->l->n_disks; disk++) {
         const struct layout_disk *d = &s->l->disks[disk];
-        if (!may_join(s, g, disk, replaced, member_needs_bytes(g)))
+        if (!may_join(s, g, disk, replaced, disk_copy_bytes(g->bytes)))
             continue;
         double rank = rank_of(s, g, relief(old, g->bytes) - cost(d, g->bytes), (double)g->bytes);
         if (is_best(s, rank) &&
@@ -191,7 +188,7 @@ static double gain_of_move(const struct layout *l, const struct layout_group *fr
 static bool choose_founders(const struct search *s, struct layout_group *g, const struct layout_group *from,
                             uint64_t bytes)
 {
-    const uint64_t needed_bytes = plan_move_needs_bytes(bytes) + LAYOUT_GROUP_BYTES;
+    const uint64_t needed_bytes = disk_move_bytes(bytes) + LAYOUT_GROUP_BYTES;
     while (g->n < s->l->copies) {
         unsigned best = NO_DISK;
         for (unsigned disk = 0; disk < s->l->n_disks; disk++)
@@ -236,14 +233,14 @@ static void try_moving(struct search *s, const struct layout_shard *shard)
     if (shard->is_empty || !is_source(s, from))
         return;
     ARRAY_FOR_EACH(const struct layout_group, to, s->l->groups, s->l->n_groups)
-        if (to != from && !to->is_busy && may_receive(s, to, from->n, plan_move_needs_bytes(bytes)) &&
+        if (to != from && !to->is_busy && may_receive(s, to, from->n, disk_move_bytes(bytes)) &&
             move_improves(s, shard, to, WEIGHT_OF_MOVE))
             s->best = (struct growth_step){STEP_MOVE, s->reason, to->gid, .n_shards = 1, .shards = {shard->number}};
     if (s->reason == REASON_DRAIN && s->best.kind)
         return;
     /* A drain keeps the shard on its other disks, because the free disks are needed for the drained copies. */
     for (unsigned i = 0; s->reason == REASON_DRAIN && i < from->n; i++)
-        if (may_join(s, &founded, from->disks[i], NO_DISK, plan_move_needs_bytes(bytes) + LAYOUT_GROUP_BYTES))
+        if (may_join(s, &founded, from->disks[i], NO_DISK, disk_move_bytes(bytes) + LAYOUT_GROUP_BYTES))
             founded.disks[founded.n++] = from->disks[i];
     if (choose_founders(s, &founded, from, bytes) && move_improves(s, shard, &founded, WEIGHT_OF_FOUNDING)) {
         s->best = founding(s, &founded);
@@ -297,14 +294,14 @@ static void try_larger_disk(struct search *s, const struct layout_group *group, 
     struct growth_step first = no_step;
     uint64_t copied_bytes = g->bytes;
     while (!relieves(&trial, g, old, disk, g->bytes + g->bytes / HEADROOM_PARTS)) {
-        if (relieves(&trial, g, old, disk, member_needs_bytes(g)))
+        if (relieves(&trial, g, old, disk, disk_copy_bytes(g->bytes)))
             trial.disks[old].use = USE_NONE; /* The group needs its headroom on the old disk, too. */
         struct growth_step eviction = evict(&trial, disk, &copied_bytes);
         if (!eviction.kind)
             break;
         first = first.kind ? first : eviction;
     }
-    if (is_best(s, -(double)copied_bytes) && relieves(&trial, g, old, disk, member_needs_bytes(g))) {
+    if (is_best(s, -(double)copied_bytes) && relieves(&trial, g, old, disk, disk_copy_bytes(g->bytes))) {
         s->best = first.kind ? first : replacement(s, g, old, disk);
         s->best_rank = -(double)copied_bytes;
     }
@@ -350,7 +347,7 @@ static uint64_t least_shortfall(const struct search *s, unsigned disk)
         for (unsigned i = 0; i < g->n; i++)
             if (layout_disk_drains(&s->l->disks[g->disks[i]]) && is_source(s, g) &&
                 may_join(s, g, disk, g->disks[i], 0))
-                least = MIN(least, shortfall(d, member_needs_bytes(g)));
+                least = MIN(least, shortfall(d, disk_copy_bytes(g->bytes)));
     return least;
 }
 
@@ -392,7 +389,7 @@ static uint64_t force_member(struct layout *l, const struct layout_group *g, uns
             best = &l->disks[disk];
     if (!best)
         return UINT64_MAX;
-    uint64_t missing = shortfall(best, member_needs_bytes(g));
+    uint64_t missing = shortfall(best, disk_copy_bytes(g->bytes));
     l->disks[best - l->disks].limit_bytes += missing;
     layout_apply(l, &(struct growth_step){STEP_REPLACE, .gid = g->gid, .nodes = {l->disks[replaced].node, best->node}});
     return missing;
@@ -421,7 +418,7 @@ struct growth_step planner_new_machine(const struct layout *l)
     const struct search s = {l, REASON_NEW_MACHINE};
     for (unsigned disk = 0; disk < l->n_disks; disk++) {
         struct layout_group g = {.n = 1, .disks = {disk}};
-        if (!l->disks[disk].n_groups && takes_bytes(&s, &l->disks[disk], plan_move_needs_bytes(STEP_COST_BYTES)) &&
+        if (!l->disks[disk].n_groups && takes_bytes(&s, &l->disks[disk], disk_move_bytes(STEP_COST_BYTES)) &&
             choose_founders(&s, &g, &(struct layout_group){0}, LAYOUT_GROUP_BYTES))
             return founding(&s, &g);
     }
@@ -487,7 +484,7 @@ static struct growth_step merge(const struct layout *l)
     s.best.gid = to->gid;
     ARRAY_FOR_EACH(const struct layout_shard, shard, l->shards, l->n_shards) {
         const struct layout_group *from = &l->groups[shard->group];
-        uint64_t more_bytes = shard->is_empty ? 0 : plan_move_needs_bytes(shard->bytes);
+        uint64_t more_bytes = shard->is_empty ? 0 : disk_move_bytes(shard->bytes);
         if (from == to || s.best.n_shards == STEP_SHARDS_MAX ||
             !may_receive(&s, to, from->n, needed_bytes + more_bytes))
             continue;
@@ -526,7 +523,7 @@ struct blockage planner_blockage(const struct layout *l)
     uint64_t needed_bytes = 0;
     for (unsigned i = l->n_shards; !s.best.kind && i-- > 0;) {
         s.roomy = &l->groups[l->shards[i].group];
-        needed_bytes = plan_move_needs_bytes(l->shards[i].bytes) + LAYOUT_GROUP_BYTES;
+        needed_bytes = disk_move_bytes(l->shards[i].bytes) + LAYOUT_GROUP_BYTES;
         try_moving(&s, &l->shards[i]);
     }
     for (unsigned disk = 0; s.best.kind && disk < l->n_disks; disk++) {

@@ -5,8 +5,6 @@
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_room.h"
 
-#define HEADROOM_PERCENT 10u
-
 /* With growth the sizes are those of the tables. Else they are the sizes of the files, in which holes and clones count,
  * so the space in use on the leader's disk is the bound. */
 uint64_t fleet_copy_bytes(const struct fleet *f, const struct plan_leader *l)
@@ -32,7 +30,7 @@ static uint64_t kept_bytes(const struct fleet *f, const struct plan_node *n, uin
 
 uint64_t fleet_needed_bytes(const struct fleet *f, const struct plan_node *n, uint64_t bytes)
 {
-    return bytes + bytes / 100 * HEADROOM_PERCENT + kept_bytes(f, n, bytes);
+    return disk_copy_bytes(bytes) + kept_bytes(f, n, bytes);
 }
 
 static bool has_room_for(const struct fleet *f, const struct plan_node *n, const struct ctrl_group *g)

@@ -2,10 +2,6 @@
 
 #include "base/disk_marks.h"
 
-#define ESTIMATE_PARTS 8u /* A copy may take an eighth more than its original. */
-/* Rows pass through the log, which shrinks to about this as the disk fills (node/log/compact.c). */
-#define SHORT_LOG_BYTES (16u << 20)
-
 bool plan_sizes_are_known(const struct plan_leader *l) { return l->replica && l->replica->has_sizes; }
 
 uint64_t plan_shard_table_bytes(const struct plan_leader *l, uint32_t shard)
@@ -20,11 +16,6 @@ uint64_t plan_node_table_bytes(const struct plan_node *n)
     for (unsigned i = 0; i < n->report.n_replicas; i++)
         bytes += n->report.replicas[i].table_bytes;
     return bytes;
-}
-
-uint64_t plan_move_needs_bytes(uint64_t table_bytes)
-{
-    return table_bytes + table_bytes / ESTIMATE_PARTS + MIN(table_bytes, SHORT_LOG_BYTES);
 }
 
 /* ---- copies under way ---- */
@@ -119,7 +110,7 @@ static uint64_t usable_bytes(const struct plan_node *n, const struct ctrl_report
     uint64_t log_bytes = own ? own->disk_bytes : 0;
     if (is_running)
         return MAX(n->report.disk_free, plan_metric(n, CTRL_METRIC_DISK_FREE_SOON)) + log_bytes;
-    return n->report.disk_free + log_bytes - MIN(log_bytes, SHORT_LOG_BYTES);
+    return n->report.disk_free + log_bytes - MIN(log_bytes, DISK_MOVE_LOG_BYTES);
 }
 
 /* A move needs more room to begin than to go on, so that a move that has given way does not begin again at once. */
@@ -139,7 +130,7 @@ struct plan_shortfall plan_room_shortfall(const struct plan_room *room, uint32_t
         if (!n || !n->report.disk_total || m->state == CTRL_MEMBER_LEAVING)
             continue;
         uint64_t incoming = incoming_bytes(room, m->node);
-        uint64_t needed = s->target ? incoming : plan_move_needs_bytes(incoming + bytes);
+        uint64_t needed = s->target ? incoming : disk_move_bytes(incoming + bytes);
         uint64_t usable = usable_bytes(n, plan_replica(n, g->gid, g->incarnation, m->id), s->target != 0);
         needed += disk_low_water_bytes(n->report.disk_total) + MIN(bytes, DISK_MOVE_MARGIN_BYTES);
         if (needed > usable + worst.bytes)

@@ -12,8 +12,6 @@ uint64_t plan_shard_table_bytes(const struct plan_leader *l, uint32_t shard);
 uint64_t plan_node_table_bytes(const struct plan_node *n);
 /* The bytes that running moves and joining members have yet to write to the node's disk. */
 uint64_t plan_incoming_bytes(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t node, uint64_t now_us);
-/* The free space that a disk needs to receive a shard with so many bytes in its table. */
-uint64_t plan_move_needs_bytes(uint64_t table_bytes);
 
 struct plan_shortfall {
     uint64_t node; /* The member's node that lacks the most, or 0. */

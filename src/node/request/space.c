@@ -5,7 +5,7 @@
 #include "node/core/list_guard.h"
 #include "node/internal.h"
 
-#define RECORD_BYTES_MAX 8192u            /* Of a record, or of a transaction with one. */
+#define RECORD_BYTES_MAX 8192u /* Of a record, or of a transaction with one. */
 
 /* An empty put that cannot create its file. */
 static bool only_empties(const struct kv_request *q)

@@ -1,6 +1,8 @@
 /* Only an attempt shows how well a table compresses, so the first one is always made. */
 #include "node/space/room.h"
 
+#include "base/disk_marks.h"
+
 #define SHOWN_US 10000000u /* A leader offers its snapshot again much sooner, unless the log will do after all. */
 #define GARBAGE_US 600000000u
 
@@ -11,7 +13,7 @@ static uint64_t needed_bytes(const struct room *room, uint64_t table_bytes, uint
     uint64_t bytes = table_bytes;
     if (now_us < room->failed_us + GARBAGE_US)
         bytes += f->received_bytes - MIN(f->received_bytes, f->table_bytes);
-    return bytes + bytes / 4;
+    return disk_retry_bytes(bytes);
 }
 
 uint64_t room_failed(struct room *room, const struct room_attempt *attempt, uint64_t now_us)

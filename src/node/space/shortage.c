@@ -1,7 +1,6 @@
 #include "node/internal.h"
 
 #define FRESH_US 5000000u
-#define ESTIMATE_PARTS 8u /* A table may be 1/8 larger than the estimate of its data. */
 
 bool shortage_on(struct msg_disk disk) { return disk.free_bytes < disk_mark_bytes(disk.total_bytes, MARK_SHORTAGE); }
 
@@ -19,7 +18,7 @@ static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
                            replica_log_space(r));
     double own = (double)r->shortage.data_bytes, ratio = held < own ? held / own : 1;
     double needed = (double)MIN(leader_bytes, (uint64_t)INT64_MAX / (4 * REPLICAS_MAX)) * ratio;
-    return (int64_t)MAX(own * ratio - needed, held - needed - needed / ESTIMATE_PARTS);
+    return (int64_t)MAX(own * ratio - needed, held - (double)disk_copy_bytes((uint64_t)needed));
 }
 
 /* All groups share the disk, so their gains are added up. Free space above MARK_SHORTAGE does not count: a disk that is

@@ -7,7 +7,10 @@
 #define TOTAL_BYTES_MIN (100 * MIB)
 #define TOTAL_BYTES_MAX UINT64_C(20000000000000)
 
-#define ROW(mark, margin, has_bar, ...) {#mark " + " #margin, MARK_##mark, margin, has_bar, {__VA_ARGS__}}
+#define ROW(mark, margin, has_bar, ...)                                                                                \
+    {                                                                                                                  \
+#mark " + " #margin, MARK_##mark, margin, has_bar, { __VA_ARGS__ }                                             \
+    }
 
 static const uint64_t drawn_totals[] = {2 * GIB, 32 * GIB, 4096 * GIB};
 static const struct row {

@@ -2,7 +2,9 @@
 #include <stdio.h>
 
 #include "ctrl/growth/input.h"
+#include "ctrl/growth/outlook.h"
 #include "ctrl/machines/admin.h"
+#include "ctrl/machines/internal.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
@@ -135,6 +137,18 @@ static void a_running_machine_that_cannot_drain_has_the_missing_bytes(void **sta
     expect(true, "h1:1 cannot leave: the other machines lack ");
 }
 
+/* Node 4 has 47.5 GiB above MARK_STEP. */
+static void P126_a_copy_fits_for_healing_exactly_if_it_fits_for_the_planner(void **state)
+{
+    for (f.shard_gib[0] = 42; f.shard_gib[0] <= 46; f.shard_gib[0]++) {
+        expect(true, "growth");
+        const struct fleet fleet = fleet_of(ctrl_view(f.w.c), f.plan, f.now_us);
+        const bool fits = f.shard_gib[0] <= 44;
+        assert_int_equal(growth_forecast_drain(&fleet, 1).missing_bytes == 0, fits);
+        assert_int_equal(fleet_judge_successor(&fleet, 1, 4).fitness, fits ? FIT_NOW : FIT_NO_ROOM);
+    }
+}
+
 static void disks_without_room_for_a_second_copy_are_named(void **state)
 {
     for (unsigned i = 0; i < SHARDS; i++)
@@ -182,6 +196,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_large_directory_is_named_only_to_readers_of_names, setup, teardown),
         cmocka_unit_test_setup_teardown(a_running_machine_that_cannot_drain_has_the_missing_bytes, setup, teardown),
+        cmocka_unit_test_setup_teardown(P126_a_copy_fits_for_healing_exactly_if_it_fits_for_the_planner, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
         cmocka_unit_test_setup_teardown(the_copy_of_a_new_member_is_missing_until_it_arrives, setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_joins_for_balancing_needs_no_attention, setup, teardown),

@@ -226,6 +226,16 @@ static void a_follower_wants_a_snapshot_once_the_data_fits(void **state)
     assert_int_equal(must_go, 0);
 }
 
+/* The 201 MiB must hold the copy above the low-water mark of 64 MiB, as for the controller. */
+static void P126_a_follower_needs_the_room_of_a_new_copy(void **state)
+{
+    fill(false);
+    leader_has(130 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(wishes, 0);
+    leader_has(128 * MIB, 5000000);
+    assert_true(wishes > 0);
+}
+
 static void a_marked_follower_wants_its_next_pass(void **state)
 {
     fill(false);
@@ -495,6 +505,7 @@ int main(void)
         TEST(a_full_member_above_the_lowest_mark_gets_a_snapshot_unless_it_is_needed),
         TEST(a_full_leader_hands_over_again_soon_after_an_upgrade),
         TEST(a_follower_wants_a_snapshot_once_the_data_fits),
+        TEST(P126_a_follower_needs_the_room_of_a_new_copy),
         TEST(a_marked_follower_wants_its_next_pass),
         TEST(a_copy_without_a_free_byte_must_go_once_the_data_fits),
         TEST(a_copy_is_deleted_although_its_write_waits_for_space),
