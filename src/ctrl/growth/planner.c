@@ -35,7 +35,7 @@
 #define RANK_COST_PARTS 16.0
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
 #define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by 1/8 of the group's size. */
-#define HEADROOM_PARTS 4u      /* If possible, evictions leave room for the group to grow by 1/4 during its copy. */
+#define GROWTH_ROOM_PARTS 4u   /* If possible, evictions leave room for the group to grow by 1/4 during its copy. */
 #define NO_DISK UINT_MAX
 #define NO_RANK (-DBL_MAX)
 
@@ -293,9 +293,9 @@ static void try_larger_disk(struct search *s, const struct layout_group *group, 
     const struct layout_group *g = &trial.groups[group - s->l->groups];
     struct growth_step first = no_step;
     uint64_t copied_bytes = g->bytes;
-    while (!relieves(&trial, g, old, disk, g->bytes + g->bytes / HEADROOM_PARTS)) {
+    while (!relieves(&trial, g, old, disk, g->bytes + g->bytes / GROWTH_ROOM_PARTS)) {
         if (relieves(&trial, g, old, disk, disk_copy_bytes(g->bytes)))
-            trial.disks[old].use = USE_NONE; /* The group needs its headroom on the old disk, too. */
+            trial.disks[old].use = USE_NONE; /* The group needs room to grow on the old disk, too. */
         struct growth_step eviction = evict(&trial, disk, &copied_bytes);
         if (!eviction.kind)
             break;

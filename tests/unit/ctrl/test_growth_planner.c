@@ -401,7 +401,7 @@ static void small_groups_make_way_for_a_directory_that_outgrows_its_disk(void **
     assert_true(largest_fill() < 0.7);
 }
 
-static void evictions_for_headroom_spare_the_outgrown_disk(void **state)
+static void evictions_for_room_to_grow_spare_the_outgrown_disk(void **state)
 {
     begin(3, (uint64_t[]){105 * GIB, 900 * GIB, 900 * GIB});
     fill_shards(1, 75 * GIB);
@@ -523,7 +523,7 @@ int main(void)
         TEST(a_fourth_machine_relieves_three_that_are_90_percent_full),
         TEST(disks_without_room_for_a_second_copy_are_named),
         TEST(small_groups_make_way_for_a_directory_that_outgrows_its_disk),
-        TEST(evictions_for_headroom_spare_the_outgrown_disk),
+        TEST(evictions_for_room_to_grow_spare_the_outgrown_disk),
         TEST(a_large_directory_goes_to_smaller_disks_if_two_share_a_full_one),
         TEST(a_full_group_gives_up_its_empty_shards),
         TEST(two_disks_of_one_machine_get_no_two_copies),
