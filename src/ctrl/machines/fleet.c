@@ -209,7 +209,7 @@ bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g)
 
 bool fleet_member_is_down(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
-    return !fleet_hears(f, m->node) || plan_member_pace(f->plan, g->gid, m->id).cut_off_us;
+    return !fleet_hears(f, m->node) || plan_member_lag(f->plan, g->gid, m->id).cut_off_us;
 }
 
 const char *fleet_member_fault(const struct fleet *f, const struct ctrl_group *g, uint64_t member)

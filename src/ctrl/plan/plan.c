@@ -98,7 +98,7 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     plan_buried(&r);
     plan_members(&r);
     plan_unreachable(&r);
-    plan_paces_follow(&r);
+    plan_lags_follow(&r);
     plan_forget_since(p);
     mem_free(r.groups);
     return r.n;
@@ -127,7 +127,7 @@ void ctrl_plan_free(struct ctrl_plan *p)
     mem_free(p->repairs.backoffs);
     plan_progress_release(&p->progress);
     mem_free(p->unreachable);
-    plan_paces_release(&p->paces);
+    plan_lags_release(&p->lags);
     plan_memory_release(p);
     mem_free(p);
 }

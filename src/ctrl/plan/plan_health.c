@@ -62,7 +62,7 @@ bool plan_member_is_dependable(const struct plan_leader *l, uint64_t member)
     const struct ctrl_report_member *m = plan_member(l, member);
     if (MUTANT(sick_counted))
         return m && m->voter && m->recent;
-    if (m && plan_member_pace(l->plan, l->group->gid, member).is_stalled && !MUTANT(stalled_counted))
+    if (m && plan_member_lag(l->plan, l->group->gid, member).is_stalled && !MUTANT(stalled_counted))
         return false;
     return m && m->voter && health_is_dependable(plan_member_health(l->plan, l->group, member, l->now_us));
 }

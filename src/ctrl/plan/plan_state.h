@@ -8,7 +8,7 @@
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
  *   plan_health.c    whether each member stores, reads and keeps up
  *   plan_machines.c  which nodes run on one machine
- *   plan_pace.c      how well each member keeps up with its leader
+ *   plan_lag.c       how well each member keeps up with its leader
  *   plan_probe.c     silent nodes that still reply
  *   plan_reports.c   what nodes said, and whom to believe
  *   plan_memory.c    what was asked lately, and since when something is seen */
@@ -22,7 +22,7 @@
 #include "ctrl/plan/plan_duplicates.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_progress.h"
-#include "ctrl/plan/plan_pace.h"
+#include "ctrl/plan/plan_lag.h"
 #include "ctrl/plan/plan_probe.h"
 #include "ctrl/repair/memory.h"
 
@@ -120,7 +120,7 @@ struct ctrl_plan {
     struct plan_inventory inventory;
     struct machine_watches machines;
     struct growth_watch growth;
-    struct plan_paces paces;
+    struct plan_lags lags;
     struct plan_contacts contacts;
     struct plan_probes probes;
     struct plan_verification verification;

@@ -129,7 +129,7 @@ struct suspect {
     const struct plan_node *node;
     const struct ctrl_report_replica *replica; /* NULL: the node has not created it. */
     struct plan_leader leader;
-    struct member_pace pace;
+    struct member_lag lag;
     char group_name[32];
 };
 
@@ -194,9 +194,9 @@ static void add_slow(struct status *s, const struct suspect *x)
 {
     const struct ctrl_report *r = &x->node->report;
     struct problem *p = problem_add(&s->problems, PROBLEM_SLOW, r->addr, "%s is slow: ", r->addr);
-    if (x->pace.missed_percent)
+    if (x->lag.missed_percent)
         buf_printf(&p->text, "the leader of %s missed its replies %u%% of the last %u s", x->group_name,
-                   x->pace.missed_percent, PACE_WINDOW_SAMPLES * PACE_SAMPLE_US / 1000000);
+                   x->lag.missed_percent, LAG_WINDOW_SAMPLES * LAG_SAMPLE_US / 1000000);
     else
         buf_printf(&p->text, "its process stood still for %s", phrase_duration(r->stall_us).text);
     buf_printf(&p->advice, "Check its load, swap, disk and network. If another machine fails, it sets the pace.");
@@ -207,7 +207,7 @@ static void add_lagging(struct status *s, const struct suspect *x)
     const char *addr = x->member->addr;
     struct progress progress;
     struct problem *p = problem_add(&s->problems, PROBLEM_LAGGING, addr, "%s lags %s behind the leader of %s", addr,
-                                    phrase_duration(x->pace.lag_us).text, x->group_name);
+                                    phrase_duration(x->lag.lag_us).text, x->group_name);
     if (plan_progress_of_member(&x->leader, x->member->id, &progress)) {
         buf_printf(&p->text, ": ");
         progress_print(&progress, &p->text);
@@ -215,8 +215,8 @@ static void add_lagging(struct status *s, const struct suspect *x)
     buf_printf(&p->advice, "After an outage it catches up by itself. If it does not, check its disk and network.");
 }
 
-/* A machine is in several groups, and one sentence about its pace is enough. */
-static bool pace_is_named(const struct problems *list, const char *addr)
+/* A machine is in several groups, and one sentence about its lag is enough. */
+static bool lag_is_named(const struct problems *list, const char *addr)
 {
     ARRAY_FOR_EACH(const struct problem, p, list->all, list->n)
         if ((p->kind == PROBLEM_ONE_WAY || p->kind == PROBLEM_SLOW || p->kind == PROBLEM_LAGGING ||
@@ -227,16 +227,16 @@ static bool pace_is_named(const struct problems *list, const char *addr)
 }
 
 /* A member sends no reply while its write waits for space. judge_disks() names that cause. */
-static void judge_pace(struct status *s, const struct suspect *x)
+static void judge_lag(struct status *s, const struct suspect *x)
 {
-    if (x->pace.cut_off_us && plan_metric(x->node, CTRL_METRIC_DISK_FULL))
+    if (x->lag.cut_off_us && plan_metric(x->node, CTRL_METRIC_DISK_FULL))
         return;
-    bool stutters = x->node->report.stall_us >= STALL_SLOW_US || (x->pace.missed_percent && hears_leader(x));
-    if (x->pace.cut_off_us && !stutters)
+    bool stutters = x->node->report.stall_us >= STALL_SLOW_US || (x->lag.missed_percent && hears_leader(x));
+    if (x->lag.cut_off_us && !stutters)
         add_one_way(s, x);
-    else if (x->pace.cut_off_us || x->pace.missed_percent)
+    else if (x->lag.cut_off_us || x->lag.missed_percent)
         add_slow(s, x);
-    else if (x->pace.lag_us)
+    else if (x->lag.lag_us)
         add_lagging(s, x);
 }
 
@@ -247,19 +247,19 @@ static void judge_member(struct status *s, const struct status_group *g, const s
         return;
     x.replica = plan_replica(x.node, g->group.gid, g->group.incarnation, m->id);
     x.leader = status_leader(s, g);
-    x.pace = plan_member_pace(s->plan, g->group.gid, m->id);
+    x.lag = plan_member_lag(s->plan, g->group.gid, m->id);
     ctrl_group_name(g->group.gid, x.group_name);
     enum ailment cause = plan_member_ailment(s->plan, x.group, m->id, s->now_us);
     if (plan_is_old(x.node, x.group, m->id))
         add_old_copy(s, &x);
     else if (cause == AILMENT_DAMAGED || cause == AILMENT_FAILING || cause == AILMENT_SHORTAGE)
         return; /* judge_disks.c names these. */
-    else if (x.replica ? x.replica->lost : x.pace.cut_off_us != 0)
+    else if (x.replica ? x.replica->lost : x.lag.cut_off_us != 0)
         add_lost_replica(s, &x);
     else if (room_missing_bytes(&x))
         add_no_room(s, &x);
-    else if (x.replica && x.leader.replica && !pace_is_named(&s->problems, m->addr))
-        judge_pace(s, &x);
+    else if (x.replica && x.leader.replica && !lag_is_named(&s->problems, m->addr))
+        judge_lag(s, &x);
 }
 
 /* ---- cloned machines ---- */

@@ -224,7 +224,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
                         "lost machines and full disks show only in .ctrl/status until all nodes are upgraded");
         return;
     }
-    judge_disks(s); /* A hanging disk explains a machine's pace. */
+    judge_disks(s); /* A hanging disk explains a machine's lag. */
     judge_machines(s);
     judge_moves(s);
     judge_addresses(s);
