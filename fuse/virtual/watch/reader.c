@@ -127,7 +127,7 @@ static bool seek(struct watch_reader *r, uint64_t offset)
     return true;
 }
 
-static void pace(struct watch_reader *r)
+static void apply_backpressure(struct watch_reader *r)
 {
     size_t waiting = unread(r).len + r->held.len;
     bool pauses = waiting > (r->paused ? r->unread_max / 2 : r->unread_max);
@@ -148,7 +148,7 @@ static void reply_lines(struct watch_reader *r, struct read_call *c)
     }
     call_reply_data(&c->call, text);
     r->taken += text.len;
-    pace(r);
+    apply_backpressure(r);
 }
 
 static void stop_reading(struct call *c)
@@ -261,7 +261,7 @@ static void release_held(struct watch_reader *r)
     if (r->error == ENOBUFS)
         watch_line_print(WATCH_LINE_LOST, r->revision, buf_bytes(&r->path), NULL, &r->lines);
     wake(r);
-    pace(r);
+    apply_backpressure(r);
 }
 
 static void root_refreshed(struct call *call)
@@ -280,7 +280,7 @@ static void show(struct watch_reader *r, const struct watch_event *e)
     if (!print_event(r, e))
         return;
     if (r->root) {
-        pace(r);
+        apply_backpressure(r);
     } else if (!needs_root_mode(r) || root_is_current(r->m->root)) {
         release_held(r);
     } else {

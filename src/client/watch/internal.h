@@ -16,7 +16,7 @@
 #include <utlist.h>
 
 #include "base/hash_table.h"
-#include "client/watch/pace.h"
+#include "client/watch/batching.h"
 #include "client/watch/watcher.h"
 #include "kv/watch/protocol.h"
 
@@ -46,8 +46,8 @@ struct watch {
     struct watch_spec spec; /* Its bytes are in `key` and `name`. */
     struct buf key, name;
     enum watch_state state;
-    bool must_log; /* A KV_WATCH_JOIN has found no history, so the watch starts again with KV_WATCH. */
-    bool pauses;   /* It is paused, or will be when it has started. */
+    bool must_log;    /* A KV_WATCH_JOIN has found no history, so the watch starts again with KV_WATCH. */
+    bool pauses;      /* It is paused, or will be when it has started. */
     uint64_t present; /* The shard's revision at the start. */
     struct subscription *subscriptions;
     unsigned n_subscriptions, n_submitted, n_started;
@@ -72,7 +72,7 @@ struct stream {
     bool changed;      /* The filter is to be made anew: subscriptions have gone, or many have come. */
     bool renews;       /* A KV_WATCH is to be submitted. */
     struct pending poll, renewal;
-    struct pace pace;
+    struct batching batching;
     bool has_page;
     struct buf page;            /* The records of the last reply, */
     size_t page_read;           /* the bytes of them that were dispatched, */

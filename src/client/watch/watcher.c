@@ -179,7 +179,7 @@ static void page_arrived(struct watcher *w, struct stream *s, struct bytes data)
     struct watch_page page;
     watch_page_read(&r, &page);
     struct bytes records = r.rest;
-    pace_note_page(&s->pace, page.prompt, count_revisions(&r, s->position, page.position));
+    batching_note_page(&s->batching, page.prompt, count_revisions(&r, s->position, page.position));
     if (!r.ok || (page.lost && page.position <= s->position))
         watches_end_behind(w, s, UINT64_MAX, WATCH_END_FAILED, RGKV_PROTOCOL, "a node has sent malformed events");
     else if (page.lost)
