@@ -1,12 +1,12 @@
 #include "base/mutant.h"
 #include "raft/internal.h"
 
-#define SAMPLE_FACTOR 32u       /* A measurement takes this many times the bytes of RELAY_BYTES_MIN. */
-#define FORGIVEN_SAMPLES 8u     /* A chain that has carried this many times a measurement's bytes ends the back-off. */
-#define BACKOFF_SHIFT_MAX 8u    /* The longest back-off lasts for 1 GiB. */
-#define PACES_LAST_US 60000000u /* Then the followers are measured again. */
-#define TOLERANCE_PERCENT 125u  /* A time of up to this share of another one counts as equal. */
-#define END_SLOWER_MAX 4u       /* A follower that is slower still takes little bandwidth, and stays direct. */
+#define SAMPLE_FACTOR 32u    /* A measurement takes this many times the bytes of RELAY_BYTES_MIN. */
+#define FORGIVEN_SAMPLES 8u  /* A chain that has carried this many times a measurement's bytes ends the back-off. */
+#define BACKOFF_SHIFT_MAX 8u /* The longest back-off lasts for 1 GiB. */
+#define MEASUREMENT_LASTS_US 60000000u /* Then the followers are measured again. */
+#define TOLERANCE_PERCENT 125u         /* A time of up to this share of another one counts as equal. */
+#define END_SLOWER_MAX 4u              /* A follower that is slower still takes little bandwidth, and stays direct. */
 #define TARGET_WINDOW_BYTES (2ull * INFLIGHT_BYTES_MAX)
 #define RELAY_UNSYNCED_BYTES_MAX (6ull * INFLIGHT_BYTES_MAX)
 
@@ -114,7 +114,7 @@ static void route_end(struct raft *r, struct raft_peer *p)
     p->chain.route = (struct chain_route){0};
 }
 
-static void paces_forget(struct raft *r)
+static void measurement_forget(struct raft *r)
 {
     if (r->chain.relayed_bytes / FORGIVEN_SAMPLES >= SAMPLE_FACTOR * bytes_min(r))
         r->chain.failures = 0;
@@ -123,7 +123,7 @@ static void paces_forget(struct raft *r)
 
 void chain_fail(struct raft *r)
 {
-    paces_forget(r);
+    measurement_forget(r);
     ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers)
         route_end(r, p);
     r->chain.measurements_left = (1u << r->chain.failures) - 1;
@@ -134,8 +134,8 @@ void chain_fail(struct raft *r)
  * flapping member causes. When the measurement expires, each route ends once its entries are acknowledged. */
 void chain_review(struct raft *r)
 {
-    if (r->chain.n && r->now_us >= r->chain.measured_us + PACES_LAST_US)
-        paces_forget(r);
+    if (r->chain.n && r->now_us >= r->chain.measured_us + MEASUREMENT_LASTS_US)
+        measurement_forget(r);
     ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers) {
         if (!p->chain.route.relay)
             continue;

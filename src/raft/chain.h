@@ -2,10 +2,10 @@
  *
  *     leader ──▶ relay ──▶ relay ──▶ the end          Followers outside of the chain get their entries directly.
  *
- *     measure ──each follower's direct pace is known──▶ relay ──a target is late, or the paces are old──▶ measure
+ *     measure ──each follower's send time is known──▶ relay ──a target is late, or the times are old──▶ measure
  *
- * A follower's *pace* is the time that it needs for a MiB while the leader sends to all followers directly. Nothing
- * here affects what is committed: a wrong choice costs only time. */
+ * A follower's *send time* is the time that it needs for a MiB while the leader sends to all followers directly.
+ * Nothing here affects what is committed: a wrong choice costs only time. */
 #ifndef RGKV_RAFT_CHAIN_H
 #define RGKV_RAFT_CHAIN_H
 
@@ -23,8 +23,8 @@ struct chain_route {     /* How a target's unacknowledged entries travel. {0}: d
 struct chain_member {
     enum raft_chain_place place;
     uint64_t sample_bytes, sample_us; /* Of the running measurement. */
-    uint64_t us_per_mib;              /* The pace in the last measurement. */
-    uint64_t delay_us;                /* How much longer relayed entries have taken than the pace explains. */
+    uint64_t us_per_mib;              /* The send time in the last measurement. */
+    uint64_t delay_us;                /* How much longer relayed entries have taken than the send time explains. */
     struct chain_route route;
 };
 

@@ -227,7 +227,7 @@ static void small_entries_are_relayed_only_behind_large_ones(void **state)
     raft_free(o.r);
 }
 
-static void old_paces_are_measured_again_without_copies(void **state)
+static void old_send_times_are_measured_again_without_copies(void **state)
 {
     struct one o = relaying_leader();
     assert_int_equal(mib_until_relayed(&o), 0);
@@ -275,7 +275,7 @@ int main(void)
         cmocka_unit_test(commits_go_on_while_the_relays_disk_pauses),
         cmocka_unit_test(a_sick_relay_is_bypassed_at_once),
         cmocka_unit_test(small_entries_are_relayed_only_behind_large_ones),
-        cmocka_unit_test(old_paces_are_measured_again_without_copies),
+        cmocka_unit_test(old_send_times_are_measured_again_without_copies),
         cmocka_unit_test(delays_add_up_across_small_writes),
         cmocka_unit_test(a_restarted_target_gets_its_unsynced_entries_again),
     };
