@@ -4,7 +4,7 @@
  * A filling disk meets the marks from top to bottom. The figures are free MiB, on disks of three sizes:
  *
  *         2 GiB  32 GiB   4 TiB   mark            below the mark
- *           256    4096  524288   PACING          a copy for balancing takes no rests (P104)
+ *           256    4096  524288   DUTY_CYCLE      a copy for balancing takes no rests (P104)
  *           102    1638  209715   PLANNED         the planner of growth places no more data here
  *     |    8192    8192    8192   BALLAST         the node holds its ballast (P29)
  *     |     409    3276    8192   SPARES          the logs keep no spare segments (P109) [1]
@@ -46,7 +46,7 @@
 /* ---- the marks ---- */
 
 enum disk_mark {
-    MARK_PACING,
+    MARK_DUTY_CYCLE,
     MARK_PLANNED,
     MARK_BALLAST,
     MARK_SPARES,
@@ -90,7 +90,7 @@ static inline uint64_t disk_mark_bytes(uint64_t total_bytes, enum disk_mark mark
     const uint64_t step = MAX(nearly_full, snapshot), accepted = low_water / 16 * 3;
     /* clang-format off */
     switch (mark) {
-    case MARK_PACING:       return total_bytes / 8;
+    case MARK_DUTY_CYCLE:   return total_bytes / 8;
     case MARK_PLANNED:      return total_bytes / 20;
     case MARK_BALLAST:      return 8 * gib;
     case MARK_SPARES:       return 2 * step;

@@ -39,8 +39,8 @@ struct part {
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
-    PART(NULL, pacing_tick, NULL, pacing_deadline_us, NULL, NULL, NULL), /* After backlog. */
-    PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After pacing. */
+    PART(NULL, duty_cycle_tick, NULL, duty_cycle_deadline_us, NULL, NULL, NULL), /* After backlog. */
+    PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After duty_cycle. */
     PART(NULL, relays_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, pass_tick, NULL, pass_deadline_us, NULL, NULL, pass_free),
     PART(NULL, NULL, NULL, NULL, NULL, NULL, rebuild_release), /* node.c ticks it, since it outlasts the machine. */

@@ -6,8 +6,8 @@
 #include "node/cache/grants.h"
 #include "node/cache/holdback.h"
 #include "node/cache/streams.h"
+#include "node/catch_up/duty_cycle.h"
 #include "node/catch_up/install.h"
-#include "node/catch_up/pacing.h"
 #include "node/catch_up/pass.h"
 #include "node/catch_up/rebuild.h"
 #include "node/catch_up/transfer.h"
@@ -143,7 +143,7 @@ struct replica {
     struct install install;
     struct rebuild rebuild;
     struct shortage shortage;
-    struct pacing pacing;
+    struct duty_cycle duty_cycle;
     struct withhold withhold;
     struct relays relays;
     struct pass *passes; /* pass.c */

@@ -16,7 +16,7 @@
 #include "node/internal.h"
 
 #define PROBE_GAP_US 100000u
-#define BURST_RANGES 4u       /* Between two rests of a paced pass (pacing.h). */
+#define BURST_RANGES 4u       /* Between two rests of a paced pass (duty_cycle.h). */
 #define REFUSED_US 2000000u   /* The pause before the next pass. */
 #define GIVE_UP_US 120000000u /* Without progress. A machine restarts in less. */
 
@@ -172,7 +172,7 @@ static bool burst_admits(const struct node *n, const struct replica *r, struct p
     if (p->burst_ranges == BURST_RANGES && p->first == p->end) {
         bool is_ahead = r->disk_bytes <= p->log_bytes + p->first * p->job.bytes_max / 2;
         p->burst_ranges = 0;
-        p->burst_us = n->now_us + (is_ahead ? pacing_rest_us(n->now_us - p->burst_us) : 0);
+        p->burst_us = n->now_us + (is_ahead ? duty_cycle_rest_us(n->now_us - p->burst_us) : 0);
     }
     if (p->burst_ranges == BURST_RANGES || n->now_us < p->burst_us)
         return false;
@@ -185,7 +185,7 @@ static void read_next(struct node *n, struct replica *r, struct pass *p)
 {
     if (p->job_number || p->end - p->first == RANGES_IN_FLIGHT || (p->end && !p->cursor.len))
         return;
-    if (pacing_applies(n, r, p->peer) && !burst_admits(n, r, p))
+    if (duty_cycle_applies(n, r, p->peer) && !burst_admits(n, r, p))
         return;
     p->job.digests = !p->member_is_empty;
     p->job.range = &offer_of(p, p->end)->range;

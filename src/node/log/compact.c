@@ -46,7 +46,7 @@ static uint64_t needed_after(const struct replica *r, const struct raft_status *
         struct raft_peer_status peer;
         if (c->members[i].id == s->id || !raft_peer_status(r->raft, c->members[i].id, &peer) || peer.snapshotting)
             continue;
-        if (!peer.expected && !pacing_rests(&r->pacing, c->members[i].id))
+        if (!peer.expected && !duty_cycle_rests(&r->duty_cycle, c->members[i].id))
             continue;
         if (peer.match == 0 || peer.match >= s->kept_index) /* 0: it has not said yet */
             index = MIN(index, peer.match);

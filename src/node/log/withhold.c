@@ -25,7 +25,7 @@ void withhold_update(struct node *n, struct replica *r)
         if (m->id == r->desc.member || !raft_peer_status(r->raft, m->id, &peer))
             continue;
         bool withheld = m->voter && shortage_on(member_disks_of(r, m->id)) && majority_has_room(n, r);
-        withheld |= !m->voter && pacing_rests(&r->pacing, m->id);
+        withheld |= !m->voter && duty_cycle_rests(&r->duty_cycle, m->id);
         if (withheld != peer.paused)
             replica_step(n, r, &(struct raft_input){.kind = withheld ? RAFT_PAUSE : RAFT_RESUME, .peer = m->id});
     }

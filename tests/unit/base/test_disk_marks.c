@@ -20,7 +20,7 @@ static const struct row {
     bool has_bar;
     uint64_t mib[ARRAY_LEN(drawn_totals)];
 } drawing[] = {
-    ROW(PACING, 0, false, 256, 4096, 524288),
+    ROW(DUTY_CYCLE, 0, false, 256, 4096, 524288),
     ROW(PLANNED, 0, false, 102, 1638, 209715),
     ROW(BALLAST, 0, true, 8192, 8192, 8192),
     ROW(SPARES, 0, true, 409, 3276, 8192),

@@ -3,19 +3,19 @@
 #define REST_FACTOR 2u
 #define REST_US_MAX 1000000u
 #define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
-#define LOG_PARTS 4u          /* Pacing stops once the log is 1/4 as large as the remaining room. */
+#define LOG_PARTS 4u          /* The rests stop once the log is 1/4 as large as the remaining room. */
 
 /* True if the voter's disk is almost full. The copy may be meant to relieve that disk, so the copy must not pause. */
 static bool is_short_of_room(const struct node *n, const struct replica *r, uint64_t voter)
 {
     struct msg_disk d =
         voter == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, voter);
-    return d.free_bytes < disk_mark_bytes(d.total_bytes, MARK_PACING);
+    return d.free_bytes < disk_mark_bytes(d.total_bytes, MARK_DUTY_CYCLE);
 }
 
-/* Pacing stops if the log, which is kept during a copy, threatens to fill the disks. It also stops once a voter fails,
- * because the group then needs the new member urgently. */
-bool pacing_applies(const struct node *n, const struct replica *r, uint64_t member)
+/* The rests stop if the log, which is kept during a copy, threatens to fill the disks. They also stop once a voter
+ * fails, because the group then needs the new member urgently. */
+bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_config *c = raft_config(r->raft);
     const struct ctrl_member *in_view = replica_member_in_view(n, r, member);
@@ -30,40 +30,42 @@ bool pacing_applies(const struct node *n, const struct replica *r, uint64_t memb
 
 /* The pause is proportional to the burst's duration, so the copy backs off while disks, links or processors are
  * busy. */
-uint64_t pacing_rest_us(uint64_t burst_us) { return MIN(REST_FACTOR * burst_us, REST_US_MAX); }
+uint64_t duty_cycle_rest_us(uint64_t burst_us) { return MIN(REST_FACTOR * burst_us, REST_US_MAX); }
 
 /* A learner gets its vote only after a quick round (node/member/members.c), so the last entries are not paced. */
-static uint64_t member_to_pace(const struct node *n, const struct replica *r)
+static uint64_t resting_member(const struct node *n, const struct replica *r)
 {
     ARRAY_FOR_EACH(const struct backlog, b, r->backlogs.items, r->backlogs.n)
-        if (b->progress.total_bytes - b->progress.done_bytes > INFLIGHT_BYTES_MAX && pacing_applies(n, r, b->member))
+        if (b->progress.total_bytes - b->progress.done_bytes > INFLIGHT_BYTES_MAX &&
+            duty_cycle_applies(n, r, b->member))
             return b->member;
     return 0;
 }
 
 /* A rest also ends once the writers have logged half as many entries as the burst had. So a member that could catch up
  * at full speed also catches up with rests. */
-void pacing_tick(struct node *n, struct replica *r)
+void duty_cycle_tick(struct node *n, struct replica *r)
 {
-    struct pacing *p = &r->pacing;
+    struct duty_cycle *p = &r->duty_cycle;
     struct raft_peer_status peer;
     struct raft_status s;
-    uint64_t member = member_to_pace(n, r);
+    uint64_t member = resting_member(n, r);
     if (!member || !raft_peer_status(r->raft, member, &peer) || peer.snapshotting || !peer.match) {
-        *p = (struct pacing){0};
+        *p = (struct duty_cycle){0};
         return;
     }
     raft_status(r->raft, &s);
     if (!p->rest_until_us && peer.match + 1 >= peer.next)
-        p->rest_until_us = n->now_us + pacing_rest_us(n->now_us - p->began_us);
+        p->rest_until_us = n->now_us + duty_cycle_rest_us(n->now_us - p->began_us);
     bool gains = peer.next > p->next + 2 * (s.last_index - p->last_index);
     uint64_t until_us = p->rest_until_us ? p->rest_until_us : p->began_us + BURST_US_MAX;
     p->rests = p->member == member && gains && n->now_us < until_us;
     if (!p->rests)
-        *p = (struct pacing){.member = member, .began_us = n->now_us, .next = peer.next, .last_index = s.last_index};
+        *p =
+            (struct duty_cycle){.member = member, .began_us = n->now_us, .next = peer.next, .last_index = s.last_index};
 }
 
-uint64_t pacing_deadline_us(const struct node *n, const struct replica *r)
+uint64_t duty_cycle_deadline_us(const struct node *n, const struct replica *r)
 {
-    return r->pacing.member ? n->now_us + TICK_US : UINT64_MAX;
+    return r->duty_cycle.member ? n->now_us + TICK_US : UINT64_MAX;
 }

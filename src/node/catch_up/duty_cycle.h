@@ -1,12 +1,12 @@
 /* The copy to a member that joins for balancing leaves most of the time to programs (P104). The leader sends a burst,
  * waits for its acknowledgement, and then rests. pass.c does that for ranges, and this file for entries of the log. */
-#ifndef RGKV_NODE_PACING_H
-#define RGKV_NODE_PACING_H
+#ifndef RGKV_NODE_DUTY_CYCLE_H
+#define RGKV_NODE_DUTY_CYCLE_H
 
 #include "node/node.h"
 
 /* One burst of entries, and the rest after it. A group has one paced member at most. */
-struct pacing {
+struct duty_cycle {
     uint64_t member; /* 0: no member is paced. */
     uint64_t began_us;
     uint64_t next, last_index; /* The member's next entry and the end of the log when the burst began. */
@@ -14,10 +14,13 @@ struct pacing {
     bool rests;                /* The member gets no entries now (withhold.h). */
 };
 
-bool pacing_applies(const struct node *n, const struct replica *r, uint64_t member);
-uint64_t pacing_rest_us(uint64_t burst_us);
-static inline bool pacing_rests(const struct pacing *p, uint64_t member) { return p->rests && p->member == member; }
-void pacing_tick(struct node *n, struct replica *r);
-uint64_t pacing_deadline_us(const struct node *n, const struct replica *r);
+bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t member);
+uint64_t duty_cycle_rest_us(uint64_t burst_us);
+static inline bool duty_cycle_rests(const struct duty_cycle *p, uint64_t member)
+{
+    return p->rests && p->member == member;
+}
+void duty_cycle_tick(struct node *n, struct replica *r);
+uint64_t duty_cycle_deadline_us(const struct node *n, const struct replica *r);
 
 #endif
