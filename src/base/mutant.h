@@ -18,6 +18,7 @@
     X(transfer_lagging,      "leadership is handed to one who has not caught up")                                \
     X(vote_for_ignorant,     "a member votes for one whose log lacks what its own holds")                        \
     X(peer_unchecked,        "a member is believed to be who it says, though another node has proven to say it")     \
+    X(tag_proves_peer,       "P1: once nodes have boot epochs, any node may speak for a member whose tag it knows") \
     X(ack_unsynced,          "B15: entries are acknowledged before they are durable")                            \
     X(ack_by_index,          "an acknowledgement of an older term is matched by index alone")                    \
     X(own_unsynced,          "B15: the leader counts its own entries before they are durable")                   \

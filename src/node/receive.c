@@ -47,7 +47,8 @@ static bool of_our_cluster(struct node *n, uint64_t conn, const struct msg *m)
 static bool speaks_for_itself(const struct node *n, const struct replica *r, uint64_t peer, uint64_t member)
 {
     uint64_t known = peer ? replica_member_node(n, r, member) : 0;
-    return !known || known == peer || MUTANT(peer_unchecked);
+    return !known || known == peer || MUTANT(peer_unchecked) ||
+           (MUTANT(tag_proves_peer) && boot_epoch_of(n, known));
 }
 
 static struct replica *addressed(struct node *n, uint64_t peer, const struct msg_envelope *e)

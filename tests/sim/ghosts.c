@@ -70,8 +70,9 @@ static enum raft_message_kind answer_to(enum raft_message_kind kind)
     }
 }
 
-/* Only to who could know better: whose place it is. */
-static void answer_for(struct sim *s, unsigned from, const struct msg *asked)
+/* Only to who could know better: whose place it is. The lie has the epoch tag that machine `to` sends, or the receiver
+ * would drop it for its tag, whoever had sent it. */
+static void answer_for(struct sim *s, unsigned from, unsigned to, const struct msg *asked)
 {
     const struct msg_envelope *e = &asked->raft.envelope;
     const struct raft_message *m = &asked->raft.message;
@@ -81,6 +82,7 @@ static void answer_for(struct sim *s, unsigned from, const struct msg *asked)
     if (!kind || !whose || from == g->liar || whose == s->machines[g->liar].id || !prng_chance(&g->lies, g->lie_permille, 1000))
         return;
     struct msg lie = {.kind = MSG_RAFT, .cluster = asked->cluster, .raft = {.envelope = {e->gid, e->incarnation, e->to, e->from}}};
+    lie.raft.epoch_tag = g->epoch_tags[to];
     lie.raft.message = (struct raft_message){.kind = kind, .from = e->to, .to = e->from, .term = m->term};
     if (kind == RAFT_APPEND_REPLY) {
         lie.raft.message.log_index = m->log_index + m->n_entries;
@@ -95,8 +97,10 @@ void ghosts_sent(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p
     struct raft_message *m = &p->msg.raft.message;
     if (raft_carries_entries(m->kind))
         cut_short(s, m);
-    if (s->ghosts.lie_permille)
-        answer_for(s, from, &p->msg);
+    if (from < SIM_MACHINES_MAX)
+        s->ghosts.epoch_tags[from] = p->msg.raft.epoch_tag;
+    if (s->ghosts.lie_permille && to < SIM_MACHINES_MAX)
+        answer_for(s, from, to, &p->msg);
     if (!s->ghosts.on || to >= SIM_MACHINES_MAX || from == to)
         return;
     if (m->kind == RAFT_APPEND_REPLY && !m->rejected)

@@ -509,6 +509,7 @@ struct sim_ghosts {
     unsigned short_permille;
     struct prng lies;
     unsigned liar, lie_permille;
+    uint32_t epoch_tags[SIM_MACHINES_MAX]; /* Of each machine's last raft message. */
     struct sim_ghost_ring acks[SIM_MACHINES_MAX], beats[SIM_MACHINES_MAX];
 };
 void ghosts_begin(struct sim *s);
