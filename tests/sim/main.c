@@ -109,6 +109,7 @@ static void add(struct sim_counts *total, const struct sim_counts *c)
 /* So that an idle run is seen: returns what never happened, or NULL. */
 static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uint64_t failed)
 {
+    static char idle_release[SIM_COUNT_NAME_BYTES];
     const char *never = NULL;
     const struct { const char *name; uint64_t count; } fields[] = {
         {"elections", c->elections}, {"crashes", c->crashes}, {"kills", c->kills}, {"stops", c->stops}, {"pauses", c->pauses},
@@ -122,17 +123,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"operations", c->ops}, {"renames", c->renames}, {"top_dir_renames", c->top_dir_renames}, {"lost_tails", c->lost_tails}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},
         {"by_number", c->by_number}, {"confined", c->confined}, {"root_changes", c->root_changes},
-        {"upgrades", c->upgrades}, {"downgrades", c->downgrades}, {"switches_to_12", c->switches_to[1]},
-        {"switches_to_23", c->switches_to[2]}, {"switches_to_26", c->switches_to[3]},
-        {"switches_to_31", c->switches_to[4]}, {"switches_to_newest", c->switches_to[5]},
-        {"frames_1_12", c->frames_between[0][1]}, {"frames_1_23", c->frames_between[0][2]},
-        {"frames_1_26", c->frames_between[0][3]}, {"frames_1_31", c->frames_between[0][4]},
-        {"frames_1_newest", c->frames_between[0][5]}, {"frames_12_23", c->frames_between[1][2]},
-        {"frames_12_26", c->frames_between[1][3]}, {"frames_12_31", c->frames_between[1][4]},
-        {"frames_12_newest", c->frames_between[1][5]}, {"frames_23_26", c->frames_between[2][3]},
-        {"frames_23_31", c->frames_between[2][4]}, {"frames_23_newest", c->frames_between[2][5]},
-        {"frames_26_31", c->frames_between[3][4]}, {"frames_26_newest", c->frames_between[3][5]},
-        {"frames_31_newest", c->frames_between[4][5]},
+        {"upgrades", c->upgrades}, {"downgrades", c->downgrades},
         {"probes_guarded", c->probes_guarded}, {"disk_reads_excepted", c->disk_reads_excepted},
         {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
         {"fenced_writes", c->fenced_writes}, {"mount_upgrades", c->mount_upgrades}, {"outages", c->outages},
@@ -167,8 +158,9 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         printf(" %s=%llu", fields[i].name, (unsigned long long)fields[i].count);
         never = fields[i].count ? never : fields[i].name;
     }
+    upgrades_print_counts(c, idle_release);
     printf("\n");
-    return never;
+    return idle_release[0] ? idle_release : never;
 }
 
 /* A fault that is never there tries nothing, and nothing fails. Chosen workloads exclude others. */

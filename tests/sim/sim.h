@@ -52,8 +52,9 @@
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_BUSY_CHUNK_BYTES_MIN 1000u /* Nothing slows writers down for a move, so its pieces must outrun them. */
-#define SIM_RELEASES 6u
-#define SIM_RELEASE_0_13 3u /* Its index in upgrades.c. */
+#define SIM_RELEASES 7u
+#define SIM_RELEASE_0_13 4u /* Its index in upgrades.c. */
+#define SIM_COUNT_NAME_BYTES 32u
 #define SIM_WALL_START_US (1800000000ull * 1000000) /* in 2027 */
 #define SIM_RING 64u
 #define SIM_NSHARDS_MAX 12u
@@ -566,6 +567,9 @@ uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_f
 bool upgrades_needed(struct sim_machine *m, const char *why); /* True if the node failed because its release is too old. Installs the next. */
 bool upgrades_allow_disk_loss(const struct sim *s, const struct sim_machine *m, uint32_t cluster_format);
 void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const struct sim_machine *to);
+struct sim_counts;
+/* Prints the counters of each release and each pair of releases. If one is 0, copies its name to `never`. */
+void upgrades_print_counts(const struct sim_counts *c, char never[SIM_COUNT_NAME_BYTES]);
 
 /* ---- sim.c ---- */
 

@@ -5,12 +5,15 @@
  * (base/format.h), not the old programs themselves: tests/releases does that. */
 #include "tests/sim/sim.h"
 
+#include <stdio.h>
+
 #define RELEASE_NEWEST (SIM_RELEASES - 1)
 #define QUICK_RESTART_US 100000u
 
-/* The newest format of each release: 61cec24, 91b7544, 6760b08a, 07f1d2c1, 023eb32f, and this one. */
-static const uint32_t formats[SIM_RELEASES] = {FORMAT_FIRST,    FORMAT_UNREAD,  FORMAT_APPLICATIONS,
-                                               FORMAT_ROLLBACK, FORMAT_EXTENTS, FORMAT_NEWEST};
+/* The newest format of each release in tests/releases/commits, and of this one (tests/source/check-releases.sh). */
+static const uint32_t formats[] = {FORMAT_FIRST,    FORMAT_UNREAD,  FORMAT_WATCHES, FORMAT_APPLICATIONS,
+                                   FORMAT_ROLLBACK, FORMAT_EXTENTS, FORMAT_NEWEST};
+_Static_assert(ARRAY_LEN(formats) == SIM_RELEASES, "SIM_RELEASES counts the formats");
 
 static unsigned oldest_release_with(uint32_t format)
 {
@@ -163,9 +166,36 @@ void upgrades_end(struct sim *s)
             machine_kill(s, &s->machines[i]);
 }
 
+/* ---- counters ---- */
+
 void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const struct sim_machine *to)
 {
     unsigned older = MIN(from->release, to->release), newer = MAX(from->release, to->release);
     if (from->node && to->node)
         s->counts.frames_between[older][newer]++;
+}
+
+/* A counter's name ends with the format of `release`. */
+static void print_count(const char *prefix, unsigned release, uint64_t count, char never[SIM_COUNT_NAME_BYTES])
+{
+    char name[SIM_COUNT_NAME_BYTES];
+    if (release == RELEASE_NEWEST)
+        snprintf(name, sizeof(name), "%s_newest", prefix);
+    else
+        snprintf(name, sizeof(name), "%s_%u", prefix, formats[release]);
+    printf(" %s=%llu", name, (unsigned long long)count);
+    if (!count)
+        memcpy(never, name, sizeof(name));
+}
+
+void upgrades_print_counts(const struct sim_counts *c, char never[SIM_COUNT_NAME_BYTES])
+{
+    for (unsigned release = 1; release < SIM_RELEASES; release++)
+        print_count("switches_to", release, c->switches_to[release], never);
+    for (unsigned older = 0; older < RELEASE_NEWEST; older++) {
+        char prefix[20];
+        snprintf(prefix, sizeof(prefix), "frames_%u", formats[older]);
+        for (unsigned newer = older + 1; newer < SIM_RELEASES; newer++)
+            print_count(prefix, newer, c->frames_between[older][newer], never);
+    }
 }

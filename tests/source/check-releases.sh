@@ -1,6 +1,7 @@
 #!/bin/sh
 # Messages name only real releases: the present one, and those from which an upgrade is tested. A message is any text
 # in double quotes in src/ and fuse/. That includes the column of releases in FORMATS.
+# The simulator runs each of those releases, too.
 set -eu
 cd "${top_srcdir:-.}"
 bad=0
@@ -28,4 +29,19 @@ for place in $found; do
     grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac || [ -e "tests/releases/upgrade-$version.sh" ] ||
         { echo "${place%:*}: $version is no release"; bad=1; }
 done
+
+# The name of the newest format that release $1 knows.
+newest_format() {
+    sed -n 's/^ *X(\([A-Z_]*\), "\([0-9.]*\)".*/\2 \1/p' src/base/format.h | awk -v release="$1" '
+        function number(version) { split(version, v, "."); return (v[1] * 1000 + v[2]) * 1000 + v[3] }
+        number($1) <= number(release) { name = $2 }
+        END { print "FORMAT_" name }'
+}
+
+simulated=$(sed -n '/ formats\[\] = /,/};/p' tests/sim/upgrades.c)
+while read -r release _; do
+    format=$(newest_format "$release")
+    echo "$simulated" | grep -qw "$format" ||
+        { echo "tests/sim/upgrades.c: formats[] lacks $format, the format of release $release"; bad=1; }
+done <tests/releases/commits
 exit $bad
