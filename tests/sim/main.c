@@ -95,7 +95,7 @@ static bool parse(int argc, char **argv, struct options *o)
             return false;
         }
     }
-    return o->first <= o->last;
+    return o->first <= o->last && !(o->twice && (o->scenario || o->moves_stride)); /* Only seeds can run twice. */
 }
 
 static void add(struct sim_counts *total, const struct sim_counts *c)

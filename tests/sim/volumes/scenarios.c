@@ -234,11 +234,14 @@ static enum rgkv_err lock_file(struct sim *s, const char *key, uint64_t ino)
     return err;
 }
 
-/* Its ten other names lie in several shards. */
+/* Tries other names until one lies in the volume's shard, because only such a name can be exchanged with the volume. */
 static void directory_stays(struct sim *s)
 {
-    for (char other[] = "top0"; other[3] <= '9'; other[3]++) {
-        bool is_near = kv_key_shard(bytes_str(other), s->nshards) == s->volumes->shard;
+    bool is_near = false;
+    for (unsigned n = 0; !is_near; n++) {
+        char other[16];
+        snprintf(other, sizeof(other), "top%u", n);
+        is_near = kv_key_shard(bytes_str(other), s->nshards) == s->volumes->shard;
         check_refused(s, request(s, KV_RENAME, VOLUME_NAME, other, ""), "a rename of the volume");
         check(s, !request(s, KV_MKDIR, other, "", ""), "another directory is made");
         check(s, request(s, KV_RENAME, other, VOLUME_NAME, ""), "a rename onto the volume fails");
