@@ -1,6 +1,7 @@
 /* The planner: a layout in, the next step out. Each function returns a step of kind STEP_NONE if it has none.
  *
- * No step lowers the copies of a shard, gives a machine two members of a group, or exceeds a disk's room (P100). */
+ * No step lowers the copies of a shard, gives a machine two members of a group, or exceeds a disk's room (P100).
+ * In test_growth_planner.c the median cluster of 4 to 12 unequal machines can use at least 85 % of its capacity. */
 #ifndef RGKV_CTRL_GROWTH_PLANNER_H
 #define RGKV_CTRL_GROWTH_PLANNER_H
 

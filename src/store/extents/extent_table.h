@@ -2,7 +2,7 @@
  *
  * It wraps an *inner* table, which stores all other rows, the references (rows/extent.h) and an index of the extents
  * (index.h). It keeps each segment with extents by a hard link in a directory of its own, and frees dead extents by
- * punching holes.
+ * punching holes. The ends of unaligned writes are small rows, so they go to the inner table and are written again.
  *
  * rows/table.h holds unchanged, with one more error: a write is INVALID if it has a key of the index, or a value
  * that looks like a reference. The functions below block unless their comment says otherwise. */

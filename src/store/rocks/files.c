@@ -9,7 +9,11 @@
  *     files                 level 0   │ lowest level  │ level 0
  *
  * RocksDB ingests all files of a batch or none. Each batch has the row `applied`, so it overlaps the write buffers, and
- * RocksDB flushes those first. So a crash never leaves a batch without the earlier ones. */
+ * RocksDB flushes those first. So a crash never leaves a batch without the earlier ones.
+ *
+ * A large value is still written more than twice if its batches stay below LARGE_BYTES, as when many groups share the
+ * node's memory for rows; if a batch also deletes a range, as when a large file is removed; or if the value is
+ * overwritten in place. In a group with many small files, compactions also rewrite the rows of those files. */
 #include "store/rocks/internal.h"
 
 #include <errno.h>

@@ -9,7 +9,8 @@
  *            rows again
  *
  * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that
- * space is reserved, and an empty database could be opened beside it.
+ * space is reserved, and an empty database could be opened beside it. That space is at most 34 MiB, plus a MANIFEST
+ * that grows with the table.
  *
  * A compaction that meets a wrong checksum also makes RocksDB refuse all writes. But the member's vote may be needed
  * until its copy is repaired (P99). So the database is opened again, and runs without compactions from then on. */
