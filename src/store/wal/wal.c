@@ -116,7 +116,8 @@ static void encode(struct wal *w, const struct wal_batch *b)
     for (unsigned i = 0; i < b->n_entries; i++)
         bytes += wal_record_bytes(&b->entries[i]);
     buf_clear(&w->encoded);
-    buf_grow(&w->encoded, bytes + WAL_BLOCK_BYTES); /* The padding must not move the batch. */
+    /* One more block is allocated, so that wal_write_padded() can append the padding without copying the batch. */
+    buf_grow(&w->encoded, bytes + WAL_BLOCK_BYTES);
     w->encoded.len = WAL_BATCH_HEADER_BYTES;
     memset(w->encoded.data, 0, WAL_BATCH_HEADER_BYTES);
     for (unsigned i = 0; i < b->n_entries; i++)
