@@ -6,14 +6,16 @@
         equal(read(f"{b}/f"), b"x")
 
 `a` and `b` are one new directory, seen through two mounts. Each case has a process of its own, so it may leave descriptors open and change its directory.
-ONLY='pattern*' selects cases by name."""
+ONLY='pattern*' selects cases by name, for a run by hand. A script selects with CASES='pattern*', which must match a case."""
 import ctypes, errno, fnmatch, os, sys, time, traceback
+
+import strict_threads
 
 libc = ctypes.CDLL(None, use_errno=True)
 TIME_FACTOR = int(os.environ.get("RGKVFS_TIME_FACTOR", 1))
 FULL = bool(os.environ.get("RGKVFS_FULL"))
 top_a, top_b = sys.argv[1:3]
-failed = []
+matched, failed = [], []
 
 
 def put(path, value=b""):
@@ -81,6 +83,8 @@ class Process:
 
 def case(function):
     name = function.__name__
+    if not fnmatch.fnmatch(name, os.environ.get("CASES", "*")): return
+    matched.append(name)
     if not fnmatch.fnmatch(name, os.environ.get("ONLY", "*")): return
     sys.stdout.flush()
     pid = os.fork()
@@ -102,5 +106,7 @@ def case(function):
 
 
 if __name__ == "__main__":
+    sys.modules["cases"] = sys.modules[__name__]  # An import would make a second module, whose failures nobody reads.
     exec(compile(sys.stdin.read(), "<stdin>", "exec"))
+    if "CASES" in os.environ and not matched: sys.exit(f"no case matches {os.environ['CASES']}")
     sys.exit(bool(failed))

@@ -14,7 +14,7 @@ run_case() {
     rgkvfs=$old/rgkvfs mount_start old "$1" || exit 1
     local pid=${mount_pids[-1]}
     check "the mount is of the old release" grep -qF 0.8.0 "$work/old/.ctrl/version"
-    ONLY=$2 OPTIONS=$1 RGKVFS=$rgkvfs MOUNT_PID=$pid \
+    CASES=$2 OPTIONS=$1 RGKVFS=$rgkvfs MOUNT_PID=$pid \
         check "$2, with $1, on $nodes nodes" cases "$work/old" "$work/a" <"$upgrade_py"
     umount -l "$work/old" && unset 'mounted[old]'
     check "the upgraded mount ends" wait_until 20 process_gone "$pid"

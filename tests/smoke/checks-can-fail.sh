@@ -50,4 +50,14 @@ ends 1 "FAIL: a" 'check a no_match text "$work/none"'
 ends 1 "FAIL: a" 'check a prints_no x echo x'
 ends 1 "FAIL: a" 'check a prints_nothing cat "$work/none"'
 ends 1 "wait_until 0 false" 'must wait_until 0 false'
+
+# A failed case in Python counts, too. `one_case STATEMENT` runs a case that is written as a module.
+one_case='one_case() {
+    printf "import threading\nfrom cases import case\n@case\ndef one(a, b): %s\n" "$1" |
+        python3 -B "$top_srcdir/tests/lib/cases.py" "$work" "$work"
+};'
+ends 0 "1 checks hold" "$one_case CASES='o*' check a one_case pass"
+ends 1 "FAIL: a" "$one_case check a one_case 'assert False'"
+ends 1 "ZeroDivision" "$one_case check a one_case '(t := threading.Thread(target=lambda: 1 / 0)).start(); t.join()'"
+ends 1 "no case matches" "$one_case CASES=other check a one_case pass"
 exit $bad

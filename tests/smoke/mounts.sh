@@ -43,7 +43,7 @@ check_same "B43 none is torn" "$(grep -cvE '^writer [1-4] line [0-9]+$' "$b/log"
 
 # a large append is one Append: two writers never mix
 check "B43 appends of 1 MiB - 4 KiB are atomic" python3 - "$a" "$b" <<'PY'
-import os, sys, threading
+import os, sys, threading, strict_threads
 n = 1044480
 def run(d, c):
     fd = os.open(d + "/big", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
@@ -58,7 +58,7 @@ PY
 
 # B45: a reader never sees a half of an overwrite by a copy
 check "B45 overwrites are whole" python3 - "$a" "$b" <<'PY'
-import sys, threading
+import sys, threading, strict_threads
 a, b = sys.argv[1] + "/whole", sys.argv[2] + "/whole"
 def value(i): return bytes([97 + i % 26]) * (200000 + 1000 * (i % 7))
 open(a, "wb").write(value(0))
@@ -117,7 +117,7 @@ PY
 
 # a close while the name goes: its Put must not come behind the removal
 check "B46 a close beside an unlink or a rename leaves no name behind" python3 - "$a" "$b" <<'PY'
-import os, random, sys, threading, time
+import os, random, sys, threading, time, strict_threads
 a, b = sys.argv[1], sys.argv[2]
 rounds = 60
 os.mkdir(a + "/race")

@@ -505,7 +505,7 @@ PY
 mount_start b || exit 1
 check "faults, and umount" cases "$m" "$work/b" "$(mount_pid b)" umount <"$work/faults.py"
 mount_start b || exit 1
-ONLY='the_end*' check "kill -9" cases "$m" "$work/b" "$(mount_pid b)" kill <"$work/faults.py"
+CASES='the_end*' check "kill -9" cases "$m" "$work/b" "$(mount_pid b)" kill <"$work/faults.py"
 
 mount_start b || exit 1
 mount_start off inotify=off || exit 1

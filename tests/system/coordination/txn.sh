@@ -23,7 +23,7 @@ wait_until 30 has_format || die "the cluster has no transactions: $(txn a "if no
 
 # run_cases MOUNT PATTERN
 run_cases() {
-    ONLY=${ONLY:-$2} NODES="${node_pid[1]} ${node_pid[2]}" check "cases on $1" cases "$work/$1" "$work/b" \
+    CASES=$2 NODES="${node_pid[1]} ${node_pid[2]}" check "cases on $1" cases "$work/$1" "$work/b" \
         <"$top_srcdir/tests/system/coordination/txn.py"
 }
 run_cases a '*'

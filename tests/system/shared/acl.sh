@@ -18,7 +18,7 @@ volume_start own-volume private
 
 # run PATTERN A MOUNT_OF_A B: B is A on a mount with lists. The cases also get it on a mount without.
 run() {
-    ONLY=${ONLY:-$1} RGKVFS=$rgkvfs check "$1 in $2" \
+    CASES=$1 RGKVFS=$rgkvfs check "$1 in $2" \
         cases "$work/$2" "$work/second/$4" "$work/plain/$4" "$work/local" "$work/$3" \
         <"$top_srcdir/tests/system/shared/acl.py"
 }

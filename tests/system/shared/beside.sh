@@ -8,7 +8,7 @@ mount_start b || exit 1
 join_all 101 || exit 1
 
 check "appends beside an unlink" python3 - "$work/a" "$work/b" <<'PY'
-import os, sys, threading
+import os, sys, threading, strict_threads
 a, b = sys.argv[1], sys.argv[2]
 for round in range(25):
     fd = os.open(a + "/log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
@@ -25,7 +25,7 @@ for round in range(25):
 PY
 
 check "closes below a directory that is renamed" python3 - "$work/a" "$work/b" <<'PY'
-import os, sys, threading
+import os, sys, threading, strict_threads
 a, b = sys.argv[1], sys.argv[2]
 os.mkdir(a + "/top"); os.mkdir(a + "/top/x0")
 for round in range(25):
@@ -77,7 +77,7 @@ assert open(b + "/logs/service").read() == "the new one\n"
 PY
 
 check "only one of two mounts creates a file with O_EXCL" python3 - "$work/a" "$work/b" <<'PY'
-import os, sys, threading
+import os, sys, threading, strict_threads
 won = []
 def create(m, i):
     try: os.close(os.open("%s/excl%d" % (m, i), os.O_WRONLY | os.O_CREAT | os.O_EXCL)); won.append(i)

@@ -10,7 +10,7 @@ for i in 1 2 3 4 5 6; do mount_start "m$i" || exit 1; done # the kernel makes on
 join_all 101 || exit 1
 
 cat >"$work/names.py" <<'PY'
-import os, sys, threading, ctypes
+import os, sys, threading, ctypes, strict_threads
 a, b, n, where = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4]
 a, b = os.path.join(a, where), os.path.join(b, where)
 if where: os.mkdir(a)

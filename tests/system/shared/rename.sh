@@ -30,7 +30,7 @@ with open(a + "/top/moved/below/f", "rb") as f: assert f.read()[4999:5004] == b"
 PY
 
 check "an open file follows its rename, also if another mount takes the old name before this one hears of the end" python3 - "$a" "$b" <<'PY'
-import os, sys, threading
+import os, sys, threading, strict_threads
 a, b = sys.argv[1], sys.argv[2]
 def shard(n):
     open(a + "/" + n, "w").close()

@@ -62,7 +62,7 @@ PY
 # Nodes die and shards move while a directory is renamed all the time: it is always listed once, and it loses nothing.
 mkdir "$a/r0" && seq 500 | (cd "$a/r0" && xargs touch)
 python3 - "$a" "$b" "$work/stop" >"$work/renamer" 2>&1 <<'PY' &
-import os, sys, threading
+import os, sys, threading, strict_threads
 a, b, stop = sys.argv[1:]
 names, wrong, listings = ["r%d" % i for i in range(5)], [], 0
 def list_root(m):

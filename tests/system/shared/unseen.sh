@@ -72,6 +72,7 @@ equal(len(read(a + "/child")), 8192)
 PY
 
 check "threads of one process count as one" files <<'PY'
+from concurrent.futures import ThreadPoolExecutor
 from files import *
 put("threads", b"old\n")
 fd = os.open(c + "/threads", os.O_RDWR)
@@ -79,7 +80,7 @@ def each(i):
     os.pwrite(fd, b"%4096d" % i, i * 4096)
     assert os.fstat(fd).st_size >= (i + 1) * 4096
 for i in range(20):
-    t = threading.Thread(target=each, args=(i,)); t.start(); t.join()
+    with ThreadPoolExecutor(1) as pool: pool.submit(each, i).result()
 equal(os.lseek(fd, 0, os.SEEK_END), 20 * 4096)
 os.close(fd)
 equal(read(a + "/threads"), b"".join(b"%4096d" % i for i in range(20)))

@@ -120,7 +120,7 @@ PY
 position=works
 ! kernel_is_at_least 6.13 || position=refused
 check "without a cache" cases "$m" "$work/b" $position seen "${node_pid[1]}" <"$work/uring.py"
-ONLY='*_at_the_position*' check "with -o cache" \
+CASES='*_at_the_position*' check "with -o cache" \
     cases "$work/cached" "$work/cached" works seen "${node_pid[1]}" <"$work/uring.py"
 mount_by blind timeout=10 setpriv --bounding-set -sys_ptrace
 check "on a mount that may not read the program's memory" \

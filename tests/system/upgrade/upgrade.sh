@@ -28,7 +28,7 @@ descriptors() { find "/proc/$1/fd" -mindepth 1 ! -lname 'socket:*' | wc -l; }
 run_cases() {
     local pattern
     for pattern in "${@:2}"; do
-        ONLY=${ONLY:-$pattern} OPTIONS=$1 RGKVFS=$rgkvfs MOUNT_PID=$(mount_pid "$1") \
+        CASES=$pattern OPTIONS=$1 RGKVFS=$rgkvfs MOUNT_PID=$(mount_pid "$1") \
             check "cases on $1" cases "$work/$1" "$work/b" <"$top_srcdir/tests/lib/upgrade.py"
     done
 }

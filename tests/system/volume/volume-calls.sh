@@ -18,7 +18,7 @@ PYTHONDONTWRITEBYTECODE=1 check "what the kernel provides" \
     cases "$work/v" "$m/db" "$work/local" <"$top_srcdir/tests/system/volume/volume_kernel.py"
 # LeakSanitizer reads /proc when the mount ends.
 nsenter --mount --target "$(mount_pid v)" umount /proc || die "/proc stays covered"
-ONLY=${ONLY:-'the_kernel_*'} check "on root's own mount" cases "$work/own" "$m/private" "$work/local" <"$calls"
+CASES='the_kernel_*' check "on root's own mount" cases "$work/own" "$m/private" "$work/local" <"$calls"
 
 if kernel_is_at_least 6.12; then
     volume_start shifted shifted allow_other,idmap

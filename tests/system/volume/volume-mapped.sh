@@ -9,12 +9,12 @@ mapped_cases() {
 }
 
 volume_start plain plain
-ONLY='*_limit*' check "at a limit" mapped_cases plain
+CASES='*_limit*' check "at a limit" mapped_cases plain
 volume_start strict strict timeout=2,commit=write
-ONLY='*_outage*' check "in an outage" mapped_cases strict
+CASES='*_outage*' check "in an outage" mapped_cases strict
 
 # A byte in each unit of allocation uses the overdraft up quickly.
-ONLY='*_overdraft*' check "beyond the overdraft" mapped_cases plain
+CASES='*_overdraft*' check "beyond the overdraft" mapped_cases plain
 check "the unmount gives the reason" says 1 "overdraft of 64 MiB" "$rgkvfs" umount "$work/plain"
 unset "mounted[plain]"
 volume_start plain plain wait=0
