@@ -66,6 +66,7 @@ help:
 	@echo 'make                             rgkvd, rgkvfs and the tools'
 	@echo 'make check                       unit tests, fuzz corpora, the simulator, the layers: no root'
 	@echo 'make check-unit                  only the unit tests'
+	@echo 'make check-seeds                 enough seeds of the simulator to reach every fault and operation'
 	@echo 'make check-smoke                 short tests with real daemons and mounts; as root'
 	@echo 'make check-system                the other tests with daemons and mounts; TOPIC=locks selects a folder; as root'
 	@echo 'make lint                        layout, C, shell scripts, Python, manual pages'

@@ -65,7 +65,9 @@ PKG_CHECK_MODULES([OPENSSL], [openssl >= 3.0])
 PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8])
 PKG_CHECK_MODULES([JANSSON], [jansson >= 2.14])
 PKG_CHECK_MODULES([MHD], [libmicrohttpd >= 0.9.75])
-PKG_CHECK_MODULES([CMOCKA], [cmocka >= 1.1], [], [AC_MSG_NOTICE([cmocka is missing: the programs are built, make check is not])])
+PKG_CHECK_MODULES([CMOCKA], [cmocka >= 1.1], [],
+  [CMOCKA_LIBS=-lcmocka
+   AC_MSG_NOTICE([cmocka is missing: the programs are built, and make check works once it is installed])])
 AC_CHECK_HEADER([uthash.h], [], [AC_MSG_ERROR([uthash-dev is missing])])
 AC_CHECK_HEADER([tpl.h], [], [AC_MSG_ERROR([libtpl-dev is missing])])
 AC_CHECK_LIB([tpl], [tpl_map], [TPL_LIBS=-ltpl], [AC_MSG_ERROR([libtpl-dev is missing])])

@@ -10,12 +10,11 @@
 #   manual   every page renders without a warning (man/check-man.sh)
 #
 # The files in tests/lint.old keep their style, also when they are moved. A file that is cleaned leaves the list.
-# clang-tidy and the analyser are slow, so they skip a file if its code and its own header are as in the commit
-# `passed`. Advance that commit only to one that has passed CI. RGKVFS_FULL=1 skips no file.
+# clang-tidy and the analyser are slow, so they skip a file if its code and its own header are as in the base that
+# tests/ci/turn.sh names. RGKVFS_FULL=1 skips no file.
 #
 #   tests/lint.sh [FILE…]      these files only, old or new
 set -eu
-passed=ae3dccde
 cd "${top_srcdir:-.}"
 unset top_srcdir
 for tool in clang-format clang-tidy shellcheck pyflakes3 mypy pkg-config protoc-c; do
@@ -48,11 +47,13 @@ cflags="$cflags $(pkg-config --cflags fuse3 libuv cmocka)"
 analyse="-O1 -Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fanalyzer -Werror -c -o /dev/null"
 export cflags analyse
 
-# Prints the C files that differ from $passed at most in their place, their includes and whole-line comments.
+# Prints the C files that differ from the base at most in their place, their includes and whole-line comments.
 # It prints none outside a clone, or if the checks themselves have changed.
 unchanged_c() {
-    [ -e .git ] && git diff --quiet "$passed" -- .clang-tidy 2>/dev/null || return 0
-    git diff -M -l0 -I '^#include "' -I '^ *(/\*.*\*/$|/\*[^/]*$|\* |\*/?$)' "$passed" -- '*.[ch]' >"$work/diff"
+    base=$(sh tests/ci/turn.sh 2>/dev/null) || return 0
+    base=${base#* }
+    git diff --quiet "$base" -- .clang-tidy || return 0
+    git diff -M -l0 -I '^#include "' -I '^ *(/\*.*\*/$|/\*[^/]*$|\* |\*/?$)' "$base" -- '*.[ch]' >"$work/diff"
     sed -n 's|^+++ b/\(.*\)\.[ch]$|\1.c|p' "$work/diff" >"$work/changed"
     git ls-files '*.c' | grep -vxFf "$work/changed" || true
 }

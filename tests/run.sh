@@ -1,8 +1,9 @@
 #!/bin/sh
 # Installs the packages, builds out of tree, and runs the tests. The last line is "N passed, N failed, N skipped".
 #
-#   tests/run.sh [--all] [--strict] [BUILD_DIRECTORY]      default: a temporary one, removed afterwards
+#   tests/run.sh [--all] [--strict] [BUILD_DIRECTORY]
 #
+# The default directory is that of your quick start, or without one a temporary directory that is removed afterwards.
 # By default it runs `make check` and the short tests with real daemons and mounts, and installs no server.
 #   --all      also lint and the system tests. They need database servers, a browser and Podman, which stay disabled.
 #   --strict   a skipped test counts as failed, and so does one that lacks a program for a part. CI=true does the same.
@@ -12,12 +13,13 @@ for word; do
     case $word in
     --all) all=true ;;
     --strict) export CI=true ;;
-    -*) sed -n '4,8s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
+    -*) sed -n '4,9s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
     *) build=$word ;;
     esac
 done
 source=$(cd "$(dirname "$0")/.." && pwd)
 if $all; then sh "$source/tests/packages.sh"; else sh "$source/tests/packages.sh" --basic; fi
+[ -n "$build" ] || [ ! -O "$source/.build/quickstart/Makefile" ] || build=$source/.build/quickstart
 if [ -z "$build" ]; then
     build=$(mktemp -d)
     trap 'rm -rf "$build"' EXIT

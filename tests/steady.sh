@@ -1,6 +1,6 @@
 #!/bin/bash
 # make check-steady: runs each new or changed test script ten times beside two busy loops, to find a flaky one before
-# it lands. A script also counts as changed if it names a changed Python module of its folder.
+# it lands. changed-scripts.sh says what counts as changed.
 #
 #   tests/steady.sh [SCRIPT…]      default: all changes since HEAD forked from SINCE, also uncommitted ones
 #
@@ -10,20 +10,12 @@ set -euo pipefail
 export top_srcdir=${top_srcdir:-.} top_builddir=${top_builddir:-.build/dev}
 runs=${RUNS:-10}
 logs=$top_builddir/steady
+here=$(realpath "$(dirname "$0")")
 
 changed_scripts() (
     cd "$top_srcdir"
     base=$(git merge-base HEAD "${SINCE:-@{upstream\}}") || exit
-    folders=(tests/smoke tests/system tests/releases)
-    { git diff --name-only --diff-filter=d "$base" -- "${folders[@]}" &&
-        git ls-files --others --exclude-standard "${folders[@]}"; } |
-        while read -r file; do
-            case $file in
-            *.sh) echo "$file" ;;
-            *.py) grep -lwF "$(basename "$file" .py)" "${file%/*}"/*.sh ||
-                echo "no script names $file: if one imports it indirectly, give that script as an argument" >&2 ;;
-            esac
-        done | sort -u
+    sh "$here/changed-scripts.sh" "$base" tests/smoke tests/system tests/releases
 )
 
 scripts=${*:-$(changed_scripts)}
@@ -44,7 +36,7 @@ for script in $scripts; do
     passed=0
     for run in $(seq "$runs"); do
         log=$logs/${script//\//-}.$run.log
-        if sh "$(dirname "$0")/isolate.sh" "$top_srcdir/$script" >"$log" 2>&1 </dev/null; then
+        if sh "$here/isolate.sh" "$top_srcdir/$script" >"$log" 2>&1 </dev/null; then
             passed=$((passed + 1))
             rm "$log"
         else

@@ -2,7 +2,7 @@
 
 in_source = $(sort $(patsubst $(top_srcdir)/%,%,$(wildcard $(addprefix $(top_srcdir)/,$1))))
 test_files = $(shell cd '$(top_srcdir)' && find tests -name corpus -prune -o -type f -print | \
-	grep -E '(\.(c|h|sh|py|md|mk|ini|gz|old|known)|/(mutants|scripts|commits))$$')
+	grep -E '(\.(c|h|sh|py|md|mk|ini|gz|old|known)|/(mutants|scripts|commits|costs))$$')
 
 # Arguments of make that run TESTS and build no other test program. Each target has its own summary file, so that two
 # can run at once.
@@ -62,6 +62,8 @@ packed-for-tests/made: $(packed)
 
 check-unit: $(unit_tests)
 	@$(MAKE) $(run_tests) TESTS='$(unit_tests)'
+check-seeds: rgkv-sim
+	@$(MAKE) $(run_tests) TESTS=tests/sim/all-seeds.sh
 check-smoke: daemon-programs
 	@$(MAKE) $(run_tests) TESTS='$(smoke_tests)'
 # What depends most on the releases of libfuse and RocksDB; tests/distro.sh runs it on another system.
@@ -86,43 +88,32 @@ check-lint:
 
 # ---- make check-system: scheduled for a machine with few cores ----
 
-# CI leaves out the scripts that it runs with sanitizers.
-WITHOUT =
-scheduled_tests = $(filter-out $(WITHOUT),$(system_tests))
-named = $(foreach name,$1,$(filter %/$(name).sh,$(scheduled_tests)))
 # The tests mostly wait, so DAEMON_JOBS of them run at a time.
-DAEMON_JOBS = 3
+DAEMON_JOBS = 5
 # These check a deadline of the product and use little processor time. They come first, so they run beside each other.
-deadline_tests = $(call named,never-hangs interrupted errors-reach stuck control unseen-exit thin-line \
-	full-recorder sick-machine)
-# These come next, so that none of them runs alone at the end.
-longest_tests = $(call named,shardkv trees shardkv-net model crash-points tools failover orders volume-failover \
-	volume-hazards plugin-podman volume-troubles volume-rollback rebuild cliffs grow-and-shrink)
-# These wait for the product's time-outs, use a tenth of a processor, and hold on a busy machine. They run one after the
-# other, beside the DAEMON_JOBS.
-idle_tests = $(call named,quickstart progress state away outage boot forwarder keys disasters lost-majority lock-loss lock-list \
-	proc clones lock-election lost-replica release-0.8.0 expiry lost-leave plugin-faults release-0.12.0 \
-	release-0.13.0 release-0.14.0 full-disks full-member partitions catch-up shardctrler setup remove spares volume-umount)
-first_tests = $(deadline_tests) $(longest_tests)
-concurrent_tests = $(first_tests) $(filter-out $(first_tests) $(idle_tests),$(scheduled_tests))
+deadline_names = never-hangs interrupted errors-reach stuck control unseen-exit thin-line full-recorder sick-machine
+deadline_tests = $(filter $(deadline_names:%=\%/%.sh),$(system_tests))
+# The longest come next, so that none of them runs alone at the end.
+by_wall_time = $(shell sort -k 3,3nr '$(top_srcdir)/tests/costs' | sed -n 's/^\(tests[^ ]*\).*/\1/p')
+first_tests = $(deadline_tests) $(filter-out $(deadline_tests),$(filter $(system_tests),$(by_wall_time)))
+scheduled_tests = $(first_tests) $(filter-out $(first_tests),$(system_tests))
 # Targets that read no clock. They use the processor time that the daemons leave.
 BACKGROUND =
 
-check-idle:
-	@$(MAKE) -j1 $(run_tests) TESTS='$(idle_tests)'
 check-system:
 	@$(MAKE) -j`nproc` daemon-programs
 	@status=0; \
 	{ test -z '$(BACKGROUND)' || nice $(MAKE) -k -j`nproc` $(BACKGROUND); } & background=$$!; \
-	$(MAKE) check-idle & idle=$$!; \
-	$(MAKE) -j$(DAEMON_JOBS) $(run_tests) TESTS='$(concurrent_tests)' || status=1; \
-	wait $$idle || status=1; \
+	$(MAKE) -j$(DAEMON_JOBS) $(run_tests) TESTS='$(scheduled_tests)' || status=1; \
 	wait $$background && exit $$status
 check-suite:
 	@$(MAKE) -j`nproc` daemon-programs
 	@status=0; \
 	$(MAKE) -j`nproc` check-smoke || status=1; \
-	$(MAKE) check-system BACKGROUND='check check-lint' && exit $$status
+	$(MAKE) check-system BACKGROUND='check check-seeds check-lint' && exit $$status
+# For tests/ci, which reads this file without a build directory.
+list-scripts:
+	@echo $(system_tests) $(release_tests)
 
-.PHONY: old-releases daemon-programs check-unit check-smoke check-basic check-upgrades check-long lint check-lint check-idle \
-	check-steady check-system check-suite
+.PHONY: old-releases daemon-programs check-unit check-seeds check-smoke check-basic check-upgrades check-long lint check-lint \
+	check-steady check-system check-suite list-scripts

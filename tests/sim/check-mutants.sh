@@ -2,6 +2,7 @@
 # Switches on each known bug of src/base/mutant.h. The run that tests/sim/mutants names for the bug must catch it with
 # one of 200 seeds, and must pass with that seed and no mutant.
 #     check-mutants.sh [NAME...]      MUTANT_JOBS=N
+# With SINCE=COMMIT it tries only the bugs whose line in tests/sim/mutants is new or changed since that commit.
 # RGKVFS_FULL=1 demands 5 catches among 50 seeds. Whatever a run's true share of catches is, the chance that it passes
 # this test and misses with 200 seeds after a change of the product is below 1 in 10,000.
 set -eu
@@ -48,6 +49,11 @@ case ${1:-} in
 --catch) catch "$2"; exit ;;
 --replay) shift; replay_without_mutant "$@"; exit ;;
 esac
+if [ $# = 0 ] && [ -n "${SINCE:-}" ]; then
+    git -C "$(dirname "$0")" diff "$SINCE" -- mutants >"$out"
+    set -- "$(sed -n 's/^+\([a-z0-9_]\{1,\}\) .*/\1/p' "$out")"
+    [ -n "$1" ] || { echo "no mutant is new or changed"; exit 0; }
+fi
 [ $# != 0 ] || set -- "$("$sim" --mutants | cut -f 1 | cat - "$runs" | sed '/^#/d; s/ .*//' | sort -u)"
 all=$(echo "$@" | wc -w)
 status=0

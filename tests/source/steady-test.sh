@@ -29,11 +29,12 @@ expect() {
 mkdir -p tests/system/topic
 script unchanged false
 script with-module ': cases.py'
-touch tests/system/topic/cases.py
+echo "import helper" >tests/system/topic/cases.py
+touch tests/system/topic/helper.py
 git init -q && git add tests && git -c user.name=test -c user.email=test@localhost commit -qm first
 expect 0 "no script is new or changed"
 
-echo pass >tests/system/topic/cases.py
+echo pass >tests/system/topic/helper.py
 script flaky 'echo >>runs; [ "$(wc -l <runs)" != 7 ] || { echo the seventh; exit 1; }'
 expect 1 "FAIL: see build/steady/tests-system-topic-flaky.sh.7.log
 tests/system/topic/flaky.sh: 9 of 10 runs passed

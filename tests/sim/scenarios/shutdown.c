@@ -382,7 +382,7 @@ static void shutdowns(struct sim *s, unsigned members)
         tell(s, others_race);
         tell(s, others_race);
     }
-    if (!s->failed) /* Waiting for the bound takes long, so few seeds do it. checks/scenarios.sh runs seed 3. */
+    if (!s->failed) /* Waiting for the bound takes long, so few seeds do it. ../all-seeds.sh runs seed 3. */
         tell(s, s->seed % 8 == 3 ? owner_stays : owner_dies);
     call_release(&site.renewal);
     call_release(&site.release);

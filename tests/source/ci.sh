@@ -1,0 +1,37 @@
+#!/bin/sh
+# CI keeps its budget and its rotation: turn.sh on a made-up history, and the planner on made-up and on real costs.
+set -eu
+ci=$(realpath "${top_srcdir:-.}/tests/ci")
+PYTHONDONTWRITEBYTECODE=1 python3 "$ci/plan_test.py"
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+# commit MINUTE…: a commit at each of these times, with a tag of that name.
+commit() {
+    for minute; do
+        GIT_COMMITTER_DATE="@$((1700000000 + minute * 60)) +0000" \
+            git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m "$minute"
+        git tag "at-$minute"
+    done
+}
+# expect WHAT TURN MINUTE_OF_BASE
+expect() {
+    is=$(sh "$ci/turn.sh") wanted="$2 $(git rev-parse "at-$3")"
+    [ "$is" = "$wanted" ] || { echo "FAIL: $1: \"$is\", wanted \"$wanted\""; exit 1; }
+}
+
+if sh "$ci/turn.sh" 2>/dev/null; then echo "FAIL: a turn outside a clone"; exit 1; fi
+git init -q
+commit 0 100 170
+expect "the first sitting" 1 0
+commit $(seq 220 10 390)
+expect "a sitting with many commits advances by one" 2 0
+commit 395
+expect "one more commit dodges nothing" 2 0
+commit 100000
+expect "so does a single commit after a long pause" 3 170
+commit 100170 100200 100340
+expect "the base lies before a sitting that began in the previous turn" 4 395
+commit 5
+expect "a clock that was wrong takes no turn back" 4 395
