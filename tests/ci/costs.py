@@ -14,8 +14,7 @@ TOP = Path(__file__).resolve().parents[2]
 FILE = TOP / "tests/costs"
 # The short form of a script should need no more processor seconds than this.
 SCRIPT_CAP = 20
-# The speed of a machine is estimated from at least so many scripts.
-SAMPLE = 10
+OLD_BUILD = re.compile(r"build-[0-9.]+")
 
 
 class Cost(NamedTuple):
@@ -52,13 +51,13 @@ def measured(build: Path, jobs: set[str]) -> dict[str, Cost]:
 
 
 def on_slow_cores(new: dict[str, Cost], old: dict[str, Cost]) -> dict[str, Cost]:
-    """Scales processor times so that the median script keeps its recorded cost.
+    """Scales processor times by the builds of old releases, whose work never changes.
 
     Without that, a record from a fast machine would fill the shares with more than a slow machine can do in time.
     """
     ratios = [old[job].processor / cost.processor for job, cost in new.items()
-              if is_script(job) and job in old and cost.processor >= 1]
-    factor = statistics.median(ratios) if len(ratios) >= SAMPLE else 1
+              if OLD_BUILD.fullmatch(job) and cost.processor >= 5]  # A kept build costs less than that.
+    factor = statistics.median(ratios or [1])
     return {job: Cost(cost.processor * factor, cost.wall) for job, cost in new.items()}
 
 

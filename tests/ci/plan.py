@@ -15,8 +15,8 @@ from dataclasses import dataclass
 import costs
 from costs import TOP, Cost, is_script
 
-# Two cores give 80 processor minutes in 40 minutes. The rest is left for the installation of packages, and for the
-# moments when a core idles.
+# Two processors give 80 processor minutes in 40 minutes. The rest is left for the installation of packages, and for the
+# moments when a processor idles.
 PROCESSOR_BUDGET = 66 * 60
 # Scripts mostly wait, so their wall times have a budget, too: tiers.mk runs several of them at once.
 WAITING_BUDGET = 100 * 60
@@ -88,7 +88,7 @@ class Suite:
         shares = self.shares()
         cycle, number = divmod(turn, len(shares))
         share = shares[number]
-        first = cycle % len(share)  # Another job comes first in each cycle, so that none gives way each time.
+        first = cycle % len(share)  # The order rotates, so that the same job is not always the one left out.
         jobs = list(dict.fromkeys(self.core() + changed))
         for job in share[first:] + share[:first]:
             if job not in jobs and self.fullness(jobs + [job]) <= 1:

@@ -66,6 +66,11 @@ class Plan(unittest.TestCase):
         self.assertCountEqual(sum(plan.batches(REAL, ["--all"]), []),
                               REAL.scripts + plan.CORE_STAGES + plan.ROTATING_STAGES)
 
+    def test_each_stage_with_a_cost_is_planned(self) -> None:
+        planned = REAL.with_builds(REAL.scripts + plan.CORE_STAGES + plan.ROTATING_STAGES + ["changed-mutants"])
+        self.assertCountEqual([job for job in REAL.costs if not costs.is_script(job)],
+                              [job for job in planned if not costs.is_script(job)])
+
     def test_wrong_arguments_are_refused(self) -> None:
         for words in ["--share"], ["--share", "99"], ["--share", "-1"], ["--al"], ["tests/system/none.sh"]:
             with self.assertRaises(SystemExit):
@@ -85,8 +90,8 @@ class Costs(unittest.TestCase):
                              {"good.sh": Cost(1.5, 2.5), "lint": Cost(1.5, 2.5)})
 
     def test_a_fast_machine_records_the_costs_of_slow_cores(self) -> None:
-        old = {f"{number}.sh": Cost(4, 9) for number in range(20)}
-        new = dict.fromkeys(old, Cost(2, 9)) | {"lint": Cost(50, 60)}
+        old = {"build-0.1.0": Cost(40, 50), "lint": Cost(60, 60)}
+        new = {"build-0.1.0": Cost(20, 50), "lint": Cost(50, 60)}
         self.assertEqual(costs.on_slow_cores(new, old), old | {"lint": Cost(100, 60)})
 
     def test_the_review_names_new_grown_and_costly_jobs(self) -> None:

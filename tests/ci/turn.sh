@@ -2,20 +2,20 @@
 # Prints "TURN BASE" for the clone in the current directory. TURN chooses CI's share of the costly tests. What differs
 # from the commit BASE counts as changed. Fails outside a clone.
 #
-# CI sees only a fresh clone, so the history must say which run this is. A turn begins with the first commit that is
-# more than three hours younger than the beginning of the last turn:
+# CI sees only a fresh clone, so the history must say which run this is. A commit starts a new turn if its time is more
+# than three hours away from that of the current turn's first commit:
 #
 #   commits   oo ooo  o o      oo o   ooo o             o  oooo oo
 #   turns     |-- 7 ------|    |-- 8 ------|            |-- 9 ------|
 #                       BASE                                    HEAD
 #
-# So the work of one sitting advances the turn by at most one, however many commits it has and however long the pause
-# before it was. A quick correction of a failed run mostly stays in its turn, and meets the same tests.
-# A sitting can begin in the previous turn, so BASE is the last commit before that turn.
+# So a push with up to three hours of work advances the turn by at most one, however many commits it has and however long
+# the pause before it was. A quick correction of a failed run mostly stays in its turn, and meets the same tests.
+# Such a push can span two turns, so BASE is the last commit before the previous turn.
 set -eu
 [ -e .git ] || { echo "this is no clone: there is no history" >&2; exit 1; }
 git log --first-parent --reverse --format='%ct %H' | awk '
     NR == 1 { last = before_turn = $2 }
-    NR == 1 || $1 > began + 3 * 3600 { turn++; began = $1; base = before_turn; before_turn = last }
+    NR == 1 || ($1 - began) ^ 2 > (3 * 3600) ^ 2 { turn++; began = $1; base = before_turn; before_turn = last }
     { last = $2 }
     END { if (NR == 0) exit 1; print turn, base }'
