@@ -20,7 +20,7 @@ enum rgkv_err placing_read_disks(struct cluster *c, struct buf *why)
     return cluster_ask(c, &q, why);
 }
 
-/* The caller releases the candidates in each case. */
+/* The caller must call candidates_release(), even after an error. */
 static enum rgkv_err candidates_init(struct candidates *s, struct cluster *c, const char *name,
                                      struct expected_size size, struct buf *why)
 {

@@ -1,7 +1,8 @@
 /* Free space: all thresholds (the *marks*), the space that a node sets aside, and the room for a new copy. A new
  * threshold belongs here, and tests/source/check-layers.sh refuses one elsewhere. src/RULES.md has the rules.
  *
- * A filling disk meets the marks from top to bottom. The figures are free MiB, on disks of three sizes:
+ * A filling disk meets the marks from top to bottom. The marks with a | keep this order on every disk, and the others
+ * from 160 GiB on. The figures are free MiB, on disks of three sizes:
  *
  *         2 GiB  32 GiB   4 TiB   mark            below the mark
  *           256    4096  524288   DUTY_CYCLE      a copy for balancing takes no rests (P104)
@@ -27,15 +28,15 @@
  *            64      64      64   SHORT_LOGS      the logs have shrunk to LOGS_ON_FULL_DISK_BYTES
  *            32      32      32   LAST_REBUILD    a rebuild stops even in the pass that could finish it (P67)
  *
- * "+ NAME" is the next mark below it, plus DISK_NAME_MARGIN_BYTES.
- * [1] The spares, or the logs, must fit above the mark.
+ * + BATCH, + MOVE and + IMPORT are LOW_WATER plus their DISK_…_MARGIN_BYTES. + RECORD is RESERVE plus its margin.
+ * [1] The spares, or the logs, are kept only while the free space stays above the mark with them on the disk.
  * [2] This mark applies to the space that the rebuild would leave free.
  *
- * From 160 GiB on, all marks come in this order. On a smaller disk only the marks with a bar do. The others then
- * change their places, but STEP stays between ABSENT_LOG and SNAPSHOT, and COMEBACK between LOW_WATER and SHORTAGE.
- * SHORT_LOGS and LAST_REBUILD never exceed LOW_WATER. A disk of up to 128 MiB is always nearly full.
+ * On every disk, ABSENT_LOG >= STEP >= SNAPSHOT, LOW_WATER >= COMEBACK >= SHORTAGE, and LOW_WATER >= SHORT_LOGS >=
+ * LAST_REBUILD. A disk of up to 128 MiB is always nearly full.
  *
- * The ballast and the headroom never count as free. Only BALLAST is compared with the file system's own figure.
+ * BALLAST is compared with the free space that the file system reports. For the other marks, the ballast and the
+ * headroom do not count as free. PLANNED is a part of the space that rgkvfs can use, and not of the whole disk.
  * The levels of a table have no mark: they shrink in proportion to the free space (store/rocks/levels.c).
  * No state machine may use this file in applying an entry, because members of different releases would diverge. */
 #ifndef RGKV_BASE_DISK_MARKS_H
@@ -115,7 +116,7 @@ static inline uint64_t disk_mark_bytes(uint64_t total_bytes, enum disk_mark mark
 
 /* ---- space that a node sets aside ---- */
 
-#define LOGS_ON_FULL_DISK_BYTES (4u << 20) /* So much of all logs may stay unflushed for good. */
+#define LOGS_ON_FULL_DISK_BYTES (4u << 20) /* A node's logs may always hold so many unflushed bytes. */
 #define BALLAST_BYTES_MAX (256u << 20)
 #define HEADROOM_BYTES_MAX (8u << 20)
 
@@ -125,8 +126,8 @@ static inline uint64_t disk_headroom_bytes(uint64_t total_bytes) { return MIN(to
 
 /* ---- the room for a new copy (P126) ---- */
 
-/* The room that a new copy of `data_bytes` needs above a mark: STEP while growth is on, and LOW_WATER otherwise. The
- * sixteenth is for the copy's log, and for an error of the estimate. */
+/* The room that a new copy of `data_bytes` needs above a mark; P126 says which mark. The sixteenth is
+ * for the copy's log, and for an error of the estimate. */
 static inline uint64_t disk_copy_bytes(uint64_t data_bytes) { return data_bytes + data_bytes / 16; }
 
 /* A shard that moves needs more, because its rows pass through the log and the upper levels of a table that is in use.

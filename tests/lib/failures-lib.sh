@@ -8,7 +8,8 @@ failures_file=
 
 failures_begin() { failures_file=$(realpath "$1")/.failures && : >"$failures_file"; }
 
-# failure_record LINE: prints the line and records it. A full disk takes no line, so a missing file is a failure, too.
+# failure_record LINE: prints the line and records it. If the append fails, as on a full disk, the file is deleted.
+# nothing_failed treats a missing file as a failure.
 failure_record() {
     [ -z "$failures_file" ] || echo "${1//$'\n'/ }" >>"$failures_file" || /bin/rm -f "$failures_file"
     echo "$1"

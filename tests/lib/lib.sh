@@ -308,7 +308,7 @@ check_status() {
     [[ ,$2, == *,$1,* ]] || fail "$3: status $1, wanted $2 (${*:4})"
 }
 
-# must COMMAND…: a step that later checks rely on, and that needs no sentence.
+# must COMMAND…: like `check`, but without a description. A failure prints the line and the command.
 must() { "$@" || fail "${BASH_SOURCE[1]:-$0}:${BASH_LINENO[0]}: $*"; }
 
 # These say that something is absent. Unlike `! grep` and a comparison with "", they fail if nothing could be read.

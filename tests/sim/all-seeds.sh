@@ -3,4 +3,5 @@
 set -eu
 sim=${top_builddir:-.}/rgkv-sim
 "$sim" --seeds 1..160 --seconds 6
-"$sim" --scenario all --seeds 3 # Some scenarios choose their case by the seed modulo 2 or 3; checks/scenarios.sh has 2.
+# Some scenarios choose their case by the seed modulo 2 or 3, and checks/scenarios.sh runs only seed 2.
+"$sim" --scenario all --seeds 3

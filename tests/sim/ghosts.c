@@ -70,8 +70,8 @@ static enum raft_message_kind answer_to(enum raft_message_kind kind)
     }
 }
 
-/* Only to who could know better: whose place it is. The lie has the epoch tag that machine `to` sends, or the receiver
- * would drop it for its tag, whoever had sent it. */
+/* Forges a reply only if the receiver knows which node holds the member, and so could detect the forgery. The reply has
+ * the epoch tag of machine `to`. Otherwise the check of the tag would drop the reply before its sender is checked. */
 static void answer_for(struct sim *s, unsigned from, unsigned to, const struct msg *asked)
 {
     const struct msg_envelope *e = &asked->raft.envelope;

@@ -8,8 +8,8 @@
 
 #include "base/base.h"
 
-#define BATCHING_PAGES_MIN 16u   /* Prompt pages before the first try. Each failed try makes them four times as many, */
-#define BATCHING_FAILURES_MAX 4u /* so often. */
+#define BATCHING_PAGES_MIN 16u    /* Prompt pages before the first try. Each failed try quadruples that number. */
+#define BATCHING_FAILURES_MAX 4u  /* The most failed tries that count. */
 #define BATCHING_REVISIONS_MIN 3u /* Revisions in a batch that was worth its delay. */
 #define BATCHING_CREDIT 3u        /* Small batches that may follow a large one, because disks and writers stall. */
 

@@ -146,7 +146,8 @@ static void add_machine(struct round *r, uint64_t node)
     follow_machine_id(r, &m);
     follow_standing(r, &m);
     inventory_put_machine(r->changes, &m);
-    /* The members that the first reconciliations find are founders, or were there before the upgrade. */
+    /* The members that the first reconciliations find are founders, or were there before the upgrade. So they
+     * get no event. */
     if (m.standing != STANDING_MEMBER || r->s->now_us - r->s->sightings->began_us >= UNREACHABLE_US)
         add_event(r, (struct inventory_event){.kind = INVENTORY_ADDED, .machine = m.name});
 }

@@ -21,8 +21,8 @@ static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
     return (int64_t)MAX(own * ratio - needed, held - (double)disk_copy_bytes((uint64_t)needed));
 }
 
-/* All groups share the disk, so their gains are added up. Free space above MARK_SHORTAGE does not count: a disk that is
- * short of room despite such space has a quota, and only deletions show that the data fits. */
+/* All groups share the disk, so their gains are added up. Free space counts only up to MARK_SHORTAGE. If writes fail
+ * although more is reported, a quota is in force, so the room must come from deleted data. */
 static bool data_fits(const struct node *n, const struct replica *r)
 {
     int64_t room = (int64_t)MIN(n->disk_free, disk_mark_bytes(n->disk_total, MARK_SHORTAGE));

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Every scenario: those of raft, the controller and the sharded store, and those of all that is built on them.
 set -eu
-seeds=2 # ../all-seeds.sh adds another.
+seeds=2 # ../all-seeds.sh runs seed 3.
 [ -z "${RGKVFS_FULL:-}" ] || seeds=1..200
 "${top_builddir:-.}/rgkv-sim" --scenario all --seeds $seeds

@@ -7,10 +7,9 @@
 #define TOTAL_BYTES_MIN (100 * MIB)
 #define TOTAL_BYTES_MAX UINT64_C(20000000000000)
 
-#define ROW(mark, margin, has_bar, ...)                                                                                \
-    {                                                                                                                  \
-#mark " + " #margin, MARK_##mark, margin, has_bar, { __VA_ARGS__ }                                             \
-    }
+/* clang-format off */
+#define ROW(mark, margin, has_bar, ...) {#mark " + " #margin, MARK_##mark, margin, has_bar, {__VA_ARGS__}}
+/* clang-format on */
 
 static const uint64_t drawn_totals[] = {2 * GIB, 32 * GIB, 4096 * GIB};
 static const struct row {
@@ -104,7 +103,7 @@ static void check_gaps(uint64_t total)
 
 static void each_disk_has_room_between_the_marks(void **state) { on_all_disks(check_gaps); }
 
-/* The compiler makes disk_mark_bytes() name each mark, but not the drawing. */
+/* The compiler finds a mark that disk_mark_bytes() lacks. This test finds one that `drawing` lacks. */
 static void each_mark_is_drawn_with_its_figures(void **state)
 {
     enum disk_mark next = 0;

@@ -226,7 +226,7 @@ static void a_follower_wants_a_snapshot_once_the_data_fits(void **state)
     assert_int_equal(must_go, 0);
 }
 
-/* The 201 MiB must hold the copy above the low-water mark of 64 MiB, as for the controller. */
+/* The follower has 201 MiB. A copy needs 17/16 of its data plus 64 MiB, so 128 MiB fit and 130 do not. */
 static void P126_a_follower_needs_the_room_of_a_new_copy(void **state)
 {
     fill(false);
