@@ -11,6 +11,7 @@ import subprocess
 import sys
 import textwrap
 from dataclasses import dataclass
+from functools import cached_property
 
 import costs
 from costs import TOP, Cost, is_script
@@ -57,6 +58,7 @@ class Suite:
         waiting = sum(self.cost(job).wall for job in jobs if is_script(job))
         return max(self.processor(jobs) / PROCESSOR_BUDGET, waiting / WAITING_BUDGET)
 
+    @cached_property
     def core(self) -> list[str]:
         jobs = CORE_STAGES + [script for script in self.scripts if OPENS_OLD_DATA.fullmatch(script) or
                               self.build_of.get(script) == f"build-{self.last_release}"]
@@ -66,30 +68,30 @@ class Suite:
                 jobs.append(script)
         return jobs
 
+    @cached_property
     def shares(self) -> list[list[str]]:
         """Puts each job outside the core into the first share that has room for it beside the core.
 
         The jobs come in a fixed order, and not by cost, so that a new cost moves few jobs to another share. A moved
         job can miss a cycle.
         """
-        core = self.core()
-        rest = sorted(set(self.scripts) - set(core), key=lambda script: (self.build_of.get(script, "~"), script))
+        rest = sorted(set(self.scripts) - set(self.core), key=lambda script: (self.build_of.get(script, "~"), script))
         shares: list[list[str]] = []
         for job in ROTATING_STAGES + rest:
-            roomy = [share for share in shares if self.fullness(core + share + [job]) <= PLANNED_PART]
-            if roomy:
-                roomy[0].append(job)
+            for share in shares:
+                if self.fullness(self.core + share + [job]) <= PLANNED_PART:
+                    share.append(job)
+                    break
             else:
                 shares.append([job])
         return shares
 
     def run(self, turn: int, changed: list[str]) -> list[str]:
         """The jobs of a turn. If very many scripts have changed, a part of the share gives way to them."""
-        shares = self.shares()
-        cycle, number = divmod(turn, len(shares))
-        share = shares[number]
+        cycle, number = divmod(turn, len(self.shares))
+        share = self.shares[number]
         first = cycle % len(share)  # The order rotates, so that the same job is not always the one left out.
-        jobs = list(dict.fromkeys(self.core() + changed))
+        jobs = list(dict.fromkeys(self.core + changed))
         for job in share[first:] + share[:first]:
             if job not in jobs and self.fullness(jobs + [job]) <= 1:
                 jobs.append(job)
@@ -119,7 +121,7 @@ def changed_since(base: str, suite: Suite) -> list[str]:
 def this_turn(suite: Suite) -> list[str]:
     turn, base = output_of("sh", "tests/ci/turn.sh").split()
     changed = changed_since(base, suite)
-    jobs, shares = suite.run(int(turn), changed), suite.shares()
+    jobs, shares = suite.run(int(turn), changed), suite.shares
     print(f"Turn {turn} runs the core, {len(changed)} jobs that have changed since {base[:8]}, "
           f"and share {int(turn) % len(shares) + 1} of {len(shares)}.", file=sys.stderr)
     for number, share in enumerate(shares, 1):
@@ -129,7 +131,7 @@ def this_turn(suite: Suite) -> list[str]:
 
 
 def batches(suite: Suite, words: list[str]) -> list[list[str]]:
-    parts = [suite.core()] + suite.shares()
+    parts = [suite.core] + suite.shares
     if not words:
         return [this_turn(suite)]
     if words == ["--all"]:

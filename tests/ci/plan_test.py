@@ -19,7 +19,7 @@ def with_more(count: int, cost: Cost) -> plan.Suite:
 class Plan(unittest.TestCase):
     def check_cycle(self, suite: plan.Suite) -> int:
         """Each run keeps the budget, and any cycle of turns has each job. Returns the number of shares."""
-        count = len(suite.shares())
+        count = len(suite.shares)
         runs = [suite.run(turn, []) for turn in range(77, 77 + count)]
         for jobs in runs:
             self.assertLessEqual(suite.fullness(jobs), 1)
@@ -32,12 +32,12 @@ class Plan(unittest.TestCase):
 
     def test_more_tests_of_any_kind_lengthen_the_cycle_and_not_the_run(self) -> None:
         for cost in Cost(19, 30), Cost(9, 10), Cost(1, 120):
-            self.assertGreater(self.check_cycle(with_more(300, cost)), len(REAL.shares()))
+            self.assertGreater(self.check_cycle(with_more(300, cost)), len(REAL.shares))
 
     def test_many_changed_scripts_all_run_and_starve_no_script_of_a_share(self) -> None:
         suite = with_more(60, Cost(19, 30))
         changed = suite.scripts[-45:]
-        shares = suite.shares()
+        shares = suite.shares
         runs = [suite.run(turn, changed) for turn in range(len(shares) * max(map(len, shares)))]
         for jobs in runs:
             self.assertLessEqual(set(changed), set(jobs))
@@ -51,11 +51,11 @@ class Plan(unittest.TestCase):
                    for archive in (costs.TOP / "tests/data").iterdir()]
         suite = dataclasses.replace(REAL, costs=REAL.costs | dict.fromkeys(wanted, Cost(100, 100)))
         self.assertGreater(len(wanted), 6)
-        self.assertEqual(set(wanted) - set(suite.core()), set())
+        self.assertEqual(set(wanted) - set(suite.core), set())
 
     def test_a_script_without_a_cost_is_in_a_share(self) -> None:
         suite = dataclasses.replace(REAL, scripts=REAL.scripts + ["tests/system/new/new.sh"])
-        self.assertIn("tests/system/new/new.sh", sum(suite.shares(), []))
+        self.assertIn("tests/system/new/new.sh", sum(suite.shares, []))
 
     def test_each_upgrade_comes_with_the_build_of_its_release(self) -> None:
         for script in REAL.scripts:
