@@ -1,31 +1,9 @@
 #!/bin/bash
-# Access control lists and file capabilities, compared with a local disk, on each kind of mount.
-. "${top_srcdir:-.}/tests/lib/volume-cases-lib.sh" || exit 1
-limit 180
-mkdir -m 755 "$work/local"
-has setfacl "access control lists" && has setcap "file capabilities" && has rsync "copies" || done_testing
-setfacl -m u:1:r "$work/local" && setfacl -b "$work/local" || skip "the temporary directory has no access control lists"
-hold_timers
-one_group
-mkdir "$m/shared" "$m/private"
-mount_start plain allow_other || exit 1
-mount_start lists acl,allow_other || exit 1
-mount_start second acl,allow_other || exit 1
-mount_start prefix acl,allow_other,prefix=shared,cache=kernel,commit=close || exit 1
-mount_start own acl || exit 1
-volume_start volume db allow_other
-volume_start own-volume private
+# Access control lists and file capabilities, compared with a local disk, on each kind of mount (also acl-options.sh).
+. "${top_srcdir:-.}/tests/lib/acl-lib.sh" || exit 1
 
-# run PATTERN A MOUNT_OF_A B: B is A on a mount with lists. The cases also get it on a mount without.
-run() {
-    CASES=$1 RGKVFS=$rgkvfs check "$1 in $2" \
-        cases "$work/$2" "$work/second/$4" "$work/plain/$4" "$work/local" "$work/$3" \
-        <"$top_srcdir/tests/system/shared/acl.py"
-}
 run '*' lists/shared lists shared
 run 'any_*' volume volume db
-run 'any_*random*' prefix prefix shared
-run 'any_root_*' own/shared own shared
 run 'any_root_*' own-volume own-volume private
 
 # ---- the roots of mounts ----

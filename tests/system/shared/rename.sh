@@ -1,8 +1,8 @@
 #!/bin/bash
-# Renames of directories: at once, whatever they hold. Renames of files to other shards, in other groups: the target is never missing or torn, whoever is killed meanwhile, and the rename
-# ends by itself. RGKVFS_FULL=1: longer.
+# Renames of directories: at once, whatever they hold. Renames of files to other shards, in other groups.
+# rename-faults.sh kills mounts and nodes meanwhile.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
-if [ -n "${RGKVFS_FULL:-}" ]; then rounds=60; limit 900; else rounds=6; limit 150; fi
+limit 150
 cluster_start 6
 mount_start a || exit 1
 mount_start b || exit 1
@@ -159,63 +159,4 @@ def work(m, me, other):
 with ThreadPoolExecutor(2) as pool: list(pool.map(work, (a, b), ("p1", "q2"), ("q2", "p1")))
 assert os.path.exists(a + "/p1") or os.path.exists(a + "/q2")
 PY
-
-# The target is replaced again and again while mounts and leaders are killed.
-cat >"$work/replace.py" <<'PY'
-import os, sys, time
-m, tag, seconds = sys.argv[1], sys.argv[2], float(sys.argv[3])
-end = time.time() + seconds
-i = done = 0
-while time.time() < end:
-    value = ("%s %d " % (tag, i)) * 20000
-    try:
-        with open("%s/src-%s-%d" % (m, tag, i), "w") as f: f.write(value)
-        os.rename("%s/src-%s-%d" % (m, tag, i), m + "/target")
-        done += 1
-    except OSError as e: print("replace:", e)
-    i += 1
-assert done, "nothing was replaced"
-PY
-cat >"$work/watch.py" <<'PY'
-import os, sys, time
-m = sys.argv[1]
-n = 0
-while not os.path.exists(sys.argv[2]):
-    try: v = open(m + "/target").read()
-    except FileNotFoundError: raise SystemExit("the target is missing")
-    except OSError as e: continue
-    words = v.split(" ")
-    if v != (words[0] + " " + words[1] + " ") * 20000: raise SystemExit("the target is torn: %d bytes %r" % (len(v), v[:40]))
-    n += 1
-assert n, "nothing was read"
-print("%d reads" % n)
-PY
-python3 -c 'import sys; open(sys.argv[1], "w").write("first 0 " * 20000)' "$a/target"
-python3 "$work/watch.py" "$b" "$work/stop" &
-watcher=$!
-for ((round = 0; round < rounds; round++)); do
-    mount_start "k$round" || exit 1
-    python3 "$work/replace.py" "$work/k$round" "r$round" 2 >"$work/replace.log" 2>&1 &
-    worker=$!
-    sleep "0.$((RANDOM % 9))" # any moment of its work
-    if [ $((round % 2)) = 0 ]; then
-        kill -KILL "$(mount_pid "k$round")"
-        umount -l "$work/k$round"; unset "mounted[k$round]"
-    else
-        victim=$((RANDOM % 6 + 1))
-        node_kill "$victim"
-        sleep 0.3 # renames go on without it
-        node_start "$victim"
-    fi
-    wait "$worker"
-    status=$?
-    [ $((round % 2)) = 0 ] && continue
-    # a mount outlives a node: what it had under way there, it asks the others
-    check_same "round $round: every replacement succeeds beside a node that is killed" "$status $(sort -u "$work/replace.log" | head -n 3)" "0 "
-    mount_stop "k$round"
-done
-touch "$work/stop"
-check "the target was never missing or torn" wait "$watcher"
-# every rename that was begun ends by itself: then each locked source is gone or writable again
-check "no source stays locked" sh -c "for f in '$a'/src-*; do [ ! -e \"\$f\" ] || timeout 20 rm -f \"\$f\" || exit 1; done"
 done_testing
