@@ -9,7 +9,7 @@
 # Afterwards the cluster becomes sound by itself, its copies are whole and equal, and no acknowledged write is lost or
 # doubled. RGKVFS_FULL=1 runs all cells, and CELLS='hang/leader/alone eio/*' those that match; JOBS run at a time.
 all_cells=({table,extent,log,eio,hang,slow,full,lossy,starved}/{leader,follower,owner}/{alone,dead})
-short_cells="table/leader/alone hang/leader/alone eio/owner/alone full/follower/dead"
+short_cells=table/leader/alone # The other scripts of this folder run one further cell each.
 
 run_cell() {
     local output status

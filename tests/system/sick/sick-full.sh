@@ -1,0 +1,3 @@
+#!/bin/bash
+# One cell of sick-machine.sh.
+exec "$(dirname "$0")/sick-machine.sh" full/follower/dead
