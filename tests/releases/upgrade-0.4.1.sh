@@ -85,7 +85,8 @@ mount_start w "key=$work/web.key,timeout=30" || exit 1
 exec 3<"$work/a/d/sub/numbers"
 rgkvfs=${mount_program[new]}
 mount_start b timeout=30 || exit 1
-check_fails "the cluster demands a key" env RGKVFS_KEY="$work/nothing" timeout 2 "$tools/ctl" "$controllers" status
+check_status 1,124 "the cluster demands a key" \
+    env RGKVFS_KEY="$work/nothing" timeout 2 "$tools/ctl" "$controllers" status
 
 appends_start "$work/a/log" 1000000
 appends_start "$work/w/log" 1000000 web
