@@ -4,7 +4,7 @@
 #
 #     tests/system/raft/shardkv-net.sh [S8 ...]
 #
-# Without numbers S10, S14 and S14F are run; all of them with RGKVFS_FULL=1. $net_seed seeds the network.
+# Without numbers S10 is run, or all with RGKVFS_FULL=1; shardkv-liars.sh runs S14 and S14F. $net_seed seeds the network.
 . "${top_srcdir:-.}/tests/lib/scenario-lib.sh"
 [ -z "${SCENARIO:-}" ] || . "${top_srcdir:-.}/tests/lib/proxy-lib.sh" || exit 1
 [ -z "${SCENARIO:-}" ] || . "${top_srcdir:-.}/tests/lib/history-lib.sh" || exit 1
@@ -202,5 +202,5 @@ S14F() {
     keys_check_append "in the end"
 }
 
-[ $# -gt 0 ] || [ -n "${RGKVFS_FULL:-}" ] || set -- S10 S14 S14F
+[ $# -gt 0 ] || [ -n "${RGKVFS_FULL:-}" ] || set -- S10
 scenarios_main "$@"
