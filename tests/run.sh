@@ -35,6 +35,6 @@ status=0
 if $all; then
     make -s check-suite || status=$?
 else
-    for target in check check-smoke; do make -s -k -j"$(nproc)" $target || status=$?; done
+    make -s -k -j$(($(nproc) + 1)) check-quick TEST_CFLAGS=-g1 || status=$? # One more job, because some tests wait.
 fi
 sh "$source/tests/summary.sh" . "$status"

@@ -34,6 +34,9 @@ $(unit_tests): $(unit_libs)
 $(unit_tests:=.log): %.log: %
 	@$(AM_TESTS_ENVIRONMENT) $(LOG_DRIVER) --test-name $< --log-file $@ --trs-file $<.trs -- $(LOG_COMPILE) ./$<
 
+# Further flags for the test code alone. tests/run.sh uses them to compile faster in the quick start's directory.
+tests/unit/%.o tests/fuzz/%.o tests/sim/%.o: CFLAGS += $(TEST_CFLAGS)
+
 # ---- the tiers ----
 
 TOPIC = *
@@ -66,6 +69,9 @@ check-seeds: rgkv-sim
 	@$(MAKE) $(run_tests) TESTS=tests/sim/all-seeds.sh
 check-smoke: daemon-programs
 	@$(MAKE) $(run_tests) TESTS='$(smoke_tests)'
+# check and check-smoke in one pool, so that the unit tests compile while the smoke tests wait.
+check-quick: daemon-programs $(check_PROGRAMS)
+	@$(MAKE) $(run_tests) TESTS='$(smoke_tests) $(TESTS)'
 # What depends most on the releases of libfuse and RocksDB; tests/distro.sh runs it on another system.
 check-basic: rgkvd rgkvfs tests/tools/history-load tests/tools/history-check
 	@$(MAKE) $(run_tests) TESTS='tests/smoke/basic.sh tests/smoke/two-mounts.sh'
@@ -89,7 +95,7 @@ check-lint:
 # ---- make check-system: scheduled for a machine with few cores ----
 
 # The tests mostly wait, so DAEMON_JOBS of them run at a time.
-DAEMON_JOBS = 5
+DAEMON_JOBS = 4
 # These check a deadline of the product and use little processor time. They come first, so they run beside each other.
 deadline_names = never-hangs interrupted errors-reach stuck control unseen-exit thin-line full-recorder sick-machine
 deadline_tests = $(filter $(deadline_names:%=\%/%.sh),$(system_tests))
@@ -115,5 +121,5 @@ check-suite:
 list-scripts:
 	@echo $(system_tests) $(release_tests)
 
-.PHONY: old-releases daemon-programs check-unit check-seeds check-smoke check-basic check-upgrades check-long lint check-lint \
-	check-steady check-system check-suite list-scripts
+.PHONY: old-releases daemon-programs check-unit check-seeds check-smoke check-quick check-basic check-upgrades check-long \
+	lint check-lint check-steady check-system check-suite list-scripts
