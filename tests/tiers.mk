@@ -97,7 +97,8 @@ check-lint:
 # The tests mostly wait, so DAEMON_JOBS of them run at a time.
 DAEMON_JOBS = 4
 # These check a deadline of the product and use little processor time. They come first, so they run beside each other.
-deadline_names = never-hangs interrupted errors-reach stuck control unseen-exit thin-line full-recorder sick-machine
+deadline_names = never-hangs interrupted errors-reach stuck control unseen-exit thin-line full-recorder sick-machine \
+	sick-hang sick-eio sick-full
 deadline_tests = $(filter $(deadline_names:%=\%/%.sh),$(system_tests))
 # The longest come next, so that none of them runs alone at the end.
 by_wall_time = $(shell sort -k 3,3nr '$(top_srcdir)/tests/costs' | sed -n 's/^\(tests[^ ]*\).*/\1/p')
