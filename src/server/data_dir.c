@@ -106,6 +106,13 @@ void data_dir_look(struct server *s)
     disk_run(&s->lane, &s->look);
 }
 
+void data_dir_look_now(struct server *s)
+{
+    s->look_us = clock_now_us();
+    look_work(&s->look);
+    look_done(&s->look);
+}
+
 void data_dir_init(struct server *s)
 {
     disk_lane_init(&s->lane, s->pool);

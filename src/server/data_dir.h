@@ -9,5 +9,8 @@ void data_dir_init(struct server *s);
 /* Writes `s->manifest`. On a full disk it sets `s->save_waits`, and the caller must call again later. */
 void data_dir_save(struct server *s);
 void data_dir_look(struct server *s); /* Begins a measurement, unless one is running. */
+/* Measures on the caller's thread. Only for the start: the controller takes a disk of unknown size for large enough, so
+ * the node's first report must have the size. */
+void data_dir_look_now(struct server *s);
 
 #endif

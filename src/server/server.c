@@ -544,7 +544,7 @@ enum rgkv_err server_new(const struct server_options *o, struct server **ret_s, 
         return err;
     }
     s->dirty = true; /* a new node has effects already */
-    data_dir_look(s);
+    data_dir_look_now(s);
     *ret_s = s;
     return RGKV_OK;
 }

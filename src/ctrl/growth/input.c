@@ -226,7 +226,7 @@ struct missing_copies growth_missing_copies(const struct fleet *f)
 
 /* ---- obstacles ---- */
 
-/* The first report of a node lacks the size of its disk, which would then count as full. */
+/* The first report of an older node lacks the size of its disk, which would then count as full. */
 static bool sizes_are_known(const struct fleet *f, const struct ctrl_group *g, const struct plan_leader *leader)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {

@@ -129,6 +129,7 @@ static void on_answer(void *arg, const struct client_effect *e)
     buf_clear(&w->text);
     if (e->reply)
         buf_put(&w->text, e->reply->data);
+    buf_put(&w->text, e->text);
 }
 
 static void ask(struct world *w, const struct client_request *q)
@@ -267,6 +268,33 @@ static void many_large_reads_at_once_are_all_answered_over_one_connection(void *
     assert_int_equal(server_counters(w->server)->accepted, accepted);
 }
 
+static struct vfs_ops real_ops;
+
+/* The disk threads get no answer, as if each of them were late. */
+static enum rgkv_err free_space_on_loop(struct vfs *v, const char *path, uint64_t *ret_free, uint64_t *ret_total)
+{
+    return gettid() == getpid() ? real_ops.free_space(v, path, ret_free, ret_total) : RGKV_IO;
+}
+
+static void a_node_reports_its_disk_before_a_disk_thread_has_measured_it(void **state)
+{
+    struct world *w = *state;
+    static struct vfs_ops ops;
+    stop_server(w);
+    stop_client(w);
+    uv_run(&w->loop, UV_RUN_DEFAULT);
+    server_free(w->server);
+    ops = real_ops = *w->vfs->ops;
+    ops.free_space = free_space_on_loop;
+    w->vfs->ops = &ops;
+    start_server(w);
+    start_client(w);
+    do
+        ask(w, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES});
+    while (!strstr(buf_string(&w->text), " disk_total="));
+    assert_null(strstr(buf_string(&w->text), " disk_total=0 "));
+}
+
 int main(void)
 {
     signal(SIGPIPE, SIG_IGN); /* as the programs do */
@@ -276,6 +304,7 @@ int main(void)
         T(a_client_that_is_closed_answers_what_was_in_flight),
         T(a_cancelled_request_is_answered_from_the_loop_and_once),
         T(a_node_without_descriptors_fails_instead_of_accepting_for_ever),
+        T(a_node_reports_its_disk_before_a_disk_thread_has_measured_it),
         T(many_requests_at_once_are_all_answered),
         T(many_large_reads_at_once_are_all_answered_over_one_connection),
     };
