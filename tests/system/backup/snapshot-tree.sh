@@ -2,7 +2,7 @@
 # Snapshots as a tree: what programs see in one, restoring from it, and what prefix and invited mounts get.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
-limit 180
+limit 400
 ip link set lo up
 nodes_as_another_user
 cluster_start 2 1

@@ -8,7 +8,7 @@ for i in 2 3; do
     mkdir "$work/node$i"
     mount -t tmpfs -o size=300m tmpfs "$work/node$i" || skip "no tmpfs"
 done
-node_options=(--snapshot-bytes 1000000)
+node_options=(--snapshot-bytes 3M) # A save needs 1 MiB of large rows to make extents.
 with_dictated_space nodes_start 3
 mount_start a || exit 1
 join_all 101 || exit 1
@@ -25,6 +25,8 @@ for i in 0 $neighbours; do
     volume_on host "v$i" "v$i"
     head -c 300K /dev/urandom >"$work/v$i/old"
 done
+head -c 12M /dev/urandom | dd of="$v/film" bs=1M iflag=fullblock conv=fsync status=none || die "no film"
+check_extents 2 4
 check_errno ENOSPC "fallocate checks the disks of a majority" fallocate -l 400M "$v/range"
 check "and takes no room there" fallocate -l 100M "$v/range"
 sync "$work"/v?
@@ -47,7 +49,6 @@ for i in $neighbours; do
     check "all that volume $i has accepted is stored" timeout 50 sync "$work/v$i"
     check "as it was written" cmp "$work/v$i/old" "$m/v$i/old"
 done
-check_extents 2 1
 
 dictate_free 50 "$work"/node[23]
 rm "$work"/node[23]/filler
