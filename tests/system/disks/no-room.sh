@@ -3,7 +3,9 @@
 # goes on by itself when there is room (P67). Until then it cannot be the survivor of `--lost` (P66).
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 limit 180
-small_disk_start 20m || exit 1
+# The rows that fit stay below the 8 MiB at which RocksDB compacts level 0. So only the rebuild takes space, and no
+# compaction fills the disk for a moment with its output.
+small_disk_start 8m || exit 1
 fall_behind
 head -c 50000000 /dev/urandom >"$work/a/large" || fail "the large file"
 check_extents 1 10
@@ -12,7 +14,7 @@ node_again 3
 check "its log says that room is missing" wait_until 60 said 3 "no room for"
 check "status says how much" wait_until 60 \
     status_prints "${node_addr[3]} cannot catch up .* lacks up to [34][0-9][0-9.]* MiB"
-check "its disk is not full" test "$(free_kib)" -gt 0
+check "a sixteenth of its disk stays free" test "$(free_kib)" -ge 512
 
 for i in 3 1 2; do node_kill "$i"; done
 cp -a "$work/node3" "$work/node3.copy"
@@ -23,6 +25,7 @@ node_again 3
 check "the group does not continue" wait_until 30 said 3 "group 101 does not continue, because member"
 node_kill 3
 rm -r "${work:?}"/node3/*
+# On this disk the rebuild writes enough for a compaction, which then fails for lack of space.
 mount -o remount,size=20m "$work/node3" && cp -a "$work/node3.copy/." "$work/node3" || fail "the disk is restored"
 
 for i in 1 2 3; do node_again "$i"; done
