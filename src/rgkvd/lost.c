@@ -13,6 +13,7 @@
 #include "rgkvd/datadir.h"
 #include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
+#include "store/headroom.h"
 #include "store/smallfile.h"
 #include "store/wal/seal.h"
 
@@ -224,13 +225,40 @@ static bool chown_like_dir(const char *dir, const char *path)
     return geteuid() != 0 || (stat(dir, &st) == 0 && chown(path, st.st_uid, st.st_gid) == 0);
 }
 
+struct file_write {
+    struct vfs *vfs;
+    const char *path;
+    struct bytes content;
+    struct buf *why;
+};
+
+static enum rgkv_err write_file(void *arg)
+{
+    const struct file_write *w = arg;
+    buf_clear(w->why);
+    return small_file_write(w->vfs, w->path, w->content, w->why);
+}
+
+/* A loan would create a missing headroom, and the service's user could not open a file of root's. */
+static enum rgkv_err write_with_headroom(const char *data, struct file_write *w)
+{
+    char path[VFS_PATH_BYTES];
+    struct stat st;
+    vfs_path(path, data, HEADROOM_NAME);
+    bool exists = lstat(path, &st) == 0 && S_ISREG(st.st_mode);
+    struct headroom *h = headroom_new(w->vfs, data);
+    enum rgkv_err err = headroom_run(h, exists ? HEADROOM_ALL : HEADROOM_NONE, write_file, w);
+    headroom_free(h);
+    return err;
+}
+
 static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest *m, struct buf *why)
 {
     char path[VFS_PATH_BYTES];
     struct buf content = {0};
     snprintf(path, sizeof(path), "%s/manifest", data);
     manifest_encode(m, &content);
-    enum rgkv_err err = small_file_write(v, path, buf_bytes(&content), why);
+    enum rgkv_err err = write_with_headroom(data, &(struct file_write){v, path, buf_bytes(&content), why});
     if (!err && !chown_like_dir(data, path)) {
         buf_printf(why, "%s cannot be given to the owner of its directory: do that by chown", path);
         err = RGKV_IO;

@@ -18,6 +18,8 @@ check "a sixteenth of its disk stays free" test "$(free_kib)" -ge 512
 
 for i in 3 1 2; do node_kill "$i"; done
 cp -a "$work/node3" "$work/node3.copy"
+# A node that is killed in a compaction can leave its disk full.
+check_errno ENOSPC "a filler takes the rest" dd if=/dev/zero of="$work/node3/filler" bs=1M
 "$rgkvd" --data "$work/node3" --lost "${node_addr[1]},${node_addr[2]}" --yes >"$work/lost" || fail "--lost"
 check "--lost warns" grep -q "group 101 .*NO WHOLE COPY" "$work/lost"
 mount -o remount,size=200m "$work/node3" || fail "the disk cannot grow"
