@@ -143,7 +143,7 @@ def batches(suite: Suite, words: list[str]) -> list[list[str]]:
     stages = [job for job in suite.costs if not is_script(job)]
     for word in words:
         if word not in suite.scripts + stages:
-            sys.exit(f"{word} is no job. A job is the path of a system or upgrade script, or one of: {' '.join(stages)}")
+            sys.exit(f"{word} is neither a system or upgrade script nor one of these stages: {' '.join(stages)}")
     return [words]
 
 

@@ -9,8 +9,8 @@
 #   turns     |-- 7 ------|    |-- 8 ------|            |-- 9 ------|
 #                       BASE                                    HEAD
 #
-# So a push with up to three hours of work advances the turn by at most one, however many commits it has and however long
-# the pause before it was. A quick correction of a failed run mostly stays in its turn, and meets the same tests.
+# So a push with up to three hours of work advances the turn by at most one, however many commits it has and however
+# long the pause before it was. A quick correction of a failed run mostly stays in its turn, and meets the same tests.
 # Such a push can span two turns, so BASE is the last commit before the previous turn.
 set -eu
 [ -e .git ] || { echo "this is no clone: there is no history" >&2; exit 1; }

@@ -18,8 +18,8 @@ has_room_of_file() {
         [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 200 ]
 }
 
-# Of the 110 MiB of random data, up to 32 MiB are unsaved, and up to 8 MiB are saved together with text and stored whole.
-# So at least 70 MiB become extents.
+# Of the 110 MiB of random data, up to 32 MiB are unsaved, and up to 8 MiB are saved together with text and stored
+# whole. So at least 70 MiB become extents.
 { random_text 100M && head -c 110M /dev/urandom; } >"$v/large"
 head -c 2M /dev/urandom >"$work/kept"
 sync "$v"
