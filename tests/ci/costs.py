@@ -19,7 +19,7 @@ OLD_BUILD = re.compile(r"build-[0-9.]+")
 
 class Cost(NamedTuple):
     processor: float  # Seconds, on the slow cores that the head of tests/costs names.
-    wall: float  # Seconds from start to end, beside other jobs.
+    wall: float  # Seconds from a script's start to its end, beside other scripts. 0 for a stage.
 
 
 def is_script(job: str) -> bool:
@@ -46,7 +46,7 @@ def measured(build: Path, jobs: set[str]) -> dict[str, Cost]:
         if result.exists() and ":global-test-result: PASS" in result.read_text():
             log = (build / f"{stem}.log").read_text(errors="replace")
             wall, processor = re.findall(r"^duration: ([0-9.]+) s, processor ([0-9.]+) s", log, re.MULTILINE)[-1]
-            costs[job] = Cost(float(processor), float(wall))
+            costs[job] = Cost(float(processor), float(wall) if is_script(job) else 0)
     return costs
 
 

@@ -19,8 +19,9 @@ from costs import TOP, Cost, is_script
 # Two processors give 80 processor minutes in 40 minutes. The rest is left for the installation of packages, and for the
 # moments when a processor idles.
 PROCESSOR_BUDGET = 66 * 60
-# Scripts mostly wait, so their wall times have a budget, too: tiers.mk runs several of them at once.
-WAITING_BUDGET = 100 * 60
+# Scripts mostly wait, so their wall times have a budget, too: tiers.mk runs four at once, in the 28 minutes that are
+# left after the build and the quick tests.
+WAITING_BUDGET = 4 * 28 * 60
 # A script under this many processor seconds is cheap.
 CHEAP = 10
 # The core takes no further cheap script once it has this part of a budget. The cheapest scripts come first.
@@ -44,7 +45,7 @@ class Suite:
     last_release: str
 
     def cost(self, job: str) -> Cost:
-        return self.costs.get(job, UNRECORDED) if is_script(job) else self.costs[job]
+        return self.costs[job] if job in self.costs or not is_script(job) else UNRECORDED
 
     def with_builds(self, jobs: list[str]) -> list[str]:
         builds = [self.build_of[job] for job in jobs if job in self.build_of]

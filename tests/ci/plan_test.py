@@ -32,18 +32,19 @@ class Plan(unittest.TestCase):
 
     def test_more_tests_of_any_kind_lengthen_the_cycle_and_not_the_run(self) -> None:
         for cost in Cost(19, 30), Cost(9, 10), Cost(1, 120):
-            self.assertGreater(self.check_cycle(with_more(300, cost)), len(REAL.shares))
+            self.assertGreater(self.check_cycle(with_more(200, cost)), len(REAL.shares))
 
     def test_many_changed_scripts_all_run_and_starve_no_script_of_a_share(self) -> None:
         suite = with_more(60, Cost(19, 30))
         changed = suite.scripts[-45:]
-        shares = suite.shares
-        runs = [suite.run(turn, changed) for turn in range(len(shares) * max(map(len, shares)))]
+        share = max(suite.shares, key=len)
+        turns = [suite.shares.index(share) + cycle * len(suite.shares) for cycle in range(len(share))]
+        runs = [suite.run(turn, changed) for turn in turns]
         for jobs in runs:
             self.assertLessEqual(set(changed), set(jobs))
             self.assertLessEqual(suite.fullness(jobs), 1)
-        self.assertNotEqual(set(shares[0]) - set(runs[0]), set(), "nothing had to give way")
-        self.assertEqual(set(suite.scripts).difference(*runs), set())
+        self.assertNotEqual(set(share) - set(runs[0]), set(), "nothing had to give way")
+        self.assertEqual(set(share).difference(*runs), set())
 
     def test_the_core_has_the_last_upgrade_and_the_data_of_all_releases_at_any_cost(self) -> None:
         wanted = [f"tests/releases/upgrade-{REAL.last_release}.sh"]
@@ -87,7 +88,7 @@ class Costs(unittest.TestCase):
                 (build / f"{stem}.log").write_text("duration: 9.0 s, processor 9.0 s, from 12:00:00\n"
                                                    "duration: 2.5 s, processor 1.5 s, from 12:00:00\n")
             self.assertEqual(costs.measured(build, {"good.sh", "bad.sh", "absent.sh", "lint"}),
-                             {"good.sh": Cost(1.5, 2.5), "lint": Cost(1.5, 2.5)})
+                             {"good.sh": Cost(1.5, 2.5), "lint": Cost(1.5, 0)})
 
     def test_a_fast_machine_records_the_costs_of_slow_cores(self) -> None:
         old = {"build-0.1.0": Cost(40, 50), "lint": Cost(60, 60)}

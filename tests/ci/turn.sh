@@ -7,15 +7,18 @@
 #
 #   commits   oo ooo  o o      oo o   ooo o             o  oooo oo
 #   turns     |-- 7 ------|    |-- 8 ------|            |-- 9 ------|
-#                       BASE                                    HEAD
+#                                   BASE                        HEAD
 #
 # So a push with up to three hours of work advances the turn by at most one, however many commits it has and however
 # long the pause before it was. A quick correction of a failed run mostly stays in its turn, and meets the same tests.
-# Such a push can span two turns, so BASE is the last commit before the previous turn.
+# BASE is the last commit that is more than three hours older than HEAD, so it lies before such a push.
 set -eu
 [ -e .git ] || { echo "this is no clone: there is no history" >&2; exit 1; }
-git log --first-parent --reverse --format='%ct %H' | awk '
-    NR == 1 { last = before_turn = $2 }
-    NR == 1 || ($1 - began) ^ 2 > (3 * 3600) ^ 2 { turn++; began = $1; base = before_turn; before_turn = last }
-    { last = $2 }
-    END { if (NR == 0) exit 1; print turn, base }'
+git log --first-parent --reverse --format='%ct %H' | awk -v window=$((3 * 3600)) '
+    NR == 1 || $1 > began + window || $1 < began - window { turn++; began = $1 }
+    { time[NR] = $1; commit[NR] = $2 }
+    END {
+        if (NR == 0) exit 1
+        for (base = NR; base > 1 && time[base] >= time[NR] - window; base--) continue
+        print turn, commit[base]
+    }'

@@ -26,12 +26,12 @@ git init -q
 commit 0 100 170
 expect "the first push" 1 0
 commit $(seq 220 10 390)
-expect "a push with many commits advances by one" 2 0
+expect "a push with many commits advances by one" 2 170
 commit 395
-expect "one more commit dodges nothing" 2 0
+expect "one more commit dodges nothing" 2 170
 commit 100000
-expect "so does a single commit after a long pause" 3 170
+expect "a single commit after a long pause advances by one" 3 395
 commit 100170 100200 100340
-expect "the base lies before a push that began in the previous turn" 4 395
+expect "the base lies before a push that began in the previous turn" 4 100000
 commit 9000000 100400 100600
-expect "a commit from the future does not stop the turns" 7 9000000
+expect "a commit from the future does not stop the turns" 7 100400
