@@ -35,6 +35,6 @@ status=0
 if $all; then
     make -s check-suite || status=$?
 else
-    make -s -k -j$(($(nproc) + 1)) check-quick TEST_CFLAGS=-g1 || status=$? # One more job, because some tests wait.
+    make -s -k -j$(($(nproc) + 1)) check-quick QUICK_BUILD=yes || status=$? # One more job, because some tests wait.
 fi
 sh "$source/tests/summary.sh" . "$status"

@@ -19,9 +19,10 @@ test_node_import_room: private unit_ldflags = -Wl,--wrap=kv_shard_status
 test_table_full: private unit_ldflags = -rdynamic
 
 # With -O2 a unit test takes three times as long to compile, and runs no faster. The libraries keep their CFLAGS.
+unit_cflags = -Og
 $(unit_objects): %.o: %.c
 	$(AM_V_CC)$(MKDIR_P) $(@D) && \
-	$(COMPILE) -Og $(CMOCKA_CFLAGS) $(FUSE_CFLAGS) $(UV_CFLAGS) $(OPENSSL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(COMPILE) $(unit_cflags) $(CMOCKA_CFLAGS) $(FUSE_CFLAGS) $(UV_CFLAGS) $(OPENSSL_CFLAGS) -MMD -MP -c -o $@ $<
 -include $(wildcard $(unit_objects:.o=.d))
 # These libraries use some of the same names, so each is linked only with the tests of its folder.
 library_of/tests/unit/fuse/ = librgkvfs.a
@@ -34,8 +35,12 @@ $(unit_tests): $(unit_libs)
 $(unit_tests:=.log): %.log: %
 	@$(AM_TESTS_ENVIRONMENT) $(LOG_DRIVER) --test-name $< --log-file $@ --trs-file $<.trs -- $(LOG_COMPILE) ./$<
 
-# Further flags for the test code alone. tests/run.sh uses them to compile faster in the quick start's directory.
-tests/unit/%.o tests/fuzz/%.o tests/sim/%.o: CFLAGS += $(TEST_CFLAGS)
+# tests/run.sh compiles the tests in a directory whose CFLAGS are meant for the product. These flags save a fifth.
+ifdef QUICK_BUILD
+unit_cflags = -O0 -g1 -U_FORTIFY_SOURCE
+tests/fuzz/%.o: CFLAGS += $(unit_cflags)
+tests/sim/%.o tests/tools/%.o: CFLAGS += -g1
+endif
 
 # ---- the tiers ----
 
