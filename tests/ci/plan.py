@@ -34,7 +34,8 @@ UNRECORDED = Cost(costs.SCRIPT_CAP, 60)
 OPENS_OLD_DATA = re.compile(r"tests/system/upgrade/.*-[0-9.]+\.sh")
 
 CORE_STAGES = ["quick-tests", "lint", "seeds"]
-ROTATING_STAGES = ["sanitized-engines", "sanitized-daemons", "debian-13", "linux-6.1", "linux-6.12", "mutants", "deb"]
+ROTATING_STAGES = ["sanitized-seeds", "sanitized-daemons", "sanitized-units", "debian-13", "linux-6.1", "linux-6.12",
+                   "mutants", "deb"]
 
 
 @dataclass
