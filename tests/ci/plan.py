@@ -24,8 +24,9 @@ PROCESSOR_BUDGET = 66 * 60
 WAITING_BUDGET = 4 * 28 * 60
 # A script under this many processor seconds is cheap.
 CHEAP = 10
-# The core takes no further cheap script once it has this part of a budget. The cheapest scripts come first.
-CORE_PART = 0.7
+# The core takes no further cheap script once it has this part of a budget, so that the costliest stage still fits
+# beside the core. The cheapest scripts come first.
+CORE_PART = 0.62
 # The core and a share together take at most this part of a budget. The rest is left for changed scripts.
 PLANNED_PART = 0.9
 # A script without a recorded cost counts as the costliest that it may be.

@@ -9,11 +9,13 @@ import plan
 from costs import Cost
 
 REAL = plan.read_suite()
+# A suite without scripts, for the tests that must not depend on today's costs.
+BARE = plan.Suite([], dict.fromkeys(["build"] + plan.CORE_STAGES + plan.ROTATING_STAGES, Cost(200, 0)), {}, "0")
 
 
-def with_more(count: int, cost: Cost) -> plan.Suite:
+def with_more(suite: plan.Suite, count: int, cost: Cost) -> plan.Suite:
     added = {f"tests/system/new/{number}.sh": cost for number in range(count)}
-    return dataclasses.replace(REAL, scripts=REAL.scripts + list(added), costs=REAL.costs | added)
+    return dataclasses.replace(suite, scripts=suite.scripts + list(added), costs=suite.costs | added)
 
 
 class Plan(unittest.TestCase):
@@ -27,15 +29,16 @@ class Plan(unittest.TestCase):
         self.assertEqual(left_out, set(), "these jobs never fit beside the core: split them, or shorten the core")
         return count
 
-    def test_the_real_suite_keeps_the_budget(self) -> None:
+    def test_the_real_suite_keeps_the_budget_also_with_its_largest_core(self) -> None:
         self.check_cycle(REAL)
+        self.check_cycle(with_more(REAL, 100, Cost(9, 10)))
 
     def test_more_tests_of_any_kind_lengthen_the_cycle_and_not_the_run(self) -> None:
         for cost in Cost(19, 30), Cost(9, 10), Cost(1, 120):
-            self.assertGreater(self.check_cycle(with_more(200, cost)), len(REAL.shares))
+            self.assertGreater(self.check_cycle(with_more(BARE, 300, cost)), self.check_cycle(BARE))
 
     def test_many_changed_scripts_all_run_and_starve_no_script_of_a_share(self) -> None:
-        suite = with_more(60, Cost(19, 30))
+        suite = with_more(BARE, 120, Cost(19, 30))
         changed = suite.scripts[-45:]
         share = max(suite.shares, key=len)
         turns = [suite.shares.index(share) + cycle * len(suite.shares) for cycle in range(len(share))]
