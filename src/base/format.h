@@ -61,7 +61,8 @@
     X(GROWTH, "0.14.0", "machines that add room and speed; healing without a spare; moves that wait for room")         \
     X(DATA_PATH, "0.14.0", "followers that relay large writes; logs that reuse their files; local reads without TLS")  \
     X(EXTENTS, "0.14.0", "large files that are written to each disk once; volumes that read straight from the disk")   \
-    X(BAD_DISKS, "0.15.0", "members that notice a shortened log; deleting damaged files; spares for failing disks")
+    X(BAD_DISKS, "0.15.0", "members that notice a shortened log; deleting damaged files; spares for failing disks")    \
+    X(MENDING, "0.15.0", "mending single blocks; verifying in short steps; comparing copies by their checksums")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -64,6 +64,26 @@ static inline struct row_summary row_summary_of(struct bytes key, struct bytes s
     return (struct row_summary){read_le32(&r), stored.len};
 }
 
+#define ROW_FINGERPRINT_BYTES 16u
+
+/* What members compare in place of a row's value (P129). For a row that can have an extent, that is le32 head,
+ * le32 length and le64 XXH3 of the bytes, written into `room`. For any other row it is the value. */
+static inline struct bytes row_fingerprint(struct bytes key, struct bytes stored,
+                                           uint8_t room[static ROW_FINGERPRINT_BYTES])
+{
+    struct extent e;
+    if (stored.len < DATA_HEAD_BYTES || !extent_key_fits(key))
+        return stored;
+    if (!extent_decode(key, stored, &e)) {
+        const struct bytes data = bytes_from(stored, DATA_HEAD_BYTES);
+        e = (struct extent){row_summary_of(key, stored).head, .len = (uint32_t)data.len, .checksum = hash64(data)};
+    }
+    le_write(room, e.head, 4);
+    le_write(room + 4, e.len, 4);
+    le_write(room + 8, e.checksum, 8);
+    return bytes_of(room, ROW_FINGERPRINT_BYTES);
+}
+
 /* The table whose values are the stored ones: references, or whole rows. */
 static inline struct table *table_unresolved(struct table *t) { return t->ops->unresolved ? t->ops->unresolved(t) : t; }
 
