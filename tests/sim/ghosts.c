@@ -78,6 +78,8 @@ static void answer_for(struct sim *s, unsigned from, unsigned to, const struct m
     const struct raft_message *m = &asked->raft.message;
     struct sim_ghosts *g = &s->ghosts;
     enum raft_message_kind kind = answer_to(m->kind);
+    if (!s->machines[g->liar].id)
+        return; /* The liar has never booted. Id 0 would mean a connection without TLS, whose sender is not checked. */
     uint64_t whose = from < SIM_MACHINES_MAX && s->machines[from].node ? node_of_member(s->machines[from].node, e->gid, e->to) : 0;
     if (!kind || !whose || from == g->liar || whose == s->machines[g->liar].id || !prng_chance(&g->lies, g->lie_permille, 1000))
         return;
