@@ -62,6 +62,12 @@ static void round_begin(struct throttle *t, uint64_t changed_bytes, uint64_t ear
     t->earned_bytes = earned_bytes;
 }
 
+/* Scales an allowance to the size of the node's pieces, so that the copy needs equally many pieces to catch up. */
+static uint64_t scaled_bytes(const struct kv_pull *q, uint64_t bytes)
+{
+    return bytes * q->bytes_max / PULL_CHUNK_BYTES;
+}
+
 /* An overdrawn budget carries over into the next round. Unused budget does not: it would lengthen a late round. */
 void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, uint64_t position, size_t bytes)
 {
@@ -74,9 +80,9 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
         return; /* A repeated piece earns nothing: the destination could not take it the first time. */
     charge_rows(t, changed_bytes);
     if (!is_in_force(n, r, q->shard))
-        round_begin(t, changed_bytes, t->spent_bytes + THROTTLE_FIRST_BYTES);
+        round_begin(t, changed_bytes, t->spent_bytes + scaled_bytes(q, THROTTLE_FIRST_BYTES));
     else if (q->round != t->round)
-        round_begin(t, changed_bytes, MIN(t->earned_bytes, t->spent_bytes + PULL_CHUNK_BYTES));
+        round_begin(t, changed_bytes, MIN(t->earned_bytes, t->spent_bytes + q->bytes_max));
     t->earned_bytes += bytes / 2;
     t->epoch = q->epoch;
     t->round = q->round;

@@ -153,6 +153,16 @@ static void other_shards_and_locks_do_not_wait(void **state)
     assert_int_equal(s->mounts[ALICE].err, NO_REPLY);
 }
 
+static void smaller_pieces_give_writers_a_smaller_head_start(void **state)
+{
+    struct site *s = *state;
+    s->w.n->options.chunk_bytes = PULL_CHUNK_BYTES / 4;
+    site_wait(s, THROTTLE_STALL_US); /* The first piece after a stall begins a new budget. */
+    pull(s);
+    unsigned writes = THROTTLE_FIRST_BYTES / 4 / WRITE_BYTES;
+    assert_in_range(write_until_slowed(s, ALICE), writes, writes + 1);
+}
+
 static void a_refused_change_keeps_its_turn(void **state)
 {
     struct site *s = *state;
@@ -290,6 +300,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         MOVE_TEST(P16_a_move_ends_under_writers_that_never_rest),
         MOVE_TEST(other_shards_and_locks_do_not_wait),
+        MOVE_TEST(smaller_pieces_give_writers_a_smaller_head_start),
         MOVE_TEST(a_refused_change_keeps_its_turn),
         MOVE_TEST(no_change_waits_beyond_the_bound),
         MOVE_TEST(a_destination_that_takes_nothing_slows_nobody),
