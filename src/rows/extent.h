@@ -87,6 +87,12 @@ static inline struct bytes row_fingerprint(struct bytes key, struct bytes stored
 /* The table whose values are the stored ones: references, or whole rows. */
 static inline struct table *table_unresolved(struct table *t) { return t->ops->unresolved ? t->ops->unresolved(t) : t; }
 
+/* The snapshot `s` of `t`, for reads of table_unresolved(t). The result lives as long as `s`, which may be NULL. */
+static inline struct table_snapshot *table_unresolved_snapshot(const struct table *t, struct table_snapshot *s)
+{
+    return t->ops->unresolved ? t->ops->unresolved_snapshot(s) : s;
+}
+
 /* True if no table takes this row from a state machine or a peer: it would pass for the index, or for a reference. */
 static inline bool extent_row_is_reserved(struct bytes key, struct bytes value)
 {

@@ -75,6 +75,7 @@ struct table_ops {
     uint64_t (*logged_live_bytes)(struct table *t);
     /* The same rows, only for reading, with a reference for each row that has an extent (rows/extent.h). May be NULL. */
     struct table *(*unresolved)(struct table *t);
+    struct table_snapshot *(*unresolved_snapshot)(struct table_snapshot *s); /* The same moment of that table. */
 };
 
 struct table {

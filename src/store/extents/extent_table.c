@@ -77,6 +77,7 @@ static const struct table_ops ops = {
     .logged_garbage_bytes = logged_garbage_bytes,
     .logged_live_bytes = logged_live_bytes,
     .unresolved = extent_table_inner,
+    .unresolved_snapshot = extent_table_inner_snapshot,
 };
 
 /* Links without an index are left from a first batch that was lost in a crash, so they are removed. Making the next
