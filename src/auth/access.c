@@ -519,6 +519,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_SNAPSHOT_ACK:
     case MSG_RANGE:
     case MSG_RANGE_REPLY:
+    case MSG_RANGE_WIDE_REPLY:
     case MSG_ROOM:
     case MSG_KV_REPLY:
     case MSG_ADMIN_REPLY:

@@ -276,6 +276,7 @@
     X(cursor_of_any_pass,    "P64: a new pass continues from the cursor of an older one")                        \
     X(marked_leads,          "P65: a member campaigns while its table is being replaced")                        \
     X(mark_uncommitted,      "P65: a new leader does not learn from a mark that its entry is committed")         \
+    X(range_size_suffices,   "P129: a range of the right size agrees, whatever its digest")                      \
     X(emptied_counts,        "P67: a range that was emptied for lack of room counts as replaced")                \
     X(txn_value_prefix,      "a condition on a value holds for a longer value, too")                             \
     X(txn_append_puts,       "an append in a transaction replaces the value")                                    \

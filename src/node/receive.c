@@ -17,6 +17,7 @@ static bool speaks_for_strangers(enum msg_kind kind)
     case MSG_RAFT: case MSG_SNAPSHOT_CHUNK: case MSG_SNAPSHOT_ACK: case MSG_TRANSFER: case MSG_BOOT_EPOCHS: case MSG_KV_REPLY: case MSG_ADMIN_REPLY:
     case MSG_CTRL_TEXT: case MSG_PULL: case MSG_PULL_REPLY: case MSG_NOTICE: case MSG_RECALL: case MSG_KIND_COUNT:
     case MSG_FS_SNAPSHOT: case MSG_FS_SNAPSHOT_REPLY: case MSG_VERIFY: case MSG_VERIFY_REPLY: case MSG_RETIRE:
+    case MSG_RANGE_WIDE_REPLY:
     case MSG_IDENTITY: case MSG_RANGE: case MSG_RANGE_REPLY: case MSG_ROOM: case MSG_TRIAL: case MSG_TRIAL_REPLY:
         return false;
     }
@@ -118,7 +119,8 @@ static void receive_chunk(struct node *n, uint64_t peer, const struct msg_snapsh
 /* The message proves the cluster's format, also while no controller replies. */
 static void receive_range(struct node *n, uint64_t peer, const struct msg_range *m)
 {
-    bool known = m->envelope.gid && n->options.format >= FORMAT_LARGE;
+    const enum format needed = m->step == RANGE_STEP_LIST ? FORMAT_MENDING : FORMAT_LARGE;
+    bool known = m->envelope.gid && n->options.format >= needed;
     struct replica *r = known ? accepting(n, peer, &m->envelope, &m->header) : NULL;
     if (!r)
         return;
@@ -152,6 +154,7 @@ void receive_message(struct node *n, const struct node_input *i)
         break;
     case MSG_RANGE: receive_range(n, i->peer, &m->range); break;
     case MSG_RANGE_REPLY:
+    case MSG_RANGE_WIDE_REPLY:
         if ((r = addressed(n, i->peer, &m->range_reply.envelope)))
             pass_reply(n, r, &m->range_reply);
         break;

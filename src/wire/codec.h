@@ -23,6 +23,7 @@ struct codec {
 extern const struct codec codec_hello, codec_refused, codec_transfer, codec_boot_epochs, codec_identity; /* codec_misc.c */
 extern const struct codec codec_presence, codec_channel;                                    /* codec_misc.c */
 extern const struct codec codec_raft, codec_snapshot_chunk, codec_snapshot_ack;             /* codec_raft.c */
+extern const struct codec codec_range_wide_reply;                                           /* codec_raft.c */
 extern const struct codec codec_range, codec_range_reply, codec_room;                       /* codec_raft.c */
 extern const struct codec codec_kv_request, codec_kv_reply, codec_notice, codec_recall, codec_pull, codec_pull_reply; /* codec_kv.c */
 extern const struct codec codec_admin_request, codec_admin_reply, codec_ctrl_read, codec_ctrl_text; /* codec_ctrl.c */

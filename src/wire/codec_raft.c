@@ -287,7 +287,7 @@ static void range_decode(struct body_in *in, struct msg *m)
     struct sender sender = take_raft_message(in, &g->header);
     in_refuse(in, !is_blank(sender) || g->header.kind != RAFT_SNAPSHOT);
     g->pass = take_number(in);
-    g->step = in_range(in, take_number(in), RANGE_STEP_PROBE, RANGE_STEP_ROWS);
+    g->step = in_range(in, take_number(in), RANGE_STEP_PROBE, RANGE_STEP_LIST);
     g->number = take_number(in);
     g->bytes = in_range(in, take_number(in), 0, FRAME_BULK_BYTES_MAX);
     g->from = take_bytes(in, RANGE_KEY_BYTES_MAX);
@@ -337,8 +337,8 @@ static void range_reply_encode(const struct msg *m, struct body_out *o)
     put_number(o, g->attempt);
     put_number(o, g->probe);
     put_number(o, g->next);
-    put_number(o, g->received);
-    put_number(o, g->wanted);
+    put_number(o, g->received.words[0]);
+    put_number(o, g->wanted.words[0]);
     put_number(o, g->empty);
     put_bytes(o, g->cursor);
 }
@@ -352,8 +352,8 @@ static void range_reply_decode(struct body_in *in, struct msg *m)
     g->attempt = take_number(in);
     g->probe = take_number(in);
     g->next = take_number(in);
-    g->received = take_number(in);
-    g->wanted = take_number(in);
+    g->received = (struct range_bits){{take_number(in)}};
+    g->wanted = (struct range_bits){{take_number(in)}};
     g->empty = in_bool(in, take_number(in));
     g->cursor = take_bytes(in, RANGE_KEY_BYTES_MAX);
 }
@@ -365,6 +365,42 @@ const struct codec codec_range_reply = {
     .bulk_max = RANGE_KEY_BYTES_MAX,
     .encode = range_reply_encode,
     .decode = range_reply_decode,
+};
+
+/* The further words follow as bytes: le64 received, le64 wanted, and so on. */
+#define FURTHER_WORDS_BYTES (2 * (sizeof(struct range_bits) - sizeof(uint64_t)))
+
+static void range_wide_reply_encode(const struct msg *m, struct body_out *o)
+{
+    const struct msg_range_reply *g = &m->range_reply;
+    uint8_t further[FURTHER_WORDS_BYTES], *at = further;
+    range_reply_encode(m, o);
+    for (unsigned i = 1; i < ARRAY_LEN(g->received.words); i++, at += 16) {
+        le_write(at, g->received.words[i], 8);
+        le_write(at + 8, g->wanted.words[i], 8);
+    }
+    put_bytes(o, bytes_of(further, sizeof(further)));
+}
+
+static void range_wide_reply_decode(struct body_in *in, struct msg *m)
+{
+    struct msg_range_reply *g = &m->range_reply;
+    range_reply_decode(in, m);
+    struct reader further = reader_of(take_bytes(in, FURTHER_WORDS_BYTES));
+    for (unsigned i = 1; i < ARRAY_LEN(g->received.words); i++) {
+        g->received.words[i] = read_le64(&further);
+        g->wanted.words[i] = read_le64(&further);
+    }
+    in_refuse(in, !further.ok);
+}
+
+const struct codec codec_range_wide_reply = {
+    .name = "RANGE_WIDE_REPLY",
+    .struct_bytes = sizeof(struct msg_range_reply),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 10},
+    .bulk_max = RANGE_KEY_BYTES_MAX + FURTHER_WORDS_BYTES,
+    .encode = range_wide_reply_encode,
+    .decode = range_wide_reply_decode,
 };
 
 /* ---- TRIAL, TRIAL_REPLY ---- */

@@ -36,6 +36,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_IDENTITY] = &codec_identity,
     [MSG_RANGE] = &codec_range,
     [MSG_RANGE_REPLY] = &codec_range_reply,
+    [MSG_RANGE_WIDE_REPLY] = &codec_range_wide_reply,
     [MSG_ROOM] = &codec_room,
     [MSG_PRESENCE] = &codec_presence,
 };

@@ -72,6 +72,7 @@ enum msg_kind {
     MSG_TRIAL_REPLY,
     MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/space/shortage.h) */
     MSG_CHANNEL,        /* mount <-> node on its machine, since FORMAT_DATA_PATH (net/channel.h) */
+    MSG_RANGE_WIDE_REPLY, /* a MSG_RANGE_REPLY with all words of its sets, since FORMAT_MENDING */
     MSG_KIND_COUNT
 };
 
@@ -121,12 +122,14 @@ struct msg_snapshot_ack {
     uint64_t log_index;           /* the snapshot's; of another one, or of another term, it is nobody's */
 };
 
-#define RANGES_IN_FLIGHT 16u
+#define RANGES_IN_FLIGHT 16u /* Ranges whose rows are on the link. Before FORMAT_MENDING also the window. */
+#define RANGE_WINDOW 1024u   /* From the first unfinished range to the last one that is offered. */
 #define RANGE_KEY_BYTES_MAX 65536u /* The longest key of snapshot_rows.h, and a zero. */
 enum range_step {
     RANGE_STEP_PROBE = 1, /* It begins a pass, and is repeated. `number` counts the probes; `data` is the row `applied`. */
     RANGE_STEP_DIGEST,    /* `data` is the SHA-256 of the range's rows. */
     RANGE_STEP_ROWS,      /* `data` is the rows. */
+    RANGE_STEP_LIST,      /* Since FORMAT_MENDING. `data` lists adjacent ranges (range_list_put); no `to`, no `bytes`. */
 };
 struct msg_range {
     struct msg_envelope envelope;
@@ -139,6 +142,11 @@ struct msg_range {
     struct bytes data;
 };
 enum pass_state { PASS_RUNS = 1, PASS_REFUSED, PASS_INSTALLED };
+struct range_bits {               /* Bit i is range `next` + i. A MSG_RANGE_REPLY carries only the first word. */
+    uint64_t words[RANGE_WINDOW / 64];
+};
+static inline bool range_bits_has(const struct range_bits *b, uint64_t i) { return b->words[i / 64] >> i % 64 & 1; }
+static inline void range_bits_add(struct range_bits *b, uint64_t i) { b->words[i / 64] |= 1ull << i % 64; }
 struct msg_range_reply {          /* The member's whole state, so any reply replaces a lost one. */
     struct msg_envelope envelope;
     uint64_t pass;
@@ -147,7 +155,8 @@ struct msg_range_reply {          /* The member's whole state, so any reply repl
     uint64_t probe;               /* The highest one that has arrived. */
     uint64_t next;                /* The first range that is not finished, … */
     struct bytes cursor;          /* … and its first key. */
-    uint64_t received, wanted;    /* Bit i is range `next` + i: its digest or rows are here; its rows are needed. */
+    struct range_bits received;   /* The range's digest or rows are here. */
+    struct range_bits wanted;     /* The range's rows are needed. */
     bool empty;                   /* The member has no rows to compare, so it needs no digests. */
 };
 

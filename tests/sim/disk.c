@@ -375,10 +375,13 @@ static void range_work(struct sim *s, const struct sim_machine *m, struct sim_re
         r->range_err = RGKV_NO_SPACE;
     else if (!r->range_err && j->work == RANGE_MARK)
         stored_table_flush(j->table);
-    s->counts.ranges_read += j->work == RANGE_READ;
-    s->counts.ranges_skipped += !r->range_err && j->work == RANGE_COMPARE && j->agrees;
-    s->counts.ranges_replaced += !r->range_err && j->work == RANGE_REPLACE && j->range->rows.len;
-    s->counts.ranges_emptied += !r->range_err && j->work == RANGE_REPLACE && !j->range->rows.len && j->range->bytes;
+    s->counts.ranges_read += j->work == RANGE_LIST ? j->n_batch : j->work == RANGE_READ;
+    for (unsigned i = 0; !r->range_err && i < j->n_batch; i++) {
+        const struct range *g = j->batch[i];
+        s->counts.ranges_skipped += (j->work == RANGE_COMPARE || j->work == RANGE_COMPARE_LIST) && g->agrees;
+        s->counts.ranges_replaced += j->work == RANGE_REPLACE && g->rows.len;
+        s->counts.ranges_emptied += j->work == RANGE_REPLACE && !g->rows.len && g->bytes;
+    }
 }
 
 /* What is read is the table as it was when the node opened it: whenever that is. */

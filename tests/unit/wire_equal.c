@@ -60,7 +60,8 @@ static bool range_eq(const struct msg_range *a, const struct msg_range *b)
 static bool range_reply_eq(const struct msg_range_reply *a, const struct msg_range_reply *b)
 {
     return envelope_eq(&a->envelope, &b->envelope) && EQ(pass) && EQ(state) && EQ(attempt) && EQ(probe) && EQ(next) &&
-           EQ_BYTES(cursor) && EQ(received) && EQ(wanted) && EQ(empty);
+           EQ_BYTES(cursor) && EQ(empty) && !memcmp(&a->received, &b->received, sizeof(a->received)) &&
+           !memcmp(&a->wanted, &b->wanted, sizeof(a->wanted));
 }
 
 static bool room_eq(const struct msg_room *a, const struct msg_room *b)
@@ -318,6 +319,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_PRESENCE: return presence_eq(&a->presence, &b->presence);
     case MSG_RANGE: return range_eq(&a->range, &b->range);
     case MSG_ROOM: return room_eq(&a->room, &b->room);
+    case MSG_RANGE_WIDE_REPLY:
     case MSG_RANGE_REPLY: return range_reply_eq(&a->range_reply, &b->range_reply);
     case MSG_SNAPSHOT_ACK: return snapshot_ack_eq(&a->snapshot_ack, &b->snapshot_ack);
     case MSG_KV_REQUEST: return EQ(kv_request.gid) && request_eq(&a->kv_request.request, &b->kv_request.request);

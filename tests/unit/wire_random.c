@@ -122,21 +122,25 @@ static void random_range(struct prng *p, struct arena *a, struct msg_range *g)
 {
     *g = (struct msg_range){
         .envelope = random_envelope(p), .header = random_raft_message(p), .pass = random_number(p),
-        .step = prng_between(p, RANGE_STEP_PROBE, RANGE_STEP_ROWS), .number = random_number(p),
+        .step = prng_between(p, RANGE_STEP_PROBE, RANGE_STEP_LIST), .number = random_number(p),
         .bytes = prng_below(p, FRAME_BULK_BYTES_MAX + 1), .from = random_bytes(p, a, KEY_BYTES_MAX),
         .to = random_bytes(p, a, KEY_BYTES_MAX), .data = random_bytes(p, a, SNAPSHOT_CHUNK_BYTES),
     };
     set_kind(&g->header, RAFT_SNAPSHOT);
 }
 
-static void random_range_reply(struct prng *p, struct arena *a, struct msg_range_reply *g)
+static void random_range_reply(struct prng *p, struct arena *a, unsigned words, struct msg_range_reply *g)
 {
     *g = (struct msg_range_reply){
         .envelope = random_envelope(p), .pass = random_number(p), .state = prng_between(p, PASS_RUNS, PASS_INSTALLED),
         .attempt = random_number(p), .probe = random_number(p), .next = random_number(p),
-        .cursor = random_bytes(p, a, KEY_BYTES_MAX), .received = random_number(p), .wanted = random_number(p),
-        .empty = random_bool(p),
+        .cursor = random_bytes(p, a, KEY_BYTES_MAX),
     };
+    for (unsigned i = 0; i < words; i++) {
+        g->received.words[i] = random_number(p);
+        g->wanted.words[i] = random_number(p);
+    }
+    g->empty = random_bool(p);
 }
 
 static void random_snapshot_ack(struct prng *p, struct msg_snapshot_ack *k)
@@ -784,7 +788,8 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_SNAPSHOT_CHUNK: random_snapshot_chunk(p, a, &m->snapshot_chunk); break;
     case MSG_PRESENCE: random_presence(p, &m->presence); break;
     case MSG_RANGE: random_range(p, a, &m->range); break;
-    case MSG_RANGE_REPLY: random_range_reply(p, a, &m->range_reply); break;
+    case MSG_RANGE_REPLY: random_range_reply(p, a, 1, &m->range_reply); break;
+    case MSG_RANGE_WIDE_REPLY: random_range_reply(p, a, RANGE_WINDOW / 64, &m->range_reply); break;
     case MSG_ROOM: m->room = (struct msg_room){random_envelope(p), random_number(p), prng_below(p, 2)}; break;
     case MSG_SNAPSHOT_ACK: random_snapshot_ack(p, &m->snapshot_ack); break;
     case MSG_KV_REQUEST:

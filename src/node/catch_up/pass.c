@@ -3,10 +3,14 @@
  *     leader                            member (rebuild.c)
  *     PROBE, repeated ───────────────▶  marks its table
  *                     ◀───────────────  the range to begin with
- *     DIGEST ────────────────────────▶  compares            ┐
- *                     ◀───────────────  finished, or wanted │ RANGES_IN_FLIGHT at a time
- *     ROWS ──────────────────────────▶  replaces            ┘
+ *     LIST of digests ───────────────▶  compares            ┐ RANGE_WINDOW ranges at a time
+ *                     ◀───────────────  finished, or wanted ┘
+ *     ROWS of a wanted range ────────▶  replaces              RANGES_IN_FLIGHT at a time
  *                     ◀───────────────  PASS_INSTALLED, after the last range
+ *
+ * The digests cover fingerprints, so the leader reads the extents of wanted ranges only (P129). A round trip compares
+ * up to 256 MiB, and sends about 64 bytes for each range. Where the member has no rows, the leader sends no list.
+ * A pass that began before FORMAT_MENDING reads all rows, and offers each range in a DIGEST of its own.
  *
  * A message counts as lost only if a later probe has arrived without it, so a thin link carries nothing twice. Writes
  * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). */
@@ -14,6 +18,7 @@
 
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "rows/extent.h"
 
 #define PROBE_GAP_US 100000u
 #define BURST_RANGES 4u       /* Between two rests of a paced pass (duty_cycle.h). */
@@ -22,8 +27,16 @@
 
 struct offer {
     struct range range;
-    enum range_step sent; /* 0: nothing yet. */
-    uint64_t probes;      /* Probes that were sent before it. */
+    enum range_step sent;  /* 0: nothing yet. */
+    uint64_t probes;       /* Probes that were sent before it. */
+    bool has_rows;         /* The rows are read. Otherwise the range is only listed. */
+    bool received, wanted; /* As in the member's last reply. */
+};
+
+/* An iterator of the snapshot. A seek would discard what the iterator has read ahead. */
+struct source {
+    struct table_iter *iter;
+    uint64_t number; /* The iterator stands before this range. */
 };
 
 struct pass {
@@ -34,9 +47,12 @@ struct pass {
     bool positioned;  /* `applied` is read. */
     uint64_t attempt; /* Of the member. 0: it has not replied yet. */
     bool member_is_empty;
-    uint64_t first, end; /* The ranges that are read, and not finished. */
-    struct offer offers[RANGES_IN_FLIGHT];
-    struct buf cursor; /* First key of range `end`. Empty behind the last range. */
+    bool lists;                  /* The pass began with FORMAT_MENDING. */
+    uint64_t first, end;         /* The ranges that are offered, and not finished. */
+    struct offer *offers;        /* A ring of RANGE_WINDOW. */
+    struct buf cursor;           /* First key of range `end`. Empty behind the last range. */
+    struct source whole, stored; /* For RANGE_READ and RANGE_LIST. */
+    struct range read;           /* Result of RANGE_READ. The loop may use the offer during that job. */
     struct range_job job;
     uint64_t job_number; /* 0: no job runs. */
     uint64_t probes, probe_us;
@@ -48,14 +64,24 @@ struct pass {
     bool dropped;          /* It only waits for its job. */
 };
 
-static struct offer *offer_of(struct pass *p, uint64_t number) { return &p->offers[number % RANGES_IN_FLIGHT]; }
+static struct offer *offer_of(struct pass *p, uint64_t number) { return &p->offers[number % RANGE_WINDOW]; }
 
 static void forget_until(struct pass *p, uint64_t number)
 {
     for (; p->first < number; p->first++) {
         range_release(&offer_of(p, p->first)->range);
-        offer_of(p, p->first)->sent = 0;
+        *offer_of(p, p->first) = (struct offer){0};
     }
+}
+
+static void close_snapshot(struct pass *p)
+{
+    if (!p->job.snapshot)
+        return;
+    p->job.table->ops->iter_free(p->whole.iter);
+    table_unresolved(p->job.table)->ops->iter_free(p->stored.iter);
+    table_snapshot_free(p->job.table, p->job.snapshot);
+    p->job.snapshot = NULL;
 }
 
 static void drop(struct replica *r, struct pass *p)
@@ -64,14 +90,13 @@ static void drop(struct replica *r, struct pass *p)
     if (p->job_number)
         return;
     LL_DELETE(r->passes, p);
-    for (unsigned i = 0; i < RANGES_IN_FLIGHT; i++)
+    for (unsigned i = 0; i < RANGE_WINDOW; i++)
         range_release(&p->offers[i].range);
-    if (p->job.snapshot) {
-        p->job.table->ops->iter_free(p->job.iter);
-        table_snapshot_free(p->job.table, p->job.snapshot);
-    }
+    close_snapshot(p);
+    range_release(&p->read);
     buf_release(&p->applied);
     buf_release(&p->cursor);
+    mem_free(p->offers);
     mem_free(p);
 }
 
@@ -133,15 +158,41 @@ static void send_range(struct node *n, struct replica *r, struct pass *p, uint64
                             .data = buf_bytes(rows ? &g->rows : &g->digest)});
 }
 
+/* Offers the ranges [number, end). Long keys may need several messages. */
+static void send_list(struct node *n, struct replica *r, struct pass *p, uint64_t number, uint64_t end)
+{
+    struct buf list = {0};
+    while (number < end) {
+        struct msg_range m = {.step = RANGE_STEP_LIST, .number = number};
+        m.from = buf_bytes(&offer_of(p, number)->range.from);
+        for (buf_clear(&list); number < end && list.len < SNAPSHOT_CHUNK_BYTES; number++) {
+            struct offer *o = offer_of(p, number);
+            o->sent = RANGE_STEP_LIST;
+            o->probes = p->probes;
+            range_list_put(&list, &o->range);
+        }
+        m.data = buf_bytes(&list);
+        send(n, r, p, m);
+    }
+    buf_release(&list);
+}
+
 static void send_missing(struct node *n, struct replica *r, struct pass *p, const struct msg_range_reply *m)
 {
+    uint64_t lost_from = p->first; /* Start of a run of ranges whose list was lost. */
     for (uint64_t number = p->first; number < p->end; number++) {
-        const struct offer *o = offer_of(p, number);
-        bool received = m->received >> (number - p->first) & 1, wanted = m->wanted >> (number - p->first) & 1;
+        struct offer *o = offer_of(p, number);
         bool lost = m->probe > o->probes;
-        if (wanted ? lost || o->sent != RANGE_STEP_ROWS : lost && !received)
-            send_range(n, r, p, number, wanted);
+        o->received = range_bits_has(&m->received, number - p->first);
+        o->wanted = range_bits_has(&m->wanted, number - p->first);
+        if (!o->has_rows && lost && !o->received)
+            continue;
+        send_list(n, r, p, lost_from, number);
+        lost_from = number + 1;
+        if (o->has_rows && (o->wanted ? lost || o->sent != RANGE_STEP_ROWS : lost && !o->received))
+            send_range(n, r, p, number, o->wanted);
     }
+    send_list(n, r, p, lost_from, p->end);
 }
 
 /* ---- reading ---- */
@@ -160,16 +211,21 @@ static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uin
     if (mark_index && (r->applied.index < mark_index || !save_reaches(n, r, &mark_index)))
         return;
     p->job.snapshot = table_snapshot(r->table);
-    p->job.iter = table_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
+    p->whole.iter = table_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
+    p->stored.iter = range_stored_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
     p->job.applied = &p->applied;
     run(n, r, p, RANGE_POSITION);
 }
 
-/* Counts the next range into the burst, or returns false if the pass must wait. The member must later fetch all that is
+static bool awaits_read(const struct offer *o) { return o->wanted && !o->has_rows; }
+
+/* Counts the next job into the burst, or returns false if the pass must wait. The member must later fetch all that is
  * logged during the pass, so the pass pauses only if it has sent at least twice the log's growth. */
 static bool burst_admits(const struct node *n, const struct replica *r, struct pass *p)
 {
-    if (p->burst_ranges == BURST_RANGES && p->first == p->end) {
+    if (!duty_cycle_applies(n, r, p->peer))
+        return true;
+    if (p->burst_ranges == BURST_RANGES && (p->first == p->end || awaits_read(offer_of(p, p->first)))) {
         bool is_ahead = r->disk_bytes <= p->log_bytes + p->first * p->job.bytes_max / 2;
         p->burst_ranges = 0;
         p->burst_us = n->now_us + (is_ahead ? duty_cycle_rest_us(n->now_us - p->burst_us) : 0);
@@ -181,16 +237,99 @@ static bool burst_admits(const struct node *n, const struct replica *r, struct p
     return true;
 }
 
+static void use_source(struct pass *p, struct source *s, uint64_t number)
+{
+    p->job.iter = s->iter;
+    p->job.seeks = s->number != number;
+    s->number = number;
+}
+
+static void read_rows(struct node *n, struct replica *r, struct pass *p, uint64_t number)
+{
+    use_source(p, &p->whole, number);
+    range_release(&p->read);
+    buf_set(&p->read.from, buf_bytes(number == p->end ? &p->cursor : &offer_of(p, number)->range.from));
+    p->job.range = &p->read;
+    p->job.digests = !p->lists && !p->member_is_empty;
+    run(n, r, p, RANGE_READ);
+}
+
+static void read_list(struct node *n, struct replica *r, struct pass *p)
+{
+    use_source(p, &p->stored, p->end);
+    p->job.n_batch = RANGE_BATCH_MAX;
+    for (unsigned i = 0; i < RANGE_BATCH_MAX; i++)
+        p->job.batch[i] = &offer_of(p, p->end + i)->range;
+    buf_set(&p->job.batch[0]->from, buf_bytes(&p->cursor));
+    run(n, r, p, RANGE_LIST);
+}
+
+/* Finds the first range that awaits its rows, or `end`. False: too many rows before that range are in flight. The link
+ * carries the member's next batch while the member writes the last one. */
+static bool find_next_rows(struct pass *p, uint64_t *ret_number)
+{
+    unsigned unwritten = 0, on_link = 0;
+    uint64_t number = p->first;
+    for (; number < p->end && !awaits_read(offer_of(p, number)); number++) {
+        const struct offer *o = offer_of(p, number);
+        unwritten += o->has_rows;
+        on_link += o->has_rows && (o->wanted || !o->received);
+    }
+    if (unwritten >= RANGES_UNWRITTEN || on_link >= RANGES_IN_FLIGHT)
+        return false;
+    *ret_number = number;
+    return true;
+}
+
+static bool needs_list(const struct pass *p) { return p->lists && !p->member_is_empty; }
+
+/* True if ranges follow behind `end`, and the window has room for the job that offers them. */
+static bool may_offer_more(const struct pass *p)
+{
+    const uint64_t open = p->end - p->first;
+    if (p->end && !p->cursor.len)
+        return false;
+    if (needs_list(p))
+        return open + RANGE_BATCH_MAX <= RANGE_WINDOW;
+    return open < (p->lists ? RANGES_UNWRITTEN : RANGES_IN_FLIGHT);
+}
+
 static void read_next(struct node *n, struct replica *r, struct pass *p)
 {
-    if (p->job_number || p->end - p->first == RANGES_IN_FLIGHT || (p->end && !p->cursor.len))
+    uint64_t number;
+    if (p->job_number || !find_next_rows(p, &number))
         return;
-    if (duty_cycle_applies(n, r, p->peer) && !burst_admits(n, r, p))
+    if ((number == p->end && !may_offer_more(p)) || !burst_admits(n, r, p))
         return;
-    p->job.digests = !p->member_is_empty;
-    p->job.range = &offer_of(p, p->end)->range;
-    buf_set(&p->job.range->from, buf_bytes(&p->cursor));
-    run(n, r, p, RANGE_READ);
+    if (number == p->end && needs_list(p))
+        read_list(n, r, p);
+    else
+        read_rows(n, r, p, number);
+}
+
+static void offer_rows(struct node *n, struct replica *r, struct pass *p)
+{
+    const uint64_t number = p->whole.number++;
+    struct offer *o = offer_of(p, number);
+    if (number < p->first)
+        return; /* The member has emptied the range meanwhile. */
+    range_release(&o->range);
+    o->range = p->read;
+    o->has_rows = true;
+    p->read = (struct range){0};
+    if (number == p->end) {
+        buf_set(&p->cursor, buf_bytes(&o->range.to));
+        p->end++;
+    }
+    send_range(n, r, p, number, false);
+}
+
+static void offer_list(struct node *n, struct replica *r, struct pass *p)
+{
+    p->end += p->job.n_batch;
+    send_list(n, r, p, p->stored.number, p->end);
+    p->stored.number = p->end;
+    buf_set(&p->cursor, buf_bytes(&offer_of(p, p->end - 1)->range.to));
 }
 
 void pass_job_done(struct node *n, struct replica *r, const struct node_input *i)
@@ -213,9 +352,7 @@ void pass_job_done(struct node *n, struct replica *r, const struct node_input *i
         p->positioned = true;
         probe(n, r, p);
     } else if (!p->failed) {
-        p->job.seeks = false;
-        buf_set(&p->cursor, buf_bytes(&p->job.range->to));
-        send_range(n, r, p, p->end++, false);
+        (p->job.work == RANGE_LIST ? offer_list : offer_rows)(n, r, p);
         read_next(n, r, p);
     }
 }
@@ -232,7 +369,6 @@ static void continue_at(struct node *n, struct replica *r, struct pass *p, const
     p->attempt = m->attempt;
     p->first = p->end = m->next;
     buf_set(&p->cursor, m->cursor);
-    p->job.seeks = true;
     p->give_up_us = n->now_us + GIVE_UP_US;
 }
 
@@ -308,6 +444,8 @@ void pass_start(struct node *n, struct replica *r, uint64_t peer, uint64_t table
                        .id = prng_next(&n->prng) | 1,
                        .leader_term = r->role_term,
                        .table_bytes = table_bytes,
+                       .lists = n->manifest.format >= FORMAT_MENDING,
+                       .offers = mem_zalloc(RANGE_WINDOW * sizeof(*p->offers)),
                        .log_bytes = r->disk_bytes,
                        .index = save_index(r),
                        .give_up_us = n->now_us + GIVE_UP_US,

@@ -6,12 +6,14 @@
 #include "kv/kv.h"
 #include "rows/extent.h"
 #include "tls/digest.h"
+#include "wire/msg.h"
 #include "wire/snapshot_rows.h"
 
 #define MARK_KEY                                                                                                       \
     "\xff\xff"                                                                                                         \
     "R"
 #define SINGLE_DELETIONS_MAX 64u /* In a row. Deleted ranges slow all reads down, so they are for longer runs. */
+#define LIST_CHUNKS 4u           /* A job on fingerprints ends when it has read so many chunks of stored rows. */
 
 void range_release(struct range *g)
 {
@@ -20,6 +22,25 @@ void range_release(struct range *g)
     buf_release(&g->digest);
     buf_release(&g->rows);
     *g = (struct range){0};
+}
+
+void range_list_put(struct buf *list, const struct range *g)
+{
+    buf_put_le32(list, (uint32_t)g->bytes);
+    buf_put(list, buf_bytes(&g->digest));
+    buf_put_le32(list, (uint32_t)g->to.len);
+    buf_put(list, buf_bytes(&g->to));
+}
+
+bool range_list_next(struct reader *list, struct listed_range *ret_item)
+{
+    struct listed_range item = {.bytes = read_le32(list)};
+    item.digest = read_bytes(list, SHA256_BYTES);
+    item.to = read_bytes(list, read_le32(list));
+    if (!list->ok || item.bytes > FRAME_BULK_BYTES_MAX || item.to.len > RANGE_KEY_BYTES_MAX)
+        return false;
+    *ret_item = item;
+    return true;
 }
 
 /* ---- the rows of one member ---- */
@@ -46,13 +67,11 @@ static enum rgkv_err iter_end(const struct table *t, struct table_iter *i)
     return err;
 }
 
-/* Iterates over table_unresolved(t), without the index of the extents. A member must not read the extents of rows that
- * it only deletes (P124). */
-static struct table_iter *iter_unresolved(struct table *t, struct bytes from, struct bytes to)
+struct table_iter *range_stored_iter(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to)
 {
     const struct bytes index = bytes_str(EXTENT_INDEX_KEYS);
     bool reaches_index = t->ops->unresolved && (!to.len || bytes_cmp(to, index) > 0);
-    return table_iter(table_unresolved(t), NULL, from, reaches_index ? index : to);
+    return table_iter(table_unresolved(t), table_unresolved_snapshot(t, s), from, reaches_index ? index : to);
 }
 
 enum rgkv_err mark_read(struct table *t, struct mark *m)
@@ -75,7 +94,7 @@ enum rgkv_err mark_read(struct table *t, struct mark *m)
 static enum rgkv_err write_mark(struct range_job *j)
 {
     const struct mark *m = j->mark;
-    struct table_iter *i = iter_unresolved(j->table, buf_bytes(&m->cursor), BYTES_EMPTY);
+    struct table_iter *i = range_stored_iter(j->table, NULL, buf_bytes(&m->cursor), BYTES_EMPTY);
     j->empty = !next_shared(table_unresolved(j->table), i);
     enum rgkv_err err = iter_end(table_unresolved(j->table), i);
     if (err || MUTANT(rebuild_unmarked))
@@ -130,51 +149,128 @@ static enum rgkv_err read_range(const struct range_job *j)
     return j->table->ops->iter_error(j->iter);
 }
 
-/* Appends the member's rows of the range as they are stored. *ret_bytes is their size as whole rows. The member may
- * have any amount of rows there, so it reads only until it has more than the leader. */
-static enum rgkv_err read_stored(const struct range_job *j, struct buf *rows, uint64_t *ret_bytes)
+/* ---- comparing ---- */
+
+static bool digest_agrees(const struct range *g, const struct buf *rows)
 {
-    const struct range *g = j->range;
-    const struct table *t = table_unresolved(j->table);
-    struct table_iter *i = iter_unresolved(j->table, buf_bytes(&g->from), buf_bytes(&g->to));
-    uint64_t in_extents = 0;
-    while (rows->len + in_extents <= g->bytes && next_shared(t, i)) {
-        const struct bytes key = t->ops->iter_key(i), stored = t->ops->iter_value(i);
-        snapshot_row_put(rows, key, stored);
-        in_extents += row_summary_of(key, stored).len - stored.len;
-    }
-    *ret_bytes = rows->len + in_extents;
-    return iter_end(t, i);
+    uint8_t digest[SHA256_BYTES];
+    sha256_of(buf_bytes(rows), digest);
+    return bytes_eq(bytes_of(digest, sizeof(digest)), buf_bytes(&g->digest));
 }
 
-/* Extents are read only if the sizes agree. A range with an unreadable extent differs, so it is replaced. */
+/* Collects the fingerprints of one range after another. */
+struct walk {
+    const struct table *table; /* Unresolved. */
+    struct table_iter *iter;
+    bool has_row;            /* The iterator stands on a row. */
+    struct buf fingerprints; /* Of the current range, as rows. */
+    uint64_t bytes;          /* Size of the current range as whole rows. */
+    uint64_t stored_bytes;   /* Size of all rows so far, as the table stores them. */
+};
+
+static struct bytes walk_key(const struct walk *w) { return w->table->ops->iter_key(w->iter); }
+static bool walk_next(struct walk *w) { return w->has_row = next_shared(w->table, w->iter); }
+
+static void walk_begin_range(struct walk *w)
+{
+    buf_clear(&w->fingerprints);
+    w->bytes = 0;
+}
+
+static void walk_add_row(struct walk *w)
+{
+    uint8_t room[ROW_FINGERPRINT_BYTES];
+    const struct bytes key = walk_key(w), stored = w->table->ops->iter_value(w->iter);
+    snapshot_row_put(&w->fingerprints, key, row_fingerprint(key, stored, room));
+    w->bytes += SNAPSHOT_ROW_HEAD_BYTES + key.len + row_summary_of(key, stored).len;
+    w->stored_bytes += SNAPSHOT_ROW_HEAD_BYTES + key.len + stored.len;
+}
+
+static bool job_continues(const struct range_job *j, const struct walk *w, unsigned done)
+{
+    return done < j->n_batch && w->stored_bytes < LIST_CHUNKS * j->bytes_max;
+}
+
+/* The range ends at the same row as in read_range(). */
+static void list_range(struct walk *w, size_t bytes_max, struct range *g)
+{
+    walk_begin_range(w);
+    while (w->bytes < bytes_max && walk_next(w))
+        walk_add_row(w);
+    if (w->has_row) {
+        buf_set(&g->to, walk_key(w));
+        buf_put_u8(&g->to, 0);
+    }
+    g->bytes = w->bytes;
+    sha256_of(buf_bytes(&w->fingerprints), buf_grow(&g->digest, SHA256_BYTES));
+}
+
+static enum rgkv_err list(struct range_job *j)
+{
+    struct walk w = {table_unresolved(j->table), j->iter};
+    unsigned done = 1;
+    if (j->seeks)
+        w.table->ops->iter_seek(w.iter, buf_bytes(&j->batch[0]->from));
+    list_range(&w, j->bytes_max, j->batch[0]);
+    for (; w.has_row && job_continues(j, &w, done); done++) {
+        buf_set(&j->batch[done]->from, buf_bytes(&j->batch[done - 1]->to));
+        list_range(&w, j->bytes_max, j->batch[done]);
+    }
+    j->n_batch = done;
+    buf_release(&w.fingerprints);
+    return w.table->ops->iter_error(w.iter);
+}
+
+static bool walk_is_within(const struct walk *w, const struct range *g)
+{
+    return w->has_row && (!g->to.len || bytes_cmp(walk_key(w), buf_bytes(&g->to)) < 0);
+}
+
+/* The member may have any amount of rows in the range, so it skips the rest once it has more than the leader. */
+static void walk_own_range(struct walk *w, const struct range *g)
+{
+    for (walk_begin_range(w); w->bytes <= g->bytes && walk_is_within(w, g); walk_next(w))
+        walk_add_row(w);
+    if (g->to.len && walk_is_within(w, g)) {
+        w->table->ops->iter_seek(w->iter, buf_bytes(&g->to));
+        walk_next(w);
+    }
+}
+
+/* A range with an unreadable extent differs. */
+static bool whole_rows_agree(struct table *t, const struct range *g)
+{
+    struct table_iter *i = table_iter(t, NULL, buf_bytes(&g->from), buf_bytes(&g->to));
+    struct buf rows = {0};
+    read_rows(t, i, g->bytes + 1, &rows);
+    bool agree = iter_end(t, i) == RGKV_OK && digest_agrees(g, &rows);
+    buf_release(&rows);
+    return agree;
+}
+
+/* Whole rows are read only if the sizes agree: a member must not read the extents that it only deletes (P124). */
 static enum rgkv_err compare(struct range_job *j)
 {
-    const struct range *g = j->range;
-    struct buf rows = {0};
-    uint8_t digest[SHA256_BYTES];
-    uint64_t bytes;
-    enum rgkv_err err = read_stored(j, &rows, &bytes);
-    j->agrees = !err && bytes == g->bytes;
-    if (j->agrees && rows.len != bytes) {
-        struct table_iter *i = table_iter(j->table, NULL, buf_bytes(&g->from), buf_bytes(&g->to));
-        buf_clear(&rows);
-        read_rows(j->table, i, g->bytes + 1, &rows);
-        j->agrees = iter_end(j->table, i) == RGKV_OK;
+    struct walk w = {table_unresolved(j->table),
+                     range_stored_iter(j->table, NULL, buf_bytes(&j->batch[0]->from), BYTES_EMPTY)};
+    unsigned done = 0;
+    for (walk_next(&w); job_continues(j, &w, done); done++) {
+        struct range *g = j->batch[done];
+        walk_own_range(&w, g);
+        g->agrees = w.bytes == g->bytes;
+        if (g->agrees && !MUTANT(range_size_suffices))
+            g->agrees = j->work == RANGE_COMPARE ? whole_rows_agree(j->table, g) : digest_agrees(g, &w.fingerprints);
     }
-    if (j->agrees) {
-        sha256_of(buf_bytes(&rows), digest);
-        j->agrees = bytes_eq(bytes_of(digest, sizeof(digest)), buf_bytes(&g->digest));
-    }
-    buf_release(&rows);
-    return err;
+    j->n_batch = done;
+    j->empty = !w.has_row;
+    buf_release(&w.fingerprints);
+    return iter_end(w.table, w.iter);
 }
 
 /* ---- replacing ---- */
 
 struct merge {                 /* Collects the changes that turn the member's rows into the leader's. */
     const struct table *table; /* Unresolved. */
-    struct table *resolved;
     struct table_iter *iter;
     bool has_row; /* The iterator stands on one of the member's rows. */
     struct table_change *changes;
@@ -208,16 +304,11 @@ static void delete_until(struct merge *m, struct bytes end)
     }
 }
 
-/* A row whose extent is unreadable differs, so the leader's row takes its place. */
 static bool own_value_is(const struct merge *m, struct bytes value)
 {
-    const struct bytes stored = m->table->ops->iter_value(m->iter);
-    if (!extent_decode(own_key(m), stored, &(struct extent){0}))
-        return bytes_eq(stored, value);
-    struct buf row = {0};
-    bool equal = table_get(m->resolved, NULL, own_key(m), &row) == RGKV_OK && bytes_eq(buf_bytes(&row), value);
-    buf_release(&row);
-    return equal;
+    const struct bytes key = own_key(m), stored = m->table->ops->iter_value(m->iter);
+    uint8_t own[ROW_FINGERPRINT_BYTES], other[ROW_FINGERPRINT_BYTES];
+    return bytes_eq(row_fingerprint(key, stored, own), row_fingerprint(key, value, other));
 }
 
 static void merge_row(struct merge *m, struct bytes key, struct bytes value)
@@ -252,21 +343,24 @@ static enum rgkv_err write_changes(struct table *t, struct merge *m)
     return m->n ? table_write(t, m->changes, m->n) : RGKV_OK;
 }
 
-static enum rgkv_err replace(const struct range_job *j)
+static enum rgkv_err merge_range(struct merge *m, struct table *t, const struct range *g)
 {
-    const struct range *g = j->range;
-    if (!rows_fit(g))
-        return RGKV_PROTOCOL;
-    struct merge m = {.table = table_unresolved(j->table),
-                      .resolved = j->table,
-                      .iter = iter_unresolved(j->table, buf_bytes(&g->from), buf_bytes(&g->to))};
     struct reader in = reader_of(buf_bytes(&g->rows));
     struct bytes key, value;
-    m.has_row = next_shared(m.table, m.iter);
+    m->iter = range_stored_iter(t, NULL, buf_bytes(&g->from), buf_bytes(&g->to));
+    m->has_row = next_shared(m->table, m->iter);
     while (snapshot_row_next(&in, &key, &value))
-        merge_row(&m, key, value);
-    delete_until(&m, buf_bytes(&g->to));
-    enum rgkv_err err = iter_end(m.table, m.iter);
+        merge_row(m, key, value);
+    delete_until(m, buf_bytes(&g->to));
+    return iter_end(m->table, m->iter);
+}
+
+static enum rgkv_err replace(const struct range_job *j)
+{
+    struct merge m = {.table = table_unresolved(j->table)};
+    enum rgkv_err err = RGKV_OK;
+    for (unsigned i = 0; !err && i < j->n_batch; i++)
+        err = rows_fit(j->batch[i]) ? merge_range(&m, j->table, j->batch[i]) : RGKV_PROTOCOL;
     if (!err)
         err = write_changes(j->table, &m);
     mem_free(m.changes);
@@ -281,9 +375,12 @@ enum rgkv_err range_job_run(struct range_job *j)
         return table_get(j->table, j->snapshot, bytes_str(TABLE_APPLIED_KEY), j->applied);
     case RANGE_READ:
         return read_range(j);
+    case RANGE_LIST:
+        return list(j);
     case RANGE_MARK:
         return write_mark(j);
     case RANGE_COMPARE:
+    case RANGE_COMPARE_LIST:
         return compare(j);
     case RANGE_REPLACE:
         return replace(j);

@@ -7,14 +7,26 @@
 
 #include "rows/table.h"
 
+#define RANGE_BATCH_MAX 256u /* Ranges of one job. */
+#define RANGES_UNWRITTEN 32u /* Ranges whose rows are on the link, or wait for the member's disk. */
+
 /* The keys [from, to) of the leader's table. An empty `to` is the table's end. */
 struct range {
     struct buf from, to;
-    uint64_t bytes;    /* Size of the leader's rows. */
-    struct buf digest; /* Their SHA-256, or empty. */
+    uint64_t bytes;    /* Size of the leader's rows, with their extents. */
+    struct buf digest; /* The SHA-256 of the rows or of their fingerprints, or empty. */
     struct buf rows;   /* As in wire/snapshot_rows.h. */
+    bool agrees;       /* Result of the member's comparison. */
 };
 void range_release(struct range *g);
+
+/* An item of a RANGE_STEP_LIST: le32 bytes, the digest of the fingerprints, le32 length of `to`, and `to`. */
+struct listed_range {
+    uint64_t bytes;
+    struct bytes digest, to;
+};
+void range_list_put(struct buf *list, const struct range *g);
+bool range_list_next(struct reader *list, struct listed_range *ret_item); /* False: at the end, or malformed. */
 
 /* The row that marks a table as a mixture of states (P63). */
 struct mark {
@@ -25,32 +37,40 @@ struct mark {
 /* NOT_FOUND: the table is whole. `m` may be NULL; the caller releases its cursor. */
 MUST_USE enum rgkv_err mark_read(struct table *t, struct mark *m);
 
+/* RANGE_LIST and RANGE_COMPARE_LIST read no extent (P129). Both may end before the batch does, and then shorten it. */
 enum range_work {
-    RANGE_POSITION, /* The leader reads `applied`. */
-    RANGE_READ,     /* It reads the range that begins at range->from, and fills in the rest. */
-    RANGE_MARK,     /* The member writes `mark`, and sets `empty`. */
-    RANGE_COMPARE,  /* It sets `agrees`. */
-    RANGE_REPLACE,  /* It makes the range hold just its rows, in one batch. PROTOCOL: they are not of that range. */
-    RANGE_UNMARK,   /* It writes `applied` and removes the mark. PROTOCOL: the rows are no state machine's. */
+    RANGE_POSITION,     /* The leader reads `applied`. */
+    RANGE_READ,         /* It reads the range that begins at range->from, and fills in the rest. */
+    RANGE_LIST,         /* It fills the batch with the ranges from batch[0]->from on, without their rows. */
+    RANGE_MARK,         /* The member writes `mark`, and sets `empty`. */
+    RANGE_COMPARE_LIST, /* It compares the fingerprints of a batch of adjacent ranges, and sets `empty`. */
+    RANGE_COMPARE,      /* The same with whole rows, in a pass that began before FORMAT_MENDING. */
+    RANGE_REPLACE,      /* It replaces the rows of the batch, in one write. PROTOCOL: a row is not of its range. */
+    RANGE_UNMARK,       /* It writes `applied` and removes the mark. PROTOCOL: the rows are no state machine's. */
 };
 
 struct range_job {
     enum range_work work;
     struct table *table;
-    struct range *range;
+    struct range *range;                  /* RANGE_READ */
+    struct range *batch[RANGE_BATCH_MAX]; /* In the order of the keys. */
+    unsigned n_batch;
     struct buf *applied;
 
     struct table_snapshot *snapshot; /* The leader's. */
-    struct table_iter *iter;         /* Of the snapshot. It stands before range->from, unless `seeks`. */
+    /* Of the snapshot; for RANGE_LIST from range_stored_iter(). It stands before the first range, unless `seeks`. */
+    struct table_iter *iter;
     bool seeks, digests;
     size_t bytes_max; /* A range ends with the row that reaches this size. */
 
     const struct mark *mark;
     uint64_t group; /* RANGE_UNMARK */
     uint32_t nshards;
-    bool empty; /* The table has no rows from the mark's cursor on. */
-    bool agrees;
+    bool empty; /* The table has no rows from the mark's cursor on, or behind the compared batch. */
 };
+
+/* An iterator of table_unresolved(t), without the index of the extents. `s` is a snapshot of `t`, or NULL. */
+struct table_iter *range_stored_iter(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to);
 
 /* Other errors are the table's. After PENDING and NO_SPACE a member's job may be repeated. */
 MUST_USE enum rgkv_err range_job_run(struct range_job *j);

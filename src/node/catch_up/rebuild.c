@@ -11,10 +11,12 @@
 #include "base/size.h"
 #include "node/internal.h"
 
-#define CURSOR_GAP_RANGES 256u /* A restart compares at most so many ranges again. */
+/* A cursor costs a flush, so the next one waits for both gaps. A restart compares those ranges again. */
+#define CURSOR_GAP_RANGES 256u
+#define CURSOR_GAP_US 5000000u
 #define FULL_AGAIN_US 500000u
 
-static struct rebuild_slot *slot_of(struct rebuild *b, uint64_t number) { return &b->slots[number % RANGES_IN_FLIGHT]; }
+static struct rebuild_slot *slot_of(struct rebuild *b, uint64_t number) { return &b->slots[number % RANGE_WINDOW]; }
 
 static void free_slot(struct rebuild_slot *s)
 {
@@ -24,13 +26,14 @@ static void free_slot(struct rebuild_slot *s)
 
 static void free_slots(struct rebuild *b)
 {
-    for (unsigned i = 0; i < RANGES_IN_FLIGHT; i++)
-        free_slot(&b->slots[i]);
+    while (b->n_slots)
+        free_slot(slot_of(b, b->next + --b->n_slots));
 }
 
 void rebuild_release(struct replica *r)
 {
     free_slots(&r->rebuild);
+    mem_free(r->rebuild.slots);
     buf_release(&r->rebuild.mark.cursor);
     buf_release(&r->rebuild.applied);
     buf_release(&r->rebuild.cursor);
@@ -57,12 +60,15 @@ enum rgkv_err rebuild_load(struct node *n, struct replica *r)
 
 /* ---- replies ---- */
 
+/* Only a leader with FORMAT_MENDING fills more slots than RANGES_IN_FLIGHT, so no older one gets a wide reply. */
 static void send_reply(struct node *n, struct replica *r, uint64_t leader, struct msg_range_reply reply)
 {
     struct buf *to = replica_out_to(n, r, leader);
+    bool is_wide = reply.state == PASS_RUNS && r->rebuild.n_slots > RANGES_IN_FLIGHT;
+    enum msg_kind kind = is_wide ? MSG_RANGE_WIDE_REPLY : MSG_RANGE_REPLY;
     reply.envelope = (struct msg_envelope){r->desc.gid, r->desc.incarnation, r->desc.member, leader};
     if (to)
-        msg_encode(&(struct msg){.kind = MSG_RANGE_REPLY, .cluster = n->manifest.cluster, .range_reply = reply}, to);
+        msg_encode(&(struct msg){.kind = kind, .cluster = n->manifest.cluster, .range_reply = reply}, to);
 }
 
 static void reply(struct node *n, struct replica *r, enum pass_state state)
@@ -75,10 +81,12 @@ static void reply(struct node *n, struct replica *r, enum pass_state state)
                                 .next = b->next,
                                 .cursor = buf_bytes(&b->cursor),
                                 .empty = b->empty};
-    for (unsigned i = 0; i < RANGES_IN_FLIGHT; i++) {
-        enum slot_state slot = slot_of(b, b->next + i)->state;
-        m.received |= (uint64_t)(slot != SLOT_FREE) << i;
-        m.wanted |= (uint64_t)(slot == SLOT_DIFFERS) << i;
+    for (unsigned i = 0; i < b->n_slots; i++) {
+        const struct rebuild_slot *s = slot_of(b, b->next + i);
+        if (s->state != SLOT_FREE)
+            range_bits_add(&m.received, i);
+        if (s->state == SLOT_DIFFERS && rebuild_room_fits(n, &b->room, s->range.bytes))
+            range_bits_add(&m.wanted, i);
     }
     send_reply(n, r, b->leader, m);
 }
@@ -94,16 +102,11 @@ static void refuse(struct node *n, struct replica *r, const char *why)
 
 /* ---- jobs ---- */
 
-static void run(struct node *n, struct replica *r, enum range_work work, struct range *range)
+/* The caller has filled the job's batch, if the work needs one. */
+static void run(struct node *n, struct replica *r, enum range_work work)
 {
     struct rebuild *b = &r->rebuild;
-    b->job = (struct range_job){.work = work,
-                                .table = r->table,
-                                .range = range,
-                                .applied = &b->applied,
-                                .mark = &b->mark,
-                                .group = r->desc.gid,
-                                .nshards = r->desc.nshards};
+    b->job.work = work;
     b->job_number = ++n->next_job;
     out_effect(&n->out, &(struct node_effect){
                             .kind = NODE_RANGE, .replica = r->id, .number = b->job_number, .range_job = &b->job});
@@ -117,14 +120,16 @@ static void write_cursor(struct node *n, struct replica *r)
         b->mark.next = b->next;
         buf_set(&b->mark.cursor, buf_bytes(&b->cursor));
     }
-    run(n, r, RANGE_MARK, NULL);
+    b->cursor_due_us = n->now_us + CURSOR_GAP_US;
+    run(n, r, RANGE_MARK);
 }
 
 /* A new member gets its rows in order, so RocksDB never rewrites them, unless a cursor makes its files overlap. After
  * a restart that member compares what it has. */
-static bool cursor_is_due(const struct rebuild *b)
+static bool cursor_is_due(const struct node *n, const struct rebuild *b)
 {
-    return b->next >= b->mark.next + CURSOR_GAP_RANGES && !b->empty && !b->room.emptied_bytes;
+    return b->next >= b->mark.next + CURSOR_GAP_RANGES && n->now_us >= b->cursor_due_us && !b->empty &&
+           !b->room.emptied_bytes;
 }
 
 /* Returns false if a flush or a compaction must first show how much room there is. */
@@ -144,20 +149,55 @@ static bool check_room(struct node *n, struct replica *r, struct rebuild_slot *s
     return true;
 }
 
+/* No range behind a lost message is compared, so the leader is asked for rows in the order of their keys. */
+static void compare_ranges(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    enum slot_state state = SLOT_FREE;
+    unsigned i = 0;
+    for (; i < b->n_slots; i++) {
+        state = slot_of(b, b->next + i)->state;
+        if (state == SLOT_FREE || state == SLOT_HAS_DIGEST || state == SLOT_LISTED)
+            break;
+    }
+    if (i == b->n_slots || state == SLOT_FREE)
+        return;
+    b->job.n_batch = 0;
+    for (; i < b->n_slots && b->job.n_batch < RANGE_BATCH_MAX && slot_of(b, b->next + i)->state == state; i++)
+        b->job.batch[b->job.n_batch++] = &slot_of(b, b->next + i)->range;
+    run(n, r, state == SLOT_LISTED ? RANGE_COMPARE_LIST : RANGE_COMPARE);
+}
+
+/* All rows that have arrived during the last job share one write, and so one sync (P130). */
+static void replace_ranges(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    uint64_t batch_bytes = 0;
+    b->job.n_batch = 0;
+    for (unsigned i = 0, unfinished = 0; i < b->n_slots && unfinished < RANGES_UNWRITTEN; i++) {
+        struct rebuild_slot *s = slot_of(b, b->next + i);
+        bool needs_room = s->state == SLOT_DIFFERS || s->state == SLOT_HAS_ROWS;
+        unfinished += s->state != SLOT_FINISHED;
+        if (needs_room &&
+            !(batch_bytes ? rebuild_room_fits(n, &b->room, batch_bytes + s->range.bytes) : check_room(n, r, s)))
+            break;
+        if (s->state == SLOT_HAS_ROWS || s->state == SLOT_TO_EMPTY)
+            b->job.batch[b->job.n_batch++] = &s->range;
+        batch_bytes += s->range.rows.len;
+    }
+    if (!b->job_number && b->job.n_batch)
+        run(n, r, RANGE_REPLACE);
+}
+
 static void work_on_ranges(struct node *n, struct replica *r)
 {
     struct rebuild *b = &r->rebuild;
-    if (cursor_is_due(b))
+    if (cursor_is_due(n, b))
         write_cursor(n, r);
-    for (unsigned i = 0; i < RANGES_IN_FLIGHT && !b->job_number; i++) {
-        struct rebuild_slot *s = slot_of(b, b->next + i);
-        if ((s->state == SLOT_DIFFERS || s->state == SLOT_HAS_ROWS) && !check_room(n, r, s))
-            return;
-        if (s->state == SLOT_HAS_DIGEST)
-            run(n, r, RANGE_COMPARE, &s->range);
-        else if (s->state == SLOT_HAS_ROWS || s->state == SLOT_TO_EMPTY)
-            run(n, r, RANGE_REPLACE, &s->range);
-    }
+    if (!b->job_number)
+        replace_ranges(n, r);
+    if (!b->job_number)
+        compare_ranges(n, r);
 }
 
 /* The manifest must have the format and the flag before the table has the mark. */
@@ -194,13 +234,13 @@ static void work(struct node *n, struct replica *r)
     case REBUILD_WAITING:
         break;
     case REBUILD_MARKING:
-        run(n, r, RANGE_MARK, NULL);
+        run(n, r, RANGE_MARK);
         break;
     case REBUILD_REPLACING:
         work_on_ranges(n, r);
         break;
     case REBUILD_UNMARKING:
-        run(n, r, RANGE_UNMARK, NULL);
+        run(n, r, RANGE_UNMARK);
         break;
     case REBUILD_INSTALLING:
         reset_log(n, r);
@@ -235,22 +275,33 @@ static void advance_cursor(struct node *n, struct replica *r)
         buf_set(&b->cursor, buf_bytes(&s->range.to));
         free_slot(s);
         b->next++;
+        b->n_slots--;
         if (!b->cursor.len)
             end_pass(n, r);
     }
 }
 
+static void batch_succeeded(struct rebuild *b)
+{
+    const bool compared = b->job.work != RANGE_REPLACE;
+    for (unsigned i = 0; i < b->job.n_batch; i++) {
+        struct rebuild_slot *s = CONTAINER_OF(b->job.batch[i], rebuild_slot, range);
+        s->state = compared && !s->range.agrees ? SLOT_DIFFERS : SLOT_FINISHED;
+        b->room.unflushed_bytes += s->range.rows.len;
+        buf_release(&s->range.rows);
+    }
+    b->empty |= compared && b->job.empty && !b->room.emptied_bytes; /* An interrupted copy has ended here. */
+}
+
 static void job_succeeded(struct rebuild *b)
 {
-    struct rebuild_slot *s = b->job.range ? CONTAINER_OF(b->job.range, rebuild_slot, range) : NULL;
-    if (s) {
-        s->state = b->job.work == RANGE_COMPARE && !b->job.agrees ? SLOT_DIFFERS : SLOT_FINISHED;
-        b->room.unflushed_bytes += s->range.rows.len;
+    if (b->job.work != RANGE_MARK && b->job.work != RANGE_UNMARK) {
+        batch_succeeded(b);
     } else if (b->phase == REBUILD_UNMARKING) {
         b->phase = REBUILD_INSTALLING;
     } else {
         b->empty |= b->phase == REBUILD_MARKING && b->job.empty;
-        b->room.tight |= b->empty;
+        b->room.tight |= b->phase == REBUILD_MARKING && b->empty;
         b->room.unflushed_bytes = 0;
         b->phase = REBUILD_REPLACING;
     }
@@ -308,6 +359,20 @@ static bool applied_fits(const struct msg_range *m)
            term == m->header.log_term && raft_config_voters(&config);
 }
 
+static void prepare_slots_and_job(struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    free_slots(b);
+    if (!b->slots)
+        b->slots = mem_zalloc(RANGE_WINDOW * sizeof(*b->slots));
+    b->job = (struct range_job){.table = r->table,
+                                .applied = &b->applied,
+                                .bytes_max = SNAPSHOT_CHUNK_BYTES,
+                                .mark = &b->mark,
+                                .group = r->desc.gid,
+                                .nshards = r->desc.nshards};
+}
+
 static void begin_pass(struct node *n, struct replica *r, const struct msg_range *m)
 {
     struct rebuild *b = &r->rebuild;
@@ -322,7 +387,7 @@ static void begin_pass(struct node *n, struct replica *r, const struct msg_range
     replica_step(n, r, &(struct raft_input){.kind = RAFT_MARKED, .log_index = mark->index, .log_term = mark->term});
     set_flag(n, r, true);
     install_cancel(n, r);
-    free_slots(b);
+    prepare_slots_and_job(r);
     rebuild_room_begin(n, &b->room);
     b->phase = r->state == REPLICA_RUNNING ? REBUILD_CLOSING : REBUILD_MARKING;
     b->leader = m->envelope.from;
@@ -352,14 +417,27 @@ static void take_range(struct rebuild *b, const struct msg_range *m)
 {
     struct rebuild_slot *s = slot_of(b, m->number);
     bool rows = m->step == RANGE_STEP_ROWS;
-    if (m->number - b->next >= RANGES_IN_FLIGHT || (s->state != SLOT_FREE && !(rows && s->state == SLOT_DIFFERS)))
+    if (m->number - b->next >= RANGE_WINDOW || (s->state != SLOT_FREE && !(rows && s->state == SLOT_DIFFERS)))
         return;
     buf_set(&s->range.from, m->from);
     buf_set(&s->range.to, m->to);
     buf_set(rows ? &s->range.rows : &s->range.digest, m->data);
     s->range.bytes = rows ? m->data.len : m->bytes;
-    s->state = rows ? SLOT_HAS_ROWS : SLOT_HAS_DIGEST;
+    s->state = rows ? SLOT_HAS_ROWS : m->step == RANGE_STEP_LIST ? SLOT_LISTED : SLOT_HAS_DIGEST;
+    b->n_slots = MAX(b->n_slots, (unsigned)(m->number - b->next) + 1);
     b->received_bytes += s->range.rows.len;
+}
+
+static void take_list(struct rebuild *b, const struct msg_range *m)
+{
+    struct reader list = reader_of(m->data);
+    struct msg_range one = *m;
+    for (struct listed_range item; range_list_next(&list, &item); one.number++, one.from = item.to) {
+        one.to = item.to;
+        one.bytes = item.bytes;
+        one.data = item.digest;
+        take_range(b, &one);
+    }
 }
 
 void rebuild_receive(struct node *n, struct replica *r, const struct msg_range *m)
@@ -371,6 +449,8 @@ void rebuild_receive(struct node *n, struct replica *r, const struct msg_range *
         consider_pass(n, r, m);
     else if (m->step == RANGE_STEP_PROBE)
         b->probe = MAX(b->probe, m->number);
+    else if (b->phase == REBUILD_REPLACING && m->step == RANGE_STEP_LIST)
+        take_list(b, m);
     else if (b->phase == REBUILD_REPLACING)
         take_range(b, m);
     work(n, r);

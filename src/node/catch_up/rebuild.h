@@ -14,7 +14,7 @@ enum rebuild_phase {
     REBUILD_INSTALLING, /* The table is whole. The log must begin after it. */
 };
 
-enum slot_state { SLOT_FREE, SLOT_HAS_DIGEST, SLOT_DIFFERS, SLOT_HAS_ROWS, SLOT_TO_EMPTY, SLOT_FINISHED };
+enum slot_state { SLOT_FREE, SLOT_HAS_DIGEST, SLOT_LISTED, SLOT_DIFFERS, SLOT_HAS_ROWS, SLOT_TO_EMPTY, SLOT_FINISHED };
 
 struct rebuild_slot {
     enum slot_state state;
@@ -29,10 +29,12 @@ struct rebuild {
     uint64_t attempt, probe, next; /* These five are as in struct msg_range_reply. */
     struct buf cursor;
     bool empty;
-    struct rebuild_slot slots[RANGES_IN_FLIGHT];
+    struct rebuild_slot *slots; /* A ring of RANGE_WINDOW, from the first pass on. */
+    unsigned n_slots;           /* The slots from range `next` + n_slots on are free. */
     struct range_job job;
     uint64_t job_number;     /* 0: no job runs. */
     uint64_t again_us;       /* No job starts before this time. */
+    uint64_t cursor_due_us;  /* Earliest time for the next cursor. */
     uint64_t received_bytes; /* Rows that were sent since the rebuild began, or the node started. */
     struct rebuild_room room;
 };

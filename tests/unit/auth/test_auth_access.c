@@ -402,6 +402,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_FOUND_ACK] = '.',   [MSG_REFUSED] = '.',        [MSG_TRANSFER] = '.',     [MSG_BOOT_EPOCHS] = '.',
         [MSG_NOTICE] = '.',      [MSG_RECALL] = '.',         [MSG_FS_SNAPSHOT] = '.',  [MSG_FS_SNAPSHOT_REPLY] = '.',
         [MSG_TRIAL] = '.',       [MSG_TRIAL_REPLY] = '.',    [MSG_VERIFY] = '.',       [MSG_VERIFY_REPLY] = '.',
+        [MSG_RANGE_WIDE_REPLY] = '.',
         [MSG_RETIRE] = '.',      [MSG_IDENTITY] = '.',       [MSG_RANGE] = '.',        [MSG_RANGE_REPLY] = '.',
         [MSG_ROOM] = '.',        [MSG_PRESENCE] = 'r',       [MSG_CHANNEL] = '.',
     };

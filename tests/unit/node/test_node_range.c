@@ -51,31 +51,61 @@ static void mark(struct table *t, uint64_t next, const char *cursor)
     buf_release(&m.cursor);
 }
 
-/* Returns the number of ranges that differed. */
-static unsigned run_pass(struct table *leader, struct table *member, size_t bytes_max)
+/* Reads the rows of a listed range. With `digests` their digest takes the place of the listed one. */
+static void read_listed(struct table *leader, size_t bytes_max, bool digests, struct range *g)
 {
-    struct range g = {0};
-    struct range_job read = {.work = RANGE_READ,
-                             .table = leader,
-                             .range = &g,
-                             .digests = true,
-                             .bytes_max = bytes_max,
-                             .iter = table_iter(leader, NULL, BYTES_EMPTY, BYTES_EMPTY)};
+    struct range read = {0};
+    struct range_job j = {RANGE_READ, leader, &read, .seeks = true, .digests = digests, .bytes_max = bytes_max};
+    j.iter = table_iter(leader, NULL, BYTES_EMPTY, BYTES_EMPTY);
+    buf_set(&read.from, buf_bytes(&g->from));
+    assert_int_equal(range_job_run(&j), RGKV_OK);
+    assert_true(read.bytes == g->bytes && bytes_eq(buf_bytes(&read.to), buf_bytes(&g->to)));
+    range_release(g);
+    *g = read;
+    leader->ops->iter_free(j.iter);
+}
+
+static unsigned compare_and_replace(const struct range_job *list, struct table *member, enum range_work comparison)
+{
+    struct range_job compare = {comparison, member, .n_batch = list->n_batch, .bytes_max = SNAPSHOT_CHUNK_BYTES};
+    struct range_job replace = {RANGE_REPLACE, member};
+    memcpy(compare.batch, list->batch, sizeof(compare.batch));
+    for (unsigned i = 0; comparison == RANGE_COMPARE && i < list->n_batch; i++)
+        read_listed(list->table, list->bytes_max, true, list->batch[i]);
+    assert_int_equal(range_job_run(&compare), RGKV_OK);
+    assert_int_equal(compare.n_batch, list->n_batch);
+    for (unsigned i = 0; i < list->n_batch; i++) {
+        if (list->batch[i]->agrees)
+            continue;
+        read_listed(list->table, list->bytes_max, false, list->batch[i]);
+        replace.batch[replace.n_batch++] = list->batch[i];
+    }
+    assert_int_equal(range_job_run(&replace), RGKV_OK);
+    return replace.n_batch;
+}
+
+/* Returns the number of ranges that differed. */
+static unsigned run_pass(struct table *leader, struct table *member, size_t bytes_max, enum range_work comparison)
+{
+    struct table_snapshot *snapshot = table_snapshot(leader);
+    struct range ranges[RANGE_BATCH_MAX] = {0};
+    struct range_job list = {RANGE_LIST, leader, .bytes_max = bytes_max};
     unsigned differed = 0;
+    list.iter = range_stored_iter(leader, snapshot, BYTES_EMPTY, BYTES_EMPTY);
     do {
-        struct range_job j = {.work = RANGE_COMPARE, .table = member, .range = &g};
-        assert_int_equal(range_job_run(&read), RGKV_OK);
-        assert_int_equal(range_job_run(&j), RGKV_OK);
-        j.work = RANGE_REPLACE;
-        differed += !j.agrees;
-        assert_int_equal(j.agrees ? RGKV_OK : range_job_run(&j), RGKV_OK);
-        struct range next = {.from = g.to};
-        g.to = (struct buf){0};
-        range_release(&g);
-        g = next;
-    } while (g.from.len);
-    range_release(&g);
-    leader->ops->iter_free(read.iter);
+        for (list.n_batch = 0; list.n_batch < RANGE_BATCH_MAX; list.n_batch++)
+            list.batch[list.n_batch] = &ranges[list.n_batch];
+        assert_int_equal(range_job_run(&list), RGKV_OK);
+        differed += compare_and_replace(&list, member, comparison);
+        struct buf cursor = {0};
+        buf_set(&cursor, buf_bytes(&ranges[list.n_batch - 1].to));
+        for (unsigned i = 0; i < list.n_batch; i++)
+            range_release(&ranges[i]);
+        ranges[0].from = cursor;
+    } while (ranges[0].from.len);
+    range_release(&ranges[0]);
+    table_unresolved(leader)->ops->iter_free(list.iter);
+    table_snapshot_free(leader, snapshot);
     return differed;
 }
 
@@ -87,11 +117,12 @@ static void a_pass_copies_all_rows_but_the_local_ones(void **state)
         struct table *leader = round ? random_table(&p) : table_mem_new(), *member = random_table(&p);
         struct buf wanted = {0}, got = {0};
         size_t bytes_max = prng_between(&p, 1, 5000);
+        enum range_work comparison = round % 2 ? RANGE_COMPARE : RANGE_COMPARE_LIST;
         put(leader, APPLIED, "the leader's");
         put(member, APPLIED, "the member's");
         mark(member, 0, "");
-        assert_true(run_pass(leader, member, bytes_max) > 0);
-        assert_int_equal(run_pass(leader, member, bytes_max + 100), 0);
+        assert_true(run_pass(leader, member, bytes_max, comparison) > 0);
+        assert_int_equal(run_pass(leader, member, bytes_max + 100, comparison), 0);
         put(leader, APPLIED, "the member's");
         mark(leader, 0, "");
         dump(leader, &wanted);
@@ -104,44 +135,110 @@ static void a_pass_copies_all_rows_but_the_local_ones(void **state)
     }
 }
 
-/* The member's only row has an extent in a segment that is missing. True: the pass has tried to read that extent. */
-static bool pass_reads_lost_extent(bool leader_has_row)
+#define DATA_ROWS 1000u
+#define DATA_ROW "HEAD and more bytes than a reference has"
+#define OTHER_ROW "HEAD and some bytes that have one length"
+
+/* Two tables with the same data rows. The segment of the extents is missing, so each read of one is an error. */
+struct copies {
+    struct table *whole, *referring;
+    struct extent_table_options options;
+};
+
+static void put_data_row(struct table *t, uint32_t chunk, struct bytes value)
 {
-    const struct rowkey key = row_data(0, 1, 0, 1);
-    const struct extent_table_options o = {.inner = table_mem_new(),
-                                           .free = table_free,
-                                           .vfs = vfs_posix_new(),
-                                           .dir = in_store_dir("extents"),
-                                           .places = wal_places_new(store_dir, WAL_LARGE_ENTRY_BYTES),
-                                           .shared = extents_shared_new(0),
-                                           .sizes = EXTENT_SIZES_DEFAULT};
-    const char *row = "HEAD and more bytes than a reference has";
-    struct table *leader = table_mem_new(), *member;
-    struct buf reference = {0}, why = {0};
-    assert_int_equal(extent_table_open(&o, &member, &why), RGKV_OK);
-    extent_encode(&(struct extent){.segment = 1, .len = (uint32_t)strlen(row) - DATA_HEAD_BYTES}, &reference);
-    const struct table_change c = {TABLE_PUT, rowkey_bytes(&key), buf_bytes(&reference)};
-    assert_int_equal(table_write(o.inner, &c, 1), RGKV_OK);
-    if (leader_has_row)
-        put(leader, rowkey_bytes(&key), row);
-
-    mark(member, 0, "");
-    assert_int_equal(run_pass(leader, member, 1000), 1);
-    assert_int_equal(run_pass(leader, member, 1000), 0);
-    bool has_read = member->ops->take_read_error(member, &why) != RGKV_OK;
-
-    buf_release(&reference);
-    buf_release(&why);
-    table_free(leader);
-    table_free(member);
-    extents_shared_free(o.shared);
-    wal_places_free(o.places);
-    vfs_posix_free(o.vfs);
-    return has_read;
+    const struct rowkey key = row_data(0, 1, chunk, 1);
+    assert_int_equal(table_write(t, &(struct table_change){TABLE_PUT, rowkey_bytes(&key), value}, 1), RGKV_OK);
 }
 
-static void a_row_is_deleted_without_a_read_of_its_extent(void **state) { assert_false(pass_reads_lost_extent(false)); }
-static void a_row_with_a_lost_extent_is_replaced(void **state) { assert_true(pass_reads_lost_extent(true)); }
+static struct copies copies_open(void)
+{
+    struct copies c = {.whole = table_mem_new(),
+                       .options = {.inner = table_mem_new(),
+                                   .free = table_free,
+                                   .vfs = vfs_posix_new(),
+                                   .dir = in_store_dir("extents"),
+                                   .places = wal_places_new(store_dir, WAL_LARGE_ENTRY_BYTES),
+                                   .shared = extents_shared_new(0),
+                                   .sizes = EXTENT_SIZES_DEFAULT}};
+    struct reader row = reader_of(bytes_str(DATA_ROW));
+    const uint32_t head = read_le32(&row);
+    struct buf reference = {0}, why = {0};
+    assert_int_equal(extent_table_open(&c.options, &c.referring, &why), RGKV_OK);
+    extent_encode(&(struct extent){head, 1, 0, (uint32_t)row.rest.len, hash64(row.rest)}, &reference);
+    for (uint32_t chunk = 0; chunk < DATA_ROWS; chunk++) {
+        put_data_row(c.whole, chunk, bytes_str(DATA_ROW));
+        put_data_row(c.options.inner, chunk, buf_bytes(&reference));
+    }
+    buf_release(&reference);
+    return c;
+}
+
+static void copies_close_unread(struct copies *c)
+{
+    struct buf why = {0};
+    assert_int_equal(c->referring->ops->take_read_error(c->referring, &why), RGKV_OK);
+    table_free(c->whole);
+    table_free(c->referring);
+    extents_shared_free(c->options.shared);
+    wal_places_free(c->options.places);
+    vfs_posix_free(c->options.vfs);
+}
+
+static void a_row_is_deleted_without_a_read_of_its_extent(void **state)
+{
+    struct table *leader = table_mem_new();
+    for (enum range_work comparison = RANGE_COMPARE_LIST; comparison <= RANGE_COMPARE; comparison++) {
+        struct copies c = copies_open();
+        mark(c.referring, 0, "");
+        assert_int_equal(run_pass(leader, c.referring, 1000, comparison), 1);
+        assert_int_equal(run_pass(leader, c.referring, 1000, comparison), 0);
+        copies_close_unread(&c);
+    }
+    table_free(leader);
+}
+
+static void references_agree_with_whole_rows_without_a_read(void **state)
+{
+    struct copies c = copies_open();
+    assert_int_equal(run_pass(c.whole, c.referring, 300, RANGE_COMPARE_LIST), 0);
+    assert_int_equal(run_pass(c.referring, c.whole, 300, RANGE_COMPARE_LIST), 0);
+    copies_close_unread(&c);
+}
+
+static void only_the_row_with_another_checksum_is_written(void **state)
+{
+    static_assert(sizeof(DATA_ROW) == sizeof(OTHER_ROW), "only the checksums differ");
+    struct copies c = copies_open();
+    unsigned references = 0;
+    put_data_row(c.whole, DATA_ROWS / 2, bytes_str(OTHER_ROW));
+    assert_int_equal(run_pass(c.whole, c.referring, 300, RANGE_COMPARE_LIST), 1);
+    assert_int_equal(run_pass(c.whole, c.referring, 300, RANGE_COMPARE_LIST), 0);
+    const struct table_ops *ops = c.options.inner->ops;
+    struct table_iter *i = range_stored_iter(c.referring, NULL, BYTES_EMPTY, BYTES_EMPTY);
+    while (ops->iter_next(i))
+        references += ops->iter_value(i).len == EXTENT_REFERENCE_BYTES;
+    ops->iter_free(i);
+    assert_int_equal(references, DATA_ROWS - 1);
+    copies_close_unread(&c);
+}
+
+static void a_list_that_is_cut_short_has_no_item(void **state)
+{
+    struct range g = {.bytes = 7};
+    struct buf list = {0};
+    struct listed_range item = {0};
+    buf_set(&g.to, bytes_str("end"));
+    buf_set(&g.digest, bytes_str("0123456789abcdef0123456789abcdef"));
+    range_list_put(&list, &g);
+    for (size_t len = 0; len <= list.len; len++) {
+        struct reader in = reader_of(bytes_of(list.data, len));
+        assert_int_equal(range_list_next(&in, &item), len == list.len);
+    }
+    assert_true(item.bytes == 7 && bytes_eq(item.to, bytes_str("end")) && bytes_eq(item.digest, buf_bytes(&g.digest)));
+    buf_release(&list);
+    range_release(&g);
+}
 
 static void rows_that_are_not_of_their_range_are_refused(void **state)
 {
@@ -165,7 +262,8 @@ static void rows_that_are_not_of_their_range_are_refused(void **state)
         buf_set(&g.to, bytes_str(cases[i][1]));
         snapshot_row_put(&g.rows, bytes_str(cases[i][2]), bytes_str("value"));
         snapshot_row_put(&g.rows, bytes_str(cases[i][3]), bytes_str("value"));
-        assert_int_equal(range_job_run(&(struct range_job){.work = RANGE_REPLACE, .table = t, .range = &g}),
+        assert_int_equal(range_job_run(
+                             &(struct range_job){.work = RANGE_REPLACE, .table = t, .batch = {&g}, .n_batch = 1}),
                          RGKV_PROTOCOL);
         range_release(&g);
     }
@@ -202,7 +300,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pass_copies_all_rows_but_the_local_ones),
         cmocka_unit_test(a_row_is_deleted_without_a_read_of_its_extent),
-        cmocka_unit_test(a_row_with_a_lost_extent_is_replaced),
+        cmocka_unit_test(references_agree_with_whole_rows_without_a_read),
+        cmocka_unit_test(only_the_row_with_another_checksum_is_written),
+        cmocka_unit_test(a_list_that_is_cut_short_has_no_item),
         cmocka_unit_test(rows_that_are_not_of_their_range_are_refused),
         cmocka_unit_test(the_mark_goes_together_with_the_old_position),
     };
