@@ -22,6 +22,8 @@ static struct {
     uint64_t lowest; /* The lowest number of a range that was sent. */
     unsigned deaf;   /* This machine hears of no commit beyond `commit`. 0: none. */
     uint64_t commit;
+    uint64_t sent[RANGE_STEP_LIST + 1]; /* Messages of each step that have passed. */
+    uint64_t wide_replies;
 } gate;
 
 static bool passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
@@ -29,12 +31,14 @@ static bool passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel 
     const struct msg *m = &p->msg;
     if (m->kind == MSG_RAFT && gate.deaf && to == gate.deaf)
         return m->raft.message.commit <= gate.commit;
+    gate.wide_replies += m->kind == MSG_RANGE_WIDE_REPLY;
     if (m->kind != MSG_RANGE)
         return true;
     if (m->range.step == RANGE_STEP_PROBE)
         return gate.end != 0;
     gate.reached |= m->range.number >= gate.end;
     gate.lowest = MIN(gate.lowest, m->range.number);
+    gate.sent[m->range.step] += m->range.number < gate.end;
     return m->range.number < gate.end;
 }
 
@@ -73,7 +77,7 @@ static void put_files(struct sim *s, unsigned step, uint8_t content)
 
 static void fill(struct sim *s, const uint64_t *gids)
 {
-    gate.deaf = 0;
+    memset(&gate, 0, sizeof(gate));
     set_gate(UINT64_MAX);
     s->bed->late.passes = passes;
     s->chunk_bytes = FILE_BYTES;
@@ -135,6 +139,64 @@ static void continues(struct sim *s)
     run_until(s, 350);
     check(s, s->counts.ranges_replaced - replaced < replaced, "a new leader sends only what has changed since");
     finish(s);
+}
+
+static void upgrade(struct sim *s, unsigned machine)
+{
+    machine_down(s, machine);
+    s->machines[machine].installed = SIM_RELEASES - 1;
+    machine_up(s, machine);
+    pass(s, 2000);
+}
+
+static bool has_switched(struct sim *s)
+{
+    for (unsigned machine = 3; machine <= MEMBER; machine++)
+        if (machine_manifest_format(&s->machines[machine]) < FORMAT_MENDING)
+            return false;
+    return true;
+}
+
+static void format_switches(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP), 10);
+    for (unsigned machine = 0; machine < MEMBER; machine++)
+        upgrade(s, machine);
+    run_until(s, 100);
+    check(s, !gate.sent[RANGE_STEP_LIST], "a member of the old release gets no list");
+    upgrade(s, MEMBER);
+    within(s, 60000, has_switched, "the cluster switches its format");
+    run_until(s, 200);
+    check(s, !gate.sent[RANGE_STEP_LIST] && !gate.wide_replies, "the pass goes on with the old messages");
+    const bool elects = draw(s, 2);
+    if (elects)
+        check(s, transfer(s, GROUP, replica_on(s, follower(s)).member) == RGKV_OK, "leadership is transferred");
+    pass(s, 1000);
+    finish(s);
+    check(s, !elects || gate.sent[RANGE_STEP_LIST], "the next pass sends lists");
+}
+
+/* Each row is a range, so the pass goes round its window. */
+static void lists_survive_losses(struct sim *s)
+{
+    char name[16];
+    fill(s, GIDS(GROUP));
+    for (unsigned i = 0; i < RANGE_WINDOW && !s->failed; i++) {
+        snprintf(name, sizeof(name), "empty%u", i);
+        check(s, !bed_request(s, 0, &(struct kv_request){.op = KV_PUT, .key = bytes_str(name)}), "a file is stored");
+    }
+    miss(s, 10);
+    s->chunk_bytes = 20;
+    for (unsigned machine = 3; machine < MEMBER; machine++) {
+        machine_down(s, machine);
+        machine_up(s, machine);
+    }
+    run_until(s, RANGE_WINDOW);
+    check(s, gate.sent[RANGE_STEP_ROWS] < RANGE_WINDOW / 4, "only the rows that differ are sent");
+    unreliable(s);
+    finish(s);
+    reliable(s);
+    check(s, gate.wide_replies && !gate.sent[RANGE_STEP_DIGEST], "the lists run ahead of the rows");
 }
 
 static void survives_faults(struct sim *s)
@@ -302,5 +364,9 @@ const struct scenario scenarios_rebuild[] = {
     {"P67", "a member without room waits, says so, and continues", 6, SNAPSHOT_BYTES, lacks_room, .extra_s = 200},
     {"P67-remove", "a removal does not rely on a member without room", 6, SNAPSHOT_BYTES, removal_waits_for_room,
      .extra_s = 200},
+    {"P129", "a pass of more ranges than its window survives lost messages", 6, SNAPSHOT_BYTES, lists_survive_losses,
+     .extra_s = 300},
+    {"P129-upgrade", "a pass outlasts the switch to fingerprints", 6, SNAPSHOT_BYTES, format_switches, .extra_s = 300,
+     .old_release = true},
     {0},
 };
