@@ -4,10 +4,13 @@
  * Every member also keeps the files for an absent voter, within a bound and while the disk has ample room (P61). */
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "rows/extent.h"
 #include "store/garbage.h"
 
 #define FLUSH_RETRY_US 1000000u
 #define COMPACT_GAP_US 1000000u
+#define KEPT_LOGS 16u /* So many times snapshot_bytes are within every bound. */
+#define LONG_ABSENCE_US (24 * 3600 * UINT64_C(1000000))
 #define GROWTH_PARTS 32u
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
 
@@ -120,7 +123,20 @@ static uint64_t eviction_index(const struct node *n, const struct replica *r, co
 /* Sending entries is cheaper than sending the table as long as they are fewer bytes. */
 static bool log_exceeds_bound(const struct node *n, const struct replica *r)
 {
-    return r->disk_bytes > 16 * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > table_sizes_estimate(r);
+    return r->disk_bytes > KEPT_LOGS * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > table_sizes_estimate(r);
+}
+
+/* A pass reads the table without its extents (P129), and sends the log's live extents like a replay. So the pass is
+ * cheaper once the rest of the log is larger than that table. But a marked member is no whole copy (P63), so a voter
+ * that returns within a day still gets the log. A restart of this node begins that day again. */
+static bool absence_needs_pass(const struct node *n, const struct replica *r)
+{
+    if (n->manifest.format < FORMAT_MENDING || !r->kv || n->now_us < r->compact.absence.since_us + LONG_ABSENCE_US)
+        return false;
+    struct table *stored = table_unresolved(r->table);
+    const uint64_t space = replica_log_space(r);
+    return space > KEPT_LOGS * (uint64_t)n->options.snapshot_bytes &&
+           space > stored->ops->range_bytes(stored, bytes_of("", 1), bytes_str(TABLE_APPLIED_KEY));
 }
 
 /* For a live member. The disk is for the data. But a member that got the table needs all that was written meanwhile,
@@ -147,7 +163,7 @@ static bool log_lacks_room(const struct node *n, const struct replica *r)
 
 /* Up to where the disk may forget: at most `evicted`. A voter before kept_index needs a snapshot anyway. A member that is
  * being rebuilt sends no entries, and needs the space of the extents that the rebuild deletes. */
-static uint64_t compaction_index(struct node *n, const struct replica *r, const struct raft_status *s, uint64_t evicted)
+static uint64_t compaction_index(struct node *n, struct replica *r, const struct raft_status *s, uint64_t evicted)
 {
     if (r->pipeline.disk_full || r->rebuild.phase != REBUILD_NONE)
         return evicted;
@@ -155,7 +171,9 @@ static uint64_t compaction_index(struct node *n, const struct replica *r, const 
     uint64_t absent = raft_lowest_position(r->raft, s->kept_index, live);
     if (absent == live)
         return log_is_too_long(n, r) ? evicted : live;
-    bool too_long = log_exceeds_bound(n, r);
+    if (!r->compact.absence.since_us || r->compact.absence.position != absent)
+        r->compact.absence = (struct log_absence){absent, n->now_us};
+    bool too_long = log_exceeds_bound(n, r) || absence_needs_pass(n, r);
     if (!too_long && !log_lacks_room(n, r))
         return absent;
     if (s->role == RAFT_LEADER)

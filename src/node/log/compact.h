@@ -19,6 +19,9 @@ struct compact {
     struct log_growth {
         uint64_t at_us, log_bytes;
     } growth; /* When the entries in memory last shrank, or had grown by more than 1/32, and their size then. */
+    struct log_absence {
+        uint64_t position, since_us;
+    } absence; /* The last entry of the voter that is farthest behind, and since when the log is kept from there. */
 };
 
 void compact_tick(struct node *n, struct replica *r);  /* Starts a flush if the log is long or holds garbage. */

@@ -1,5 +1,6 @@
 /* A group of three in which one disk is short of room: whose room counts (V12), who gets entries, and how the member
  * comes back (P95). Also the room that extents take in its logs (P114). */
+#include "kv/machine.h"
 #include "tests/unit/node_outside.h"
 
 #define MIB (1ull << 20)
@@ -455,6 +456,43 @@ static void live_extents_are_no_reason_to_drop_the_log_of_an_absent_member(void 
     assert_false(keeps_flushed_entries());
 }
 
+static uint64_t stored_bytes;
+static uint64_t stored_range_bytes(struct table *t, struct bytes from, struct bytes to) { return stored_bytes; }
+
+static struct table *without_extents(struct table *t)
+{
+    static const struct table_ops ops = {.range_bytes = stored_range_bytes};
+    static struct table stored = {&ops};
+    return &stored;
+}
+
+/* The group has 1000 MiB of data, of which `table_bytes` are in no extent. */
+static bool keeps_log_after(uint64_t hours, uint64_t live_bytes, uint64_t table_bytes)
+{
+    log_has_extents(live_bytes, 0);
+    const struct table_ops *plain = node.tables[0]->ops;
+    struct table_ops ops = *plain;
+    ops.unresolved = without_extents;
+    node.tables[0]->ops = &ops;
+    stored_bytes = table_bytes;
+    replica()->kv->shards[0].bytes = 1000 * MIB;
+    node.n->options.snapshot_bytes = MIB;
+    node.n->now_us = node.now_us + hours * 3600 * 1000000;
+    compact_files(node.n, replica());
+    node.n->now_us = node.now_us;
+    node.tables[0]->ops = plain;
+    return keeps_flushed_entries();
+}
+
+static void overwrites_are_kept_for_a_day_and_new_files_for_longer(void **state)
+{
+    keep_log_for(THIRD_IS_ABSENT);
+    assert_true(keeps_log_after(23, 0, 20 * MIB));
+    assert_true(keeps_log_after(25, 182 * MIB, 20 * MIB));
+    assert_true(keeps_log_after(25, 0, 300 * MIB));
+    assert_false(keeps_log_after(25, 0, 20 * MIB));
+}
+
 static void extents_in_the_log_count_once(void **state)
 {
     fill(false);
@@ -517,6 +555,7 @@ int main(void)
         TEST(dead_extents_need_no_pause_on_a_short_disk),
         TEST(a_log_that_a_lagging_member_needs_is_flushed_again_when_it_has_caught_up),
         TEST(live_extents_are_no_reason_to_drop_the_log_of_an_absent_member),
+        TEST(overwrites_are_kept_for_a_day_and_new_files_for_longer),
         TEST(extents_in_the_log_count_once),
         TEST(a_full_table_frees_its_dead_extents),
         TEST(a_rebuild_first_drops_the_log_that_was_kept_for_others),
