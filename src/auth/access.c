@@ -543,6 +543,8 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_RETIRE:
     case MSG_TRIAL:
     case MSG_TRIAL_REPLY:
+    case MSG_MEND:
+    case MSG_MEND_REPLY:
     case MSG_IDENTITY:
     case MSG_CHANNEL: /* The server handles it before the gate. */
     case MSG_KIND_COUNT:

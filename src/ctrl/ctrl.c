@@ -35,6 +35,7 @@ void ctrl_free(struct ctrl *c)
     mem_free(c->snapshots.complete);
     verify_record_release(&c->verification);
     mem_free(c->damages.all);
+    mem_free(c->mends.all);
     mem_free(c->results.ring);
     ctrl_batch_release(&c->batch);
     mem_free(c);

@@ -82,7 +82,11 @@ enum ctrl_metric_label {
     X(KEPT_SPARE,      gauge,   NONE,    "rgkv_node_kept_spare", "1: growth leaves the node free for healing (rgkvd --spare).") \
     X(LARGEST_DIRECTORY, gauge, PRIVATE, NULL, NULL) \
     X(SILENT_OWNER,    gauge,   PRIVATE, NULL, NULL) \
-    X(AWAITS_SPACE,    gauge,   PRIVATE, NULL, NULL)
+    X(AWAITS_SPACE,    gauge,   PRIVATE, NULL, NULL) \
+    X(BAD_ROWS,        gauge,   NONE,    "rgkv_replica_bad_blocks", "Bad blocks that the member has not mended yet.") \
+    X(LOST_ROWS,       gauge,   NONE,    "rgkv_replica_lost_blocks", "Bad blocks for which the member finds no good copy.") \
+    X(MENDED_ROWS,     counter, NONE,    "rgkv_node_mended_blocks_total", "Bad blocks that the node has mended.") \
+    X(MENDED_BOOT,     gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -5,6 +5,7 @@
  *   "b"                                backups: backup/backup.c
  *   "c" num                            config: num, shards: n, gid…; groups: n, {gid, incarnation, addresses}…
  *   "d" gid shard                      pending drop: epoch
+ *   "E"                                mended rows: repair/mends.c
  *   "e"                                damaged copies: repair/damages.c
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
  *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged
@@ -445,6 +446,7 @@ static void load_verification(struct ctrl *c, struct reader *key, struct reader 
     value->ok &= !c->verification.running || c->verification.next_shard < c->view.nshards;
 }
 
+static void load_mends(struct ctrl *c, struct reader *key, struct reader *value) { mends_decode(value, &c->mends); }
 static void load_damages(struct ctrl *c, struct reader *key, struct reader *value) { damages_decode(value, &c->damages); }
 
 /* ---- meta ---- */
@@ -595,6 +597,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_VERIFY, 0, load_verification);
     if (!err)
         err = load_kind(c, ROW_DAMAGES, 0, load_damages);
+    if (!err)
+        err = load_kind(c, ROW_MENDS, 0, load_mends);
     if (!err)
         err = load_kind(c, ROW_BACKUP, 0, ctrl_rows_load_backup);
     if (err)

@@ -31,6 +31,7 @@
 #include "ctrl/inventory/inventory.h"
 #include "ctrl/machines/machines.h"
 #include "ctrl/repair/damages.h"
+#include "ctrl/repair/mends.h"
 #include "ctrl/verify/record.h"
 
 #define RESULTS_MAX 4096u  /* admin results kept, in log order */
@@ -73,6 +74,7 @@ struct ctrl {
     struct fs_snapshots snapshots;
     struct verify_record verification;
     struct damages damages;
+    struct mends mends;
     struct backup_record backup;
     struct results results;
     struct batch batch;

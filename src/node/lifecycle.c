@@ -362,7 +362,10 @@ static void finish_halt(struct node *n, struct replica *r)
                           .elections = r->elections,
                           .disk_bytes = r->disk_bytes,
                           .faults = r->faults,
-                          .halt = {.reopen_us = r->halt.may_pass ? n->now_us + pause_us : 0, .pause_us = pause_us}};
+                          .mender = r->mender,
+                          .halt = {.reopen_us = r->halt.may_pass ? n->now_us + pause_us : 0,
+                                   .pause_us = pause_us,
+                                   .mend = r->halt.mend}};
     node_report_soon(n);
 }
 
@@ -387,6 +390,8 @@ static bool will_reopen(const struct replica *r)
 
 uint64_t lifecycle_deadline_us(const struct node *n, const struct replica *r)
 {
+    if (r->state == REPLICA_REFUSED && !r->desc.old && halt_mend_has_ended(r))
+        return n->now_us;
     return will_reopen(r) ? r->halt.reopen_us : UINT64_MAX;
 }
 
@@ -473,7 +478,7 @@ void lifecycle_tick(struct node *n, struct replica *r)
     if (replica_votes(r) && lifecycle_is_retiring(r))
         finish_retiring(n, r);
     if (n->now_us >= lifecycle_deadline_us(n, r)) {
-        r->halt.reopen_us = 0;
+        r->halt.reopen_us = r->halt.mend.since_us = 0;
         open_files(n, r);
     }
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)
@@ -532,5 +537,7 @@ void lifecycle_free(struct node *n, struct replica *r)
     replica_close_machine(r);
     if (r->raft)
         raft_free(r->raft);
+    mender_release(r);
+    mend_supply_release(r);
     mem_free(r);
 }

@@ -9,7 +9,7 @@
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
  * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_MEASURE, NODE_PREFETCH, NODE_DIGEST,
- * NODE_RECHECK, NODE_SIZE_TABLE, NODE_SNAPSHOT_READ and NODE_RANGE, which may run beside the others.
+ * NODE_RECHECK, NODE_MEND, NODE_SIZE_TABLE, NODE_SNAPSHOT_READ and NODE_RANGE, which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's
@@ -21,6 +21,7 @@
 
 #include "node/catch_up/chunk.h"
 #include "node/catch_up/range.h"
+#include "node/health/mend_job.h"
 #include "node/verify/digest.h"
 #include "store/wal/wal.h"
 #include "wire/msg.h"
@@ -90,6 +91,7 @@ enum node_input_kind {
     NODE_GARBAGE,             /* garbage, and disk_free of the same moment: now and then */
     NODE_MEASURED,            /* replica, sizes (borrowed) */
     NODE_RECHECKED,           /* replica, err, why */
+    NODE_MEND_DONE,           /* replica, number, err */
     NODE_TABLE_SIZED,         /* replica, sizes (borrowed) */
     NODE_VITALS,              /* memory_bytes, stall_us: now and then; only told on */
     NODE_WALL_CLOCK,          /* wall_us: as in the options, now and then */
@@ -144,7 +146,8 @@ enum node_effect_kind {
     NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list, or kv_fetch if `fetches`.
                                  That it takes long holds up only who waits for it */
     NODE_MEASURE,             /* replica, from, to (taken): kv_prefetch of `from`, and forecast_measure of `to`. Only after a NODE_GARBAGE */
-    NODE_RECHECK,             /* replica: disk_errors_recheck of its directory. Its files may be closed */
+    NODE_RECHECK,             /* replica, number (the format): disk_errors_recheck of its directory. Its files may be closed */
+    NODE_MEND,                /* replica, number, mend_job: mend_job_run it on the table, also after a halt */
     NODE_SIZE_TABLE,          /* replica, number: table_bytes_measure of so many shards */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */
@@ -182,6 +185,7 @@ struct node_effect {
     struct chunk_source *source;
     struct chunk_sink sink;
     struct range_job *range_job; /* until NODE_RANGE_DONE */
+    struct mend_job *mend_job; /* until NODE_MEND_DONE */
     struct digest *digest;    /* until NODE_DIGESTED */
     uint64_t index, term;
     uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE, RANGE: comes back. TRIM */

@@ -19,6 +19,7 @@ static bool speaks_for_strangers(enum msg_kind kind)
     case MSG_FS_SNAPSHOT: case MSG_FS_SNAPSHOT_REPLY: case MSG_VERIFY: case MSG_VERIFY_REPLY: case MSG_RETIRE:
     case MSG_RANGE_WIDE_REPLY:
     case MSG_IDENTITY: case MSG_RANGE: case MSG_RANGE_REPLY: case MSG_ROOM: case MSG_TRIAL: case MSG_TRIAL_REPLY:
+    case MSG_MEND: case MSG_MEND_REPLY:
         return false;
     }
     return false;
@@ -137,6 +138,17 @@ static void receive_room(struct node *n, uint64_t peer, const struct msg_room *m
         shortage_receive(n, r, m);
 }
 
+/* A halted replica takes part too. The sender needs no check, because a fingerprint proves each row (P131). */
+static void receive_mend(struct node *n, uint64_t conn, const struct msg *m)
+{
+    const struct msg_envelope *e = &m->mend.envelope;
+    struct replica *r = node_member(n, e->gid, e->incarnation, e->to);
+    if (r && m->kind == MSG_MEND)
+        mend_supply_request(n, r, conn, &m->mend);
+    else if (r)
+        mender_reply(n, r, &m->mend);
+}
+
 void receive_message(struct node *n, const struct node_input *i)
 {
     const struct msg *m = i->message;
@@ -166,6 +178,7 @@ void receive_message(struct node *n, const struct node_input *i)
         if ((r = addressed(n, i->peer, &m->trial_reply.envelope)))
             trial_answered(r, &m->trial_reply);
         break;
+    case MSG_MEND: case MSG_MEND_REPLY: receive_mend(n, i->conn, m); break;
     case MSG_ROOM: receive_room(n, i->peer, &m->room); break;
     case MSG_KV_REQUEST:
         relays_note_request(n, &m->kv_request, i->addr);

@@ -29,6 +29,8 @@
 #include "node/health/halt.h"
 #include "node/health/leadership.h"
 #include "node/health/member_health.h"
+#include "node/health/mend_supply.h"
+#include "node/health/mender.h"
 #include "node/lock/bars.h"
 #include "node/lock/expiry.h"
 #include "node/lock/leases.h"
@@ -106,6 +108,8 @@ struct replica {
     struct pipeline pipeline;
     struct replica_faults faults;
     struct halt halt;
+    struct mender mender;
+    struct mend_supply *supplies;
     struct member_healths healths;
     struct leadership leadership;
     struct trial trial;

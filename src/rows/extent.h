@@ -13,6 +13,7 @@
 #define EXTENT_KEY_BYTES_MAX 24u /* The key of a chunk's first slice is one byte shorter. */
 /* The keys of the index of the extents (store/extents/index.h) sort behind the rows of all state machines. */
 #define EXTENT_INDEX_KEYS "\xff\xff\xfe"
+#define EXTENT_NOTE_KEYS EXTENT_INDEX_KEYS "n"
 #define EXTENT_STRIPE_KEYS EXTENT_INDEX_KEYS "s" /* The last part of the index, and the only large one. */
 
 static_assert(!(EXTENT_FLAG & (DATA_KEEPS_REST | DATA_FILLS_HOLE | 0xffu << DATA_BEHIND_SHIFT | DATA_FROM)),

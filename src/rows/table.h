@@ -76,6 +76,7 @@ struct table_ops {
     /* The same rows, only for reading, with a reference for each row that has an extent (rows/extent.h). May be NULL. */
     struct table *(*unresolved)(struct table *t);
     struct table_snapshot *(*unresolved_snapshot)(struct table_snapshot *s); /* The same moment of that table. */
+    const struct bad_row_ops *bad_rows; /* rows/bad_rows.h. NULL: the table has no extents. */
 };
 
 struct table {

@@ -64,6 +64,7 @@ struct job {
     struct chunk_source *source;
     struct chunk_sink sink;
     struct range_job *range_job;
+    struct mend_job *mend_job;
     struct digest *digest;
     bool took_more;
     struct buf names;             /* of files that are not needed any more */
@@ -211,8 +212,11 @@ static enum rgkv_err recheck_work(struct job *j)
 {
     char manifest[VFS_PATH_BYTES];
     vfs_path(manifest, j->store->set->dir, "../manifest");
-    return disk_errors_recheck(j->store->files.vfs, j->store->files.dir, manifest, &j->why);
+    const char *mended = j->number >= FORMAT_MENDING ? EXTENT_FILE_SUFFIX : NULL;
+    return disk_errors_recheck(j->store->files.vfs, j->store->files.dir, manifest, mended, &j->why);
 }
+
+static enum rgkv_err mend_work(struct job *j) { return mend_job_run(j->mend_job, j->store->files.table); }
 
 static enum rgkv_err unlink_work(struct job *j)
 {
@@ -277,6 +281,7 @@ static const struct row {
     {NODE_RANGE, DISK_BESIDE, NODE_RANGE_DONE, range_work},
     {NODE_DIGEST, DISK_BESIDE, NODE_DIGESTED, digest_work},
     {NODE_RECHECK, DISK_BESIDE, NODE_RECHECKED, recheck_work},
+    {NODE_MEND, DISK_BESIDE, NODE_MEND_DONE, mend_work},
     {NODE_DELETE_REPLICA, DISK_ALONE, NODE_REPLICA_DELETED, delete_work},
 };
 static const struct row retire_row = {0, DISK_ALONE, 0, retire_work};
@@ -532,7 +537,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
-                      .range_job = e->range_job, .fetches = e->fetches, .offered = e->offered,
+                      .range_job = e->range_job, .mend_job = e->mend_job, .fetches = e->fetches, .offered = e->offered,
                       .n_offered = s->format >= FORMAT_EXTENTS ? e->n_offered : 0};
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;

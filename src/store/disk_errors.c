@@ -132,16 +132,30 @@ static enum rgkv_err write_test_file(struct vfs *v, const char *path)
     return err;
 }
 
-static enum rgkv_err test_disk(struct vfs *v, const char *dir, const char *other_path, struct buf *why)
+/* Without `other_path` a full disk passes. */
+static enum rgkv_err test_disk(struct vfs *v, const char *dir, const char *name, const char *other_path,
+                               struct buf *why)
 {
     char path[VFS_PATH_BYTES];
-    vfs_path(path, dir, TEST_FILE);
+    vfs_path(path, dir, name);
     enum rgkv_err err = write_test_file(v, path);
-    if (!err || err == RGKV_NO_SPACE)
+    if (err == RGKV_NO_SPACE && !other_path)
+        err = RGKV_OK;
+    else if (!err || err == RGKV_NO_SPACE)
         err = read_file(v, err ? other_path : path, &(uint64_t){0});
     vfs_explain(v, err, why);
     (void)v->ops->unlink(v, path); /* The next test replaces a file that stays. */
     return !err || err == RGKV_NO_MEMORY ? err : RGKV_IO;
+}
+
+bool disk_errors_test_passes(struct vfs *v, const char *dir, const char *name)
+{
+    return test_disk(v, dir, name, NULL, NULL) == RGKV_OK;
+}
+
+static bool ends_with(const char *path, const char *suffix)
+{
+    return suffix && strlen(path) >= strlen(suffix) && !strcmp(path + strlen(path) - strlen(suffix), suffix);
 }
 
 /* The suspect may be a directory. */
@@ -155,7 +169,8 @@ static enum rgkv_err read_suspect(struct vfs *v, const char *path, uint64_t *off
     return vfs_explain(v, err == RGKV_NO_MEMORY ? err : RGKV_DAMAGED, why);
 }
 
-enum rgkv_err disk_errors_recheck(struct vfs *v, const char *dir, const char *other_path, struct buf *why)
+enum rgkv_err disk_errors_recheck(struct vfs *v, const char *dir, const char *other_path, const char *mended_suffix,
+                                  struct buf *why)
 {
     char prefix[VFS_PATH_BYTES];
     enum rgkv_err err = RGKV_OK;
@@ -166,7 +181,9 @@ enum rgkv_err disk_errors_recheck(struct vfs *v, const char *dir, const char *ot
         const char *path = strstr(s.text, prefix);
         if (!path)
             continue;
-        err = test_disk(v, dir, other_path, why);
+        if (ends_with(path, mended_suffix))
+            s.offset = UINT64_MAX;
+        err = test_disk(v, dir, TEST_FILE, other_path, why);
         if (!err)
             err = read_suspect(v, path, &s.offset, why);
         suspect_update(slot, &s, err != RGKV_OK);

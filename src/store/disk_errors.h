@@ -18,9 +18,13 @@ enum rgkv_err disk_error_in(const char *message);
 
 /* Reads the suspects below `dir` past the page cache, and forgets those that are readable or gone. First it tests the
  * disk with a temporary file in `dir`; a full disk is tested by a read of `other_path`. Without a suspect it does not
- * touch the disk. At most one call may run for a directory.
+ * touch the disk. At most one call may run for a directory. Suspects whose names end with `mended_suffix`, which may be
+ * NULL, are only opened, because their bad blocks are mended singly (P131).
  *
  * OK: no suspect is left. DAMAGED: a suspect is unreadable, although the disk works. IO, NO_MEMORY: the test failed. */
-MUST_USE enum rgkv_err disk_errors_recheck(struct vfs *v, const char *dir, const char *other_path, struct buf *why);
+MUST_USE enum rgkv_err disk_errors_recheck(struct vfs *v, const char *dir, const char *other_path,
+                                           const char *mended_suffix, struct buf *why);
+/* Only tests the disk, with the temporary file `name` in `dir`. A full disk passes. */
+bool disk_errors_test_passes(struct vfs *v, const char *dir, const char *name);
 
 #endif

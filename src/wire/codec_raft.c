@@ -456,3 +456,35 @@ const struct codec codec_trial_reply = {
     .encode = trial_reply_encode,
     .decode = trial_reply_decode,
 };
+
+/* ---- MEND, MEND_REPLY ---- */
+
+static void mend_encode(const struct msg *m, struct body_out *o)
+{
+    put_envelope(o, &m->mend.envelope);
+    put_number(o, m->mend.id);
+    put_bytes(o, m->mend.rows);
+}
+
+static void mend_decode(struct body_in *in, struct msg *m)
+{
+    take_envelope(in, &m->mend.envelope);
+    m->mend.id = take_number(in);
+    m->mend.rows = take_bytes(in, DATA_BYTES_MAX);
+}
+
+const struct codec codec_mend = {
+    .name = "MEND",
+    .struct_bytes = sizeof(struct msg_mend),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 2},
+    .encode = mend_encode,
+    .decode = mend_decode,
+};
+
+const struct codec codec_mend_reply = {
+    .name = "MEND_REPLY",
+    .struct_bytes = sizeof(struct msg_mend),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 2},
+    .encode = mend_encode,
+    .decode = mend_decode,
+};

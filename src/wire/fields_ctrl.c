@@ -150,7 +150,8 @@ static void take_backup(struct body_in *in, struct backup_command *b)
 
 static_assert(BACKUP_FIXED_BYTES + HOST_BYTES_MAX <= sizeof(struct machines_command), "CTRL_COMMAND_BULK_MAX has room");
 
-/* ---- repair: u8 action, cause; le64 wall time, spare, check id; u8 number of witnesses; le64 each witness ---- */
+/* ---- repair: u8 action, cause; le64 wall time, spare, check id; u8 number of witnesses; le64 each witness;
+ * for REPAIR_MENDED le64 boot, rows ---- */
 
 #define REPAIR_FIXED_BYTES 27u
 
@@ -164,6 +165,10 @@ static void put_repair(struct body_out *o, const struct repair_command *r)
     put_le(o, r->witnesses.n, 1);
     for (unsigned i = 0; i < r->witnesses.n; i++)
         put_le(o, r->witnesses.ids[i], sizeof(uint64_t));
+    if (r->action == REPAIR_MENDED) {
+        put_le(o, r->mended.boot, sizeof(uint64_t));
+        put_le(o, r->mended.rows, sizeof(uint64_t));
+    }
 }
 
 static void take_repair(struct body_in *in, struct repair_command *r)
@@ -176,6 +181,10 @@ static void take_repair(struct body_in *in, struct repair_command *r)
     r->witnesses.n = (unsigned)in_range(in, read_u8(&in->bulk), 0, MEMBERS_MAX);
     for (unsigned i = 0; i < r->witnesses.n && in->ok; i++)
         r->witnesses.ids[i] = read_le64(&in->bulk);
+    if (r->action == REPAIR_MENDED) {
+        r->mended.boot = read_le64(&in->bulk);
+        r->mended.rows = read_le64(&in->bulk);
+    }
     in_refuse(in, !in->bulk.ok);
 }
 
@@ -222,6 +231,8 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
         bytes += BACKUP_FIXED_BYTES + strlen(c->backup.host);
     if (c->op == CTRL_REPAIR)
         bytes += REPAIR_FIXED_BYTES + c->repair.witnesses.n * sizeof(uint64_t);
+    if (c->op == CTRL_REPAIR && c->repair.action == REPAIR_MENDED)
+        bytes += sizeof(struct mend_count);
     if (ctrl_op_growth(c->op))
         bytes += GROWTH_FIXED_BYTES + growth_step_bytes(&c->growth.step);
     return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);

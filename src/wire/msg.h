@@ -73,6 +73,8 @@ enum msg_kind {
     MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/space/shortage.h) */
     MSG_CHANNEL,        /* mount <-> node on its machine, since FORMAT_DATA_PATH (net/channel.h) */
     MSG_RANGE_WIDE_REPLY, /* a MSG_RANGE_REPLY with all words of its sets, since FORMAT_MENDING */
+    MSG_MEND,           /* replica -> replica, since FORMAT_MENDING (node/health/mender.h) */
+    MSG_MEND_REPLY,
     MSG_KIND_COUNT
 };
 
@@ -183,6 +185,12 @@ struct msg_trial_reply {
     uint64_t id;
     enum rgkv_err err;            /* OK: the member's disk has given all rows. DAMAGED. IO: any other failure. */
     uint64_t took_us;
+};
+
+struct msg_mend {                 /* Also the reply. */
+    struct msg_envelope envelope;
+    uint64_t id;
+    struct bytes rows;            /* snapshot_rows.h. The values of a request are empty. */
 };
 
 struct msg_notice {
@@ -396,6 +404,7 @@ struct msg {
         struct presence presence;
         struct msg_trial trial;
         struct msg_trial_reply trial_reply;
+        struct msg_mend mend;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);

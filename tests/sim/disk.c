@@ -441,7 +441,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
     case NODE_SNAPSHOT_READ: case NODE_RANGE: read_begin(s, m, e); return true;
-    case NODE_RECHECK: job_add(s, m, disk_stored(m, e->replica), e); return true;
+    case NODE_RECHECK: case NODE_MEND: job_add(s, m, disk_stored(m, e->replica), e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);
         job_add(s, m, disk_stored(m, e->replica), e);
@@ -599,6 +599,11 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
     case NODE_RECHECK:
         in->kind = NODE_RECHECKED;
         in->err = sickness_recheck(m, st);
+        break;
+    case NODE_MEND:
+        in->kind = NODE_MEND_DONE;
+        in->number = e->number;
+        in->err = mend_job_run(e->mend_job, st->wal ? stored_table(st) : NULL);
         break;
     case NODE_COMPACT:
         in->kind = NODE_COMPACTED;

@@ -160,6 +160,7 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
          EQ_TEXT(machines.successor_name);
     eq = eq && EQ(backup.action) && EQ(backup.run) && EQ(backup.wall_s) && EQ(backup.period_s) &&
          EQ(backup.exit_status) && EQ_TEXT(backup.host);
+    eq = eq && EQ(repair.mended.boot) && EQ(repair.mended.rows);
     eq = eq && EQ(repair.action) && EQ(repair.cause) && EQ(repair.wall_s) && EQ(repair.spare) && EQ(repair.check_id) &&
          EQ(repair.witnesses.n) && memcmp(a->repair.witnesses.ids, b->repair.witnesses.ids, a->repair.witnesses.n * sizeof(uint64_t)) == 0;
     eq = eq && EQ(growth.action) && EQ(growth.view_version) && growth_step_eq(&a->growth.step, &b->growth.step);
@@ -325,6 +326,8 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_KV_REQUEST: return EQ(kv_request.gid) && request_eq(&a->kv_request.request, &b->kv_request.request);
     case MSG_TRIAL:
         return envelope_eq(&a->trial.envelope, &b->trial.envelope) && EQ(trial.id) && EQ(trial.index) && request_eq(&a->trial.request, &b->trial.request);
+    case MSG_MEND: case MSG_MEND_REPLY:
+        return envelope_eq(&a->mend.envelope, &b->mend.envelope) && EQ(mend.id) && bytes_eq(a->mend.rows, b->mend.rows);
     case MSG_TRIAL_REPLY:
         return envelope_eq(&a->trial_reply.envelope, &b->trial_reply.envelope) && EQ(trial_reply.id) && EQ(trial_reply.err) && EQ(trial_reply.took_us);
     case MSG_KV_REPLY: return kv_reply_eq(&a->kv_reply, &b->kv_reply);

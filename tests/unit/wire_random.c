@@ -469,6 +469,8 @@ static void random_repair_command(struct prng *p, struct ctrl_command *c)
                                  .wall_s = random_number(p), .spare = random_number(p), .check_id = random_number(p)};
     for (unsigned n = random_count(p, MEMBERS_MAX); r->witnesses.n < n;)
         r->witnesses.ids[r->witnesses.n++] = random_number(p);
+    if (r->action == REPAIR_MENDED)
+        r->mended = (struct mend_count){random_number(p), random_number(p)};
 }
 
 static void random_growth_command(struct prng *p, struct ctrl_command *c)
@@ -797,6 +799,9 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
         m->kv_request.request = random_kv_request(p, a, false);
         break;
     case MSG_TRIAL: m->trial = (struct msg_trial){random_envelope(p), random_number(p), random_number(p), random_kv_request(p, a, false)}; break;
+    case MSG_MEND: case MSG_MEND_REPLY:
+        m->mend = (struct msg_mend){random_envelope(p), random_number(p), random_bytes(p, a, DATA_BYTES_MAX)};
+        break;
     case MSG_TRIAL_REPLY:
         m->trial_reply = (struct msg_trial_reply){random_envelope(p), random_number(p), prng_below(p, RGKV_ERR_COUNT), random_number(p)};
         break;

@@ -32,7 +32,13 @@ enum repair_action {
     REPAIR_ORDER,      /* gid, member, witnesses: the member's copy may be deleted. */
     REPAIR_CALL_SPARE, /* node, addr, spare: the node's disk is failing, so the machine leaves. */
     REPAIR_CHECK,      /* check_id: changes nothing. It marks the index at which the controllers are compared. */
+    REPAIR_MENDED,     /* node, mended, wall_s: the node has mended rows (mends.h). Since FORMAT_MENDING. */
     REPAIR_ACTION_COUNT
+};
+
+struct mend_count {
+    uint64_t boot; /* Names one process of the node. */
+    uint64_t rows; /* All that this process has mended. */
 };
 
 struct repair_command {
@@ -42,6 +48,7 @@ struct repair_command {
     uint64_t spare;  /* A node id. */
     uint64_t check_id;
     struct member_set witnesses;
+    struct mend_count mended;
 };
 
 #endif

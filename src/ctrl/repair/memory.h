@@ -3,6 +3,7 @@
 #define RGKV_CTRL_REPAIR_MEMORY_H
 
 #include "ctrl/repair/damages.h"
+#include "ctrl/repair/mends.h"
 
 /* The back-off between the audits of one damage. A later damage on the same machine begins without a back-off. */
 struct repair_backoff {
@@ -19,6 +20,7 @@ struct plan_repairs {
     uint64_t wall_s;               /* The leader's clock, in seconds since 1970. */
     struct repair_backoff *backoffs;
     unsigned n_backoffs;
+    const struct mends *mends; /* Borrowed like `damages`. */
 };
 
 #endif

@@ -7,6 +7,7 @@
 #include "ctrl/state.h"
 
 const struct damages *ctrl_damages(const struct ctrl *c) { return &c->damages; }
+const struct mends *ctrl_mends(const struct ctrl *c) { return &c->mends; }
 
 static void store(struct ctrl *c)
 {
@@ -16,6 +17,10 @@ static void store(struct ctrl *c)
         ctrl_batch_put(&c->batch, bytes_of(&(uint8_t){ROW_DAMAGES}, 1), buf_bytes(&row));
     else
         ctrl_batch_delete(&c->batch, bytes_of(&(uint8_t){ROW_DAMAGES}, 1));
+    buf_clear(&row);
+    mends_encode(&c->mends, &row);
+    if (row.len)
+        ctrl_batch_put(&c->batch, bytes_of(&(uint8_t){ROW_MENDS}, 1), buf_bytes(&row));
     buf_release(&row);
 }
 
@@ -134,10 +139,11 @@ static bool call_spare(struct ctrl *c, const struct ctrl_command *k)
                                   .node = k->node,
                                   .machines = {.action = MACHINES_REMOVE, .successor = k->repair.spare}};
     struct ctrl_result result = {0};
+    unsigned incidents = damages_incidents(&c->damages, k->node, k->repair.wall_s) +
+                         mends_incidents(&c->mends, k->node, k->repair.wall_s);
     addr_copy(remove.addr, k->addr);
     if (!c->machines.policy.heal_s || (!k->repair.spare && c->growth.mode == GROWTH_OFF) ||
-        k->repair.spare == k->node || !damages_incidents(&c->damages, k->node, k->repair.wall_s) ||
-        machine_departs(machines_record(&c->machines, k->node)) ||
+        k->repair.spare == k->node || !incidents || machine_departs(machines_record(&c->machines, k->node)) ||
         machine_departs(machines_record(&c->machines, k->repair.spare)))
         return false;
     ctrl_apply_machines(c, &remove, &result);
@@ -145,6 +151,8 @@ static bool call_spare(struct ctrl *c, const struct ctrl_command *k)
         return false;
     ARRAY_FOR_EACH(struct copy_damage, d, c->damages.all, c->damages.n)
         d->spare_called |= d->node == k->node;
+    ARRAY_FOR_EACH(struct mend_incident, i, c->mends.all, c->mends.n)
+        i->spare_called |= i->node == k->node;
     return true;
 }
 
@@ -160,6 +168,9 @@ static bool execute(struct ctrl *c, const struct ctrl_command *k)
         return order(c, k);
     case REPAIR_CALL_SPARE:
         return call_spare(c, k);
+    case REPAIR_MENDED:
+        return c->view.format >= FORMAT_MENDING &&
+               mends_note(&c->mends, &c->verification, k->node, k->repair.mended, k->repair.wall_s);
     default:
         return false;
     }

@@ -76,6 +76,13 @@ static enum damage_cause reported_cause(const struct fleet *f, const struct ctrl
     return ailment == AILMENT_FAILING ? DAMAGE_IO_ERRORS : DAMAGE_CAUSE_COUNT;
 }
 
+/* Another member may have the only good copy of a bad row, so a member with bad rows is no witness (P132). */
+static bool has_bad_rows(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    const struct ctrl_report_replica *r = reported(f, g, m);
+    return r && plan_replica_metric(plan_node(f->plan, m->node), r, CTRL_METRIC_BAD_ROWS);
+}
+
 bool repair_member_has_halted(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
@@ -133,7 +140,7 @@ struct member_set repair_candidates(const struct fleet *f, const struct ctrl_gro
     struct member_set set = {0};
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         bool is_up = damages_find(damages_of(f), m->id) ? runs(f, g, m) : plan_member_commits(&leader, m->id);
-        if (is_up && may_prove_whole(f, m))
+        if (is_up && may_prove_whole(f, m) && !has_bad_rows(f, g, m))
             set.ids[set.n++] = m->id;
     }
     return set;
@@ -176,7 +183,7 @@ bool repair_may_retire(const struct fleet *f, const struct copy_damage *d)
     unsigned up = 0;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g.members, g.n)
         up += member_set_has(&sound, m->id) && plan_member_commits(&leader, m->id) && runs(f, &g, m) &&
-              reported_cause(f, &g, m) == DAMAGE_CAUSE_COUNT;
+              reported_cause(f, &g, m) == DAMAGE_CAUSE_COUNT && !has_bad_rows(f, &g, m);
     return repair_is_majority(&g, up) && 2 * up > plan_strength(&leader).voters;
 }
 
@@ -259,20 +266,42 @@ static bool may_leave(const struct fleet *f, uint64_t node)
            !machine_departs(machines_record(f->stored, node));
 }
 
-/* A spare is called only once for each damage (`spare_called`). So an administrator who keeps the machine is not
- * overruled until its next damage. */
-static struct ctrl_command next_spare(const struct fleet *f, const struct copy_damage *d)
+unsigned repair_incidents(const struct fleet *f, uint64_t node)
 {
-    struct ctrl_command k = {.op = CTRL_REPAIR, .node = d->node, .repair.action = REPAIR_CALL_SPARE};
-    if (!f->stored->policy.heal_s || d->incident != d->member || d->spare_called ||
-        damages_incidents(damages_of(f), d->node, f->plan->repairs.wall_s) < DAMAGES_FAILING || !may_leave(f, d->node))
+    const struct plan_repairs *r = &f->plan->repairs;
+    return damages_incidents(r->damages, node, r->wall_s) + mends_incidents(r->mends, node, r->wall_s);
+}
+
+/* A spare is called only once for each incident (`spare_called`). So an administrator who keeps the machine is not
+ * overruled until its next incident. */
+static struct ctrl_command next_spare(const struct fleet *f, uint64_t node)
+{
+    struct ctrl_command k = {.op = CTRL_REPAIR, .node = node, .repair.action = REPAIR_CALL_SPARE};
+    if (!f->stored->policy.heal_s || repair_incidents(f, node) < DAMAGES_FAILING || !may_leave(f, node))
         return (struct ctrl_command){0};
-    const char *addr = fleet_addr(f, d->node);
+    const char *addr = fleet_addr(f, node);
     memcpy(k.addr, addr, strlen(addr));
-    k.repair.spare = fleet_spare_for(f, d->node);
+    k.repair.spare = fleet_spare_for(f, node);
     bool drains =
-        !k.repair.spare && f->growth->mode != GROWTH_OFF && growth_forecast_drain(f, d->node).verdict == DRAIN_FITS;
+        !k.repair.spare && f->growth->mode != GROWTH_OFF && growth_forecast_drain(f, node).verdict == DRAIN_FITS;
     return k.repair.spare || drains ? k : (struct ctrl_command){0};
+}
+
+static struct ctrl_command next_for_damage(const struct fleet *f, const struct copy_damage *d)
+{
+    if (repair_may_drop(f, d))
+        return repair_command_for(REPAIR_DROP, d);
+    return d->incident == d->member && !d->spare_called ? next_spare(f, d->node) : (struct ctrl_command){0};
+}
+
+static struct ctrl_command next_for_mends(const struct fleet *f, const struct plan_node *n)
+{
+    const struct mend_count count = {plan_metric(n, CTRL_METRIC_MENDED_BOOT), plan_metric(n, CTRL_METRIC_MENDED_ROWS)};
+    const struct mend_incident *last = mends_newest(f->plan->repairs.mends, n->report.node);
+    if (mends_unrecorded(f->plan->repairs.mends, n->report.node, count))
+        return (
+            struct ctrl_command){.op = CTRL_REPAIR, .node = n->report.node, .repair = {REPAIR_MENDED, .mended = count}};
+    return last && !last->spare_called ? next_spare(f, last->node) : (struct ctrl_command){0};
 }
 
 struct ctrl_command repair_next_command(const struct fleet *f)
@@ -283,8 +312,9 @@ struct ctrl_command repair_next_command(const struct fleet *f)
     for (unsigned i = 0; !k.op && ctrl_view_group_at(f->view, i, &g); i++)
         k = next_note(f, &g);
     for (unsigned i = 0; !k.op && i < all->n; i++)
-        k = repair_may_drop(f, &all->all[i]) ? repair_command_for(REPAIR_DROP, &all->all[i])
-                                             : next_spare(f, &all->all[i]);
+        k = next_for_damage(f, &all->all[i]);
+    for (unsigned i = 0; !k.op && f->view->format >= FORMAT_MENDING && i < f->plan->n_nodes; i++)
+        k = next_for_mends(f, &f->plan->nodes[i]);
     return k;
 }
 

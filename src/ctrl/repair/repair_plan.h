@@ -28,7 +28,8 @@ bool repair_condemns(const struct fleet *f, uint64_t member);
 struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g);
 bool repair_may_retire(const struct fleet *f, const struct copy_damage *d); /* True if MSG_RETIRE may be sent now. */
 bool repair_may_drop(const struct fleet *f, const struct copy_damage *d);   /* True if REPAIR_DROP is due. */
-/* Returns the next REPAIR_NOTE, REPAIR_DROP or REPAIR_CALL_SPARE, or a command with op 0. */
+unsigned repair_incidents(const struct fleet *f, uint64_t node); /* Damages and mends within DAMAGES_PERIOD_S. */
+/* Returns the next REPAIR_NOTE, REPAIR_DROP, REPAIR_MENDED or REPAIR_CALL_SPARE, or a command with op 0. */
 struct ctrl_command repair_next_command(const struct fleet *f);
 struct ctrl_command repair_command_for(enum repair_action action, const struct copy_damage *d);
 /* Starts the back-off for a damage that was audited. `complete`: the audit has checked all shards. */

@@ -1,11 +1,14 @@
 #include "ctrl/status/judge_repairs.h"
 
+#include <inttypes.h>
+
 #include "base/array.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/repair/repair_text.h"
 #include "ctrl/verify/verify_text.h"
 
 #define REPAIRED_NOTICE_S (UINT64_C(7) * 86400)
+#define REPAIRED_ADVICE "Check the disk and the memory of that machine. This notice ends after 7 days."
 
 static void add_open(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
@@ -46,30 +49,45 @@ static void add_repaired(struct status *s, const struct fleet *f, const struct c
                                     "the copy of %s on %s was damaged at ", ctrl_group_name(d->gid, name), addr);
     verify_print_time(d->wall_s, &p->text);
     buf_printf(&p->text, ", and has been replaced");
-    buf_printf(&p->advice, "Check the disk and the memory of that machine. This notice ends after 7 days.");
+    buf_printf(&p->advice, REPAIRED_ADVICE);
 }
 
-static bool is_newest_of_disk(const struct damages *all, const struct copy_damage *d)
+static void add_mended(struct status *s, const struct fleet *f, const struct mend_incident *i)
 {
-    for (const struct copy_damage *later = d + 1; later < all->all + all->n; later++)
-        if (later->node == d->node && later->cause == DAMAGE_CORRUPT)
-            return false;
-    return d->cause == DAMAGE_CORRUPT;
+    const char *addr = fleet_addr(f, i->node);
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_REPLICA_REPAIRED, addr, "%s has mended %" PRIu64 " bad block%s since ", addr,
+                    i->rows, i->rows == 1 ? "" : "s");
+    verify_print_time(i->wall_s, &p->text);
+    buf_printf(&p->advice, REPAIRED_ADVICE);
+}
+
+static const struct copy_damage *newest_of_disk(const struct damages *all, uint64_t node)
+{
+    for (unsigned i = all->n; i-- > 0;)
+        if (all->all[i].node == node && all->all[i].cause == DAMAGE_CORRUPT)
+            return &all->all[i];
+    return NULL;
 }
 
 /* For a removed machine, the notice of a failing disk ends after REPAIRED_NOTICE_S. A machine with a new disk is a new
  * node, so the old node gets no notice. */
-static void add_notice(struct status *s, const struct fleet *f, const struct copy_damage *d)
+static void add_notice(struct status *s, const struct fleet *f, uint64_t node)
 {
     const struct plan_repairs *repairs = &s->plan->repairs;
-    unsigned incidents = damages_incidents(repairs->damages, d->node, repairs->wall_s);
-    bool is_recent = damage_age_s(d, repairs->wall_s) < REPAIRED_NOTICE_S;
-    if (!fleet_addr(f, d->node)[0] || fleet_is_superseded(f, d->node))
+    const struct copy_damage *d = newest_of_disk(repairs->damages, node);
+    const struct mend_incident *i = mends_newest(repairs->mends, node);
+    const bool was_damaged = d && damage_age_s(d, repairs->wall_s) < REPAIRED_NOTICE_S;
+    const bool has_mended = i && mend_age_s(i, repairs->wall_s) < REPAIRED_NOTICE_S;
+    const unsigned incidents = repair_incidents(f, node);
+    if (!fleet_addr(f, node)[0] || fleet_is_superseded(f, node))
         return;
-    if (incidents >= DAMAGES_FAILING && (is_recent || fleet_role(f, d->node) != ROLE_REMOVED))
-        add_failing(s, f, d->node, incidents);
-    else if (is_recent && repair_stage(f, d) == REPAIR_CLOSED)
+    if (incidents >= DAMAGES_FAILING && (was_damaged || has_mended || fleet_role(f, node) != ROLE_REMOVED))
+        add_failing(s, f, node, incidents);
+    else if (was_damaged && repair_stage(f, d) == REPAIR_CLOSED)
         add_repaired(s, f, d);
+    else if (has_mended)
+        add_mended(s, f, i);
 }
 
 void judge_repairs(struct status *s)
@@ -80,9 +98,14 @@ void judge_repairs(struct status *s)
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
         add_open(s, &f, d);
-        if (is_newest_of_disk(all, d))
-            add_notice(s, &f, d);
+        if (d == newest_of_disk(all, d->node))
+            add_notice(s, &f, d->node);
     }
+    const struct mends *mends = s->plan->repairs.mends;
+    for (unsigned i = 0; mends && i < mends->n; i++)
+        if (&mends->all[i] == mends_newest(mends, mends->all[i].node) && !newest_of_disk(all, mends->all[i].node))
+            add_notice(s, &f, mends->all[i].node);
+    judge_bad_rows(s);
 }
 
 bool damage_retires(const struct status *s, uint64_t member)

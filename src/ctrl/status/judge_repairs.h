@@ -7,5 +7,6 @@
 /* Adds a problem for each open damage, and a notice for each machine whose disk has had damages lately. */
 void judge_repairs(struct status *s);
 bool damage_retires(const struct status *s, uint64_t member); /* True if the member's replacement is ordered. */
+void judge_bad_rows(struct status *s);                        /* A part of judge_repairs(). */
 
 #endif

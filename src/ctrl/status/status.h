@@ -42,6 +42,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(OTHER_OUTAGE, "other_outage", DOWN)                                                                              \
     X(CONTROLLER_UNREACHED, "controller_unreached", DEGRADED)                                                          \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
+    X(FILES_DAMAGED, "files_damaged", DEGRADED)                                                                        \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
     X(NEW_ADDRESS, "machine_new_address", DEGRADED)                                                                    \
     X(OTHER_SECRET, "machine_other_secret", DEGRADED)                                                                  \

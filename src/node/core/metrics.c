@@ -28,6 +28,7 @@ void metrics_count_recall(struct node *n) { n->metrics.recalls++; }
 void metrics_count_lapsed_recalls(struct node *n, unsigned count) { n->metrics.lapsed_recalls += count; }
 void metrics_count_txn_timeout(struct node *n) { n->metrics.txn_timeouts++; }
 void metrics_count_local_read(struct node *n) { n->metrics.local_reads++; }
+void metrics_count_mended_row(struct node *n) { n->metrics.mended_rows++; }
 
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count)
 {
@@ -226,6 +227,19 @@ static void put_disk_signs(const struct node *n, const struct disk_signs *of_rep
             put(to, i + 1, CTRL_METRIC_DISK_FLAGS, 0, of_replicas[i].flags);
 }
 
+static void put_bad_rows(const struct node *n, struct rows *to)
+{
+    put_counted(to, CTRL_METRIC_MENDED_ROWS, 0, n->metrics.mended_rows);
+    put_counted(to, CTRL_METRIC_MENDED_BOOT, 0, n->metrics.mended_rows ? n->options.boot : 0);
+    for (uint32_t i = 0; i < n->n_replicas; i++) {
+        const struct bad_row_set *s = &n->replicas[i]->mender.rows;
+        if (!s->n || n->replicas[i]->desc.old)
+            continue;
+        put(to, i + 1, CTRL_METRIC_BAD_ROWS, 0, s->n);
+        put(to, i + 1, CTRL_METRIC_LOST_ROWS, 0, s->n_in[BAD_ROW_LOST]);
+    }
+}
+
 void metrics_report(const struct node *n, bool disk_full, const struct disk_signs *of_replicas, struct arena *a, struct ctrl_report *to)
 {
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
@@ -234,6 +248,7 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
     put_counted(&rows, CTRL_METRIC_KEPT_SPARE, 0, n->options.spare);
     put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
     put_disk_signs(n, of_replicas, &rows);
+    put_bad_rows(n, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_RUNNING)
             put_recovery(n, n->replicas[i], i + 1, &rows);

@@ -7,7 +7,7 @@
 
 struct metrics {
     uint64_t requests[KV_OP_END], replies[CTRL_REPLY_COUNT][RGKV_ERR_COUNT];
-    uint64_t lost_sessions, recalls, lapsed_recalls, txn_timeouts, local_reads;
+    uint64_t lost_sessions, recalls, lapsed_recalls, txn_timeouts, local_reads, mended_rows;
     struct ctrl_report_metric outside[NODE_METRICS_MAX];
     unsigned n_outside;
     struct stopwatch stopwatch;
@@ -20,6 +20,7 @@ void metrics_count_recall(struct node *n);
 void metrics_count_lapsed_recalls(struct node *n, unsigned count);
 void metrics_count_txn_timeout(struct node *n);
 void metrics_count_local_read(struct node *n);
+void metrics_count_mended_row(struct node *n);
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count);
 /* The report must list the replicas in the node's order. The rows are allocated from the arena. */
 void metrics_report(const struct node *n, bool disk_full, const struct disk_signs *of_replicas, struct arena *a,

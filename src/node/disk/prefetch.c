@@ -22,13 +22,14 @@
  *       - rows to which only the earlier changes of the same batch of a volume lead
  *       - rows of the garbage collection that its probe leaves out
  *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory */
+#include "base/mutant.h"
 #include "base/secret_hash.h"
 #include "node/internal.h"
 #include "rows/fetched.h"
 
 #define AHEAD_MAX 64u /* Entries after the waiting one whose rows are prefetched with it. */
 #define ATTEMPTS_MAX 32u
-#define ANY_JOB UINT64_MAX /* The read waits for room in a list, which the end of any job may bring. */
+#define ANY_JOB UINT64_MAX /* The read waits for a mend or for room in a list, which the end of any job may bring. */
 
 /* Each kind has its own limits, so neither starves the other. These jobs and the long ones must leave threads of the
  * pool for the logs. The cache must keep the rows of all jobs until they are used. */
@@ -79,6 +80,17 @@ static bool count_attempt(struct prefetch_wait *wait, struct prefetch_list *list
     return true;
 }
 
+/* True if a prefetch has met a bad row among the misses, which are then removed. The request starts over later. */
+static bool awaits_mend(struct node *n, struct replica *r, struct prefetch_wait *wait, struct prefetch_list *list,
+                        size_t before)
+{
+    if (!mender_delays(n, r, bytes_from(buf_bytes(&list->rows), before)))
+        return false;
+    list->rows.len = before;
+    wait->attempts = 0;
+    return true;
+}
+
 /* ---- entries ---- */
 
 /* The prefetch ignores the effects of earlier queued entries, so it may read too much or too little. */
@@ -102,8 +114,13 @@ bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *
     if (e->index != r->prefetch.entry_index)
         r->prefetch.entry.attempts = 0;
     r->prefetch.entry_index = e->index;
-    if (kv_is_cached(r->kv, c, r->prefetch.entry.attempts, &list->rows) ||
-        !count_attempt(&r->prefetch.entry, list, before))
+    if (kv_is_cached(r->kv, c, r->prefetch.entry.attempts, &list->rows))
+        return false;
+    if (awaits_mend(n, r, &r->prefetch.entry, list, before) && !MUTANT(entry_awaits_no_mend)) {
+        mender_hold_apply(r);
+        return true;
+    }
+    if (!count_attempt(&r->prefetch.entry, list, before))
         return false;
     r->prefetch.entry.job = job_of(n, queue, list);
     add_following(n, r, e + 1, behind);
@@ -123,7 +140,10 @@ static enum rgkv_err noted(struct node *n, struct replica *r, enum rgkv_err err)
 {
     if (!err)
         return RGKV_OK;
+    const struct bad_row *bad = mender_collect(n, r);
     disk_watch_table(n, r);
+    if (bad)
+        return bad->state == BAD_ROW_LOST ? RGKV_DAMAGED : RGKV_IO;
     if (err == RGKV_DAMAGED || !replica_disk_full(n, r))
         disk_watch_error(n, r, err, "a read failed");
     return err == RGKV_NO_MEMORY ? RGKV_IO : err; /* After IO a client asks again. */
@@ -142,6 +162,10 @@ enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *
     enum rgkv_err err = reader(n, r, q, ret_reply, &list->rows);
     if (err != RGKV_PENDING)
         return noted(n, r, err);
+    if (awaits_mend(n, r, wait, list, before)) {
+        wait->job = ANY_JOB;
+        return err;
+    }
     if (!count_attempt(wait, list, before))
         return noted(n, r, reader(n, r, q, ret_reply, NULL));
     wait->job = job_of(n, queue, list);

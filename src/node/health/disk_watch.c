@@ -5,6 +5,7 @@
 #define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
 #define FOLLOWER_HANGS_US 60000000u /* The limit while no call waits for the table. Load can starve compactions. */
 #define UNUSABLE_LASTS_US 12000000u /* Longer than the pause between two openings of a halted replica. */
+#define MEND_WAIT_US 10000000u
 
 struct disk_job_in_flight {
     uint32_t replica; /* 0: the job saves the manifest. */
@@ -38,6 +39,7 @@ static enum node_input_kind outcome_of(enum node_effect_kind kind)
     case NODE_RANGE: return NODE_RANGE_DONE;
     case NODE_DIGEST: return NODE_DIGESTED;
     case NODE_RECHECK: return NODE_RECHECKED;
+    case NODE_MEND: return NODE_MEND_DONE;
     case NODE_DELETE_REPLICA: return NODE_REPLICA_DELETED;
     case NODE_SNAPSHOT_DISCARD: case NODE_SEND: case NODE_REPLY: case NODE_EVENT: case NODE_FAILED: case NODE_AGAIN:
     case NODE_DUPLICATE: case NODE_STOPPED: break;
@@ -216,7 +218,8 @@ void disk_watch_job_failed(struct node *n, struct replica *r, const struct node_
         disk_watch_refused(n, r, i->err);
     else if (i->err == RGKV_IO)
         recheck_request(n, r);
-    else if (i->kind == NODE_FLUSHED || i->kind == NODE_TRIMMED || i->kind == NODE_DIGESTED)
+    else if (i->kind == NODE_FLUSHED || i->kind == NODE_TRIMMED || i->kind == NODE_DIGESTED ||
+             i->kind == NODE_MEND_DONE)
         disk_watch_error(n, r, i->err, NULL);
 }
 
@@ -247,10 +250,20 @@ void disk_watch_tick(struct node *n, struct replica *r)
 void disk_watch_table(struct node *n, struct replica *r)
 {
     struct buf why = {0};
+    mender_collect(n, r);
+    if (r->mender.has_overflowed)
+        disk_watch_error(n, r, RGKV_DAMAGED, "it has too many bad blocks");
     enum rgkv_err err = r->table->ops->take_read_error ? r->table->ops->take_read_error(r->table, &why) : RGKV_OK;
     if (err)
         disk_watch_error(n, r, err, buf_string(&why));
     buf_release(&why);
+}
+
+/* The others may have deleted the row, by an entry that the halted member never reaches. It then needs a new copy. */
+static bool mend_has_failed(const struct node *n, const struct replica *r)
+{
+    return r->halt.mend.since_us && n->now_us >= r->halt.mend.since_us + MEND_WAIT_US &&
+           r->mender.resolved == r->halt.mend.resolved && !mender_is_busy(r);
 }
 
 struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r)
@@ -258,7 +271,8 @@ struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r
     const struct disk_watch *w = &n->disk_watch;
     struct disk_signs s = w->signs;
     const struct replica_faults *f = &r->faults;
-    s.flags = (f->damaged || f->recheck.found_damage ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
+    const bool is_damaged = f->damaged || f->recheck.found_damage || mend_has_failed(n, r);
+    s.flags = (is_damaged ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
               (n->now_us < f->fails_until_us || n->manifest_err == RGKV_IO ? DISK_FAILS : 0) |
               (n->now_us < f->unusable_until_us || n->manifest_err == RGKV_IO ? DISK_UNUSABLE : 0) |
               (n->now_us < f->shortage_until_us || n->manifest_err == RGKV_NO_MEMORY ? DISK_SHORTAGE : 0) |

@@ -31,3 +31,22 @@ void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const ch
     r->halt.stepped_down = false;
     node_report_soon(n);
 }
+
+bool halt_for_mend(struct node *n, struct replica *r)
+{
+    if (!halt_is_possible(n) || r->desc.alone || !mender_collect(n, r))
+        return false;
+    node_event(n, "group %lu: a change needs a bad block; member %lu halts until it is mended", r->desc.gid,
+               r->desc.member);
+    r->state = REPLICA_HALTING;
+    r->halt = (struct halt){.mend = {n->now_us, r->mender.resolved}};
+    node_report_soon(n);
+    return true;
+}
+
+/* Opening the table again would discard a mend that is not flushed. */
+bool halt_mend_has_ended(const struct replica *r)
+{
+    const struct mender *m = &r->mender;
+    return r->halt.mend.since_us && m->resolved != r->halt.mend.resolved && !mender_is_busy(r) && !m->must_flush;
+}

@@ -13,6 +13,10 @@ struct halt {           /* Kept when the replica's other state is released. */
     bool stepped_down;  /* In REPLICA_HALTING: the replica's clients have been refused. */
     uint64_t reopen_us; /* In REPLICA_REFUSED: the time to open the files again. 0: never. */
     uint64_t pause_us;  /* The last pause. It doubles while the errors go on. */
+    struct {
+        uint64_t since_us; /* 0: the halt has another cause than a bad row. */
+        uint64_t resolved; /* The mender's count at that time. */
+    } mend;
 };
 
 /* False if no other node could repair this node's copies. A disk error then ends the process. */
@@ -20,5 +24,8 @@ bool halt_is_possible(const struct node *n);
 /* Halts the replica after DAMAGED, IO or NO_MEMORY if that is possible; otherwise ends the process. The formatted
  * message follows "group N: " in the log. */
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...) PRINTF(4, 5);
+/* After an entry has failed. If a bad row was the cause, it halts the replica until a mend, and returns true. */
+bool halt_for_mend(struct node *n, struct replica *r);
+bool halt_mend_has_ended(const struct replica *r); /* True if the entry is worth another try. */
 
 #endif

@@ -27,7 +27,7 @@ void recheck_tick(struct node *n, struct replica *r)
         return;
     c->due_us = 0;
     c->is_running = true;
-    out_effect(&n->out, &(struct node_effect){.kind = NODE_RECHECK, .replica = r->id});
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_RECHECK, .replica = r->id, .number = n->manifest.format});
 }
 
 void recheck_ended(struct node *n, struct replica *r, const struct node_input *i)

@@ -292,7 +292,7 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
     }
     if (!err || err == RGKV_PENDING)
         err = finish(r);
-    if (err)
+    if (err && !((err == RGKV_DAMAGED || err == RGKV_IO) && halt_for_mend(n, r)))
         save_failed(n, r, err);
     streams_send_recalls(n, r);
     bool runs = !n->failed && r->state == REPLICA_RUNNING;
@@ -372,7 +372,7 @@ static bool has_room(const struct replica *r)
 static bool entry_waits(const struct replica *r)
 {
     return r->save.entry_waits || reading_holds_apply(&r->reading) || fs_barrier_pauses(&r->fs_barrier) ||
-           (r->prefetch.entry.job && !apply_must_go_on(r));
+           ((r->prefetch.entry.job || r->mender.holds_apply) && !apply_must_go_on(r));
 }
 
 static bool could_apply(const struct replica *r) { return r->state == REPLICA_RUNNING && r->to_apply.n && !entry_waits(r); }

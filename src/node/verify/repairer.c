@@ -199,7 +199,8 @@ void repairer_elected(struct node *n, struct replica *r)
     struct raft_status s;
     raft_status(r->raft, &s);
     r->repairer.proposed_index = s.last_index;
-    *ctrl_plan_repairs(r->plan) = (struct plan_repairs){ctrl_damages(r->ctrl), node_wall_us(n) / 1000000u};
+    *ctrl_plan_repairs(r->plan) =
+        (struct plan_repairs){ctrl_damages(r->ctrl), node_wall_us(n) / 1000000u, .mends = ctrl_mends(r->ctrl)};
 }
 
 void repairer_reply(struct node *n, const struct msg_verify_reply *m)

@@ -40,6 +40,8 @@ static void free_own(struct extent_table *t)
     buf_release(&t->links.made);
     buf_release(&t->links.refused);
     buf_release(&t->readers.why);
+    buf_release(&t->found.keys);
+    buf_release(&t->found.why);
     pthread_mutex_destroy(&t->readers.lock);
     pthread_mutex_destroy(&t->writing);
     mem_free(t->dir);
@@ -78,6 +80,7 @@ static const struct table_ops ops = {
     .logged_live_bytes = logged_live_bytes,
     .unresolved = extent_table_inner,
     .unresolved_snapshot = extent_table_inner_snapshot,
+    .bad_rows = &extents_bad_row_ops,
 };
 
 /* Links without an index are left from a first batch that was lost in a crash, so they are removed. Making the next
@@ -122,6 +125,8 @@ enum rgkv_err extent_table_open(const struct extent_table_options *o, struct tab
     t->collector.flushed_serial = t->index.root.serial;
     t->collector.is_due = true;
     report_unswept(t);
+    if (t->index.root.serial)
+        extents_load_bad_rows(t);
     extents_publish(t);
     *ret_t = &t->table;
     return RGKV_OK;

@@ -13,6 +13,8 @@
 #include "store/vfs.h"
 #include "store/wal/places.h"
 
+#define EXTENT_FILE_SUFFIX ".ext"
+
 /* ---- what the tables of a process share ---- */
 
 struct extents_shared;
@@ -63,8 +65,9 @@ MUST_USE enum rgkv_err extent_table_flush(struct table *t); /* Flushes the inner
  * seconds later, if has_garbage is true. One call at a time for each table. The clock is monotonic and above 0. */
 MUST_USE enum rgkv_err extent_table_collect(struct table *t, enum table_pressure pressure, uint64_t now_us,
                                             bool *ret_more, struct buf *why);
-/* Reads the extents of [from, to) from the disk itself. DAMAGED: an extent is wrong, missing or unreadable. */
+/* Reads the extents of [from, to) from the disk itself, and adds the number of bad rows to *bad_rows. They are reported
+ * like those of other reads (rows/bad_rows.h). If `bad_rows` is NULL, the first one ends the scrub with DAMAGED. */
 MUST_USE enum rgkv_err extent_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
-                                          struct buf *why);
+                                          uint64_t *bad_rows, struct buf *why);
 
 #endif

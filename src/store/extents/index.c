@@ -20,7 +20,7 @@ enum { KIND_ROOT = 'a', KIND_SHARD = 'b', KIND_DEAD = 'd', KIND_LIVE = 'l', KIND
 
 struct short_key {
     size_t len;
-    uint8_t data[EXTENT_KEY_BYTES_MAX];
+    uint8_t data[KIND_KEY_BYTES + EXTENT_KEY_BYTES_MAX];
 };
 
 static struct bytes key_bytes(const struct short_key *k) { return bytes_of(k->data, k->len); }
@@ -308,13 +308,18 @@ static enum rgkv_err write_with_rows(const struct index_edit *e, const struct ta
     return err;
 }
 
+void index_edit_keep_order(struct index_edit *e)
+{
+    row_change(e, (struct short_key){sizeof(TABLE_APPLIED_KEY) - 1, TABLE_APPLIED_KEY});
+}
+
 enum rgkv_err index_edit_commit(struct index_edit *e, const struct table_change *changes, size_t n)
 {
     struct extent_index *x = e->index;
     if (!e->err && !has_changes(e) && (!n || x->root.unswept == x->stored_unswept))
         return n ? table_write(x->table, changes, n) : RGKV_OK;
-    if (!n) /* Each batch must have this row, or a later batch could become durable first (rocks/files.c). */
-        row_change(e, (struct short_key){sizeof(TABLE_APPLIED_KEY) - 1, TABLE_APPLIED_KEY});
+    if (!n)
+        index_edit_keep_order(e);
     struct buf *root = row_change(e, kind_key(KIND_ROOT));
     e->root.unswept = x->root.unswept;
     buf_clear(root);
@@ -453,6 +458,15 @@ void index_edit_remove(struct index_edit *e, struct bytes key)
     stripe->value.len -= ITEM_BYTES;
     stripe->is_changed = true;
     make_dead(e, &item);
+}
+
+void index_edit_note_bad(struct index_edit *e, struct bytes key, bool is_bad)
+{
+    struct short_key note = {KIND_KEY_BYTES + key.len, EXTENT_NOTE_KEYS};
+    ASSERT(extent_key_fits(key));
+    memcpy(note.data + KIND_KEY_BYTES, key.data, key.len);
+    if (is_bad != (row_read(e, note)->value.len != 0))
+        buf_set(row_change(e, note), is_bad ? bytes_str("\1") : BYTES_EMPTY);
 }
 
 /* ---- deleted ranges ---- */

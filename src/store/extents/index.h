@@ -7,6 +7,7 @@
  *     'd' be32 segment       dead: the extents that are gone and still take space (intervals.h), then le64 the serial
  *                            of the last addition
  *     'l' be32 segment       live: the listed extents (intervals.h)
+ *     'n' a row's key        note: the row is bad (mend.c). The value is u8 1
  *     'r' be64 serial        deleted range that the stripes still list: le64 estimated bytes, le16 length of its first
  *                            key, that key, its end
  *     's' 15 bytes of a key  stripe: the extents of 16 chunks of a generation. For each: u8 length of its row's key,
@@ -65,6 +66,10 @@ struct index_edit index_edit_begin(struct extent_index *x);
 void index_edit_release(struct index_edit *e);
 /* Writes `changes` and the index rows as one batch, unless there are none of either. */
 MUST_USE enum rgkv_err index_edit_commit(struct index_edit *e, const struct table_change *changes, size_t n);
+
+/* For a batch whose `changes` lack the row `applied`, which orders it among the other batches (rocks/files.c). */
+void index_edit_keep_order(struct index_edit *e);
+void index_edit_note_bad(struct index_edit *e, struct bytes key, bool is_bad); /* `key` passes extent_key_fits(). */
 
 /* `key` passes extent_key_fits(). Its extent, if it has one, becomes dead. */
 void index_edit_remove(struct index_edit *e, struct bytes key);

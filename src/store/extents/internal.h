@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "rows/bad_rows.h"
 #include "store/extents/extent_table.h"
 #include "store/extents/index.h"
 
@@ -23,6 +24,13 @@ struct row_readers {
     uint32_t newest_segment; /* No reference names a later one. */
     enum rgkv_err err;       /* Of the first read that has failed since take_read_error. */
     struct buf why;
+};
+
+/* The bad rows that reads have met, until they are taken (rows/bad_rows.h). The lock of the readers guards them. */
+struct found_rows {
+    struct buf keys, why;
+    enum rgkv_err err; /* For take_read_error. */
+    bool has_taker;
 };
 
 /* The segments of the log that this table has tried to link since it was opened. */
@@ -62,6 +70,7 @@ struct extent_table {
     struct extent_links links;
     _Atomic uint64_t returning_bytes; /* This table's part of extents_shared_returning_bytes(). */
     struct row_readers readers;
+    struct found_rows found;
     struct extent_collector collector;
 };
 
@@ -87,6 +96,13 @@ void extents_cache_put(struct extents_shared *s, uint64_t table, const struct ex
 bool extents_may_be_read(struct extent_table *t, uint32_t segment, uint64_t serial);
 void extents_note_error(struct extent_table *t, enum rgkv_err err, struct bytes why); /* For take_read_error. */
 
+/* These two append the whole row or nothing, and note no error. */
+bool extents_read_cached(struct extent_table *t, const struct extent *e, struct buf *out);
+/* Reads past all caches. DAMAGED: the extent is wrong or missing, or is unreadable while the disk passes a test (P122).
+ * That test makes the file `test_name`, which no other thread may use. */
+enum rgkv_err extents_read_from_disk(struct extent_table *t, const struct extent *e, const char *test_name,
+                                     struct buf *out, struct buf *why);
+
 enum rgkv_err extents_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out);
 enum rgkv_err extents_get_now(struct table *t, struct bytes key, struct buf *out);
 struct table_snapshot *extents_snapshot(struct table *t);
@@ -106,6 +122,12 @@ enum rgkv_err extents_take_read_error(struct table *t, struct buf *why);
 
 enum rgkv_err extents_write(struct table *t, const struct table_change *changes, size_t n);
 void extents_publish(struct extent_table *t); /* Shows other threads the state of the index. Needs `writing`. */
+
+/* ---- mend.c ---- */
+
+extern const struct bad_row_ops extents_bad_row_ops;
+void extents_note_bad_row(struct extent_table *t, struct bytes key, enum rgkv_err err, struct bytes why);
+void extents_load_bad_rows(struct extent_table *t); /* While the table is opened. */
 
 /* ---- collect.c ---- */
 

@@ -5,9 +5,8 @@
 #include <utlist.h>
 
 #include "base/mutant.h"
+#include "store/disk_errors.h"
 #include "store/extents/internal.h"
-
-#define SCRUB_READ_BYTES (256u << 10)
 
 /* ---- readers ---- */
 
@@ -95,6 +94,11 @@ enum rgkv_err extents_take_read_error(struct table *table, struct buf *why)
         err = FAILURE(why, t->readers.err, "%.*s", (int)t->readers.why.len, (const char *)t->readers.why.data);
         t->readers.err = RGKV_OK;
     }
+    if (!err && t->found.err && !t->found.has_taker) {
+        err = FAILURE(why, t->found.err, "%.*s", (int)t->found.why.len, (const char *)t->found.why.data);
+        t->found.err = RGKV_OK;
+        buf_release(&t->found.keys);
+    }
     pthread_mutex_unlock(&t->readers.lock);
     return err;
 }
@@ -104,7 +108,7 @@ enum rgkv_err extents_take_read_error(struct table *table, struct buf *why)
 void extent_table_path(struct table *t, uint32_t segment, char path[static VFS_PATH_BYTES])
 {
     char name[16];
-    snprintf(name, sizeof(name), "%08" PRIx32 ".ext", segment);
+    snprintf(name, sizeof(name), "%08" PRIx32 EXTENT_FILE_SUFFIX, segment);
     vfs_path(path, extent_table_of(t)->dir, name);
 }
 
@@ -112,6 +116,7 @@ enum read_mode {
     READ_CACHING,
     READ_ONCE, /* For snapshots, which would flood the cache. */
     READ_NOW,  /* From the cache alone. */
+    READ_DISK, /* Past all caches. */
 };
 
 struct segment_reader {
@@ -157,35 +162,81 @@ static enum rgkv_err check(struct extent_table *t, const struct extent *e, struc
                    e->len);
 }
 
-static enum rgkv_err read_from_disk(struct segment_reader *r, const struct extent *e, struct buf *out)
+static enum rgkv_err read_extent(struct segment_reader *r, const struct extent *e, struct buf *out, struct buf *why)
 {
     struct extent_table *t = r->table;
     struct vfs *v = t->o.vfs;
-    struct buf why = {0};
-    size_t before = out->len;
-    enum rgkv_err err = segment_open(r, e->segment, &why);
-    if (!err)
-        err = read_result(v, v->ops->read(r->file, e->offset, MIN(e->len, VALUE_CHUNK_BYTES), out), &why);
-    if (!err)
-        err = check(t, e, bytes_from(buf_bytes(out), before), &why);
+    const size_t before = out->len, len = MIN(e->len, VALUE_CHUNK_BYTES);
+    enum rgkv_err err = segment_open(r, e->segment, why);
     if (err)
-        extents_note_error(t, err, buf_bytes(&why));
-    else if (r->mode == READ_CACHING)
+        return err;
+    err = (r->mode == READ_DISK ? v->ops->read_uncached : v->ops->read)(r->file, e->offset, len, out);
+    err = err ? read_result(v, err, why) : check(t, e, bytes_from(buf_bytes(out), before), why);
+    if (!err && r->mode == READ_CACHING)
         extents_cache_put(t->o.shared, t->id, e, bytes_from(buf_bytes(out), before));
-    buf_release(&why);
     return err;
 }
 
 /* Appends the whole row, or nothing. */
-static enum rgkv_err read_row(struct segment_reader *r, const struct extent *e, struct buf *out)
+static enum rgkv_err read_quietly(struct segment_reader *r, const struct extent *e, struct buf *out, struct buf *why)
 {
     size_t before = out->len;
     buf_put_le32(out, e->head);
-    if (r->mode != READ_ONCE && extents_cache_get(r->table->o.shared, r->table->id, e, out))
+    if ((r->mode == READ_CACHING || r->mode == READ_NOW) && extents_cache_get(r->table->o.shared, r->table->id, e, out))
         return RGKV_OK;
-    enum rgkv_err err = r->mode == READ_NOW ? RGKV_PENDING : read_from_disk(r, e, out);
+    enum rgkv_err err = r->mode == READ_NOW ? RGKV_PENDING : read_extent(r, e, out, why);
     if (err)
         out->len = before;
+    return err;
+}
+
+/* A snapshot or an iterator still has the old reference after a mend. The newest table then has the row itself. */
+static bool read_mended(struct extent_table *t, struct bytes key, const struct extent *e, struct buf *out)
+{
+    size_t before = out->len;
+    if (table_get(t->o.inner, NULL, key, out))
+        return false;
+    struct reader row = reader_of(bytes_from(buf_bytes(out), before));
+    bool matches = read_le32(&row) == e->head && extent_matches(e, row.rest);
+    if (!matches)
+        out->len = before;
+    return matches;
+}
+
+static enum rgkv_err read_row(struct segment_reader *r, struct bytes key, const struct extent *e, struct buf *out)
+{
+    struct buf why = {0};
+    enum rgkv_err err = read_quietly(r, e, out, &why);
+    const bool is_bad = err == RGKV_DAMAGED || err == RGKV_IO;
+    if (is_bad && read_mended(r->table, key, e, out))
+        err = RGKV_OK;
+    else if (is_bad)
+        extents_note_bad_row(r->table, key, err, buf_bytes(&why));
+    else if (err == RGKV_NO_MEMORY)
+        extents_note_error(r->table, err, buf_bytes(&why));
+    buf_release(&why);
+    return err;
+}
+
+bool extents_read_cached(struct extent_table *t, const struct extent *e, struct buf *out)
+{
+    struct segment_reader r = {t, READ_CACHING};
+    enum rgkv_err err = read_quietly(&r, e, out, NULL);
+    segment_close(&r);
+    return !err;
+}
+
+/* The read is repeated after the test, because an outage may have ended just before the test. */
+enum rgkv_err extents_read_from_disk(struct extent_table *t, const struct extent *e, const char *test_name,
+                                     struct buf *out, struct buf *why)
+{
+    struct segment_reader r = {t, READ_DISK};
+    enum rgkv_err err = read_quietly(&r, e, out, why);
+    if (err == RGKV_IO && disk_errors_test_passes(t->o.vfs, t->dir, test_name)) {
+        err = read_quietly(&r, e, out, NULL);
+        err = err == RGKV_IO ? RGKV_DAMAGED : err;
+    }
+    segment_close(&r);
     return err;
 }
 
@@ -199,7 +250,7 @@ static enum rgkv_err resolve(struct extent_table *t, enum read_mode mode, struct
     if (!extent_decode(key, bytes_from(buf_bytes(out), at), &e))
         return RGKV_OK;
     out->len = at;
-    enum rgkv_err err = read_row(&r, &e, out);
+    enum rgkv_err err = read_row(&r, key, &e, out);
     segment_close(&r);
     return err;
 }
@@ -290,7 +341,7 @@ static bool load_value(struct extent_iter *i)
     if (i->value.len != EXTENT_REFERENCE_BYTES || !extent_decode(i->ops->iter_key(i->inner), i->value, &e))
         return true;
     buf_clear(&i->row);
-    enum rgkv_err err = read_row(&i->segments, &e, &i->row);
+    enum rgkv_err err = read_row(&i->segments, i->ops->iter_key(i->inner), &e, &i->row);
     i->err = err == RGKV_PENDING && is_deleted(i) ? RGKV_OK : err;
     i->value = buf_bytes(&i->row);
     return !err;
@@ -334,67 +385,4 @@ void extents_iter_free(struct table_iter *iter)
         reader_end(&i->segments.table->readers, &i->reader);
     buf_release(&i->row);
     mem_free(i);
-}
-
-/* ---- scrubs ---- */
-
-/* Adjacent extents, which one read fetches. */
-struct scrub_run {
-    struct segment_reader segments;
-    struct extent *extents;
-    size_t n, cap, bytes;
-    struct buf data;
-};
-
-static bool continues(const struct scrub_run *run, const struct extent *e)
-{
-    return e->segment == run->extents[0].segment && e->offset == run->extents[0].offset + run->bytes &&
-           run->bytes < SCRUB_READ_BYTES;
-}
-
-/* Leaves the run empty. */
-static enum rgkv_err check_run(struct scrub_run *run, struct buf *why)
-{
-    struct vfs *v = run->segments.table->o.vfs;
-    enum rgkv_err err = segment_open(&run->segments, run->extents[0].segment, why);
-    buf_clear(&run->data);
-    if (!err) {
-        err = v->ops->read_uncached(run->segments.file, run->extents[0].offset, run->bytes, &run->data);
-        err = read_result(v, err, why);
-    }
-    struct reader r = reader_of(buf_bytes(&run->data));
-    for (size_t i = 0; !err && i < run->n; i++)
-        err = check(run->segments.table, &run->extents[i], read_bytes(&r, run->extents[i].len), why);
-    run->n = run->bytes = 0;
-    return err;
-}
-
-enum rgkv_err extent_table_scrub(struct table *table, struct table_snapshot *s, struct bytes from, struct bytes to,
-                                 struct buf *why)
-{
-    struct extent_table *t = extent_table_of(table);
-    const struct table_ops *ops = t->o.inner->ops;
-    struct scrub_run run = {.segments = {t, READ_ONCE}};
-    struct extent e;
-    enum rgkv_err err = RGKV_OK;
-    if (!t->index.shards)
-        return RGKV_OK;
-    struct table_iter *i = table_iter(t->o.inner, inner_snapshot(s), from, extents_visible_end(to));
-    while (!err && ops->iter_next(i)) {
-        if (!extent_decode(ops->iter_key(i), ops->iter_value(i), &e))
-            continue;
-        if (run.n && !continues(&run, &e))
-            err = check_run(&run, why);
-        ARRAY_RESERVE_ONE(run.extents, run.n, run.cap);
-        run.extents[run.n++] = e;
-        run.bytes += MIN(e.len, VALUE_CHUNK_BYTES);
-    }
-    if (!err && run.n)
-        err = check_run(&run, why);
-    err = err ? err : ops->iter_error(i);
-    ops->iter_free(i);
-    segment_close(&run.segments);
-    buf_release(&run.data);
-    mem_free(run.extents);
-    return err;
 }

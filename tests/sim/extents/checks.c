@@ -93,7 +93,7 @@ static void expect_reads(struct model *m, enum rgkv_err expected)
     while (t->ops->iter_next(i))
         ;
     model_expect(m, t->ops->iter_error(i) == expected, "a read misjudges an extent");
-    model_expect(m, extent_table_scrub(t, s, BYTES_EMPTY, BYTES_EMPTY, &why) == expected,
+    model_expect(m, extent_table_scrub(t, s, BYTES_EMPTY, BYTES_EMPTY, NULL, &why) == expected,
                  "a scrub misjudges an extent");
     t->ops->iter_free(i);
     table_snapshot_free(t, s);

@@ -404,7 +404,8 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_TRIAL] = '.',       [MSG_TRIAL_REPLY] = '.',    [MSG_VERIFY] = '.',       [MSG_VERIFY_REPLY] = '.',
         [MSG_RANGE_WIDE_REPLY] = '.',
         [MSG_RETIRE] = '.',      [MSG_IDENTITY] = '.',       [MSG_RANGE] = '.',        [MSG_RANGE_REPLY] = '.',
-        [MSG_ROOM] = '.',        [MSG_PRESENCE] = 'r',       [MSG_CHANNEL] = '.',
+        [MSG_ROOM] = '.',        [MSG_PRESENCE] = 'r',       [MSG_CHANNEL] = '.',      [MSG_MEND] = '.',
+        [MSG_MEND_REPLY] = '.',
     };
     struct access_line part = line_of("web write projects"), all = line_of("backup write /"),
                        admin = line_of("ann admin");

@@ -108,7 +108,7 @@ static enum rgkv_err recheck(const char *name)
     char other[VFS_PATH_BYTES];
     struct buf why = {0};
     vfs_path(other, in_store_dir("t"), "CURRENT");
-    enum rgkv_err err = disk_errors_recheck(v, in_store_dir(name), other, &why);
+    enum rgkv_err err = disk_errors_recheck(v, in_store_dir(name), other, ".ext", &why);
     assert_true(err != RGKV_DAMAGED || strstr(buf_string(&why), sst));
     buf_release(&why);
     return err;

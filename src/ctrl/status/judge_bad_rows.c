@@ -1,0 +1,58 @@
+/* The bad rows that members report (P132). */
+#include <inttypes.h>
+
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/status/judge_repairs.h"
+
+static uint64_t reported(const struct status *s, const struct ctrl_group *g, const struct ctrl_member *m,
+                         enum ctrl_metric id)
+{
+    const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
+    const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+    return r ? plan_replica_metric(n, r, id) : 0;
+}
+
+static const struct ctrl_member *silent_member(const struct status *s, const struct ctrl_group *g,
+                                               const struct plan_leader *leader)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->state != CTRL_MEMBER_JOINING && !plan_member_commits(leader, m->id))
+            return m;
+    return NULL;
+}
+
+static void add_lost(struct status *s, const struct ctrl_group *g, const struct plan_leader *leader, uint64_t rows)
+{
+    const struct ctrl_member *silent = silent_member(s, g, leader);
+    struct problem *p = problem_add(&s->problems, PROBLEM_FILES_DAMAGED, "",
+                                    "files of group %" PRIu64 " are damaged: %" PRIu64 " %s bad on every member%s",
+                                    g->gid, rows, rows == 1 ? "block is" : "blocks are", silent ? " that answers" : "");
+    if (silent)
+        buf_printf(&p->advice, "First bring %s back, if you can: it may have good copies. ", silent->addr);
+    buf_printf(&p->advice, "Restore or remove the files that this command lists: see rgkv-verify(7).");
+    buf_printf(&p->commands, "cat .ctrl/damaged\n");
+}
+
+/* A follower may also miss a row because the others have deleted it, so only the leader's lost rows count. */
+static void judge_group(struct status *s, const struct ctrl_group *g)
+{
+    const struct plan_leader leader = plan_leader(s->plan, g, s->now_us);
+    const uint64_t lost = leader.replica ? plan_replica_metric(leader.node, leader.replica, CTRL_METRIC_LOST_ROWS) : 0;
+    if (lost) {
+        add_lost(s, g, &leader, lost);
+        return;
+    }
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        const uint64_t rows = reported(s, g, m, CTRL_METRIC_BAD_ROWS);
+        if (rows)
+            problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr,
+                        "member %" PRIu64 " of group %" PRIu64 " on %s has yet to mend %" PRIu64 " bad block%s", m->id,
+                        g->gid, m->addr, rows, rows == 1 ? "" : "s");
+    }
+}
+
+void judge_bad_rows(struct status *s)
+{
+    for (unsigned i = 0; s->plan && i < s->view->n_groups; i++)
+        judge_group(s, &s->view->groups[i]);
+}

@@ -1,0 +1,62 @@
+/* Mends a member's bad rows from the other members (P131, P132). One *attempt* covers a few rows:
+ *
+ *     member                                   each other member (mend_supply.h)
+ *     MEND_EXAMINE: is the row still bad?
+ *     MSG_MEND ──────────────────────────────▶ reads its newest table
+ *              ◀────────────────────────────── MSG_MEND_REPLY, with the rows that it could read
+ *     MEND_STORE, if the fingerprint matches
+ *
+ * An attempt needs no leader and no majority. The mender outlasts a halt, and works on the files that stay open. */
+#ifndef RGKV_NODE_MENDER_H
+#define RGKV_NODE_MENDER_H
+
+#include "node/health/bad_row_set.h"
+#include "node/node.h"
+
+struct mender {
+    struct bad_row_set rows;
+    struct mend_job job; /* Has the rows of the attempt. */
+    struct {
+        uint64_t id; /* 0: no reply is awaited. */
+        struct member_set awaited;
+        uint64_t until_us;
+    } request;
+    unsigned timeouts;      /* Consecutive attempts in which a member was silent. */
+    uint64_t rest_until_us; /* Until then only new rows get an attempt. */
+    uint64_t resolved;      /* Counts the rows that have left the set. */
+    bool holds_apply;       /* The next entry waits for the end of an attempt. */
+    bool has_overflowed;    /* The set was full, so the copy is damaged. */
+    bool must_flush;
+    uint64_t flush_retry_us;
+    struct {
+        uint64_t mended, lost, next_us;
+    } unlogged; /* Rows for the next line in the node's log. */
+};
+
+/* Takes the bad rows that reads have met. Returns the one that was met last, or NULL. So directly after a read on the
+ * loop has failed, the result says whether a bad row was the cause. It is valid until the next input. */
+const struct bad_row *mender_collect(struct node *n, struct replica *r);
+/* True if the miss list (rows/cold.h) covers a new bad row. That row is then mended first. */
+bool mender_delays(struct node *n, struct replica *r, struct bytes misses);
+void mender_hold_apply(struct replica *r); /* After mender_delays() for the next entry. */
+
+bool mender_is_busy(const struct replica *r); /* True while a row is new. That ends unless the disk hangs. */
+uint64_t mender_bad_rows(const struct replica *r);
+
+struct lost_row {
+    uint32_t shard;
+    struct data_id id;
+};
+size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows); /* By key. The caller frees them. */
+
+/* ---- in any state of the replica ---- */
+
+bool mender_has_table(const struct node *n, const struct replica *r); /* True if NODE_MEND may begin. */
+void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work);
+void mender_job_done(struct node *n, struct replica *r, enum rgkv_err err); /* Of r->mender.job. */
+void mender_reply(struct node *n, struct replica *r, const struct msg_mend *m);
+void mender_tick(struct node *n, struct replica *r);
+uint64_t mender_deadline_us(const struct node *n, const struct replica *r);
+void mender_release(struct replica *r);
+
+#endif

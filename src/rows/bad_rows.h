@@ -1,0 +1,40 @@
+/* What a table with extents offers for its *bad rows*: rows whose extent is wrong, missing or unreadable (P131).
+ * A read of such a row fails with DAMAGED or IO. node/health/mender.h drives these functions. */
+#ifndef RGKV_ROWS_BAD_ROWS_H
+#define RGKV_ROWS_BAD_ROWS_H
+
+#include "rows/extent.h"
+
+#define BAD_ROWS_MAX 65536u /* 4 GiB. A copy with more counts as damaged. */
+
+enum row_condition {
+    ROW_IS_FINE, /* The row is readable after all, or was deleted. */
+    ROW_IS_BAD,
+    ROW_IS_MENDED,
+};
+
+struct bad_row_ops {
+    /* Appends the keys, each after its u8 length, of the rows whose reads have failed since the last call, and a
+     * sentence about the first. The first call also gives the rows that examine() found bad before the table was
+     * opened. Until that call, take_read_error() reports bad rows as errors of the table. Never waits. */
+    void (*take)(struct table *t, struct buf *keys, struct buf *why);
+
+    /* The other functions block, and only one thread at a time may call them. Their errors are the table's. */
+
+    /* Sets the row's condition, and a bad row's fingerprint. Without `reads`, any row with an extent counts as bad.
+     * With `reads`, a row that is whole only in a cache or only on the disk is mended from there. */
+    enum rgkv_err (*examine)(struct table *t, struct bytes key, bool reads, enum row_condition *ret_condition,
+                             uint8_t ret_fingerprint[ROW_FINGERPRINT_BYTES]);
+    /* Stores `value` in place of the row's reference. NOT_FOUND: the row has no reference that matches `value`. */
+    enum rgkv_err (*mend)(struct table *t, struct bytes key, struct bytes value);
+    enum rgkv_err (*flush)(struct table *t); /* Makes the mends and the list of bad rows durable. */
+};
+
+/* True if `value` is a whole row with this fingerprint. */
+static inline bool row_has_fingerprint(struct bytes key, struct bytes value, struct bytes fingerprint)
+{
+    uint8_t room[ROW_FINGERPRINT_BYTES];
+    return !extent_row_is_reserved(key, value) && bytes_eq(row_fingerprint(key, value, room), fingerprint);
+}
+
+#endif
