@@ -477,6 +477,7 @@ const struct codec codec_mend = {
     .name = "MEND",
     .struct_bytes = sizeof(struct msg_mend),
     .shape = {.numbers = ENVELOPE_NUMBERS + 2},
+    .bulk_max = DATA_BYTES_MAX,
     .encode = mend_encode,
     .decode = mend_decode,
 };
@@ -485,6 +486,7 @@ const struct codec codec_mend_reply = {
     .name = "MEND_REPLY",
     .struct_bytes = sizeof(struct msg_mend),
     .shape = {.numbers = ENVELOPE_NUMBERS + 2},
+    .bulk_max = DATA_BYTES_MAX,
     .encode = mend_encode,
     .decode = mend_decode,
 };
