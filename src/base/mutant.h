@@ -102,6 +102,15 @@
     X(extent_range_takes_newer, "P114: a deleted range frees the extents of later writes")                       \
     X(extent_late_death_forgotten, "P115: an extent that dies during a sweep keeps its space")                   \
     X(older_table_opened,    "P120: a table that has lost flushed rows is opened, and deletes its extents")      \
+    X(own_block_shared,      "P130: an append begins in the last block of the append before")                    \
+    X(own_bytes_unsynced,    "P130: a row names appended bytes before they are durable")                         \
+    X(own_failed_sync_trusted, "P130: a row names appended bytes whose sync has failed")                         \
+    X(own_name_unsynced,     "P130: a row names an own segment before its name is durable")                      \
+    X(own_orphans_stay,      "P130: a start leaves the reserved segments open")                                  \
+    X(own_punched_under_snapshot, "P130: a snapshot pins no own segment")                                        \
+    X(own_refused_bytes_stay, "P130: an own segment stays open after a failure")                                 \
+    X(own_reservation_unflushed, "P130: an own segment is created before its number is durable")                 \
+    X(own_swept_while_open,  "P130: an own segment gets rows during its sweep")                                  \
     X(extent_hole_unsynced,  "P115: a sweep is recorded before its holes are durable")                           \
     X(extent_unlink_unsynced, "P115: a sweep is recorded before its unlink is durable")                          \
     X(wal_spare_early,       "P109: segments are reused before the manifest has the format")                     \

@@ -1,4 +1,4 @@
-/* An *extent* is a range of a log segment that holds the bytes of one data row (P113). The table then stores a
+/* An *extent* is a range of a segment that holds the bytes of one data row (P113, P130). The table then stores a
  * *reference* as the row's value. Each member chooses its extents alone, and reads return the whole row.
  *
  *     reference    le32 the row's head with EXTENT_FLAG, le32 segment, le32 offset, le32 length, le64 XXH3 */

@@ -65,6 +65,7 @@ struct job {
     struct chunk_sink sink;
     struct range_job *range_job;
     struct mend_job *mend_job;
+    bool allows_own_segments;
     struct digest *digest;
     bool took_more;
     struct buf names;             /* of files that are not needed any more */
@@ -189,9 +190,18 @@ static enum rgkv_err chunk_read_work(struct job *j)
 }
 static enum rgkv_err chunk_write_work(struct job *j) { return chunk_write(&j->sink); }
 
+static enum rgkv_err replace_with_own_segments(struct range_job *job)
+{
+    extent_table_allow_own_segments(job->table, true);
+    enum rgkv_err err = range_job_run(job);
+    extent_table_allow_own_segments(job->table, false);
+    return err;
+}
+
 static enum rgkv_err range_work(struct job *j)
 {
-    enum rgkv_err err = range_job_run(j->range_job);
+    bool appends = j->allows_own_segments && j->range_job->work == RANGE_REPLACE;
+    enum rgkv_err err = appends ? replace_with_own_segments(j->range_job) : range_job_run(j->range_job);
     if (!err && j->range_job->work == RANGE_MARK)
         err = flush_work(j);
     measure_space(j);
@@ -539,6 +549,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
                       .range_job = e->range_job, .mend_job = e->mend_job, .fetches = e->fetches, .offered = e->offered,
                       .n_offered = s->format >= FORMAT_EXTENTS ? e->n_offered : 0};
+    job.allows_own_segments = s->format >= FORMAT_MENDING;
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
     t->dying |= e->kind == NODE_DELETE_REPLICA;

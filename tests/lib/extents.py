@@ -20,6 +20,7 @@ BLOCK_BYTES = 4096
 SAMPLE_BYTES = 16
 SAMPLES = 16
 FIBMAP = 1
+OWN_SEGMENT_FIRST = 1 << 31
 
 
 def extent_files(replica: Path) -> list[Path]:
@@ -46,7 +47,8 @@ def places(original: Path, replica: Path) -> list[tuple[Path, int]]:
     """The extent file and the offset of each sample that is neither in the log nor in a table file."""
     content = original.read_bytes()
     oldest_logged = min(int(path.stem, 16) for path in replica.glob("wal/*.wal"))
-    files = {path: read_if_there(path) for path in extent_files(replica) if int(path.stem, 16) < oldest_logged}
+    files = {path: read_if_there(path) for path in extent_files(replica)
+             if not oldest_logged <= int(path.stem, 16) < OWN_SEGMENT_FIRST}
     tables = read_tables(replica)
     found = []
     for number in range(SAMPLES):

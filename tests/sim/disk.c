@@ -370,7 +370,7 @@ static void range_work(struct sim *s, const struct sim_machine *m, struct sim_re
     if (r->range_is_done)
         return;
     r->range_is_done = true;
-    r->range_err = range_job_run(j);
+    r->range_err = stored_range_job(m, j);
     if (!r->range_err && j->work == RANGE_MARK && m->tables_full)
         r->range_err = RGKV_NO_SPACE;
     else if (!r->range_err && j->work == RANGE_MARK)

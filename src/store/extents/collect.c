@@ -1,13 +1,14 @@
 /* Frees the space of dead extents (P114). To *sweep* a segment is to punch holes between the bytes that it must keep,
- * or to remove its link if there are none. A pass has three phases, each of bounded steps:
+ * or to remove its link if there are none. A pass has four phases, each of bounded steps:
  *
  *     RANGES    The extents of deleted ranges become dead.
  *     UNSWEPT   Each segment that has left the log gets a first sweep, which frees the bytes that were never extents.
  *               This also removes a link whose references were all lost in a crash.
+ *     CLOSED    Each own segment that is closed gets its first sweep (P130).
  *     DEAD      Segments are swept for their dead extents. If those are worth a flush, the phase runs again after it.
  *
  * The index records a sweep only when the sweep is durable, so a crash at any point just repeats work. A segment that
- * has left the log gets no new extents, so a sweep needs no lock. */
+ * has left the log or is closed gets no new extents, so a sweep needs no lock. */
 #include "base/mutant.h"
 #include "store/extents/internal.h"
 #include "store/garbage.h"
@@ -65,7 +66,7 @@ static enum rgkv_err empty_file(const struct extent_table *t, struct vfs_file *f
 {
     struct vfs *v = t->o.vfs;
     struct buf path = {0};
-    if (v->ops->truncate(f, 0) == RGKV_OK)
+    if (v->ops->truncate(f, 0) == RGKV_OK || segment_is_own(segment))
         return RGKV_OK;
     enum rgkv_err err = v->ops->unlink(v, wal_places_path(t->o.places, segment, &path));
     buf_release(&path);
@@ -174,24 +175,50 @@ static uint64_t oldest_logged(const struct extent_table *t)
     return wal_places_oldest(t->o.places) + MUTANT(extent_punched_in_log);
 }
 
-static enum rgkv_err step_unswept(struct extent_table *t, struct collection *p, struct buf *why)
+/* Plans one step's first sweeps of the segments [next, end). Returns the first segment that is left. */
+static uint64_t plan_first_sweeps(struct index_edit *e, uint64_t next, uint64_t end, struct sweeps *sweeps)
 {
-    struct sweeps sweeps = {0};
-    struct index_edit e = lock_index(t);
-    uint64_t next = e.root.unswept;
-    for (uint64_t end = oldest_logged(t); next < MIN(end, UINT32_MAX) && sweeps.n < STEP_SEGMENTS; next++) {
-        const struct index_segment segment = index_edit_segment(&e, (uint32_t)next);
-        struct sweep *s = &sweeps.all[sweeps.n++];
+    for (; next < end && sweeps->n < STEP_SEGMENTS; next++) {
+        const struct index_segment segment = index_edit_segment(e, (uint32_t)next);
+        struct sweep *s = &sweeps->all[sweeps->n++];
         s->segment = (uint32_t)next;
         buf_set(&s->kept, segment.live);
         for (size_t i = 0; i < intervals_count(segment.dead) && !MUTANT(extent_first_sweep_takes_dead); i++)
             intervals_add(&s->kept, intervals_at(segment.dead, i));
     }
+    return next;
+}
+
+static enum rgkv_err step_unswept(struct extent_table *t, struct collection *p, struct buf *why)
+{
+    struct sweeps sweeps = {0};
+    struct index_edit e = lock_index(t);
+    uint64_t next = plan_first_sweeps(&e, e.root.unswept, MIN(oldest_logged(t), OWN_SEGMENT_FIRST), &sweeps);
+    bool has_closed = e.root.own.unswept < t->own.current;
     enum rgkv_err err = unlock_index(t, &e);
     err = err ? err : sweeps_run(t, &sweeps, why);
     if (!err) {
         e = lock_index(t);
         t->index.root.unswept = next;
+        err = unlock_index(t, &e);
+    }
+    if (err || sweeps.n < STEP_SEGMENTS)
+        p->phase = has_closed ? PASS_CLOSED : PASS_DEAD;
+    sweeps_release(&sweeps);
+    return err;
+}
+
+/* The batches that refer to a segment need no flush first: a crash that loses one also loses the sweep's record. */
+static enum rgkv_err step_closed(struct extent_table *t, struct collection *p, struct buf *why)
+{
+    struct sweeps sweeps = {0};
+    struct index_edit e = lock_index(t);
+    uint64_t next = plan_first_sweeps(&e, e.root.own.unswept, t->own.current, &sweeps);
+    enum rgkv_err err = unlock_index(t, &e);
+    err = err ? err : sweeps_run(t, &sweeps, why);
+    if (!err) {
+        e = lock_index(t);
+        e.root.own.unswept = (uint32_t)next;
         err = unlock_index(t, &e);
     }
     if (err || sweeps.n < STEP_SEGMENTS)
@@ -204,7 +231,7 @@ static enum rgkv_err step_unswept(struct extent_table *t, struct collection *p, 
 static bool may_sweep(struct extent_table *t, uint32_t number, const struct index_segment *segment)
 {
     struct extent_collector *c = &t->collector;
-    if (number >= oldest_logged(t))
+    if (!segment_is_own(number) && number >= oldest_logged(t))
         return false;
     if (extents_may_be_read(t, number, segment->serial) && !MUTANT(extent_punched_under_reader))
         c->is_due = true;
@@ -236,6 +263,8 @@ static enum rgkv_err step_dead(struct extent_table *t, struct collection *p, str
         p->next_segment = numbers[i] + 1;
         if (!may_sweep(t, numbers[i], &segment))
             continue;
+        if (numbers[i] == t->own.current && !MUTANT(own_swept_while_open))
+            own_segments_close(t);
         struct sweep *s = &sweeps.all[sweeps.n++];
         *s = (struct sweep){.segment = numbers[i], .serial = segment.serial};
         buf_set(&s->kept, segment.live);
@@ -278,6 +307,8 @@ static enum rgkv_err step(struct extent_table *t, enum table_pressure pressure, 
         return step_ranges(t, &c->pass);
     case PASS_UNSWEPT:
         return step_unswept(t, &c->pass, why);
+    case PASS_CLOSED:
+        return step_closed(t, &c->pass, why);
     case PASS_DEAD:
         return step_dead(t, &c->pass, why);
     case PASS_ENDING:

@@ -124,6 +124,7 @@ enum rgkv_err extent_table_open(const struct extent_table_options *o, struct tab
     }
     t->collector.flushed_serial = t->index.root.serial;
     t->collector.is_due = true;
+    own_segments_init(t);
     report_unswept(t);
     if (t->index.root.serial)
         extents_load_bad_rows(t);

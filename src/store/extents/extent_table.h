@@ -3,6 +3,7 @@
  * It wraps an *inner* table, which stores all other rows, the references (rows/extent.h) and an index of the extents
  * (index.h). It keeps each segment with extents by a hard link in a directory of its own, and frees dead extents by
  * punching holes. The ends of unaligned writes are small rows, so they go to the inner table and are written again.
+ * Large rows that no log entry has can go to the table's *own segments*, in the same directory (P130).
  *
  * rows/table.h holds unchanged, with one more error: a write is INVALID if it has a key of the index, or a value
  * that looks like a reference. The functions below block unless their comment says otherwise. */
@@ -33,8 +34,11 @@ struct extent_sizes {
     uint32_t batch_bytes_min;   /* A batch with fewer bytes in extents links no further segment. */
     uint32_t garbage_bytes_min; /* Less garbage is worth no flush. */
     uint32_t block_bytes;       /* Holes begin and end at its multiples. */
+
+    uint32_t own_segment_bytes;     /* An own segment is closed after the batch that reaches this size. */
+    uint32_t own_segments_reserved; /* One flush reserves so many numbers; at least 2. */
 };
-#define EXTENT_SIZES_DEFAULT ((struct extent_sizes){16u << 10, 1u << 20, 1u << 20, 4096})
+#define EXTENT_SIZES_DEFAULT ((struct extent_sizes){16u << 10, 1u << 20, 1u << 20, 4096, 16u << 20, 64})
 
 /* The table copies `dir`, and borrows the other pointers until it is freed. */
 struct extent_table_options {
@@ -60,6 +64,9 @@ void extent_table_path(struct table *t, uint32_t segment, char path[static VFS_P
 /* Lends the entries in which the following writes look for their rows, until the next call. Wrong entries only cost
  * time. The writing thread calls it; it never waits. */
 void extent_table_offer(struct table *t, const struct raft_entry *entries, unsigned n);
+/* While allowed, writes append their large rows to own segments: such a write syncs, and may flush the inner table.
+ * Needs FORMAT_MENDING in the durable manifest. The writing thread calls it; it never waits. */
+void extent_table_allow_own_segments(struct table *t, bool is_allowed);
 MUST_USE enum rgkv_err extent_table_flush(struct table *t); /* Flushes the inner table. */
 /* Does one bounded step towards freeing dead extents. If *ret_more, the next call may follow at once; otherwise some
  * seconds later, if has_garbage is true. One call at a time for each table. The clock is monotonic and above 0. */

@@ -214,6 +214,9 @@ enum rgkv_err extent_index_load(struct extent_index *x, struct table *t)
     x->root.unswept = x->stored_unswept = read_le64(&r);
     x->root.dead_bytes = read_le64(&r);
     x->root.newest = read_le32(&r);
+    const bool has_own = r.rest.len;
+    x->root.own.unswept = has_own ? read_le32(&r) : OWN_SEGMENT_FIRST;
+    x->root.own.end = has_own ? read_le32(&r) : OWN_SEGMENT_FIRST;
     buf_release(&value);
     if (err)
         return err == RGKV_NOT_FOUND ? RGKV_OK : err;
@@ -283,7 +286,21 @@ static bool has_changes(const struct index_edit *e)
     for (const struct index_row *row = e->rows; row; row = row->hh.next)
         if (row->is_changed)
             return true;
-    return false;
+    return e->root.own.unswept != e->index->root.own.unswept || e->root.own.end != e->index->root.own.end;
+}
+
+/* A table without own segments keeps the root that release 0.14.0 reads. */
+static void root_encode(const struct index_root *root, struct buf *out)
+{
+    buf_clear(out);
+    buf_put_le64(out, root->serial);
+    buf_put_le64(out, root->unswept);
+    buf_put_le64(out, root->dead_bytes);
+    buf_put_le32(out, root->newest);
+    if (root->own.end == OWN_SEGMENT_FIRST)
+        return;
+    buf_put_le32(out, root->own.unswept);
+    buf_put_le32(out, root->own.end);
 }
 
 static int by_key(const void *a, const void *b)
@@ -320,13 +337,8 @@ enum rgkv_err index_edit_commit(struct index_edit *e, const struct table_change 
         return n ? table_write(x->table, changes, n) : RGKV_OK;
     if (!n)
         index_edit_keep_order(e);
-    struct buf *root = row_change(e, kind_key(KIND_ROOT));
     e->root.unswept = x->root.unswept;
-    buf_clear(root);
-    buf_put_le64(root, e->root.serial);
-    buf_put_le64(root, e->root.unswept);
-    buf_put_le64(root, e->root.dead_bytes);
-    buf_put_le32(root, e->root.newest);
+    root_encode(&e->root, row_change(e, kind_key(KIND_ROOT)));
     enum rgkv_err err = e->err ? e->err : write_with_rows(e, changes, n);
     if (err)
         return err;
@@ -390,9 +402,9 @@ void index_edit_forget_dead(struct index_edit *e, uint32_t segment)
 void index_edit_report(struct index_edit *e, struct wal_places *to)
 {
     for (const struct index_row *row = e->rows; row; row = row->hh.next) {
-        if (row->key.data[KIND_KEY_BYTES - 1] != KIND_LIVE)
-            continue;
         const uint32_t number = (uint32_t)number_in(key_bytes(&row->key));
+        if (row->key.data[KIND_KEY_BYTES - 1] != KIND_LIVE || segment_is_own(number))
+            continue;
         const struct index_segment s = index_edit_segment(e, number);
         wal_places_set_extents(to, number, (struct wal_extent_bytes){intervals_bytes(s.live), intervals_bytes(s.dead)});
     }
@@ -421,6 +433,7 @@ bool index_edit_add(struct index_edit *e, struct bytes key, const struct extent 
     buf_put_le32(stripe, extent->len);
     intervals_add(row_change(e, segment_key(KIND_LIVE, extent->segment)), place);
     count(e, shard_of(key), extent->len, 0);
+    e->n_added++;
     return true;
 }
 

@@ -2,7 +2,8 @@
  * same batch as the references, so both agree after any crash. The module is pure. Each key begins with
  * EXTENT_INDEX_KEYS:
  *
- *     'a'                    root: le64 serial, first unswept segment, dead bytes, le32 newest segment
+ *     'a'                    root: le64 serial, first unswept segment, dead bytes, le32 newest segment. Once own
+ *                            segments are reserved, also le32 the first unswept one and le32 their end
  *     'b' be16 shard         shard: le64 bytes of its listed extents, le64 the estimated part in deleted ranges
  *     'd' be32 segment       dead: the extents that are gone and still take space (intervals.h), then le64 the serial
  *                            of the last addition
@@ -23,11 +24,21 @@
 #include "store/extents/intervals.h"
 #include "store/wal/places.h"
 
+/* The numbers from here on name the table's own segments. They say nothing about the age of a segment of the log. */
+#define OWN_SEGMENT_FIRST 0x80000000u
+static inline bool segment_is_own(uint32_t segment) { return segment >= OWN_SEGMENT_FIRST; }
+
+struct index_own {
+    uint32_t unswept; /* Each own segment below is closed, and was swept since. */
+    uint32_t end;     /* No own segment from here on has a file. */
+};
+
 struct index_root {
     uint64_t serial;  /* 0: the table has no index. */
     uint64_t unswept; /* Each segment below has left the log, and was swept since. 0: none was ever linked. */
     uint64_t dead_bytes;
-    uint32_t newest; /* No extent lies in a later segment. */
+    uint32_t newest; /* No extent lies in a later segment of the log. */
+    struct index_own own;
 };
 
 struct index_shard {
@@ -58,6 +69,7 @@ struct index_edit {
     struct extent_index *index;
     struct index_root root;
     struct index_row *rows; /* Those that were read or changed. */
+    size_t n_added;         /* Extents. */
     bool makes_garbage;
     enum rgkv_err err;
 };
@@ -90,7 +102,7 @@ struct index_segment index_edit_segment(struct index_edit *e, uint32_t segment);
 /* Lists up to `n_max` segments with dead extents, from `first` on. Returns their number. */
 unsigned index_edit_list_dead(struct index_edit *e, uint32_t first, unsigned n_max, uint32_t *ret_segments);
 void index_edit_forget_dead(struct index_edit *e, uint32_t segment); /* Their space is durably free. */
-/* Reports the size of the extents in each segment that the edit has read or changed. Changes must be committed. */
+/* Reports the size of the extents in each log segment that the edit has read or changed, after the commit. */
 void index_edit_report(struct index_edit *e, struct wal_places *to);
 
 #endif

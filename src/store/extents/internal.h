@@ -12,7 +12,7 @@
 /* A get, an iterator or a snapshot. It may still see the extents that die after it began (P114). */
 struct row_reader {
     uint64_t serial;
-    uint32_t newest_segment; /* It sees no extent in a later one. */
+    uint32_t newest_segment; /* It sees no extent in a later segment of the log. */
     struct row_reader *prev, *next;
 };
 
@@ -21,7 +21,7 @@ struct row_readers {
     pthread_mutex_t lock;
     struct row_reader *all;
     uint64_t serial;         /* The inner table has at least this batch. */
-    uint32_t newest_segment; /* No reference names a later one. */
+    uint32_t newest_segment; /* No reference names a later segment of the log. */
     enum rgkv_err err;       /* Of the first read that has failed since take_read_error. */
     struct buf why;
 };
@@ -39,9 +39,27 @@ struct extent_links {
     bool has_dir;
 };
 
+struct own_segments {
+    /* Guarded by `writing`: */
+    uint32_t current; /* The segment of the next append. The earlier ones are closed. */
+    uint32_t bytes;   /* The size of its file. 0: the file is not created yet. */
+    /* Only for the writing thread: */
+    uint32_t durable_end; /* Of the reserved numbers. */
+    bool is_allowed;
+    bool was_refused; /* A batch has failed after its append, and no write has succeeded since. */
+};
+
+/* A row of a batch that may get an extent. */
+struct extent_candidate {
+    size_t change;
+    struct bytes data; /* The value without its head. */
+    struct extent extent;
+    uint8_t reference[EXTENT_REFERENCE_BYTES];
+};
+
 /* One pass over the garbage (collect.c). */
 struct collection {
-    enum { PASS_NONE, PASS_RANGES, PASS_UNSWEPT, PASS_DEAD, PASS_ENDING } phase;
+    enum { PASS_NONE, PASS_RANGES, PASS_UNSWEPT, PASS_CLOSED, PASS_DEAD, PASS_ENDING } phase;
     unsigned range_steps;
     bool has_ranges_left, has_flushed;
     uint32_t next_segment;
@@ -69,6 +87,7 @@ struct extent_table {
     struct extent_index index;
     struct extent_links links;
     _Atomic uint64_t returning_bytes; /* This table's part of extents_shared_returning_bytes(). */
+    struct own_segments own;
     struct row_readers readers;
     struct found_rows found;
     struct extent_collector collector;
@@ -122,6 +141,19 @@ enum rgkv_err extents_take_read_error(struct table *t, struct buf *why);
 
 enum rgkv_err extents_write(struct table *t, const struct table_change *changes, size_t n);
 void extents_publish(struct extent_table *t); /* Shows other threads the state of the index. Needs `writing`. */
+bool extents_can_punch(struct vfs *v, const char *path);
+bool extents_make_dir(struct extent_table *t); /* True if the directory is durable. Needs `writing`. */
+
+/* ---- own_segments.c ---- */
+
+void own_segments_init(struct extent_table *t); /* After the index is loaded. */
+/* True if one append may follow. Takes `writing`, which the functions below need. */
+bool own_segments_reserve(struct extent_table *t);
+/* Sets the places and checksums of the rows. True if their bytes are durable. In either case own_segments_end_batch()
+ * must follow before `writing` is released. */
+bool own_segments_append(struct extent_table *t, struct extent_candidate *rows, size_t n);
+void own_segments_end_batch(struct extent_table *t, bool is_all_listed); /* Does the index list all appended rows? */
+void own_segments_close(struct extent_table *t);                         /* Closes the current segment. */
 
 /* ---- mend.c ---- */
 

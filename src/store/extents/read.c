@@ -28,10 +28,11 @@ static void reader_end(struct row_readers *all, struct row_reader *r)
 
 bool extents_may_be_read(struct extent_table *t, uint32_t segment, uint64_t serial)
 {
+    const bool is_own = segment_is_own(segment) && !MUTANT(own_punched_under_snapshot);
     bool may = false;
     pthread_mutex_lock(&t->readers.lock);
     for (const struct row_reader *r = t->readers.all; r; r = r->next)
-        may |= r->serial < serial && segment <= r->newest_segment;
+        may |= r->serial < serial && (is_own || segment <= r->newest_segment);
     pthread_mutex_unlock(&t->readers.lock);
     return may;
 }
@@ -48,7 +49,7 @@ static struct table_snapshot *inner_snapshot(const struct table_snapshot *s)
 
 struct table_snapshot *extent_table_inner_snapshot(struct table_snapshot *s) { return inner_snapshot(s); }
 
-/* A snapshot may live for hours, so it pins only the segments that have had extents so far, and no later ones. */
+/* A snapshot may live for hours, so it pins only those segments of the log that have had extents so far. */
 struct table_snapshot *extents_snapshot(struct table *table)
 {
     struct extent_table *t = extent_table_of(table);

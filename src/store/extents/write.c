@@ -1,14 +1,14 @@
-/* Writes to an extent table (P113). A row that gets no extent, for whatever reason, is stored whole. */
+/* Writes to an extent table (P113, P130). A row that gets no extent, for whatever reason, is stored whole. */
 #include "base/mutant.h"
 #include "store/extents/internal.h"
 #include "store/extents/match.h"
 
 #define NUMBER_MAX INT32_MAX /* For segments and offsets, which are stored in 32 bits. */
-#define WORTH_PARTS 4u       /* A link prevents a segment's reuse, so extents must be at least 1/4 of the batch. */
+#define WORTH_PARTS 4u       /* Links prevent reuse and appends cost a sync, so extents must be 1/4 of the batch. */
 
 /* ---- links ---- */
 
-static bool can_punch(struct vfs *v, const char *path)
+bool extents_can_punch(struct vfs *v, const char *path)
 {
     struct vfs_file *f;
     if (v->ops->open(v, path, false, &f))
@@ -18,7 +18,7 @@ static bool can_punch(struct vfs *v, const char *path)
     return can;
 }
 
-static bool make_dir(struct extent_table *t)
+bool extents_make_dir(struct extent_table *t)
 {
     struct vfs *v = t->o.vfs;
     if (!t->links.has_dir)
@@ -36,7 +36,8 @@ static bool make_link(struct extent_table *t, uint32_t segment)
     const char *from = wal_places_path(t->o.places, segment, &path);
     extent_table_path(&t->table, segment, to);
     uint64_t oldest = wal_places_oldest(t->o.places);
-    enum rgkv_err err = segment >= oldest && can_punch(v, from) && make_dir(t) ? v->ops->link(v, from, to) : RGKV_IO;
+    bool may_link = segment >= oldest && extents_can_punch(v, from) && extents_make_dir(t);
+    enum rgkv_err err = may_link ? v->ops->link(v, from, to) : RGKV_IO;
     buf_release(&path);
     if (err)
         return err == RGKV_EXISTS && MUTANT(extent_old_link_trusted);
@@ -70,18 +71,13 @@ static void forget_links(struct extent_table *t)
 
 /* ---- choosing extents ---- */
 
-struct candidate {
-    size_t change;
-    struct extent extent;
-    uint8_t reference[EXTENT_REFERENCE_BYTES];
-};
-
 struct write {
     const struct table_change *changes;
     size_t n;
-    struct candidate *candidates; /* In the order of the changes. */
+    struct extent_candidate *candidates; /* In the order of the changes. */
     size_t n_candidates, cap_candidates;
     uint64_t bytes, candidate_bytes; /* Of the values. */
+    size_t n_listed;                 /* The candidates that the written batch has added to the index. */
 };
 
 static struct matcher *matcher_of_offer(const struct extent_table *t)
@@ -94,25 +90,54 @@ static struct matcher *matcher_of_offer(const struct extent_table *t)
     return m;
 }
 
-static void find_candidates(const struct extent_table *t, struct write *w)
+/* False: the change can get no extent. The extent's place and checksum are left to the caller. */
+static bool candidate_of(const struct extent_table *t, const struct write *w, size_t i, struct extent_candidate *ret_c)
+{
+    const struct table_change *c = &w->changes[i];
+    struct reader value = reader_of(c->kind == TABLE_PUT ? c->value : BYTES_EMPTY);
+    const uint32_t head = read_le32(&value);
+    const struct bytes data = value.rest;
+    if (data.len < t->o.sizes.row_bytes_min || data.len > VALUE_CHUNK_BYTES || head & EXTENT_FLAG ||
+        !extent_key_fits(c->key) || !looks_incompressible(data))
+        return false;
+    *ret_c = (struct extent_candidate){i, data, {head, .len = (uint32_t)data.len}};
+    return true;
+}
+
+static void add_candidate(struct write *w, const struct extent_candidate *c)
+{
+    ARRAY_RESERVE_ONE(w->candidates, w->n_candidates, w->cap_candidates);
+    w->candidates[w->n_candidates++] = *c;
+    w->candidate_bytes += c->data.len;
+}
+
+static void find_in_offer(const struct extent_table *t, struct write *w)
 {
     struct matcher *m = matcher_of_offer(t);
     struct wal_payload_place place;
+    struct extent_candidate c;
     for (size_t i = 0; i < w->n; i++) {
-        const struct table_change *c = &w->changes[i];
-        struct reader value = reader_of(c->kind == TABLE_PUT ? c->value : BYTES_EMPTY);
-        const uint32_t head = read_le32(&value);
-        const struct bytes data = value.rest;
-        if (data.len < t->o.sizes.row_bytes_min || data.len > VALUE_CHUNK_BYTES || head & EXTENT_FLAG ||
-            !extent_key_fits(c->key) || !looks_incompressible(data) || !matcher_find(m, data, &place))
+        if (!candidate_of(t, w, i, &c) || !matcher_find(m, c.data, &place))
             continue;
-        ARRAY_RESERVE_ONE(w->candidates, w->n_candidates, w->cap_candidates);
-        w->candidates[w->n_candidates++] = (struct candidate){i,
-                                                              {head, (uint32_t)place.segment, (uint32_t)place.offset,
-                                                               (uint32_t)data.len, hash64(data)}};
-        w->candidate_bytes += data.len;
+        c.extent.segment = (uint32_t)place.segment;
+        c.extent.offset = (uint32_t)place.offset;
+        c.extent.checksum = hash64(c.data);
+        add_candidate(w, &c);
     }
     matcher_free(m);
+}
+
+/* False: the batch is not worth a sync, or no own segment can take its rows. It then has no candidates. */
+static bool find_for_own_segment(struct extent_table *t, struct write *w)
+{
+    struct extent_candidate c;
+    for (size_t i = 0; i < w->n && w->candidate_bytes < NUMBER_MAX / 2; i++)
+        if (candidate_of(t, w, i, &c))
+            add_candidate(w, &c);
+    if (w->n_candidates && w->candidate_bytes >= w->bytes / WORTH_PARTS && own_segments_reserve(t))
+        return true;
+    w->candidate_bytes = w->n_candidates = 0;
+    return false;
 }
 
 /* Drops the candidates whose segment has no link. */
@@ -148,7 +173,7 @@ void extents_publish(struct extent_table *t)
 }
 
 /* Returns the change as the inner table gets it. `candidate` may be NULL. */
-static struct table_change translate(struct index_edit *e, struct table_change c, struct candidate *candidate)
+static struct table_change translate(struct index_edit *e, struct table_change c, struct extent_candidate *candidate)
 {
     if (c.kind == TABLE_DELETE_RANGE)
         index_edit_delete_range(e, c.key, c.end);
@@ -181,8 +206,10 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
         stored[i] = translate(&e, w->changes[i], is_candidate ? &w->candidates[next++] : NULL);
     }
     enum rgkv_err err = index_edit_commit(&e, stored, w->n);
-    if (!err)
+    if (!err) {
         index_edit_report(&e, t->o.places);
+        w->n_listed = e.n_added;
+    }
     if (!err && e.makes_garbage) {
         t->collector.rewritten_bytes += w->bytes - w->candidate_bytes;
         t->collector.is_due = true;
@@ -191,6 +218,41 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
         err = e.err == RGKV_DAMAGED ? write_past_damage(t, w) : e.err == RGKV_NO_MEMORY ? e.err : RGKV_IO;
     index_edit_release(&e);
     mem_free(stored);
+    return err;
+}
+
+static enum rgkv_err write_linking(struct extent_table *t, struct write *w)
+{
+    if (t->n_offered)
+        find_in_offer(t, w);
+    pthread_mutex_lock(&t->writing);
+    if (w->n_candidates) {
+        link_segments(t, w);
+        extents_publish(t); /* A snapshot that sees this batch must know its segments. */
+    }
+    enum rgkv_err err = t->index.root.unswept ? write_indexed(t, w) : table_write(t->o.inner, w->changes, w->n);
+    for (size_t i = 0; links_late(t) && i < w->n_candidates; i++)
+        make_link(t, w->candidates[i].extent.segment);
+    extents_publish(t);
+    pthread_mutex_unlock(&t->writing);
+    return err;
+}
+
+/* An empty batch reveals nearly all refusals before a byte is appended. */
+static enum rgkv_err write_appending(struct extent_table *t, struct write *w)
+{
+    const size_t n_appended = w->n_candidates;
+    pthread_mutex_lock(&t->writing);
+    enum rgkv_err err = table_write(t->o.inner, w->changes, 0);
+    if (!err) {
+        if (!own_segments_append(t, w->candidates, n_appended))
+            w->candidate_bytes = w->n_candidates = 0;
+        err = write_indexed(t, w);
+        t->own.was_refused = err != RGKV_OK;
+        own_segments_end_batch(t, w->n_listed == n_appended);
+        extents_publish(t);
+    }
+    pthread_mutex_unlock(&t->writing);
     return err;
 }
 
@@ -210,18 +272,11 @@ enum rgkv_err extents_write(struct table *table, const struct table_change *chan
             return RGKV_INVALID;
         w.bytes += c->kind == TABLE_PUT ? c->value.len : 0;
     }
-    if (t->n_offered)
-        find_candidates(t, &w);
-    pthread_mutex_lock(&t->writing);
-    if (w.n_candidates) {
-        link_segments(t, &w);
-        extents_publish(t); /* A snapshot that sees this batch must know its segments. */
-    }
-    enum rgkv_err err = t->index.root.unswept ? write_indexed(t, &w) : table_write(t->o.inner, changes, n);
-    for (size_t i = 0; links_late(t) && i < w.n_candidates; i++)
-        make_link(t, w.candidates[i].extent.segment);
-    extents_publish(t);
-    pthread_mutex_unlock(&t->writing);
+    /* A refused batch comes again, and must not append its bytes each time. */
+    bool may_append = t->own.is_allowed && !t->own.was_refused;
+    enum rgkv_err err = may_append && find_for_own_segment(t, &w) ? write_appending(t, &w) : write_linking(t, &w);
+    if (!err)
+        t->own.was_refused = false;
     mem_free(w.candidates);
     return err;
 }
@@ -230,4 +285,9 @@ void extent_table_offer(struct table *table, const struct raft_entry *entries, u
 {
     extent_table_of(table)->offered = entries;
     extent_table_of(table)->n_offered = n;
+}
+
+void extent_table_allow_own_segments(struct table *table, bool is_allowed)
+{
+    extent_table_of(table)->own.is_allowed = is_allowed;
 }

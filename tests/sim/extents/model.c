@@ -9,6 +9,7 @@
 
 #define DIR "replica"
 #define LOG_PREFIX DIR "/log/"
+#define OWN_PREFIX DIR "/links/8"
 #define PASS_STEPS_MAX 1000u
 #define SETTLING_ROUNDS 3u /* Ranges are resolved; a flush makes that durable; the sweeps are stored. */
 
@@ -122,7 +123,8 @@ static void save(struct model *m)
     memcpy(entries, m->entries + m->applied, n * sizeof(*entries));
     m->committed = MAX(m->committed, m->applied + n);
     uint64_t before = counted_bytes(m);
-    if (!model_succeeded(m, rig_save(&m->rig, entries, n)))
+    bool is_pass = m->has_passes && !one_in(m, 3);
+    if (!model_succeeded(m, (is_pass ? rig_receive : rig_save)(&m->rig, entries, n)))
         return;
     model_succeeded(m, rig_apply(m->plain, entries, n));
     m->applied += n;
@@ -254,11 +256,27 @@ static void system_call(struct model *m, unsigned interleaves_one_in)
         model_step(m);
 }
 
+/* A cut in a write destroys the block at the file's end. The inner table may begin to refuse writes during a sync. */
+static void before_own_segment_call(struct model *m, enum vfs_mem_call call, const char *path)
+{
+    const uint64_t size = vfs_mem_file_used(m->rig.vfs, path), shared = size % VFS_MEM_BLOCK_BYTES;
+    m->counts.own_segments += call == VFS_MEM_CREATE;
+    m->counts.own_holes += call == VFS_MEM_PUNCH;
+    if (call == VFS_MEM_WRITE && m->calls + 1 == m->cut_at && shared)
+        vfs_mem_damage(m->rig.vfs, path, DAMAGE_GARBAGE, size - shared, shared);
+    if (call == VFS_MEM_SYNC && m->has_fault && one_in(m, 3)) {
+        table_mem_hold(m->rig.inner, true);
+        m->counts.late_refusals++;
+    }
+}
+
 static void before_call(void *arg, enum vfs_mem_call call, const char *path)
 {
     struct model *m = arg;
     if (m->is_checking)
         return;
+    if (text_starts(path, OWN_PREFIX))
+        before_own_segment_call(m, call, path);
     system_call(m, call == VFS_MEM_LINK ? 2 : m->busy == COLLECT ? 8 : 40);
     m->counts.holes += call == VFS_MEM_PUNCH;
     if (call != VFS_MEM_RENAME || !text_starts(path, LOG_PREFIX) || !vfs_mem_file_used(m->rig.vfs, path))
@@ -320,13 +338,14 @@ void model_collect_all(struct model *m)
     m->busy = busy;
 }
 
-/* Each round has an empty entry, because the index stores the first sweeps only with a batch. */
+/* Each round has an empty entry, because the index stores the first sweeps only with a batch. A sweep may close
+ * an own segment, whose first sweep takes one more round. */
 void model_settle(struct model *m)
 {
     m->busy = ALL;
     ARRAY_FOR_EACH(struct model_view, v, m->views, MODEL_VIEWS)
         view_end(m, v);
-    for (unsigned round = 0; round < SETTLING_ROUNDS; round++) {
+    for (unsigned round = 0; round < SETTLING_ROUNDS + m->has_passes; round++) {
         add_entry(m, blob_new(BYTES_EMPTY));
         commit(m);
         while (m->applied < m->n_entries && !m->failure)

@@ -1,5 +1,5 @@
-/* The model of P113 to P115. Random operations run on a real log and an extent table, and on a plain table in memory.
- * Both tables must always have the same rows.
+/* The model of P113 to P115 and P130. Random operations run on a real log and an extent table, and on a plain table in
+ * memory. Both tables must always have the same rows.
  *
  * Each operation belongs to a *thread* of the daemon. Before a system call, the other threads may run some operations.
  * A *cut* ends the process at a chosen system call; a flush of the inner table counts as two calls. */
@@ -15,6 +15,7 @@ enum model_end { MODEL_KILL, MODEL_POWER_CUT, MODEL_COPY /* A power cut, and a c
 struct model_counts {
     uint64_t extent_bytes, holes, reuses;
     uint64_t saves_in_sweeps, compactions_in_links;
+    uint64_t own_segments, own_holes, late_refusals;
 };
 
 /* A snapshot or an iterator that is held across operations. Index 0 is of the extent table, 1 of the plain table. */
@@ -26,6 +27,7 @@ struct model_view {
 struct model {
     struct prng draws; /* Decides the operations. */
     struct prng luck;  /* Decides what a cut loses. The user may replace it. */
+    bool has_passes;   /* Most saves write as a pass does. The user may set it. */
     struct extent_rig rig;
     struct table *plain;
     struct raft_entry *entries; /* The group's log, from index 1. */

@@ -100,6 +100,14 @@ enum rgkv_err rig_save(struct extent_rig *r, const struct raft_entry *entries, u
     return err;
 }
 
+enum rgkv_err rig_receive(struct extent_rig *r, const struct raft_entry *entries, unsigned n)
+{
+    extent_table_allow_own_segments(r->table, true);
+    enum rgkv_err err = rig_apply(r->table, entries, n);
+    extent_table_allow_own_segments(r->table, false);
+    return err;
+}
+
 uint64_t rig_extent_bytes(struct table *t, struct bytes from, struct bytes to)
 {
     struct table *inner = extent_table_inner(t);

@@ -7,7 +7,7 @@
 #include "store/wal/wal.h"
 #include "tests/sim/vfs_mem.h"
 
-#define RIG_SMALL_SIZES ((struct extent_sizes){128, 1, 1, VFS_MEM_BLOCK_BYTES})
+#define RIG_SMALL_SIZES ((struct extent_sizes){128, 1, 1, VFS_MEM_BLOCK_BYTES, 4096, 4})
 #define RIG_ROWS_END bytes_str(EXTENT_INDEX_KEYS) /* A range that ends here counts no dead extents. */
 
 struct extent_rig {
@@ -36,6 +36,8 @@ MUST_USE enum rgkv_err rig_commit(struct extent_rig *r, const struct raft_entry 
 /* Writes the changes of the entries, and the last index as the row `applied`, in one batch. */
 MUST_USE enum rgkv_err rig_apply(struct table *t, const struct raft_entry *entries, unsigned n);
 MUST_USE enum rgkv_err rig_save(struct extent_rig *r, const struct raft_entry *entries, unsigned n); /* Offers, too. */
+/* As rig_apply(), with own segments, as a pass writes. The log need not have the entries. */
+MUST_USE enum rgkv_err rig_receive(struct extent_rig *r, const struct raft_entry *entries, unsigned n);
 uint64_t rig_extent_bytes(struct table *t, struct bytes from, struct bytes to); /* The extents' part of range_bytes. */
 enum rgkv_err rig_flush_memory(struct table *inner);                            /* For a table_mem. */
 

@@ -10,8 +10,16 @@
 #define CUT_CALLS 250u /* The length of a run in which each call is cut. */
 #define RECOVERIES 4u  /* The number of recoveries in which each call is cut. */
 #define STEPS_AFTER_CUT 10u
+#define FIRST_RUN_WITH_PASSES 1000u
 
 static struct prng stream(const struct sim *s, uint64_t number) { return sim_stream(s, "extents", number); }
+
+static struct model *model_of_run(const struct sim *s, unsigned run)
+{
+    struct model *m = extent_model_new(stream(s, run));
+    m->has_passes = run >= FIRST_RUN_WITH_PASSES;
+    return m;
+}
 
 static void restart(struct model *m, enum model_end how)
 {
@@ -74,7 +82,7 @@ static void random_faults(struct sim *s)
 {
     struct model_counts all = {0};
     for (unsigned run = 0; run < RANDOM_RUNS && !s->failed; run++) {
-        const struct model_counts c = random_run(s, extent_model_new(stream(s, run)), run);
+        const struct model_counts c = random_run(s, model_of_run(s, run), run);
         check(s, c.extent_bytes && c.holes, "each run makes extents and holes");
         all.reuses += c.reuses;
         all.saves_in_sweeps += c.saves_in_sweeps;
@@ -83,13 +91,26 @@ static void random_faults(struct sim *s)
     check(s, all.reuses && all.saves_in_sweeps && all.compactions_in_links, "segments are reused, and threads overlap");
 }
 
+static void random_faults_in_passes(struct sim *s)
+{
+    uint64_t late_refusals = 0;
+    for (unsigned run = FIRST_RUN_WITH_PASSES; run < FIRST_RUN_WITH_PASSES + RANDOM_RUNS && !s->failed; run++) {
+        const struct model_counts c = random_run(s, model_of_run(s, run), run);
+        check(s, c.own_segments && c.own_holes, "each run makes own segments, and holes in them");
+        late_refusals += c.late_refusals;
+    }
+    check(s, late_refusals, "a batch is refused after a sync");
+}
+
+/* Own segments need no hard links. */
 static void plain_file_systems(struct sim *s)
 {
     for (unsigned run = 0; run < 2; run++) {
-        struct model *m = extent_model_new(stream(s, run));
+        struct model *m = model_of_run(s, run);
         vfs_mem_lack(m->rig.vfs, run ? VFS_MEM_LINK : VFS_MEM_PUNCH);
+        m->has_passes = !run;
         const struct model_counts c = random_run(s, m, run);
-        check(s, !c.extent_bytes && c.reuses, "all rows are stored whole, and segments are reused");
+        check(s, !c.extent_bytes && !c.own_segments && c.reuses, "all rows are stored whole, and segments are reused");
     }
 }
 
@@ -98,7 +119,7 @@ static void plain_file_systems(struct sim *s)
 /* All runs with one number are equal up to their cut. */
 static struct model *run_until_cut(struct sim *s, unsigned run, uint64_t call, enum model_end how)
 {
-    struct model *m = extent_model_new(stream(s, run));
+    struct model *m = model_of_run(s, run);
     m->luck = stream(s, call << 32 | how);
     m->cut_at = call;
     model_start(m);
@@ -108,12 +129,12 @@ static struct model *run_until_cut(struct sim *s, unsigned run, uint64_t call, e
     return m;
 }
 
-/* Returns the first run that frees extents within its CUT_CALLS calls. */
-static unsigned eventful_run(struct sim *s)
+/* Returns the first run from `first` on that frees extents within its CUT_CALLS calls. */
+static unsigned eventful_run(struct sim *s, unsigned first)
 {
-    for (unsigned run = 0; run < 100; run++) {
+    for (unsigned run = first; run < first + 100; run++) {
         struct model *m = run_until_cut(s, run, CUT_CALLS, MODEL_KILL);
-        bool is_eventful = m->failure || m->counts.holes >= 10;
+        bool is_eventful = m->failure || (m->has_passes ? m->counts.own_holes >= 4 : m->counts.holes >= 10);
         extent_model_free(m);
         if (is_eventful)
             return run;
@@ -130,9 +151,8 @@ static void go_on(struct sim *s, struct model *m, uint64_t call)
     finish(s, m, "cut at call", call);
 }
 
-static void cut_each_call(struct sim *s)
+static void cut_each_call(struct sim *s, unsigned run)
 {
-    unsigned run = eventful_run(s);
     for (uint64_t call = 1; call <= CUT_CALLS && !s->failed; call++)
         for (enum model_end how = MODEL_KILL; how <= MODEL_POWER_CUT; how++)
             go_on(s, run_until_cut(s, run, call, how), call);
@@ -151,15 +171,24 @@ static bool cut_recovery(struct sim *s, struct model *m, uint64_t call, enum mod
     return was_cut && !s->failed;
 }
 
-static void cut_each_call_of_recoveries(struct sim *s)
+static void cut_each_call_of_recoveries(struct sim *s, unsigned run)
 {
-    unsigned run = eventful_run(s);
     for (unsigned i = 0; i < RECOVERIES; i++) {
         uint64_t first_cut = 1 + draw(s, CUT_CALLS);
         enum model_end first = i & 1 ? MODEL_KILL : MODEL_POWER_CUT, second = i & 2 ? MODEL_KILL : MODEL_POWER_CUT;
         for (uint64_t call = 1; cut_recovery(s, run_until_cut(s, run, first_cut, first), call, second); call++)
             ;
     }
+}
+
+static void cut_saves(struct sim *s) { cut_each_call(s, eventful_run(s, 0)); }
+static void cut_recoveries(struct sim *s) { cut_each_call_of_recoveries(s, eventful_run(s, 0)); }
+
+static void cut_passes(struct sim *s)
+{
+    unsigned run = eventful_run(s, FIRST_RUN_WITH_PASSES);
+    cut_each_call(s, run);
+    cut_each_call_of_recoveries(s, run);
 }
 
 /* ---- a table that has lost flushed rows (P120) ---- */
@@ -190,7 +219,7 @@ static enum rgkv_err start_with(const struct model *m, struct table *inner, uint
 static void older_tables(struct sim *s)
 {
     for (unsigned run = 0; run < 2 && !s->failed; run++) {
-        struct model *m = extent_model_new(stream(s, run));
+        struct model *m = model_of_run(s, run);
         model_start(m);
         if (run)
             work_and_settle(m);
@@ -210,9 +239,11 @@ static void older_tables(struct sim *s)
 
 const struct scenario scenarios_extents[] = {
     {"EX1", "extents through failed calls, crashes and copies", 3, -1, random_faults},
-    {"EX2", "extents through a crash or a power cut at each system call", 3, -1, cut_each_call},
-    {"EX3", "extents through a second crash at each system call of a recovery", 3, -1, cut_each_call_of_recoveries},
+    {"EX2", "extents through a crash or a power cut at each system call", 3, -1, cut_saves},
+    {"EX3", "extents through a second crash at each system call of a recovery", 3, -1, cut_recoveries},
     {"EX4", "a file system without holes or hard links gets no extents", 3, -1, plain_file_systems},
     {"EX5", "a start with a table that has lost flushed rows deletes no extent", 3, -1, older_tables},
+    {"EX6", "own segments through failed calls, crashes and copies", 3, -1, random_faults_in_passes},
+    {"EX7", "own segments through a crash or a power cut at each system call, also of a recovery", 3, -1, cut_passes},
     {0},
 };

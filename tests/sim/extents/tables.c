@@ -126,6 +126,16 @@ enum rgkv_err stored_save(struct sim *s, const struct sim_machine *m, struct sim
     return err;
 }
 
+enum rgkv_err stored_range_job(const struct sim_machine *m, struct range_job *j)
+{
+    if (!j->table->ops->unresolved || j->work != RANGE_REPLACE || machine_manifest_format(m) < FORMAT_MENDING)
+        return range_job_run(j);
+    extent_table_allow_own_segments(j->table, true);
+    enum rgkv_err err = range_job_run(j);
+    extent_table_allow_own_segments(j->table, false);
+    return err;
+}
+
 bool stored_collect(struct sim *s, const struct sim_machine *m, struct sim_stored *st, enum table_pressure pressure)
 {
     struct buf why = {0};

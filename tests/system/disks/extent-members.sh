@@ -56,4 +56,28 @@ echo 101 >"$work/a/.ctrl/leave"
 check "all shards move" wait_until 200 ctl settled
 check "the new group has extents" eventually in_extents "$twin/missed" 2 102
 check "and all files" diff -r "$twin" "$work/b/shared"
+
+# ---- A new member gets its data by a pass, and keeps the data in own segments (P130). ----
+
+members=$work/a/.ctrl/groups/102/members
+is_only_member() { [ "$(grep -o 'addr=[^ ]*' "$members")" = "addr=${node_addr[1]}" ]; }
+written_kib() { awk '$1 == "write_bytes:" { print int($2 / 1024) }' "/proc/${node_pid[1]}/io"; }
+own_kib() { extent_files 1 -name '8*' -printf '%k\n' | awk '{ sum += $1 } END { print sum + 0 }'; }
+own_is_below() { (($(own_kib) < $1)); }
+
+must store kept 8M
+must store deleted 24M
+must eventually in_extents "$twin/deleted" 2 102
+data_kib=$(du -sk --apparent-size "$twin" | cut -f 1) before=$(written_kib)
+echo "replace $(sed -n 's/ addr=.*//p' "$members") ${node_addr[1]}" >"$members"
+wait_until 200 is_only_member || die "node 1 does not replace the member"
+written=$(($(written_kib) - before)) held=$(own_kib)
+check "a new member has $held of $data_kib KiB in own segments" test $((held * 10)) -gt $((data_kib * 9))
+check "it has written them once: $written KiB" test "$written" -ge "$held" -a "$written" -lt $((data_kib * 3 / 2))
+before=$(written_kib)
+must on_both deleted rm
+check "a deleted file's space returns" wait_until 200 own_is_below $((held - 20 * 1024))
+written=$(($(written_kib) - before))
+check "without a rewrite of other data: $written KiB" test "$written" -lt 8192
+check "the other file is whole" cmp "$twin/kept" "$work/b/v/kept"
 done_testing

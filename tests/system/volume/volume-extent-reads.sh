@@ -103,6 +103,14 @@ check "the end of the connection ends them" wait_until 20 reads_no_extents
 node_start 1 --avoid-leading
 check "a new connection brings them back" wait_until 40 reads_extents
 
+members=$work/a/.ctrl/groups/101/members
+has_no_extents() { ! has_extents; }
+add_node_1() { echo "add ${node_addr[1]}" >"$members"; }
+echo "remove $(sed -n "s/ addr=${node_addr[1]} .*//p" "$members")" >"$members"
+{ wait_until 60 has_no_extents && wait_until 30 add_node_1; } || die "node 1 gets no new member"
+check "a new member has own segments (P130)" wait_until 60 compgen -G "$work/store/replicas/101-*/*/extents/8*.ext"
+check "and serves extent reads from them" wait_until 60 reads_extents
+
 check "reads go on while the disk hangs" wait_until 60 hang_in_a_read
 check "the mount is upgraded meanwhile" "${mount_env[@]}" "$rgkvfs" upgrade "$work/v"
 check "it still reads" reads_right v

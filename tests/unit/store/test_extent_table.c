@@ -85,7 +85,7 @@ static void log_and_save(struct buf *payload)
     buf_release(payload);
 }
 
-static void write_file(unsigned file, unsigned rows)
+static struct buf payload_of_file(unsigned file, unsigned rows)
 {
     struct buf payload = {0}, value = {0};
     for (unsigned row = 0; row < rows; row++) {
@@ -94,6 +94,12 @@ static void write_file(unsigned file, unsigned rows)
         rig_put_change(&payload, TABLE_PUT, rowkey_bytes(&key), buf_bytes(&value));
     }
     buf_release(&value);
+    return payload;
+}
+
+static void write_file(unsigned file, unsigned rows)
+{
+    struct buf payload = payload_of_file(file, rows);
     log_and_save(&payload);
 }
 
@@ -436,6 +442,65 @@ static void P114_readers_see_whole_files_beside_a_writer_and_the_collection(void
     assert_int_equal(count_rows(all_files(NULL)), 4 * FILE_ROWS);
 }
 
+/* ---- own segments ---- */
+
+static enum rgkv_err receive_file(unsigned file, unsigned rows)
+{
+    struct buf payload = payload_of_file(file, rows);
+    const struct raft_entry e = {.index = last_index, .payload = blob_new(buf_bytes(&payload))};
+    enum rgkv_err err = rig_receive(&rig, &e, 1);
+    blob_unref(e.payload);
+    buf_release(&payload);
+    return err;
+}
+
+static void P130_a_refused_batch_appends_nothing(void **state)
+{
+    must(receive_file(1, 4));
+    const uint64_t writes = vfs_mem_calls(rig.vfs, VFS_MEM_WRITE), syncs = vfs_mem_syncs(rig.vfs);
+    table_mem_hold(rig.inner, true);
+    assert_int_equal(receive_file(2, 4), RGKV_PENDING);
+    table_mem_hold(rig.inner, false);
+    table_mem_refuse(rig.inner, true);
+    assert_int_equal(receive_file(2, 4), RGKV_NO_SPACE);
+    table_mem_refuse(rig.inner, false);
+    must(receive_file(2, 4));
+    assert_int_equal(file_bytes(2), 4 * ROW_BYTES);
+    assert_int_equal(vfs_mem_calls(rig.vfs, VFS_MEM_WRITE) - writes, 4);
+    assert_int_equal(vfs_mem_syncs(rig.vfs) - syncs, 1);
+    assert_int_equal(count_links(), 1);
+}
+
+static void hold_at_a_write(void *arg, enum vfs_mem_call call, const char *path)
+{
+    if (call == VFS_MEM_WRITE)
+        table_mem_hold(rig.inner, true);
+}
+
+static void P130_a_batch_that_is_refused_after_its_append_is_then_stored_whole(void **state)
+{
+    vfs_mem_before_call(rig.vfs, hold_at_a_write, NULL);
+    assert_int_equal(receive_file(1, 4), RGKV_PENDING);
+    collect();
+    assert_int_equal(count_links(), 0);
+    table_mem_hold(rig.inner, false);
+    must(receive_file(1, 4));
+    vfs_mem_before_call(rig.vfs, NULL, NULL);
+    must(receive_file(2, 4));
+    assert_int_equal(file_bytes(1), 0);
+    assert_int_equal(file_bytes(2), 4 * ROW_BYTES);
+}
+
+static void P130_the_current_segment_is_freed_without_a_compaction_of_the_log(void **state)
+{
+    must(receive_file(1, 4));
+    assert_int_equal(count_links(), 1);
+    assert_int_equal(rig.table->ops->logged_live_bytes(rig.table), 0);
+    delete_file(1);
+    collect();
+    assert_int_equal(count_links(), 0);
+}
+
 #define MEMORY(name) cmocka_unit_test_setup_teardown(name, memory_setup, memory_teardown)
 #define DISK(name) cmocka_unit_test_setup_teardown(name, disk_setup, disk_teardown)
 
@@ -451,6 +516,9 @@ int main(void)
         MEMORY(P115_a_start_with_a_damaged_index_fails_and_removes_no_link),
         MEMORY(a_write_can_neither_change_the_index_nor_forge_a_reference),
         MEMORY(the_batches_of_a_collection_have_the_row_applied),
+        MEMORY(P130_a_refused_batch_appends_nothing),
+        MEMORY(P130_a_batch_that_is_refused_after_its_append_is_then_stored_whole),
+        MEMORY(P130_the_current_segment_is_freed_without_a_compaction_of_the_log),
         DISK(iter_now_does_not_wait_for_the_extents_of_a_deleted_range),
         DISK(P114_readers_see_whole_files_beside_a_writer_and_the_collection),
     };
