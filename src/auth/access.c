@@ -541,6 +541,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_VERIFY:
     case MSG_VERIFY_REPLY:
     case MSG_RETIRE:
+    case MSG_DELETE_TABLE:
     case MSG_TRIAL:
     case MSG_TRIAL_REPLY:
     case MSG_MEND:

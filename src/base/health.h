@@ -22,7 +22,9 @@ enum disk_flag {
     DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
     DISK_SHORTAGE = 1 << 4,   /* The node has lately lacked file descriptors or memory for the replica's files. */
     DISK_UNUSABLE = 1 << 5,   /* The errors stop the replica, and no bad block explains them: a new copy would fail. */
-    DISK_LOST_ENTRIES = 1 << 6, /* The log has lost entries, and has not caught up yet (P118). */
+    DISK_LOST_ENTRIES = 1 << 6,  /* The log has lost entries, and has not caught up yet (P118). */
+    DISK_LOG_ONLY = 1 << 7,      /* The member goes on without its table, so it cannot lead (P133). */
+    DISK_TABLE_DELETED = 1 << 8, /* The member has obeyed MSG_DELETE_TABLE. */
 };
 
 /* True for the errors of disk work that say nothing about the stored data (P122). */

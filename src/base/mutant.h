@@ -239,6 +239,11 @@
     X(bad_block_passes,      "P122: a block that stays unreadable never counts as damage")                       \
     X(shortage_blames_disk,  "P122: a lack of file descriptors counts as an error of the disk")                  \
     X(damage_never_doubted,  "P122: copies without a sound majority are never audited again")                    \
+    X(entries_not_supplied,  "P133: a log-only member keeps its entries from a candidate")                       \
+    X(halted_stays_silent,   "P133: a halted member never goes on with its log")                                 \
+    X(log_only_forgets,      "P133: a log-only member forgets its uncommitted entries")                          \
+    X(rescue_retires,        "P133: a member retires although the witnesses are no majority")                    \
+    X(rescue_unforced,       "P133: a table is deleted for room without --force")                                \
     X(unusable_disk_stays,   "P123: a machine with an unusable disk is not replaced while it reports")           \
     X(repair_unverified,     "P50: a damaged copy is deleted without a fresh verification of the others")        \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \

@@ -148,6 +148,7 @@ void view_start(struct client *c, struct request *r)
 {
     bool acknowledges = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_ACKNOWLEDGE;
     bool sets_growth = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_GROWTH;
+    bool forces_repair = r->kind == CLIENT_ADMIN && is_verify(r) && r->admin->verify.action == VERIFY_FORCE_REPAIR;
     if (r->kind == CLIENT_READ && ctrl_read_shows_directories(r->read, r->number) && c->view.format < FORMAT_MACHINES) {
         if (!c->has_view) {
             view_wait(c, r, UINT64_MAX);
@@ -169,6 +170,8 @@ void view_start(struct client *c, struct request *r)
         refuse_for_format(c, r, VERIFY_NEEDS_UPGRADE);
     else if (needs_snapshots(r) && c->view.format < FORMAT_SNAPSHOTS)
         refuse_for_format(c, r, SNAPSHOTS_NEED_UPGRADE);
+    else if (forces_repair && c->view.format < FORMAT_MENDING)
+        refuse_for_format(c, r, FORMAT_NEEDED("this needs", FORMAT_MENDING));
     else if (acknowledges && c->view.format < FORMAT_RECOVERY)
         refuse_for_format(c, r, RECOVERY_NEEDS_UPGRADE);
     else if (is_for_machines(r) && c->view.format < FORMAT_MACHINES)

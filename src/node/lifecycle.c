@@ -5,6 +5,7 @@
  *     RUNNING, or OPENING with a marked table ──▶ REBUILDING ──▶ INSTALLING
  *     any of these but NEW ──▶ DELETING ──▶ DELETED
  *     a disk error ──▶ HALTING ──▶ REFUSED, and perhaps OPENING again (health/halt.h)
+ *     OPENING without the table ──▶ LOG_ONLY (health/log_only.h)
  */
 #include "node/lifecycle.h"
 
@@ -107,9 +108,12 @@ static void start_raft(struct node *n, struct replica *r, const struct wal_recov
         .relay_bytes_min = n->options.relay_bytes_min,
         .first = is_first_founder(r, w),
         .campaigns_last = n->options.avoid_leading,
+        .log_only = r->log_only.use != USE_LOG_AND_TABLE,
     };
     r->raft = raft_new(&options, &restored);
-    r->state = r->rebuild.phase == REBUILD_NONE ? REPLICA_RUNNING : REPLICA_REBUILDING;
+    r->state = options.log_only                   ? REPLICA_LOG_ONLY
+               : r->rebuild.phase == REBUILD_NONE ? REPLICA_RUNNING
+                                                  : REPLICA_REBUILDING;
     r->dirty = true;
 }
 
@@ -256,6 +260,22 @@ static void start(struct node *n, struct replica *r, const struct wal_recovered 
     node_report_soon(n);
 }
 
+/* The configuration was in the table. A member that never campaigns needs none, and is no survivor (P34). */
+static void start_log_only(struct node *n, struct replica *r, struct wal_recovered w)
+{
+    r->state = REPLICA_REFUSED;
+    lifecycle_end_recovery(n, r);
+    node_report_soon(n);
+    if (r->desc.old)
+        return;
+    node_event(n, "group %lu: member %lu goes on without its table: it votes and stores the log until it is replaced",
+               r->desc.gid, r->desc.member);
+    r->applied.index = w.compacted_index;
+    r->applied.term = w.compacted_term;
+    w.n_entries = MUTANT(log_only_forgets) ? 0 : w.n_entries;
+    start(n, r, &w);
+}
+
 static bool log_is_empty(const struct wal_recovered *w)
 {
     return w->n_entries == 0 && w->compacted_index == 0 && w->hard_state.term == 0;
@@ -287,6 +307,10 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     if (refuse_if_log_lost(r, w)) {
         node_report_soon(n);
         kv_free(i->kv);
+        return;
+    }
+    if (r->log_only.use != USE_LOG_AND_TABLE) {
+        start_log_only(n, r, *w);
         return;
     }
     enum rgkv_err err = open_table(n, r, i->kv);
@@ -330,6 +354,7 @@ static void open_files(struct node *n, struct replica *r)
     out_effect(&n->out, &(struct node_effect){.kind = NODE_OPEN_REPLICA,
                                               .replica = r->id,
                                               .descriptor = &r->desc,
+                                              .use = log_only_begin_opening(n, r),
                                               .cluster = n->manifest.cluster});
 }
 
@@ -362,6 +387,7 @@ static void finish_halt(struct node *n, struct replica *r)
                           .elections = r->elections,
                           .disk_bytes = r->disk_bytes,
                           .faults = r->faults,
+                          .log_only = r->log_only,
                           .mender = r->mender,
                           .halt = {.reopen_us = r->halt.may_pass ? n->now_us + pause_us : 0,
                                    .pause_us = pause_us,
@@ -477,7 +503,9 @@ void lifecycle_tick(struct node *n, struct replica *r)
         follow_log(n, r);
     if (replica_votes(r) && lifecycle_is_retiring(r))
         finish_retiring(n, r);
-    if (n->now_us >= lifecycle_deadline_us(n, r)) {
+    if (replica_votes(r) && log_only_must_reopen(n, r))
+        halt_to_reopen(n, r);
+    if (n->now_us >= lifecycle_deadline_us(n, r) || log_only_must_reopen(n, r)) {
         r->halt.reopen_us = r->halt.mend.since_us = 0;
         open_files(n, r);
     }

@@ -135,7 +135,7 @@ enum node_effect_kind {
     NODE_SEND = 1,            /* addr, frames */
     NODE_REPLY,               /* conn, frames */
     NODE_SAVE_MANIFEST,       /* manifest: replace it atomically and durably */
-    NODE_OPEN_REPLICA,        /* replica, descriptor, cluster: open or create its log and table. After a halt it comes again, and
+    NODE_OPEN_REPLICA,        /* replica, descriptor, cluster, use: open or create its log and table. After a halt it comes again, and
                                  what is still open is closed first */
     NODE_COMMIT,              /* replica, batch: taken, wal_batch_release it after wal_commit */
     NODE_SAVE,                /* replica, saving, offered: kv_saving_write it. What it borrows is there until NODE_SAVED */
@@ -168,6 +168,9 @@ enum node_effect_kind {
     NODE_STOPPED,
 };
 
+/* What NODE_OPEN_REPLICA opens. Without the table, the entries after the log's commit index are recovered (health/log_only.h). */
+enum replica_files_use { USE_LOG_AND_TABLE, USE_LOG_ONLY, USE_LOG_DELETE_TABLE };
+
 struct node_effect {
     enum node_effect_kind kind;
     const char *addr;
@@ -176,6 +179,7 @@ struct node_effect {
     uint32_t replica;
     const struct manifest *manifest;
     const struct manifest_replica *descriptor;
+    enum replica_files_use use;
     uint64_t cluster;
     struct wal_batch batch;   /* COMMIT: the outside's from here on */
     struct raft_fetch fetch;

@@ -18,6 +18,7 @@ static bool speaks_for_strangers(enum msg_kind kind)
     case MSG_CTRL_TEXT: case MSG_PULL: case MSG_PULL_REPLY: case MSG_NOTICE: case MSG_RECALL: case MSG_KIND_COUNT:
     case MSG_FS_SNAPSHOT: case MSG_FS_SNAPSHOT_REPLY: case MSG_VERIFY: case MSG_VERIFY_REPLY: case MSG_RETIRE:
     case MSG_RANGE_WIDE_REPLY:
+    case MSG_DELETE_TABLE:
     case MSG_IDENTITY: case MSG_RANGE: case MSG_RANGE_REPLY: case MSG_ROOM: case MSG_TRIAL: case MSG_TRIAL_REPLY:
     case MSG_MEND: case MSG_MEND_REPLY:
         return false;
@@ -53,7 +54,7 @@ static bool speaks_for_itself(const struct node *n, const struct replica *r, uin
            (MUTANT(tag_proves_peer) && boot_epoch_of(n, known));
 }
 
-static struct replica *addressed(struct node *n, uint64_t peer, const struct msg_envelope *e)
+static struct replica *addressed_voter(struct node *n, uint64_t peer, const struct msg_envelope *e)
 {
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];
@@ -65,6 +66,25 @@ static struct replica *addressed(struct node *n, uint64_t peer, const struct msg
     }
     n->dropped++;
     return NULL;
+}
+
+/* A log-only member takes only the messages of raft itself. */
+static struct replica *addressed(struct node *n, uint64_t peer, const struct msg_envelope *e)
+{
+    struct replica *r = addressed_voter(n, peer, e);
+    return r && replica_uses_table(r) ? r : NULL;
+}
+
+/* A log-only member may have no configuration and no view that name the sender's node. The sender must then have the
+ * newest boot epoch of some node (P33). */
+static bool admits_sender(struct node *n, const struct replica *r, uint64_t conn, const struct msg_raft *m)
+{
+    uint64_t node = replica_member_node(n, r, m->envelope.from);
+    bool must_search = !node && r->state == REPLICA_LOG_ONLY;
+    for (unsigned i = 0; must_search && i < n->manifest.n_epochs; i++)
+        if (boot_epoch_has_tag(n, n->manifest.epochs[i].node, m->epoch_tag))
+            return true;
+    return boot_epoch_admit(n, node, conn, m->epoch_tag) && !must_search;
 }
 
 static void note_sender(struct node *n, struct replica *r, const struct node_input *i, const struct msg_raft *m)
@@ -83,10 +103,13 @@ static void note_sender(struct node *n, struct replica *r, const struct node_inp
 
 static void receive_raft(struct node *n, const struct node_input *i, const struct msg_raft *m)
 {
-    struct replica *r = addressed(n, i->peer, &m->envelope);
+    struct replica *r = addressed_voter(n, i->peer, &m->envelope);
+    struct replica *silent = r ? NULL : node_member(n, m->envelope.gid, m->envelope.incarnation, m->envelope.to);
+    if (silent)
+        log_only_heard(n, silent, m->message.kind);
     if (!r || m->envelope.from != m->message.from || m->envelope.to != m->message.to)
         return;
-    if (!boot_epoch_admit(n, replica_member_node(n, r, m->envelope.from), i->conn, m->epoch_tag))
+    if (!admits_sender(n, r, i->conn, m))
         return;
     if (m->message.kind != RAFT_RELAYED) /* Relays send irregularly: tracking them would make them look sick. */
         note_sender(n, r, i, m);
@@ -103,7 +126,7 @@ static void receive_raft(struct node *n, const struct node_input *i, const struc
 static struct replica *accepting(struct node *n, uint64_t peer, const struct msg_envelope *e,
                                  const struct raft_message *header)
 {
-    struct replica *r = addressed(n, peer, e);
+    struct replica *r = addressed_voter(n, peer, e);
     if (!r || header->kind != RAFT_SNAPSHOT || header->from != e->from || header->to != e->to)
         return NULL;
     replica_step(n, r, &(struct raft_input){.kind = RAFT_RECEIVED, .message = header});
@@ -212,6 +235,10 @@ void receive_message(struct node *n, const struct node_input *i)
     case MSG_RETIRE:
         if ((r = node_member(n, m->retire.gid, m->retire.incarnation, m->retire.member)))
             lifecycle_retire(n, r);
+        break;
+    case MSG_DELETE_TABLE:
+        if ((r = node_member(n, m->retire.gid, m->retire.incarnation, m->retire.member)))
+            log_only_delete_table(n, r);
         break;
     case MSG_BOOT_EPOCHS: identity_receive_epochs(n, i); break;
     case MSG_IDENTITY: identity_receive(n, i->conn, m); break;

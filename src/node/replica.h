@@ -28,6 +28,7 @@
 #include "node/health/disk_watch.h"
 #include "node/health/halt.h"
 #include "node/health/leadership.h"
+#include "node/health/log_only.h"
 #include "node/health/member_health.h"
 #include "node/health/mend_supply.h"
 #include "node/health/mender.h"
@@ -63,6 +64,7 @@ enum replica_state {
     REPLICA_SAVING, /* It is open, and waits until the manifest no longer calls it blank. */
     REPLICA_RUNNING,
     REPLICA_REBUILDING, /* Its table is being replaced in place. It has no state machine, and only votes (P63). */
+    REPLICA_LOG_ONLY,   /* It has no table and no state machine. It votes and takes entries (P133). */
     REPLICA_INSTALLING,
     REPLICA_HALTING, /* It has met a disk error, and waits for the end of its disk jobs (P87). */
     REPLICA_DELETING,
@@ -110,6 +112,7 @@ struct replica {
     struct halt halt;
     struct mender mender;
     struct mend_supply *supplies;
+    struct log_only log_only;
     struct member_healths healths;
     struct leadership leadership;
     struct trial trial;
@@ -181,9 +184,13 @@ struct buf *replica_out_to(struct node *n, const struct replica *r, uint64_t mem
 /* Replies to a request for keys. NOT_LEADER comes with a hint, unless `r` is NULL. */
 void replica_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err);
 
-static inline bool replica_votes(const struct replica *r) /* True if its raft takes inputs. */
+static inline bool replica_uses_table(const struct replica *r)
 {
     return r->state == REPLICA_RUNNING || r->state == REPLICA_REBUILDING;
+}
+static inline bool replica_votes(const struct replica *r) /* True if its raft takes inputs. */
+{
+    return replica_uses_table(r) || r->state == REPLICA_LOG_ONLY;
 }
 bool replica_is_leader(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */

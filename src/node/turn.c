@@ -43,7 +43,8 @@ bool turn_collect(struct node *n, struct replica *r)
     raft_collect(r->raft, &ready);
     bool snapshot_accepted = ready.snapshot_accepted;
     pipeline_take(n, r, &ready);
-    apply_enqueue(r, &ready);
+    if (r->state != REPLICA_LOG_ONLY)
+        apply_enqueue(r, &ready);
     reads_confirm(&r->reads, &ready);
     uint64_t peers[MEMBERS_MAX];
     unsigned n_peers = ready.n_snapshot_peers;
@@ -55,7 +56,9 @@ bool turn_collect(struct node *n, struct replica *r)
     if (ready.role_changed)
         role_changed(n, r);
     pipeline_commit(n, r);
-    if (r->state == REPLICA_REBUILDING)
+    if (r->state == REPLICA_LOG_ONLY)
+        log_only_collected(n, r);
+    if (r->state == REPLICA_REBUILDING || r->state == REPLICA_LOG_ONLY)
         return snapshot_accepted;
     turn_serve_reads(n, r);
     for (unsigned i = 0; i < n_peers; i++)

@@ -84,13 +84,13 @@ void raft_fetch_done(struct raft *r, struct raft_peer *p)
 void raft_fetch_answered(struct raft *r, const struct raft_input *input)
 {
     struct raft_fetched *f = place_of(r, input->peer);
-    if (r->role != RAFT_LEADER || !f || f->asked != input->log_index)
+    if ((r->role != RAFT_LEADER && !r->options.log_only) || !f || f->asked != input->log_index)
         return;
     f->asked = 0;
     entries_drop(f);
     const struct raft_peer *p = raft_peer(r, input->peer);
     if (input->n_entries == 0) {
-        if (p && p->next == input->log_index && p->next > r->kept_index)
+        if (r->role == RAFT_LEADER && p && p->next == input->log_index && p->next > r->kept_index)
             r->kept_index = r->log.base_index;
         return;
     }

@@ -39,8 +39,13 @@ static void log_truncate(struct raft *r, uint64_t from)
     r->persisted = MIN(r->persisted, from - 1);
 }
 
-/* False: the message contradicts what is committed here, or what this very leader has said before. */
-static bool entries_take(struct raft *r, const struct raft_message *m)
+bool raft_entries_conflict(const struct raft *r, const struct raft_message *m)
+{
+    unsigned held = entries_held(r, m);
+    return held < m->n_entries && m->entries[held].index <= raft_log_last(&r->log);
+}
+
+bool raft_entries_take(struct raft *r, const struct raft_message *m)
 {
     unsigned held = entries_held(r, m);
     if (held == m->n_entries)
@@ -72,6 +77,8 @@ static bool base_matches(const struct raft *r, const struct raft_message *m)
     return m->entries[base - m->log_index - 1].term == r->log.base_term;
 }
 
+bool raft_entries_continue_log(const struct raft *r, const struct raft_message *m) { return base_matches(r, m) && previous_matches(r, m); }
+
 void raft_receive_append(struct raft *r, const struct raft_message *m)
 {
     raft_follow(r, m->from);
@@ -90,7 +97,7 @@ void raft_append_take(struct raft *r, const struct raft_message *m)
         append_refuse(r, m);
         return;
     }
-    if (!entries_take(r, m)) {
+    if (!raft_entries_take(r, m)) {
         r->ignored++;
         return;
     }
@@ -125,8 +132,9 @@ void raft_receive_snapshot(struct raft *r, const struct raft_message *m)
     raft_follow(r, m->from);
     if (raft_mark_refuses(r, m))
         return;
-    r->snapshot_accepted = raft_wants_snapshot(r, m->log_index, m->log_term);
-    if (r->snapshot_accepted)
+    bool is_news = raft_wants_snapshot(r, m->log_index, m->log_term);
+    r->snapshot_accepted = is_news && !r->options.log_only;
+    if (is_news)
         return;
     if (raft_term_at(r, m->log_index) == m->log_term)
         raft_commit_to(r, m->log_index); /* snapshots are of committed entries only */

@@ -28,6 +28,7 @@
 #include "raft/chain.h"
 #include "raft/raft.h"
 #include "raft/relay.h"
+#include "raft/supply.h"
 
 #define NUMBER_MAX (UINT64_C(1) << 62)     /* no honest term or index comes near: beyond is nonsense */
 #define TERMS_AHEAD_MAX (UINT64_C(1) << 32) /* no honest term is so far ahead of ours: one believed could be the last there is */
@@ -185,6 +186,7 @@ struct raft {
     struct raft_reads reads;
     struct chain chain;
     struct relay_order relay_order;
+    struct supply supply;
 
     struct raft_outbox out, out_after_sync;
     bool sync_wanted;            /* out_after_sync holds a promise not known to be durable */
@@ -249,6 +251,10 @@ void raft_receive(struct raft *r, const struct raft_message *m);
 /* follower.c */
 void raft_receive_append(struct raft *r, const struct raft_message *m);
 void raft_append_take(struct raft *r, const struct raft_message *m); /* The same, but no sign of the leader's life. */
+bool raft_entries_continue_log(const struct raft *r, const struct raft_message *m); /* The log has the entry before them. */
+bool raft_entries_conflict(const struct raft *r, const struct raft_message *m);     /* Taking them truncates the log. */
+/* False: the message contradicts what is committed here, or what this term's leader has said before. */
+bool raft_entries_take(struct raft *r, const struct raft_message *m);
 void raft_receive_heartbeat(struct raft *r, const struct raft_message *m);
 void raft_receive_snapshot(struct raft *r, const struct raft_message *m);
 void raft_snapshot_installed(struct raft *r, const struct raft_input *input);

@@ -183,7 +183,7 @@ static bool was_voter_before_newest(const struct raft *r)
  * knows more than they do. Its own vote does not count. */
 bool raft_may_campaign(const struct raft *r)
 {
-    if ((r->mark_index && !MUTANT(marked_leads)) || (raft_lacks_entries(r) && !MUTANT(loser_campaigns)))
+    if (r->options.log_only || (r->mark_index && !MUTANT(marked_leads)) || (raft_lacks_entries(r) && !MUTANT(loser_campaigns)))
         return false;
     return raft_is_voter(r, r->options.id) || (r->config_index > r->hard.commit && was_voter_before_newest(r));
 }

@@ -145,6 +145,12 @@ static void receive_current(struct raft *r, const struct raft_message *m)
     case RAFT_RELAYED:
         relay_receive_entries(r, m);
         break;
+    case RAFT_SUPPLY:
+        supply_receive(r, m);
+        break;
+    case RAFT_SUPPLY_WANTED:
+        supply_receive_request(r, m);
+        break;
     }
 }
 

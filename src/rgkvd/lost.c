@@ -95,7 +95,10 @@ static void print_replica(const char *log_dir, const struct manifest_replica *r,
     struct tm parts;
     if (at && localtime_r(&at, &parts))
         strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &parts);
-    if (r->rebuilding)
+    if (r->table_deleted)
+        buf_printf(out, "  group %-10lu was being repaired: this node has NO WHOLE COPY, and cannot continue it\n",
+                   r->gid);
+    else if (r->rebuilding)
         buf_printf(out, "  group %-10lu was catching up: this node has NO WHOLE COPY, and cannot continue it\n",
                    r->gid);
     else if (r->gid)
@@ -114,7 +117,7 @@ static void print_consequences(struct vfs *v, const struct options *o, const str
         char log_dir[VFS_PATH_BYTES];
         snprintf(log_dir, sizeof(log_dir), "%s/replicas/%lu-%lu-%lu/wal", o->data, r->gid, r->incarnation, r->member);
         print_replica(log_dir, r, out);
-        if (!r->rebuilding)
+        if (!r->rebuilding && !r->table_deleted)
             print_position(v, log_dir, &(struct wal_identity){m->cluster, r->gid, r->incarnation, r->member}, out);
     }
     buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "

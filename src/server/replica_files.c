@@ -224,6 +224,21 @@ enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *
     return RGKV_OK;
 }
 
+enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_tables, struct wal_recovered *ret_recovered, struct buf *why)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, f->dir, "wal");
+    struct wal_options options = {.segment_bytes = f->segment_bytes, .must_exist = true, .spares = f->spares, .must_have_seal = f->sealed};
+    enum rgkv_err err = deletes_tables ? vfs_explain(f->vfs, remove_strays(f->vfs, f->dir, other_table, ""), why) : RGKV_OK;
+    err = err ? err : wal_open_without_table(f->vfs, path, &f->identity, options, &f->wal, ret_recovered, why);
+    if (!err)
+        wal_seal(f->wal);
+    if (err != RGKV_NOT_FOUND)
+        return err;
+    *ret_recovered = (struct wal_recovered){.created = true};
+    return RGKV_OK;
+}
+
 void replica_files_close(struct replica_files *f)
 {
     if (f->wal) {

@@ -45,6 +45,9 @@ MUST_USE enum rgkv_err replica_files_prepare(struct vfs *v, const char *dir, str
 /* A log that is missing and was not blank is told as created, and nothing is opened or made in its place: else the next start would take
  * what was made for the log that was lost (P1). DAMAGED: no data was deleted (P120). */
 MUST_USE enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *ret_recovered, struct buf *why);
+/* The same without a table (P133). No table is touched, unless `deletes_tables`: then all go first, even if the log is damaged. */
+MUST_USE enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_tables, struct wal_recovered *ret_recovered,
+                                              struct buf *why);
 void replica_files_close(struct replica_files *f);
 /* Closes, and removes all. One that is gone already is OK. */
 MUST_USE enum rgkv_err replica_files_delete(struct replica_files *f, struct buf *why);

@@ -51,6 +51,7 @@ struct job {
     struct store *store;
     const struct row *row;
     struct wal_batch batch;
+    enum replica_files_use use;
     uint64_t index, term, number;
     struct raft_fetch fetch;
     struct wal_range range;
@@ -96,6 +97,8 @@ static void open_machine(struct job *j)
 static enum rgkv_err open_work(struct job *j)
 {
     replica_files_close(&j->store->files); /* After a halt. */
+    if (j->use != USE_LOG_AND_TABLE)
+        return replica_files_open_log(&j->store->files, j->use == USE_LOG_DELETE_TABLE, &j->recovered, &j->why);
     enum rgkv_err err = replica_files_open(&j->store->files, &j->recovered, &j->why);
     if (!err)
         open_machine(j);
@@ -547,7 +550,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
-                      .range_job = e->range_job, .mend_job = e->mend_job, .fetches = e->fetches, .offered = e->offered,
+                      .range_job = e->range_job, .mend_job = e->mend_job, .fetches = e->fetches, .offered = e->offered, .use = e->use,
                       .n_offered = s->format >= FORMAT_EXTENTS ? e->n_offered : 0};
     job.allows_own_segments = s->format >= FORMAT_MENDING;
     if (e->kind == NODE_COMMIT)

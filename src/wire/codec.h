@@ -32,5 +32,6 @@ extern const struct codec codec_found_ask, codec_found_state, codec_found, codec
 extern const struct codec codec_fs_snapshot, codec_fs_snapshot_reply;                       /* codec_fs_snapshot.c */
 extern const struct codec codec_trial, codec_trial_reply, codec_mend, codec_mend_reply;     /* codec_raft.c */
 extern const struct codec codec_verify, codec_verify_reply, codec_retire;                   /* codec_verify.c */
+extern const struct codec codec_delete_table;                                               /* codec_verify.c */
 
 #endif

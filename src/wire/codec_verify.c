@@ -98,6 +98,14 @@ const struct codec codec_retire = {
     .decode = retire_decode,
 };
 
+const struct codec codec_delete_table = {
+    .name = "DELETE_TABLE",
+    .struct_bytes = sizeof(struct msg_retire),
+    .shape = {.numbers = 3},
+    .encode = retire_encode,
+    .decode = retire_decode,
+};
+
 /* ---- struct verify_command, as rows of one number ---- */
 
 #define COMMAND_NUMBERS 8u
@@ -127,7 +135,7 @@ void put_verify_command(struct body_out *o, unsigned table, const struct verify_
 
 void take_verify_command(struct body_in *in, unsigned table, struct verify_command *c)
 {
-    c->action = in_range(in, take_row(in, table)[0], VERIFY_START, VERIFY_CHECKED);
+    c->action = in_range(in, take_row(in, table)[0], VERIFY_START, VERIFY_FORCE_REPAIR);
     c->wall_s = take_row(in, table)[0];
     c->rate = take_row(in, table)[0];
     c->run = take_row(in, table)[0];

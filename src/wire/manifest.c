@@ -15,7 +15,8 @@
 static const uint8_t magic[4] = {'R', 'G', 'K', 'M'};
 
 enum { TABLE_MEMBERS, TABLE_CONTROLLERS, TABLE_REPLICAS, TABLE_EPOCHS };
-enum { FLAG_BLANK = 1, FLAG_OLD = 2, FLAG_ALONE = 4, FLAG_REBUILDING = 8, FLAG_SEALED = 16, FLAG_SALVAGES = 32 };
+enum { FLAG_BLANK = 1, FLAG_OLD = 2, FLAG_ALONE = 4, FLAG_REBUILDING = 8, FLAG_SEALED = 16, FLAG_SALVAGES = 32, FLAG_LOG_ONLY = 64,
+       FLAG_TABLE_DELETED = 128 };
 
 #define TABLES                                                                                                    \
     [TABLE_MEMBERS] = {.columns = RAFT_MEMBER_COLUMNS, .rows_max = MEMBERS_MAX * (REPLICAS_MAX + 1)},             \
@@ -49,7 +50,8 @@ static void manifest_rows(const struct manifest *m, unsigned ret_rows[SHAPE_TABL
 static void put_replica(struct body_out *o, const struct manifest_replica *r)
 {
     uint32_t flags = (r->blank ? FLAG_BLANK : 0) | (r->old ? FLAG_OLD : 0) | (r->alone ? FLAG_ALONE : 0) |
-                     (r->rebuilding ? FLAG_REBUILDING : 0) | (r->sealed ? FLAG_SEALED : 0) | (r->salvages ? FLAG_SALVAGES : 0);
+                     (r->rebuilding ? FLAG_REBUILDING : 0) | (r->sealed ? FLAG_SEALED : 0) | (r->salvages ? FLAG_SALVAGES : 0) |
+                     (r->log_only ? FLAG_LOG_ONLY : 0) | (r->table_deleted ? FLAG_TABLE_DELETED : 0);
     ASSERT(r->founding.n <= MEMBERS_MAX);
     put_row(o, TABLE_REPLICAS, (uint64_t[]){r->gid, r->incarnation, r->member, pair_of(r->nshards, flags), r->founding.n});
     for (unsigned i = 0; i < r->founding.n; i++)
@@ -100,11 +102,14 @@ static void take_replica(struct body_in *in, uint32_t format, struct manifest_re
     r->incarnation = row[1];
     r->member = row[2];
     r->nshards = (uint32_t)row[3];
-    uint64_t last = format >= FORMAT_BAD_DISKS ? FLAG_SALVAGES : format >= FORMAT_LARGE ? FLAG_REBUILDING : format >= FORMAT_BOOT_EPOCHS ? FLAG_ALONE : FLAG_BLANK;
+    uint64_t last = format >= FORMAT_MENDING ? FLAG_TABLE_DELETED : format >= FORMAT_BAD_DISKS ? FLAG_SALVAGES :
+                    format >= FORMAT_LARGE ? FLAG_REBUILDING : format >= FORMAT_BOOT_EPOCHS ? FLAG_ALONE : FLAG_BLANK;
     uint64_t flags = in_range(in, row[3] >> 32, 0, 2 * last - 1);
     r->rebuilding = flags & FLAG_REBUILDING;
     r->sealed = flags & FLAG_SEALED;
     r->salvages = flags & FLAG_SALVAGES;
+    r->log_only = flags & FLAG_LOG_ONLY;
+    r->table_deleted = flags & FLAG_TABLE_DELETED;
     r->blank = flags & FLAG_BLANK;
     r->old = flags & FLAG_OLD;
     r->alone = flags & FLAG_ALONE;

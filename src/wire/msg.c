@@ -31,6 +31,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_VERIFY] = &codec_verify,
     [MSG_VERIFY_REPLY] = &codec_verify_reply,
     [MSG_RETIRE] = &codec_retire,
+    [MSG_DELETE_TABLE] = &codec_delete_table,
     [MSG_TRIAL] = &codec_trial,
     [MSG_TRIAL_REPLY] = &codec_trial_reply,
     [MSG_MEND] = &codec_mend,

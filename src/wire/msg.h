@@ -75,6 +75,7 @@ enum msg_kind {
     MSG_RANGE_WIDE_REPLY, /* a MSG_RANGE_REPLY with all words of its sets, since FORMAT_MENDING */
     MSG_MEND,           /* replica -> replica, since FORMAT_MENDING (node/health/mender.h) */
     MSG_MEND_REPLY,
+    MSG_DELETE_TABLE,   /* as MSG_RETIRE and with its fields, since FORMAT_MENDING: the member keeps its log and its vote (P133) */
     MSG_KIND_COUNT
 };
 
@@ -453,6 +454,8 @@ struct manifest_replica {
     bool rebuilding;              /* since FORMAT_LARGE: its table may be marked (P63). `rgkvd --lost` opens no table */
     bool sealed;                  /* since FORMAT_BAD_DISKS: its log has a seal, so a missing one is damage (P117) */
     bool salvages;                /* since FORMAT_BAD_DISKS, with `alone`: a damaged log is cut off (P119) */
+    bool log_only;                /* since FORMAT_MENDING: its table is not opened any more (P133) */
+    bool table_deleted;           /* since FORMAT_MENDING, with `log_only`: each opening deletes what is left of its table */
     struct raft_config founding;  /* n = 0: an empty learner */
 };
 struct manifest {

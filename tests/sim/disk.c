@@ -489,7 +489,20 @@ static void files_close(struct sim_stored *st)
     st->state_checked = 0;
 }
 
-static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct sim_stored *st)
+/* As replica_files_open_log. */
+static enum rgkv_err leave_table(struct sim *s, struct sim_machine *m, struct sim_stored *st, enum replica_files_use use)
+{
+    if (use == USE_LOG_DELETE_TABLE && !st->table_is_deleted) {
+        stored_remove_links(m, st);
+        cache_remove(st->table);
+        table_free(st->table);
+        st->table = table_new(s, m);
+        st->table_is_deleted = true;
+    }
+    return m->sickness.reads_fail || m->sickness.starved ? sickness_open_error(m, st) : RGKV_OK;
+}
+
+static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct sim_stored *st, enum replica_files_use use)
 {
     struct wal_recovered recovered = {0};
     struct buf why = {0};
@@ -499,13 +512,17 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
     struct wal_options options = {.segment_bytes = SIM_SEGMENT_BYTES, .must_exist = !st->blank, .spares = m->spares,
                                   .must_have_seal = st->sealed, .salvages = st->salvages,
                                   .wanted_after = node_applied_in(st->table), .places = stored_extents_begin(s, st)};
-    enum rgkv_err err = sickness_open_error(m, st);
+    bool has_table = use == USE_LOG_AND_TABLE;
+    if (has_table && st->table_is_deleted)
+        sim_fail(s, "%s opens the deleted table in %s", m->addr, dir);
+    enum rgkv_err err = has_table ? sickness_open_error(m, st) : leave_table(s, m, st, use);
     if (err)
         buf_printf(&why, "cannot open the table in %s: %s", dir, rgkv_err_sentence(err));
-    else
+    else if (has_table)
         err = stored_wrap(m, st, &why);
     if (!err)
-        err = wal_open(m->disk, dir, &id, &options, &st->wal, &recovered, &why);
+        err = has_table ? wal_open(m->disk, dir, &id, &options, &st->wal, &recovered, &why)
+                        : wal_open_without_table(m->disk, dir, &id, options, &st->wal, &recovered, &why);
     if (!err)
         wal_seal(st->wal);
     if (err == RGKV_NOT_FOUND) { /* as replica_files_open */
@@ -521,7 +538,8 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         return err;
     }
     m->hurt |= m->rot.there;
-    struct node_input in = {.kind = NODE_REPLICA_OPENED, .replica = st->replica, .err = err, .recovered = &recovered, .table = stored_table(st)};
+    struct node_input in = {.kind = NODE_REPLICA_OPENED, .replica = st->replica, .err = err, .recovered = &recovered,
+                            .table = has_table ? stored_table(st) : NULL};
     buf_put_u8(&why, 0);
     in.why = (const char *)why.data;
     machine_step(s, m, &in);
@@ -585,7 +603,7 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
             files_close(st);
             guard(s, m, st, st->table);
         }
-        in->err = open_replica(s, m, st);
+        in->err = open_replica(s, m, st, e->use);
         return false;
     case NODE_SNAPSHOT_DISCARD:
         table_free(st->table_new);

@@ -1,4 +1,5 @@
 /* One machine: a process that drives the node engine as the daemon does, with a clock of its own. */
+#include "base/disk_marks.h"
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/extents/tables.h"
@@ -301,6 +302,8 @@ void machine_tell_space(struct sim *s, struct sim_machine *m)
     reuse_sweep(s, m, &in);
     if (s->growth)
         growth_sim_limit_space(s, m, &in);
+    if (m->is_nearly_full)
+        in.disk_free = disk_low_water_bytes(in.disk_total) + 1;
     machine_step(s, m, &in);
 }
 

@@ -377,6 +377,8 @@ static void note_config(struct sim *s, const struct node_replica_info *i, const 
 {
     struct sim_config *c = config_of(&s->members, i->gid, i->incarnation);
     uint64_t index = raft_config_index(i->raft);
+    if (!raft_config(i->raft)->n) /* A log-only member may know none. */
+        return;
     if (index > st->commit || index < c->index || (index == c->index && c->config.n))
         return;
     if (index > c->index && c->config.wish > raft_config(i->raft)->wish)

@@ -208,7 +208,7 @@ void durable_check_promise(struct sim *s, const struct sim_machine *m, const str
     case RAFT_RELAYED: check_relayed(s, &msg->raft); break;
     case RAFT_APPEND: case RAFT_HEARTBEAT: case RAFT_RELAY_ORDER: durable_check_leads(s, m, &msg->raft.envelope, r); break;
     case RAFT_PRE_VOTE: case RAFT_PRE_VOTE_REPLY: case RAFT_SNAPSHOT: case RAFT_TIMEOUT_NOW:
-    case RAFT_SNAPSHOT_WANTED: case RAFT_COMMIT_WANTED: break;
+    case RAFT_SNAPSHOT_WANTED: case RAFT_COMMIT_WANTED: case RAFT_SUPPLY: case RAFT_SUPPLY_WANTED: break;
     }
     if (!fine)
         sim_fail(s, "group %" PRIu64 ", member %" PRIu64 " promised (message %d, term %" PRIu64 ", entry %" PRIu64

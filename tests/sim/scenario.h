@@ -36,7 +36,7 @@ struct scenario {
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
-extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_relay[], scenarios_reuse[];
+extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_rescue[], scenarios_relay[], scenarios_reuse[];
 extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[], scenarios_extents[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[], scenarios_bad_disks[];

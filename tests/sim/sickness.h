@@ -57,7 +57,8 @@ struct sickness { /* Of one machine. */
     bool ever;                                 /* The disk has had a sickness, so the process may end with an error. */
     uint64_t fetched_us[SICKNESS_CACHE_SLOTS]; /* By the hash of a key: when a slow read of it ends. 0: never. */
 };
-struct damage { /* Of one replica. */
+struct damage {       /* Of one replica. */
+    bool fails_scrub; /* Each verification finds a wrong checksum. */
     bool rows, table, log;
     char text[32];
 };

@@ -139,6 +139,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     struct sim_durable durable;
     uint64_t written_us;       /* Time of the log's last batch. */
     bool is_struck;            /* Its files have had a fault of bad_disks/. */
+    bool table_is_deleted;     /* By USE_LOG_DELETE_TABLE. `table` is an empty one. */
     uint64_t in_flight;        /* lowest index of the batch that was being written when the process ended */
     /* of the running process: */
     uint32_t replica;
@@ -198,6 +199,7 @@ struct sim_machine {
     struct sickness sickness;
     uint64_t paused_until_us;  /* SIGSTOP */
     uint64_t space_told_us;
+    bool is_nearly_full;       /* Its node sees room for writes, but none for a new copy. */
     uint64_t clock_zero_us, boot_us; /* its monotonic clock began elsewhere … */
     int64_t clock_ppm;               /* … and runs faster or slower */
 };

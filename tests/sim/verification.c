@@ -80,7 +80,7 @@ void verification_digest(struct sim *s, struct sim_machine *m, const struct node
 void verification_digested(struct sim *s, struct sim_machine *m, const struct sim_event *e)
 {
     enum rgkv_err err = (enum rgkv_err)e->from;
-    if (disk_stored(m, e->replica)->member == s->damaged_member)
+    if (disk_stored(m, e->replica)->member == s->damaged_member || disk_stored(m, e->replica)->damage.fails_scrub)
         err = RGKV_DAMAGED;
     machine_step(
         s, m,

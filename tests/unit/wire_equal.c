@@ -302,6 +302,7 @@ bool manifest_eq(const struct manifest *a, const struct manifest *b)
         eq = EQ(replicas[i].gid) && EQ(replicas[i].incarnation) && EQ(replicas[i].member) && EQ(replicas[i].nshards) &&
              EQ(replicas[i].blank) && EQ(replicas[i].old) && EQ(replicas[i].alone) && EQ(replicas[i].founding.n) &&
              EQ(replicas[i].rebuilding) && EQ(replicas[i].sealed) && EQ(replicas[i].salvages) &&
+             EQ(replicas[i].log_only) && EQ(replicas[i].table_deleted) &&
              raft_members_eq(a->replicas[i].founding.members, b->replicas[i].founding.members, a->replicas[i].founding.n);
     return eq && EQ(n_epochs) && starts_eq(a->epochs, b->epochs, a->n_epochs);
 }
@@ -357,7 +358,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_IDENTITY:
         return EQ(identity.step) && starts_eq(&a->identity.holder, &b->identity.holder, 1) &&
                starts_eq(&a->identity.claimant, &b->identity.claimant, 1);
-    case MSG_RETIRE: return EQ(retire.gid) && EQ(retire.incarnation) && EQ(retire.member);
+    case MSG_RETIRE: case MSG_DELETE_TABLE: return EQ(retire.gid) && EQ(retire.incarnation) && EQ(retire.member);
     case MSG_KIND_COUNT: break;
     }
     return false;

@@ -392,7 +392,7 @@ static void random_verify_command(struct prng *p, struct ctrl_command *c)
     if (!ctrl_op_verify(c->op))
         return;
     c->n_gids = 0;
-    *v = (struct verify_command){.action = prng_between(p, VERIFY_START, VERIFY_CHECKED), .wall_s = random_number(p), .rate = random_number(p),
+    *v = (struct verify_command){.action = prng_between(p, VERIFY_START, VERIFY_FORCE_REPAIR), .wall_s = random_number(p), .rate = random_number(p),
                                  .run = random_number(p), .gid = random_number(p), .first = random_u32(p), .count = random_u32(p)};
     for (unsigned n = random_count(p, VERIFY_VERDICTS_MAX); v->n_verdicts < n;)
         v->verdicts[v->n_verdicts++] = (struct verify_verdict){random_number(p), prng_below(p, FAULT_COUNT), random_number(p)};
@@ -771,6 +771,8 @@ void random_manifest(struct prng *p, struct manifest *ret_m)
         r->sealed = ret_m->format >= FORMAT_BAD_DISKS && random_bool(p);
         r->salvages = ret_m->format >= FORMAT_BAD_DISKS && random_bool(p);
         r->rebuilding = ret_m->format >= FORMAT_LARGE && random_bool(p);
+        r->log_only = ret_m->format >= FORMAT_MENDING && random_bool(p);
+        r->table_deleted = r->log_only && random_bool(p);
     }
     ret_m->n_epochs = ret_m->format >= FORMAT_BOOT_EPOCHS ? random_count(p, BOOT_EPOCHS_MAX) : 0;
     random_starts(p, ret_m->n_epochs, ret_m->epochs);
@@ -827,7 +829,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_FS_SNAPSHOT_REPLY: random_fs_snapshot_reply(p, a, &m->fs_snapshot_reply); break;
     case MSG_VERIFY: random_verify(p, &m->verify); break;
     case MSG_VERIFY_REPLY: random_verify_reply(p, &m->verify_reply); break;
-    case MSG_RETIRE: m->retire = (struct msg_retire){random_number(p), random_number(p), random_number(p)}; break;
+    case MSG_RETIRE: case MSG_DELETE_TABLE: m->retire = (struct msg_retire){random_number(p), random_number(p), random_number(p)}; break;
     case MSG_IDENTITY:
         m->identity.step = (enum identity_step)prng_below(p, IDENTITY_STEP_LAST + 1);
         random_starts(p, 1, &m->identity.holder);

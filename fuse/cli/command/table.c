@@ -208,6 +208,9 @@ const struct command commands[] = {
     {
         .name = "repair",
         .summary = "rebuild the copies that verify has found faulty",
+        .details = "If most copies are damaged, the first new copy needs a spare, or room beside the old one.\n"
+                   "Without either, --force deletes one damaged copy first. See rgkv-verify(7) for the risk.\n",
+        .syntax = ARG_FORCE,
         .run = command_repair,
     },
     {

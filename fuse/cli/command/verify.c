@@ -33,6 +33,9 @@ static bool print_hopeless(struct bytes state)
 {
     if (has_repair(state, "impossible"))
         puts("A group without a majority of sound members cannot be repaired: see rgkv-verify(7).");
+    if (has_repair(state, "risky"))
+        puts("Nothing is deleted. Free some room or connect a spare: see rgkvfs status.\n"
+             "rgkvfs repair --force " REPAIR_RISK ".");
     if (has_repair(state, "recount"))
         puts("A shard with wrong usage counters must be counted anew: see rgkv-verify(7).");
     return has_repair(state, NULL);
@@ -143,9 +146,13 @@ int command_repair(const struct invocation *in)
 {
     struct buf text = {0};
     int code = command_read_file(in->mount, FILE_NAME, &text) ? COMMAND_OK : COMMAND_DOWN;
-    if (has_repair(buf_bytes(&text), NULL)) {
-        print_findings(buf_bytes(&text), "repair", "");
-        code = command_write_file(in->mount, FILE_NAME, (char *[]){"repair"}, 1);
+    struct bytes state = buf_bytes(&text);
+    bool force = in->given & ARG_FORCE;
+    if (!force && has_repair(state, "risky") && !has_repair(state, "possible")) {
+        code = await(in->mount, repair_goes_on, report_repair);
+    } else if (has_repair(state, NULL)) {
+        print_findings(state, "repair", "");
+        code = command_write_file(in->mount, FILE_NAME, (char *[]){force ? "repair force" : "repair"}, 1);
         code = code ? code : await(in->mount, repair_goes_on, report_repair);
     } else if (!code) {
         puts("no member needs a repair; rgkvfs verify looks for faulty ones");

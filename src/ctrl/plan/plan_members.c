@@ -22,13 +22,18 @@ static const struct plan_node *node_listening_at(const struct plan_round *r, con
     return best;
 }
 
-/* A node whose replica is lost or older has a new one made beside it. */
+static bool is_condemned(const struct plan_round *r, uint64_t member)
+{
+    return r->v->format >= FORMAT_MENDING && r->p->repairs.damages && damages_condemn(r->p->repairs.damages, member);
+}
+
+/* A node whose replica is lost, older or damaged (P133) has a new one made beside it. */
 static const struct plan_node *node_replaced(const struct plan_round *r, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     for (unsigned i = 0; m->replaces && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct plan_node *n = g->members[i].id == m->replaces ? plan_node_fresh(r->p, g->members[i].node, r->now_us) : NULL;
         const struct ctrl_report_replica *told = n ? plan_replica(n, g->gid, g->incarnation, m->replaces) : NULL;
-        if (told && told->lost && strcmp(n->report.addr, m->addr) == 0)
+        if (told && (told->lost || is_condemned(r, m->replaces)) && strcmp(n->report.addr, m->addr) == 0)
             return n;
     }
     return NULL;

@@ -27,12 +27,13 @@ enum damage_cause {
 
 /* The comments name the fields that an action uses. gid, member, node and addr are those of struct ctrl_command. */
 enum repair_action {
-    REPAIR_NOTE,       /* gid, member, cause, wall_s */
-    REPAIR_DROP,       /* gid, member, cause: the copy has proved whole, or has space again. */
-    REPAIR_ORDER,      /* gid, member, witnesses: the member's copy may be deleted. */
-    REPAIR_CALL_SPARE, /* node, addr, spare: the node's disk is failing, so the machine leaves. */
-    REPAIR_CHECK,      /* check_id: changes nothing. It marks the index at which the controllers are compared. */
-    REPAIR_MENDED,     /* node, mended, wall_s: the node has mended rows (mends.h). Since FORMAT_MENDING. */
+    REPAIR_NOTE,         /* gid, member, cause, wall_s */
+    REPAIR_DROP,         /* gid, member, cause: the copy has proved whole, or has space again. */
+    REPAIR_ORDER,        /* gid, member, witnesses: the member's copy may be deleted. */
+    REPAIR_CALL_SPARE,   /* node, addr, spare: the node's disk is failing, so the machine leaves. */
+    REPAIR_CHECK,        /* check_id: changes nothing. It marks the index at which the controllers are compared. */
+    REPAIR_MENDED,       /* node, mended, wall_s: the node has mended rows (mends.h). Since FORMAT_MENDING. */
+    REPAIR_DELETE_TABLE, /* gid, member: the member's table may go before its successor is complete (P133). */
     REPAIR_ACTION_COUNT
 };
 

@@ -1,7 +1,7 @@
 /* The record's row has for each damage, in little-endian:
  *
  *     le64 node, gid, member, wall time, run, incident, time of the order
- *     u8 cause, state, spare_called, number of witnesses; le64 each witness */
+ *     u8 cause, state, spare_called + 2 * force, number of witnesses; le64 each witness */
 #include "ctrl/repair/damages.h"
 
 #include "base/array.h"
@@ -17,7 +17,7 @@ static void encode(const struct copy_damage *d, struct buf *out)
         buf_put_le64(out, numbers[i]);
     buf_put_u8(out, (uint8_t)d->cause);
     buf_put_u8(out, (uint8_t)d->state);
-    buf_put_u8(out, d->spare_called);
+    buf_put_u8(out, (uint8_t)(d->spare_called + 2 * d->force));
     buf_put_u8(out, (uint8_t)d->witnesses.n);
     for (unsigned i = 0; i < d->witnesses.n; i++)
         buf_put_le64(out, d->witnesses.ids[i]);
@@ -36,7 +36,9 @@ static void decode(struct reader *in, struct copy_damage *d)
         *numbers[i] = read_le64(in);
     d->cause = read_at_most(in, 1, DAMAGE_CAUSE_COUNT - 1);
     d->state = read_at_most(in, 1, DAMAGE_STATE_COUNT - 1);
-    d->spare_called = read_at_most(in, 1, true);
+    uint64_t packed = read_at_most(in, 1, 2 * FORCE_COUNT - 1);
+    d->spare_called = packed % 2;
+    d->force = packed / 2;
     d->witnesses.n = read_at_most(in, 1, MEMBERS_MAX);
     for (unsigned i = 0; i < d->witnesses.n; i++)
         d->witnesses.ids[i] = read_le64(in);
@@ -169,10 +171,36 @@ bool repair_may_prove_whole(const struct damages *d, const struct ctrl_member *m
     return damages_find(d, m->id) ? !damages_condemn(d, m->id) : !m->unsound;
 }
 
-bool repair_is_possible(const struct damages *d, const struct ctrl_group *g)
+static unsigned voters_that_may_prove_whole(const struct damages *d, const struct ctrl_group *g)
 {
     unsigned n = 0;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         n += m->state == CTRL_MEMBER_IN && repair_may_prove_whole(d, m);
-    return repair_is_majority(g, n);
+    return n;
+}
+
+bool repair_is_possible(const struct damages *d, const struct ctrl_group *g)
+{
+    return repair_is_majority(g, voters_that_may_prove_whole(d, g));
+}
+
+/* ---- rescues ---- */
+
+bool repair_is_rescue(const struct damages *d, const struct ctrl_view *v, const struct ctrl_group *g)
+{
+    return v->format >= FORMAT_MENDING && voters_that_may_prove_whole(d, g) && !repair_is_possible(d, g);
+}
+
+bool repair_witnesses_suffice(const struct damages *d, const struct ctrl_view *v, const struct ctrl_group *g,
+                              unsigned n)
+{
+    return repair_is_majority(g, n) || (n && repair_is_rescue(d, v, g));
+}
+
+bool damages_delete_other_table(const struct damages *d, const struct ctrl_group *g, uint64_t member)
+{
+    ARRAY_FOR_EACH(const struct copy_damage, x, d->all, d->n)
+        if (x->force == FORCE_ORDERED && x->member != member && ctrl_member_find(g->members, g->n, x->member))
+            return true;
+    return false;
 }

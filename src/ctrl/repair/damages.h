@@ -9,6 +9,8 @@
  *                                                   │ witnesses
  *                                                ORDERED ──▶ MSG_RETIRE ──▶ a successor on the same node (P20)
  *
+ * Without such a majority the group gets a rescue, in which no member retires (rescue.h).
+ *
  * A damage is *open* while its member is in the group. A closed damage is kept for the warnings, and to count the
  * damages of its disk. repair_plan.h decides, repair_audit.h compares, and node/verify/repairer.h drives both. */
 #ifndef RGKV_CTRL_REPAIR_DAMAGES_H
@@ -22,6 +24,9 @@
 
 enum damage_state { DAMAGE_NOTED, DAMAGE_REQUESTED, DAMAGE_ORDERED, DAMAGE_STATE_COUNT }; /* The numbers are stored. */
 
+/* Whether a rescue may delete the member's table first. The numbers are stored. */
+enum damage_force { FORCE_NONE, FORCE_ACCEPTED, FORCE_ORDERED, FORCE_COUNT };
+
 struct copy_damage {
     uint64_t node, gid, member;
     enum damage_cause cause;
@@ -30,6 +35,7 @@ struct copy_damage {
     uint64_t run;      /* The newest run of verification at that time. */
     uint64_t incident; /* DAMAGE_CORRUPT: the member whose damage began the incident. Else 0. */
     bool spare_called; /* This damage has started the replacement of the machine. */
+    enum damage_force force;
     /* DAMAGE_ORDERED: */
     uint64_t ordered_us; /* Logged time. */
     struct member_set witnesses;
@@ -64,5 +70,12 @@ struct member_set repair_sound_among(const struct ctrl_group *g, const struct me
 bool repair_may_prove_whole(const struct damages *d, const struct ctrl_member *m);
 /* True if a majority of the voters may prove whole. */
 bool repair_is_possible(const struct damages *d, const struct ctrl_group *g);
+/* True if some voters may prove whole, but no majority, and the format has rescues. */
+bool repair_is_rescue(const struct damages *d, const struct ctrl_view *v, const struct ctrl_group *g);
+/* True if `n` witnesses are enough for an order: a majority, or one in a rescue. */
+bool repair_witnesses_suffice(const struct damages *d, const struct ctrl_view *v, const struct ctrl_group *g,
+                              unsigned n);
+/* True if a member of the group other than `member` has FORCE_ORDERED. */
+bool damages_delete_other_table(const struct damages *d, const struct ctrl_group *g, uint64_t member);
 
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/array.h"
+#include "base/mutant.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/state.h"
 
@@ -84,7 +85,7 @@ void repair_follow_findings(struct ctrl *c, uint64_t wall_s)
     mark_unsound(c);
 }
 
-bool repair_request(struct ctrl *c, const struct copy_damage **ret_hopeless)
+bool repair_request(struct ctrl *c, bool force, const struct copy_damage **ret_hopeless)
 {
     bool requested = false;
     struct ctrl_group g;
@@ -92,11 +93,14 @@ bool repair_request(struct ctrl *c, const struct copy_damage **ret_hopeless)
     ARRAY_FOR_EACH(struct copy_damage, d, c->damages.all, c->damages.n) {
         if (!damage_member(&c->view, d, &g))
             continue;
-        if (!repair_is_possible(&c->damages, &g)) {
+        bool is_rescue = d->cause != DAMAGE_NO_ROOM && repair_is_rescue(&c->damages, &c->view, &g);
+        if (!is_rescue && !repair_is_possible(&c->damages, &g)) {
             *ret_hopeless = d;
             continue;
         }
         d->state = MAX(d->state, (enum damage_state)DAMAGE_REQUESTED);
+        if (force && is_rescue && d->cause == DAMAGE_CORRUPT && !d->force)
+            d->force = FORCE_ACCEPTED;
         requested = true;
     }
     if (requested)
@@ -124,11 +128,24 @@ static bool order(struct ctrl *c, const struct ctrl_command *k)
     if (!damages_condemn(&c->damages, k->member) || !damage_member(&c->view, d, &g))
         return false;
     struct member_set witnesses = repair_sound_among(&g, &k->repair.witnesses);
-    if (!repair_is_majority(&g, witnesses.n) || (d->state == DAMAGE_NOTED && !c->machines.policy.heal_s))
+    if (!repair_witnesses_suffice(&c->damages, &c->view, &g, witnesses.n) ||
+        (d->state == DAMAGE_NOTED && !c->machines.policy.heal_s))
         return false;
     d->state = DAMAGE_ORDERED;
     d->ordered_us = c->time_us;
     d->witnesses = witnesses;
+    return true;
+}
+
+static bool order_deletion(struct ctrl *c, const struct ctrl_command *k)
+{
+    struct copy_damage *d = damages_find(&c->damages, k->member);
+    struct ctrl_group g;
+    if (!d || d->state != DAMAGE_ORDERED || (d->force != FORCE_ACCEPTED && !MUTANT(rescue_unforced)) ||
+        !damage_member(&c->view, d, &g) || !repair_sound_among(&g, &d->witnesses).n ||
+        damages_delete_other_table(&c->damages, &g, d->member))
+        return false;
+    d->force = FORCE_ORDERED;
     return true;
 }
 
@@ -166,6 +183,8 @@ static bool execute(struct ctrl *c, const struct ctrl_command *k)
         return drop(c, k);
     case REPAIR_ORDER:
         return order(c, k);
+    case REPAIR_DELETE_TABLE:
+        return order_deletion(c, k);
     case REPAIR_CALL_SPARE:
         return call_spare(c, k);
     case REPAIR_MENDED:

@@ -10,8 +10,8 @@ void ctrl_apply_repair(struct ctrl *c, const struct ctrl_command *k, struct ctrl
 /* Notes a damage for each member that verification calls damaged, and makes `unsound` of the view's members agree with
  * the findings and the damages. */
 void repair_follow_findings(struct ctrl *c, uint64_t wall_s);
-/* Requests the repair of each open damage whose group has a majority to repair from. Returns false if there is no such
- * damage. *ret_hopeless is an open damage without such a majority, or NULL. */
-bool repair_request(struct ctrl *c, const struct copy_damage **ret_hopeless);
+/* Requests the repair of each open damage whose group has members to repair from. Returns false if there is no such
+ * damage. *ret_hopeless is an open damage without such members, or NULL. `force` counts only for present rescues. */
+bool repair_request(struct ctrl *c, bool force, const struct copy_damage **ret_hopeless);
 
 #endif

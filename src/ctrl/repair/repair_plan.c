@@ -134,6 +134,17 @@ static bool majority_may_prove_whole(const struct fleet *f, const struct ctrl_gr
 
 /* ---- the stage ---- */
 
+static bool witnesses_suffice(const struct fleet *f, const struct ctrl_group *g, unsigned n)
+{
+    return repair_witnesses_suffice(damages_of(f), f->view, g, n);
+}
+
+/* If members differ, only a majority can tell which is right. */
+bool repair_audit_may_succeed(const struct fleet *f, const struct ctrl_group *g, unsigned n_whole, bool differed)
+{
+    return differed ? repair_is_majority(g, n_whole) : witnesses_suffice(f, g, n_whole);
+}
+
 struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g)
 {
     struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
@@ -155,7 +166,7 @@ static bool can_audit(const struct fleet *f, const struct ctrl_group *g)
     unsigned voters = 0;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         voters += m->state == CTRL_MEMBER_IN && member_set_has(&candidates, m->id);
-    return leader.replica && !repair_condemns(f, leader.replica->member) && repair_is_majority(g, voters) &&
+    return leader.replica && !repair_condemns(f, leader.replica->member) && witnesses_suffice(f, g, voters) &&
            !ctrl_recovery_runs(f->view);
 }
 
@@ -167,7 +178,7 @@ static bool has_retired(const struct fleet *f, const struct ctrl_group *g, const
 static bool order_holds(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
 {
     bool is_fresh = f->now_us + f->plan->time_ahead_us < d->ordered_us + ORDER_FRESH_US;
-    return d->state == DAMAGE_ORDERED && repair_is_majority(g, repair_sound_among(g, &d->witnesses).n) &&
+    return d->state == DAMAGE_ORDERED && witnesses_suffice(f, g, repair_sound_among(g, &d->witnesses).n) &&
            (is_fresh || has_retired(f, g, d));
 }
 
@@ -184,7 +195,7 @@ bool repair_may_retire(const struct fleet *f, const struct copy_damage *d)
     ARRAY_FOR_EACH(const struct ctrl_member, m, g.members, g.n)
         up += member_set_has(&sound, m->id) && plan_member_commits(&leader, m->id) && runs(f, &g, m) &&
               reported_cause(f, &g, m) == DAMAGE_CAUSE_COUNT && !has_bad_rows(f, &g, m);
-    return repair_is_majority(&g, up) && 2 * up > plan_strength(&leader).voters;
+    return (repair_is_majority(&g, up) && 2 * up > plan_strength(&leader).voters) || MUTANT(rescue_retires);
 }
 
 /* Counts the leader's voters, because after `rgkvd --lost` the view still lists the lost members as voters. */
@@ -194,29 +205,94 @@ static bool is_only_voter(const struct fleet *f, const struct ctrl_group *g, con
     return leader.replica && leader.replica->member == d->member && plan_strength(&leader).voters == 1;
 }
 
+/* A leader that has committed an entry of its term has all committed entries. */
+static bool witness_leads(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    struct member_set sound = repair_sound_among(g, &d->witnesses);
+    if (!leader.replica || !leader.replica->configured || !member_set_has(&sound, leader.replica->member))
+        return false;
+    const struct ctrl_member *m = ctrl_member_find(g->members, g->n, leader.replica->member);
+    return !has_bad_rows(f, g, m) && runs(f, g, m) && reported_cause(f, g, m) == DAMAGE_CAUSE_COUNT &&
+           !ctrl_recovery_runs(f->view);
+}
+
+/* Copies the damage's group, and returns the step of a rescue that may be taken for this damage now. */
+static struct rescue due_rescue(const struct fleet *f, const struct copy_damage *d, struct ctrl_group *ret_g)
+{
+    struct rescue r = {RESCUE_WAITS};
+    if (damage_member(f->view, d, ret_g) && repair_is_rescue(damages_of(f), f->view, ret_g) &&
+        order_holds(f, ret_g, d) && witness_leads(f, ret_g, d))
+        r = rescue_next(f, ret_g);
+    return r.damage == d ? r : (struct rescue){RESCUE_WAITS};
+}
+
+bool repair_may_delete_table(const struct fleet *f, const struct copy_damage *d)
+{
+    struct ctrl_group g;
+    return d->force == FORCE_ORDERED && due_rescue(f, d, &g).way == RESCUE_DELETES_TABLE;
+}
+
+static bool is_being_replaced(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    return ctrl_member_find(g->members, g->n, d->member)->state == CTRL_MEMBER_LEAVING ||
+           ctrl_member_successor(g->members, g->n, d->member) || has_retired(f, g, d);
+}
+
+static bool needs_request(const struct fleet *f, const struct copy_damage *d)
+{
+    return d->state == DAMAGE_NOTED && !f->stored->policy.heal_s;
+}
+
+static enum repair_stage audit_stage(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
+    if (!can_audit(f, g))
+        return REPAIR_AWAITS_OTHERS;
+    if (b && f->now_us < b->retry_us)
+        return b->differed ? REPAIR_MEMBERS_DIFFER : REPAIR_AWAITS_RETRY;
+    return REPAIR_AUDITS;
+}
+
+static enum repair_stage rescue_stage(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    struct rescue next = rescue_next(f, g);
+    if (next.way == RESCUE_NEEDS_FORCE)
+        return REPAIR_NEEDS_FORCE;
+    if (next.damage != d && is_being_replaced(f, g, d))
+        return REPAIR_REPLACES;
+    if (needs_request(f, d))
+        return REPAIR_NEEDS_REQUEST;
+    if (next.way == RESCUE_WAITS)
+        return REPAIR_AWAITS_OTHERS;
+    if (next.damage && !order_holds(f, g, next.damage))
+        return needs_request(f, next.damage) ? REPAIR_NEEDS_REQUEST : audit_stage(f, g, d);
+    if (next.damage != d)
+        return REPAIR_AWAITS_TURN;
+    return witness_leads(f, g, d) ? REPAIR_REPLACES : REPAIR_AWAITS_OTHERS;
+}
+
 enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
     const struct ctrl_member *m = damage_member(f->view, d, &g);
-    const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
     bool may_pass = !repair_condemns(f, d->member);
     if (!m)
         return REPAIR_CLOSED;
-    if (m->state == CTRL_MEMBER_LEAVING || ctrl_member_successor(g.members, g.n, m->id) || has_retired(f, &g, d))
+    bool is_rescue = d->cause != DAMAGE_NO_ROOM && repair_is_rescue(damages_of(f), f->view, &g);
+    if (is_rescue && !may_pass && !is_only_voter(f, &g, d))
+        return rescue_stage(f, &g, d);
+    if (is_being_replaced(f, &g, d))
         return REPAIR_REPLACES;
-    if (!majority_may_prove_whole(f, &g) || (!may_pass && is_only_voter(f, &g, d)))
+    if ((!is_rescue && !majority_may_prove_whole(f, &g)) || (!may_pass && is_only_voter(f, &g, d)))
         return REPAIR_IMPOSSIBLE;
-    if (!may_pass && d->state == DAMAGE_NOTED && !f->stored->policy.heal_s)
+    if (!may_pass && needs_request(f, d))
         return REPAIR_NEEDS_REQUEST;
     if (may_pass ? !runs(f, &g, m) : !reported(f, &g, m))
         return REPAIR_AWAITS_MEMBER;
     if (order_holds(f, &g, d))
         return repair_may_retire(f, d) ? REPAIR_REPLACES : REPAIR_AWAITS_OTHERS;
-    if (!can_audit(f, &g))
-        return REPAIR_AWAITS_OTHERS;
-    if (b && f->now_us < b->retry_us)
-        return b->differed ? REPAIR_MEMBERS_DIFFER : REPAIR_AWAITS_RETRY;
-    return REPAIR_AUDITS;
+    return audit_stage(f, &g, d);
 }
 
 /* ---- commands ---- */
@@ -260,7 +336,8 @@ static bool may_leave(const struct fleet *f, uint64_t node)
 {
     struct ctrl_group g;
     ARRAY_FOR_EACH(const struct copy_damage, d, damages_of(f)->all, damages_of(f)->n)
-        if (damage_member(f->view, d, &g) && ctrl_group_has_node(&g, node) && !order_holds(f, &g, d))
+        if (damage_member(f->view, d, &g) && ctrl_group_has_node(&g, node) &&
+            (!order_holds(f, &g, d) || !repair_is_possible(damages_of(f), &g)))
             return false;
     return fleet_role(f, node) != ROLE_SPARE && fleet_role(f, node) != ROLE_REMOVED &&
            !machine_departs(machines_record(f->stored, node));
@@ -315,6 +392,10 @@ struct ctrl_command repair_next_command(const struct fleet *f)
         k = next_for_damage(f, &all->all[i]);
     for (unsigned i = 0; !k.op && f->view->format >= FORMAT_MENDING && i < f->plan->n_nodes; i++)
         k = next_for_mends(f, &f->plan->nodes[i]);
+    for (unsigned i = 0; !k.op && i < all->n; i++) {
+        struct rescue due = due_rescue(f, &all->all[i], &g);
+        k = rescue_command(f, &g, &due);
+    }
     return k;
 }
 

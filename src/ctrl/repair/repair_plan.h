@@ -6,11 +6,14 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/repair/memory.h"
 #include "ctrl/repair/repair_audit.h"
+#include "ctrl/repair/rescue.h"
 
 enum repair_stage {
     REPAIR_CLOSED,
     REPAIR_IMPOSSIBLE,     /* Too many voters are damaged or faulty. */
     REPAIR_NEEDS_REQUEST,  /* Healing is off. */
+    REPAIR_NEEDS_FORCE,    /* A rescue has no spare and no room. */
+    REPAIR_AWAITS_TURN,    /* A rescue replaces another member first. */
     REPAIR_AWAITS_MEMBER,  /* The damaged member's node is silent, or the member has halted on input/output errors. */
     REPAIR_AWAITS_OTHERS,  /* Too few sound members are up. */
     REPAIR_AWAITS_RETRY,   /* The next audit follows after a back-off. */
@@ -27,9 +30,12 @@ bool repair_condemns(const struct fleet *f, uint64_t member);
 /* The members that are up, and that may prove whole in an audit. */
 struct member_set repair_candidates(const struct fleet *f, const struct ctrl_group *g);
 bool repair_may_retire(const struct fleet *f, const struct copy_damage *d); /* True if MSG_RETIRE may be sent now. */
-bool repair_may_drop(const struct fleet *f, const struct copy_damage *d);   /* True if REPAIR_DROP is due. */
+bool repair_may_delete_table(const struct fleet *f, const struct copy_damage *d); /* The same for MSG_DELETE_TABLE. */
+/* True if an audit in which `n_whole` members are left can still end with an order. */
+bool repair_audit_may_succeed(const struct fleet *f, const struct ctrl_group *g, unsigned n_whole, bool differed);
+bool repair_may_drop(const struct fleet *f, const struct copy_damage *d); /* True if REPAIR_DROP is due. */
 unsigned repair_incidents(const struct fleet *f, uint64_t node); /* Damages and mends within DAMAGES_PERIOD_S. */
-/* Returns the next REPAIR_NOTE, REPAIR_DROP, REPAIR_MENDED or REPAIR_CALL_SPARE, or a command with op 0. */
+/* Returns the next command that needs no new audit, or a command with op 0. */
 struct ctrl_command repair_next_command(const struct fleet *f);
 struct ctrl_command repair_command_for(enum repair_action action, const struct copy_damage *d);
 /* Starts the back-off for a damage that was audited. `complete`: the audit has checked all shards. */

@@ -18,6 +18,8 @@ static const struct {
 } stages[] = {
     [REPAIR_IMPOSSIBLE] = {"impossible", "none", "its copy is kept, because no majority of the members is sound"},
     [REPAIR_NEEDS_REQUEST] = {"possible", "none", NULL},
+    [REPAIR_NEEDS_FORCE] = {"risky", "none", "its copy is kept, because there is no spare and no room for a new copy"},
+    [REPAIR_AWAITS_TURN] = {"running", "waits", "another member is replaced first"},
     [REPAIR_AWAITS_MEMBER] = {"running", "waits", "its repair waits until the member answers"},
     [REPAIR_AWAITS_OTHERS] = {"running", "waits", VERIFY_REPAIR_WAITS},
     [REPAIR_AWAITS_RETRY] = {"running", "waits", "its repair waits for the next verification of the group"},
@@ -52,4 +54,28 @@ void repair_print(const struct fleet *f, struct buf *out)
         repair_print_damage(f, d, out);
         buf_printf(out, "\"\n");
     }
+}
+
+bool repair_refuses_without_force(const struct fleet *f, struct buf *why)
+{
+    const struct verify_record *r = f->plan->verification.record;
+    const struct damages *all = f->plan->repairs.damages;
+    const struct copy_damage *risky = NULL;
+    char name[32];
+    ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
+        enum repair_stage stage = repair_stage(f, d);
+        if (stage == REPAIR_NEEDS_REQUEST)
+            return false;
+        risky = stage == REPAIR_NEEDS_FORCE ? d : risky;
+    }
+    for (unsigned i = 0; r && i < r->n_findings; i++) {
+        const struct verify_finding *x = &r->findings[i];
+        if (x->fault == FAULT_DIFFERS && !x->repair && verify_finding_member(f->view, x) &&
+            verify_can_repair(r, ctrl_view_group(f->view, x->gid)))
+            return false;
+    }
+    if (risky)
+        buf_printf(why, "%s has no room for a new copy. `repair force` " REPAIR_RISK,
+                   ctrl_group_name(risky->gid, name));
+    return risky != NULL;
 }

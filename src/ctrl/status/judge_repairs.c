@@ -3,12 +3,25 @@
 #include <inttypes.h>
 
 #include "base/array.h"
+#include "base/size.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/repair/repair_text.h"
 #include "ctrl/verify/verify_text.h"
 
 #define REPAIRED_NOTICE_S (UINT64_C(7) * 86400)
 #define REPAIRED_ADVICE "Check the disk and the memory of that machine. This notice ends after 7 days."
+
+static void advise_room(const struct fleet *f, const struct ctrl_group *g, struct problem *p)
+{
+    struct rescue next = rescue_next(f, g);
+    buf_printf(&p->advice, "Free ");
+    size_print(&p->advice, next.missing_bytes);
+    buf_printf(&p->advice, " on %s, or %s. Otherwise the following command " REPAIR_RISK ".",
+               fleet_addr(f, next.damage->node),
+               ctrl_member_successor(g->members, g->n, next.damage->member) ? "replace that machine"
+                                                                            : "connect a spare");
+    buf_printf(&p->commands, "rgkvfs repair --force\n");
+}
 
 static void add_open(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
@@ -21,6 +34,12 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
     repair_print_damage(f, d, &p->text);
     if (stage == REPAIR_NEEDS_REQUEST)
         buf_printf(&p->commands, "rgkvfs repair\n");
+    if (stage == REPAIR_NEEDS_FORCE)
+        advise_room(f, &g, p);
+    else if (stage != REPAIR_IMPOSSIBLE && rescue_lacks_leader(f, &g))
+        buf_printf(&p->advice,
+                   "If the group stays without a leader for minutes, continue from its whole member, which may "
+                   "lack the last changes: see \"Most machines are lost for ever\" in rgkv-recovery(7).");
     if (stage == REPAIR_IMPOSSIBLE || stage == REPAIR_MEMBERS_DIFFER)
         buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
     if (stage == REPAIR_MEMBERS_DIFFER)

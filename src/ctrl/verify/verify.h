@@ -63,11 +63,15 @@ enum verify_action {
     VERIFY_STOP,
     VERIFY_REPAIR,
     /* Only the controller's leader logs these. */
-    VERIFY_SCHEDULE, /* Sets the time of the first automatic run. */
-    VERIFY_DUE,      /* Starts an automatic run, if one is due. */
-    VERIFY_CHECKED,  /* STALE unless `first` is the next shard of `run`. */
+    VERIFY_SCHEDULE,     /* Sets the time of the first automatic run. */
+    VERIFY_DUE,          /* Starts an automatic run, if one is due. */
+    VERIFY_CHECKED,      /* STALE unless `first` is the next shard of `run`. */
+    VERIFY_FORCE_REPAIR, /* An administrator's VERIFY_REPAIR that accepts the risk of P133. Since FORMAT_MENDING. */
 };
-static inline bool verify_action_is_admin(enum verify_action a) { return a >= VERIFY_START && a <= VERIFY_REPAIR; }
+static inline bool verify_action_is_admin(enum verify_action a)
+{
+    return (a >= VERIFY_START && a <= VERIFY_REPAIR) || a == VERIFY_FORCE_REPAIR;
+}
 
 #define VERIFY_VERDICTS_MAX (3 * MEMBERS_MAX) /* A member may differ, be disputed and miscount in different shards. */
 

@@ -14,11 +14,11 @@ static void store(struct ctrl *c)
 }
 
 /* A damage is repaired after an audit of its own, so its repair need not wait for a verification run. */
-static enum rgkv_err request_repairs(struct ctrl *c, enum rgkv_err of_findings, struct buf *why)
+static enum rgkv_err request_repairs(struct ctrl *c, bool force, enum rgkv_err of_findings, struct buf *why)
 {
     const struct copy_damage *hopeless;
     char name[32];
-    if (repair_request(c, &hopeless))
+    if (repair_request(c, force, &hopeless))
         return RGKV_OK;
     if (!hopeless || of_findings != RGKV_NOT_FOUND)
         return of_findings;
@@ -37,8 +37,9 @@ void ctrl_apply_verify(struct ctrl *c, const struct ctrl_command *k, struct ctrl
         err = FAILURE(&why, RGKV_INVALID, "there is no such command");
     else
         err = verify_record_apply(&c->verification, &c->view, &k->verify, &why);
-    if (k->op == CTRL_VERIFY && k->verify.action == VERIFY_REPAIR)
-        err = request_repairs(c, err, &why);
+    bool force = k->verify.action == VERIFY_FORCE_REPAIR;
+    if (k->op == CTRL_VERIFY && (force || k->verify.action == VERIFY_REPAIR))
+        err = request_repairs(c, force, err, &why);
     if (err)
         ctrl_refuse(r, err, "%s", buf_string(&why));
     else

@@ -232,6 +232,7 @@ enum rgkv_err verify_record_apply(struct verify_record *r, const struct ctrl_vie
             end(r, c->wall_s, RESULT_STOPPED);
         return RGKV_OK;
     case VERIFY_REPAIR:
+    case VERIFY_FORCE_REPAIR:
         return repair(r, v, why);
     case VERIFY_SCHEDULE:
         if (!r->due_s)

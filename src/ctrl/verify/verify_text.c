@@ -30,6 +30,10 @@ enum rgkv_err verify_parse(struct bytes text, struct verify_command *ret_c, stru
     for (enum verify_action a = VERIFY_START; a <= VERIFY_REPAIR; a++)
         if (bytes_eq(action, bytes_str(words[a])))
             c.action = a;
+    if (c.action == VERIFY_REPAIR && bytes_eq(rate, bytes_str("force"))) {
+        c.action = VERIFY_FORCE_REPAIR;
+        rate.len = 0;
+    }
     if (!c.action || (rate.len && c.action != VERIFY_START) || bytes_take_word(&text, BLANKS).len)
         return FAILURE(why, RGKV_INVALID, "write start, start RATE (such as 20M), stop or repair");
     enum rgkv_err err = rate.len ? parse_rate(rate, &c.rate, why) : RGKV_OK;

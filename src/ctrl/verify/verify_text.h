@@ -6,6 +6,7 @@
 #include "ctrl/verify/record.h"
 
 #define VERIFY_REPAIR_WAITS "its repair waits until the sound members are up" /* Ends the sentence of a finding. */
+#define REPAIR_RISK "deletes one damaged copy first: if the whole copy then fails, files may be lost"
 
 /* "start [RATE]", "stop" or "repair". INVALID with a sentence. */
 MUST_USE enum rgkv_err verify_parse(struct bytes text, struct verify_command *ret_c, struct buf *why);

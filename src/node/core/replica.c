@@ -31,6 +31,8 @@ void replica_save_flags(struct node *n, const struct replica *r)
         m->rebuilding = r->desc.rebuilding;
         m->sealed = r->desc.sealed;
         m->salvages = r->desc.salvages;
+        m->log_only = r->desc.log_only;
+        m->table_deleted = r->desc.table_deleted;
     }
     node_save_manifest(n);
 }
@@ -53,13 +55,20 @@ struct replica *node_member(struct node *n, uint64_t gid, uint64_t incarnation, 
     return NULL;
 }
 
+/* A damaged member may run beside its successor (P133). */
+static bool is_preferred(const struct replica *r, const struct replica *other)
+{
+    if (r->desc.incarnation != other->desc.incarnation)
+        return r->desc.incarnation > other->desc.incarnation;
+    return replica_is_leader(r);
+}
+
 struct replica *node_group(struct node *n, uint64_t gid)
 {
     struct replica *found = NULL;
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];
-        if (r->desc.gid == gid && r->state == REPLICA_RUNNING &&
-            (!found || r->desc.incarnation > found->desc.incarnation))
+        if (r->desc.gid == gid && r->state == REPLICA_RUNNING && (!found || is_preferred(r, found)))
             found = r;
     }
     return found;
@@ -178,7 +187,7 @@ bool replica_disk_full(const struct node *n, const struct replica *r)
 
 uint64_t replica_log_space(const struct replica *r)
 {
-    uint64_t live = replica_votes(r) && r->table->ops->logged_live_bytes ? r->table->ops->logged_live_bytes(r->table) : 0;
+    uint64_t live = replica_uses_table(r) && r->table->ops->logged_live_bytes ? r->table->ops->logged_live_bytes(r->table) : 0;
     return r->disk_bytes - MIN(r->disk_bytes, live);
 }
 

@@ -32,7 +32,7 @@ void account_begin_roll_call(const struct node *n, struct roll_call *ret_s)
     roll_call_init(ret_s, ROLL_CALL_RANK_MANIFEST, n->manifest.controllers, n->manifest.n_controllers);
     add_view(n, ret_s);
     for (unsigned i = 0; i < n->n_replicas; i++)
-        if (replica_votes(n->replicas[i]))
+        if (replica_uses_table(n->replicas[i]))
             add_replica(n, n->replicas[i], ret_s);
 }
 

@@ -68,6 +68,8 @@ static enum rgkv_err check(const struct ctrl_command *c, uint32_t format, struct
         err = RGKV_NOT_LEADER;
     if ((c->op == CTRL_ACKNOWLEDGE && format < FORMAT_RECOVERY) || (c->op == CTRL_MACHINES && format < FORMAT_MACHINES))
         err = RGKV_NOT_LEADER;
+    if (c->op == CTRL_VERIFY && c->verify.action == VERIFY_FORCE_REPAIR && format < FORMAT_MENDING)
+        err = RGKV_NOT_LEADER;
     if (c->op == CTRL_GROWTH && format < FORMAT_GROWTH)
         err = RGKV_NOT_LEADER;
     if ((c->op == CTRL_BACKUP && format < FORMAT_APPLICATIONS) || (c->snapshot.scope.ino && format < FORMAT_ROLLBACK))
@@ -119,6 +121,20 @@ static enum rgkv_err resolve_machines(const struct node *n, const struct replica
     return err;
 }
 
+/* As in check_gone(), a refusal needs all of the log. */
+static enum rgkv_err check_repair(const struct node *n, const struct replica *r, const struct ctrl_command *c, struct ctrl_result *result)
+{
+    if (c->op != CTRL_VERIFY || c->verify.action != VERIFY_REPAIR || !r->plan || ctrl_has_result(r->ctrl, c))
+        return RGKV_OK;
+    struct fleet f = fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
+    struct buf why = {0};
+    enum rgkv_err err = !repair_refuses_without_force(&f, &why) ? RGKV_OK : can_judge(n, r) ? RGKV_CONFLICT : RGKV_BUSY;
+    if (err == RGKV_CONFLICT)
+        snprintf(result->why, sizeof(result->why), "%s", buf_string(&why));
+    buf_release(&why);
+    return err;
+}
+
 /* A recovering controller may not know a running group yet. A new group with the same number would hide that group's
  * files, so a join is asked again until the nodes have reported, and their groups are adopted. */
 static bool join_awaits_adoption(const struct node *n, const struct replica *r, const struct ctrl_command *c)
@@ -143,6 +159,8 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
             result.err = RGKV_BUSY;
         if (!result.err)
             result.err = check_gone(n, r, &c, &result);
+        if (!result.err)
+            result.err = check_repair(n, r, &c, &result);
         if (!result.err)
             result.err = resolve_machines(n, r, &c, &result);
         if (!result.err)

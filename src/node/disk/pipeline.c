@@ -19,7 +19,8 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
         .kind = MSG_RAFT, .cluster = n->manifest.cluster,
         .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .epoch_tag = n->epochs.tag,
                  .full = n->epochs.tag && replica_disk_full(n, r), .disk = member_disks_report(n, r), .message = *m,
-                 .avoids_leading = (n->options.avoid_leading || n->stopping) && n->manifest.format >= FORMAT_REPORTS},
+                 .avoids_leading = (n->options.avoid_leading || n->stopping || r->state == REPLICA_LOG_ONLY) &&
+                                   n->manifest.format >= FORMAT_REPORTS},
     };
     if (n->manifest.format >= FORMAT_HEALTH)
         wire.raft.signs = disk_watch_signs(n, r);

@@ -277,5 +277,9 @@ struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r
               (n->now_us < f->unusable_until_us || n->manifest_err == RGKV_IO ? DISK_UNUSABLE : 0) |
               (n->now_us < f->shortage_until_us || n->manifest_err == RGKV_NO_MEMORY ? DISK_SHORTAGE : 0) |
               (f->lacks_entries ? DISK_LOST_ENTRIES : 0) | (n->now_us < w->reads_slow_until_us ? DISK_READS_SLOW : 0);
+    if (r->state == REPLICA_LOG_ONLY)
+        s.flags |= DISK_LOG_ONLY;
+    if (r->log_only.use == USE_LOG_DELETE_TABLE && r->state != REPLICA_OPENING)
+        s.flags |= DISK_TABLE_DELETED;
     return s;
 }

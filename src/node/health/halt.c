@@ -6,6 +6,16 @@
  * shows that there is one. */
 bool halt_is_possible(const struct node *n) { return n->manifest.format >= FORMAT_HEALTH && n->manifest.n_epochs > 1; }
 
+static void begin(struct node *n, struct replica *r, bool may_pass)
+{
+    r->state = REPLICA_HALTING;
+    r->halt.may_pass = may_pass;
+    r->halt.stepped_down = false;
+    node_report_soon(n);
+}
+
+void halt_to_reopen(struct node *n, struct replica *r) { begin(n, r, true); }
+
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...)
 {
     char why[400];
@@ -26,10 +36,7 @@ void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const ch
     disk_watch_refused(n, r, err);
     node_event(n, "group %lu: %s; member %lu halts%s", r->desc.gid, why, r->desc.member,
                disk_error_may_pass(err) ? ", and will try again" : " until it is repaired");
-    r->state = REPLICA_HALTING;
-    r->halt.may_pass = disk_error_may_pass(err);
-    r->halt.stepped_down = false;
-    node_report_soon(n);
+    begin(n, r, disk_error_may_pass(err));
 }
 
 bool halt_for_mend(struct node *n, struct replica *r)

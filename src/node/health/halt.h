@@ -26,6 +26,7 @@ bool halt_is_possible(const struct node *n);
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...) PRINTF(4, 5);
 /* After an entry has failed. If a bad row was the cause, it halts the replica until a mend, and returns true. */
 bool halt_for_mend(struct node *n, struct replica *r);
-bool halt_mend_has_ended(const struct replica *r); /* True if the entry is worth another try. */
+bool halt_mend_has_ended(const struct replica *r);      /* True if the entry is worth another try. */
+void halt_to_reopen(struct node *n, struct replica *r); /* Halts the replica without an error. */
 
 #endif

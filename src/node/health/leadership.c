@@ -59,7 +59,8 @@ static struct heir best_heir(const struct node *n, const struct replica *r)
                             .wait_us = member_last_heard(r, m->id)->disk.wait_us,
                             .match = peer.match};
         storing += health.stores || health.cause == AILMENT_REBUILDS; /* A rebuilding member still votes (P65). */
-        if (health.stores && (!best.member || is_better(&heir, &best)))
+        bool has_table = !(member_last_heard(r, m->id)->disk.flags & DISK_LOG_ONLY);
+        if (health.stores && has_table && (!best.member || is_better(&heir, &best)))
             best = heir;
     }
     return heir_can_win(n, r, storing) ? best : (struct heir){0};

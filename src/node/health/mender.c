@@ -81,7 +81,7 @@ bool mender_has_table(const struct node *n, const struct replica *r)
 /* A replica that has halted for another cause must leave its files alone. */
 static bool may_write(const struct node *n, const struct replica *r)
 {
-    return mender_has_table(n, r) && (replica_votes(r) || r->halt.mend.since_us);
+    return mender_has_table(n, r) && (replica_uses_table(r) || r->halt.mend.since_us);
 }
 
 void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work)

@@ -233,7 +233,7 @@ void compact_tick(struct node *n, struct replica *r)
 
 void compact_log_read(struct node *n, struct replica *r, const struct node_input *i)
 {
-    if (r->state != REPLICA_RUNNING)
+    if (r->state != REPLICA_RUNNING && r->state != REPLICA_LOG_ONLY)
         return;
     if (i->err)
         node_event(n, "group %llu: older entries of the log cannot be read, member %llu gets a snapshot: %s", (unsigned long long)r->desc.gid,

@@ -20,7 +20,7 @@ static unsigned jobs_in_flight(const struct node *n)
 void table_sizes_tick(struct node *n, struct replica *r)
 {
     struct table_sizes *s = &r->table_sizes;
-    if (!r->desc.gid || !replica_votes(r) || n->view.format < FORMAT_GROWTH || n->stopping)
+    if (!r->desc.gid || !replica_uses_table(r) || n->view.format < FORMAT_GROWTH || n->stopping)
         return;
     s->is_stale |= !r->kv || r->applied.index != s->applied || r->compact.flushing;
     if (s->is_measuring || n->now_us < (s->is_stale ? s->next_us : s->idle_next_us) || jobs_in_flight(n) >= JOBS_MAX)
@@ -36,7 +36,7 @@ void table_sizes_measured(struct node *n, struct replica *r, struct bytes sizes)
 {
     struct table_sizes *s = &r->table_sizes;
     s->is_measuring = false;
-    if (!replica_votes(r))
+    if (!replica_uses_table(r))
         return;
     if (!s->shards)
         s->shards = mem_alloc(r->desc.nshards * sizeof(*s->shards));

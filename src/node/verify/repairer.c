@@ -138,7 +138,8 @@ static void advance_audit(struct node *n, struct replica *r)
         return;
     if (outcome == CHECKER_ENDED)
         end_check(n, r);
-    if (!repair_is_majority(&g, awaited(n, r).n))
+    struct fleet f = fleet(n, r);
+    if (!repair_audit_may_succeed(&f, &g, awaited(n, r).n, p->audit.differed))
         end_audit(n, r, false);
     else if (repair_audit_next(&p->audit, v, &shard))
         begin_check(n, r, &g, shard);
@@ -154,9 +155,12 @@ static void send_orders(struct node *n, const struct replica *r)
     struct fleet f = fleet(n, r);
     struct ctrl_group g;
     ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
-        const struct ctrl_member *member = repair_may_retire(&f, d) ? damage_member(f.view, d, &g) : NULL;
+        enum msg_kind kind = repair_may_retire(&f, d)         ? MSG_RETIRE
+                             : repair_may_delete_table(&f, d) ? MSG_DELETE_TABLE
+                                                              : 0;
+        const struct ctrl_member *member = kind ? damage_member(f.view, d, &g) : NULL;
         if (member)
-            node_send(n, member->addr, &(struct msg){.kind = MSG_RETIRE, .retire = {g.gid, g.incarnation, member->id}});
+            node_send(n, member->addr, &(struct msg){.kind = kind, .retire = {g.gid, g.incarnation, member->id}});
     }
 }
 

@@ -536,6 +536,18 @@ enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity
     return err;
 }
 
+/* The log may be far larger than the memory, so a first opening only finds the commit index. */
+enum rgkv_err wal_open_without_table(struct vfs *v, const char *dir, const struct wal_identity *id, struct wal_options options,
+                                     struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why)
+{
+    struct recovery r;
+    options.wanted_after = UINT64_MAX;
+    enum rgkv_err err = open_once(&r, v, dir, id, &options, ret_why);
+    options.wanted_after = r.w->hard_state.commit;
+    recovery_release(&r);
+    return err ? err : wal_open(v, dir, id, &options, ret_wal, ret_recovered, ret_why);
+}
+
 void wal_recovered_release(struct wal_recovered *r)
 {
     for (unsigned i = 0; i < r->n_entries; i++)

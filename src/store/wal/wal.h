@@ -51,6 +51,9 @@ struct wal_options {
     struct wal_places *places;     /* Borrowed until wal_close, and new for each wal_open. May be NULL. */
 };
 
+/* As wal_open(), for a log without a table (P133). It gives the entries after the recorded commit index. */
+MUST_USE enum rgkv_err wal_open_without_table(struct vfs *v, const char *dir, const struct wal_identity *id, struct wal_options options,
+                                              struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why);
 /* An empty or missing directory becomes a new log; NOT_FOUND if the log must exist. NO_SPACE comes only after all checks. */
 MUST_USE enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
                                 struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why);

@@ -149,14 +149,17 @@ static void healing_is_off(struct sim *s)
     end(s);
 }
 
-/* A second copy is damaged after verification has found the first. The repair must not trust that older result: no
- * majority is sound any more, so no copy may be deleted. */
-static void two_of_three(struct sim *s)
+/* The other copies are damaged after verification has found the first. The repair must not trust that older result: no
+ * member is whole any more, so no copy may be deleted. */
+static void none_is_whole(struct sim *s)
 {
     begin(s, GIDS(GROUP), 0);
     uint64_t first = rot(s, FIRST_MACHINE);
     verify(s);
     uint64_t second = rot(s, FIRST_MACHINE + 1);
+    ARRAY_FOR_EACH(struct sim_stored, st, s->machines[FIRST_MACHINE + 2].stored,
+                   s->machines[FIRST_MACHINE + 2].n_stored)
+        st->damage.fails_scrub = true;
     set_healing(s, HEAL_S_DEFAULT);
     pass(s, 20000);
     check(s, member_on(s, GROUP, FIRST_MACHINE) == first && member_on(s, GROUP, FIRST_MACHINE + 1) == second,
@@ -419,7 +422,7 @@ static void repair_in_place_fails(struct sim *s)
 const struct scenario scenarios_repair[] = {
     {"RE1", "A damaged follower and a damaged leader repair themselves", 6, 2000, follower_and_leader, LONG},
     {"RE2", "Without healing a damaged copy waits for the command", 6, -1, healing_is_off, LONG},
-    {"RE3", "With two damaged copies of three nothing is deleted", 6, -1, two_of_three, LONG},
+    {"RE3", "Without a whole copy nothing is deleted", 6, -1, none_is_whole, LONG},
     {"RE4", "A repair outlives leaders, restarts and moves", 9, 2000, faults_meanwhile, LONG},
     {"RE5", "After the third damage a spare takes over", 7, 2000, third_damage, LONG},
     {"RE6", "Copies that cannot be opened are repaired, also the controller's", 6, 2000, halted_members, LONG},

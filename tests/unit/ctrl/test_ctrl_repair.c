@@ -23,6 +23,9 @@ struct fixture {
     uint64_t now_us;
     uint64_t silent, without_room, damaged; /* Members, or 0. */
     bool c_is_alone;                        /* The others are lost, and have left the raft configuration. */
+    bool c_is_new;                          /* C has committed no entry of its term. */
+    bool a_is_damaged, has_no_leader;
+    uint64_t disk_free; /* Of each node. 0: not reported. */
     struct buf text;
 };
 
@@ -37,14 +40,17 @@ static struct copy_damage *damage_of(struct fixture *f, uint64_t member)
 static void report(struct fixture *f)
 {
     for (uint64_t member = A; member <= C; member++) {
-        struct ctrl_report_replica r = {GID, ctrl_view_group(view(f), GID)->incarnation, member, member == C,
-                                        .term = 1};
+        struct ctrl_report_replica r = {GID,       ctrl_view_group(view(f), GID)->incarnation,
+                                        member,    member == C && !f->has_no_leader,
+                                        .term = 1, .configured = !f->c_is_new};
+        bool is_damaged = member == f->damaged || (member == A && f->a_is_damaged);
         struct ctrl_report_metric metrics[] = {{1, CTRL_METRIC_COPY_MUST_GO, .value = member == f->without_room},
-                                               {1, CTRL_METRIC_DISK_FLAGS,
-                                                .value = member == f->damaged ? DISK_DAMAGED : 0}};
+                                               {1, CTRL_METRIC_DISK_FLAGS, .value = is_damaged ? DISK_DAMAGED : 0}};
         for (uint64_t id = f->c_is_alone ? C : A; r.leader && id <= C; id++)
             r.members[r.n_members++] = (struct ctrl_report_member){id, true, id != f->silent};
         struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 2, metrics};
+        all.disk_free = f->disk_free;
+        all.disk_total = f->disk_free ? UINT64_C(1) << 30 : 0;
         snprintf(all.addr, sizeof(all.addr), "%c:1", (int)('a' + member - A));
         ctrl_plan_report(f->plan, &all, f->now_us);
     }
@@ -347,6 +353,107 @@ static void the_repair_of_a_lone_survivor_awaits_no_lost_member(void **state)
     assert_int_equal(stage(f, C), REPAIR_IMPOSSIBLE);
 }
 
+/* ---- rescues (P133) ---- */
+
+static void damage_a_and_b(struct fixture *f)
+{
+    assert_int_equal(run(f, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_MENDING}), RGKV_OK);
+    heal(f);
+    assert_int_equal(note(f, GID, A, DAMAGE_CORRUPT, NOW_S), RGKV_OK);
+    assert_int_equal(order(f, A, (struct member_set){1, {C}}), RGKV_STALE);
+    assert_int_equal(note(f, GID, B, DAMAGE_CORRUPT, NOW_S), RGKV_OK);
+    f->a_is_damaged = true;
+    f->damaged = B;
+    pass_seconds(f, 30);
+}
+
+static bool may_delete_table(struct fixture *f, uint64_t member)
+{
+    struct fleet all = fleet(f);
+    return repair_may_delete_table(&all, damage_of(f, member));
+}
+
+static void a_rescue_needs_an_audited_leader_with_all_entries(void **state)
+{
+    struct fixture *f = *state;
+    f->c_is_new = true;
+    f->disk_free = UINT64_C(1) << 29;
+    damage_a_and_b(f);
+    struct fleet all = fleet(f);
+    assert_int_equal(stage(f, A), REPAIR_AUDITS);
+    assert_true(repair_audit_may_succeed(&all, ctrl_view_group(view(f), GID), 1, false));
+    assert_false(repair_audit_may_succeed(&all, ctrl_view_group(view(f), GID), 1, true));
+    assert_int_equal(order(f, A, (struct member_set){1, {C}}), RGKV_OK);
+    assert_int_equal(order(f, B, (struct member_set){1, {C}}), RGKV_OK);
+    assert_int_equal(next_command(f).op, 0);
+    f->c_is_new = false;
+    report(f);
+    assert_int_equal(next_command(f).op, CTRL_RENEW);
+    assert_int_equal(run(f, next_command(f)), RGKV_OK);
+    assert_int_equal(stage(f, B), REPAIR_AWAITS_TURN);
+    assert_false(next_command(f).op || may_retire(f, A) || may_retire(f, B));
+}
+
+static void force_deletes_one_table_and_only_while_the_witness_is_whole(void **state)
+{
+    struct fixture *f = *state;
+    struct ctrl_command deletion = {CTRL_REPAIR, .gid = GID, .member = B, .repair.action = REPAIR_DELETE_TABLE};
+    f->disk_free = 1;
+    damage_a_and_b(f);
+    assert_int_equal(order(f, B, (struct member_set){1, {C}}), RGKV_OK);
+    assert_int_equal(request(f), RGKV_OK);
+    assert_int_equal(stage(f, A), REPAIR_NEEDS_FORCE);
+    assert_int_equal(run(f, deletion), RGKV_STALE);
+    assert_int_equal(run(f, (struct ctrl_command){.op = CTRL_VERIFY, .verify.action = VERIFY_FORCE_REPAIR}), RGKV_OK);
+    assert_int_equal(next_command(f).op, 0);
+    assert_int_equal(order(f, A, (struct member_set){1, {C}}), RGKV_OK);
+    assert_false(may_delete_table(f, A));
+    assert_int_equal(run(f, next_command(f)), RGKV_OK);
+    assert_true(may_delete_table(f, A));
+    assert_int_equal(run(f, deletion), RGKV_STALE);
+    f->damaged = C;
+    report(f);
+    assert_false(may_delete_table(f, A));
+}
+
+static bool advice_has(struct fixture *f, const char *words)
+{
+    struct status s;
+    status_init(&s, view(f), f->plan, f->now_us);
+    const struct buf *advice = &problem_find(&s.problems, PROBLEM_REPLICA_FAULTY)->advice;
+    bool found = advice->len && memmem(advice->data, advice->len, words, strlen(words));
+    status_release(&s);
+    return found;
+}
+
+static void a_rescue_that_cannot_go_on_names_a_way(void **state)
+{
+    struct fixture *f = *state;
+    f->disk_free = UINT64_C(1) << 29;
+    f->has_no_leader = true;
+    damage_a_and_b(f);
+    assert_true(advice_has(f, "continue from its whole member"));
+    f->has_no_leader = false;
+    report(f);
+    assert_false(advice_has(f, "continue from its whole member"));
+    assert_int_equal(order(f, A, (struct member_set){1, {C}}), RGKV_OK);
+    assert_int_equal(run(f, next_command(f)), RGKV_OK);
+    const struct ctrl_group *g = ctrl_view_group(view(f), GID);
+    struct ctrl_command bind = {.op = CTRL_BIND,
+                                .gid = GID,
+                                .incarnation = g->incarnation,
+                                .member = g->members[3].id,
+                                .node = 1,
+                                .addr = "a:1",
+                                .epoch = FORMAT_MENDING};
+    assert_int_equal(run(f, bind), RGKV_OK);
+    assert_int_equal(stage(f, A), REPAIR_REPLACES);
+    f->disk_free = 1;
+    report(f);
+    assert_int_equal(stage(f, A), REPAIR_NEEDS_FORCE);
+    assert_true(advice_has(f, "on a:1, or replace that machine"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -362,6 +469,9 @@ int main(void)
         TEST(witnesses_are_equal_in_every_shard),
         TEST(a_shard_that_has_moved_is_checked_again),
         TEST(the_repair_of_a_lone_survivor_awaits_no_lost_member),
+        TEST(a_rescue_needs_an_audited_leader_with_all_entries),
+        TEST(force_deletes_one_table_and_only_while_the_witness_is_whole),
+        TEST(a_rescue_that_cannot_go_on_names_a_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -370,7 +370,7 @@ static const struct msg append = {
 static void entries_of_any_message_but_append_are_refused(void **state)
 {
     for (uint64_t kind = RAFT_PRE_VOTE; kind <= RAFT_MESSAGE_KIND_LAST; kind++)
-        assert_int_equal(with_number(&append, 4, kind), kind == RAFT_APPEND || kind == RAFT_RELAYED ? RGKV_OK : RGKV_PROTOCOL);
+        assert_int_equal(with_number(&append, 4, kind), kind == RAFT_APPEND || kind == RAFT_RELAYED || kind == RAFT_SUPPLY ? RGKV_OK : RGKV_PROTOCOL);
 }
 
 static void entries_beyond_the_last_index_are_refused(void **state)
