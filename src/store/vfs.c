@@ -11,7 +11,7 @@ void vfs_path(char path[static VFS_PATH_BYTES], const char *dir, const char *nam
 
 enum rgkv_err vfs_explain(struct vfs *v, enum rgkv_err err, struct buf *why)
 {
-    if (err && why->len == 0)
+    if (why && err && why->len == 0)
         buf_printf(why, "%s", v->ops->error(v));
     return err;
 }

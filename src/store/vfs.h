@@ -50,7 +50,7 @@ struct vfs {
 };
 
 void vfs_path(char path[static VFS_PATH_BYTES], const char *dir, const char *name); /* "dir/name", which must fit */
-/* Returns `err`. An error gets the sentence of the vfs, unless a module above it has written its own. */
+/* Returns `err`. An error gets the sentence of the vfs, unless `why` is NULL or has a sentence. */
 enum rgkv_err vfs_explain(struct vfs *v, enum rgkv_err err, struct buf *why);
 /* Makes the directory entry of `path` durable: sync_dir of the directory that it is in. */
 MUST_USE enum rgkv_err vfs_sync_parent(struct vfs *v, const char *path);
