@@ -158,6 +158,8 @@ static enum rgkv_err check(struct extent_table *t, const struct extent *e, struc
     char path[VFS_PATH_BYTES];
     if (extent_matches(e, data) || MUTANT(extent_unchecked))
         return RGKV_OK;
+    if (!why)
+        return RGKV_DAMAGED;
     extent_table_path(&t->table, e->segment, path);
     return FAILURE(why, RGKV_DAMAGED, "checksum mismatch in %s offset %" PRIu32 " size %" PRIu32, path, e->offset,
                    e->len);
