@@ -246,6 +246,8 @@
     X(rescue_unforced,       "P133: a table is deleted for room without --force")                                \
     X(unusable_disk_stays,   "P123: a machine with an unusable disk is not replaced while it reports")           \
     X(repair_unverified,     "P50: a damaged copy is deleted without a fresh verification of the others")        \
+    X(check_awaits_no_reboot, "P127: a check gives up on a member whose machine reboots")                         \
+    X(audit_not_saved,       "P128: a new leader of the controller begins the audit anew")                       \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(watch_skips_copy,      "a shard records no events while it is copied")                                     \
     X(watch_skips_crossing,  "a rename to another shard has no events")                                          \

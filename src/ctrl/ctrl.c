@@ -36,6 +36,7 @@ void ctrl_free(struct ctrl *c)
     verify_record_release(&c->verification);
     mem_free(c->damages.all);
     mem_free(c->mends.all);
+    buf_release(&c->saved_audit);
     mem_free(c->results.ring);
     ctrl_batch_release(&c->batch);
     mem_free(c);

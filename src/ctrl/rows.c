@@ -17,6 +17,7 @@
  *   "r" ordinal                        admin result: client, seq, time, config number, error, sentence
  *   "s" shard                          placement: holder, epoch, target, active; after a recovery: in doubt, loss
  *   "t" gid incarnation member         tombstone: node
+ *   "u"                                the audit in progress: repair/repair_audit.c
  *   "v"                                verification: verify/verify_record.c
  *   "w"                                growth: growth/record.h
  *   "x"                                the placement version in which a group was last abandoned
@@ -30,6 +31,7 @@
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/repair/repair_apply.h"
+#include "ctrl/repair/repair_audit.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
 
@@ -447,6 +449,13 @@ static void load_verification(struct ctrl *c, struct reader *key, struct reader 
 }
 
 static void load_mends(struct ctrl *c, struct reader *key, struct reader *value) { mends_decode(value, &c->mends); }
+
+static void load_audit(struct ctrl *c, struct reader *key, struct reader *value)
+{
+    value->ok &= repair_audit_is_valid(value->rest, &c->view);
+    buf_set(&c->saved_audit, read_bytes(value, value->rest.len));
+}
+
 static void load_damages(struct ctrl *c, struct reader *key, struct reader *value) { damages_decode(value, &c->damages); }
 
 /* ---- meta ---- */
@@ -595,6 +604,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_SNAPSHOT, 8, ctrl_rows_load_snapshot);
     if (!err)
         err = load_kind(c, ROW_VERIFY, 0, load_verification);
+    if (!err)
+        err = load_kind(c, ROW_AUDIT, 0, load_audit);
     if (!err)
         err = load_kind(c, ROW_DAMAGES, 0, load_damages);
     if (!err)

@@ -75,6 +75,7 @@ struct ctrl {
     struct verify_record verification;
     struct damages damages;
     struct mends mends;
+    struct buf saved_audit;
     struct backup_record backup;
     struct results results;
     struct batch batch;

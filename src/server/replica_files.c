@@ -301,7 +301,7 @@ enum rgkv_err replica_table_scrub(struct table *t, struct table_snapshot *s, str
     err = err ? err : table_rocks_scrub(inner, inner_snapshot, buf_bytes(&first), buf_bytes(&end), why);
     buf_release(&first);
     buf_release(&end);
-    return err ? err : extent_table_scrub(t, s, from, to, NULL, why);
+    return err;
 }
 
 /* ---- a snapshot comes in ---- */

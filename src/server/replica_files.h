@@ -55,7 +55,7 @@ MUST_USE enum rgkv_err replica_files_delete(struct replica_files *f, struct buf 
 /* One step of extent_table_collect(), or else of table_rocks_trim_garbage(). */
 MUST_USE enum rgkv_err replica_table_collect(struct table *t, enum table_pressure pressure, uint64_t now_us, bool *ret_more,
                                              struct buf *why);
-/* As table_rocks_scrub(), and also for the extents of the range and their part of the index. */
+/* As table_rocks_scrub(), and also for the range's part of the index of the extents. */
 MUST_USE enum rgkv_err replica_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
                                            struct buf *why);
 

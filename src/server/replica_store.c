@@ -211,14 +211,23 @@ static enum rgkv_err range_work(struct job *j)
     return err;
 }
 
+static enum rgkv_err scrub_files(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
+{
+    return replica_table_scrub(d->table, d->snapshot, from, to, why);
+}
+
+static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
+{
+    return extent_table_scrub(d->table, d->snapshot, from, to, d->check.budget ? &d->bad_rows : NULL, why);
+}
+
 static enum rgkv_err digest_work(struct job *j)
 {
     struct digest *d = j->digest;
-    enum rgkv_err read = digest_step(d);
-    enum rgkv_err scrubbed = replica_table_scrub(d->table, d->snapshot, buf_bytes(&d->from), buf_bytes(&d->to), &j->why);
-    if (d->done == d->count)
+    enum rgkv_err err = digest_step(d, &(struct digest_disk){scrub_files, scrub_extents}, &j->why);
+    if (d->stage != DIGEST_ROWS && d->snapshot)
         table_rocks_scrub_end(extent_table_inner_snapshot(d->snapshot)); /* The loop would wait for it. */
-    return scrubbed && read != RGKV_DAMAGED ? scrubbed : read;
+    return err;
 }
 
 static enum rgkv_err recheck_work(struct job *j)

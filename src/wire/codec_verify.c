@@ -2,6 +2,75 @@
 #include "wire/codec.h"
 #include "wire/fields.h"
 
+/* ---- what FORMAT_MENDING adds, in the bulk:
+ *
+ *     a check with a budget    le64 budget, u8 audits_counters, the cursor
+ *     a reading of that check  u8 is_short, has_unmended, finished shards; le64 steps, held_us, bad_rows; the cursor
+ *     a command                the cursor, if it has one ---- */
+
+#define BUDGET_BYTES_MAX (9 + VERIFY_CURSOR_BYTES_MAX)
+#define RANGE_BYTES_MAX (27 + VERIFY_CURSOR_BYTES_MAX)
+
+/* Writes `head` and the cursor, and releases `head`. */
+static void put_with_cursor(struct body_out *o, struct buf *head, const struct verify_cursor *c)
+{
+    verify_cursor_encode(c, head);
+    put_bulk(o, buf_bytes(head));
+    buf_release(head);
+}
+
+static void put_budget(struct body_out *o, const struct verify_check *check)
+{
+    struct buf head = {0};
+    buf_put_le64(&head, check->budget);
+    buf_put_u8(&head, check->audits_counters);
+    put_with_cursor(o, &head, &check->from);
+}
+
+static void take_budget(struct body_in *in, struct verify_check *check)
+{
+    check->budget = read_le64(&in->bulk);
+    check->audits_counters = in_bool(in, read_u8(&in->bulk));
+    verify_cursor_decode(&in->bulk, &check->from);
+    in_refuse(in, !in->bulk.ok || !check->budget);
+}
+
+static void put_range(struct body_out *o, const struct reading_range *r)
+{
+    struct buf head = {0};
+    buf_put_u8(&head, r->is_short);
+    buf_put_u8(&head, r->has_unmended);
+    buf_put_u8(&head, (uint8_t)r->end.shards);
+    buf_put_le64(&head, r->steps);
+    buf_put_le64(&head, r->held_us);
+    buf_put_le64(&head, r->bad_rows);
+    put_with_cursor(o, &head, &r->end.cursor);
+}
+
+static void take_range(struct body_in *in, struct reading_range *r)
+{
+    r->is_set = true;
+    r->is_short = in_bool(in, read_u8(&in->bulk));
+    r->has_unmended = in_bool(in, read_u8(&in->bulk));
+    r->end.shards = read_u8(&in->bulk);
+    r->steps = read_le64(&in->bulk);
+    r->held_us = read_le64(&in->bulk);
+    r->bad_rows = read_le64(&in->bulk);
+    verify_cursor_decode(&in->bulk, &r->end.cursor);
+    in_refuse(in, !in->bulk.ok);
+}
+
+static const struct verify_cursor *take_cursor(struct body_in *in)
+{
+    struct verify_cursor *c = take_array(in, 1, sizeof(*c));
+    if (c)
+        verify_cursor_decode(&in->bulk, c);
+    in_refuse(in, !in->bulk.ok);
+    return c;
+}
+
+/* ---- the messages ---- */
+
 static void verify_encode(const struct msg *m, struct body_out *o)
 {
     put_number(o, m->verify.gid);
@@ -10,6 +79,8 @@ static void verify_encode(const struct msg *m, struct body_out *o)
     put_number(o, m->verify.check.id);
     put_pair(o, m->verify.check.first, m->verify.check.count);
     put_number(o, m->verify.check.rate);
+    if (m->verify.check.budget)
+        put_budget(o, &m->verify.check);
 }
 
 static void verify_decode(struct body_in *in, struct msg *m)
@@ -22,12 +93,15 @@ static void verify_decode(struct body_in *in, struct msg *m)
     take_pair(in, &check->first, &check->count);
     in_refuse(in, !check->count || check->count > VERIFY_SHARDS_MAX);
     check->rate = take_number(in);
+    if (in->bulk.rest.len)
+        take_budget(in, check);
 }
 
 const struct codec codec_verify = {
     .name = "VERIFY",
     .struct_bytes = sizeof(struct msg_verify),
     .shape = {.numbers = 6},
+    .bulk_max = BUDGET_BYTES_MAX,
     .encode = verify_encode,
     .decode = verify_decode,
 };
@@ -50,6 +124,8 @@ static void reply_encode(const struct msg *m, struct body_out *o)
         put_row(o, 0, &reading->digests[i]);
     if (reading->miscounted)
         put_row(o, 0, &reading->miscounted);
+    if (reading->range.is_set)
+        put_range(o, &reading->range);
 }
 
 static void reply_decode(struct body_in *in, struct msg *m)
@@ -65,12 +141,15 @@ static void reply_decode(struct body_in *in, struct msg *m)
     bool has_miscounted = in->ok && in->rows[0] > VERIFY_SHARDS_MAX;
     reading->miscounted = has_miscounted ? take_row(in, 0)[0] : 0;
     in_refuse(in, has_miscounted && !reading->miscounted);
+    if (in->bulk.rest.len)
+        take_range(in, &reading->range);
 }
 
 const struct codec codec_verify_reply = {
     .name = "VERIFY_REPLY",
     .struct_bytes = sizeof(struct msg_verify_reply),
     .shape = {.numbers = 5, .n_tables = 1, .tables = {{.columns = 1, .rows_max = VERIFY_SHARDS_MAX + 1}}},
+    .bulk_max = RANGE_BYTES_MAX,
     .rows = reply_rows,
     .encode = reply_encode,
     .decode = reply_decode,
@@ -131,6 +210,8 @@ void put_verify_command(struct body_out *o, unsigned table, const struct verify_
         const struct verify_verdict *v = &c->verdicts[i];
         put_rows(o, table, (const uint64_t[VERDICT_NUMBERS]){v->member, v->fault, v->shards}, VERDICT_NUMBERS);
     }
+    if (c->cursor)
+        put_with_cursor(o, &(struct buf){0}, c->cursor);
 }
 
 void take_verify_command(struct body_in *in, unsigned table, struct verify_command *c)
@@ -149,4 +230,6 @@ void take_verify_command(struct body_in *in, unsigned table, struct verify_comma
         v->fault = in_range(in, take_row(in, table)[0], 0, FAULT_COUNT - 1);
         v->shards = take_row(in, table)[0];
     }
+    if (c->action == VERIFY_CHECKED && in->bulk.rest.len)
+        c->cursor = take_cursor(in);
 }

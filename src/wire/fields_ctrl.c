@@ -151,7 +151,7 @@ static void take_backup(struct body_in *in, struct backup_command *b)
 static_assert(BACKUP_FIXED_BYTES + HOST_BYTES_MAX <= sizeof(struct machines_command), "CTRL_COMMAND_BULK_MAX has room");
 
 /* ---- repair: u8 action, cause; le64 wall time, spare, check id; u8 number of witnesses; le64 each witness;
- * for REPAIR_MENDED le64 boot, rows ---- */
+ * for REPAIR_MENDED le64 boot, rows; for REPAIR_SAVE_AUDIT le32 length and the audit ---- */
 
 #define REPAIR_FIXED_BYTES 27u
 
@@ -169,6 +169,10 @@ static void put_repair(struct body_out *o, const struct repair_command *r)
         put_le(o, r->mended.boot, sizeof(uint64_t));
         put_le(o, r->mended.rows, sizeof(uint64_t));
     }
+    if (r->action == REPAIR_SAVE_AUDIT) {
+        put_le(o, r->audit.len, sizeof(uint32_t));
+        put_bulk(o, r->audit);
+    }
 }
 
 static void take_repair(struct body_in *in, struct repair_command *r)
@@ -185,6 +189,8 @@ static void take_repair(struct body_in *in, struct repair_command *r)
         r->mended.boot = read_le64(&in->bulk);
         r->mended.rows = read_le64(&in->bulk);
     }
+    if (r->action == REPAIR_SAVE_AUDIT)
+        r->audit = take_bulk(in, read_le32(&in->bulk), AUDIT_BYTES_MAX);
     in_refuse(in, !in->bulk.ok);
 }
 
@@ -233,6 +239,10 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
         bytes += REPAIR_FIXED_BYTES + c->repair.witnesses.n * sizeof(uint64_t);
     if (c->op == CTRL_REPAIR && c->repair.action == REPAIR_MENDED)
         bytes += sizeof(struct mend_count);
+    if (c->op == CTRL_REPAIR && c->repair.action == REPAIR_SAVE_AUDIT)
+        bytes += sizeof(uint32_t) + c->repair.audit.len;
+    if (ctrl_op_verify(c->op) && c->verify.cursor)
+        bytes += CURSOR_HEAD_BYTES + c->verify.cursor->len;
     if (ctrl_op_growth(c->op))
         bytes += GROWTH_FIXED_BYTES + growth_step_bytes(&c->growth.step);
     return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);

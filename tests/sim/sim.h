@@ -658,6 +658,11 @@ struct sim {
     bool compares_all_states;  /* The replicas' rows are compared after every step, and not only now and then. */
     bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
     uint64_t damaged_member;   /* Verification finds wrong checksums on its disk. 0: there is none. */
+    struct {                   /* The steps of verification, for scenarios. */
+        uint64_t delay_us;     /* Each step takes so much longer. */
+        uint64_t budget;       /* Of the last step's check. */
+        uint32_t lowest_shard; /* With which a check has begun. A scenario sets the start value. */
+    } checks;
     struct damaged_members damaged;
     uint64_t hash;             /* of everything that happened */
     char ring[SIM_RING][192];  /* the last lines of the trace */

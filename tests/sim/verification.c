@@ -5,10 +5,13 @@
 #include <inttypes.h>
 
 #include "ctrl/verify/verify_text.h"
+#include "rows/extent.h"
+#include "store/extents/extent_table.h"
 
 #define SEEDS_ONE_IN 3u
 #define GAP_US 400000u
 #define SMALL_STEP_BYTES 200u
+#define SMALL_BUDGET_BYTES 500u
 
 const struct ctrl *verification_controller(const struct sim *s)
 {
@@ -66,14 +69,25 @@ void verification_event(struct sim *s)
 
 /* ---- the disk ---- */
 
-/* The tables here are small, so the steps are made small too, and differ between the members. */
+static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
+{
+    if (table_unresolved(d->table) == d->table)
+        return RGKV_OK;
+    return extent_table_scrub(d->table, d->snapshot, from, to, d->check.budget ? &d->bad_rows : NULL, why);
+}
+
+/* The tables here are small, so the budgets and the steps are made small too. The steps differ between the members. */
 void verification_digest(struct sim *s, struct sim_machine *m, const struct node_effect *e, uint64_t delay_us)
 {
     e->digest->step_bytes = MIN(e->digest->step_bytes, (uint64_t)SMALL_STEP_BYTES << (3 * (m->index % 4)));
-    enum rgkv_err err = digest_step(e->digest);
-    s->counts.digests += e->digest->done == e->digest->count;
+    if (!e->digest->check.rate)
+        e->digest->check.budget = MIN(e->digest->check.budget, (uint64_t)SMALL_BUDGET_BYTES << e->digest->check.id % 7);
+    enum rgkv_err err = digest_step(e->digest, &(struct digest_disk){.scrub_extents = scrub_extents}, NULL);
+    s->checks.budget = e->digest->check.budget;
+    s->checks.lowest_shard = MIN(s->checks.lowest_shard, e->digest->check.first);
+    s->counts.digests += e->digest->stage == DIGEST_ENDED;
     sim_at(
-        s, delay_us,
+        s, delay_us + s->checks.delay_us,
         (struct sim_event){.kind = SIM_DIGESTED, .who = m->index, .boot = m->boot, .replica = e->replica, .from = err});
 }
 

@@ -124,22 +124,35 @@ static bool join_group_eq(const struct ctrl_join_group *a, const struct ctrl_joi
     return eq;
 }
 
+static bool cursor_eq(const struct verify_cursor *a, const struct verify_cursor *b)
+{
+    return a && b ? EQ(horizon) && EQ(bytes) && verify_cursor_cmp(a, b) == 0 : a == b;
+}
+
+static bool reading_range_eq(const struct reading_range *a, const struct reading_range *b)
+{
+    return EQ(is_set) && EQ(is_short) && EQ(has_unmended) && EQ(steps) && EQ(held_us) && EQ(bad_rows) && EQ(end.shards) &&
+           cursor_eq(&a->end.cursor, &b->end.cursor);
+}
+
 static bool verify_command_eq(const struct verify_command *a, const struct verify_command *b)
 {
     bool eq = EQ(action) && EQ(wall_s) && EQ(rate) && EQ(run) && EQ(gid) && EQ(first) && EQ(count) && EQ(n_verdicts);
     for (unsigned i = 0; eq && i < a->n_verdicts; i++)
         eq = EQ(verdicts[i].member) && EQ(verdicts[i].fault) && EQ(verdicts[i].shards);
-    return eq;
+    return eq && cursor_eq(a->cursor, b->cursor);
 }
 
 static bool verify_eq(const struct msg_verify *a, const struct msg_verify *b)
 {
-    return EQ(gid) && EQ(incarnation) && EQ(member) && EQ(check.id) && EQ(check.first) && EQ(check.count) && EQ(check.rate);
+    return EQ(gid) && EQ(incarnation) && EQ(member) && EQ(check.id) && EQ(check.first) && EQ(check.count) && EQ(check.rate) &&
+           EQ(check.budget) && EQ(check.audits_counters) && cursor_eq(&a->check.from, &b->check.from);
 }
 
 static bool verify_reply_eq(const struct msg_verify_reply *a, const struct msg_verify_reply *b)
 {
     return EQ(id) && EQ(member) && EQ(reading.state) && EQ(reading.index) && EQ(reading.bytes) &&
+           reading_range_eq(&a->reading.range, &b->reading.range) &&
            memcmp(a->reading.digests, b->reading.digests, sizeof(a->reading.digests)) == 0;
 }
 
@@ -162,6 +175,7 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
          EQ(backup.exit_status) && EQ_TEXT(backup.host);
     eq = eq && EQ(repair.mended.boot) && EQ(repair.mended.rows);
     eq = eq && EQ(repair.action) && EQ(repair.cause) && EQ(repair.wall_s) && EQ(repair.spare) && EQ(repair.check_id) &&
+         bytes_eq(a->repair.audit, b->repair.audit) &&
          EQ(repair.witnesses.n) && memcmp(a->repair.witnesses.ids, b->repair.witnesses.ids, a->repair.witnesses.n * sizeof(uint64_t)) == 0;
     eq = eq && EQ(growth.action) && EQ(growth.view_version) && growth_step_eq(&a->growth.step, &b->growth.step);
     eq = eq && EQ(snapshot.scope.ino) && EQ(snapshot.scope.shard) && EQ_TEXT(snapshot.scope.directory);

@@ -385,8 +385,17 @@ static void random_snapshot_command(struct prng *p, struct ctrl_command *c)
             s->schedule.rules[s->schedule.n++] = (struct fs_schedule_rule){random_u32(p), random_u32(p)};
 }
 
+static struct verify_cursor random_cursor(struct prng *p)
+{
+    struct verify_cursor c = {random_number(p), random_number(p), (uint16_t)random_count(p, CURSOR_KEY_BYTES_MAX)};
+    for (unsigned i = 0; i < c.len; i++)
+        c.key[i] = (uint8_t)prng_next(p);
+    return c;
+}
+
 static void random_verify_command(struct prng *p, struct ctrl_command *c)
 {
+    static const struct verify_cursor cursor = {7, 9, 3, "key"};
     struct verify_command *v = &c->verify;
     *v = (struct verify_command){0};
     if (!ctrl_op_verify(c->op))
@@ -395,13 +404,19 @@ static void random_verify_command(struct prng *p, struct ctrl_command *c)
     *v = (struct verify_command){.action = prng_between(p, VERIFY_START, VERIFY_FORCE_REPAIR), .wall_s = random_number(p), .rate = random_number(p),
                                  .run = random_number(p), .gid = random_number(p), .first = random_u32(p), .count = random_u32(p)};
     for (unsigned n = random_count(p, VERIFY_VERDICTS_MAX); v->n_verdicts < n;)
-        v->verdicts[v->n_verdicts++] = (struct verify_verdict){random_number(p), prng_below(p, FAULT_COUNT), random_number(p)};
+        v->verdicts[v->n_verdicts++] = (struct verify_verdict){random_number(p), prng_below(p, FAULT_COUNT), {random_number(p)}};
+    v->cursor = v->action == VERIFY_CHECKED && random_bool(p) ? &cursor : NULL;
 }
 
 static void random_verify(struct prng *p, struct msg_verify *q)
 {
     *q = (struct msg_verify){random_number(p), random_number(p), random_number(p),
                              {random_number(p) | 1, random_u32(p), (uint32_t)prng_between(p, 1, VERIFY_SHARDS_MAX), random_number(p)}};
+    if (random_bool(p))
+        return;
+    q->check.budget = random_number(p) | 1;
+    q->check.audits_counters = random_bool(p);
+    q->check.from = random_cursor(p);
 }
 
 static void random_verify_reply(struct prng *p, struct msg_verify_reply *r)
@@ -411,6 +426,9 @@ static void random_verify_reply(struct prng *p, struct msg_verify_reply *r)
                                     .miscounted = random_number(p)}};
     for (unsigned i = 0; i < VERIFY_SHARDS_MAX; i++)
         r->reading.digests[i] = random_number(p);
+    if (random_bool(p))
+        r->reading.range = (struct reading_range){true, random_bool(p), random_bool(p), random_number(p), random_number(p), random_number(p),
+                                                  {random_count(p, VERIFY_SHARDS_MAX), random_cursor(p)}};
 }
 
 static void random_fs_snapshot(struct prng *p, struct arena *a, struct msg_fs_snapshot *q)
@@ -471,6 +489,8 @@ static void random_repair_command(struct prng *p, struct ctrl_command *c)
         r->witnesses.ids[r->witnesses.n++] = random_number(p);
     if (r->action == REPAIR_MENDED)
         r->mended = (struct mend_count){random_number(p), random_number(p)};
+    if (r->action == REPAIR_SAVE_AUDIT && random_bool(p))
+        r->audit = bytes_str("an audit");
 }
 
 static void random_growth_command(struct prng *p, struct ctrl_command *c)

@@ -76,7 +76,8 @@ static int report_run(struct bytes state)
     if (print_hopeless(state))
         return COMMAND_REFUSED;
     if (reply_has(state, "result", "differ")) {
-        puts("faulty members were found, and have been replaced; rgkvfs status names their machines");
+        if (!reply_line(state, "rows", NULL).len)
+            puts("faulty members were found, and have been replaced; rgkvfs status names their machines");
         return COMMAND_REFUSED;
     }
     if (reply_has(state, "result", "agree")) {

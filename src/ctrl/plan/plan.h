@@ -61,6 +61,8 @@ uint64_t ctrl_report_metric(const struct ctrl_report *r, uint32_t scope, enum ct
 struct plan_verification {
     const struct verify_record *record; /* Borrowed from the controller's machine. NULL: not known. */
     struct progress progress;           /* Of the run in progress. */
+    uint64_t audited_gid;               /* The shard group whose audit is in progress, or 0. */
+    struct progress audit_progress;
 };
 
 /* What the status texts show of the file system's snapshots. */

@@ -34,6 +34,7 @@ enum repair_action {
     REPAIR_CHECK,        /* check_id: changes nothing. It marks the index at which the controllers are compared. */
     REPAIR_MENDED,       /* node, mended, wall_s: the node has mended rows (mends.h). Since FORMAT_MENDING. */
     REPAIR_DELETE_TABLE, /* gid, member: the member's table may go before its successor is complete (P133). */
+    REPAIR_SAVE_AUDIT,   /* audit. Since FORMAT_MENDING (P128). */
     REPAIR_ACTION_COUNT
 };
 
@@ -41,6 +42,8 @@ struct mend_count {
     uint64_t boot; /* Names one process of the node. */
     uint64_t rows; /* All that this process has mended. */
 };
+
+#define AUDIT_BYTES_MAX (NSHARDS_MAX * 10 + 2048)
 
 struct repair_command {
     enum repair_action action;
@@ -50,6 +53,7 @@ struct repair_command {
     uint64_t check_id;
     struct member_set witnesses;
     struct mend_count mended;
+    struct bytes audit; /* As repair_audit_encode() writes it. Empty: no audit is in progress. */
 };
 
 #endif

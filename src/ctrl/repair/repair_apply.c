@@ -5,10 +5,12 @@
 #include "base/array.h"
 #include "base/mutant.h"
 #include "ctrl/machines/record.h"
+#include "ctrl/repair/repair_audit.h"
 #include "ctrl/state.h"
 
 const struct damages *ctrl_damages(const struct ctrl *c) { return &c->damages; }
 const struct mends *ctrl_mends(const struct ctrl *c) { return &c->mends; }
+struct bytes ctrl_saved_audit(const struct ctrl *c) { return buf_bytes(&c->saved_audit); }
 
 static void store(struct ctrl *c)
 {
@@ -173,6 +175,18 @@ static bool call_spare(struct ctrl *c, const struct ctrl_command *k)
     return true;
 }
 
+static bool save_audit(struct ctrl *c, struct bytes audit)
+{
+    if (c->view.format < FORMAT_MENDING || (audit.len && !repair_audit_is_valid(audit, &c->view)))
+        return false;
+    buf_set(&c->saved_audit, audit);
+    if (audit.len)
+        ctrl_batch_put(&c->batch, bytes_of(&(uint8_t){ROW_AUDIT}, 1), audit);
+    else
+        ctrl_batch_delete(&c->batch, bytes_of(&(uint8_t){ROW_AUDIT}, 1));
+    return true;
+}
+
 static bool execute(struct ctrl *c, const struct ctrl_command *k)
 {
     switch (k->repair.action) {
@@ -185,6 +199,8 @@ static bool execute(struct ctrl *c, const struct ctrl_command *k)
         return order(c, k);
     case REPAIR_DELETE_TABLE:
         return order_deletion(c, k);
+    case REPAIR_SAVE_AUDIT:
+        return save_audit(c, k->repair.audit);
     case REPAIR_CALL_SPARE:
         return call_spare(c, k);
     case REPAIR_MENDED:

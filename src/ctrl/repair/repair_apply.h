@@ -5,6 +5,7 @@
 #include "ctrl/repair/damages.h"
 
 #define ROW_DAMAGES 'e' /* The key of the record's row. */
+#define ROW_AUDIT 'u'   /* The key of the saved audit (repair_audit.h). */
 
 void ctrl_apply_repair(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 /* Notes a damage for each member that verification calls damaged, and makes `unsound` of the view's members agree with

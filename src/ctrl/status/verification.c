@@ -13,7 +13,7 @@ static const struct verify_record *record_of(const struct status *s)
 static void add_finding(struct status *s, const struct verify_record *r, const struct verify_finding *f)
 {
     const struct ctrl_member *m = verify_finding_member(s->view, f);
-    if (!verify_finding_is_shown(s->view, f) || f->fault == FAULT_UNCHECKED)
+    if (!verify_finding_is_shown(s->view, f) || f->fault == FAULT_UNCHECKED || f->fault == FAULT_BAD_ROWS)
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr, "%s", "");
     verify_print_finding(f, s->view, &p->text);
@@ -43,6 +43,14 @@ bool verification_retired(const struct status *s, uint64_t member)
     return damage_retires(s, member);
 }
 
+static bool found_bad_rows(const struct verify_record *r)
+{
+    for (unsigned i = 0; i < r->n_findings; i++)
+        if (r->findings[i].fault == FAULT_BAD_ROWS && r->findings[i].run == r->run)
+            return true;
+    return false;
+}
+
 static void print_result(const struct status *s, const struct verify_record *r, struct buf *out)
 {
     static const char *const says[RESULT_COUNT] = {
@@ -52,13 +60,22 @@ static void print_result(const struct status *s, const struct verify_record *r, 
         [RESULT_INCOMPLETE] = "some members could not be checked",
         [RESULT_STOPPED] = "stopped",
     };
-    buf_printf(out, "%s", says[r->result]);
+    bool has_passed = r->result == RESULT_DIFFER && !problem_find(&s->problems, PROBLEM_REPLICA_FAULTY);
+    buf_printf(out, "%s", has_passed && found_bad_rows(r) ? "bad blocks were found" : says[r->result]);
     if (r->result != RESULT_NONE) {
         buf_printf(out, " at ");
         verify_print_time(r->ended_s, out);
     }
-    if (r->result == RESULT_DIFFER && !problem_find(&s->problems, PROBLEM_REPLICA_FAULTY))
+    if (has_passed && !found_bad_rows(r))
         buf_printf(out, ", and have been replaced");
+}
+
+static void print_audit(const struct plan_verification *v, struct buf *out)
+{
+    char name[32];
+    buf_printf(out, "verify  %s for its repair, ", ctrl_group_name(v->audited_gid, name));
+    progress_print(&v->audit_progress, out);
+    buf_printf(out, "\n");
 }
 
 void verification_print_line(const struct status *s, struct buf *out)
@@ -72,6 +89,8 @@ void verification_print_line(const struct status *s, struct buf *out)
     else
         print_result(s, r, out);
     buf_printf(out, "\n");
+    if (s->plan->verification.audited_gid)
+        print_audit(&s->plan->verification, out);
 }
 
 void verification_print_metrics(const struct status *s, struct buf *out)

@@ -25,12 +25,15 @@ struct verify_finding {
     bool repair;       /* An administrator has ordered the member's replacement. */
     uint32_t n_shards; /* The shards that differ. The array has the first of them. */
     uint32_t shards[FINDING_SHARDS_MAX];
+    bool has_open_shard; /* `n_shards` includes the shard of the run's cursor. */
+    uint64_t bad_rows;   /* FAULT_BAD_ROWS */
 };
 
 struct verify_record {
     uint64_t run; /* Number of the newest run, from 1. */
     bool running;
     uint32_t next_shard;
+    struct verify_cursor cursor; /* In that shard, during a run. */
     uint64_t rate;
     uint64_t started_s, ended_s; /* Wall clock: start of the newest run, and end of the last one that has ended. */
     uint64_t due_s;              /* Start of the next automatic run. 0: not scheduled yet. */
@@ -54,7 +57,7 @@ const struct ctrl_member *verify_finding_member(const struct ctrl_view *v, const
 bool verify_finding_is_shown(const struct ctrl_view *v, const struct verify_finding *f);
 const struct verify_finding *verify_find(const struct verify_record *r, uint64_t member, enum verify_fault fault);
 bool verify_is_faulty(const struct verify_record *r, uint64_t member); /* It differs or is damaged. */
-bool verify_is_sound(const struct verify_record *r, uint64_t member);  /* It has no finding at all. */
+bool verify_is_sound(const struct verify_record *r, uint64_t member);  /* It was checked, and agrees. */
 /* True if the sound members are a majority of the group, so that they can rebuild the others. */
 bool verify_can_repair(const struct verify_record *r, const struct ctrl_group *g);
 

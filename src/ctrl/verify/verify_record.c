@@ -1,11 +1,17 @@
 /* The record's row, in little-endian:
  *
  *     le64 run, rate, started, ended, due; le32 next shard; u8 running, result
- *     for each finding: le64 gid, member, run; u8 fault, repair; le32 number of shards; le32 each of the first 8 */
+ *     for each finding: le64 gid, member, run; u8 fault, repair; le32 number of shards; le32 each of the first 8
+ *
+ * Since FORMAT_MENDING: if `running` is RUNS_WITHIN_SHARD, the cursor follows the result. `repair` may have the flag
+ * HAS_OPEN_SHARD. A finding of FAULT_BAD_ROWS ends with le64 their number. */
 #include "base/array.h"
 #include "ctrl/verify/record.h"
 
 #include <inttypes.h>
+
+#define RUNS_WITHIN_SHARD 2u
+#define HAS_OPEN_SHARD 2u
 
 void verify_record_release(struct verify_record *r) { mem_free(r->findings); }
 
@@ -23,10 +29,12 @@ static void encode_finding(const struct verify_finding *f, struct buf *out)
     buf_put_le64(out, f->member);
     buf_put_le64(out, f->run);
     buf_put_u8(out, (uint8_t)f->fault);
-    buf_put_u8(out, f->repair);
+    buf_put_u8(out, f->repair | (f->has_open_shard ? HAS_OPEN_SHARD : 0));
     buf_put_le32(out, f->n_shards);
     for (unsigned i = 0; i < MIN(f->n_shards, FINDING_SHARDS_MAX); i++)
         buf_put_le32(out, f->shards[i]);
+    if (f->fault == FAULT_BAD_ROWS)
+        buf_put_le64(out, f->bad_rows);
 }
 
 void verify_record_encode(const struct verify_record *r, struct buf *out)
@@ -35,8 +43,10 @@ void verify_record_encode(const struct verify_record *r, struct buf *out)
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         buf_put_le64(out, numbers[i]);
     buf_put_le32(out, r->next_shard);
-    buf_put_u8(out, r->running);
+    buf_put_u8(out, r->cursor.len ? RUNS_WITHIN_SHARD : r->running);
     buf_put_u8(out, (uint8_t)r->result);
+    if (r->cursor.len)
+        verify_cursor_encode(&r->cursor, out);
     for (unsigned i = 0; i < r->n_findings; i++)
         encode_finding(&r->findings[i], out);
 }
@@ -47,10 +57,13 @@ static void decode_finding(struct reader *in, struct verify_finding *f)
     f->member = read_le64(in);
     f->run = read_le64(in);
     f->fault = read_at_most(in, 1, FAULT_COUNT - 1);
-    f->repair = read_at_most(in, 1, true);
+    unsigned flags = read_at_most(in, 1, HAS_OPEN_SHARD | 1);
+    f->repair = flags & 1;
+    f->has_open_shard = flags & HAS_OPEN_SHARD;
     f->n_shards = read_le32(in);
     for (unsigned i = 0; i < MIN(f->n_shards, FINDING_SHARDS_MAX); i++)
         f->shards[i] = read_le32(in);
+    f->bad_rows = f->fault == FAULT_BAD_ROWS ? read_le64(in) : 0;
 }
 
 void verify_record_decode(struct reader *in, struct verify_record *r)
@@ -59,8 +72,11 @@ void verify_record_decode(struct reader *in, struct verify_record *r)
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         *numbers[i] = read_le64(in);
     r->next_shard = read_le32(in);
-    r->running = read_at_most(in, 1, true);
+    unsigned running = read_at_most(in, 1, RUNS_WITHIN_SHARD);
+    r->running = running;
     r->result = read_at_most(in, 1, RESULT_COUNT - 1);
+    if (running == RUNS_WITHIN_SHARD)
+        verify_cursor_decode(in, &r->cursor);
     while (in->ok && in->rest.len)
         decode_finding(in, append_finding(r));
 }
@@ -120,13 +136,28 @@ static void add_verdict(struct verify_record *r, const struct verify_command *c,
     struct verify_finding *f = at < r->n_findings ? &r->findings[at] : append_finding(r);
     if (f->run != r->run)
         *f = (struct verify_finding){c->gid, verdict->member, r->run, verdict->fault, .repair = f->repair};
-    for (uint32_t i = 0; i < c->count; i++) {
+    if (f->fault == FAULT_BAD_ROWS) {
+        f->bad_rows += verdict->bad_rows;
+        return;
+    }
+    for (uint32_t i = f->has_open_shard; i < c->count + (c->cursor != NULL); i++) {
         if (!(verdict->shards >> i & 1))
             continue;
         if (f->n_shards < FINDING_SHARDS_MAX)
             f->shards[f->n_shards] = c->first + i;
         f->n_shards++;
     }
+}
+
+/* Several checks may find the same fault in one shard, which counts once. */
+static bool has_open_shard(const struct verify_finding *f, const struct verify_command *c)
+{
+    if (!c->cursor || f->fault == FAULT_BAD_ROWS)
+        return false;
+    ARRAY_FOR_EACH(const struct verify_verdict, verdict, c->verdicts, c->n_verdicts)
+        if (verdict->member == f->member && verdict->fault == f->fault && verdict->shards >> c->count & 1)
+            return true;
+    return f->has_open_shard && !c->count;
 }
 
 /* A whole run disproves older findings, but only about the members that it has checked. A repair is never called off,
@@ -146,12 +177,14 @@ static void start(struct verify_record *r, uint64_t wall_s, uint64_t rate)
     r->rate = rate;
     r->running = true;
     r->next_shard = 0;
+    r->cursor = (struct verify_cursor){0};
     r->started_s = wall_s;
 }
 
 static void end(struct verify_record *r, uint64_t wall_s, enum verify_result result)
 {
     r->running = false;
+    r->cursor = (struct verify_cursor){0};
     r->result = result;
     r->ended_s = wall_s;
     r->due_s = wall_s + (result == RESULT_INCOMPLETE || result == RESULT_STOPPED ? VERIFY_RETRY_S : VERIFY_PERIOD_S);
@@ -170,13 +203,23 @@ static void finish(struct verify_record *r, const struct ctrl_view *v, uint64_t 
     end(r, wall_s, result);
 }
 
+static bool cursor_fits(const struct verify_record *r, const struct ctrl_view *v, const struct verify_command *c)
+{
+    return v->format >= FORMAT_MENDING && c->count < VERIFY_SHARDS_MAX && c->cursor->len &&
+           (c->count || verify_cursor_cmp(c->cursor, &r->cursor) > 0);
+}
+
 static enum rgkv_err checked(struct verify_record *r, const struct ctrl_view *v, const struct verify_command *c)
 {
-    if (!r->running || c->run != r->run || c->first != r->next_shard || c->count > VERIFY_SHARDS_MAX)
+    if (!r->running || c->run != r->run || c->first != r->next_shard || c->count > VERIFY_SHARDS_MAX ||
+        (c->cursor && !cursor_fits(r, v, c)))
         return RGKV_STALE;
     for (unsigned i = 0; i < c->n_verdicts; i++)
         add_verdict(r, c, &c->verdicts[i]);
+    for (unsigned i = 0; i < r->n_findings; i++)
+        r->findings[i].has_open_shard = has_open_shard(&r->findings[i], c);
     r->next_shard += c->count;
+    r->cursor = c->cursor ? *c->cursor : (struct verify_cursor){0};
     if (r->next_shard >= v->nshards)
         finish(r, v, c->wall_s);
     return RGKV_OK;
@@ -209,7 +252,8 @@ static enum rgkv_err repair(struct verify_record *r, const struct ctrl_view *v, 
         struct verify_finding *f = &r->findings[i];
         if (is_repairable(r, v, f))
             f->repair = ordered = true;
-        else if (f->fault != FAULT_UNCHECKED && f->fault != FAULT_MISCOUNTED && verify_finding_member(v, f))
+        else if (f->fault != FAULT_UNCHECKED && f->fault != FAULT_MISCOUNTED && f->fault != FAULT_BAD_ROWS &&
+                 verify_finding_member(v, f))
             hopeless = f->gid;
     }
     if (ordered)

@@ -52,7 +52,8 @@ const char *verify_result_word(enum verify_result result)
 
 const char *verify_fault_word(enum verify_fault fault)
 {
-    static const char *const words[FAULT_COUNT] = {"differs", "damaged", "disputed", "unchecked", "miscounted"};
+    static const char *const words[FAULT_COUNT] = {"differs",   "damaged",    "disputed",
+                                                   "unchecked", "miscounted", "bad_rows"};
     return words[fault];
 }
 
@@ -89,9 +90,13 @@ void verify_print_finding(const struct verify_finding *f, const struct ctrl_view
         [FAULT_DISPUTED] = "differs from other members, and no majority agrees,",
         [FAULT_UNCHECKED] = "could not be checked: it did not answer, lags or has a full disk",
         [FAULT_MISCOUNTED] = "has usage counters that do not match the files",
+        [FAULT_BAD_ROWS] = "had",
     };
     buf_printf(out, "member %" PRIu64 " of group %" PRIu64 " on %s %s", f->member, f->gid,
                verify_finding_member(v, f)->addr, says[f->fault]);
+    if (f->fault == FAULT_BAD_ROWS)
+        buf_printf(out, " %" PRIu64 " bad block%s on its disk; rgkvfs status names any that could not be mended",
+                   f->bad_rows, f->bad_rows == 1 ? "" : "s");
     if (f->n_shards)
         print_shards(f, out);
     const struct ctrl_group *g = ctrl_view_group(v, f->gid);
@@ -113,6 +118,8 @@ static void print_finding_line(const struct verify_record *r, const struct ctrl_
     }
     if (f->fault == FAULT_MISCOUNTED)
         buf_printf(out, " repair=recount");
+    else if (f->fault == FAULT_BAD_ROWS)
+        buf_printf(out, " rows=%" PRIu64, f->bad_rows);
     else if (f->fault != FAULT_UNCHECKED)
         buf_printf(out, " repair=%s", f->repair ? "running" : possible ? "possible" : "impossible");
     buf_printf(out, " why=\"");

@@ -86,3 +86,23 @@ enum rgkv_err usage_audit_row(struct usage_audit *a, uint32_t shard, struct byte
     buf_release(&dentry);
     return err;
 }
+
+enum rgkv_err usage_audit_step(struct usage_audit *a, uint32_t shard, struct buf *next, uint64_t bytes_max,
+                               uint64_t *bytes)
+{
+    const struct table_ops *ops = a->table->ops;
+    uint8_t kind = next->len ? next->data[2] : ROW_USAGE;
+    struct rowkey first = row_kind(shard, kind), end = rowkey_end(first), metas = row_kind(shard, ROW_META);
+    struct table_iter *i =
+        table_iter(a->table, a->snapshot, next->len ? buf_bytes(next) : rowkey_bytes(&first), rowkey_bytes(&end));
+    enum rgkv_err err = RGKV_OK;
+    bool more = ops->iter_next(i);
+    for (uint64_t limit = *bytes + bytes_max; more && !err && *bytes < limit; more = ops->iter_next(i)) {
+        *bytes += ops->iter_key(i).len + ops->iter_value(i).len;
+        err = usage_audit_row(a, shard, ops->iter_key(i), ops->iter_value(i));
+    }
+    err = err || more ? err : ops->iter_error(i);
+    buf_set(next, more ? ops->iter_key(i) : kind == ROW_USAGE && a->has_rows ? rowkey_bytes(&metas) : BYTES_EMPTY);
+    ops->iter_free(i);
+    return err;
+}

@@ -20,6 +20,10 @@ struct usage_audit {
 };
 /* Takes all rows of one shard, in order. Errors are the table's. */
 MUST_USE enum rgkv_err usage_audit_row(struct usage_audit *a, uint32_t shard, struct bytes key, struct bytes value);
+/* In place of those calls: reads about `bytes_max` of the rows that matter, and adds their size to *bytes. `next` is
+ * the position. It is empty before the first step, and after the last step. */
+MUST_USE enum rgkv_err usage_audit_step(struct usage_audit *a, uint32_t shard, struct buf *next, uint64_t bytes_max,
+                                        uint64_t *bytes);
 static inline bool usage_audit_passed(const struct usage_audit *a) { return !a->wrong && !a->sum; }
 
 #endif

@@ -5,8 +5,11 @@
 
 #define UNASKED_US 10000000u /* A snapshot keeps deleted rows on disk, so it ends soon after its controller. */
 #define STEPS_PER_SECOND 4u
-#define STEP_BYTES_MIN (UINT64_C(64) << 10)
+#define SHORT_COUNTERS_US 10000000u /* On a short disk, the audit of the usage counters may take so long. */
+#define STEP_BYTES_MIN UINT64_C(1)
 #define STEP_BYTES_MAX (UINT64_C(8) << 20)
+
+static bool is_short(const struct node *n, const struct replica *r) { return trim_pressure(n, r) != TABLE_HAS_ROOM; }
 
 static void reply(struct node *n, const struct replica *r)
 {
@@ -14,17 +17,24 @@ static void reply(struct node *n, const struct replica *r)
     struct msg m = {.kind = MSG_VERIFY_REPLY, .verify_reply = {.id = g->request.id, .member = r->desc.member}};
     if (g->id == g->request.id)
         m.verify_reply.reading = g->result;
+    m.verify_reply.reading.range.is_set = g->request.budget != 0;
+    m.verify_reply.reading.range.is_short = is_short(n, r);
     if (g->conn)
         node_reply(n, g->conn, 0, &m);
 }
 
-static void end(struct reading *g, enum reading_state state)
+static void free_snapshot(struct reading *g)
 {
     if (g->digest != g->stepping)
         digest_free(g->digest);
     g->digest = NULL;
+}
+
+static void end(struct reading *g, enum reading_state state)
+{
+    free_snapshot(g);
     g->phase = PHASE_IDLE;
-    g->result.state = state;
+    g->result.state = g->found_damage ? READING_DAMAGED : state;
 }
 
 /* ---- the entry ---- */
@@ -60,6 +70,8 @@ void reading_request(struct node *n, struct replica *r, uint64_t conn, const str
     uint32_t nshards = r->kv ? kv_nshards(r->kv) : 1;
     if (check->first >= nshards || check->count > nshards - check->first)
         return;
+    if (check->rate != g->request.rate)
+        g->next_step_us = 0;
     g->request = *check;
     g->conn = conn;
     g->expires_us = n->now_us + UNASKED_US;
@@ -75,12 +87,13 @@ void reading_applied(struct node *n, struct replica *r, uint64_t id, uint64_t in
     struct reading *g = &r->reading;
     if (g->id == id)
         return;
-    end(g, READING_RUNS);
+    free_snapshot(g);
     g->id = id;
     g->phase = PHASE_AWAITS_SAVE;
     g->result = (struct verify_reading){.state = READING_RUNS, .index = index};
     g->expires_us = n->now_us + UNASKED_US;
-    g->next_step_us = 0;
+    g->paced_bytes = 0;
+    g->found_damage = false;
 }
 
 /* ---- the snapshot ---- */
@@ -109,6 +122,7 @@ static void take_snapshot(struct node *n, struct replica *r)
     if ((g->phase == PHASE_AWAITS_SAVE || g->phase == PHASE_SAVING) && table_is_at_entry(r)) {
         g->digest = digest_new(r->table);
         g->digest->of_controller = r->ctrl != NULL;
+        g->snapshot_us = n->now_us;
         g->phase = PHASE_READING;
     }
     if (g->phase == PHASE_AWAITS_SAVE)
@@ -127,13 +141,27 @@ static void step(struct node *n, struct replica *r)
     struct reading *g = &r->reading;
     struct digest *d = g->stepping = g->digest;
     uint64_t rate = g->request.rate;
-    if (!d->count) {
-        d->first = g->request.first;
-        d->count = g->request.count;
-    }
+    if (!d->check.id)
+        d->check = g->request;
     d->step_bytes = rate ? MIN(MAX(rate / STEPS_PER_SECOND, STEP_BYTES_MIN), STEP_BYTES_MAX) : STEP_BYTES_MAX;
     g->next_step_us = n->now_us;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DIGEST, .replica = r->id, .digest = d});
+}
+
+/* The wait counts as progress, unless a job of the mender hangs on the disk. */
+static void await_mender(struct node *n, struct replica *r)
+{
+    struct reading_range *range = &r->reading.result.range;
+    if (range->bad_rows)
+        mender_collect(n, r);
+    if (range->bad_rows && mender_is_busy(r)) {
+        range->steps += !r->mender.job.number || r->mender.job.number != r->reading.mend_job;
+        r->reading.mend_job = r->mender.job.number;
+        return;
+    }
+    range->has_unmended = range->bad_rows && mender_bad_rows(r);
+    end(&r->reading, READING_DONE);
+    reply(n, r);
 }
 
 void reading_tick(struct node *n, struct replica *r)
@@ -146,27 +174,60 @@ void reading_tick(struct node *n, struct replica *r)
     take_snapshot(n, r);
     if (wants_step(g) && n->now_us >= g->next_step_us)
         step(n, r);
+    if (g->phase == PHASE_MENDING)
+        await_mender(n, r);
 }
 
-static void account(struct node *n, struct replica *r, const struct node_input *i)
+static void take_results(const struct node *n, struct reading *g)
 {
-    struct reading *g = &r->reading;
-    const struct digest *d = g->digest;
+    struct digest *d = g->digest;
+    struct reading_range *range = &g->result.range;
     if (g->request.rate)
-        g->next_step_us += (d->bytes - g->result.bytes) * 1000000u / g->request.rate;
+        g->next_step_us += (d->disk_bytes - g->paced_bytes) * 1000000u / g->request.rate;
+    g->paced_bytes = d->disk_bytes;
     g->result.bytes = d->bytes;
     memcpy(g->result.digests, d->digests, sizeof(d->digests));
     g->result.miscounted = d->miscounted;
+    range->steps++;
+    range->bad_rows = d->bad_rows;
+    if (d->snapshot)
+        range->held_us = n->now_us - g->snapshot_us;
+    if (d->stage != DIGEST_ROWS && !d->is_stuck) {
+        range->end = d->end;
+        digest_release_extents(d);
+    }
+}
+
+/* The counters need one snapshot for the whole shard. It keeps no extents, but it keeps the other deleted rows. */
+static bool abandons_counters(struct node *n, const struct replica *r)
+{
+    const struct reading *g = &r->reading;
+    if (g->digest->stage != DIGEST_COUNTERS || !is_short(n, r) ||
+        n->now_us < g->snapshot_us + g->result.range.held_us + SHORT_COUNTERS_US)
+        return false;
+    node_event(n,
+               "group %" PRIu64 ": verification skips the usage counters of shard %" PRIu32 ": the disk is nearly full",
+               r->desc.gid, g->digest->check.first);
+    return true;
+}
+
+/* A check with a budget goes on after damage, to find further damage and the end of its range. */
+static void account(struct node *n, struct replica *r, const struct node_input *i)
+{
+    struct reading *g = &r->reading;
     bool is_damage = disk_watch_means_damage(r, i->err);
+    take_results(n, g);
+    g->found_damage |= is_damage;
     if (i->err)
         node_event(n, "group %" PRIu64 ": verification of member %" PRIu64 " %s: %s", r->desc.gid, r->desc.member,
                    is_damage ? "found damage" : "was interrupted", i->why);
-    if (i->err)
-        end(g, is_damage ? READING_DAMAGED : READING_INTERRUPTED);
-    else if (d->done == d->count)
-        end(g, READING_DONE);
-    if (g->phase == PHASE_IDLE)
+    if (i->err && (!is_damage || !g->digest->check.budget)) {
+        end(g, READING_INTERRUPTED);
         reply(n, r);
+    } else if (g->digest->stage == DIGEST_ENDED || abandons_counters(n, r)) {
+        free_snapshot(g);
+        g->phase = PHASE_MENDING;
+    }
 }
 
 void reading_stepped(struct node *n, struct replica *r, const struct node_input *i)

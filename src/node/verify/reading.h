@@ -10,6 +10,7 @@ enum reading_phase {
     PHASE_AWAITS_SAVE, /* The entry is applied. The next one waits until a save has begun. */
     PHASE_SAVING,      /* That save brings the table exactly to the entry. */
     PHASE_READING,     /* `digest` has the snapshot. */
+    PHASE_MENDING,     /* The snapshot is freed. The result waits until the mender has tried each bad row. */
 };
 
 struct reading {
@@ -21,7 +22,11 @@ struct reading {
     struct verify_reading result;
     struct digest *digest;
     struct digest *stepping; /* In a NODE_DIGEST. It differs from `digest` if its check was dropped meanwhile. */
-    uint64_t next_step_us;
+    uint64_t next_step_us;   /* It outlasts a check, so that small checks keep the rate, too. */
+    uint64_t paced_bytes;    /* The digest's `disk_bytes` that `next_step_us` includes. */
+    uint64_t snapshot_us;    /* When the snapshot was taken. */
+    uint64_t mend_job;       /* PHASE_MENDING: the number of the mender's job at the last tick. */
+    bool found_damage;
     uint64_t proposed_id, proposed_term; /* The leader's last KV_VERIFY or REPAIR_CHECK. */
 };
 

@@ -1,9 +1,12 @@
 #include <inttypes.h>
 
 #include "base/array.h"
+#include "base/mutant.h"
 #include "ctrl/repair/repair_plan.h"
 #include "ctrl/verify/sizes.h"
 #include "node/internal.h"
+
+#define SAVE_GAP_US 1000000u /* Small shards are checked in quick succession. */
 
 static struct fleet fleet(const struct node *n, const struct replica *r)
 {
@@ -26,8 +29,36 @@ static void propose(struct node *n, struct replica *r, struct ctrl_command k)
 static void forget_audit(struct repairer *p)
 {
     repair_audit_release(&p->audit);
-    p->subjects = (struct member_set){0};
+    p->meter = (struct progress_meter){0};
     p->checker = (struct checker){0};
+}
+
+/* Without an audit in memory, this deletes the saved audit. */
+static void save_audit(struct node *n, struct replica *r)
+{
+    struct buf saved = {0};
+    if (repairer_audits(&r->repairer))
+        repair_audit_encode(&r->repairer.audit, ctrl_view(r->ctrl), &saved);
+    propose(n, r, (struct ctrl_command){.op = CTRL_REPAIR, .repair = {REPAIR_SAVE_AUDIT, .audit = buf_bytes(&saved)}});
+    buf_release(&saved);
+    r->repairer.save_us = n->now_us + SAVE_GAP_US;
+}
+
+/* An audit is saved only while a check remains, so the order of a new leader still rests on a fresh check. */
+static void save_audit_if_due(struct node *n, struct replica *r)
+{
+    if (ctrl_view(r->ctrl)->format >= FORMAT_MENDING && n->now_us >= r->repairer.save_us && !MUTANT(audit_not_saved))
+        save_audit(n, r);
+}
+
+/* A saved audit is that of an earlier leader, or one that this leader has ended. */
+static void resume_or_delete_audit(struct node *n, struct replica *r)
+{
+    struct repairer *p = &r->repairer;
+    if (!p->has_audited && !ctrl_plan_settled_in(r->plan, n->now_us))
+        return; /* Without the nodes' reports the audit would seem hopeless. */
+    if (p->has_audited || !repair_audit_decode(ctrl_saved_audit(r->ctrl), ctrl_view(r->ctrl), &p->audit))
+        save_audit(n, r);
 }
 
 static void begin_audit(struct node *n, struct replica *r)
@@ -37,12 +68,13 @@ static void begin_audit(struct node *n, struct replica *r)
     struct fleet f = fleet(n, r);
     struct ctrl_group g;
     ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
-        if ((p->subjects.n && d->gid != p->audit.gid) || repair_stage(&f, d) != REPAIR_AUDITS)
+        if ((p->audit.n_subjects && d->gid != p->audit.gid) || repair_stage(&f, d) != REPAIR_AUDITS)
             continue;
-        if (!p->subjects.n && damage_member(f.view, d, &g))
+        if (!p->audit.n_subjects && damage_member(f.view, d, &g))
             repair_audit_begin(&p->audit, f.view, g.gid, repair_candidates(&f, &g));
-        p->subjects.ids[p->subjects.n++] = d->member;
+        repair_audit_add_subject(&p->audit, d);
     }
+    p->save_us = n->now_us + SAVE_GAP_US;
 }
 
 /* First drops the damages of members that have proved whole, so that these members count as witnesses in the orders
@@ -53,14 +85,14 @@ static void end_audit(struct node *n, struct replica *r, bool complete)
     const struct damages *all = ctrl_damages(r->ctrl);
     struct fleet f = fleet(n, r);
     ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
-        if (!member_set_has(&p->subjects, d->member))
+        if (!repair_audit_is_for(&p->audit, d))
             continue;
         repair_audit_ended(r->plan, d, &p->audit, complete, n->now_us);
         if (repair_may_drop(&f, d))
             propose(n, r, repair_command_for(REPAIR_DROP, d));
     }
     ARRAY_FOR_EACH(const struct copy_damage, d, all->all, all->n) {
-        if (!complete || !member_set_has(&p->subjects, d->member) || !repair_condemns(&f, d->member))
+        if (!complete || !repair_audit_is_for(&p->audit, d) || !repair_condemns(&f, d->member))
             continue;
         struct ctrl_command k = repair_command_for(REPAIR_ORDER, d);
         char name[32];
@@ -77,7 +109,9 @@ static void begin_check(struct node *n, struct replica *r, const struct ctrl_gro
 {
     struct repairer *p = &r->repairer;
     const struct ctrl_view *v = ctrl_view(r->ctrl);
-    struct verify_check check = {.first = first, .count = g->gid ? verify_extent(r->plan, v, first, n->now_us) : 1};
+    struct verify_check check = {.first = first,
+                                 .count = g->gid ? verify_extent(r->plan, v, first, n->now_us) : 1,
+                                 .from = repair_audit_cursor(&p->audit, v, first)};
     struct member_set members = {0};
     char leader_addr[ADDR_BYTES_MAX];
     uint64_t leader = ctrl_plan_leader(r->plan, v, g->gid, n->now_us, leader_addr);
@@ -85,7 +119,7 @@ static void begin_check(struct node *n, struct replica *r, const struct ctrl_gro
         if (member_set_has(&p->audit.whole, m->id) || m->id == leader)
             members.ids[members.n++] = m->id;
     repair_audit_begin_check(&p->audit, v, check.first, check.count);
-    checker_begin(n, &p->checker, g, check, &members);
+    checker_begin(n, &p->checker, v, g, check, &members);
     checker_send(n, &p->checker, v);
 }
 
@@ -98,8 +132,17 @@ static void end_check(struct node *n, struct replica *r)
         if (readings->of[i].state == READING_DAMAGED)
             propose(n, r, repair_command_for(REPAIR_NOTE, &found));
     }
-    repair_audit_end_check(&p->audit, readings);
-    p->checker = (struct checker){0};
+    struct verify_end end = checker_end(&p->checker);
+    repair_audit_end_check(&p->audit, readings, &end);
+}
+
+/* A doubted damage (P122) counts as condemned whenever its member is not reported as running: in a reboot, and after
+ * an election. That must not end the audit. */
+static bool is_condemned(const struct replica *r, const struct fleet *f, uint64_t member)
+{
+    const struct copy_damage *d = damages_find(ctrl_damages(r->ctrl), member);
+    return repair_condemns(f, member) &&
+           (!repair_audit_is_for(&r->repairer.audit, d) || repair_member_has_halted(f, d));
 }
 
 /* Leaves out members whose copies were condemned meanwhile: they may have halted, and cannot be witnesses anyway. */
@@ -108,7 +151,7 @@ static struct member_set awaited(const struct node *n, const struct replica *r)
     struct fleet f = fleet(n, r);
     struct member_set set = {0};
     ARRAY_FOR_EACH(const uint64_t, id, r->repairer.audit.whole.ids, r->repairer.audit.whole.n)
-        if (!repair_condemns(&f, *id))
+        if (!is_condemned(r, &f, *id))
             set.ids[set.n++] = *id;
     return set;
 }
@@ -116,7 +159,7 @@ static struct member_set awaited(const struct node *n, const struct replica *r)
 static bool is_needed(const struct replica *r, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
-        if (member_set_has(&r->repairer.subjects, m->id) && damages_find(ctrl_damages(r->ctrl), m->id))
+        if (repair_audit_is_for(&r->repairer.audit, damages_find(ctrl_damages(r->ctrl), m->id)))
             return true;
     return false;
 }
@@ -127,13 +170,14 @@ static void advance_audit(struct node *n, struct replica *r)
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     struct ctrl_group g;
     uint32_t shard;
+    p->has_audited = true;
     if (!ctrl_view_copy_group(v, p->audit.gid, &g) || !is_needed(r, &g)) {
         forget_audit(p);
         return;
     }
     struct member_set members = awaited(n, r);
     enum checker_outcome outcome =
-        checker_is_current(&p->checker, v) ? checker_outcome(n, &p->checker, &members) : CHECKER_REPEATS;
+        checker_is_current(&p->checker, v) ? checker_outcome(n, r, &p->checker, &members, UINT64_MAX) : CHECKER_REPEATS;
     if (outcome == CHECKER_WAITS)
         return;
     if (outcome == CHECKER_ENDED)
@@ -145,6 +189,26 @@ static void advance_audit(struct node *n, struct replica *r)
         begin_check(n, r, &g, shard);
     else
         end_audit(n, r, true);
+    if (outcome == CHECKER_ENDED && repairer_audits(p))
+        save_audit_if_due(n, r);
+}
+
+static void measure_audit(const struct node *n, struct replica *r)
+{
+    struct repairer *p = &r->repairer;
+    struct plan_verification *shown = ctrl_plan_verification(r->plan);
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    uint64_t done = checker_bytes_done(&p->checker), total = 0;
+    shown->audited_gid = p->checker.gid;
+    if (!shown->audited_gid)
+        return;
+    for (uint32_t s = 0; s < v->nshards; s++) {
+        uint64_t bytes = v->shards[s].holder == p->audit.gid ? verify_bytes(r->plan, v, s, 1, n->now_us) : 0;
+        total += bytes;
+        done += repair_audit_has_checked(&p->audit, v, s) ? bytes : 0;
+    }
+    progress_meter_update(&p->meter, done, n->now_us);
+    shown->audit_progress = progress_of(done, total, p->meter.bytes_per_second);
 }
 
 /* ---- the rounds ---- */
@@ -173,8 +237,11 @@ static void run_round(struct node *n, struct replica *r)
     send_orders(n, r);
     if (checker_is_current(&p->checker, f.view))
         checker_send(n, &p->checker, f.view);
+    measure_audit(n, r);
     if (k.op)
         propose(n, r, k);
+    else if (!repairer_audits(p) && ctrl_saved_audit(r->ctrl).len)
+        resume_or_delete_audit(n, r);
     else if (!repairer_audits(p))
         begin_audit(n, r);
 }

@@ -8,8 +8,10 @@
 
 struct repairer {
     struct repair_audit audit;
-    struct member_set subjects; /* The damaged members that the audit is for. Their damages are older than the audit. */
     struct checker checker;
+    struct progress_meter meter;
+    bool has_audited;        /* This leader has worked on an audit. */
+    uint64_t save_us;        /* The audit is saved after the next check that ends from then on. */
     uint64_t next_us;        /* Next round. */
     uint64_t proposed_index; /* Log index of the last command. Nothing is decided until that entry is applied. */
 };

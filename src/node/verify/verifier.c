@@ -1,3 +1,4 @@
+#include "ctrl/plan/plan_state.h"
 #include "ctrl/repair/repair_plan.h"
 #include "ctrl/verify/record.h"
 #include "ctrl/verify/sizes.h"
@@ -32,12 +33,21 @@ static bool node_is_unreachable(const struct ctrl *c, uint64_t node)
     return false;
 }
 
-/* A member that has missed a check would delay each later one by all its attempts. */
-static bool is_awaited(const struct ctrl *c, const struct ctrl_member *m)
+/* Rounded down, so that a machine that died before the run is not taken for one that reboots. */
+static uint64_t run_age_us(const struct node *n, const struct replica *r)
 {
-    const struct verify_record *record = ctrl_verification(c);
+    uint64_t started_s = ctrl_verification(r->ctrl)->started_s;
+    return wall_s(n) > started_s ? node_wall_us(n) - (started_s + 1) * 1000000u : 0;
+}
+
+/* A member that has missed a check would delay each later one by all its attempts. */
+static bool is_awaited(const struct node *n, const struct replica *r, const struct ctrl_member *m)
+{
+    const struct verify_record *record = ctrl_verification(r->ctrl);
     const struct verify_finding *missed = verify_find(record, m->id, FAULT_UNCHECKED);
-    return m->node && !node_is_unreachable(c, m->node) && !(missed && missed->run == record->run);
+    bool is_gone = node_is_unreachable(r->ctrl, m->node) && plan_silent_us(r->plan, m->node, n->now_us) &&
+                   !checker_node_may_return(n, r, m->node, run_age_us(n, r));
+    return m->node && !is_gone && !(missed && missed->run == record->run);
 }
 
 static void begin_attempt(struct node *n, struct replica *r)
@@ -49,14 +59,16 @@ static void begin_attempt(struct node *n, struct replica *r)
     const struct ctrl_group *g = ctrl_view_group(view, view->shards[record->next_shard].holder);
     struct verify_check check = {.first = record->next_shard,
                                  .count = verify_extent(r->plan, view, record->next_shard, n->now_us),
-                                 .rate = record->rate};
+                                 .rate = record->rate,
+                                 .audits_counters = true,
+                                 .from = record->cursor};
     struct member_set voters = {0};
     if (v->run != record->run)
         *v = (struct verifier){record->run, .proposed_index = v->proposed_index};
     for (unsigned i = 0; g && i < g->n; i++)
         if (g->members[i].state != CTRL_MEMBER_JOINING)
             voters.ids[voters.n++] = g->members[i].id;
-    checker_begin(n, &v->checker, g ? g : &no_holder, check, &voters);
+    checker_begin(n, &v->checker, view, g ? g : &no_holder, check, &voters);
     v->next_us = 0;
 }
 
@@ -64,6 +76,7 @@ static bool check_is_current(const struct verifier *v, const struct ctrl *c)
 {
     const struct verify_record *record = ctrl_verification(c);
     return v->run == record->run && v->checker.check.first == record->next_shard &&
+           verify_cursor_cmp(&v->checker.check.from, &record->cursor) == 0 &&
            checker_is_current(&v->checker, ctrl_view(c));
 }
 
@@ -80,7 +93,7 @@ static struct member_set awaited(const struct node *n, const struct replica *r)
     const struct ctrl_group *g = ctrl_view_group(ctrl_view(r->ctrl), r->verifier.checker.gid);
     struct member_set set = {0};
     for (unsigned i = 0; g && i < g->n; i++)
-        if (is_awaited(r->ctrl, &g->members[i]) && !halting_damage(n, r, g->members[i].id))
+        if (is_awaited(n, r, &g->members[i]) && !halting_damage(n, r, g->members[i].id))
             set.ids[set.n++] = g->members[i].id;
     return set;
 }
@@ -88,8 +101,10 @@ static struct member_set awaited(const struct node *n, const struct replica *r)
 static void conclude(struct node *n, struct replica *r)
 {
     struct checker *c = &r->verifier.checker;
-    struct verify_command step = {VERIFY_CHECKED, .run = r->verifier.run, .gid = c->gid, .first = c->check.first,
-                                  .count = c->check.count};
+    struct verify_end end = checker_end(c);
+    struct verify_command step = {VERIFY_CHECKED,      .run = r->verifier.run,
+                                  .gid = c->gid,       .first = c->check.first,
+                                  .count = end.shards, .cursor = end.cursor.len ? &end.cursor : NULL};
     for (unsigned i = 0; i < c->readings.n; i++) {
         const struct copy_damage *d = halting_damage(n, r, c->readings.members[i]);
         if (d && d->cause == DAMAGE_CORRUPT)
@@ -104,7 +119,7 @@ static void advance_check(struct node *n, struct replica *r)
     if (!check_is_current(&r->verifier, r->ctrl))
         begin_attempt(n, r);
     struct member_set members = awaited(n, r);
-    enum checker_outcome outcome = checker_outcome(n, &r->verifier.checker, &members);
+    enum checker_outcome outcome = checker_outcome(n, r, &r->verifier.checker, &members, run_age_us(n, r));
     if (outcome == CHECKER_REPEATS)
         begin_attempt(n, r);
     else if (outcome == CHECKER_ENDED)
@@ -118,23 +133,13 @@ void verifier_reply(struct node *n, const struct msg_verify_reply *m)
         verifier_tick(n, r);
 }
 
-/* The slowest member that is reading decides how far the check is. */
-static uint64_t check_bytes_done(const struct checker *c, uint64_t check_bytes)
-{
-    uint64_t done = UINT64_MAX;
-    for (unsigned i = 0; i < c->readings.n; i++)
-        if (c->readings.of[i].state == READING_RUNS || c->readings.of[i].state == READING_DONE)
-            done = MIN(done, c->readings.of[i].bytes);
-    return done == UINT64_MAX ? 0 : MIN(done, check_bytes);
-}
-
 static void measure(struct node *n, struct replica *r)
 {
     struct verifier *v = &r->verifier;
     const struct checker *c = &v->checker;
     const struct ctrl_view *view = ctrl_view(r->ctrl);
     uint64_t done = verify_bytes(r->plan, view, 0, c->check.first, n->now_us) +
-                    check_bytes_done(c, verify_bytes(r->plan, view, c->check.first, c->check.count, n->now_us));
+                    MIN(checker_bytes_done(c), verify_bytes(r->plan, view, c->check.first, c->check.count, n->now_us));
     uint64_t total = verify_bytes(r->plan, view, 0, view->nshards, n->now_us);
     progress_meter_update(&v->meter, done, n->now_us);
     ctrl_plan_verification(r->plan)->progress = progress_of(done, total, v->meter.bytes_per_second);
@@ -207,6 +212,13 @@ static void schedule(struct node *n, struct replica *r)
         propose(n, r, &(struct verify_command){.action = VERIFY_DUE});
 }
 
+/* The check is repeated after the audit. */
+static void pause_checks(struct replica *r)
+{
+    r->verifier.checker.check.id = 0;
+    ctrl_plan_verification(r->plan)->progress.bytes_per_second = 0;
+}
+
 void verifier_tick(struct node *n, struct replica *r)
 {
     struct verifier *v = &r->verifier;
@@ -218,7 +230,7 @@ void verifier_tick(struct node *n, struct replica *r)
     if (checks)
         advance_check(n, r);
     else
-        v->checker.check.id = 0; /* The check is repeated after the audit. */
+        pause_checks(r);
     if (n->now_us < v->next_us)
         return;
     v->next_us = n->now_us + CHECKER_ROUND_US;
@@ -226,7 +238,7 @@ void verifier_tick(struct node *n, struct replica *r)
         handle_fault(n, r, &record->findings[i]);
     if (!record->running)
         schedule(n, r);
-    if (!checks)
+    if (!v->checker.check.id)
         return;
     checker_send(n, &v->checker, ctrl_view(r->ctrl));
     measure(n, r);

@@ -7,11 +7,8 @@
  * snapshot that is being verified. It is opened anew only after an error, mostly because a compaction took a file. */
 #include "store/rocks/internal.h"
 
-#include "rows/extent.h"
-
 #define SCRUB_CACHE_BYTES (8u << 20)
 #define SCRUB_OPEN_FILES 20 /* The least that RocksDB takes. Ten of them may keep deleted files on the disk. */
-#define SCRUB_READAHEAD_BYTES (256u << 10)
 
 enum attempt {
     ATTEMPT_QUICK, /* It does not look at the size of each file. */
@@ -40,11 +37,11 @@ static rocksdb_options_t *options_new(const struct table_rocks *t, enum attempt 
     return o;
 }
 
+/* RocksDB's own readahead grows with the scan. A fixed size would be read in each level, also for a few rows. */
 static void read_range(rocksdb_t *db, struct bytes from, struct bytes to, char **ret_error)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(read, 0);
-    rocksdb_readoptions_set_readahead_size(read, SCRUB_READAHEAD_BYTES);
     rocksdb_readoptions_set_ignore_range_deletions(read, 1); /* A compaction will read the deleted rows too. */
     if (to.len)
         rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)to.data, to.len);
@@ -68,8 +65,6 @@ static void open_files(const struct table_rocks *t, struct table_snapshot *s, en
     rocksdb_options_t *o = options_new(t, attempt);
     s->scrub = rocksdb_open_for_read_only(o, t->dir, 0, ret_error);
     rocksdb_options_destroy(o);
-    if (s->scrub)
-        read_range(s->scrub, bytes_str(TABLE_APPLIED_KEY), bytes_str(EXTENT_STRIPE_KEYS), ret_error);
 }
 
 /* An error closes the second database. NOT_PERMITTED: the file system has no O_DIRECT. */

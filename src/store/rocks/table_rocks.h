@@ -44,9 +44,9 @@ struct table_rocks_returning {
 struct table_rocks_returning table_rocks_returning(struct table_rocks_shared *s); /* Blocks. Idle tables cost no I/O. */
 /* Adds the bytes that each shard has in the write buffers, where deleted rows stay until a flush. Blocks. */
 void table_rocks_add_buffered(struct table *t, uint32_t nshards, uint64_t *shards);
-/* Reads the files' blocks of [from, to) from the disk itself, and verifies their checksums. The first call with a
- * snapshot also reads those of the machine's own rows. DAMAGED: one is wrong, or the disk cannot read it. Other errors
- * say nothing about the files. Blocks; any thread, but one at a time for each snapshot. */
+/* Reads the files' blocks of [from, to) from the disk itself, and verifies their checksums. DAMAGED: one is wrong, or
+ * the disk cannot read it. Other errors say nothing about the files.
+ * Blocks; any thread, but one at a time for each snapshot. */
 MUST_USE enum rgkv_err table_rocks_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
                                          struct buf *why);
 /* Closes the files that those calls keep open for the next one. May block. Freeing the snapshot does it, too. */

@@ -1,6 +1,8 @@
 /* Verification and repair, while clients append. */
 #include <limits.h>
 
+#include "ctrl/repair/repair_audit.h"
+#include "ctrl/verify/pace.h"
 #include "ctrl/verify/record.h"
 #include "tests/sim/bed.h"
 #include "tests/sim/verification.h"
@@ -8,6 +10,9 @@
 #define GROUP 100u
 #define OTHER_GROUP 101u
 #define FIRST_MACHINE 3u /* Of GROUP. */
+#define MIDDLE_SHARD 4u
+#define SLOW_RATE UINT64_C(1000)
+#define REBOOT_MS 120000u
 
 static enum rgkv_err command(struct sim *s, enum verify_action action)
 {
@@ -151,11 +156,119 @@ static void old_date_at_a_boot(struct sim *s)
     within(s, 630000, has_run, "a date that has stayed for ten minutes is believed");
 }
 
+/* ---- bounded checks (P127, P128) ---- */
+
+static void large_shards(struct sim *s)
+{
+    join(s, GIDS(GROUP));
+    settled(s);
+    keys_choose(s, 3);
+    keys_put(s, 2500);
+}
+
+static void start_at(struct sim *s, uint64_t rate)
+{
+    struct ctrl_command k = {.op = CTRL_VERIFY, .verify = {VERIFY_START, .rate = rate}};
+    check(s, bed_command(s, &k) == RGKV_OK, "verification starts");
+}
+
+static void reboot_member_and_controllers(struct sim *s, unsigned machine)
+{
+    s->checks.lowest_shard = UINT32_MAX;
+    machine_down(s, machine);
+    pass(s, draw(s, 20000));
+    boot_controllers(s, 0);
+    pass(s, REBOOT_MS);
+    machine_up(s, machine);
+}
+
+static bool run_is_within_middle_shard(struct sim *s)
+{
+    const struct verify_record *r = verification_record(s);
+    return r && r->next_shard >= MIDDLE_SHARD && r->cursor.len;
+}
+
+static void run_outlasts_reboots(struct sim *s)
+{
+    large_shards(s);
+    start_at(s, 2 * SLOW_RATE);
+    within(s, 120000, run_is_within_middle_shard, "the run logs a position within a shard");
+    reboot_member_and_controllers(s, FIRST_MACHINE + draw(s, 3));
+    run_ends_with(s, RESULT_AGREE);
+    check(s, s->checks.lowest_shard >= MIDDLE_SHARD, "the run has kept its position");
+}
+
+static void run_outlasts_a_death(struct sim *s)
+{
+    large_shards(s);
+    start_at(s, 2 * SLOW_RATE);
+    within(s, 120000, run_is_within_middle_shard, "the run logs a position within a shard");
+    machine_down(s, FIRST_MACHINE + draw(s, 3));
+    pass(s, 600000);
+    run_ends_with(s, RESULT_INCOMPLETE);
+}
+
+static bool audit_has_reached_middle_shard(struct sim *s)
+{
+    const struct ctrl *c = verification_controller(s);
+    struct repair_audit a = {0};
+    bool has = c && repair_audit_decode(ctrl_saved_audit(c), ctrl_view(c), &a) && a.open.shard >= MIDDLE_SHARD;
+    repair_audit_release(&a);
+    return has;
+}
+
+static bool no_audit_is_saved(struct sim *s)
+{
+    return verification_controller(s) && !ctrl_saved_audit(verification_controller(s)).len;
+}
+
+static void audit_outlasts_reboots(struct sim *s)
+{
+    large_shards(s);
+    s->damaged_member = member_on(s, FIRST_MACHINE);
+    verify(s, RESULT_DIFFER);
+    s->checks.delay_us = 500000;
+    check(s, command(s, VERIFY_REPAIR) == RGKV_OK, "the repair is accepted");
+    within(s, 120000, audit_has_reached_middle_shard, "the audit logs its position");
+    check(s,
+          text_has(s, CTRL_READ_STATUS, "group 100 for its repair, ") && strstr(buf_string(&s->bed->text), " s left"),
+          "status shows the audit's progress");
+    reboot_member_and_controllers(s, FIRST_MACHINE + 1 + draw(s, 2));
+    within(s, 120000, no_audit_is_saved, "the audit ends");
+    appenders_start(s, 500000);
+    within(s, 60000, is_replaced, "the damaged member is replaced");
+    check(s, s->checks.lowest_shard >= MIDDLE_SHARD, "the audit has kept its position");
+    appenders_stop(s);
+}
+
+static bool checks_are_long(struct sim *s) { return s->checks.budget > 10 * SLOW_RATE; }
+static bool checks_are_short(struct sim *s) { return s->checks.budget <= PACE_SHORT_CHECK_S * SLOW_RATE; }
+static bool ended_or_not_short(struct sim *s) { return run_has_ended(s) || !checks_are_short(s); }
+
+/* The long check would take 20 seconds, because the rate counts each row of a table twice. */
+static void disk_becomes_short(struct sim *s)
+{
+    struct sim_machine *m = &s->machines[FIRST_MACHINE + draw(s, 3)];
+    large_shards(s);
+    start_at(s, SLOW_RATE);
+    within(s, 150000, checks_are_long, "the checks grow");
+    vfs_mem_set_capacity(m->disk, vfs_mem_used(m->disk) + (100u << 20));
+    machine_tell_space(s, m);
+    within(s, 18000, checks_are_short, "the long check gives way to a short one");
+    within(s, 150000, ended_or_not_short, "the run ends on the short disk");
+    check(s, checks_are_short(s), "the checks stay short");
+    run_ends_with(s, RESULT_AGREE);
+}
+
 const struct scenario scenarios_verify[] = {
     {"V1", "Equal replicas agree during moves and restarts", 9, 2000, equal_replicas},
     {"V2", "A silent member makes a run incomplete", 6, -1, silent_member},
     {"V3", "A damaged leader steps down and is replaced", 6, 2000, damaged_leader},
     {"V4", "A repair waits until the sound members are a majority", 6, -1, repair_waits_for_a_majority},
     {"V5", "A boot with an old date starts no run", 6, -1, old_date_at_a_boot, .extra_s = 640},
+    {"V6", "A run outlasts reboots", 6, -1, run_outlasts_reboots, .extra_s = 400},
+    {"V7", "A run ends although a member has died meanwhile", 6, -1, run_outlasts_a_death, .extra_s = 800},
+    {"V8", "An audit outlasts reboots", 6, -1, audit_outlasts_reboots, .extra_s = 400},
+    {"V9", "A short disk makes the checks short", 6, -1, disk_becomes_short, .extra_s = 400},
     {0},
 };

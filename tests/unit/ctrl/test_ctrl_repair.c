@@ -310,7 +310,7 @@ static void check_shards(struct repair_audit *a, const struct ctrl_view *v, uint
         readings.of[i] = (struct verify_reading){READING_DONE, .index = 7};
         readings.of[i].digests[count - 1] = digests[i];
     }
-    repair_audit_end_check(a, &readings);
+    repair_audit_end_check(a, &readings, &(struct verify_end){count});
 }
 
 static void witnesses_are_equal_in_every_shard(void **state)
@@ -323,6 +323,35 @@ static void witnesses_are_equal_in_every_shard(void **state)
     check_shards(&a, view(f), 2, (uint64_t[]){3, 3, 4});
     assert_true(a.whole.n == 1 && a.differed);
     repair_audit_release(&a);
+}
+
+static void a_saved_audit_keeps_its_cursor_its_members_and_its_damages(void **state)
+{
+    struct fixture *f = *state;
+    struct verify_readings readings = {3, {A, B, C}, {{READING_DONE}, {READING_DONE}, {READING_DONE}}};
+    struct copy_damage damage = {.member = A, .wall_s = NOW_S}, later = {.member = A, .wall_s = NOW_S + 1};
+    struct repair_audit a;
+    struct buf saved = {0};
+    uint32_t shard;
+    readings.of[0].range = (struct reading_range){.bad_rows = 1, .has_unmended = true};
+    readings.of[1].range.bad_rows = 1;
+    repair_audit_begin(&a, view(f), GID, (struct member_set){3, {A, B, C}});
+    repair_audit_add_subject(&a, &damage);
+    repair_audit_begin_check(&a, view(f), 0, 3);
+    repair_audit_end_check(&a, &readings, &(struct verify_end){1, {.len = 3, .key = "key"}});
+    repair_audit_encode(&a, view(f), &saved);
+    repair_audit_release(&a);
+    assert_false(repair_audit_is_valid(bytes_of(saved.data, saved.len - 1), view(f)));
+    assert_true(repair_audit_decode(buf_bytes(&saved), view(f), &a));
+    assert_true(a.whole.n == 2 && !member_set_has(&a.whole, A));
+    assert_true(repair_audit_is_for(&a, &damage) && !repair_audit_is_for(&a, &later));
+    assert_true(repair_audit_has_checked(&a, view(f), 0) && repair_audit_next(&a, view(f), &shard) && shard == 1);
+    assert_int_equal(repair_audit_cursor(&a, view(f), 1).len, 3);
+    assert_int_equal(world_move(&f->w, 1, OTHER_GID).err, RGKV_OK);
+    world_give(&f->w, 1, OTHER_GID);
+    assert_int_equal(repair_audit_cursor(&a, view(f), 1).len, 0);
+    repair_audit_release(&a);
+    buf_release(&saved);
 }
 
 static void a_shard_that_has_moved_is_checked_again(void **state)
@@ -467,6 +496,7 @@ int main(void)
         TEST(an_audit_that_succeeds_delays_no_later_repair),
         TEST(incidents_count_once_and_for_30_days),
         TEST(witnesses_are_equal_in_every_shard),
+        TEST(a_saved_audit_keeps_its_cursor_its_members_and_its_damages),
         TEST(a_shard_that_has_moved_is_checked_again),
         TEST(the_repair_of_a_lone_survivor_awaits_no_lost_member),
         TEST(a_rescue_needs_an_audited_leader_with_all_entries),

@@ -1,5 +1,5 @@
 /* The controller's part of verification: verdicts, the record, and its texts. */
-#include "ctrl/verify/compare.h"
+#include "ctrl/verify/pace.h"
 #include "ctrl/verify/verify_text.h"
 #include "tests/unit/unit.h"
 
@@ -228,6 +228,115 @@ static void commands_are_understood_or_explained(void **state)
     }
 }
 
+/* ---- bounded checks ---- */
+
+static struct verify_end end_at(uint32_t shards, char key)
+{
+    return (struct verify_end){shards, {.len = key != 0, .key = {(uint8_t)key}}};
+}
+
+/* Applies a check with the fixture's readings, and then passes the record through its row. */
+static enum rgkv_err checked_up_to(struct fixture *f, struct verify_end end)
+{
+    struct verify_command c = {VERIFY_CHECKED,
+                               NOW_S,
+                               .run = f->record.run,
+                               .gid = GID,
+                               .first = f->record.next_shard,
+                               .count = end.shards,
+                               .cursor = end.cursor.len ? &end.cursor : NULL};
+    struct buf row = {0};
+    verify_compare(&f->readings, &c);
+    enum rgkv_err err = verify_record_apply(&f->record, &f->view, &c, &f->text);
+    verify_record_encode(&f->record, &row);
+    verify_record_release(&f->record);
+    f->record = (struct verify_record){0};
+    struct reader in = reader_of(buf_bytes(&row));
+    verify_record_decode(&in, &f->record);
+    assert_true(in.ok);
+    buf_release(&row);
+    return err;
+}
+
+static void the_cursor_only_advances_and_a_shard_counts_once(void **state)
+{
+    struct fixture *f = *state;
+    f->readings.of[1].digests[0] = 1;
+    assert_int_equal(apply(f, VERIFY_START, NOW_S), RGKV_OK);
+    assert_int_equal(checked_up_to(f, end_at(0, 'b')), RGKV_STALE);
+    f->view.format = FORMAT_MENDING;
+    assert_int_equal(checked_up_to(f, end_at(0, 'b')), RGKV_OK);
+    assert_int_equal(checked_up_to(f, end_at(0, 'b')), RGKV_STALE);
+    assert_int_equal(checked_up_to(f, end_at(0, 'c')), RGKV_OK);
+    assert_int_equal(checked_up_to(f, end_at(1, 0)), RGKV_OK);
+    assert_int_equal(checked_up_to(f, end_at(0, 'a')), RGKV_OK);
+    assert_non_null(strstr(printed(f), " count=2 shards=0,1 "));
+}
+
+static void assert_common_end(struct fixture *f, struct verify_end expected)
+{
+    struct verify_end end = verify_common_end(&f->readings, &(struct verify_check){.count = 5, .budget = 1});
+    assert_int_equal(end.shards, expected.shards);
+    assert_int_equal(verify_cursor_cmp(&end.cursor, &expected.cursor), 0);
+}
+
+static void a_check_ends_where_all_members_have_read(void **state)
+{
+    struct fixture *f = *state;
+    struct verify_reading *of = f->readings.of;
+    of[0].range.end = of[1].range.end = of[2].range.end = end_at(2, 'm');
+    assert_common_end(f, end_at(2, 'm'));
+    of[1].range.end = end_at(3, 'a');
+    assert_common_end(f, end_at(2, 0));
+    of[1].range.end = end_at(0, 'd');
+    assert_common_end(f, end_at(0, 'd'));
+    of[1].state = READING_DAMAGED;
+    assert_common_end(f, end_at(2, 'm'));
+    of[0].state = of[2].state = READING_ABSENT;
+    assert_common_end(f, end_at(0, 'd'));
+    of[1].range.end = end_at(5, 'x');
+    assert_common_end(f, end_at(5, 0));
+}
+
+static void bad_rows_are_counted_and_need_no_repair(void **state)
+{
+    struct fixture *f = *state;
+    f->readings.of[1].range.bad_rows = 3;
+    assert_int_equal(apply(f, VERIFY_START, NOW_S), RGKV_OK);
+    assert_int_equal(checked_up_to(f, end_at(1, 0)), RGKV_OK);
+    assert_int_equal(checked_up_to(f, end_at(NSHARDS - 1, 0)), RGKV_OK);
+    assert_int_equal(f->record.result, RESULT_DIFFER);
+    assert_non_null(strstr(printed(f), "\nbad_rows group=101 member=1001 addr=b:1 rows=6 why="));
+    assert_true(!strstr(printed(f), "damaged") && !strstr(printed(f), "repair") && verify_is_sound(&f->record, B));
+    assert_int_equal(apply(f, VERIFY_REPAIR, NOW_S), RGKV_NOT_FOUND);
+}
+
+static void four_terabytes_take_a_thousand_checks_of_half_a_minute(void **state)
+{
+    struct fixture *f = *state;
+    struct verify_reading *r = &f->readings.of[0];
+    struct check_pace pace = {0};
+    unsigned checks = 0;
+    for (uint64_t done = 0; done < UINT64_C(4000000000000); done += r->bytes, checks++) {
+        r->bytes = pace_budget(&pace, 0, 1);
+        r->range.held_us = r->bytes / 130;
+        assert_in_range(r->range.held_us, 1, 31000000);
+        pace_note_end(&pace, &f->readings);
+    }
+    assert_in_range(checks, 1000, 1100);
+}
+
+static void a_short_disk_interrupts_all_but_the_smallest_check(void **state)
+{
+    struct check_pace pace = {0};
+    struct verify_reading r = {READING_RUNS, .range = {.is_short = true, .held_us = 7000000}};
+    struct verify_check smallest = {.budget = pace_budget(&pace, 0, 1)}, larger = {.budget = smallest.budget + 1};
+    assert_false(pace_is_overdue(&pace, &larger, &r, 1));
+    pace_note_reply(&pace, &r, 1);
+    assert_true(pace_is_overdue(&pace, &larger, &r, 1));
+    assert_false(pace_is_overdue(&pace, &smallest, &r, 1));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -244,6 +353,11 @@ int main(void)
         TEST(a_late_or_repeated_check_changes_nothing),
         TEST(a_run_starts_by_itself_after_a_month_at_a_limited_rate),
         TEST(the_record_survives_its_row_and_a_short_row_is_damaged),
+        TEST(the_cursor_only_advances_and_a_shard_counts_once),
+        TEST(a_check_ends_where_all_members_have_read),
+        TEST(bad_rows_are_counted_and_need_no_repair),
+        TEST(four_terabytes_take_a_thousand_checks_of_half_a_minute),
+        TEST(a_short_disk_interrupts_all_but_the_smallest_check),
         TEST(commands_are_understood_or_explained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

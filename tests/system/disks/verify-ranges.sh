@@ -1,0 +1,64 @@
+#!/bin/bash
+# A verification reads each byte of a large directory once, counts the bad blocks of all its checks, and keeps to its
+# rate. Deleted files give their space back during a run.
+. "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/lib/free-space-lib.sh" || exit 1
+limit 240
+
+small_disk 1 600m
+small_disk 2 600m
+with_dictated_space nodes_start 2
+mount_start a || exit 1
+join_all 101 || exit 1
+kv=$work/a
+mkdir "$kv/photos"
+for i in $(seq 12); do
+    head -c 4M /dev/urandom >"$work/photo$i"
+    must cp "$work/photo$i" "$kv/photos/$i"
+done
+
+run() { out=$(timeout 100 "$rgkvfs" "$@" "$kv" 2>&1); code=$?; }
+ended_with() { same "$code" "$1" && grep -q -- "$2" <<<"$out" || { echo "$out"; return 1; }; }
+read_kib() { awk '/^rchar/ { print int($2 / 1024) }' "/proc/${node_pid[1]}/io"; }
+extents_are_freed() { [ "$(du -sm "$work"/node1/replicas/101-* | cut -f 1)" -lt 20 ]; }
+
+# Flips one bit of the photo in the extents of node 1.
+rot() {
+    python3 - "$work/node1" "$work/photo$1" <<'P'
+import glob, sys
+needle = open(sys.argv[2], "rb").read()[2100000:2100032]
+for path in glob.glob(sys.argv[1] + "/replicas/101-*/**/*.ext", recursive=True):
+    with open(path, "r+b") as segment:
+        if (at := segment.read().find(needle)) >= 0:
+            segment.seek(at)
+            segment.write(bytes([needle[0] ^ 1]))
+            sys.exit(0)
+sys.exit("the photo has no extent")
+P
+}
+
+before=$(read_kib)
+run verify
+check "the replicas agree" ended_with 0 "agree"
+bytes=$(($(read_kib) - before))
+check "48 MiB are read once: $bytes KiB" test "$bytes" -gt 44000 -a "$bytes" -lt 56000
+
+for photo in 1 2 7; do must rot "$photo"; done
+run verify
+check "all bad blocks are counted" ended_with 1 "on ${node_addr[1]} had 3 bad blocks"
+check "they need no repair" no_match 'repair\|damaged' "$kv/.ctrl/verify"
+check "and status has the result" grep -q '^verify  bad blocks were found' "$kv/.ctrl/status"
+run verify
+check "they were mended when the run ended" ended_with 0 "agree"
+
+for i in 1 2 3; do must cp "$work/photo$i" "$kv/photos/kept$i"; done
+before=$(read_kib) began=$SECONDS
+echo "start 128K" >"$kv/.ctrl/verify"
+check "a slow run advances" wait_until 60 grep -Eq '^running .* done_bytes=[0-9]{7}' "$kv/.ctrl/verify"
+bytes=$(($(read_kib) - before))
+check "at its rate: $bytes KiB" test "$bytes" -lt $((256 * (SECONDS - began + 2)))
+dictate_free 100 "$work"/node[12]
+must rm "$kv"/photos/[0-9]*
+check "deleted files give their space back" wait_until 60 extents_are_freed
+check "while the run goes on" grep -q '^running' "$kv/.ctrl/verify"
+done_testing
