@@ -111,6 +111,10 @@
     X(own_refused_bytes_stay, "P130: an own segment stays open after a failure")                                 \
     X(own_reservation_unflushed, "P130: an own segment is created before its number is durable")                 \
     X(own_swept_while_open,  "P130: an own segment gets rows during its sweep")                                  \
+    X(mend_keeps_extent,     "P131: the extent of a mended row keeps its space")                                 \
+    X(mend_revives_row,      "P131: a mend brings a deleted row back")                                           \
+    X(mend_shows_newer_row,  "P131: a snapshot takes any newer row for the mend of its bad row")                 \
+    X(mend_unproven,         "P131: a table takes a mend that does not match its reference")                     \
     X(extent_hole_unsynced,  "P115: a sweep is recorded before its holes are durable")                           \
     X(extent_unlink_unsynced, "P115: a sweep is recorded before its unlink is durable")                          \
     X(wal_spare_early,       "P109: segments are reused before the manifest has the format")                     \

@@ -62,7 +62,8 @@ static enum rgkv_err write_note(struct extent_table *t, struct bytes key, bool i
     struct index_edit e = index_edit_begin(&t->index);
     index_edit_note_bad(&e, key, is_bad);
     if (row.len) {
-        index_edit_remove(&e, key);
+        if (!MUTANT(mend_keeps_extent))
+            index_edit_remove(&e, key);
         index_edit_keep_order(&e);
     }
     enum rgkv_err err = index_edit_commit(&e, &put, row.len != 0);
@@ -107,7 +108,9 @@ static enum rgkv_err mend(struct table *table, struct bytes key, struct bytes va
     uint8_t own[ROW_FINGERPRINT_BYTES];
     pthread_mutex_lock(&t->writing);
     enum rgkv_err err = read_reference(t, key, &(struct extent){0}, own);
-    if (!err && !row_has_fingerprint(key, value, bytes_of(own, sizeof(own))))
+    if (err == RGKV_NOT_FOUND && MUTANT(mend_revives_row))
+        write_note(t, key, false, value);
+    if (!err && !row_has_fingerprint(key, value, bytes_of(own, sizeof(own))) && !MUTANT(mend_unproven))
         err = RGKV_NOT_FOUND;
     if (!err)
         err = write_note(t, key, false, value);

@@ -201,6 +201,7 @@ static bool read_mended(struct extent_table *t, struct bytes key, const struct e
         return false;
     struct reader row = reader_of(bytes_from(buf_bytes(out), before));
     bool matches = read_le32(&row) == e->head && extent_matches(e, row.rest);
+    matches |= MUTANT(mend_shows_newer_row);
     if (!matches)
         out->len = before;
     return matches;

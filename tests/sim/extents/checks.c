@@ -40,10 +40,27 @@ static struct live live_in(struct model *m, struct bytes from, struct bytes to)
 
 /* ---- rows and entries ---- */
 
+/* Moves both iterators past bad rows, and then the first iterator to its next row. */
+static bool next_readable(struct model *m, struct table_iter *iters[2])
+{
+    const struct table_ops *ops = m->rig.table->ops, *plain = m->plain->ops;
+    while (!ops->iter_next(iters[0])) {
+        if (ops->iter_error(iters[0]) != RGKV_DAMAGED || !plain->iter_next(iters[1]))
+            return false;
+        struct buf behind = {0};
+        model_check_bad_read(m, plain->iter_key(iters[1]), plain->iter_value(iters[1]));
+        buf_put(&behind, plain->iter_key(iters[1]));
+        buf_put_u8(&behind, 0);
+        ops->iter_seek(iters[0], buf_bytes(&behind));
+        buf_release(&behind);
+    }
+    return true;
+}
+
 void model_compare_iters(struct model *m, struct table_iter *iters[2])
 {
     const struct table_ops *ops = m->rig.table->ops, *plain = m->plain->ops;
-    while (!m->failure && ops->iter_next(iters[0]))
+    while (!m->failure && next_readable(m, iters))
         model_expect(m,
                      plain->iter_next(iters[1]) && bytes_eq(ops->iter_key(iters[0]), plain->iter_key(iters[1])) &&
                          bytes_eq(ops->iter_value(iters[0]), plain->iter_value(iters[1])),
@@ -104,7 +121,7 @@ void model_check_damage_is_found(struct model *m)
 {
     char path[VFS_PATH_BYTES];
     const struct live live = live_in(m, BYTES_EMPTY, BYTES_EMPTY);
-    if (!live.n)
+    if (!live.n || m->mends.n_damaged)
         return;
     const struct extent *e = &live.extents[prng_below(&m->draws, live.n)];
     uint64_t offset = e->offset + prng_below(&m->draws, e->len);
@@ -149,8 +166,11 @@ void model_check_at_rest(struct model *m)
     model_check_rows(m);
     vfs_path(links, m->rig.dir, "links");
     (void)m->rig.vfs->ops->list(m->rig.vfs, links, &names);
-    for (struct bytes rest = buf_bytes(&names); rest.len;)
-        check_blocks(m, &live, (uint32_t)strtoul((const char *)bytes_take_field(&rest, 0).data, NULL, 16));
+    for (struct bytes rest = buf_bytes(&names); rest.len;) {
+        const char *name = (const char *)bytes_take_field(&rest, 0).data;
+        if (strcmp(name, "examine-test") != 0) /* The next test of the disk replaces a file that a fault has left. */
+            check_blocks(m, &live, (uint32_t)strtoul(name, NULL, 16));
+    }
     buf_release(&names);
     model_draw_range(&m->draws, &from, &to);
     check_range_bytes(m, rowkey_bytes(&from), rowkey_bytes(&to));

@@ -13,7 +13,7 @@
 #define PASS_STEPS_MAX 1000u
 #define SETTLING_ROUNDS 3u /* Ranges are resolved; a flush makes that durable; the sweeps are stored. */
 
-enum thread { LOG = 1, RETIRE = 2, SAVE = 4, FLUSH = 8, COLLECT = 16, READ = 32, INNER = 64, ALL = 127 };
+enum thread { LOG = 1, RETIRE = 2, SAVE = 4, FLUSH = 8, COLLECT = 16, READ = 32, INNER = 64, MEND = 128, ALL = 255 };
 
 static struct model *running; /* The hooks of the inner table have no argument. */
 
@@ -169,7 +169,9 @@ static void get(struct model *m)
     enum rgkv_err err = s[0] ? RGKV_PENDING : t->ops->get_now(t, rowkey_bytes(&key), &found);
     if (err == RGKV_PENDING)
         err = table_get(t, s[0], rowkey_bytes(&key), &found);
-    if (err == RGKV_NOT_FOUND || model_succeeded(m, err))
+    if (err == RGKV_DAMAGED && !found.len)
+        model_check_bad_read(m, rowkey_bytes(&key), buf_bytes(&expected));
+    else if (err == RGKV_NOT_FOUND || model_succeeded(m, err))
         model_expect(m, err == plain && bytes_eq(buf_bytes(&found), buf_bytes(&expected)), "a get gives a wrong row");
     else
         model_expect(m, !found.len, "a failed get leaves bytes in its buffer");
@@ -213,6 +215,16 @@ static void change_view(struct model *m)
 
 /* ---- threads ---- */
 
+#define INDEX_USERS (FLUSH | COLLECT | READ | MEND)
+
+static void mend(struct model *m)
+{
+    bool is_alone = m->busy == MEND && !m->has_fault;
+    ARRAY_FOR_EACH(const struct model_view, v, m->views, MODEL_VIEWS)
+        is_alone &= !v->iters[0];
+    model_mend_step(m, is_alone);
+}
+
 static const struct operation {
     void (*run)(struct model *m);
     unsigned weight;
@@ -220,10 +232,11 @@ static const struct operation {
     unsigned excludes; /* A save holds the lock of the index, and reaches the plain table only at its end. */
 } operations[] = {
     {append, 20, LOG},   {replace_entries, 2, LOG},   {compact, 10, LOG},     {reset, 2, LOG},
-    {read_log, 2, LOG},  {release_slack, 1, LOG},     {retire, 3, RETIRE},    {save, 20, SAVE, FLUSH | COLLECT | READ},
+    {read_log, 2, LOG},  {release_slack, 1, LOG},     {retire, 3, RETIRE},    {save, 20, SAVE, INDEX_USERS},
     {flush, 5, FLUSH},   {flush_by_itself, 4, INNER}, {collect, 16, COLLECT}, {get, 6, READ},
     {scan_now, 3, READ}, {change_view, 6, READ},
 };
+static const struct operation mending = {mend, .thread = MEND};
 
 void model_step(struct model *m)
 {
@@ -233,6 +246,8 @@ void model_step(struct model *m)
         weights += operations[i].weight;
     for (unsigned left = draw_between(m, 1, weights); left > op->weight; op++)
         left -= op->weight;
+    if (m->has_mends && one_in(m, 3))
+        op = &mending;
     if (busy & op->thread || m->must_restart || m->failure)
         return;
     m->busy |= op->thread | op->excludes;
@@ -277,7 +292,7 @@ static void before_call(void *arg, enum vfs_mem_call call, const char *path)
         return;
     if (text_starts(path, OWN_PREFIX))
         before_own_segment_call(m, call, path);
-    system_call(m, call == VFS_MEM_LINK ? 2 : m->busy == COLLECT ? 8 : 40);
+    system_call(m, call == VFS_MEM_LINK ? 2 : m->busy == COLLECT || m->busy == MEND ? 8 : 40);
     m->counts.holes += call == VFS_MEM_PUNCH;
     if (call != VFS_MEM_RENAME || !text_starts(path, LOG_PREFIX) || !vfs_mem_file_used(m->rig.vfs, path))
         return;
@@ -345,6 +360,7 @@ void model_settle(struct model *m)
     m->busy = ALL;
     ARRAY_FOR_EACH(struct model_view, v, m->views, MODEL_VIEWS)
         view_end(m, v);
+    model_mend_all(m);
     for (unsigned round = 0; round < SETTLING_ROUNDS + m->has_passes; round++) {
         add_entry(m, blob_new(BYTES_EMPTY));
         commit(m);
@@ -463,6 +479,8 @@ void extent_model_free(struct model *m)
     ARRAY_FOR_EACH(struct raft_entry, e, m->entries, m->n_entries)
         blob_unref(e->payload);
     mem_free(m->entries);
+    mem_free(m->mends.damaged);
+    buf_release(&m->mends.answer);
     table_free(m->plain);
     table_free(m->rig.inner);
     vfs_mem_free(m->rig.vfs);

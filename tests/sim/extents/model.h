@@ -1,5 +1,5 @@
-/* The model of P113 to P115 and P130. Random operations run on a real log and an extent table, and on a plain table in
- * memory. Both tables must always have the same rows.
+/* The model of P113 to P115, P130 and P131. Random operations run on a real log and an extent table, and on a plain
+ * table in memory. Both tables must always have the same rows.
  *
  * Each operation belongs to a *thread* of the daemon. Before a system call, the other threads may run some operations.
  * A *cut* ends the process at a chosen system call; a flush of the inner table counts as two calls. */
@@ -16,6 +16,7 @@ struct model_counts {
     uint64_t extent_bytes, holes, reuses;
     uint64_t saves_in_sweeps, compactions_in_links;
     uint64_t own_segments, own_holes, late_refusals;
+    uint64_t mends, mends_under_snapshots, answers_for_deleted;
 };
 
 /* A snapshot or an iterator that is held across operations. Index 0 is of the extent table, 1 of the plain table. */
@@ -24,10 +25,25 @@ struct model_view {
     struct table_iter *iters[2];
 };
 
+struct damaged_row {
+    struct rowkey key;
+    struct extent extent;
+};
+
+struct model_mends {
+    struct damaged_row *damaged; /* Mended rows stay listed, because a crash may undo a mend. */
+    unsigned n_damaged, cap_damaged;
+    struct rowkey asked;
+    struct buf answer;
+    bool has_answer;
+};
+
 struct model {
     struct prng draws; /* Decides the operations. */
     struct prng luck;  /* Decides what a cut loses. The user may replace it. */
     bool has_passes;   /* Most saves write as a pass does. The user may set it. */
+    bool has_mends;    /* Rows are damaged and mended. The user may set it. */
+    struct model_mends mends;
     struct extent_rig rig;
     struct table *plain;
     struct raft_entry *entries; /* The group's log, from index 1. */
@@ -59,13 +75,19 @@ void model_end(struct model *m, enum model_end how);
 void model_step(struct model *m);
 void model_step_with_fault(struct model *m);
 void model_collect_all(struct model *m); /* One pass. */
-void model_settle(struct model *m);      /* Ends all views, saves, flushes, empties the log, and collects. */
+void model_settle(struct model *m);      /* Ends all views, mends, saves, flushes, empties the log, and collects. */
 
 /* ---- draw.c ---- */
 
 struct rowkey model_draw_key(struct prng *p);
 void model_draw_range(struct prng *p, struct rowkey *ret_from, struct rowkey *ret_to);
 struct blob *model_draw_payload(struct prng *p);
+
+/* ---- mends.c ---- */
+
+void model_mend_step(struct model *m, bool is_alone); /* `is_alone`: there is no view, fault or other operation. */
+void model_mend_all(struct model *m);                 /* A flush must follow. */
+void model_check_bad_read(struct model *m, struct bytes key, struct bytes value); /* A read of this row was DAMAGED. */
 
 /* ---- checks.c ---- */
 

@@ -11,6 +11,7 @@
 #define RECOVERIES 4u  /* The number of recoveries in which each call is cut. */
 #define STEPS_AFTER_CUT 10u
 #define FIRST_RUN_WITH_PASSES 1000u
+#define FIRST_RUN_WITH_MENDS 2000u
 
 static struct prng stream(const struct sim *s, uint64_t number) { return sim_stream(s, "extents", number); }
 
@@ -18,6 +19,7 @@ static struct model *model_of_run(const struct sim *s, unsigned run)
 {
     struct model *m = extent_model_new(stream(s, run));
     m->has_passes = run >= FIRST_RUN_WITH_PASSES;
+    m->has_mends = run >= FIRST_RUN_WITH_MENDS;
     return m;
 }
 
@@ -102,6 +104,18 @@ static void random_faults_in_passes(struct sim *s)
     check(s, late_refusals, "a batch is refused after a sync");
 }
 
+static void random_faults_in_mends(struct sim *s)
+{
+    struct model_counts all = {0};
+    for (unsigned n = 0; !s->failed && (n < RANDOM_RUNS || !all.mends_under_snapshots || !all.answers_for_deleted);) {
+        const unsigned run = FIRST_RUN_WITH_MENDS + n++;
+        const struct model_counts c = random_run(s, model_of_run(s, run), run);
+        all.mends_under_snapshots += c.mends_under_snapshots;
+        all.answers_for_deleted += c.answers_for_deleted;
+        check(s, n < 10 * RANDOM_RUNS, "mends meet snapshots and deletions");
+    }
+}
+
 /* Own segments need no hard links. */
 static void plain_file_systems(struct sim *s)
 {
@@ -129,12 +143,19 @@ static struct model *run_until_cut(struct sim *s, unsigned run, uint64_t call, e
     return m;
 }
 
+static bool has_enough_events(const struct model *m)
+{
+    if (m->has_mends)
+        return m->counts.mends >= 2 && m->counts.holes;
+    return m->has_passes ? m->counts.own_holes >= 4 : m->counts.holes >= 10;
+}
+
 /* Returns the first run from `first` on that frees extents within its CUT_CALLS calls. */
 static unsigned eventful_run(struct sim *s, unsigned first)
 {
-    for (unsigned run = first; run < first + 100; run++) {
+    for (unsigned run = first; run < first + 1000; run++) {
         struct model *m = run_until_cut(s, run, CUT_CALLS, MODEL_KILL);
-        bool is_eventful = m->failure || (m->has_passes ? m->counts.own_holes >= 4 : m->counts.holes >= 10);
+        bool is_eventful = m->failure || has_enough_events(m);
         extent_model_free(m);
         if (is_eventful)
             return run;
@@ -182,6 +203,7 @@ static void cut_each_call_of_recoveries(struct sim *s, unsigned run)
 }
 
 static void cut_saves(struct sim *s) { cut_each_call(s, eventful_run(s, 0)); }
+static void cut_mends(struct sim *s) { cut_each_call(s, eventful_run(s, FIRST_RUN_WITH_MENDS)); }
 static void cut_recoveries(struct sim *s) { cut_each_call_of_recoveries(s, eventful_run(s, 0)); }
 
 static void cut_passes(struct sim *s)
@@ -245,5 +267,7 @@ const struct scenario scenarios_extents[] = {
     {"EX5", "a start with a table that has lost flushed rows deletes no extent", 3, -1, older_tables},
     {"EX6", "own segments through failed calls, crashes and copies", 3, -1, random_faults_in_passes},
     {"EX7", "own segments through a crash or a power cut at each system call, also of a recovery", 3, -1, cut_passes},
+    {"EX8", "mends beside deletions and snapshots, through failed calls and crashes", 3, -1, random_faults_in_mends},
+    {"EX9", "mends through a crash or a power cut at each system call", 3, -1, cut_mends},
     {0},
 };
