@@ -55,8 +55,8 @@ static enum rgkv_err check_alone(struct scrub *s, const struct scrub_row *row, s
         extents_note_bad_row(s->table, bytes_of(row->key, row->key_len), err, buf_bytes(&cause));
         ++*s->bad_rows;
         err = RGKV_OK;
-    } else if (err) {
-        err = FAILURE(why, err, "%s", buf_string(&cause));
+    } else if (err && why) {
+        buf_put(why, buf_bytes(&cause));
     }
     buf_release(&unused);
     buf_release(&cause);
