@@ -8,6 +8,7 @@
  *     a reading of that check  u8 is_short, has_unmended, finished shards; le64 steps, held_us, bad_rows; the cursor
  *     a command                the cursor, if it has one ---- */
 
+#define HAS_BULK 0x100u /* In the number of shards, the state, or the number of verdicts. */
 #define BUDGET_BYTES_MAX (9 + VERIFY_CURSOR_BYTES_MAX)
 #define RANGE_BYTES_MAX (27 + VERIFY_CURSOR_BYTES_MAX)
 
@@ -77,7 +78,7 @@ static void verify_encode(const struct msg *m, struct body_out *o)
     put_number(o, m->verify.incarnation);
     put_number(o, m->verify.member);
     put_number(o, m->verify.check.id);
-    put_pair(o, m->verify.check.first, m->verify.check.count);
+    put_pair(o, m->verify.check.first, m->verify.check.count | (m->verify.check.budget ? HAS_BULK : 0));
     put_number(o, m->verify.check.rate);
     if (m->verify.check.budget)
         put_budget(o, &m->verify.check);
@@ -91,9 +92,11 @@ static void verify_decode(struct body_in *in, struct msg *m)
     m->verify.member = take_number(in);
     check->id = in_range(in, take_number(in), 1, UINT64_MAX);
     take_pair(in, &check->first, &check->count);
+    bool has_budget = check->count & HAS_BULK;
+    check->count &= ~HAS_BULK;
     in_refuse(in, !check->count || check->count > VERIFY_SHARDS_MAX);
     check->rate = take_number(in);
-    if (in->bulk.rest.len)
+    if (has_budget)
         take_budget(in, check);
 }
 
@@ -117,7 +120,7 @@ static void reply_encode(const struct msg *m, struct body_out *o)
     const struct verify_reading *reading = &m->verify_reply.reading;
     put_number(o, m->verify_reply.id);
     put_number(o, m->verify_reply.member);
-    put_number(o, reading->state);
+    put_number(o, reading->state | (reading->range.is_set ? HAS_BULK : 0));
     put_number(o, reading->index);
     put_number(o, reading->bytes);
     for (unsigned i = 0; i < VERIFY_SHARDS_MAX; i++)
@@ -133,7 +136,8 @@ static void reply_decode(struct body_in *in, struct msg *m)
     struct verify_reading *reading = &m->verify_reply.reading;
     m->verify_reply.id = take_number(in);
     m->verify_reply.member = take_number(in);
-    reading->state = in_range(in, take_number(in), READING_ABSENT, READING_INTERRUPTED);
+    uint64_t state = take_number(in);
+    reading->state = in_range(in, state & ~(uint64_t)HAS_BULK, READING_ABSENT, READING_INTERRUPTED);
     reading->index = take_number(in);
     reading->bytes = take_number(in);
     for (unsigned i = 0; i < VERIFY_SHARDS_MAX && in->ok; i++)
@@ -141,7 +145,7 @@ static void reply_decode(struct body_in *in, struct msg *m)
     bool has_miscounted = in->ok && in->rows[0] > VERIFY_SHARDS_MAX;
     reading->miscounted = has_miscounted ? take_row(in, 0)[0] : 0;
     in_refuse(in, has_miscounted && !reading->miscounted);
-    if (in->bulk.rest.len)
+    if (state & HAS_BULK)
         take_range(in, &reading->range);
 }
 
@@ -204,7 +208,7 @@ static void put_rows(struct body_out *o, unsigned table, const uint64_t *numbers
 void put_verify_command(struct body_out *o, unsigned table, const struct verify_command *c)
 {
     const uint64_t head[COMMAND_NUMBERS] = {c->action, c->wall_s, c->rate,  c->run,
-                                            c->gid,    c->first,  c->count, c->n_verdicts};
+                                            c->gid,    c->first,  c->count, c->n_verdicts | (c->cursor ? HAS_BULK : 0)};
     put_rows(o, table, head, COMMAND_NUMBERS);
     for (unsigned i = 0; i < c->n_verdicts; i++) {
         const struct verify_verdict *v = &c->verdicts[i];
@@ -223,13 +227,15 @@ void take_verify_command(struct body_in *in, unsigned table, struct verify_comma
     c->gid = take_row(in, table)[0];
     c->first = in_u32(in, take_row(in, table)[0]);
     c->count = in_u32(in, take_row(in, table)[0]);
-    c->n_verdicts = (unsigned)in_range(in, take_row(in, table)[0], 0, (uint64_t)VERIFY_VERDICTS_MAX);
+    uint64_t verdicts = take_row(in, table)[0];
+    c->n_verdicts = (unsigned)in_range(in, verdicts & ~(uint64_t)HAS_BULK, 0, (uint64_t)VERIFY_VERDICTS_MAX);
     for (unsigned i = 0; i < c->n_verdicts; i++) {
         struct verify_verdict *v = &c->verdicts[i];
         v->member = take_row(in, table)[0];
         v->fault = in_range(in, take_row(in, table)[0], 0, FAULT_COUNT - 1);
         v->shards = take_row(in, table)[0];
     }
-    if (c->action == VERIFY_CHECKED && in->bulk.rest.len)
+    if (verdicts & HAS_BULK)
         c->cursor = take_cursor(in);
+    in_refuse(in, c->cursor && c->action != VERIFY_CHECKED);
 }

@@ -101,12 +101,17 @@ static bool is_readable_from(const struct step *s, struct bytes from, struct byt
     return is_readable;
 }
 
+static void pad_like_probe(struct buf *key)
+{
+    while (key->len < PROBE_KEY_BYTES)
+        buf_put_u8(key, 0);
+}
+
 /* An iterator cannot step over a damaged block. So a binary search, bit by bit, finds the block's last key. */
 static void skip_damage(struct step *s, struct bytes shard_end)
 {
     struct rowkey last = row_shard_range(current_shard(s->d));
-    while (s->d->next.len < PROBE_KEY_BYTES)
-        buf_put_u8(&s->d->next, 0);
+    pad_like_probe(&s->d->next);
     memset(last.data + last.len, 0, PROBE_KEY_BYTES - last.len);
     last.len = PROBE_KEY_BYTES;
     for (unsigned bit = SHARD_KEY_BYTES * 8; bit < PROBE_KEY_BYTES * 8; bit++) {
@@ -119,6 +124,7 @@ static void skip_damage(struct step *s, struct bytes shard_end)
     struct rowkey behind = rowkey_end(last);
     note_error(s, RGKV_DAMAGED);
     buf_set(&s->d->next, rowkey_bytes(&behind));
+    pad_like_probe(&s->d->next);
 }
 
 /* ---- rows ---- */
