@@ -276,8 +276,6 @@ void raft_receive_pre_vote(struct raft *r, const struct raft_message *m)
     raft_send(r, &reply);
     if (r->role == RAFT_FOLLOWER && r->ended && log_is_behind(r, m))
         r->election_deadline_us = r->now_us; /* the member before it may not win: its own turn has come */
-    if (log_is_behind(r, m))
-        supply_offer(r, m);
 }
 
 /* A learner votes when it is asked: only voters are, and its own log may not yet say that it is one. */

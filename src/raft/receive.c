@@ -105,6 +105,7 @@ static void receive_current(struct raft *r, const struct raft_message *m)
     switch (m->kind) {
     case RAFT_PRE_VOTE:
         raft_receive_pre_vote(r, m);
+        supply_offer(r, m);
         break;
     case RAFT_PRE_VOTE_REPLY:
         raft_receive_pre_vote_reply(r, m);

@@ -7,6 +7,11 @@
 
 #define SUPPLY_TIMEOUT_US 3000000u /* For a read from a slow disk, and a megabyte on a thin link. */
 
+static struct raft_entry_id last_entry(const struct raft *r)
+{
+    return (struct raft_entry_id){raft_log_last(&r->log), raft_log_last_term(&r->log)};
+}
+
 /* ---- the log-only member ---- */
 
 static struct raft_message supply_new(const struct raft *r, uint64_t to)
@@ -20,7 +25,9 @@ static struct raft_message supply_new(const struct raft *r, uint64_t to)
 
 void supply_offer(struct raft *r, const struct raft_message *pre_vote)
 {
-    if (!r->options.log_only || raft_is_sticky(r) || MUTANT(entries_not_supplied))
+    struct raft_entry_id theirs = {pre_vote->log_index, pre_vote->log_term};
+    if (!r->options.log_only || raft_is_sticky(r) || !raft_entry_is_before(theirs, last_entry(r)) ||
+        MUTANT(entries_not_supplied))
         return;
     if (pre_vote->term - 1 > r->hard.term) /* The candidate would ignore an offer of an older term. */
         raft_become_follower(r, pre_vote->term - 1, 0);
@@ -77,8 +84,7 @@ void supply_collect(struct raft *r)
 
 static bool is_behind(const struct raft *r, const struct raft_message *m)
 {
-    struct raft_entry_id own = {raft_log_last(&r->log), raft_log_last_term(&r->log)};
-    return raft_entry_is_before(own, (struct raft_entry_id){m->hint_index, m->hint_term});
+    return raft_entry_is_before(last_entry(r), (struct raft_entry_id){m->hint_index, m->hint_term});
 }
 
 static bool may_take(const struct raft *r, const struct raft_message *m)

@@ -23,7 +23,7 @@ struct supply {
     bool from_commit;  /* The last request has named the commit index, so there is no earlier entry to try. */
 };
 
-void supply_offer(struct raft *r, const struct raft_message *pre_vote); /* The pre-vote's log is behind. */
+void supply_offer(struct raft *r, const struct raft_message *pre_vote); /* Only if the sender's log is behind. */
 void supply_receive_request(struct raft *r, const struct raft_message *m);
 void supply_fetched(struct raft *r, const struct raft_input *input);
 void supply_collect(struct raft *r);

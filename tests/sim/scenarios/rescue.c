@@ -300,6 +300,43 @@ static void successor_is_damaged(struct sim *s)
     end(s, &p);
 }
 
+/* That member cannot vote, so it must be replaced first. */
+static void one_log_is_damaged_too(struct sim *s)
+{
+    struct plot p = begin(s, GROUP);
+    struct sim_machine *m = &s->machines[p.machines[0]];
+    char dir[96];
+    if (s->failed)
+        return;
+    machine_down(s, m->index);
+    disk_dir(sickness_strike(s, m, GROUP), dir, sizeof(dir));
+    check(s, !m->disk->ops->remove_tree(m->disk, dir) && !vfs_sync_parent(m->disk, dir), "the log is removed");
+    damage(s, &p, CANNOT_OPEN, draw(s, HARMS));
+    appenders_start(s, 500000);
+    heal(s);
+    end(s, &p);
+}
+
+static void unreadable_blocks_pass(struct sim *s)
+{
+    struct plot p = begin(s, GROUP);
+    for (unsigned i = 0; i < 2 && !s->failed; i++) {
+        sickness_make_unreadable(s, &s->machines[p.machines[i]]);
+        sickness_damage_table(s, &s->machines[p.machines[i]], GROUP);
+        machine_down(s, p.machines[i]);
+        machine_up(s, p.machines[i]);
+    }
+    appenders_start(s, 2000000);
+    appenders_progress(s, 20);
+    for (unsigned i = 0; i < 2; i++)
+        sickness_cure(s, &s->machines[p.machines[i]]);
+    pass_checked(s, &p, 120000);
+    verify(s);
+    expect_status(s, &p, "sound: ");
+    check(s, old_tables(s, &p) == 2, "both members use their tables again");
+    appenders_stop(s);
+}
+
 #define LONG .extra_s = 300
 const struct scenario scenarios_rescue[] = {
     {"RS1", "Two damaged members that run are replaced on their own disks", 7, 2000, both_keep_running, LONG},
@@ -310,5 +347,7 @@ const struct scenario scenarios_rescue[] = {
     {"RS5", "Without room or a spare only force deletes a table", 6, 2000, nobody_has_room, LONG},
     {"RS6", "A rescue deletes nothing while the whole member is down", 6, 2000, whole_member_dies, LONG},
     {"RS7", "A rescue gives a damaged successor up", 6, 2000, successor_is_damaged, LONG},
+    {"RS8", "A rescue needs the log of only one damaged member", 6, 2000, one_log_is_damaged_too, LONG},
+    {"RS9", "Log-only members return to tables that are readable again", 6, 2000, unreadable_blocks_pass, LONG},
     {0},
 };

@@ -18,7 +18,9 @@ must cp "$work/first" "$kv/data/first"
 status_has() { grep -q -- "$1" "$kv/.ctrl/status"; }
 tables() { echo "$work"/node[12]/replicas/101-*/table.*; }
 a_table_is_deleted() { grep -q "deletes its damaged table" "$work"/node[12].log; }
-damage() { python3 "$top_srcdir/tests/system/disks/damage_rows.py" "$work/first" "$work/node$1"/replicas/101-*/table.*; }
+damage() {
+    python3 "$top_srcdir/tests/system/disks/damage_rows.py" "$work/first" "$work/node$1"/replicas/101-*/table.*
+}
 
 random_text 6M >"$kv/filler" # The nodes then flush the first file into their tables.
 for i in 1 2; do
