@@ -29,12 +29,13 @@ class Node:
         self.log = work / f"node{number}.log"
         self.process: subprocess.Popen[bytes] | None = None
         self.log_offset = 0
+        self.options = NODE_OPTIONS
 
     def start(self) -> None:
         command = [os.environ["RGKVD"], "--listen", self.address, "--controllers", self.controllers]
         with self.log.open("ab") as log:
             self.log_offset = log.tell()
-            self.process = subprocess.Popen([*command, "--data", self.data, *NODE_OPTIONS], stdout=log, stderr=log)
+            self.process = subprocess.Popen([*command, "--data", self.data, *self.options], stdout=log, stderr=log)
 
     def end(self, how: signal.Signals) -> None:
         if self.process:
