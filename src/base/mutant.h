@@ -300,6 +300,8 @@
     X(marked_leads,          "P65: a member campaigns while its table is being replaced")                        \
     X(mark_uncommitted,      "P65: a new leader does not learn from a mark that its entry is committed")         \
     X(range_size_suffices,   "P129: a range of the right size agrees, whatever its digest")                      \
+    X(pass_skips_mend,       "P129: a pass that meets a bad row starts over")                                    \
+    X(pass_repeats_lost_row, "P129: one pass after another reads up to a lost row")                              \
     X(emptied_counts,        "P67: a range that was emptied for lack of room counts as replaced")                \
     X(txn_value_prefix,      "a condition on a value holds for a longer value, too")                             \
     X(txn_append_puts,       "an append in a transaction replaces the value")                                    \

@@ -252,6 +252,8 @@ static void check_state(struct sim *s, const struct sim_stored *stored, const st
     enum rgkv_err err = RGKV_OK;
     if (!i->kv && !i->ctrl) /* Its table is being rebuilt. */
         return;
+    if (stored->has_bad_rows)
+        return;
     if (i->kv)
         err = kv_checksum(i->kv, &sum);
     else

@@ -138,6 +138,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     uint64_t weight;           /* Of its shards, at the last measurement (growth/growth.h). */
     struct sim_durable durable;
     uint64_t written_us;       /* Time of the log's last batch. */
+    bool has_bad_rows;         /* Checks must not read its extents: that would find the bad rows for the node. */
     bool is_struck;            /* Its files have had a fault of bad_disks/. */
     bool table_is_deleted;     /* By USE_LOG_DELETE_TABLE. `table` is an empty one. */
     uint64_t in_flight;        /* lowest index of the batch that was being written when the process ended */

@@ -39,6 +39,13 @@ struct source {
     uint64_t number; /* The iterator stands before this range. */
 };
 
+/* A bad row that a read of the pass has met (P131, P132). */
+struct obstacle {
+    enum { OBSTACLE_NONE, OBSTACLE_MENDING, OBSTACLE_LASTS } state;
+    struct buf key;
+    struct buf retried_key; /* The last row for which a read was repeated. */
+};
+
 struct pass {
     struct pass *next;
     uint64_t peer, id, leader_term, table_bytes;
@@ -53,6 +60,7 @@ struct pass {
     struct buf cursor;           /* First key of range `end`. Empty behind the last range. */
     struct source whole, stored; /* For RANGE_READ and RANGE_LIST. */
     struct range read;           /* Result of RANGE_READ. The loop may use the offer during that job. */
+    struct obstacle obstacle;
     struct range_job job;
     uint64_t job_number; /* 0: no job runs. */
     uint64_t probes, probe_us;
@@ -94,6 +102,8 @@ static void drop(struct replica *r, struct pass *p)
         range_release(&p->offers[i].range);
     close_snapshot(p);
     range_release(&p->read);
+    buf_release(&p->obstacle.key);
+    buf_release(&p->obstacle.retried_key);
     buf_release(&p->applied);
     buf_release(&p->cursor);
     mem_free(p->offers);
@@ -250,6 +260,7 @@ static void read_rows(struct node *n, struct replica *r, struct pass *p, uint64_
     range_release(&p->read);
     buf_set(&p->read.from, buf_bytes(number == p->end ? &p->cursor : &offer_of(p, number)->range.from));
     p->job.range = &p->read;
+    p->job.bad_key = n->manifest.format >= FORMAT_MENDING ? &p->obstacle.key : NULL;
     p->job.digests = !p->lists && !p->member_is_empty;
     run(n, r, p, RANGE_READ);
 }
@@ -297,7 +308,7 @@ static bool may_offer_more(const struct pass *p)
 static void read_next(struct node *n, struct replica *r, struct pass *p)
 {
     uint64_t number;
-    if (p->job_number || !find_next_rows(p, &number))
+    if (p->job_number || p->obstacle.state != OBSTACLE_NONE || !find_next_rows(p, &number))
         return;
     if ((number == p->end && !may_offer_more(p)) || !burst_admits(n, r, p))
         return;
@@ -332,6 +343,20 @@ static void offer_list(struct node *n, struct replica *r, struct pass *p)
     buf_set(&p->cursor, buf_bytes(&offer_of(p, p->end - 1)->range.to));
 }
 
+static void log_unreadable(struct node *n, const struct replica *r, const struct pass *p, enum rgkv_err err)
+{
+    node_event(n, "group %llu: no snapshot for member %llu: the table here cannot be read: %s",
+               (unsigned long long)r->desc.gid, (unsigned long long)p->peer, rgkv_err_sentence(err));
+}
+
+/* A row that fails twice is bad only in the snapshot, because it was deleted since. The next pass does not meet it. */
+static bool has_met_new_bad_row(const struct pass *p)
+{
+    const struct obstacle *o = &p->obstacle;
+    return !p->failed && o->key.len && !bytes_eq(buf_bytes(&o->key), buf_bytes(&o->retried_key)) &&
+           !MUTANT(pass_skips_mend);
+}
+
 void pass_job_done(struct node *n, struct replica *r, const struct node_input *i)
 {
     struct pass *p = r->passes;
@@ -344,9 +369,12 @@ void pass_job_done(struct node *n, struct replica *r, const struct node_input *i
         err = applied_row_decode(buf_bytes(&p->applied), &p->index, &p->term, &config);
     if (p->dropped) {
         drop(r, p);
+    } else if (err && has_met_new_bad_row(p)) {
+        p->obstacle.state = OBSTACLE_MENDING;
+        p->whole.number = UINT64_MAX; /* Only a seek clears the iterator's error. */
+        mender_collect(n, r);
     } else if (err) {
-        node_event(n, "group %llu: no snapshot for member %llu: the table here cannot be read: %s",
-                   (unsigned long long)r->desc.gid, (unsigned long long)p->peer, rgkv_err_sentence(err));
+        log_unreadable(n, r, p, err);
         fail(n, p);
     } else if (!p->positioned) {
         p->positioned = true;
@@ -399,7 +427,7 @@ static void end(struct node *n, struct replica *r, struct pass *p, enum raft_inp
 void pass_reply(struct node *n, struct replica *r, const struct msg_range_reply *m)
 {
     struct pass *p = pass_to(r, m->envelope.from);
-    if (!p || p->id != m->pass || !p->positioned || p->failed)
+    if (!p || p->id != m->pass || !p->positioned || p->failed || p->obstacle.state == OBSTACLE_LASTS)
         return;
     switch (m->state) {
     case PASS_RUNS:
@@ -416,6 +444,28 @@ void pass_reply(struct node *n, struct replica *r, const struct msg_range_reply 
 
 /* ---- its life ---- */
 
+/* After a mend the pass repeats its read. A lost row may stay for days, and each new pass would compare all rows before
+ * it. So the pass releases its snapshot and the log, and ends only when that row is mended or deleted. */
+static void watch_obstacle(struct node *n, struct replica *r, struct pass *p)
+{
+    struct obstacle *o = &p->obstacle;
+    const struct bad_row *b = bad_rows_find(&r->mender.rows, buf_bytes(&o->key));
+    if (o->state == OBSTACLE_LASTS) {
+        if (!b || MUTANT(pass_repeats_lost_row))
+            end(n, r, p, RAFT_SNAPSHOT_FAILED);
+    } else if (!b) {
+        o->state = OBSTACLE_NONE;
+        buf_set(&o->retried_key, buf_bytes(&o->key));
+        p->give_up_us = n->now_us + GIVE_UP_US;
+        read_next(n, r, p);
+    } else if (b->state != BAD_ROW_NEW) {
+        o->state = OBSTACLE_LASTS;
+        log_unreadable(n, r, p, RGKV_DAMAGED);
+        forget_until(p, p->end);
+        close_snapshot(p);
+    }
+}
+
 static void tick_one(struct node *n, struct replica *r, struct pass *p)
 {
     struct raft_peer_status peer;
@@ -423,6 +473,8 @@ static void tick_one(struct node *n, struct replica *r, struct pass *p)
         drop(r, p);
     else if (p->positioned && peer.match >= p->index) /* The last reply was lost. */
         end(n, r, p, RAFT_SNAPSHOT_SENT);
+    else if (p->obstacle.state != OBSTACLE_NONE && !p->failed)
+        watch_obstacle(n, r, p);
     else if (!p->job_number && (n->now_us >= p->give_up_us || (p->positioned && peer.mark_index > p->index)))
         end(n, r, p, RAFT_SNAPSHOT_FAILED);
     else if (!p->job.snapshot)
@@ -480,7 +532,7 @@ void pass_free(struct replica *r)
 bool pass_status(const struct replica *r, uint64_t peer, uint64_t *ret_index, uint64_t *ret_done_bytes)
 {
     const struct pass *p = pass_to(r, peer);
-    if (!p)
+    if (!p || p->obstacle.state == OBSTACLE_LASTS)
         return false;
     *ret_index = p->index;
     *ret_done_bytes = p->first * p->job.bytes_max;
@@ -491,7 +543,7 @@ uint64_t pass_index(const struct replica *r)
 {
     uint64_t index = UINT64_MAX;
     for (const struct pass *p = r->passes; p; p = p->next)
-        if (!p->dropped)
+        if (!p->dropped && p->obstacle.state != OBSTACLE_LASTS)
             index = MIN(index, p->index);
     return index;
 }

@@ -135,6 +135,20 @@ static struct bytes read_rows(const struct table *t, struct table_iter *i, size_
     return BYTES_EMPTY;
 }
 
+/* A read has failed at the row behind those of the range. If that row's reference is readable, the extent is bad. */
+static void find_bad_key(const struct range_job *j)
+{
+    const struct table *t = table_unresolved(j->table);
+    struct table_iter *i = range_stored_iter(j->table, j->snapshot, buf_bytes(&j->range->from), BYTES_EMPTY);
+    struct reader in = reader_of(buf_bytes(&j->range->rows));
+    bool has_row = next_shared(t, i);
+    for (struct bytes key, value; has_row && snapshot_row_next(&in, &key, &value);)
+        has_row = next_shared(t, i);
+    bool has_extent = has_row && extent_decode(t->ops->iter_key(i), t->ops->iter_value(i), &(struct extent){0});
+    buf_set(j->bad_key, has_extent ? t->ops->iter_key(i) : BYTES_EMPTY);
+    t->ops->iter_free(i);
+}
+
 static enum rgkv_err read_range(const struct range_job *j)
 {
     struct range *g = j->range;
@@ -146,7 +160,10 @@ static enum rgkv_err read_range(const struct range_job *j)
     g->bytes = g->rows.len;
     if (j->digests)
         sha256_of(buf_bytes(&g->rows), buf_grow(&g->digest, SHA256_BYTES));
-    return j->table->ops->iter_error(j->iter);
+    enum rgkv_err err = j->table->ops->iter_error(j->iter);
+    if (err && j->bad_key)
+        find_bad_key(j);
+    return err;
 }
 
 /* ---- comparing ---- */

@@ -61,7 +61,8 @@ struct range_job {
     /* Of the snapshot; for RANGE_LIST from range_stored_iter(). It stands before the first range, unless `seeks`. */
     struct table_iter *iter;
     bool seeks, digests;
-    size_t bytes_max; /* A range ends with the row that reaches this size. */
+    size_t bytes_max;    /* A range ends with the row that reaches this size. */
+    struct buf *bad_key; /* After a failed RANGE_READ: the key of the bad row, or empty. May be NULL. */
 
     const struct mark *mark;
     uint64_t group; /* RANGE_UNMARK */

@@ -4,7 +4,12 @@
 #include <stdio.h>
 
 #include "ctrl/verify/record.h"
+#include "node/internal.h"
+#include "rows/extent.h"
+#include "store/extents/extent_table.h"
 #include "tests/sim/bed.h"
+#include "tests/sim/extents/rig.h"
+#include "tests/sim/extents/tables.h"
 #include "tests/sim/verification.h"
 #include "tests/sim/vfs_mem.h"
 
@@ -15,6 +20,8 @@
 #define FILES 400u
 #define FILE_BYTES 700u
 #define FILLER_BYTES 10000u
+#define PHOTOS 8u
+#define PHOTO_BYTES 9000u
 
 static struct {
     uint64_t end;    /* Ranges from this number on are lost. 0: probes are lost, too. */
@@ -24,18 +31,34 @@ static struct {
     uint64_t commit;
     uint64_t sent[RANGE_STEP_LIST + 1]; /* Messages of each step that have passed. */
     uint64_t wide_replies;
+    bool loses_rows;
+    uint64_t pass, n_passes;
+    unsigned largest_batch; /* Of the member's writes. */
 } gate;
+
+/* A member replies after it has begun its next job. */
+static void note_wide_reply(const struct node *n)
+{
+    gate.wide_replies++;
+    if (n && n->n_replicas && n->replicas[0]->rebuild.job.work == RANGE_REPLACE)
+        gate.largest_batch = MAX(gate.largest_batch, n->replicas[0]->rebuild.job.n_batch);
+}
 
 static bool passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
 {
     const struct msg *m = &p->msg;
     if (m->kind == MSG_RAFT && gate.deaf && to == gate.deaf)
         return m->raft.message.commit <= gate.commit;
-    gate.wide_replies += m->kind == MSG_RANGE_WIDE_REPLY;
+    if (m->kind == MSG_RANGE_WIDE_REPLY)
+        note_wide_reply(s->machines[from].node);
     if (m->kind != MSG_RANGE)
         return true;
+    gate.n_passes += m->range.pass != gate.pass;
+    gate.pass = m->range.pass;
     if (m->range.step == RANGE_STEP_PROBE)
         return gate.end != 0;
+    if (m->range.step == RANGE_STEP_ROWS && gate.loses_rows)
+        return false;
     gate.reached |= m->range.number >= gate.end;
     gate.lowest = MIN(gate.lowest, m->range.number);
     gate.sent[m->range.step] += m->range.number < gate.end;
@@ -91,15 +114,20 @@ static void fill(struct sim *s, const uint64_t *gids)
     pass(s, 500);
 }
 
+static void outrun_log(struct sim *s)
+{
+    for (unsigned i = 0; i < 5 * FILES * FILE_BYTES / FILLER_BYTES; i++)
+        key_put(s, i % s->bed->n_keys, FILLER_BYTES);
+    keys_put(s, 100);
+    pass(s, OLD_VERSION_TTL_US / 1000 + 5000);
+}
+
 /* The member misses a change of one file in `step`, and more log than the others keep. */
 static void miss(struct sim *s, unsigned step)
 {
     machine_down(s, MEMBER);
     put_files(s, step, 'b');
-    for (unsigned i = 0; i < 5 * FILES * FILE_BYTES / FILLER_BYTES; i++)
-        key_put(s, i % s->bed->n_keys, FILLER_BYTES);
-    keys_put(s, 100);
-    pass(s, OLD_VERSION_TTL_US / 1000 + 5000);
+    outrun_log(s);
 }
 
 static void fall_behind(struct sim *s, const uint64_t *gids, unsigned step)
@@ -176,6 +204,14 @@ static void format_switches(struct sim *s)
     check(s, !elects || gate.sent[RANGE_STEP_LIST], "the next pass sends lists");
 }
 
+static void restart_survivors(struct sim *s)
+{
+    for (unsigned machine = 3; machine < MEMBER; machine++) {
+        machine_down(s, machine);
+        machine_up(s, machine);
+    }
+}
+
 /* Each row is a range, so the pass goes round its window. */
 static void lists_survive_losses(struct sim *s)
 {
@@ -187,16 +223,103 @@ static void lists_survive_losses(struct sim *s)
     }
     miss(s, 10);
     s->chunk_bytes = 20;
-    for (unsigned machine = 3; machine < MEMBER; machine++) {
-        machine_down(s, machine);
-        machine_up(s, machine);
-    }
+    restart_survivors(s);
+    gate.loses_rows = true; /* The leader then repeats them all at once. */
+    machine_up(s, MEMBER);
+    within(s, 30000, is_marked, "a pass begins");
+    pass(s, 5000);
+    gate.loses_rows = false;
     run_until(s, RANGE_WINDOW);
     check(s, gate.sent[RANGE_STEP_ROWS] < RANGE_WINDOW / 4, "only the rows that differ are sent");
     unreliable(s);
     finish(s);
     reliable(s);
     check(s, gate.wide_replies && !gate.sent[RANGE_STEP_DIGEST], "the lists run ahead of the rows");
+    check(s, gate.largest_batch > 1, "ranges that arrive together are written together");
+}
+
+static void change_photos(struct sim *s, enum kv_op op)
+{
+    char name[16];
+    for (unsigned i = 0; i < PHOTOS; i++) {
+        struct buf data = {0};
+        snprintf(name, sizeof(name), "photo%u", i);
+        if (op == KV_PUT)
+            rig_put_noise(&data, i, PHOTO_BYTES);
+        struct kv_request q = {.op = op, .key = bytes_str(name), .data = buf_bytes(&data)};
+        check(s, bed_request(s, 0, &q) == RGKV_OK, "a photo is stored or deleted");
+        buf_release(&data);
+        pass(s, 200);
+    }
+}
+
+static struct sim_stored *copy_on(struct sim *s, unsigned machine)
+{
+    return disk_stored(&s->machines[machine], replica_on(s, machine).replica);
+}
+
+static void flip_all_extents(struct sim *s, unsigned machine)
+{
+    struct sim_machine *m = &s->machines[machine];
+    struct table *t = stored_table(copy_on(s, machine));
+    const struct table_ops *ops = table_unresolved(t)->ops;
+    struct table_iter *i = range_stored_iter(t, NULL, BYTES_EMPTY, BYTES_EMPTY);
+    char path[VFS_PATH_BYTES];
+    unsigned flipped = 0;
+    for (struct extent e; ops->iter_next(i);) {
+        if (!extent_decode(ops->iter_key(i), ops->iter_value(i), &e) || e.len != PHOTO_BYTES)
+            continue;
+        extent_table_path(t, e.segment, path);
+        flipped += vfs_mem_corrupt(m->disk, path, e.offset, 0);
+    }
+    ops->iter_free(i);
+    copy_on(s, machine)->has_bad_rows = true;
+    check(s, flipped > PHOTOS / 2, "most photos have extents");
+}
+
+/* The leader's photos are damaged, and with `are_lost` also the follower's. A restart empties the caches of rows. */
+static void miss_damaged_photos(struct sim *s, bool are_lost)
+{
+    fill(s, GIDS(GROUP));
+    machine_down(s, MEMBER);
+    change_photos(s, KV_PUT);
+    outrun_log(s);
+    restart_survivors(s);
+    within(s, 20000, has_leader, "the group has a leader");
+    if (s->failed)
+        return;
+    flip_all_extents(s, leader_machine(s, GROUP));
+    if (are_lost)
+        flip_all_extents(s, follower(s));
+    machine_up(s, MEMBER);
+    within(s, 30000, is_marked, "a pass begins");
+}
+
+/* The checks at the scenario's end read all extents again. */
+static void finish_without_bad_rows(struct sim *s)
+{
+    finish(s);
+    for (unsigned machine = 3; machine < MEMBER && !s->failed; machine++)
+        copy_on(s, machine)->has_bad_rows = false;
+}
+
+static void continues_after_mends(struct sim *s)
+{
+    miss_damaged_photos(s, false);
+    finish_without_bad_rows(s);
+    check(s, gate.n_passes == 1, "one pass is enough");
+}
+
+static void waits_for_lost_rows(struct sim *s)
+{
+    miss_damaged_photos(s, true);
+    pass(s, 20000);
+    uint64_t read = s->counts.ranges_read;
+    pass(s, 150000);
+    check(s, is_marked(s) && s->counts.ranges_read == read, "nothing is read while the row is lost");
+    change_photos(s, KV_DELETE);
+    pass(s, OLD_VERSION_TTL_US / 1000 + 5000);
+    finish_without_bad_rows(s);
 }
 
 static void survives_faults(struct sim *s)
@@ -368,5 +491,9 @@ const struct scenario scenarios_rebuild[] = {
      .extra_s = 300},
     {"P129-upgrade", "a pass outlasts the switch to fingerprints", 6, SNAPSHOT_BYTES, format_switches, .extra_s = 300,
      .old_release = true},
+    {"P129-mend", "a pass continues after the mend of a bad row", 6, SNAPSHOT_BYTES, continues_after_mends,
+     .extra_s = 300, .has_extents = true},
+    {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, waits_for_lost_rows, .extra_s = 600,
+     .has_extents = true},
     {0},
 };
