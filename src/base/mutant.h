@@ -21,6 +21,7 @@
     X(tag_proves_peer,       "P1: once nodes have boot epochs, any node may speak for a member whose tag it knows") \
     X(mend_takes_first_reply, "P131: a row counts as lost once one member lacks it")                             \
     X(entry_awaits_no_mend,  "P131: an entry that needs a bad row halts its member at once")                     \
+    X(lost_row_written,      "P132: a change that needs a lost row is logged")                                   \
     X(lost_row_forgotten,    "P132: a restart forgets the lost rows")                                            \
     X(ack_unsynced,          "B15: entries are acknowledged before they are durable")                            \
     X(ack_by_index,          "an acknowledgement of an older term is matched by index alone")                    \

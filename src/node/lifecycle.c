@@ -506,7 +506,8 @@ void lifecycle_tick(struct node *n, struct replica *r)
     if (replica_votes(r) && log_only_must_reopen(n, r))
         halt_to_reopen(n, r);
     if (n->now_us >= lifecycle_deadline_us(n, r) || log_only_must_reopen(n, r)) {
-        r->halt.reopen_us = r->halt.mend.since_us = 0;
+        r->halt.reopen_us = 0;
+        r->halt.mend.is_awaited = false;
         open_files(n, r);
     }
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)

@@ -105,8 +105,10 @@ static void receive_raft(struct node *n, const struct node_input *i, const struc
 {
     struct replica *r = addressed_voter(n, i->peer, &m->envelope);
     struct replica *silent = r ? NULL : node_member(n, m->envelope.gid, m->envelope.incarnation, m->envelope.to);
-    if (silent)
+    if (silent) {
+        halt_heard(silent, m->message.kind);
         log_only_heard(n, silent, m->message.kind);
+    }
     if (!r || m->envelope.from != m->message.from || m->envelope.to != m->message.to)
         return;
     if (!admits_sender(n, r, i->conn, m))

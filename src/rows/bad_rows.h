@@ -5,7 +5,7 @@
 
 #include "rows/extent.h"
 
-#define BAD_ROWS_MAX 65536u /* 4 GiB. A copy with more counts as damaged. */
+#define BAD_ROWS_MAX 65536u /* 1 to 4 GiB of a large file. A copy with more counts as damaged. */
 
 enum row_condition {
     ROW_IS_FINE, /* The row is readable after all, or was deleted. */

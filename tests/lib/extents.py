@@ -5,6 +5,8 @@
     extents.py flip|truncate|delete FILE REPLICA    damages an extent of FILE, and prints the path of the extent file
     extents.py ruin FILE REPLICA                    flips a bit in each sampled extent of FILE
     extents.py flip-disk FILE REPLICA IMAGE         flips one in the disk's image; the page cache keeps the right bytes
+    extents.py flip-logged FILE REPLICA             flips one in an extent whose segment the log still has
+    extents.py unreadable FILE REPLICA CONTROL      makes a block of an extent unreadable on a sick-disk
     extents.py holes REPLICA...           succeeds if an extent file has a hole between two extents
     extents.py pattern NAME               prints 2 MiB that get extents, although gzip compresses them
 """
@@ -43,12 +45,12 @@ def read_tables(replica: Path) -> bytes:
             return data
 
 
-def places(original: Path, replica: Path) -> list[tuple[Path, int]]:
-    """The extent file and the offset of each sample that is neither in the log nor in a table file."""
+def places(original: Path, replica: Path, logged: bool) -> list[tuple[Path, int]]:
+    """The extent file and the offset of each sample that is in no table file, and in the log only if `logged`."""
     content = original.read_bytes()
     oldest_logged = min(int(path.stem, 16) for path in replica.glob("wal/*.wal"))
     files = {path: read_if_there(path) for path in extent_files(replica)
-             if not oldest_logged <= int(path.stem, 16) < OWN_SEGMENT_FIRST}
+             if logged == (oldest_logged <= int(path.stem, 16) < OWN_SEGMENT_FIRST)}
     tables = read_tables(replica)
     found = []
     for number in range(SAMPLES):
@@ -100,7 +102,7 @@ def main(verb: str, original: Path, replica: Path) -> None:
     if verb == "only":
         check_only(original, replica)
         return
-    found = places(original, replica)
+    found = places(original, replica, verb == "flip-logged")
     if len(found) < SAMPLES // 2:
         sys.exit(f"only {len(found)} of {SAMPLES} samples of {original} are in extents of {replica}")
     if verb == "hold":
@@ -110,8 +112,10 @@ def main(verb: str, original: Path, replica: Path) -> None:
             flip(*place)
         return
     path, at = found[len(found) // 2]
-    if verb == "flip":
+    if verb in ("flip", "flip-logged"):
         flip(path, at)
+    elif verb == "unreadable":
+        Path(sys.argv[4], f"bad-{path.stat().st_ino}").symlink_to(str(at - at % BLOCK_BYTES))
     elif verb == "flip-disk":
         flip_disk(path, at, Path(sys.argv[4]))
     elif verb == "truncate":

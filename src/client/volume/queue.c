@@ -578,7 +578,7 @@ static void refused(struct queue *q, struct queued_batch *b, enum rgkv_err err, 
         came_early(q, b);
     else if (head_of(b).checked)
         checked_was_refused(q, b, err);
-    else if (err == RGKV_NO_SPACE && stays_without_room(q, b, now_us))
+    else if (err == RGKV_DAMAGED || (err == RGKV_NO_SPACE && stays_without_room(q, b, now_us)))
         fail(q, err);
     else
         send_again(q, err, now_us);

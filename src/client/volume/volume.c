@@ -307,7 +307,8 @@ static void lose(struct volume *v, enum rgkv_err err)
                    QUEUE_NO_SPACE_US / 1000000);
     else
         buf_printf(&why, "the store has refused its changes: %s", rgkv_err_sentence(err));
-    (err == RGKV_NO_SPACE ? volume_lease_abandon : volume_lease_lose)(v->lease, buf_string(&why));
+    (err == RGKV_NO_SPACE || err == RGKV_DAMAGED ? volume_lease_abandon : volume_lease_lose)(v->lease,
+                                                                                             buf_string(&why));
     buf_release(&why);
 }
 

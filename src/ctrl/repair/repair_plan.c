@@ -375,9 +375,9 @@ static struct ctrl_command next_for_mends(const struct fleet *f, const struct pl
 {
     const struct mend_count count = {plan_metric(n, CTRL_METRIC_MENDED_BOOT), plan_metric(n, CTRL_METRIC_MENDED_ROWS)};
     const struct mend_incident *last = mends_newest(f->plan->repairs.mends, n->report.node);
+    const struct repair_command record = {REPAIR_MENDED, .mended = count};
     if (mends_unrecorded(f->plan->repairs.mends, n->report.node, count))
-        return (
-            struct ctrl_command){.op = CTRL_REPAIR, .node = n->report.node, .repair = {REPAIR_MENDED, .mended = count}};
+        return (struct ctrl_command){.op = CTRL_REPAIR, .node = n->report.node, .repair = record};
     return last && !last->spare_called ? next_spare(f, last->node) : (struct ctrl_command){0};
 }
 

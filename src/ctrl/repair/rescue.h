@@ -7,14 +7,15 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/repair/damages.h"
 
-enum rescue_way {               /* A later one is preferred. */
-                  RESCUE_WAITS, /* The group has no leader, or cannot do without the vote of any damaged member. */
-                  RESCUE_NEEDS_FORCE,   /* There is no spare and no room. */
-                  RESCUE_DELETES_TABLE, /* The same, and an administrator has accepted the risk. */
-                  RESCUE_ON_SPARE,
-                  RESCUE_BESIDE,       /* The new copy is made on the member's own disk. */
-                  RESCUE_DROPS_JOINER, /* The member is a successor whose new copy is damaged already. */
-                  RESCUE_RUNS,         /* A member joins or leaves. */
+/* A later way is preferred. */
+enum rescue_way {
+    RESCUE_WAITS,         /* The group has no leader, or cannot do without the vote of any damaged member. */
+    RESCUE_NEEDS_FORCE,   /* There is no spare and no room. */
+    RESCUE_DELETES_TABLE, /* The same, and an administrator has accepted the risk. */
+    RESCUE_ON_SPARE,
+    RESCUE_BESIDE,       /* The new copy is made on the member's own disk. */
+    RESCUE_DROPS_JOINER, /* The member is a successor whose new copy is damaged already. */
+    RESCUE_RUNS,         /* A member joins or leaves. */
 };
 
 struct rescue {

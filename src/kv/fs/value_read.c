@@ -30,6 +30,7 @@ struct row_read {
     struct mapping *map; /* If not NULL, it takes the place of `out`. */
     uint64_t chunk;      /* The chunk that is being painted; UINT64_MAX: none yet. */
     struct cover cover;  /* The bytes of that chunk that are painted, or not wanted. */
+    bool by_key;         /* A scan only lists the rows, and reads those that show. */
 };
 
 /* ---- painting ---- */
@@ -106,20 +107,32 @@ static bool paint_by_key(struct row_read *r, const struct data_id *id)
     return found;
 }
 
+/* An uncached row still counts as covering its bytes, so that a dry run prefetches only the rows that are needed. */
+static void paint_if_visible(struct row_read *r, const struct data_id *id, struct row_summary row)
+{
+    struct overlay *o = r->rows;
+    const uint32_t len = (uint32_t)row.len - DATA_HEAD_BYTES;
+    bool shows = !cover_has(&r->cover, data_span(row.head | DATA_KEEPS_REST, len));
+    if (shows && !paint_by_key(r, id) && !o->err && !(o->cold && o->missed))
+        o->err = RGKV_DAMAGED;
+    cover_add(&r->cover, data_span(row.head, len));
+}
+
 /* ---- scans ---- */
 
 /* The rows of a chunk come newest first. A chunk that is written often can have thousands of rows that are hidden and
  * not yet collected, or newer than `at`. So the scan seeks past a long run of such rows. */
-static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, uint64_t first, uint64_t last,
-                        unsigned wanted)
+static void chunks_paint(struct row_read *r, uint64_t generation, uint64_t at, uint64_t first, uint64_t last,
+                         unsigned wanted)
 {
     struct rowkey from = row_data(r->shard, generation, first, at);
     struct rowkey to = row_data(r->shard, generation, last + 1, UINT64_MAX);
     struct scan s;
     struct data_id id;
     unsigned idle = 0;
-    (r->map ? scan_open_unresolved : scan_open_for)(&s, r->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
-    while (!is_painted(r, last) && !map_is_full(r->map) && scan_next(&s)) {
+    (r->map || r->by_key ? scan_open_unresolved : scan_open_for)(&s, r->rows, rowkey_bytes(&from), rowkey_bytes(&to),
+                                                                 wanted);
+    while (!is_painted(r, last) && !map_is_full(r->map) && scan_next(&s) && !r->rows->err) {
         if (!row_data_id(s.key, &id)) {
             r->rows->err = RGKV_DAMAGED;
             break;
@@ -130,6 +143,8 @@ static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, ui
         idle = behind || id.revision > at ? idle + 1 : 0;
         if (!idle && r->map)
             paint_map(r, s.key, s.value);
+        else if (!idle && r->by_key)
+            paint_if_visible(r, &id, row_summary_of(s.key, s.value));
         else if (!idle)
             paint(r, s.value);
         if (idle == IDLE_ROWS_MAX) {
@@ -141,18 +156,23 @@ static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, ui
     scan_close(&s);
 }
 
-/* ---- row lists ---- */
-
-/* An uncached row still counts as covering its bytes, so that a dry run prefetches only the rows that are needed. */
-static void paint_listed(struct row_read *r, uint64_t generation, const struct listed_row *row)
+/* A scan also reads the extents of hidden rows. A lost row that only a snapshot needs must not fail the read (P132). */
+static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, uint64_t first, uint64_t last,
+                        unsigned wanted)
 {
-    struct overlay *o = r->rows;
-    const struct data_id id = {generation, row->revision, (uint32_t)r->chunk, row->slice};
-    bool shows = !cover_has(&r->cover, data_span(row->head | DATA_KEEPS_REST, row->len));
-    if (shows && !paint_by_key(r, &id) && !o->err && !(o->cold && o->missed))
-        o->err = RGKV_DAMAGED;
-    cover_add(&r->cover, data_span(row->head, row->len));
+    if (r->rows->err)
+        return;
+    const struct row_read before = *r;
+    chunks_paint(r, generation, at, first, last, wanted);
+    if (!r->rows->err || r->map || r->by_key || !r->rows->table->ops->unresolved)
+        return;
+    *r = before;
+    r->by_key = true;
+    r->rows->err = RGKV_OK;
+    chunks_paint(r, generation, at, first, last, wanted);
 }
+
+/* ---- row lists ---- */
 
 /* Returns the revision from which a scan must go on, or 0. The list serves an old version too, unless the wanted bytes
  * have changed since. */
@@ -173,7 +193,8 @@ static uint64_t list_paint(struct row_read *r, uint64_t generation, uint64_t at)
             continue;
         if (row->revision > at && !MUTANT(list_ignores_version))
             return at;
-        paint_listed(r, generation, row);
+        const struct data_id id = {generation, row->revision, (uint32_t)r->chunk, row->slice};
+        paint_if_visible(r, &id, (struct row_summary){row->head, DATA_HEAD_BYTES + row->len});
     }
     return MIN(l.unlisted_revision, at);
 }

@@ -160,6 +160,15 @@ enum rgkv_err batch_execute(struct op *o)
 
 /* ---- probes ---- */
 
+uint64_t batch_distance(struct op *o, struct batch_reader *ret_batch)
+{
+    struct run r;
+    if (!run_begin(o, &r) || !batch_request_valid(o->q))
+        return 0;
+    *ret_batch = r.batch;
+    return r.batch.head.number - MIN(r.batch.head.number, r.state.number);
+}
+
 static bool is_new(const struct run *r, uint64_t ino) { return batch_numbers_have(&r->state.numbers, ino); }
 
 /* The path to a name in a new directory cannot be followed yet, but the prefix of that directory is its number. */

@@ -4,6 +4,7 @@
 
 #include "kv/fs/fs.h"
 
+struct batch_reader;
 struct change;
 
 /* ---- batch_change.c: one change, as ordinary operations. `batch` is the request, and `volume` its directory. ---- */
@@ -19,5 +20,7 @@ bool change_find_file(const struct op *batch, const struct change *c, struct met
 enum rgkv_err batch_execute(struct op *o); /* KV_VOLUME_BATCH, after guard_change. */
 /* Prefetches a batch's rows: it calls `probe` for each change's operation, except on files that the batch creates. */
 void batch_probe(struct op *o, void (*probe)(struct kv *, const struct kv_request *));
+/* 1 for the batch that its volume needs next, and more for later ones. 0: the batch will execute no change. */
+uint64_t batch_distance(struct op *o, struct batch_reader *ret_batch);
 
 #endif

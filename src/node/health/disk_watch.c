@@ -5,7 +5,6 @@
 #define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
 #define FOLLOWER_HANGS_US 60000000u /* The limit while no call waits for the table. Load can starve compactions. */
 #define UNUSABLE_LASTS_US 12000000u /* Longer than the pause between two openings of a halted replica. */
-#define MEND_WAIT_US 10000000u
 
 struct disk_job_in_flight {
     uint32_t replica; /* 0: the job saves the manifest. */
@@ -259,19 +258,12 @@ void disk_watch_table(struct node *n, struct replica *r)
     buf_release(&why);
 }
 
-/* The others may have deleted the row, by an entry that the halted member never reaches. It then needs a new copy. */
-static bool mend_has_failed(const struct node *n, const struct replica *r)
-{
-    return r->halt.mend.since_us && n->now_us >= r->halt.mend.since_us + MEND_WAIT_US &&
-           r->mender.resolved == r->halt.mend.resolved && !mender_is_busy(r);
-}
-
 struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r)
 {
     const struct disk_watch *w = &n->disk_watch;
     struct disk_signs s = w->signs;
     const struct replica_faults *f = &r->faults;
-    const bool is_damaged = f->damaged || f->recheck.found_damage || mend_has_failed(n, r);
+    const bool is_damaged = f->damaged || f->recheck.found_damage || halt_mend_has_failed(r);
     s.flags = (is_damaged ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
               (n->now_us < f->fails_until_us || n->manifest_err == RGKV_IO ? DISK_FAILS : 0) |
               (n->now_us < f->unusable_until_us || n->manifest_err == RGKV_IO ? DISK_UNUSABLE : 0) |

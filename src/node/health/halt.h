@@ -14,8 +14,10 @@ struct halt {           /* Kept when the replica's other state is released. */
     uint64_t reopen_us; /* In REPLICA_REFUSED: the time to open the files again. 0: never. */
     uint64_t pause_us;  /* The last pause. It doubles while the errors go on. */
     struct {
-        uint64_t since_us; /* 0: the halt has another cause than a bad row. */
-        uint64_t resolved; /* The mender's count at that time. */
+        bool is_awaited;   /* The cause of the halt is a bad row. */
+        uint64_t resolved; /* The mender's count at the halt. */
+        unsigned vain_attempts;
+        bool other_runs; /* A running member was heard since the last attempt. */
     } mend;
 };
 
@@ -26,7 +28,10 @@ bool halt_is_possible(const struct node *n);
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...) PRINTF(4, 5);
 /* After an entry has failed. If a bad row was the cause, it halts the replica until a mend, and returns true. */
 bool halt_for_mend(struct node *n, struct replica *r);
-bool halt_mend_has_ended(const struct replica *r);      /* True if the entry is worth another try. */
-void halt_to_reopen(struct node *n, struct replica *r); /* Halts the replica without an error. */
+bool halt_mend_has_ended(const struct replica *r);               /* True if the entry is worth another try. */
+bool halt_mend_has_failed(const struct replica *r);              /* True if the member needs a new copy instead. */
+void halt_heard(struct replica *r, enum raft_message_kind kind); /* Of a replica that does not vote. */
+void halt_note_attempt(struct replica *r, bool all_answered);    /* At the end of each attempt of the mender. */
+void halt_to_reopen(struct node *n, struct replica *r);          /* Halts the replica without an error. */
 
 #endif

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "base/mutant.h"
+#include "kv/bad_chunks.h"
 #include "node/internal.h"
 #include "wire/snapshot_rows.h"
 
@@ -11,9 +12,15 @@
 #define REST_US 250000u     /* After an attempt that has resolved no row. */
 #define REREAD_US 60000000u /* Each read of a bad sector can stall a hard disk for seconds. */
 #define LOG_GAP_US 1000000u
+#define REPORT_US 1000000u /* For a report to reach the controller's log. */
 
 bool mender_is_busy(const struct replica *r) { return r->mender.rows.n_in[BAD_ROW_NEW]; }
 uint64_t mender_bad_rows(const struct replica *r) { return r->mender.rows.n; }
+
+bool mender_has_settled(const struct node *n, const struct replica *r)
+{
+    return !mender_is_busy(r) && n->now_us >= r->mender.changed_us + REPORT_US;
+}
 
 size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows)
 {
@@ -70,6 +77,21 @@ bool mender_delays(struct node *n, struct replica *r, struct bytes misses)
 
 void mender_hold_apply(struct replica *r) { r->mender.holds_apply = true; }
 
+static bool has_row(const void *set, struct bytes from, struct bytes to)
+{
+    return range_has(&(struct cold_range){from, to}, bad_rows_from(set, from));
+}
+
+/* A silent member may have the row, so the change then waits as a read does (P86). */
+enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q)
+{
+    if (!r->mender.rows.n || MUTANT(lost_row_written))
+        return RGKV_OK;
+    enum rgkv_err err = kv_check_bad_chunks(r->kv, q, &(struct bad_chunks){has_row, &r->mender.rows});
+    const struct bad_row *met = mender_collect(n, r);
+    return err && (!met || met->state != BAD_ROW_LOST || r->mender.timeouts) ? RGKV_BUSY : err;
+}
+
 /* ---- jobs ---- */
 
 bool mender_has_table(const struct node *n, const struct replica *r)
@@ -81,7 +103,7 @@ bool mender_has_table(const struct node *n, const struct replica *r)
 /* A replica that has halted for another cause must leave its files alone. */
 static bool may_write(const struct node *n, const struct replica *r)
 {
-    return mender_has_table(n, r) && (replica_uses_table(r) || r->halt.mend.since_us);
+    return mender_has_table(n, r) && (replica_uses_table(r) || r->halt.mend.is_awaited);
 }
 
 void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work)
@@ -93,24 +115,29 @@ void mender_start_job(struct node *n, const struct replica *r, struct mend_job *
 
 /* ---- the end of an attempt ---- */
 
+static void note_change(struct node *n, struct mender *m)
+{
+    m->must_flush = true;
+    m->changed_us = n->now_us;
+    node_report_soon(n);
+}
+
 static void resolve(struct node *n, struct mender *m, struct bad_row *b, bool is_mended)
 {
     bad_rows_remove(&m->rows, b);
     m->resolved++;
     m->rest_until_us = 0;
-    m->must_flush = true;
     m->unlogged.mended += is_mended;
     if (is_mended)
         metrics_count_mended_row(n);
-    node_report_soon(n);
+    note_change(n, m);
 }
 
 static void postpone(struct node *n, struct mender *m, struct bad_row *b, enum bad_row_state state)
 {
     if (state != b->state) {
-        m->must_flush = true;
         m->unlogged.lost += state == BAD_ROW_LOST;
-        node_report_soon(n);
+        note_change(n, m);
     }
     bad_rows_requeue(&m->rows, b, state, state == BAD_ROW_NEW ? 0 : n->now_us + RETRY_US);
 }
@@ -123,6 +150,8 @@ static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
     m->rest_until_us = n->now_us + REST_US;
     ARRAY_FOR_EACH(const struct mend_row, row, m->job.rows, m->job.n) {
         struct bad_row *b = bad_rows_find(&m->rows, buf_bytes(&row->key));
+        if (row->condition == ROW_IS_MENDED)
+            m->mended_index = MAX(m->mended_index, r->applied.index);
         if (row->condition != ROW_IS_BAD) {
             resolve(n, m, b, row->condition == ROW_IS_MENDED);
             continue;
@@ -131,6 +160,7 @@ static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
             b->reread_us = n->now_us + REREAD_US;
         postpone(n, m, b, is_undecided ? b->state : err ? BAD_ROW_BLOCKED : BAD_ROW_LOST);
     }
+    halt_note_attempt(r, !m->timeouts);
     if (!m->rows.n)
         m->timeouts = 0;
     m->holds_apply = false;

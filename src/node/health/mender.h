@@ -24,6 +24,8 @@ struct mender {
     unsigned timeouts;      /* Consecutive attempts in which a member was silent. */
     uint64_t rest_until_us; /* Until then only new rows get an attempt. */
     uint64_t resolved;      /* Counts the rows that have left the set. */
+    uint64_t changed_us;    /* When an attempt last changed the state of a row. */
+    uint64_t mended_index;  /* The applied entry at the last mend. */
     bool holds_apply;       /* The next entry waits for the end of an attempt. */
     bool has_overflowed;    /* The set was full, so the copy is damaged. */
     bool must_flush;
@@ -39,8 +41,12 @@ const struct bad_row *mender_collect(struct node *n, struct replica *r);
 /* True if the miss list (rows/cold.h) covers a new bad row. That row is then mended first. */
 bool mender_delays(struct node *n, struct replica *r, struct bytes misses);
 void mender_hold_apply(struct replica *r); /* After mender_delays() for the next entry. */
+/* Before the leader logs a change. DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
+MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q);
 
 bool mender_is_busy(const struct replica *r); /* True while a row is new. That ends unless the disk hangs. */
+/* True if each row has had an attempt, and the controller has had time to learn the results. */
+bool mender_has_settled(const struct node *n, const struct replica *r);
 uint64_t mender_bad_rows(const struct replica *r);
 
 struct lost_row {

@@ -87,10 +87,13 @@ static bool log_can_shrink(const struct node *n, const struct replica *r, const 
 
 /* Dead extents keep their space until a flush lets the log drop their segments (P114). A flush also writes the log's
  * other rows, so it begins at once only if dead extents are half of the log's space, or space is short. Otherwise it
- * waits until the log stops growing, since a growing log will be flushed anyway (P110). */
+ * waits until the log stops growing, since a growing log will be flushed anyway (P110).
+ * The extent of a mended row is also a bad block of the log, which the next start would take for damage (P131). */
 static bool garbage_needs_flush(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t garbage = r->table->ops->logged_garbage_bytes ? r->table->ops->logged_garbage_bytes(r->table) : 0;
+    if (garbage && s->kept_index < r->mender.mended_index)
+        return log_can_shrink(n, r, s);
     if (garbage < GARBAGE_BYTES_MIN || !log_can_shrink(n, r, s))
         return false;
     return 2 * garbage >= replica_log_space(r) || trim_pressure(n, r) != TABLE_HAS_ROOM ||

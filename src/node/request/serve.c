@@ -35,6 +35,8 @@ static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, u
         return err;
     if (txns_would_stall(n, r, q))
         return RGKV_BUSY;
+    if ((err = mender_check_change(n, r, q)))
+        return err;
     if ((err = space_check(n, r, q)))
         return space_refuse(n, r, conn, request_id, q, err);
     struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r), .request = *q};

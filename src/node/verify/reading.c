@@ -154,7 +154,7 @@ static void await_mender(struct node *n, struct replica *r)
     struct reading_range *range = &r->reading.result.range;
     if (range->bad_rows)
         mender_collect(n, r);
-    if (range->bad_rows && mender_is_busy(r)) {
+    if (range->bad_rows && !mender_has_settled(n, r)) {
         range->steps += !r->mender.job.number || r->mender.job.number != r->reading.mend_job;
         r->reading.mend_job = r->mender.job.number;
         return;

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A damaged extent file is found by a verification or a read, is named in the log, and is repaired. Another member
-# serves the read (P113). A member that catches up, a repaired member and a moved shard get extents.
+# A damaged extent file is found by a verification or a read, is named in the log, and its rows are mended (P131).
+# A member that catches up, a new member and a moved shard get extents.
 # RGKVFS_FULL=1 finds each kind of damage in each way.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 ip link set lo up || exit 1
@@ -12,16 +12,12 @@ cases=(flip-disk/verify delete/read)
 [ -z "$full" ] || cases=(flip-disk/verify {flip,truncate,delete}/{verify,read})
 shared=$work/a/shared
 
-has_one_copy() { [ -d "$(echo "$work"/node1/replicas/101-*)" ]; }
 node_1_leads() {
     sed -n "s/ addr=${node_addr[1]} .*//p" "$work/a/.ctrl/groups/101/members" >"$work/a/.ctrl/groups/101/leader"
     [ "$(leader_of 101)" = 1 ]
 }
-damage_is_known() { "$rgkvfs" status "$work/a" | grep "${node_addr[1]}.*damaged"; }
-# Each further repair of one machine waits twice as long.
-repair() { timeout 200 "$rgkvfs" repair "$work/a" | grep "has been replaced" >/dev/null; }
 
-find_by_verify() { ! copies_agree >/dev/null && grep -q "on ${node_addr[1]} has damaged files" "$work/verified"; }
+find_by_verify() { ! copies_agree >/dev/null && grep -q "on ${node_addr[1]} .* bad block" "$work/verified"; }
 find_by_read() { wait_until 60 node_1_leads && cmp "$twin/$1" "$work/b/shared/$1"; }
 
 loop_disk ext4 node1 || skip "no loop devices here, or no mkfs.ext4"
@@ -42,12 +38,13 @@ for case in "${cases[@]}"; do
     file=$(extents "${case%/*}" "$twin/$name" "$work"/node1/replicas/101-* "$work/node1.img") || die "no damage"
     check "$case: the damage is met" "find_by_${case#*/}" "$name"
     check "$case: the log names the file" wait_until 30 said 1 "$file"
-    check "$case: the state names the machine" wait_until 30 damage_is_known
-    check "$case: the copy is repaired" repair
-    check "$case: the damaged copy is deleted" wait_until 60 has_one_copy
+    check "$case: the state names the machine" wait_until 30 status_says "${node_addr[1]} (has mended|is failing)"
+    copies_agree >/dev/null || true # The damaged file may have further rows, which no read has met.
+    check "$case: all rows are mended" copies_agree
+    check "$case: the member keeps its copy" test -d "${file%/*}"
     name=after-${case/\//-}
     check "$case: a further file is written" store "$name" 6M "$shared"
-    check "$case: the new member keeps it in extents" eventually in_extents "$twin/$name" 1
+    check "$case: the member keeps it in extents" eventually in_extents "$twin/$name" 1
 done
 check "all copies are whole" copies_agree
 

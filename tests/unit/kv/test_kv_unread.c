@@ -4,6 +4,8 @@
  * rows become references to a segment that does not exist. After each command both must have the same rows. */
 #include "tests/unit/kv_help.h"
 
+#include "base/prng.h"
+#include "kv/bad_chunks.h"
 #include "kv/lifetime.h"
 #include "rows/cold.h"
 #include "rows/extent.h"
@@ -18,6 +20,7 @@ static struct {
     struct rig *sound, *damaged;
     struct extent_table_options extents;
     bool rows_unreadable; /* The damaged member cannot read any data row. */
+    bool prefetches_fail; /* Reads of extents may be tried, as long as no command needs them. */
     unsigned failed_reads;
     uint64_t history; /* A hash of the rows after each command. */
 } t;
@@ -84,7 +87,8 @@ static void apply(struct kv_command c)
     assert_int_equal(rig_apply(t.damaged, &c), RGKV_OK);
     rig_save(t.damaged);
     table_mem_before_read(t.extents.inner, NULL);
-    assert_int_equal(read_has_failed(), t.failed_reads > failed_before);
+    if (!t.prefetches_fail)
+        assert_int_equal(read_has_failed(), t.failed_reads > failed_before);
     uint64_t rows = visit_rows(t.sound->table, false);
     assert_int_equal(visit_rows(t.extents.inner, true), rows);
     t.history = t.history * 31 + rows;
@@ -309,6 +313,61 @@ static void a_read_of_a_lost_extent_still_fails(void **state)
     members_free();
 }
 
+/* ---- lost rows (P132) ---- */
+
+/* The new rows are short, so they stay readable. */
+static void lost_rows_that_only_a_snapshot_needs_fail_no_read(void **state)
+{
+    const struct kv_request q = {.op = KV_GET, .key = bytes_str("file"), .length = 2 * CHUNK};
+    members_start(FORMAT_NEWEST);
+    create("file", 2 * CHUNK);
+    take_snapshot();
+    change(KV_PATCH, "file", (struct kv_request){.flags = KV_PUNCH, .span = {0, 2 * CHUNK}, .large = true});
+    write_at("file", 0, 10, 100);
+    write_at("file", 0, CHUNK + 10, 100);
+    assert_int_equal(kv_read(t.sound->kv, &q, &t.sound->out, &t.sound->reply), RGKV_OK);
+    assert_int_equal(kv_read(t.damaged->kv, &q, &t.damaged->out, &t.damaged->reply), RGKV_OK);
+    assert_int_equal(t.damaged->reply.data.len, 2 * CHUNK);
+    assert_memory_equal(t.damaged->reply.data.data, t.sound->reply.data.data, 2 * CHUNK);
+    members_free();
+}
+
+static bool has_bad_row(const void *arg, struct bytes from, struct bytes to) { return true; }
+
+static uint64_t draw_offset(struct prng *p) { return prng_below(p, 5) * CHUNK + prng_below(p, 2) * prng_below(p, 900); }
+
+/* apply() fails if the damaged member needs an extent. */
+static void patches_that_pass_the_check_need_no_lost_row(void **state)
+{
+    static const uint32_t kinds[] = {0, 0, 0, KV_TRUNCATE, KV_PUNCH, KV_GROW, KV_PUNCH | KV_GROW};
+    unsigned passed = 0, refused = 0;
+    struct prng p;
+    prng_init(&p, 1);
+    members_start(FORMAT_NEWEST);
+    t.prefetches_fail = true;
+    for (unsigned i = 0; i < 600; i++) {
+        if (i % 30 == 0)
+            create("file", CHUNK + draw_offset(&p) + 5000 * prng_below(&p, 2));
+        const struct kv_range range = {draw_offset(&p), prng_chance(&p, 1, 3) ? CHUNK : 50};
+        struct kv_request q = {.op = KV_PATCH, .key = bytes_str("file"), .large = true};
+        q.flags = kinds[prng_below(&p, ARRAY_LEN(kinds))];
+        if (q.flags == KV_TRUNCATE)
+            q.new_size = range.offset;
+        else if (q.flags)
+            q.span = (struct kv_span){range.offset, range.offset + range.len};
+        else
+            q.ranges = &range, q.n_ranges = 1, q.data = bytes_of(noise, range.len);
+        if (kv_check_bad_chunks(t.damaged->kv, &q, &(struct bad_chunks){has_bad_row})) {
+            refused++;
+            continue;
+        }
+        change(KV_PATCH, "file", q);
+        passed++;
+    }
+    assert_true(passed > 100 && refused > 100);
+    members_free();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +377,8 @@ int main(void)
         cmocka_unit_test(one_command_collects_many_short_files),
         cmocka_unit_test(a_start_and_the_drop_of_a_shard_read_no_extent),
         cmocka_unit_test(a_read_of_a_lost_extent_still_fails),
+        cmocka_unit_test(lost_rows_that_only_a_snapshot_needs_fail_no_read),
+        cmocka_unit_test(patches_that_pass_the_check_need_no_lost_row),
     };
     for (size_t i = 0; i < sizeof(noise); i++)
         noise[i] = (uint8_t)(i * 131 + (i >> 8));
