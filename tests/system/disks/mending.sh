@@ -33,10 +33,11 @@ for i in 1 2 3; do
 done
 
 must extents unreadable "$twin/sector" "$work"/store/replicas/101-* "$work/sickness"
-check_status "a verification finds an unreadable sector" 1 verify
+check_status 1 "a verification finds an unreadable sector" verify
 check "the sector is mended" wait_until 30 status_says "${node_addr[1]} has mended [12] bad block"
 check "the cluster is sound" wait_until 30 is_sound
 check "the next verification does not meet the sector" copies_agree
+rm "$work"/sickness/*
 
 node_options=(--election-ms 1500) # This log keeps its segments.
 node_kill 2 TERM
@@ -44,7 +45,7 @@ node_again 2
 must store recent 4M "$shared"
 check "a verification saves the newest file" wait_until 60 copies_agree
 segment=$(extents flip-logged "$twin/recent" "$(replica 2)") || die "no damage"
-check_status "a verification finds a bit that is also in the log" 1 verify
+check_status 1 "a verification finds a bit that is also in the log" verify
 check "the log drops that segment" wait_until 60 has_left_log "$segment"
 node_kill 2
 node_again 2
@@ -53,7 +54,7 @@ check "so the member starts" wait_until 60 is_sound
 for i in 1 2 3; do
     for name in lost image; do must extents ruin "$twin/$name" "$(replica $i)"; done
 done
-check_status "a verification finds blocks that are bad everywhere" 1 verify
+check_status 1 "a verification finds blocks that are bad everywhere" verify
 check "the state names them" wait_until 30 status_says 'are bad on every member'
 inside=$((2 * 1024 * 1024 + 32768))
 check "a small write into such a block fails" gives_eio write_byte "$shared/lost" $inside
