@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/damage/search.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/file_rights.h"
 #include "kv/guard.h"
@@ -717,4 +718,28 @@ enum rgkv_err kv_save_probe(struct kv *k, struct buf *misses)
     copy_probe_record(k);
     k->rows.err = before;
     return probe_end(k) ? RGKV_OK : RGKV_PENDING;
+}
+
+/* ---- lost rows ---- */
+
+enum rgkv_err kv_damage_list(struct kv *k, const struct kv_request *q, struct lost_rows lost, struct buf *out,
+                             struct kv_reply *ret_r, struct buf *misses)
+{
+    size_t before = out->len;
+    enum rgkv_err err = kv_read(k, q, out, ret_r);
+    if (err || ret_r->err)
+        return err;
+    probe_begin(k, misses);
+    damage_page_read(k, q, lost, out);
+    if (exact_run_begins(k)) {
+        out->len = before;
+        damage_page_read(k, q, lost, out);
+    }
+    err = kv_take_read_error(k);
+    if (!probe_end(k))
+        err = RGKV_PENDING;
+    if (err)
+        out->len = before;
+    ret_r->data = bytes_from(buf_bytes(out), before);
+    return err;
 }

@@ -100,6 +100,8 @@ enum kv_op {
     KV_VOLUME_LIST,
     KV_VOLUME_TAKE_ANY, /* FORMAT_ROLLBACK */
 
+    KV_DAMAGE_LIST, /* A page of the search for the files that have lost rows (damage/protocol.h). It has no key. */
+
     KV_OP_END, /* The numbers are sent and logged, so a new operation of any kind comes right before this. */
 };
 
@@ -116,7 +118,7 @@ enum kv_effect {
 };
 
 enum kv_subject {
-    KV_ON_GROUP,  /* The group's time or read leases. */
+    KV_ON_GROUP,  /* The group's time, read leases or lost rows. */
     KV_ON_FILE,   /* Files and names, as mounts cache them and snapshots keep them. */
     KV_ON_UPLOAD, /* Uploads and inode numbers that no file has yet. No rename or transaction delays these. */
     KV_ON_CROSS,  /* A cross-shard rename. The request is numbered by its `intent`. */
@@ -226,6 +228,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(OWNER_RENEW,   "owner_renew",  WATCHES,      RENEW,  LOCK,   HOLDER,   NONE, NO,   NONE,  NO,  NO,   YES,   NO)  \
     X(WATCH_POLL,    "watch_poll",   WATCHES,      READ,   WATCH,  OBSERVER, NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
     X(WATCH_JOIN,    "watch_join",   WATCHES,      READ,   WATCH,  OBSERVER, MAY,  ONLY, NONE,  NO,  NO,   NO,    NO)  \
+    X(DAMAGE_LIST,   "damage_list",  MENDING,      READ,   GROUP,  READER,   NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
     X(VOLUME_TAKE,    "volume_take",    VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
     X(VOLUME_RELEASE, "volume_release", VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
     X(VOLUME_END,     "volume_end",     VOLUMES,   EDIT,   VOLUME, OPERATOR, ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
@@ -301,6 +304,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(PIN_POLL,    pin_check,           read_pin_poll)   \
     X(WATCH_POLL,  poll_check,          done_above)      \
     X(WATCH_JOIN,  watch_check,         read_watch_join) \
+    X(DAMAGE_LIST, damage_list_check,   done_above)      \
     X(VOLUME_RENEW, session_check,      done_above)      \
     X(VOLUME_STAT, no_check,            done_above)      \
     X(VOLUME_LIST, volume_list_check,   done_above)

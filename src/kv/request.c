@@ -1,6 +1,7 @@
 #include "kv/request.h"
 
 #include "kv/cache/read_lease.h"
+#include "kv/damage/protocol.h"
 #include "kv/lock/fence.h"
 #include "kv/pin/protocol.h"
 #include "kv/root.h"
@@ -290,6 +291,11 @@ static enum rgkv_err volume_take_check(const struct kv_request *q, uint32_t nsha
 static enum rgkv_err volume_list_check(const struct kv_request *q, uint32_t nshards)
 {
     return q->key.len ? RGKV_INVALID : after_check(q->key, q->list_after);
+}
+
+static enum rgkv_err damage_list_check(const struct kv_request *q, uint32_t nshards)
+{
+    return valid_if(!q->key.len && !q->within && damage_cursor_parse(q->data, &(struct damage_cursor){0}));
 }
 
 enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)

@@ -107,10 +107,27 @@ static int start(const struct invocation *in)
     return code;
 }
 
+/* Returns the exit code, given that of the run. Mounts before 0.15.0 have no list. */
+static int report_damaged_files(const char *mount, int code)
+{
+    struct buf list = {0};
+    int number = reply_read(mount, "damaged", &list);
+    if (number && number != ENOENT) {
+        command_complain(mount, "damaged", number);
+        code = code ? code : COMMAND_DOWN;
+    } else if (list.len) {
+        printf("These files have data that is damaged on all members that answer; see rgkv-verify(7):\n%s",
+               buf_string(&list));
+        code = COMMAND_REFUSED;
+    }
+    buf_release(&list);
+    return code;
+}
+
 int command_verify(const struct invocation *in)
 {
     int code = start(in);
-    return code ? code : await(in->mount, run_goes_on, report_run);
+    return code ? code : report_damaged_files(in->mount, await(in->mount, run_goes_on, report_run));
 }
 
 /* ---- repair ---- */

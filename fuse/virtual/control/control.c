@@ -70,7 +70,7 @@ static bool size_is_elsewhere(const struct mount *m, uint64_t id)
     client_stats(net_client_engine(m->client), &s);
     struct buf text = {0};
     bool here = r->local || r->directory || r->kind == CONTROL_LOCKS || r->kind == CONTROL_VOLUMES ||
-                r->parent == CONTROL_JSON || control_local_text(m, r->kind, &text);
+                r->kind == CONTROL_DAMAGED || r->parent == CONTROL_JSON || control_local_text(m, r->kind, &text);
     buf_release(&text);
     return !here && mode_of(m, r) & 0400 && s.controller_reached;
 }

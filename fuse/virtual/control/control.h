@@ -5,7 +5,7 @@
  *   control_write.c  what is written, understood    control_metrics.c  this mount's part of metrics
  *   control_help.c   what the tree says of itself  control_status.c  the file status, and the directory json
  *   control_keys.c   the files keys and invite       control_locks.c  the file locks
- *   control_volumes.c  the file volumes */
+ *   control_volumes.c  the file volumes            control_damaged.c  the file damaged */
 #ifndef RGKV_FUSE_CONTROL_H
 #define RGKV_FUSE_CONTROL_H
 
@@ -76,5 +76,8 @@ void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text);
 /* control_volumes.c. `text` is as for control_locks_read(). */
 void control_volumes_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off);
 void control_volumes_write(struct mount *m, fuse_req_t req, struct bytes text, struct buf *reasons); /* reasons.h */
+
+/* control_damaged.c. `text` is as for control_locks_read(). */
+void control_damaged_read(struct mount *m, fuse_req_t req, struct buf *text, size_t size, off_t off);
 
 #endif

@@ -349,6 +349,10 @@ void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
         control_volumes_read(f->m, req, kind_of(f) == CONTROL_JSON_VOLUMES, &f->text, size, off);
         return;
     }
+    if (kind_of(f) == CONTROL_DAMAGED) {
+        control_damaged_read(f->m, req, &f->text, size, off);
+        return;
+    }
     if (kind_of(f) == CONTROL_STATUS || control_row(f->id)->parent == CONTROL_JSON) {
         control_status_read(f->m, req, f->id, f->opener.uid, &f->text, size, off);
         return;

@@ -46,6 +46,7 @@ static const struct help {
     {CONTROL_BACKUP, "off", "says that you have stopped making backups, so that status no longer asks for them"},
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},
+    {CONTROL_DAMAGED, NULL, "the files and snapshots with data that is damaged on all members"},
     {CONTROL_TXN, "if app/owner absent\nput app/owner = me\ncommit",
      "changes several files together, if the conditions hold; see rgkv-txn(7)"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},

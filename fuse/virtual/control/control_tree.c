@@ -43,6 +43,7 @@ static const struct control_row rows[] = {
     {CONTROL_SCHEDULE,       CONTROL_TOP,     "schedule", false, 0644, false},
     {CONTROL_BACKUP,         CONTROL_TOP,     "backup",   false, 0644, false},
     {CONTROL_VERIFY,         CONTROL_TOP,     "verify",   false, 0644, false},
+    {CONTROL_DAMAGED,        CONTROL_TOP,     "damaged",  false, 0400, false},
     {CONTROL_TXN,            CONTROL_TOP,     "txn",      false, 0666, false},
     {CONTROL_JSON,           CONTROL_TOP,     "json",     true,  0555, true},
     {CONTROL_JSON_STATE,     CONTROL_JSON,    "state",    false, 0444, false},

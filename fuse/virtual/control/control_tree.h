@@ -22,6 +22,7 @@ enum control_kind {
     CONTROL_VOLUMES, CONTROL_JSON_VOLUMES,
     CONTROL_MACHINES,
     CONTROL_BACKUP,
+    CONTROL_DAMAGED,
     CONTROL_KIND_COUNT
 };
 struct control_row {

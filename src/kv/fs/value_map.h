@@ -9,4 +9,10 @@
  * value has several generations, only the newest one is mapped. */
 void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, struct buf *out);
 
+typedef bool row_filter(const void *arg, const struct data_id *id);
+/* True if a read of the chunk, which must begin below the tail, takes bytes from a row that `matches`. This reads no
+ * extent either. */
+bool value_shows_row(struct overlay *o, uint32_t shard, const struct meta *m, uint32_t chunk, row_filter *matches,
+                     const void *arg);
+
 #endif

@@ -21,6 +21,12 @@ struct mapping {
     size_t whole_bytes; /* Of the painted rows that have no extent. */
 };
 
+struct row_search {
+    row_filter *matches;
+    const void *arg;
+    bool found;
+};
+
 /* A read of the bytes [offset, end) of a value into `out`, which is all zeros at first. */
 struct row_read {
     struct overlay *rows;
@@ -31,6 +37,8 @@ struct row_read {
     uint64_t chunk;      /* The chunk that is being painted; UINT64_MAX: none yet. */
     struct cover cover;  /* The bytes of that chunk that are painted, or not wanted. */
     bool by_key;         /* A scan only lists the rows, and reads those that show. */
+
+    struct row_search *search; /* With `by_key`: if not NULL, the rows that show are tested, and not read. */
 };
 
 /* ---- painting ---- */
@@ -113,7 +121,9 @@ static void paint_if_visible(struct row_read *r, const struct data_id *id, struc
     struct overlay *o = r->rows;
     const uint32_t len = (uint32_t)row.len - DATA_HEAD_BYTES;
     bool shows = !cover_has(&r->cover, data_span(row.head | DATA_KEEPS_REST, len));
-    if (shows && !paint_by_key(r, id) && !o->err && !(o->cold && o->missed))
+    if (shows && r->search)
+        r->search->found |= r->search->matches(r->search->arg, id);
+    else if (shows && !paint_by_key(r, id) && !o->err && !(o->cold && o->missed))
         o->err = RGKV_DAMAGED;
     cover_add(&r->cover, data_span(row.head, len));
 }
@@ -302,4 +312,18 @@ void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t
         runs += !hole;
         offset = r.end;
     }
+}
+
+bool value_shows_row(struct overlay *o, uint32_t shard, const struct meta *m, uint32_t chunk, row_filter *matches,
+                     const void *arg)
+{
+    struct row_search search = {matches, arg};
+    struct row_read r = {o, shard, .end = meta_rows_end(m), .search = &search, .by_key = true};
+    struct layer layers[SHARED_MAX + 1];
+    unsigned n = chunk_is_hole(o, shard, m, chunk) ? 0 : layers_of(m, m->attr.version, layers);
+    turn_to(&r, chunk);
+    for (const struct layer *l = layers; l < layers + n; l++)
+        if (chunk < l->high)
+            chunks_scan(&r, l->generation, l->at, chunk, chunk, COLD_ROWS_MAX);
+    return search.found;
 }

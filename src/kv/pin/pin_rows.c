@@ -173,6 +173,14 @@ bool pin_row_valid(struct bytes key, struct bytes value, struct meta *scratch)
     return false;
 }
 
+bool pin_row_version(struct bytes key, struct bytes value, struct meta *ret_m)
+{
+    struct pin_record p;
+    struct bytes rest;
+    uint64_t id;
+    return key_decode(key, &id, &rest) == PIN && pin_decode(value, &p, ret_m) && p.target.version;
+}
+
 void pins_load(struct kv *k, uint32_t shard, struct scan *s)
 {
     struct rowkey from = row_kind(shard, ROW_PIN), to = row_pin(shard, PARKED, 0, BYTES_EMPTY);

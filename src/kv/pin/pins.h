@@ -26,6 +26,7 @@ void pins_free(struct pins *p, uint32_t nshards);
 void pins_forget_shard(struct pins *p, uint32_t shard);
 void pins_load(struct kv *k, uint32_t shard, struct scan *s); /* It repositions `s`, a scan of this shard. */
 bool pin_row_valid(struct bytes key, struct bytes value, struct meta *scratch);
+bool pin_row_version(struct bytes key, struct bytes value, struct meta *ret_m); /* False: the row pins no version. */
 
 /* These give NULL if there is no such pin. A pointer is valid until that pin is removed. */
 const struct pin_record *pin_find(const struct kv *k, uint32_t shard, uint64_t client, struct pin_target t);

@@ -10,6 +10,7 @@
 #ifndef RGKV_NODE_MENDER_H
 #define RGKV_NODE_MENDER_H
 
+#include "kv/damage/search.h"
 #include "node/health/bad_row_set.h"
 #include "node/node.h"
 
@@ -49,10 +50,6 @@ bool mender_is_busy(const struct replica *r); /* True while a row is new. That e
 bool mender_has_settled(const struct node *n, const struct replica *r);
 uint64_t mender_bad_rows(const struct replica *r);
 
-struct lost_row {
-    uint32_t shard;
-    struct data_id id;
-};
 size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows); /* By key. The caller frees them. */
 
 /* ---- in any state of the replica ---- */

@@ -187,13 +187,34 @@ static uint32_t shard_read_by(const struct kv_request *q)
     return q->flags & KV_ALL_SHARDS || q->op == KV_LOCK_LIST || q->op == KV_VOLUME_LIST ? EVERY_SHARD : q->shard;
 }
 
+/* A new bad row may turn out to be lost, as after each start. So the client must ask again (P134). */
+static enum rgkv_err read_damage_list(struct node *n, struct replica *r, const struct kv_request *q,
+                                      struct kv_reply *ret_reply, struct buf *misses)
+{
+    struct lost_row *rows;
+    mender_collect(n, r);
+    if (mender_is_busy(r)) {
+        *ret_reply = (struct kv_reply){.err = RGKV_BUSY};
+        return RGKV_OK;
+    }
+    size_t count = mender_lost_rows(r, &rows);
+    enum rgkv_err err = kv_damage_list(r->kv, q, (struct lost_rows){rows, count}, &n->scratch, ret_reply, misses);
+    mem_free(rows);
+    return err;
+}
+
+static prefetch_reader *reader_for(enum kv_op op)
+{
+    return op == KV_LOCK_LIST ? lock_list_read : op == KV_DAMAGE_LIST ? read_damage_list : prefetch_read_keys;
+}
+
 /* As prefetch_read(). If the read is slow or fails, the other voters try it too (P86). */
 static enum rgkv_err read_or_try(struct node *n, struct replica *r, struct queued_read *w, struct kv_reply *ret_reply)
 {
     const struct kv_request *q = &w->request->kv_request.request;
     enum rgkv_err err = w->failure;
     if (!err)
-        err = prefetch_read(n, r, q->op == KV_LOCK_LIST ? lock_list_read : prefetch_read_keys, q, &w->prefetch, ret_reply);
+        err = prefetch_read(n, r, reader_for(q->op), q, &w->prefetch, ret_reply);
     if (err == RGKV_PENDING && !w->disk_since_us) {
         w->disk_since_us = n->now_us;
         pending_set_deadline(n, &w->wait.pending, n->now_us + HEALTH_SLOW_US);
@@ -243,7 +264,7 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
         return false;
     if (err)
         m.kv_reply = (struct kv_reply){.err = err};
-    else if (q->op != KV_LOCK_LIST)
+    else if (reader_for(q->op) == prefetch_read_keys)
         m.kv_reply.facts = grants_for_read(n, r, q);
     if (m.kv_reply.err == RGKV_ELSEWHERE && kv_redirect_dangles(r->kv, q))
         release_redirect(n, r, q);

@@ -36,11 +36,11 @@ static void begin(struct node *n, struct replica *r, struct read_wait *read, con
 
 static bool runs_for(const struct replica *r, const struct pending *read) { return r->trial.read == read; }
 
-/* KV_LOCK_LIST also reads the leader's memory, so no other member can try it. */
+/* KV_LOCK_LIST and KV_DAMAGE_LIST also read the leader's memory, so no other member can try them. */
 static bool can_be_tried(const struct node *n, const struct kv_request *q)
 {
     return n->manifest.format >= FORMAT_HEALTH && kv_op_reads(q->op) && !kv_op_does(q->op, KV_DOES_RENEW) &&
-           q->op != KV_LOCK_LIST && q->op != KV_WATCH_POLL;
+           q->op != KV_LOCK_LIST && q->op != KV_DAMAGE_LIST && q->op != KV_WATCH_POLL;
 }
 
 void trial_read_is_slow(struct node *n, struct replica *r, struct read_wait *read, const struct kv_request *q)

@@ -2,6 +2,7 @@
  * number. Files and directories have different names, so the tree stays shallow. */
 #include <stdio.h>
 
+#include "kv/damage/protocol.h"
 #include "kv/lock/listing.h"
 #include "kv/root.h"
 #include "kv/txn/txn.h"
@@ -22,7 +23,7 @@ static const enum kv_op ops[] = {
     KV_XATTR_REMOVE, KV_XATTR_GET,   KV_XATTR_LIST,  KV_STAT,         KV_STAT,         KV_GET,       KV_GET,
     KV_LIST,         KV_LIST,        KV_LOCK,        KV_LOCK_CLOSE,   KV_LOCK_LIST,    KV_WATCH,     KV_WATCH_JOIN,
     KV_WATCH_POLL,   KV_LOCK_END,    KV_EXPIRE,      KV_TMPFILE,      KV_PIN,          KV_PIN,       KV_UNPIN,
-    KV_PIN_RENEW,    KV_PIN_POLL,
+    KV_PIN_RENEW,    KV_PIN_POLL,    KV_DAMAGE_LIST,
 };
 
 static bool one_in(struct sim *s, unsigned n) { return credentials_draw(s, n) == 0; }
@@ -352,6 +353,10 @@ static void draw_read(struct sim *s, struct tenant_slot *slot, struct drawn_requ
         break;
     case KV_LOCK_LIST:
         lock_list_request_put(&r->data, &(struct lock_list_request){0});
+        return;
+    case KV_DAMAGE_LIST:
+        slot->outside = true;
+        damage_cursor_put(&r->data, &(struct damage_cursor){0});
         return;
     case KV_WATCH_JOIN:
         q->key = draw_name(s, slot, NAME_DIR, r->keys[0]);

@@ -95,7 +95,7 @@ check "why not" grep -q ' /.ctrl/mount/abort EPERM this file can only be written
 check "truncation clears, too" prints_nothing cat "$c/error"
 check "a line of config is taken by move" bash -c "grep '^shard 3 ' '$c/config' > '$c/move'"
 check_same "and makes a config" "$(head -n 1 "$c/config")" "num 2"
-expected="abandon config configs error events groups health help join leave locks machines metrics mount move moves nodes query settled shards status version volumes"
+expected="abandon config configs damaged error events groups health help join leave locks machines metrics mount move moves nodes query settled shards status version volumes"
 for name in $expected; do check "$name is listed" grep -qx "$name" <(ls "$c"); done
 
 # ---- metrics ----

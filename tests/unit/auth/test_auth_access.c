@@ -82,6 +82,7 @@ static const struct row {
     {KV_VOLUME_BATCH, "ww...."},
     {KV_VOLUME_RENEW, "......"},
     {KV_VOLUME_STAT, "rr...."},
+    {KV_DAMAGE_LIST, "rr...."},
     {KV_VOLUME_LIST, "rr...."},
     {KV_VOLUME_TAKE_ANY, "ww...."},
 };
