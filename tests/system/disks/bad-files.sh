@@ -1,5 +1,5 @@
 #!/bin/bash
-# One file of one machine is damaged under load, and no acknowledged write is lost. bad_files.py says what a seed does.
+# Data directories are damaged under load, and no acknowledged write is lost. bad_files.py says what a seed does.
 #
 #     SEEDS="$(seq 200)" JOBS=6 tests/system/disks/bad-files.sh
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
@@ -14,7 +14,8 @@ if [ $# = 1 ]; then # One seed, in its own namespaces.
     exit
 fi
 
-seeds="2 6 375" # In order: a running node loses all its copies; an extent is damaged; a log loses its end.
+# In order: a running node loses all its copies; an extent is damaged; a log loses its end; all members have bad rows.
+seeds="2 6 375 4"
 [ -z "${RGKVFS_FULL:-}" ] || seeds=$(seq 30)
 check "all seeds pass" xargs -n 1 -P "${JOBS:-3}" "$top_srcdir/tests/isolate.sh" "$0" <<<"${SEEDS:-$seeds}"
 done_testing

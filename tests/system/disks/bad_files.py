@@ -4,6 +4,8 @@ SQLite commits in a volume, and a program appends to a shared file. The seed dam
 stopped or was killed. The cluster must become sound, by itself or by the remedy that it names, and again after that
 node's next start. Then another machine is killed, and a new mount reads all acknowledged writes from the damaged one.
 
+Each fourth seed instead damages different rows of all three members (bad_rows.py), which must heal in place.
+
 The seed decides the kind of file and of damage, but not the timing. So a failure may need several runs to come back."""
 import os
 import random
@@ -16,6 +18,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 from bad_files_cluster import Cluster, Node
+from bad_rows import draw_damages, sealed_files
 
 BLOCK_BYTES = 4096
 PHOTO_BYTES = 3500 << 10  # More than a log keeps, so each photo causes a flush.
@@ -86,12 +89,15 @@ class Load:
             writer.join()
             assert writer.has_ended_well, "a write has failed"
 
+    def check_photos(self, root: Path) -> None:
+        for number, photo in enumerate(self.photos):
+            assert (root / f"v/photo{number}").read_bytes() == photo, f"photo {number} has changed"
+
     def check(self, root: Path) -> None:
         """The database is still open, so no checkpoint has written its rows a second time."""
         appended = b"".join(map(record, range(self.appends.acknowledged)))
         assert (root / "log").read_bytes() == appended, "appends are lost or doubled"
-        for number, photo in enumerate(self.photos):
-            assert (root / f"v/photo{number}").read_bytes() == photo, f"photo {number} has changed"
+        self.check_photos(root)
         for name in "db", "db-wal":
             (self.cluster.work / name).write_bytes((root / "v" / name).read_bytes())
         with closing(sqlite3.connect(self.cluster.work / "db")) as copy:
@@ -150,7 +156,7 @@ def fill(cluster: Cluster, load: Load, node: Node) -> None:
     cluster.wait("the node has table files", lambda: files("*.sst"))
 
 
-def run(stack: ExitStack, work: Path, draws: random.Random, story: list[str]) -> None:
+def damage_one_file(stack: ExitStack, work: Path, draws: random.Random, story: list[str]) -> None:
     damage = Damage(draws)
     end = draws.choice([None, signal.SIGTERM, signal.SIGKILL])
     has_spare, heal = draws.choice([(True, "10s"), (True, "10s"), (False, "30m"), (False, "30m"), (False, "off")])
@@ -183,7 +189,42 @@ def run(stack: ExitStack, work: Path, draws: random.Random, story: list[str]) ->
     load.advance()
     cluster.make_sound(victim)
     story += cluster.remedies + ["replaced"] * ("was damaged" in cluster.read("status"))
+    check_survivor(load, victim, draws, story)
 
+
+def damage_rows_of_all(stack: ExitStack, work: Path, draws: random.Random, story: list[str]) -> None:
+    cluster = Cluster(stack, work, has_spare=draws.random() < 0.5)
+    nodes, heal = cluster.nodes[:3], draws.choice(["30m", "off"])
+    story += [f"spare {len(cluster.nodes) > 3}", f"heal {heal}"]
+    cluster.start(heal)
+    stack.push(lambda failure, *_: story.append("\n" + cluster.read("status")) if failure else None)
+    load = Load(cluster)
+    while any(len(sealed_files(node)) < 3 for node in nodes):
+        assert len(load.photos) < 15, "the nodes make no extents"
+        load.add_photo()
+        load.advance()
+    members = cluster.members()
+    damages = draw_damages(draws, nodes, b"".join(load.photos))
+    story += [damage.strike() for damage in damages]
+
+    for node in draws.sample(nodes, draws.randint(0, 3)):
+        node.end(draws.choice([signal.SIGTERM, signal.SIGKILL]))
+        cluster.start_node(node)
+        load.advance()
+        story.append(f"{node.log.stem} restarted")
+    if draws.random() < 0.5:
+        story.append("read before the verification")
+        load.check_photos(cluster.shared)
+    cluster.make_sound(nodes[0])
+    for damage in damages:
+        cluster.wait(f"{damage.path} is mended", damage.is_mended)
+    assert cluster.members() == members and not cluster.remedies, "a member was replaced"
+    assert not cluster.read("damaged"), "files are called damaged"
+    check_survivor(load, draws.choice(nodes), draws, story)
+
+
+def check_survivor(load: Load, victim: Node, draws: random.Random, story: list[str]) -> None:
+    cluster = load.cluster
     members = list(cluster.members())
     survivor = victim if victim in members else members[-1]
     draws.choice([node for node in members if node is not survivor]).end(signal.SIGKILL)
@@ -200,6 +241,7 @@ def main() -> None:
     story: list[str] = []
     try:
         with ExitStack() as stack:
+            run = damage_one_file if seed % 4 else damage_rows_of_all
             run(stack, Path(sys.argv[2]), random.Random(seed), story)
         outcome = "ok"
     finally:
