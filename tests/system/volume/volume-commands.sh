@@ -49,6 +49,7 @@ check "it shows no deeper name" prints_no private- get 1 /volumes.json
 
 echo "guest write photos/private-album" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/guest.key")
 mount_start guest "key=$work/guest.key" || exit 1
+check_errno EPERM "a credential for one directory gets no list of damaged files" cat "$work/guest/.ctrl/damaged"
 check_same "a credential sees only its own top-level directory" "$("$rgkvfs" volumes "$work/guest" | cut -d ' ' -f 1)" \
     photos
 check_fails "and evicts nobody" "$rgkvfs" evict db "$work/guest"
