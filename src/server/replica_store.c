@@ -211,6 +211,8 @@ static enum rgkv_err range_work(struct job *j)
     return err;
 }
 
+#define SCRUB_OPENING_BYTES (128u << 10) /* About what a check reads to open the table's files and to seek in them. */
+
 static enum rgkv_err scrub_files(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
 {
     return replica_table_scrub(d->table, d->snapshot, from, to, why);
@@ -225,8 +227,10 @@ static enum rgkv_err digest_work(struct job *j)
 {
     struct digest *d = j->digest;
     enum rgkv_err err = digest_step(d, &(struct digest_disk){scrub_files, scrub_extents}, &j->why);
-    if (d->stage != DIGEST_ROWS && d->snapshot)
+    if (d->stage != DIGEST_ROWS && d->snapshot) {
+        d->disk_bytes += SCRUB_OPENING_BYTES;
         table_rocks_scrub_end(extent_table_inner_snapshot(d->snapshot)); /* The loop would wait for it. */
+    }
     return err;
 }
 

@@ -6,7 +6,7 @@
 #define UNASKED_US 10000000u /* A snapshot keeps deleted rows on disk, so it ends soon after its controller. */
 #define STEPS_PER_SECOND 4u
 #define SHORT_COUNTERS_US 10000000u /* On a short disk, the audit of the usage counters may take so long. */
-#define STEP_BYTES_MIN UINT64_C(1)
+#define SLOW_STEP_BYTES (UINT64_C(1) << 20)
 #define STEP_BYTES_MAX (UINT64_C(8) << 20)
 
 static bool is_short(const struct node *n, const struct replica *r) { return trim_pressure(n, r) != TABLE_HAS_ROOM; }
@@ -136,14 +136,20 @@ static bool wants_step(const struct reading *g)
     return g->phase == PHASE_READING && g->request.id == g->id && !g->stepping;
 }
 
+/* Each step reads a block in every level of the table again, so a slow reading makes one step a second. */
+static uint64_t step_bytes(uint64_t rate)
+{
+    uint64_t smallest = MIN(rate, SLOW_STEP_BYTES), bytes = MAX(rate / STEPS_PER_SECOND, smallest);
+    return rate ? MIN(bytes, STEP_BYTES_MAX) : STEP_BYTES_MAX;
+}
+
 static void step(struct node *n, struct replica *r)
 {
     struct reading *g = &r->reading;
     struct digest *d = g->stepping = g->digest;
-    uint64_t rate = g->request.rate;
     if (!d->check.id)
         d->check = g->request;
-    d->step_bytes = rate ? MIN(MAX(rate / STEPS_PER_SECOND, STEP_BYTES_MIN), STEP_BYTES_MAX) : STEP_BYTES_MAX;
+    d->step_bytes = step_bytes(g->request.rate);
     g->next_step_us = n->now_us;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DIGEST, .replica = r->id, .digest = d});
 }

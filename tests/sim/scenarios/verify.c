@@ -260,6 +260,36 @@ static void disk_becomes_short(struct sim *s)
     run_ends_with(s, RESULT_AGREE);
 }
 
+static void upgrade(struct sim *s, unsigned machine)
+{
+    machine_down(s, machine);
+    s->machines[machine].installed = SIM_RELEASES - 1;
+    machine_up(s, machine);
+    pass(s, 2000);
+}
+
+static bool checks_have_budgets(struct sim *s) { return s->checks.budget; }
+
+/* A member that replays the entry may finish the old check. A new leader of the controller repeats the check. */
+static void format_switches(struct sim *s)
+{
+    large_shards(s);
+    for (unsigned machine = 0; machine < s->n_machines - 1; machine++)
+        upgrade(s, machine);
+    s->checks.delay_us = 1000000;
+    start(s);
+    pass(s, 3000);
+    check(s, !run_has_ended(s) && !checks_have_budgets(s), "a member of the old release gets no budget");
+    upgrade(s, s->n_machines - 1);
+    pass(s, 5000);
+    if (draw(s, 2)) {
+        boot_controllers(s, 0);
+        within(s, 60000, checks_have_budgets, "the run goes on with bounded checks");
+    }
+    s->checks.delay_us = 0;
+    run_ends_with(s, RESULT_AGREE);
+}
+
 const struct scenario scenarios_verify[] = {
     {"V1", "Equal replicas agree during moves and restarts", 9, 2000, equal_replicas},
     {"V2", "A silent member makes a run incomplete", 6, -1, silent_member},
@@ -270,5 +300,6 @@ const struct scenario scenarios_verify[] = {
     {"V7", "A run ends although a member has died meanwhile", 6, -1, run_outlasts_a_death, .extra_s = 800},
     {"V8", "An audit outlasts reboots", 6, -1, audit_outlasts_reboots, .extra_s = 400},
     {"V9", "A short disk makes the checks short", 6, -1, disk_becomes_short, .extra_s = 400},
+    {"V10", "A run outlasts the switch to bounded checks", 6, -1, format_switches, .extra_s = 200, .old_release = true},
     {0},
 };

@@ -3,10 +3,12 @@
 # rate. Deleted files give their space back during a run.
 . "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/free-space-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/lib/extents-lib.sh" || exit 1
 limit 240
 
 small_disk 1 600m
 small_disk 2 600m
+node_options=("${extent_options[@]}")
 with_dictated_space nodes_start 2
 mount_start a || exit 1
 join_all 101 || exit 1
@@ -21,21 +23,7 @@ run() { out=$(timeout 100 "$rgkvfs" "$@" "$kv" 2>&1); code=$?; }
 ended_with() { same "$code" "$1" && grep -q -- "$2" <<<"$out" || { echo "$out"; return 1; }; }
 read_kib() { awk '/^rchar/ { print int($2 / 1024) }' "/proc/${node_pid[1]}/io"; }
 extents_are_freed() { [ "$(du -sm "$work"/node1/replicas/101-* | cut -f 1)" -lt 20 ]; }
-
-# Flips one bit of the photo in the extents of node 1.
-rot() {
-    python3 - "$work/node1" "$work/photo$1" <<'P'
-import glob, sys
-needle = open(sys.argv[2], "rb").read()[2100000:2100032]
-for path in glob.glob(sys.argv[1] + "/replicas/101-*/**/*.ext", recursive=True):
-    with open(path, "r+b") as segment:
-        if (at := segment.read().find(needle)) >= 0:
-            segment.seek(at)
-            segment.write(bytes([needle[0] ^ 1]))
-            sys.exit(0)
-sys.exit("the photo has no extent")
-P
-}
+rot() { extents flip "$work/photo$1" "$work"/node1/replicas/101-* >/dev/null; }
 
 before=$(read_kib)
 run verify
@@ -43,7 +31,7 @@ check "the replicas agree" ended_with 0 "agree"
 bytes=$(($(read_kib) - before))
 check "48 MiB are read once: $bytes KiB" test "$bytes" -gt 44000 -a "$bytes" -lt 56000
 
-for photo in 1 2 7; do must rot "$photo"; done
+for photo in 1 2 7; do must wait_until 30 rot "$photo"; done
 run verify
 check "all bad blocks are counted" ended_with 1 "on ${node_addr[1]} had 3 bad blocks"
 check "they need no repair" no_match 'repair\|damaged' "$kv/.ctrl/verify"
@@ -56,6 +44,8 @@ before=$(read_kib) began=$SECONDS
 echo "start 128K" >"$kv/.ctrl/verify"
 check "a slow run advances" wait_until 60 grep -Eq '^running .* done_bytes=[0-9]{7}' "$kv/.ctrl/verify"
 bytes=$(($(read_kib) - before))
+echo "$bytes KiB were read in $((SECONDS - began)) s"
+# The count also has the sockets, and blocks from the page cache.
 check "at its rate: $bytes KiB" test "$bytes" -lt $((256 * (SECONDS - began + 2)))
 dictate_free 100 "$work"/node[12]
 must rm "$kv"/photos/[0-9]*
