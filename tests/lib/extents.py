@@ -46,7 +46,7 @@ def read_tables(replica: Path) -> bytes:
             return data
 
 
-def places(original: Path, replica: Path, logged: bool) -> list[tuple[Path, int]]:
+def places(original: Path, replica: Path, logged: bool = False) -> list[tuple[Path, int]]:
     """The extent file and the offset of each sample that is in no table file, and in the log only if `logged`."""
     content = original.read_bytes()
     oldest_logged = min(int(path.stem, 16) for path in replica.glob("wal/*.wal"))
