@@ -56,7 +56,7 @@ limit 400
 
 declare -A machine_of=([leader]=1 [owner]=2 [follower]=3) dead_beside=([leader]=3 [owner]=3 [follower]=1)
 slow_machine='[0-9] is slow|lags|their network is slow'
-declare -A cause_of=([table]=damaged [log]=damaged [eio]='input/output errors|reports errors' [extent]=damaged
+declare -A cause_of=([table]=damaged [log]=damaged [eio]='input/output errors|reports errors' [extent]='bad block'
     [slow]='disk is slow' [hang]='disk hangs|disk has not finished' [full]='disk is full'
     [lossy]=$slow_machine [starved]=$slow_machine)
 sick=${machine_of[$role]} dead=${dead_beside[$role]}
