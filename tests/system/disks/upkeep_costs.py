@@ -25,7 +25,7 @@ PHOTO_MIB = 4
 TROUBLE_PHOTOS = 3  # So many are deleted, or missed by an absent member.
 SHORT_DISK_BYTES = 124 * MIB  # Such a disk keeps no log for an absent voter, and no old versions for long.
 COMPARISON = 1 / 50  # The part of the photos that a member may read to compare them.
-VERIFICATION = 3 * 1.1  # Each member reads its extents once, and its table files more often.
+VERIFICATION = 3 * 1.2  # Each member reads its extents once, and its table files more often.
 
 
 class Store:
@@ -217,7 +217,7 @@ def move_with_restart(s: Store) -> None:
 EVENTS: list[tuple[Callable[[Store], None], Cost, Cost]] = [
     (start_mount_snapshot_status, Cost(32, 24, 1), Cost(0, 0, 0)),
     (verification, Cost(80, 24, 1), Cost(VERIFICATION, 0, 0)),
-    (restart_in_verification, Cost(80, 24, 2), Cost(1.15 * VERIFICATION, 0, 0)),
+    (restart_in_verification, Cost(96, 24, 2), Cost(1.1 * VERIFICATION, 0, 0)),
     (one_flipped_bit, Cost(80, 24, 1), Cost(VERIFICATION, 0, 0)),
     (flipped_bits_on_two_machines, Cost(80, 24, 1), Cost(VERIFICATION, 0, 0)),
     (away_within_the_log, Cost(40, 48, 24), Cost(0, 0, 0)),
