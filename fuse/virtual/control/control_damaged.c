@@ -41,7 +41,7 @@ static void replied(struct call *call, const struct client_effect *e)
         call_refuse(call, err, "a node sent a malformed list of damaged files");
 }
 
-/* Each request has its own time, since a large shard takes thousands. */
+/* Each request has its own timeout, since a large shard takes thousands of requests. */
 static void request_next(struct read_call *c)
 {
     struct client_request q;

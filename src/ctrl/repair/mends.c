@@ -66,7 +66,8 @@ static bool lasts(const struct mend_incident *i, const struct verify_record *run
            (runs->running || distance_s(MAX(i->wall_s, runs->ended_s), wall_s) < INCIDENT_S);
 }
 
-/* Only a node's next incident displaces its old ones. Without its count, the node's rows would be recorded again. */
+/* A node's old incidents are removed only when its next incident begins. Without the newest incident's `counted`, the
+ * node's rows would be recorded again. */
 static void forget_old(struct mends *m, uint64_t node, uint64_t wall_s)
 {
     unsigned kept = 0;

@@ -7,7 +7,7 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/repair/damages.h"
 
-/* A later way is preferred. */
+/* In ascending order of preference. */
 enum rescue_way {
     RESCUE_WAITS,         /* The group has no leader, or cannot do without the vote of any damaged member. */
     RESCUE_NEEDS_FORCE,   /* There is no spare and no room. */

@@ -12,7 +12,7 @@ struct verify_readings { /* Of all voters of the group. */
 
 /* False if two members took their snapshots at different entries, which a change of leader can cause. */
 bool verify_comparable(const struct verify_readings *all);
-/* The end of the range that all members with digests have covered. It lies behind the check's start. Without any
+/* The end of the range that all members with digests have covered. It lies after the check's start. Without any
  * reading that has an end, the check's shards count as finished. */
 struct verify_end verify_common_end(const struct verify_readings *all, const struct verify_check *check);
 /* Sets the verdicts of `c`, up to its end. Members without a comparable result are FAULT_UNCHECKED. */

@@ -3,7 +3,7 @@
 #define SMALLEST_BYTES (UINT64_C(16) << 20) /* Less would not be worth two log entries and a save. */
 #define SPEED_MAX 1e12
 #define OVERDUE_FACTOR 3u
-#define SHORT_LASTS_US 300000000u /* Short checks free space, and a long check would take that space again. */
+#define SHORT_LASTS_US 300000000u /* Checks stay brief for this long after a disk was nearly full, or it refills. */
 #define GROWTH_DIVISOR 4u         /* A restart loses at most this part of the work so far, also in a short run. */
 
 static uint64_t target_s(const struct check_pace *p, uint64_t now_us)

@@ -26,7 +26,7 @@ struct verify_check {
     uint64_t rate;         /* Bytes per second that a member reads. 0: no limit. */
     /* Since FORMAT_MENDING: */
     uint64_t budget;           /* Bytes of rows. 0: the check reads whole shards, and digests whole rows. */
-    bool audits_counters;      /* Also those of a shard that needs several checks. */
+    bool audits_counters;      /* Verify the usage counters even of a shard that needs several checks. */
     struct verify_cursor from; /* In shard `first`. A check that begins within a shard covers no further shard. */
 };
 

@@ -166,7 +166,8 @@ static void chunks_paint(struct row_read *r, uint64_t generation, uint64_t at, u
     scan_close(&s);
 }
 
-/* A scan also reads the extents of hidden rows. A lost row that only a snapshot needs must not fail the read (P132). */
+/* A scan also reads the extents of hidden rows. A lost row that only a snapshot needs must not fail the read (P132).
+ * So a failed scan is repeated with `by_key`, which reads only the visible rows. */
 static void chunks_scan(struct row_read *r, uint64_t generation, uint64_t at, uint64_t first, uint64_t last,
                         unsigned wanted)
 {

@@ -11,7 +11,8 @@
 #include "base/size.h"
 #include "node/internal.h"
 
-/* A cursor costs a flush, so the next one waits for both gaps. A restart compares those ranges again. */
+/* Saving the cursor costs a flush, so saves are at least this many ranges and this much time apart. A restart compares
+ * the ranges since the last save again. */
 #define CURSOR_GAP_RANGES 256u
 #define CURSOR_GAP_US 5000000u
 #define FULL_AGAIN_US 500000u

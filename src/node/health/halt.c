@@ -67,7 +67,8 @@ void halt_heard(struct replica *r, enum raft_message_kind kind)
 }
 
 /* A running member may have deleted the row, by an entry that the halted member never reaches. While no other member
- * runs, a new copy is impossible, and a silent member with the good row may just be rebooting. */
+ * runs, a new copy is impossible, and a silent member with the good row may just be rebooting. So an attempt counts
+ * as failed only if another member runs, or all have answered. */
 void halt_note_attempt(struct replica *r, bool all_answered)
 {
     r->halt.mend.vain_attempts += all_answered || r->halt.mend.other_runs;

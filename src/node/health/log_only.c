@@ -3,7 +3,8 @@
 #include "node/internal.h"
 
 #define LEADERLESS_US 3000000u /* Far longer than an election among the other members. */
-/* A start with the table loads all entries that the table lacks. After so many, the table is not tried again. */
+/* A start with the table loads all entries that the table lacks. So once the log has grown by this many bytes, the
+ * table is not tried again. */
 #define REPLAY_BYTES_MAX (UINT64_C(256) << 20)
 
 static bool has_halted(const struct replica *r) { return r->state == REPLICA_REFUSED && r->halt.pause_us; }

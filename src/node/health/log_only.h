@@ -20,7 +20,7 @@ struct log_only {               /* Kept while the replica is halted. */
 
 void log_only_heard(struct node *n, struct replica *r, enum raft_message_kind kind); /* Of a replica in any state. */
 void log_only_delete_table(struct node *n, struct replica *r);                       /* Handles MSG_DELETE_TABLE. */
-/* True if the files are to be used otherwise. */
+/* True if the files must be opened again with another `use`. */
 bool log_only_must_reopen(const struct node *n, const struct replica *r);
 enum replica_files_use log_only_begin_opening(const struct node *n, struct replica *r);
 /* Takes the place of applying, after each collect: committed and durable entries leave the memory. */

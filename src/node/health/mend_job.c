@@ -38,7 +38,7 @@ static enum rgkv_err store(struct table *t, struct mend_row *row)
     return err == RGKV_NOT_FOUND ? examine(t, row) : err;
 }
 
-/* The table reports a failed read to its own node. */
+/* A failed read is no error of the job, because the table itself reports the failure to this node. */
 static enum rgkv_err supply(struct table *t, struct mend_row *row)
 {
     if (table_get(t, NULL, buf_bytes(&row->key), &row->value) || row->value.len > DATA_HEAD_BYTES + VALUE_CHUNK_BYTES)

@@ -45,7 +45,7 @@ void mender_hold_apply(struct replica *r); /* After mender_delays() for the next
 /* Before the leader logs a change. DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
 MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q);
 
-bool mender_is_busy(const struct replica *r); /* True while a row is new. That ends unless the disk hangs. */
+bool mender_is_busy(const struct replica *r); /* True while a row is BAD_ROW_NEW. That ends unless the disk hangs. */
 /* True if each row has had an attempt, and the controller has had time to learn the results. */
 bool mender_has_settled(const struct node *n, const struct replica *r);
 uint64_t mender_bad_rows(const struct replica *r);

@@ -88,7 +88,8 @@ static bool log_can_shrink(const struct node *n, const struct replica *r, const 
 /* Dead extents keep their space until a flush lets the log drop their segments (P114). A flush also writes the log's
  * other rows, so it begins at once only if dead extents are half of the log's space, or space is short. Otherwise it
  * waits until the log stops growing, since a growing log will be flushed anyway (P110).
- * The extent of a mended row is also a bad block of the log, which the next start would take for damage (P131). */
+ * The extent of a mended row is also a bad block of the log, which the next start would take for damage (P131).
+ * So a flush also begins at once after a mend. */
 static bool garbage_needs_flush(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t garbage = r->table->ops->logged_garbage_bytes ? r->table->ops->logged_garbage_bytes(r->table) : 0;

@@ -68,7 +68,7 @@ bool checker_node_may_return(const struct node *n, const struct replica *r, uint
     return silent_us && silent_us < MIN(age_us, REBOOT_US) && !MUTANT(check_awaits_no_reboot);
 }
 
-/* Any member's reboot starts the patience, because the group may need that member to commit the check's entry. */
+/* Any member's reboot starts the wait, because the group may need that member to commit the check's entry. */
 static bool awaits_reboot(const struct node *n, const struct replica *r, struct checker *c,
                           const struct member_set *missing, uint64_t age_us)
 {

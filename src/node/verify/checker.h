@@ -16,8 +16,8 @@ struct checker {
     struct verify_readings readings;
     unsigned attempts;    /* The number of attempts to check this range. */
     uint64_t advanced_us; /* Start of the attempt, or the last time that a reading changed. */
-    uint64_t
-        patient_until_us; /* A member's machine has gone silent, so attempts do not count until then. 0: none has. */
+    /* End of the wait for a rebooting machine. Until then `attempts` has no limit. 0: no wait has begun. */
+    uint64_t patient_until_us;
     struct check_pace pace;
 };
 

@@ -147,7 +147,7 @@ bool extents_make_dir(struct extent_table *t); /* True if the directory is durab
 /* ---- own_segments.c ---- */
 
 void own_segments_init(struct extent_table *t); /* After the index is loaded. */
-/* True if one append may follow. Takes `writing`, which the functions below need. */
+/* True if one append may follow. Locks `writing` itself; the callers of the functions below must hold it. */
 bool own_segments_reserve(struct extent_table *t);
 /* Sets the places and checksums of the rows. True if their bytes are durable. In either case own_segments_end_batch()
  * must follow before `writing` is released. */

@@ -27,7 +27,7 @@ void own_segments_close(struct extent_table *t)
     t->collector.is_due = true;
 }
 
-/* Trying a file of the log leaves no trace on a file system that gets no extents. */
+/* Tests hole punching on an existing file of the log, so that no file is created on a file system without holes. */
 static bool disk_has_holes(const struct extent_table *t)
 {
     struct buf path = {0};
