@@ -416,7 +416,7 @@ static bool will_reopen(const struct replica *r)
 
 uint64_t lifecycle_deadline_us(const struct node *n, const struct replica *r)
 {
-    if (r->state == REPLICA_REFUSED && !r->desc.old && halt_mend_has_ended(r))
+    if (r->state == REPLICA_REFUSED && !r->desc.old && mend_wait_has_ended(&r->halt.mend, &r->mender))
         return n->now_us;
     return will_reopen(r) ? r->halt.reopen_us : UINT64_MAX;
 }
@@ -507,7 +507,7 @@ void lifecycle_tick(struct node *n, struct replica *r)
         halt_to_reopen(n, r);
     if (n->now_us >= lifecycle_deadline_us(n, r) || log_only_must_reopen(n, r)) {
         r->halt.reopen_us = 0;
-        r->halt.mend.is_awaited = false;
+        r->halt.mend.is_active = false;
         open_files(n, r);
     }
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)

@@ -106,7 +106,7 @@ static void receive_raft(struct node *n, const struct node_input *i, const struc
     struct replica *r = addressed_voter(n, i->peer, &m->envelope);
     struct replica *silent = r ? NULL : node_member(n, m->envelope.gid, m->envelope.incarnation, m->envelope.to);
     if (silent) {
-        halt_heard(silent, m->message.kind);
+        mend_wait_note_message(&silent->halt.mend, m->message.kind);
         log_only_heard(n, silent, m->message.kind);
     }
     if (!r || m->envelope.from != m->message.from || m->envelope.to != m->message.to)
@@ -196,7 +196,7 @@ void receive_message(struct node *n, const struct node_input *i)
             pass_reply(n, r, &m->range_reply);
         break;
     case MSG_TRIAL:
-        if ((r = addressed(n, i->peer, &m->trial.envelope)))
+        if ((r = addressed_voter(n, i->peer, &m->trial.envelope)))
             trial_request(n, r, i->conn, &m->trial);
         break;
     case MSG_TRIAL_REPLY:

@@ -107,15 +107,16 @@ static int start(const struct invocation *in)
     return code;
 }
 
-/* Returns the exit code, given that of the run. Mounts before 0.15.0 have no list. */
-static int report_damaged_files(const char *mount, int code)
+/* Returns the exit code: `code` if no file is damaged, or COMMAND_DOWN if a `required` list cannot be read. Mounts
+ * before 0.15.0 have no list. */
+static int report_damaged_files(const char *mount, int code, bool required)
 {
     struct buf list = {0};
     int number = reply_read(mount, "damaged", &list);
-    if (number && number != ENOENT) {
+    if (number && number != ENOENT && required) {
         command_complain(mount, "damaged", number);
         code = code ? code : COMMAND_DOWN;
-    } else if (list.len) {
+    } else if (!number && list.len) {
         printf("These files have data that is damaged on all members that answer; see rgkv-verify(7):\n%s",
                buf_string(&list));
         code = COMMAND_REFUSED;
@@ -127,7 +128,7 @@ static int report_damaged_files(const char *mount, int code)
 int command_verify(const struct invocation *in)
 {
     int code = start(in);
-    return code ? code : report_damaged_files(in->mount, await(in->mount, run_goes_on, report_run));
+    return code ? code : report_damaged_files(in->mount, await(in->mount, run_goes_on, report_run), true);
 }
 
 /* ---- repair ---- */
@@ -145,7 +146,7 @@ static bool repair_goes_on(void *arg, struct bytes state, int number)
     } else if (++w->silent_polls == SILENT_POLLS) {
         progress_bar_clear(&w->bar);
         print_findings(state, "repair", WAITS);
-        puts("rgkvfs status names the silent machines. The repair goes on without this command, too.");
+        puts("rgkvfs status names the silent machines or bad blocks. The repair goes on without this command, too.");
         fflush(stdout);
     }
     return true;
@@ -174,6 +175,7 @@ int command_repair(const struct invocation *in)
         code = code ? code : await(in->mount, repair_goes_on, report_repair);
     } else if (!code) {
         puts("no member needs a repair; rgkvfs verify looks for faulty ones");
+        code = report_damaged_files(in->mount, code, false);
     }
     buf_release(&text);
     return code;

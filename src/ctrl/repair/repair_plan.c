@@ -244,11 +244,20 @@ static bool needs_request(const struct fleet *f, const struct copy_damage *d)
     return d->state == DAMAGE_NOTED && !f->stored->policy.heal_s;
 }
 
+/* The stage of a repair that lacks witnesses. */
+static enum repair_stage witness_stage(const struct fleet *f, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (may_prove_whole(f, m) && has_bad_rows(f, g, m))
+            return REPAIR_AWAITS_MENDS;
+    return REPAIR_AWAITS_OTHERS;
+}
+
 static enum repair_stage audit_stage(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
 {
     const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
     if (!can_audit(f, g))
-        return REPAIR_AWAITS_OTHERS;
+        return witness_stage(f, g);
     if (b && f->now_us < b->retry_us)
         return b->differed ? REPAIR_MEMBERS_DIFFER : REPAIR_AWAITS_RETRY;
     return REPAIR_AUDITS;
@@ -269,7 +278,7 @@ static enum repair_stage rescue_stage(const struct fleet *f, const struct ctrl_g
         return needs_request(f, next.damage) ? REPAIR_NEEDS_REQUEST : audit_stage(f, g, d);
     if (next.damage != d)
         return REPAIR_AWAITS_TURN;
-    return witness_leads(f, g, d) ? REPAIR_REPLACES : REPAIR_AWAITS_OTHERS;
+    return witness_leads(f, g, d) ? REPAIR_REPLACES : witness_stage(f, g);
 }
 
 enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *d)
@@ -291,7 +300,7 @@ enum repair_stage repair_stage(const struct fleet *f, const struct copy_damage *
     if (may_pass ? !runs(f, &g, m) : !reported(f, &g, m))
         return REPAIR_AWAITS_MEMBER;
     if (order_holds(f, &g, d))
-        return repair_may_retire(f, d) ? REPAIR_REPLACES : REPAIR_AWAITS_OTHERS;
+        return repair_may_retire(f, d) ? REPAIR_REPLACES : witness_stage(f, &g);
     return audit_stage(f, &g, d);
 }
 

@@ -16,6 +16,7 @@ enum repair_stage {
     REPAIR_AWAITS_TURN,    /* A rescue replaces another member first. */
     REPAIR_AWAITS_MEMBER,  /* The damaged member's node is silent, or the member has halted on input/output errors. */
     REPAIR_AWAITS_OTHERS,  /* Too few sound members are up. */
+    REPAIR_AWAITS_MENDS,   /* Too few sound members are up and without bad rows. */
     REPAIR_AWAITS_RETRY,   /* The next audit follows after a back-off. */
     REPAIR_MEMBERS_DIFFER, /* The same, and the last audit found members that differ. */
     REPAIR_AUDITS,         /* An audit runs, or is due. */

@@ -22,6 +22,7 @@ static const struct {
     [REPAIR_AWAITS_TURN] = {"running", "waits", "another member is replaced first"},
     [REPAIR_AWAITS_MEMBER] = {"running", "waits", "its repair waits until the member answers"},
     [REPAIR_AWAITS_OTHERS] = {"running", "waits", VERIFY_REPAIR_WAITS},
+    [REPAIR_AWAITS_MENDS] = {"running", "waits", "its repair waits until the other members have no bad blocks"},
     [REPAIR_AWAITS_RETRY] = {"running", "waits", "its repair waits for the next verification of the group"},
     [REPAIR_MEMBERS_DIFFER] = {"impossible", "none", "its copy is kept, because the members differ"},
     [REPAIR_AUDITS] = {"running", "verifies", "the group is being verified for its repair"},

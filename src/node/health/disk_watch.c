@@ -263,7 +263,7 @@ struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r
     const struct disk_watch *w = &n->disk_watch;
     struct disk_signs s = w->signs;
     const struct replica_faults *f = &r->faults;
-    const bool is_damaged = f->damaged || f->recheck.found_damage || halt_mend_has_failed(r);
+    const bool is_damaged = f->damaged || f->recheck.found_damage || mend_wait_has_failed(&r->halt.mend, &r->mender);
     s.flags = (is_damaged ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
               (n->now_us < f->fails_until_us || n->manifest_err == RGKV_IO ? DISK_FAILS : 0) |
               (n->now_us < f->unusable_until_us || n->manifest_err == RGKV_IO ? DISK_UNUSABLE : 0) |

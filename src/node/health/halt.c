@@ -2,8 +2,6 @@
 
 #include "node/internal.h"
 
-#define VAIN_ATTEMPTS_MAX 5u
-
 /* A repair needs another node. The list of boot epochs holds this node and each node that it has met, so a second entry
  * shows that there is one. */
 bool halt_is_possible(const struct node *n) { return n->manifest.format >= FORMAT_HEALTH && n->manifest.n_epochs > 1; }
@@ -51,32 +49,4 @@ bool halt_for_mend(struct node *n, struct replica *r)
     r->halt = (struct halt){.mend = {true, r->mender.resolved}};
     node_report_soon(n);
     return true;
-}
-
-/* Opening the table again would discard a mend that is not flushed. */
-bool halt_mend_has_ended(const struct replica *r)
-{
-    const struct mender *m = &r->mender;
-    return r->halt.mend.is_awaited && m->resolved != r->halt.mend.resolved && !mender_is_busy(r) && !m->must_flush;
-}
-
-/* Only a member that runs with its table sends these two messages. */
-void halt_heard(struct replica *r, enum raft_message_kind kind)
-{
-    r->halt.mend.other_runs |= kind == RAFT_PRE_VOTE || kind == RAFT_HEARTBEAT;
-}
-
-/* A running member may have deleted the row, by an entry that the halted member never reaches. While no other member
- * runs, a new copy is impossible, and a silent member with the good row may just be rebooting. So an attempt counts
- * as failed only if another member runs, or all have answered. */
-void halt_note_attempt(struct replica *r, bool all_answered)
-{
-    r->halt.mend.vain_attempts += all_answered || r->halt.mend.other_runs;
-    r->halt.mend.other_runs = false;
-}
-
-bool halt_mend_has_failed(const struct replica *r)
-{
-    return r->halt.mend.is_awaited && r->halt.mend.vain_attempts >= VAIN_ATTEMPTS_MAX &&
-           r->mender.resolved == r->halt.mend.resolved && !mender_is_busy(r);
 }

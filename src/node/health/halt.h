@@ -6,6 +6,7 @@
 #ifndef RGKV_NODE_HALT_H
 #define RGKV_NODE_HALT_H
 
+#include "node/health/mend_wait.h"
 #include "node/node.h"
 
 struct halt {           /* Kept when the replica's other state is released. */
@@ -13,12 +14,7 @@ struct halt {           /* Kept when the replica's other state is released. */
     bool stepped_down;  /* In REPLICA_HALTING: the replica's clients have been refused. */
     uint64_t reopen_us; /* In REPLICA_REFUSED: the time to open the files again. 0: never. */
     uint64_t pause_us;  /* The last pause. It doubles while the errors go on. */
-    struct {
-        bool is_awaited;   /* The cause of the halt is a bad row. */
-        uint64_t resolved; /* The mender's count at the halt. */
-        unsigned vain_attempts;
-        bool other_runs; /* A running member was heard since the last attempt. */
-    } mend;
+    struct mend_wait mend;
 };
 
 /* False if no other node could repair this node's copies. A disk error then ends the process. */
@@ -28,10 +24,6 @@ bool halt_is_possible(const struct node *n);
 void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...) PRINTF(4, 5);
 /* After an entry has failed. If a bad row was the cause, it halts the replica until a mend, and returns true. */
 bool halt_for_mend(struct node *n, struct replica *r);
-bool halt_mend_has_ended(const struct replica *r);               /* True if the entry is worth another try. */
-bool halt_mend_has_failed(const struct replica *r);              /* True if the member needs a new copy instead. */
-void halt_heard(struct replica *r, enum raft_message_kind kind); /* Of a replica that does not vote. */
-void halt_note_attempt(struct replica *r, bool all_answered);    /* At the end of each attempt of the mender. */
-void halt_to_reopen(struct node *n, struct replica *r);          /* Halts the replica without an error. */
+void halt_to_reopen(struct node *n, struct replica *r); /* Halts the replica without an error. */
 
 #endif

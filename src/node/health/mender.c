@@ -103,7 +103,7 @@ bool mender_has_table(const struct node *n, const struct replica *r)
 /* A replica that has halted for another cause must leave its files alone. */
 static bool may_write(const struct node *n, const struct replica *r)
 {
-    return mender_has_table(n, r) && (replica_uses_table(r) || r->halt.mend.is_awaited);
+    return mender_has_table(n, r) && (replica_uses_table(r) || r->halt.mend.is_active);
 }
 
 void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work)
@@ -160,7 +160,7 @@ static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
             b->reread_us = n->now_us + REREAD_US;
         postpone(n, m, b, is_undecided ? b->state : err ? BAD_ROW_BLOCKED : BAD_ROW_LOST);
     }
-    halt_note_attempt(r, !m->timeouts);
+    mend_wait_note_attempt(&r->halt.mend, !m->timeouts);
     if (!m->rows.n)
         m->timeouts = 0;
     m->holds_apply = false;

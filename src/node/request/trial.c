@@ -92,7 +92,7 @@ enum rgkv_err trial_read_failed(struct node *n, struct replica *r, struct read_w
 void trial_read_served(struct node *n, struct replica *r, const struct pending *read, uint64_t disk_us)
 {
     struct trial *t = &r->trial;
-    if (!runs_for(r, read))
+    if (!runs_for(r, read) || !mender_has_settled(n, r)) /* A wait for a mend says nothing about the disk. */
         return;
     const struct trial_answer *best = best_answer(t);
     const struct prefetch_queue *queue = &r->prefetch.queues[PREFETCH_READS];
@@ -174,8 +174,12 @@ static void refuse(struct node *n, struct replica *r, struct pending *p) { answe
 
 static const struct pending_kind tried_kind = {sizeof(struct tried_read), try_read, release, refuse};
 
+/* A log-only member (P133) can read nothing until it is replaced, so no read must wait for that member. */
 void trial_request(struct node *n, struct replica *r, uint64_t conn, const struct msg_trial *m)
 {
+    const struct msg_envelope back = {r->desc.gid, r->desc.incarnation, r->desc.member, m->envelope.from};
+    if (r->state == REPLICA_LOG_ONLY)
+        node_reply(n, conn, 0, &(struct msg){.kind = MSG_TRIAL_REPLY, .trial_reply = {back, m->id, RGKV_DAMAGED}});
     if (r->state != REPLICA_RUNNING || !r->kv || reads_count(&r->reads) >= TRIED_READS_MAX ||
         kv_request_check(&m->request, kv_nshards(r->kv)) || !can_be_tried(n, &m->request))
         return;

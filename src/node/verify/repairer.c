@@ -97,8 +97,9 @@ static void end_audit(struct node *n, struct replica *r, bool complete)
         struct ctrl_command k = repair_command_for(REPAIR_ORDER, d);
         char name[32];
         k.repair.witnesses = p->audit.whole;
-        node_event(n, "%s: %u members are whole and equal, so member %" PRIu64 " can be repaired",
-                   ctrl_group_name(d->gid, name), p->audit.whole.n, d->member);
+        node_event(n, "%s: %u %s, so member %" PRIu64 " can be repaired", ctrl_group_name(d->gid, name),
+                   p->audit.whole.n, p->audit.whole.n == 1 ? "member is whole" : "members are whole and equal",
+                   d->member);
         propose(n, r, k);
     }
     forget_audit(p);

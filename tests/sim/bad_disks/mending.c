@@ -272,6 +272,22 @@ static void halted_members_mend(struct sim *s)
     expect_all_whole(s, files, FILES);
 }
 
+static void read_awaits_good_copy(struct sim *s)
+{
+    struct file files[FILES];
+    begin(s, files, HEAL_S_DEFAULT);
+    const unsigned away = FIRST_MACHINE + draw(s, MEMBERS);
+    machine_down(s, away);
+    read_files(s, files + 1, 1);
+    strike_all_but(s, files, away);
+    sim_at(s, draw(s, 2000000), (struct sim_event){.kind = SIM_RESTART, .who = away, .boot = s->machines[away].boot});
+    read_files(s, files, 1);
+    pass(s, 3000);
+    check(s, !text_has(s, CTRL_READ_STATUS, "slow"), "the wait makes no disk slow");
+    verify(s);
+    expect_all_whole(s, files, FILES);
+}
+
 /* The member needs the row for an old entry, but the others have collected the row since. */
 static void others_have_deleted(struct sim *s)
 {
@@ -348,6 +364,24 @@ static void lost_rows(struct sim *s)
     machine_up(s, FIRST_MACHINE);
 }
 
+static void lost_row_beside_damaged_tables(struct sim *s)
+{
+    struct file files[FILES];
+    begin(s, files, HEAL_S_DEFAULT);
+    check(s, strike(s, FIRST_MACHINE, files), "the row has an extent");
+    for (unsigned machine = FIRST_MACHINE + 1; machine < FIRST_MACHINE + MEMBERS; machine++) {
+        check(s, sickness_damage_table(s, &s->machines[machine], GROUP), "a table is damaged");
+        machine_down(s, machine);
+        machine_up(s, machine);
+    }
+    expect_status(s, "its repair waits until the other members have no bad blocks");
+    check(s, read_file(s, files) == RGKV_DAMAGED, "no read waits for a member without a table");
+    read_files(s, files + 1, FILES - 1);
+    put(s, files);
+    expect_status(s, "sound: ");
+    read_files(s, files, FILES);
+}
+
 #define WITH .has_extents = true, .extra_s = 300
 const struct scenario scenarios_mending[] = {
     {"ME1", "One verification mends different bad rows of all members", 6, 2000, verification_finds_all, WITH},
@@ -359,5 +393,7 @@ const struct scenario scenarios_mending[] = {
     {"ME7", "A spare gets a copy from two members with different bad rows", 7, 2000, spare_beside_bad_rows, WITH},
     {"ME8", "A lost row costs only its file", 7, 2000, lost_rows, WITH},
     {"ME9", "The rows of unreadable, cut and missing segments are mended", 6, 2000, segments_fail, WITH},
+    {"ME10", "A read waits for a rebooting machine that has the good row", 6, 2000, read_awaits_good_copy, WITH},
+    {"ME11", "A rescue waits until the lost row is deleted", 6, 2000, lost_row_beside_damaged_tables, WITH},
     {0},
 };

@@ -52,6 +52,7 @@ snapshot /v/patched monday
 snapshot /v/restored monday'
 ends 1 "damaged on all members" verify
 check_same "verify ends with the list" "$(tail -n 9 "$work/said")" "$expected"
+ends 1 "file /v/restored" repair
 check "the control file has the list" lists_damaged a "$expected"
 check "a prefix sees only its own files" lists_damaged shared "$(sed -n 's|/shared||p' <<<"$expected")"
 check "so does a volume" lists_damaged v "$(sed -n 's|/v/|/|p' <<<"$expected")"
