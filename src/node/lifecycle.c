@@ -254,6 +254,8 @@ static void follow_log(struct node *n, struct replica *r)
 
 static void start(struct node *n, struct replica *r, const struct wal_recovered *w)
 {
+    if (r->desc.salvages)
+        r->mender.salvage_index = last_entry(r, w).index;
     start_raft(n, r, w);
     recover_alone(n, r);
     follow_log(n, r);

@@ -13,6 +13,7 @@
 #include "rgkvd/datadir.h"
 #include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
+#include "rows/bad_rows.h"
 #include "store/headroom.h"
 #include "store/smallfile.h"
 #include "store/wal/seal.h"
@@ -216,6 +217,9 @@ static void note_salvage(struct manifest *m, struct buf *out)
                "At its next start this node cuts each damaged log off at the damage. Whole logs stay as they are.\n"
                "A group without another voter then continues, and the changes that were cut off are lost for "
                "ever.\nAny other group fetches those changes from its other members.\n");
+    if (m->format >= FORMAT_MENDING)
+        buf_printf(out, "If a change in the log of an only voter needs a lost block, the text " LOST_BLOCK_TEXT
+                        " replaces that block.\n");
     if (m->format < FORMAT_BAD_DISKS)
         buf_printf(out, "Until all nodes run release %s, this works only for damage at the end of a log.\n",
                    FORMAT_RELEASE(FORMAT_BAD_DISKS));

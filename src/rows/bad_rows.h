@@ -5,12 +5,14 @@
 
 #include "rows/extent.h"
 
-#define BAD_ROWS_MAX 65536u /* 1 to 4 GiB of a large file. A copy with more counts as damaged. */
+#define BAD_ROWS_MAX 65536u               /* 1 to 4 GiB of a large file. A copy with more counts as damaged. */
+#define LOST_BLOCK_TEXT "RGKV-LOST-BLOCK" /* Users search their files for this text. */
 
 enum row_condition {
     ROW_IS_FINE, /* The row is readable after all, or was deleted. */
     ROW_IS_BAD,
     ROW_IS_MENDED,
+    ROW_IS_GIVEN_UP,
 };
 
 struct bad_row_ops {
@@ -27,6 +29,8 @@ struct bad_row_ops {
                              uint8_t ret_fingerprint[ROW_FINGERPRINT_BYTES]);
     /* Stores `value` in place of the row's reference. NOT_FOUND: the row has no reference that matches `value`. */
     enum rgkv_err (*mend)(struct table *t, struct bytes key, struct bytes value);
+    /* Replaces the row's bytes by lines of LOST_BLOCK_TEXT (P135). NOT_FOUND: the row has no reference. */
+    enum rgkv_err (*give_up)(struct table *t, struct bytes key);
     enum rgkv_err (*flush)(struct table *t); /* Makes the mends and the list of bad rows durable. */
 };
 

@@ -1,7 +1,8 @@
 /* The controller's record of mended rows (FORMAT_MENDING, P131). Mending needs no order, so the record only keeps the
  * event visible, and counts it against the disk like a damage (damages.h).
  *
- * All rows that a node mends during one run of verification are one *incident*. Between runs an incident lasts a day. */
+ * All rows that a node mends during one run of verification are one *incident*. Between runs an incident lasts a day.
+ * A run that starts within that day continues the incident, because it finds the rest of the same damage. */
 #ifndef RGKV_CTRL_REPAIR_MENDS_H
 #define RGKV_CTRL_REPAIR_MENDS_H
 
@@ -12,9 +13,10 @@
 struct mend_incident {
     uint64_t node;
     uint64_t wall_s; /* Its start, in seconds since 1970. */
-    uint64_t run;    /* The newest run of verification at that time. */
+    uint64_t run;    /* The newest run of verification when the incident last grew. */
     uint64_t rows;
     struct mend_count counted; /* The node's count when the incident last grew. */
+    bool has_run;              /* Some of the rows were mended during `run`. */
     bool spare_called;         /* As in struct copy_damage. */
 };
 

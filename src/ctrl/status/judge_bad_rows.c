@@ -12,6 +12,14 @@ static uint64_t reported(const struct status *s, const struct ctrl_group *g, con
     return r ? plan_replica_metric(n, r, id) : 0;
 }
 
+bool group_has_bad_rows(const struct status *s, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (reported(s, g, m, CTRL_METRIC_BAD_ROWS))
+            return true;
+    return false;
+}
+
 static const struct ctrl_member *silent_member(const struct status *s, const struct ctrl_group *g,
                                                const struct plan_leader *leader)
 {

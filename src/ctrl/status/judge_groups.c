@@ -4,6 +4,7 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/judge_growth.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/judge_repairs.h"
 
 /* The controllers are the nodes that are known to be there. */
 static void print_first_join(const struct ctrl_view *v, struct buf *out)
@@ -92,6 +93,9 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     else if (has_lost_entries(s, g))
         buf_printf(&p->advice, "Bring back a machine that has the lost entries. If there is none, continue with rgkvd "
                                "--lost: see \"A log has lost entries\" in rgkv-recovery(7).");
+    else if (group_has_bad_rows(s, &g->group))
+        buf_printf(&p->advice, "A member halts if a change needs a bad block. %s \"Damaged files\" in rgkv-verify(7).",
+                   g->silent ? "Bring the silent machine back: it may have the only good copy. Otherwise see" : "See");
     else if (stopped)
         buf_printf(&p->advice,
                    "A member that cannot store cannot vote. Mend its disk, or bring a silent machine back.");

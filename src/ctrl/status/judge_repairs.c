@@ -23,6 +23,13 @@ static void advise_room(const struct fleet *f, const struct ctrl_group *g, struc
     buf_printf(&p->commands, "rgkvfs repair --force\n");
 }
 
+static bool is_log_only(const struct status *s, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    const struct plan_node *n = plan_node_fresh(s->plan, d->node, s->now_us);
+    const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, d->member) : NULL;
+    return r && plan_replica_metric(n, r, CTRL_METRIC_DISK_FLAGS) & DISK_LOG_ONLY;
+}
+
 static void add_open(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
@@ -32,6 +39,8 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
     struct problem *p =
         problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, damage_member(s->view, d, &g)->addr, "%s", "");
     repair_print_damage(f, d, &p->text);
+    if (is_log_only(s, &g, d))
+        buf_printf(&p->text, "; until the repair its log grows with each write");
     if (stage == REPAIR_NEEDS_REQUEST)
         buf_printf(&p->commands, "rgkvfs repair\n");
     if (stage == REPAIR_NEEDS_FORCE)
@@ -71,13 +80,19 @@ static void add_repaired(struct status *s, const struct fleet *f, const struct c
     buf_printf(&p->advice, REPAIRED_ADVICE);
 }
 
-static void add_mended(struct status *s, const struct fleet *f, const struct mend_incident *i)
+static void add_mended(struct status *s, const struct fleet *f, uint64_t node)
 {
-    const char *addr = fleet_addr(f, i->node);
-    struct problem *p =
-        problem_add(&s->problems, PROBLEM_REPLICA_REPAIRED, addr, "%s has mended %" PRIu64 " bad block%s since ", addr,
-                    i->rows, i->rows == 1 ? "" : "s");
-    verify_print_time(i->wall_s, &p->text);
+    const struct plan_repairs *repairs = &s->plan->repairs;
+    const char *addr = fleet_addr(f, node);
+    uint64_t rows = 0, since_s = UINT64_MAX;
+    ARRAY_FOR_EACH(const struct mend_incident, i, repairs->mends->all, repairs->mends->n)
+        if (i->node == node && mend_age_s(i, repairs->wall_s) < REPAIRED_NOTICE_S) {
+            rows += i->rows;
+            since_s = MIN(since_s, i->wall_s);
+        }
+    struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_REPAIRED, addr,
+                                    "%s has mended %" PRIu64 " bad block%s since ", addr, rows, rows == 1 ? "" : "s");
+    verify_print_time(since_s, &p->text);
     buf_printf(&p->advice, REPAIRED_ADVICE);
 }
 
@@ -106,7 +121,7 @@ static void add_notice(struct status *s, const struct fleet *f, uint64_t node)
     else if (was_damaged && repair_stage(f, d) == REPAIR_CLOSED)
         add_repaired(s, f, d);
     else if (has_mended)
-        add_mended(s, f, i);
+        add_mended(s, f, node);
 }
 
 void judge_repairs(struct status *s)

@@ -8,5 +8,6 @@
 void judge_repairs(struct status *s);
 bool damage_retires(const struct status *s, uint64_t member); /* True if the member's replacement is ordered. */
 void judge_bad_rows(struct status *s);                        /* A part of judge_repairs(). */
+bool group_has_bad_rows(const struct status *s, const struct ctrl_group *g); /* By the fresh reports of its members. */
 
 #endif

@@ -16,6 +16,7 @@ struct bad_row {
     struct name_node by_key;
     struct bad_row *prev, *next;
     enum bad_row_state state;
+    bool may_give_up;             /* Set by mender_salvages(). */
     uint64_t retry_us, reread_us; /* Earliest times of the next attempt, and of the next read of its extent. */
     uint8_t key[EXTENT_KEY_BYTES_MAX];
 };

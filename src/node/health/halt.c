@@ -41,8 +41,13 @@ void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const ch
 
 bool halt_for_mend(struct node *n, struct replica *r)
 {
-    if (!halt_is_possible(n) || r->desc.alone || !mender_collect(n, r))
+    const struct bad_row *needed = mender_collect(n, r);
+    if (!needed)
         return false;
+    if (!mender_salvages(r, needed) && (!halt_is_possible(n) || r->desc.alone)) {
+        node_event(n, "group %lu: a change needs a bad block: see --salvage in rgkv-verify(7)", r->desc.gid);
+        return false;
+    }
     node_event(n, "group %lu: a change needs a bad block; member %lu halts until it is mended", r->desc.gid,
                r->desc.member);
     r->state = REPLICA_HALTING;

@@ -29,11 +29,13 @@ static enum rgkv_err examine(struct table *t, struct mend_row *row)
 
 static enum rgkv_err store(struct table *t, struct mend_row *row)
 {
-    if (!row->value.len)
+    const struct bad_row_ops *ops = t->ops->bad_rows;
+    const struct bytes key = buf_bytes(&row->key);
+    if (row->condition != ROW_IS_BAD || (!row->value.len && !row->gives_up))
         return RGKV_OK;
-    enum rgkv_err err = t->ops->bad_rows->mend(t, buf_bytes(&row->key), buf_bytes(&row->value));
+    enum rgkv_err err = row->value.len ? ops->mend(t, key, buf_bytes(&row->value)) : ops->give_up(t, key);
     if (!err)
-        row->condition = ROW_IS_MENDED;
+        row->condition = row->value.len ? ROW_IS_MENDED : ROW_IS_GIVEN_UP;
     row->reads = true;
     return err == RGKV_NOT_FOUND ? examine(t, row) : err;
 }

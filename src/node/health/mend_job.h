@@ -16,7 +16,8 @@ enum mend_work {
 
 struct mend_row {
     struct buf key, value;
-    bool reads; /* MEND_EXAMINE: as in struct bad_row_ops. */
+    bool reads;    /* MEND_EXAMINE: as in struct bad_row_ops. */
+    bool gives_up; /* MEND_STORE: without a value, the row is given up. */
     enum row_condition condition;
     uint8_t fingerprint[ROW_FINGERPRINT_BYTES];
 };

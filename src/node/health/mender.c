@@ -77,6 +77,14 @@ bool mender_delays(struct node *n, struct replica *r, struct bytes misses)
 
 void mender_hold_apply(struct replica *r) { r->mender.holds_apply = true; }
 
+bool mender_salvages(struct replica *r, const struct bad_row *needed)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    const bool is_only_voter = raft_config_voters(c) == 1 && raft_config_has_voter(c, r->desc.member);
+    struct bad_row *b = bad_rows_find(&r->mender.rows, bad_row_key(needed));
+    return b->may_give_up = is_only_voter && r->applied.index < r->mender.salvage_index;
+}
+
 static bool has_row(const void *set, struct bytes from, struct bytes to)
 {
     return range_has(&(struct cold_range){from, to}, bad_rows_from(set, from));
@@ -152,6 +160,9 @@ static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
         struct bad_row *b = bad_rows_find(&m->rows, buf_bytes(&row->key));
         if (row->condition == ROW_IS_MENDED)
             m->mended_index = MAX(m->mended_index, r->applied.index);
+        if (row->condition == ROW_IS_GIVEN_UP)
+            node_event(n, "group %" PRIu64 ": a lost block was given up: a file now has the text " LOST_BLOCK_TEXT,
+                       r->desc.gid);
         if (row->condition != ROW_IS_BAD) {
             resolve(n, m, b, row->condition == ROW_IS_MENDED);
             continue;
@@ -269,8 +280,11 @@ static void begin_attempt(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;
     const unsigned count = mender_is_busy(r) ? MIN(m->rows.n_in[BAD_ROW_NEW], MEND_ROWS_MAX) : MEND_ROWS_MAX;
-    for (const struct bad_row *b = m->rows.queue; m->job.n < count && is_due(n, m, b); b = b->next)
-        mend_job_add(&m->job, bad_row_key(b))->reads = n->now_us >= b->reread_us;
+    for (const struct bad_row *b = m->rows.queue; m->job.n < count && is_due(n, m, b); b = b->next) {
+        struct mend_row *row = mend_job_add(&m->job, bad_row_key(b));
+        row->gives_up = b->may_give_up && b->state == BAD_ROW_LOST;
+        row->reads = n->now_us >= b->reread_us || row->gives_up;
+    }
     mender_start_job(n, r, &m->job, MEND_EXAMINE);
 }
 

@@ -27,6 +27,7 @@ struct mender {
     uint64_t resolved;      /* Counts the rows that have left the set. */
     uint64_t changed_us;    /* When an attempt last changed the state of a row. */
     uint64_t mended_index;  /* The applied entry at the last mend. */
+    uint64_t salvage_index; /* The log's last entry at a start after `rgkvd --salvage`, or 0 (P135). */
     bool holds_apply;       /* The next entry waits for the end of an attempt. */
     bool has_overflowed;    /* The set was full, so the copy is damaged. */
     bool must_flush;
@@ -42,6 +43,8 @@ const struct bad_row *mender_collect(struct node *n, struct replica *r);
 /* True if the miss list (rows/cold.h) covers a new bad row. That row is then mended first. */
 bool mender_delays(struct node *n, struct replica *r, struct bytes misses);
 void mender_hold_apply(struct replica *r); /* After mender_delays() for the next entry. */
+/* After the next entry has failed on this row. True if the row will be given up unless a member supplies it (P135). */
+bool mender_salvages(struct replica *r, const struct bad_row *needed);
 /* Before the leader logs a change. DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
 MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q);
 

@@ -118,6 +118,24 @@ static enum rgkv_err mend(struct table *table, struct bytes key, struct bytes va
     return err;
 }
 
+static enum rgkv_err give_up(struct table *table, struct bytes key)
+{
+    struct extent_table *t = extent_table_of(table);
+    struct buf row = {0};
+    struct extent e;
+    pthread_mutex_lock(&t->writing);
+    enum rgkv_err err = read_reference(t, key, &e, (uint8_t[ROW_FINGERPRINT_BYTES]){0});
+    if (!err) {
+        buf_put_le32(&row, e.head);
+        while (row.len < DATA_HEAD_BYTES + e.len)
+            buf_put(&row, bytes_str(LOST_BLOCK_TEXT "\n"));
+        err = write_note(t, key, false, bytes_first(buf_bytes(&row), DATA_HEAD_BYTES + e.len));
+    }
+    pthread_mutex_unlock(&t->writing);
+    buf_release(&row);
+    return err;
+}
+
 /* NOT_FOUND: the row is fine. */
 static enum rgkv_err read_both_ways(struct extent_table *t, struct bytes key, const struct extent *e,
                                     enum row_condition *ret_condition)
@@ -155,4 +173,4 @@ static enum rgkv_err examine(struct table *table, struct bytes key, bool reads, 
     return set_note(t, key, *ret_condition == ROW_IS_BAD && !MUTANT(lost_row_forgotten));
 }
 
-const struct bad_row_ops extents_bad_row_ops = {take, examine, mend, extent_table_flush};
+const struct bad_row_ops extents_bad_row_ops = {take, examine, mend, give_up, extent_table_flush};

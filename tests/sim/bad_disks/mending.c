@@ -375,6 +375,7 @@ static void lost_row_beside_damaged_tables(struct sim *s)
         machine_up(s, machine);
     }
     expect_status(s, "its repair waits until the other members have no bad blocks");
+    expect_status(s, "its log grows with each write");
     check(s, read_file(s, files) == RGKV_DAMAGED, "no read waits for a member without a table");
     read_files(s, files + 1, FILES - 1);
     put(s, files);

@@ -1,0 +1,57 @@
+#!/bin/bash
+# A write is the first to find a block that is bad on all members, so all members halt. `rgkvd --salvage` gives up only
+# that block (P135): first with three nodes, and then with a node without peers.
+. "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/extents-lib.sh"
+limit 400
+m=$work/a
+node_options=("${extent_options[@]}")
+
+# ruin_and_write NODES: after many small writes each member must read the chunk, and write it anew.
+ruin_and_write() {
+    local i name
+    nodes_start "$1" "$1" 2
+    mount_start a timeout=60 && join_all 101 && mount_start v volume=v,timeout=60 && mkdir "$m/shared" || exit 1
+    for name in written unread; do must store $name 4M "$m/shared"; done
+    for i in $(seq "$1"); do
+        for name in written unread; do eventually in_extents "$twin/$name" "$i" || die "$name gets no extents"; done
+    done
+    mount_stop v
+    mount_stop a
+    offset=$(extents lose "$twin/written" "$work"/node?/replicas/101-*) || die "no damage"
+    must extents lose "$twin/unread" "$work"/node?/replicas/101-*
+    mount_start impatient timeout=10 || exit 1
+    ! dd if=/dev/zero of="$work/impatient/shared/written" bs=1 count=100 seek=$((offset / 65536 * 65536)) \
+        oflag=sync conv=notrunc || die "no write needs the block"
+    mount_stop impatient
+    for i in $(seq "$1"); do wait_until 40 said "$i" "a change needs a bad block" || die "node $i runs"; done
+}
+
+changed_chunks() { cmp -l "$twin/written" "$m/shared/written" | awk '{ print int(($1 - 1) / 65536) }' | uniq; }
+
+salvage() { # OPTION…
+    check "--salvage is accepted" "$rgkvd" --data "$work/node1" "$@" --salvage --yes
+    node_again 1
+    wait_until 40 said 1 "a lost block was given up" || die "the block is not given up"
+    mount_start a timeout=60 || exit 1
+    check "grep finds the file" grep -l RGKV-LOST-BLOCK "$m/shared/written"
+    check_same "only one chunk differs" "$(changed_chunks)" $((offset / 65536))
+    check_errno EIO "another lost block still gives an error" md5sum "$m/shared/unread"
+    check "the file can be restored" cp "$twin/written" "$m/shared/written"
+    mount_stop a
+    node_kill 1
+}
+
+ruin_and_write 3
+mount_start a timeout=60 || exit 1
+check "the state names the cause" wait_until 40 status_prints "if a change needs a bad block"
+mount_stop a
+for i in 1 2 3; do node_kill $i; done
+salvage --lost "${node_addr[2]},${node_addr[3]}"
+
+rm -r "$work"/node[123]
+ruin_and_write 1
+check "a node without peers exits" wait_until 20 node_gone 1
+check "and names the option" said 1 "see --salvage"
+salvage
+done_testing
