@@ -124,7 +124,8 @@ static void print_consequences(struct vfs *v, const struct options *o, const str
     buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "
                     "machine is left whose log\n"
                     "reaches further, use that one. If a lost machine comes back after all, the data on its disk is "
-                    "refused.\n");
+                    "refused.\n"
+                    "This command checks no table: do not choose a machine whose node has logged a damaged table.\n");
 }
 
 /* ---- the groups that this node lacks ---- */

@@ -66,10 +66,10 @@ static void judge_founding(struct status *s, const struct ctrl_group *g)
     }
 }
 
-static bool has_lost_entries(const struct status *s, const struct status_group *g)
+static bool has_ailment(const struct status *s, const struct status_group *g, enum ailment ailment)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
-        if (plan_member_ailment(s->plan, &g->group, m->id, s->now_us) == AILMENT_LOST_ENTRIES)
+        if (plan_member_ailment(s->plan, &g->group, m->id, s->now_us) == ailment)
             return true;
     return false;
 }
@@ -90,7 +90,7 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     }
     if (2 * g->silent >= g->group.n)
         buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
-    else if (has_lost_entries(s, g))
+    else if (has_ailment(s, g, AILMENT_LOST_ENTRIES))
         buf_printf(&p->advice, "Bring back a machine that has the lost entries. If there is none, continue with rgkvd "
                                "--lost: see \"A log has lost entries\" in rgkv-recovery(7).");
     else if (group_has_bad_rows(s, &g->group))
@@ -99,6 +99,8 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     else if (stopped)
         buf_printf(&p->advice,
                    "A member that cannot store cannot vote. Mend its disk, or bring a silent machine back.");
+    else if (has_ailment(s, g, AILMENT_DAMAGED))
+        buf_printf(&p->advice, "A member without its table cannot lead: see rgkv-verify(7).");
     else
         buf_printf(&p->advice,
                    "A majority runs, so its members probably cannot reach each other: open TCP port %s between them.",

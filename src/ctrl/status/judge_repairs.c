@@ -30,6 +30,13 @@ static bool is_log_only(const struct status *s, const struct ctrl_group *g, cons
     return r && plan_replica_metric(n, r, CTRL_METRIC_DISK_FLAGS) & DISK_LOG_ONLY;
 }
 
+static bool leads_rescue(const struct status *s, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    const struct plan_leader leader = plan_leader(s->plan, g, s->now_us);
+    return leader.replica && leader.replica->member == d->member &&
+           repair_is_rescue(s->plan->repairs.damages, s->view, g);
+}
+
 static void add_open(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
@@ -49,6 +56,9 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
         buf_printf(&p->advice,
                    "If the group stays without a leader for minutes, continue from its whole member, which may "
                    "lack the last changes: see \"Most machines are lost for ever\" in rgkv-recovery(7).");
+    else if (stage == REPAIR_AWAITS_OTHERS && leads_rescue(s, &g, d))
+        buf_printf(&p->advice, "After a long absence no member can catch up from this copy: see \"Without a sound "
+                               "majority\" in rgkv-verify(7).");
     if (stage == REPAIR_IMPOSSIBLE || stage == REPAIR_MEMBERS_DIFFER)
         buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
     if (stage == REPAIR_MEMBERS_DIFFER)

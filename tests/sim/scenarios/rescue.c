@@ -283,6 +283,7 @@ static void whole_member_dies(struct sim *s)
     machine_down(s, p.whole);
     pass_checked(s, &p, 30000);
     check(s, old_tables(s, &p) == 2, "nothing is deleted while the whole member is away");
+    expect_status(s, &p, "A member without its table cannot lead");
     machine_up(s, p.whole);
     end(s, &p);
 }
