@@ -1,4 +1,4 @@
-/* The record's row has for each incident: le64 node, wall time, run, rows, boot, counted rows; u8 has_run, spare_called. */
+/* The record's row has for each incident: le64 node, wall time, run, rows, boot, counted rows; u8 spare_called. */
 #include "ctrl/repair/mends.h"
 
 #include "base/array.h"
@@ -19,7 +19,6 @@ void mends_encode(const struct mends *m, struct buf *out)
         const uint64_t numbers[] = {i->node, i->wall_s, i->run, i->rows, i->counted.boot, i->counted.rows};
         for (size_t k = 0; k < ARRAY_LEN(numbers); k++)
             buf_put_le64(out, numbers[k]);
-        buf_put_u8(out, i->has_run);
         buf_put_u8(out, i->spare_called);
     }
 }
@@ -31,7 +30,6 @@ void mends_decode(struct reader *in, struct mends *m)
         uint64_t *numbers[] = {&i->node, &i->wall_s, &i->run, &i->rows, &i->counted.boot, &i->counted.rows};
         for (size_t k = 0; k < ARRAY_LEN(numbers); k++)
             *numbers[k] = read_le64(in);
-        i->has_run = read_at_most(in, 1, true);
         i->spare_called = read_at_most(in, 1, true);
     }
 }
@@ -64,8 +62,9 @@ unsigned mends_incidents(const struct mends *m, uint64_t node, uint64_t wall_s)
 /* The report of a run's last rows may arrive after the run has ended. */
 static bool lasts(const struct mend_incident *i, const struct verify_record *runs, uint64_t wall_s)
 {
+    const bool was_verified = runs->ended_s >= i->wall_s && runs->result != RESULT_STOPPED;
     if (i->run != runs->run)
-        return runs->running && !i->has_run && distance_s(i->wall_s, runs->started_s) < INCIDENT_S;
+        return runs->running && !was_verified && distance_s(i->wall_s, runs->started_s) < INCIDENT_S;
     return runs->running || distance_s(MAX(i->wall_s, runs->ended_s), wall_s) < INCIDENT_S;
 }
 
@@ -93,7 +92,6 @@ bool mends_note(struct mends *m, const struct verify_record *runs, uint64_t node
         *i = (struct mend_incident){node, wall_s};
     }
     i->run = runs->run;
-    i->has_run |= runs->running;
     i->rows += rows;
     i->counted = count;
     return true;

@@ -2,7 +2,7 @@
  * event visible, and counts it against the disk like a damage (damages.h).
  *
  * All rows that a node mends during one run of verification are one *incident*. Between runs an incident lasts a day.
- * A run that starts within that day continues the incident, because it finds the rest of the same damage. */
+ * Until a run has been completed, a run that starts within that day finds the rest of the same incident. */
 #ifndef RGKV_CTRL_REPAIR_MENDS_H
 #define RGKV_CTRL_REPAIR_MENDS_H
 
@@ -16,7 +16,6 @@ struct mend_incident {
     uint64_t run;    /* The newest run of verification when the incident last grew. */
     uint64_t rows;
     struct mend_count counted; /* The node's count when the incident last grew. */
-    bool has_run;              /* Some of the rows were mended during `run`. */
     bool spare_called;         /* As in struct copy_damage. */
 };
 

@@ -3,6 +3,7 @@
 
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/judge_repairs.h"
+#include "rows/bad_rows.h"
 
 static uint64_t reported(const struct status *s, const struct ctrl_group *g, const struct ctrl_member *m,
                          enum ctrl_metric id)
@@ -20,11 +21,18 @@ bool group_has_bad_rows(const struct status *s, const struct ctrl_group *g)
     return false;
 }
 
+/* After `rgkvd --lost` the view still lists the lost members as voters. */
+static bool is_voter(const struct plan_leader *leader, uint64_t id)
+{
+    const struct ctrl_report_member *m = plan_member(leader, id);
+    return m && m->voter;
+}
+
 static const struct ctrl_member *silent_member(const struct status *s, const struct ctrl_group *g,
                                                const struct plan_leader *leader)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
-        if (m->state != CTRL_MEMBER_JOINING && !plan_member_commits(leader, m->id))
+        if (m->state != CTRL_MEMBER_JOINING && is_voter(leader, m->id) && !plan_member_commits(leader, m->id))
             return m;
     return NULL;
 }
@@ -37,6 +45,9 @@ static void add_lost(struct status *s, const struct ctrl_group *g, const struct 
                                     g->gid, rows, rows == 1 ? "block is" : "blocks are", silent ? " that answers" : "");
     if (silent)
         buf_printf(&p->advice, "First bring %s back, if you can: it may have good copies. ", silent->addr);
+    if (rows >= BAD_ROWS_MAX)
+        buf_printf(&p->advice,
+                   "No more bad blocks can be tracked, so the list is incomplete: verify again afterwards. ");
     buf_printf(&p->advice, "Restore or remove the files that this command lists: see rgkv-verify(7).");
     buf_printf(&p->commands, "cat .ctrl/damaged\n");
 }

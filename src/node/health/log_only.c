@@ -42,11 +42,11 @@ static bool lacks_sound_majority(const struct node *n, const struct replica *r)
     return !repair_is_majority(&g, sound);
 }
 
-/* A controller without a leader can record no damage, so its members judge by the failing elections. */
+/* Elections also fail if a sound member is dead, or if the controller has no leader that could record the damage. */
 static bool group_needs_member(const struct node *n, const struct replica *r)
 {
     uint64_t since_us = r->log_only.leaderless_us;
-    return lacks_sound_majority(n, r) || (!r->desc.gid && since_us && n->now_us >= since_us + LEADERLESS_US);
+    return lacks_sound_majority(n, r) || (since_us && n->now_us >= since_us + LEADERLESS_US);
 }
 
 /* Only a member with a table sends these two messages. Without such a member the log alone would help nobody. */

@@ -85,19 +85,24 @@ bool mender_salvages(struct replica *r, const struct bad_row *needed)
     return b->may_give_up = is_only_voter && r->applied.index < r->mender.salvage_index;
 }
 
-static bool has_row(const void *set, struct bytes from, struct bytes to)
+/* A full set has dropped rows, so any row may be bad. */
+static bool is_incomplete(const struct mender *m) { return m->has_overflowed || m->rows.n == BAD_ROWS_MAX; }
+
+static bool has_row(const void *mender, struct bytes from, struct bytes to)
 {
-    return range_has(&(struct cold_range){from, to}, bad_rows_from(set, from));
+    const struct mender *m = mender;
+    return is_incomplete(m) || range_has(&(struct cold_range){from, to}, bad_rows_from(&m->rows, from));
 }
 
 /* A silent member may have the row, so the change then waits as a read does (P86). */
 enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q)
 {
-    if (!r->mender.rows.n || MUTANT(lost_row_written))
+    if ((!r->mender.rows.n && !r->mender.has_overflowed) || MUTANT(lost_row_written))
         return RGKV_OK;
-    enum rgkv_err err = kv_check_bad_chunks(r->kv, q, &(struct bad_chunks){has_row, &r->mender.rows});
+    enum rgkv_err err = kv_check_bad_chunks(r->kv, q, &(struct bad_chunks){has_row, &r->mender});
     const struct bad_row *met = mender_collect(n, r);
-    return err && (!met || met->state != BAD_ROW_LOST || r->mender.timeouts) ? RGKV_BUSY : err;
+    const bool is_lost = met ? met->state == BAD_ROW_LOST : r->mender.rows.n_in[BAD_ROW_LOST] == BAD_ROWS_MAX;
+    return err && (!is_lost || r->mender.timeouts) ? RGKV_BUSY : err;
 }
 
 /* ---- jobs ---- */
@@ -218,7 +223,8 @@ static void send_requests(struct node *n, struct replica *r, struct bytes keys)
     const struct ctrl_group *g = ctrl_view_group(&n->view, r->desc.gid);
     if (g && g->incarnation == r->desc.incarnation) {
         ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
-            send_request(n, r, m->id, boot_epoch_present_addr(n, m), keys);
+            if (!boot_epoch_is_lost(n, m->node))
+                send_request(n, r, m->id, boot_epoch_present_addr(n, m), keys);
     } else if (replica_votes(r)) {
         ARRAY_FOR_EACH(const struct raft_member, m, raft_config(r->raft)->members, raft_config(r->raft)->n)
             send_request(n, r, m->id, replica_member_addr(n, r, m->id), keys);

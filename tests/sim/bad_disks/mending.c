@@ -4,6 +4,7 @@
 
 #include "ctrl/repair/damages.h"
 #include "ctrl/repair/mends.h"
+#include "store/table_mem.h"
 #include "tests/sim/bed.h"
 #include "tests/sim/extents/rig.h"
 #include "tests/sim/extents/tables.h"
@@ -212,6 +213,8 @@ static void programs_find_them(struct sim *s)
 {
     struct file files[FILES];
     begin(s, files, HEAL_S_DEFAULT);
+    for (unsigned machine = FIRST_MACHINE; machine < FIRST_MACHINE + MEMBERS && !s->failed; machine++)
+        table_mem_cold(copy_on(s, machine)->table, 0); /* If the cache keeps nothing, no prefetch reaches the row. */
     const uint64_t term = term_of_group(s);
     for (unsigned i = 0; i < FILES; i++) {
         strike_all_but(s, &files[i], FIRST_MACHINE + draw(s, MEMBERS));

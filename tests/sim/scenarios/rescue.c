@@ -338,6 +338,20 @@ static void unreadable_blocks_pass(struct sim *s)
     appenders_stop(s);
 }
 
+static void one_is_dead(struct sim *s)
+{
+    struct plot p = begin(s, GROUP);
+    check(s, sickness_damage_table(s, &s->machines[p.machines[0]], GROUP), "a table is damaged");
+    for (unsigned i = 0; i < 2; i++)
+        machine_down(s, p.machines[i]);
+    machine_up(s, p.machines[0]);
+    appenders_start(s, 500000);
+    appenders_progress(s, 20);
+    heal(s);
+    machine_up(s, p.machines[1]);
+    end(s, &p);
+}
+
 #define LONG .extra_s = 300
 const struct scenario scenarios_rescue[] = {
     {"RS1", "Two damaged members that run are replaced on their own disks", 7, 2000, both_keep_running, LONG},
@@ -350,5 +364,6 @@ const struct scenario scenarios_rescue[] = {
     {"RS7", "A rescue gives a damaged successor up", 6, 2000, successor_is_damaged, LONG},
     {"RS8", "A rescue needs the log of only one damaged member", 6, 2000, one_log_is_damaged_too, LONG},
     {"RS9", "Log-only members return to tables that are readable again", 6, 2000, unreadable_blocks_pass, LONG},
+    {"RS10", "Beside a dead machine, a damaged member votes with its log", 6, 2000, one_is_dead, LONG},
     {0},
 };

@@ -19,7 +19,7 @@ ruin_and_write() {
     mount_stop v
     mount_stop a
     offset=$(extents lose "$twin/written" "$work"/node?/replicas/101-*) || die "no damage"
-    must extents lose "$twin/unread" "$work"/node?/replicas/101-*
+    unread_offset=$(extents lose "$twin/unread" "$work"/node?/replicas/101-*) || die "no damage"
     mount_start impatient timeout=10 || exit 1
     ! dd if=/dev/zero of="$work/impatient/shared/written" bs=1 count=100 seek=$((offset / 65536 * 65536)) \
         oflag=sync conv=notrunc || die "no write needs the block"
@@ -37,6 +37,8 @@ salvage() { # OPTION…
     check "grep finds the file" grep -l RGKV-LOST-BLOCK "$m/shared/written"
     check_same "only one chunk differs" "$(changed_chunks)" $((offset / 65536))
     check_errno EIO "another lost block still gives an error" md5sum "$m/shared/unread"
+    check_errno EIO "and refuses a write" dd if=/dev/zero of="$m/shared/unread" bs=1 count=1 seek="$unread_offset" \
+        conv=notrunc,fsync
     check "the file can be restored" cp "$twin/written" "$m/shared/written"
     mount_stop a
     node_kill 1

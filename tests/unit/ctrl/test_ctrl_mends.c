@@ -44,13 +44,17 @@ static void without_a_run_each_day_is_an_incident(void **state)
     assert_int_equal(mends_incidents(&mends, NODE + 1, START_S), 0);
 }
 
-static void one_run_finds_the_rest_of_what_a_read_found(void **state)
+static void an_incident_lasts_until_a_run_is_complete(void **state)
 {
     report(1, 1, 0);
     runs = (struct verify_record){.run = 1, .running = true, .started_s = START_S + 60};
-    assert_int_equal(report(1, 2, 2 * DAY_S), 1);
+    assert_int_equal(report(1, 2, 60), 1);
     runs.run = 2;
-    assert_int_equal(report(1, 3, 2 * DAY_S), 2);
+    assert_int_equal(report(1, 3, 70), 1);
+    runs.run = 3;
+    runs.ended_s = START_S + 80;
+    runs.result = RESULT_DIFFER;
+    assert_int_equal(report(1, 4, 90), 2);
 }
 
 static void each_row_counts_once_across_restarts(void **state)
@@ -69,7 +73,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_run_of_many_days_is_one_incident, forget_all),
         cmocka_unit_test_teardown(without_a_run_each_day_is_an_incident, forget_all),
-        cmocka_unit_test_teardown(one_run_finds_the_rest_of_what_a_read_found, forget_all),
+        cmocka_unit_test_teardown(an_incident_lasts_until_a_run_is_complete, forget_all),
         cmocka_unit_test_teardown(each_row_counts_once_across_restarts, forget_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
