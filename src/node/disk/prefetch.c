@@ -117,7 +117,7 @@ bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *
     r->prefetch.entry_index = e->index;
     if (kv_is_cached(r->kv, c, r->prefetch.entry.attempts, &list->rows))
         return false;
-    if (awaits_mend(n, r, &r->prefetch.entry, list, before) && !MUTANT(entry_awaits_no_mend)) {
+    if (!MUTANT(entry_awaits_no_mend) && awaits_mend(n, r, &r->prefetch.entry, list, before)) {
         mender_hold_apply(r);
         return true;
     }

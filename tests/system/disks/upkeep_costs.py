@@ -99,9 +99,13 @@ def read_if_there(path: Path) -> bytes:
         return b""
 
 
+def table_bytes(node: Node) -> bytes:
+    return b"".join(map(read_if_there, node.data.glob("replicas/101-*/table.*/*.sst")))
+
+
 def flip(node: Node, samples: list[bytes]) -> None:
     """Uses up samples until one is in an extent. A row that a table file holds may also have dead bytes there."""
-    tables = b"".join(map(read_if_there, node.data.glob("replicas/101-*/table.*/*.sst")))
+    tables = table_bytes(node)
     while True:
         sample = samples.pop(0)
         for path in [] if sample in tables else extent_files(node):
@@ -190,13 +194,26 @@ def new_member_with_election(s: Store) -> None:
     assert used_mib(extent_files(s.fourth)) > 0.9 * s.mib, "the new member has too few extents"
 
 
+def mib_in_extents(node: Node, data: bytes) -> int:
+    """A restart stores the rows of its log whole, so members differ."""
+    tables = table_bytes(node)
+    extents = b"".join(map(read_if_there, extent_files(node)))
+    samples = (data[at:at + 32] for at in range(20000, len(data), MIB))
+    return sum(sample not in tables and sample in extents for sample in samples)
+
+
 def deletion(s: Store) -> None:
     """The new member deletes, too."""
-    files = {node: extent_files(node) for node in s.cluster.members()}
+    photos = [s.photos / f"old{number}" for number in range(TROUBLE_PHOTOS)]
+    data = b"".join(map(Path.read_bytes, photos))
+    held = {node: mib_in_extents(node, data) for node in s.cluster.members()}
+    files = {node: extent_files(node) for node, mib in held.items() if mib > 2 * PHOTO_MIB or node is s.fourth}
     goals = {node: used_mib(paths) - PHOTO_MIB * TROUBLE_PHOTOS / 2 for node, paths in files.items()}
-    for number in range(TROUBLE_PHOTOS):
-        (s.photos / f"old{number}").unlink()
-    with dictated_free(SHORT_DISK_BYTES, *(str(node.data) for node in goals)):
+    assert goals, "no member has the photos in extents"
+    s.meter.begin()
+    for photo in photos:
+        photo.unlink()
+    with dictated_free(SHORT_DISK_BYTES, *(str(node.data) for node in held)):
         s.wait("the space is free", lambda: all(used_mib(files[node]) < goal for node, goal in goals.items()))
 
 
