@@ -89,4 +89,6 @@ unsigned health_rank(struct member_health h);
 /* Compares the times that two members took for the same read. `own_depth`: the first member's queue depth. */
 bool health_read_is_far_slower(uint64_t own_us, unsigned own_depth, uint64_t other_us);
 
+#define BAD_ROWS_MAX 65536u /* 1 to 4 GiB of a large file. A copy with more bad rows counts as damaged (P131). */
+
 #endif

@@ -3,9 +3,9 @@
 #ifndef RGKV_ROWS_BAD_ROWS_H
 #define RGKV_ROWS_BAD_ROWS_H
 
+#include "base/health.h"
 #include "rows/extent.h"
 
-#define BAD_ROWS_MAX 65536u               /* 1 to 4 GiB of a large file. A copy with more counts as damaged. */
 #define LOST_BLOCK_TEXT "RGKV-LOST-BLOCK" /* Users search their files for this text. */
 
 enum row_condition {

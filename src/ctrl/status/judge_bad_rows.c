@@ -1,9 +1,9 @@
 /* The bad rows that members report (P132). */
 #include <inttypes.h>
 
+#include "base/health.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/judge_repairs.h"
-#include "rows/bad_rows.h"
 
 static uint64_t reported(const struct status *s, const struct ctrl_group *g, const struct ctrl_member *m,
                          enum ctrl_metric id)
