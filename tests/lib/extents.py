@@ -5,7 +5,7 @@
     extents.py flip|truncate|delete FILE REPLICA    damages an extent of FILE, and prints the path of the extent file
     extents.py ruin FILE REPLICA                    flips a bit in each sampled extent of FILE
     extents.py flip-disk FILE REPLICA IMAGE         flips one in the disk's image; the page cache keeps the right bytes
-    extents.py flip-logged FILE REPLICA             flips one in an extent whose segment the log still has
+    extents.py flip-logged FILE REPLICA             flips several in a segment that the log still has
     extents.py unreadable FILE REPLICA CONTROL      makes a block of an extent unreadable on a sick-disk
     extents.py lose FILE REPLICA...       flips the same byte of FILE in each replica, and prints its offset in FILE
     extents.py holes REPLICA...           succeeds if an extent file has a hole between two extents
@@ -124,8 +124,12 @@ def main(verb: str, original: Path, replica: Path) -> None:
             flip(*place)
         return
     path, at = found[len(found) // 2]
-    if verb in ("flip", "flip-logged"):
+    if verb == "flip":
         flip(path, at)
+    elif verb == "flip-logged":  # A row that was stored whole is in no table file yet, so some samples are no extents.
+        for place in found:
+            if place[0] == path:
+                flip(*place)
     elif verb == "unreadable":
         Path(sys.argv[4], f"bad-{path.stat().st_ino}").symlink_to(str(at - at % BLOCK_BYTES))
     elif verb == "flip-disk":

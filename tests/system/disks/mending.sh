@@ -51,17 +51,15 @@ node_kill 2
 node_again 2
 check "so the member starts" wait_until 60 is_sound
 
-for i in 1 2 3; do
-    for name in lost image; do must extents ruin "$twin/$name" "$(replica $i)"; done
-done
+lose() { extents lose "$twin/$1" "$work"/node[123]/replicas/101-*; }
+inside=$(lose lost) && inside_image=$(lose image) || die "no damage"
 check_status 1 "a verification finds blocks that are bad everywhere" verify
 check "the state names them" wait_until 30 status_says 'are bad on every member'
-inside=$((2 * 1024 * 1024 + 32768))
-check "a small write into such a block fails" gives_eio write_byte "$shared/lost" $inside
-check "so does a hole" gives_eio fallocate -p -o $inside -l 100 "$shared/lost"
+check "a small write into such a block fails" gives_eio write_byte "$shared/lost" "$inside"
+check "so does a hole" gives_eio fallocate -p -o "$inside" -l 100 "$shared/lost"
 check "a write into another block of the file works" write_byte "$shared/lost" $((inside + 131072))
 check "the file can be restored" cp "$twin/lost" "$shared/lost"
-check "in a volume the write fails, too" gives_eio write_byte "$v/image" $inside
+check "in a volume the write fails, too" gives_eio write_byte "$v/image" "$inside_image"
 mount_stop v
 mount_start v volume=v,timeout=60 || exit 1
 check "a volume's file can be restored in odd pieces" dd if="$twin/image" of="$v/image" bs=10000 conv=fsync status=none
