@@ -62,7 +62,8 @@
     X(DATA_PATH, "0.14.0", "followers that relay large writes; logs that reuse their files; local reads without TLS")  \
     X(EXTENTS, "0.14.0", "large files that are written to each disk once; volumes that read straight from the disk")   \
     X(BAD_DISKS, "0.15.0", "members that notice a shortened log; deleting damaged files; spares for failing disks")    \
-    X(MENDING, "0.15.0", "mending single blocks; verifying in short steps; comparing copies by their checksums")
+    X(MENDING, "0.15.0", "mending single blocks; verifying in short steps; comparing copies by their checksums")       \
+    X(UPKEEP, "0.15.0", "fast moves that outlive reboots; deletions that free space during a move")
 
 enum format {
     FORMAT_NONE, /* not known yet */
