@@ -31,6 +31,7 @@ struct multipart_waiter {
 struct multipart {
     struct mount *m;
     struct inode *node;      /* A reference. */
+    struct buf first_key;    /* The file's key when the upload began, or empty. */
     struct kv_upload upload; /* The id is 0 until the upload is open. */
     uint64_t size, gaps;
     uint64_t doubtful_renewals; /* They may have been applied, but `upload.pieces` does not count them. */
@@ -50,6 +51,7 @@ static void collect(struct multipart *u)
         return;
     ASSERT(!u->waiters && !u->n);
     inode_unref(&u->m->inodes, u->node);
+    buf_release(&u->first_key);
     mem_free(u);
 }
 
@@ -295,10 +297,18 @@ static void opened(struct call *c, const struct client_effect *e)
         collect(u);
 }
 
+static void remember_key(struct multipart *u)
+{
+    struct key key;
+    if (!tree_key(u->node, &key))
+        buf_put(&u->first_key, key_bytes_of(&key));
+}
+
 struct multipart *multipart_new(struct mount *m, struct inode *n)
 {
     struct multipart *u = mem_zalloc(sizeof *u);
     *u = (struct multipart){.m = m, .node = inode_ref(n), .refs = 1};
+    remember_key(u);
     struct piece *opening = call_begin(m, NULL, "piece", sizeof *opening);
     opening->u = u;
     call_node(&opening->call, n);
@@ -339,14 +349,20 @@ static void drop_done(struct call *c, const struct client_effect *e)
     collect(u);
 }
 
+/* A file that was never stored has no number, and may have lost its name. Its first key still leads to the shard of the
+ * upload, which would otherwise count against limits until it expires. */
 static void drop(struct multipart *u)
 {
+    const struct kv_request q = {.op = KV_UPLOAD_DROP, .key = buf_bytes(&u->first_key), .upload.id = u->upload.id};
     struct piece *c = call_begin(u->m, NULL, "piece", sizeof *c);
     c->u = u;
     c->call.needs_name = true; /* The file may be closed by now, and must not be pinned again. */
     call_node(&c->call, u->node);
     u->refs++;
-    call_ask_node(&c->call, u->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = u->upload.id}, drop_done);
+    if (q.key.len && tree_address(u->node, call_format(&c->call), &(struct key){0}, &(struct kv_request){.op = q.op}))
+        call_ask(&c->call, &q, drop_done);
+    else
+        call_ask_node(&c->call, u->node, &q, drop_done);
 }
 
 void multipart_abandon(struct multipart *u)
@@ -370,6 +386,7 @@ void multipart_archive(struct archive *a, struct mount *m, struct inode *n, stru
     if (archive_is_loading(a)) {
         *u = mem_alloc(sizeof **u);
         **u = (struct multipart){.m = m, .node = inode_ref(n)};
+        remember_key(*u);
     }
     ASSERT(!(*u)->n && !(*u)->refs);
     ARCHIVE_NUMBER(a, 1, (*u)->upload.id);

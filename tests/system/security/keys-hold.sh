@@ -108,6 +108,19 @@ check "a smaller file replaces a larger one near the limit" wait_until 20 fill "
 check "a hole does not count" truncate -s 1G "$q/other"
 rm -r "${q:?}"/*
 
+# The file is never stored, and has no name when its upload is dropped.
+check_fails "a removed file beyond the limit is refused" python3 - "$q/removed" <<'PY'
+import os, sys
+with open(sys.argv[1], "wb", buffering=0) as file:
+    try:
+        for _ in range(38):
+            file.write(bytes(128 << 10))
+    finally:
+        os.unlink(sys.argv[1])
+PY
+check "and its upload does not count" wait_until 20 fill "$q/next" 3900000
+rm -f "$q/next"
+
 long=$(printf '%0250d' 0)
 mkdir -p "$q/x/$long/$long/$long" "$q/y/$long/$long/$long"
 must wait_until 20 fill "$q/y/$long/$long/$long/f" 3000000
