@@ -572,7 +572,9 @@ static void refused(struct queue *q, struct queued_batch *b, enum rgkv_err err, 
 {
     if (err == RGKV_NO_SPACE)
         q->disk_bytes = 0;
-    if (err == RGKV_DISOWNED)
+    if (err == RGKV_DISOWNED && b != q->batches && queue_is_overdrawn(q))
+        q->retry_us = now_us + RETRY_US; /* An earlier batch has ended the token, and only its reply has the reason. */
+    else if (err == RGKV_DISOWNED)
         fail(q, err);
     else if (err == RGKV_VERSION)
         came_early(q, b);

@@ -402,6 +402,22 @@ static void the_queue_never_holds_more_than_the_promised_disk_room(void **state)
     assert_int_equal(write_at(2, 0, 1), QUEUE_CHECKING);
 }
 
+static void the_reason_for_a_lost_token_may_arrive_after_later_refusals(void **state)
+{
+    const struct queue_offer page = {{.kind = CHANGE_WRITE, .ino = 1, .data = bytes_of(filler, KIB)},
+                                     .writes_back = true};
+    struct sent sent[2];
+    set_room(0, PLENTY);
+    for (unsigned i = 0; i < ARRAY_LEN(sent); i++) {
+        assert_int_equal(queue_offer(queue, &page, now_us).verdict, QUEUE_ADDED);
+        sent[i] = send_now();
+    }
+    refused(sent[1], RGKV_DISOWNED);
+    assert_nothing_leaves();
+    executed(sent[0], RGKV_QUOTA);
+    assert_int_equal(queue_failure(queue), RGKV_QUOTA);
+}
+
 static void a_batch_that_finds_no_room_for_a_minute_ends_the_queue(void **state)
 {
     uint64_t end_us = now_us + QUEUE_NO_SPACE_US;
@@ -463,6 +479,7 @@ int main(void)
         TEST(a_lost_volume_ends_the_check),
         TEST(a_change_beyond_the_room_waits_for_the_store_alone),
         TEST(the_queue_never_holds_more_than_the_promised_disk_room),
+        TEST(the_reason_for_a_lost_token_may_arrive_after_later_refusals),
         TEST(a_batch_that_finds_no_room_for_a_minute_ends_the_queue),
         TEST(a_full_disk_fails_the_call_and_frees_its_numbers),
         TEST(a_refused_change_with_another_copy_under_way_is_withdrawn),
