@@ -125,11 +125,12 @@ def until(condition):
         time.sleep(0.005)
     raise SystemExit("that did not happen in 10 s")
 
-def asleep_in(pid, call):
-    """Does it wait in this system call?"""
-    return open(f"/proc/{pid}/syscall").read().split()[0] == call
+def is_waiting(pid):
+    """True if the process sleeps in flock(2) or in F_SETLKW. F_SETLK sleeps, too, until the mount has answered."""
+    call = open(f"/proc/{pid}/syscall").read().split()
+    return call[0] == "73" or call[0] == "72" and int(call[2], 16) == fcntl.F_SETLKW
 
-def waits(pid): until(lambda: asleep_in(pid, "72") or asleep_in(pid, "73")) # fcntl, flock
+def waits(pid): until(lambda: is_waiting(pid))
 
 def other(path, todo):
     """What another process is told."""
@@ -147,7 +148,7 @@ def a_waiter_holds_up_nobody_and_goes_on(path, lock):
     waits(waiter)
     os.write(mine, b"written meanwhile")
     assert os.pread(mine, 17, 0) == b"written meanwhile" and os.stat(path).st_size == 20
-    assert asleep_in(waiter, "72") or asleep_in(waiter, "73")
+    assert is_waiting(waiter)
     lock(mine, fcntl.LOCK_UN)
     assert ended_well(waiter)
     assert free(path, lock)
