@@ -27,8 +27,9 @@ for result in $(results "$bad"); do
     tail -n 60 "$log"
 done
 # A reader of only the end still sees which checks failed, and with which values.
+[ -z "$(results "$bad")" ] || echo "The failed checks:"
 for result in $(results "$bad"); do
-    grep -aE -m 8 '^(FAIL|FATAL|  is: |  wanted: )|FAILED|Error' "${result%.trs}.log" | cut -c -300 |
+    grep -aE -m 8 '^(FAIL|FATAL|  is: |  wanted: )|FAILED|Error|, line [0-9]' "${result%.trs}.log" | cut -c -300 |
         sed "s|^|${result%.trs}: |"
 done
 echo "$passed passed, $failed failed, $skipped skipped"
