@@ -588,7 +588,9 @@ bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned attempts, s
     if (c->kind == KV_REQUEST)
         probe_request(k, &c->request);
     else if (c->kind == KV_CLOCK)
-        gc_probe(k, c->time_us, attempts == 0);
+        gc_probe(k, c, attempts == 0);
+    else if (c->kind == KV_CHUNK)
+        shard_probe_chunk(k, c);
     for (uint32_t shard = 0; c->cover == KV_COVER_SCHEDULED && shard < k->nshards; shard++)
         shard_is_off(k, shard);
     k->time_us = applied_us;

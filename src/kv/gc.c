@@ -5,6 +5,7 @@
  * The collector needs only the head and the length of a data row, so it reads no extent (P124). */
 #include "rows/cold.h"
 #include "kv/gc_range.h"
+#include "kv/gc_sweep.h"
 #include "kv/move/move.h"
 #include "kv/pin/pins.h"
 #include "kv/usage/usage.h"
@@ -23,6 +24,9 @@ static bool goes_unread(const struct kv *k, const struct queue_item *i)
 {
     return k->format >= FORMAT_BAD_DISKS ? !i->chunk || i->chunk > SMALL_CHUNKS_MAX : i->chunk > GENERATION_ROWS_SINGLY;
 }
+
+/* A copy records single rows, so no range of its shard may be deleted (P141). */
+static bool is_copied(const struct kv *k, uint32_t shard) { return k->shards[shard].copying.epoch != 0; }
 
 /* One run: how much may still be done. */
 struct collector {
@@ -94,7 +98,7 @@ static bool collect_guarded(struct collector *c, const struct queue_item *i, uin
         const struct row_summary row = row_summary_of(s.key, s.value);
         hidden = hidden && id.chunk == chunk;
         chunk = id.chunk;
-        spend(c, row.len);
+        spend(c, is_copied(c->k, c->shard) ? 0 : row.len); /* As in a sweep, or a large truncation would take hours. */
         if (id.revision >= i->revision || (hidden && catalog_holder(c->k, c->shard, id.revision, i->revision))) {
             seek_older(c, i, &s, chunk + hidden, end_chunk);
             continue;
@@ -146,12 +150,14 @@ static void collect_small(struct collector *c, const struct queue_item *i, struc
     rows->err = before;
 }
 
-/* A generation is deleted in one call, even beyond the budget: it has few rows, or takes one range deletion.
+/* Unless it is swept, a generation is deleted in one call, even beyond the budget: it has few rows, or takes one range deletion.
  * `size` is the file's size in bytes as le64, or empty. */
 static void collect_generation(struct collector *c, const struct queue_item *i, struct bytes size)
 {
     bool unread = goes_unread(c->k, i);
-    if (!unread && c->k->format >= FORMAT_BAD_DISKS)
+    if (is_copied(c->k, c->shard))
+        sweep_generation(c->k, c->shard, i, &c->budget);
+    else if (!unread && c->k->format >= FORMAT_BAD_DISKS)
         collect_small(c, i, size);
     else if (unread || !delete_singly(c, i))
         collect_range(c, i);
@@ -160,7 +166,7 @@ static void collect_generation(struct collector *c, const struct queue_item *i, 
 /* On a damaged table the same rows go as a range, because only that lets scans pass a damaged block among them. */
 static void collect_value(struct collector *c, const struct queue_item *i)
 {
-    if (c->k->rows.has_met_damage && i->chunk > 2) {
+    if (c->k->rows.has_met_damage && i->chunk > 2 && !is_copied(c->k, c->shard)) {
         collect_range(c, i);
         c->budget -= MIN(c->budget, i->chunk);
         return;
@@ -211,7 +217,7 @@ static void collect_upload(struct collector *c, const struct queue_item *i)
 {
     uint64_t due;
     if (upload_expired(c->k, c->shard, i->generation, &due))
-        collect_generation(c, &(struct queue_item){.generation = i->generation}, BYTES_EMPTY);
+        collect_generation(c, i, BYTES_EMPTY);
     else if (due)
         gc_queue_upload(c->k, c->shard, due, i->generation);
 }
@@ -226,7 +232,7 @@ static void collect_rows(struct collector *c, struct queue_item i, struct bytes 
     if (i.kind == QUEUE_CUT) /* what goes may be all that a chunk has */
         chunk_counts_forget(&c->k->rows);
     uint64_t step_end = end;
-    if (value.len == QUEUE_RANGE_BYTES && !guarded && i.chunk < end) {
+    if (value.len == QUEUE_RANGE_BYTES && !guarded && !is_copied(c->k, c->shard) && i.chunk < end) {
         struct range_step step = range_step_plan(c->k, c->shard, &i, (uint32_t)end, BUDGET);
         range_step_delete(c->k, c->shard, &i, &step);
         c->budget -= MIN(c->budget, step.tallies);
@@ -292,6 +298,7 @@ static void collect(struct collector *c, const struct queue_item *i, struct byte
         collect_released(c, i);
         break;
     case QUEUE_GENERATION:
+    case QUEUE_SWEEP:
         collect_generation(c, i, value);
         break;
     case QUEUE_VALUE:
@@ -368,7 +375,7 @@ static void find_due_from(struct kv *k, uint32_t shard, uint64_t from_us, struct
 
 static bool is_old_version(const struct queue_item *i)
 {
-    return i->kind == QUEUE_REMOVED || i->kind == QUEUE_HISTORY || queue_deletes_data(i->kind);
+    return i->kind == QUEUE_REMOVED || i->kind == QUEUE_HISTORY || i->kind == QUEUE_SWEEP || queue_deletes_data(i->kind);
 }
 
 /* Old versions go `early_us` before they are due. They keep their order, so a version leaves the history before its rows go. */
@@ -433,7 +440,7 @@ static void probe_listed(struct kv *k, uint32_t shard, const struct queue_item *
 static void probe_range(struct kv *k, uint32_t shard, const struct queue_item *i, uint32_t end, bool values)
 {
     struct range_step step = {.unread_end = i->chunk, .read_end = end};
-    if (i->chunk < end && !catalog_holder(k, shard, i->generation, i->revision))
+    if (i->chunk < end && !catalog_holder(k, shard, i->generation, i->revision) && !is_copied(k, shard))
         step = range_step_plan(k, shard, i, end, BUDGET);
     struct rowkey from = row_data(shard, i->generation, step.unread_end, i->revision - 1);
     struct rowkey to = row_data(shard, i->generation, step.read_end, UINT64_MAX);
@@ -481,6 +488,7 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     case QUEUE_VALUE:
     case QUEUE_REMOVED:
     case QUEUE_MOVED:
+    case QUEUE_SWEEP:
         break; /* they go unread, or are small */
     case QUEUE_PIN_SESSION:
     case QUEUE_UNPARK:
@@ -502,6 +510,11 @@ static unsigned probe_cost(const struct kv *k, const struct queue_item *i, struc
     return chunks > 1 && chunks <= GENERATION_ROWS_SINGLY ? (chunks - 1) * PROBE_CHUNK_COST : 1;
 }
 
+static bool may_be_swept(const struct queue_item *i)
+{
+    return i->kind == QUEUE_GENERATION || i->kind == QUEUE_SHARED || i->kind == QUEUE_UPLOAD || i->kind == QUEUE_SWEEP;
+}
+
 /* And the first that is not due: how long nothing is to be done is seen by it. */
 static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *budget, bool values)
 {
@@ -509,37 +522,55 @@ static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned 
     struct scan s;
     struct queue_item i;
     bool due = true;
+    unsigned sweep_budget = is_copied(k, shard) ? BUDGET : 0;
     scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), BUDGET);
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
         if (due)
             probe_item(k, shard, &i, s.value, values);
+        if (due && sweep_budget && may_be_swept(&i))
+            sweep_probe(k, shard, &i, &sweep_budget);
         *budget -= MIN(*budget, due ? probe_cost(k, &i, s.value) : 1);
     }
     scan_close(&s);
 }
 
-void gc_probe(struct kv *k, uint64_t time_us, bool values)
+void gc_probe(struct kv *k, const struct kv_command *clock, bool values)
 {
     unsigned budget = BUDGET / 2; /* each costs two at least: its own row and what it speaks of */
-    time_us = MAX(time_us, k->time_us);
+    uint64_t time_us = MAX(clock->time_us, k->time_us);
     for (uint32_t i = 0; i < k->nshards && budget; i++) {
         const struct shard *s = &k->shards[i];
-        if (s->state == KV_SERVING && !s->copying.epoch && time_us + s->offset_us >= s->due_us)
+        if (gc_visits(s, clock->skips_copies) && time_us + s->offset_us >= s->due_us)
             probe_shard(k, i, time_us + s->offset_us, &budget, values);
     }
 }
 
 /* ---- when it is time ---- */
 
-/* Only serving shards: a frozen one's clock stands (P9). And not while one is copied: what goes then would have to go at the
- * destination, too, and can go there as well later. */
-void gc_run(struct kv *k)
+/* The clock of a frozen shard stands still (P9). */
+bool gc_visits(const struct shard *s, bool skips_copies)
+{
+    return s->state == KV_SERVING && (!s->copying.epoch || (s->copying.collects && !skips_copies));
+}
+
+void kv_note_damage(struct kv *k, bool is_damaged)
+{
+    if (k->table_is_damaged != is_damaged)
+        k->quiet_until_us = 0;
+    k->table_is_damaged = is_damaged;
+}
+
+/* A copy's record reads each deleted row, and an unreadable row would halt the member. A damaged member leads only if
+ * no other member can, so the whole group would halt. */
+bool kv_clock_skips_copies(const struct kv *k) { return k->format >= FORMAT_UPKEEP && k->table_is_damaged; }
+
+static void collect_due(struct kv *k, const struct kv_command *clock)
 {
     struct collector c = {.k = k, .budget = BUDGET};
     for (c.shard = 0; c.shard < k->nshards && c.budget; c.shard++) {
         const struct shard *s = &k->shards[c.shard];
-        if (s->state == KV_SERVING && !s->copying.epoch && kv_shard_time(k, s) >= s->due_us)
+        if (gc_visits(s, clock->skips_copies) && kv_shard_time(k, s) >= s->due_us)
             collect_shard(&c, 0);
     }
 }
@@ -548,7 +579,7 @@ void gc_run(struct kv *k)
 
 #define RECLAIM_GAP_US 1000000u /* between two commands, unless the first one ran out of budget */
 
-void gc_reclaim(struct kv *k)
+static void collect_early(struct kv *k, const struct kv_command *clock)
 {
     const uint64_t early_us = OLD_VERSION_TTL_US - OLD_VERSION_FULL_TTL_US;
     struct collector c = {.k = k, .budget = BUDGET};
@@ -557,7 +588,7 @@ void gc_reclaim(struct kv *k)
     for (c.shard = 0; c.shard < k->nshards && c.budget; c.shard++) {
         struct shard *s = &k->shards[c.shard];
         unsigned before = c.budget;
-        if (s->state == KV_SERVING && !s->copying.epoch && kv_shard_time(k, s) + early_us >= s->due_us)
+        if (gc_visits(s, clock->skips_copies) && kv_shard_time(k, s) + early_us >= s->due_us)
             collect_shard(&c, early_us);
         s->reclaimed |= c.budget < before;
     }
@@ -567,6 +598,13 @@ void gc_reclaim(struct kv *k)
     /* Versions that went at their usual time may still take space in the table's files. */
     for (uint32_t i = 0; i < k->nshards && k->reclaimed_us > k->replaced_us; i++)
         k->shards[i].reclaimed |= k->shards[i].state == KV_SERVING;
+}
+
+void gc_run(struct kv *k, const struct kv_command *clock)
+{
+    collect_due(k, clock);
+    if (clock->reclaim)
+        collect_early(k, clock);
 }
 
 bool kv_reclaim_due(const struct kv *k, uint64_t time_us)

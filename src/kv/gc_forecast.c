@@ -91,12 +91,19 @@ static bool is_pinned(const struct kv *k, const struct dead_range *r)
     return !r->is_collected && pins_need(k, shard_of(r), &i, BYTES_EMPTY);
 }
 
+/* A freeze is short, so its garbage still counts. */
+static bool waits_for_move(const struct kv *k, const struct dead_range *r)
+{
+    const struct shard *s = &k->shards[shard_of(r)];
+    return !r->is_collected && s->state == KV_SERVING && !gc_visits(s, kv_clock_skips_copies(k));
+}
+
 uint64_t forecast_bytes(const struct kv *k, uint64_t after_us, uint64_t until_us)
 {
     const struct dead_range *all = k->dead.all;
     uint64_t bytes = 0;
     for (const struct dead_range *r = all ? all->prev : NULL; r && r->listed_us > after_us;) {
-        if (r->bytes && r->listed_us <= until_us && !is_pinned(k, r))
+        if (r->bytes && r->listed_us <= until_us && !is_pinned(k, r) && !waits_for_move(k, r))
             bytes += r->bytes;
         r = r == all ? NULL : r->prev;
     }

@@ -387,11 +387,11 @@ struct bytes overlay_peek(const struct overlay *o, struct bytes key)
     return r && overlay_has(o, r) ? bytes_of(r->value, r->len) : BYTES_EMPTY;
 }
 
-bool overlay_below(struct overlay *o, struct bytes key, struct buf *out)
+bool overlay_below(struct overlay *o, struct bytes key, bool unresolved, struct buf *out)
 {
     ASSERT(!o->frozen);
     buf_clear(out);
-    return !table_row(o, o->table, key, out);
+    return !table_row(o, unresolved ? table_unresolved(o->table) : o->table, key, out);
 }
 
 /* ---- memos ---- */

@@ -104,7 +104,7 @@ bool overlay_get(struct overlay *o, struct bytes key, struct buf *out);
 bool overlay_get_unresolved(struct overlay *o, struct bytes key, struct buf *out);
 struct bytes overlay_peek(const struct overlay *o, struct bytes key); /* its value if it is in memory, until the next call; else empty */
 /* As the table has it, without what changed since. Not while anything is frozen. */
-bool overlay_below(struct overlay *o, struct bytes key, struct buf *out);
+bool overlay_below(struct overlay *o, struct bytes key, bool unresolved, struct buf *out);
 /* Room for the row's new value, to be filled in at once. */
 uint8_t *overlay_put(struct overlay *o, struct bytes key, size_t len);
 void overlay_delete(struct overlay *o, struct bytes key);

@@ -36,6 +36,7 @@
  *   be16 shard 'p' name                                 redirect: that top-level name and its directory are in different shards (redirect.c)
  *   be16 shard 'q' be64 due kind …                      queue: what to collect when the shard's time reaches `due`, in this
  *                                                       order: a history row goes before the data it speaks of
+ *        'G' be64 generation suffix                       the rest of a generation, from the key with that suffix on (kv/gc_sweep.h)
  *        'O' be64 ino                                     a removed row
  *        'P' be64 client                                  a pin session, if it was not renewed since; else queued again
  *        'U' be64 generation key                          the parked rows of that generation that no pin needs, from that queue key on
@@ -64,6 +65,7 @@
  *   be16 shard 'v' be64 snapshot                        old root: the root's attributes in that snapshot, as in root.h
  *   be16 shard 'w' be64 generation                      shared: how many values share the rows of that generation (clone.c)
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
+ *   be16 shard '!'                                      copy mark: in no table, only first in the first piece of a copy (P141)
  *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)
  *   TABLE_APPLIED_KEY                                   applied: bytes of the owner of the log
  *   ffff 'R'                                            mark: the table is being replaced in place (node/catch_up/range.c has the value)
@@ -124,7 +126,8 @@
  *   machine        le32 nshards, le64 time; then le32 format, if it is newer than the first; after a recovery le64 its id, and the announced one
  *   changed        empty
  *   shard          u8 state, le64 epoch, from, clock, offset, revision, keys, bytes, sessions, import round, rows, hash,
- *                  copy epoch, round, summed, count, hash, then the totals if state has 0x80, then the cursor
+ *                  copy epoch, round, summed, count, hash, then the totals if state has 0x80, then the cursor.
+ *                  State has 0x40 if the copy collects, and 0x20 if the import has had a copy mark
  *
  * A value's bytes are its chunk rows followed by its tail. `generation` names its rows: the revision that began them,
  * never used again in the shard. `base` is the version since which the value only grew (Append) or changed nothing
@@ -145,6 +148,7 @@ enum { ROW_LIFETIME = 'E' };
 enum { ROW_REMOVED = 'O', ROW_PIN = 'P' };
 enum { QUEUE_REMOVED = 'O', QUEUE_PIN_SESSION = 'P', QUEUE_UNPARK = 'U' };
 enum { ROW_USAGE = 'Q', QUEUE_USAGE = 'u' };
+enum { ROW_COPY_MARK = '!', QUEUE_SWEEP = 'G' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };

@@ -65,6 +65,8 @@ static bool payload_open(struct bytes payload, enum family *ret_family, struct b
 
 /* ---- commands of a group ---- */
 
+#define CLOCK_SKIPS_COPIES 2u /* The lowest bit of the same number is the one flag that other kinds may have, too. */
+
 static void put_kv_shard(struct body_out *o, const struct kv_command *c)
 {
     put_number(o, c->kind);
@@ -73,7 +75,7 @@ static void put_kv_shard(struct body_out *o, const struct kv_command *c)
     put_number(o, c->epoch);
     put_number(o, c->from);
     put_number(o, c->round);
-    put_number(o, c->kind == KV_CLOCK ? c->reclaim : c->kind == KV_REVIVE ? c->renumber : c->done); /* each kind has at most one flag */
+    put_number(o, (c->kind == KV_CLOCK ? c->reclaim : c->kind == KV_REVIVE ? c->renumber : c->done) | (c->skips_copies ? CLOCK_SKIPS_COPIES : 0));
     put_number(o, c->count);
     put_number(o, c->hash);
     put_number(o, c->revision);
@@ -91,7 +93,9 @@ static void take_kv_shard(struct body_in *in, struct kv_command *c)
     c->epoch = take_number(in);
     c->from = take_number(in);
     c->round = take_number(in);
-    *(c->kind == KV_CLOCK ? &c->reclaim : c->kind == KV_REVIVE ? &c->renumber : &c->done) = in_bool(in, take_number(in));
+    uint64_t flags = in_range(in, take_number(in), 0, c->kind == KV_CLOCK ? 1 | CLOCK_SKIPS_COPIES : 1);
+    c->skips_copies = flags & CLOCK_SKIPS_COPIES;
+    *(c->kind == KV_CLOCK ? &c->reclaim : c->kind == KV_REVIVE ? &c->renumber : &c->done) = flags & 1;
     c->count = take_number(in);
     c->hash = take_number(in);
     c->revision = take_number(in);

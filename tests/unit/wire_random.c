@@ -326,6 +326,7 @@ void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c
         c.from = random_number(p);
         c.round = random_number(p);
         *(c.kind == KV_CLOCK ? &c.reclaim : c.kind == KV_REVIVE ? &c.renumber : &c.done) = random_bool(p);
+        c.skips_copies = c.kind == KV_CLOCK && c.time_us % 2;
         c.after = random_bytes(p, a, KEY_BYTES_MAX);
         c.rows = random_bytes(p, a, PULL_CHUNK_BYTES);
         c.count = random_number(p);

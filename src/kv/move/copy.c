@@ -15,7 +15,7 @@
  * (node/cross/throttle.h).
  *
  * What is recorded is found where rows are saved and not where rows are changed, so no operation can forget it.
- * Nothing is collected meanwhile (gc.c): so no range of rows ever goes.
+ * No range of rows ever goes: the collector deletes row by row (gc_sweep.h), or not at all if the copy began before FORMAT_UPKEEP.
  *
  * A shard that fits into a single piece is frozen at once: to read it takes no longer than to begin a copy.
  *
@@ -26,6 +26,7 @@
 #include "kv/move/cached.h"
 #include "kv/move/move.h"
 #include "kv/move/size.h"
+#include "rows/extent.h"
 
 #define SUM_STEP_ROWS 8192u
 #define RECORDED_AT_ONCE 512u
@@ -38,6 +39,7 @@ struct copy_scan {
     struct buf next; /* The rows before this key are counted. */
     struct row_sum sum;
     uint64_t steps, bytes;
+    bool by_fingerprint;
 };
 
 static void copy_scan_free(struct shard *s)
@@ -112,10 +114,15 @@ enum rgkv_err copy_command(struct kv *k, const struct kv_command *c)
     if (c->epoch == s->copying.epoch || c->round != 1)
         return next_round(k, c);
     copy_begin(k, c->shard, c->epoch);
+    s->copying.collects = k->format >= FORMAT_UPKEEP;
     return RGKV_OK;
 }
 
-uint64_t copy_row_hash(struct bytes key, struct bytes value) { return hash64_seeded(value, hash64(key)); }
+uint64_t copy_row_hash(bool by_fingerprint, struct bytes key, struct bytes value)
+{
+    uint8_t room[ROW_FINGERPRINT_BYTES];
+    return hash64_seeded(by_fingerprint ? row_fingerprint(key, value, room) : value, hash64(key));
+}
 
 static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r)
 {
@@ -124,10 +131,10 @@ static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r
     struct copy_scan *scan = k->shards[shard].scan;
     struct row_sum change = {0};
     if (r->value)
-        change = (struct row_sum){1, copy_row_hash(key, bytes_of(r->value, r->len))};
-    if (overlay_below(&k->rows, key, &k->row)) {
+        change = (struct row_sum){1, copy_row_hash(g->collects, key, bytes_of(r->value, r->len))};
+    if (overlay_below(&k->rows, key, g->collects, &k->row)) {
         change.count--;
-        change.hash -= copy_row_hash(key, buf_bytes(&k->row));
+        change.hash -= copy_row_hash(g->collects, key, buf_bytes(&k->row));
     }
     g->count += change.count;
     g->hash += change.hash;
@@ -135,7 +142,8 @@ static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r
         scan->sum.count -= change.count;
         scan->sum.hash -= change.hash;
     }
-    k->shards[shard].copy_changed_bytes += PIECE_ROW_HEAD_BYTES + key.len + (r->value ? r->len : 0);
+    if (r->value || !row_is_data(key)) /* The collector's work must not throttle the writers. */
+        k->shards[shard].copy_changed_bytes += PIECE_ROW_HEAD_BYTES + key.len + (r->value ? r->len : 0);
     if (!MUTANT(change_unrecorded) && (r->value || !MUTANT(deletion_unrecorded)))
         row_put(k, row_changed(shard, g->round, key), 0);
 }
@@ -165,7 +173,7 @@ static void probe_shard(struct kv *k, uint32_t shard, size_t misses_end)
     struct overlay_layer *changed = &k->rows.top;
     unsigned end = overlay_place(changed, rowkey_bytes(&to));
     for (unsigned i = overlay_place(changed, rowkey_bytes(&from)); i < end && k->rows.cold->len < misses_end; i++)
-        overlay_below(&k->rows, overlay_row_key(changed->rows[i]), &k->row);
+        overlay_below(&k->rows, overlay_row_key(changed->rows[i]), k->shards[shard].copying.collects, &k->row);
 }
 
 void copy_probe_record(struct kv *k)
@@ -198,7 +206,7 @@ void copy_release(struct kv *k)
 static struct copy_scan *scan_new(const struct copying *g, struct bytes from)
 {
     struct copy_scan *scan = mem_alloc(sizeof(*scan));
-    *scan = (struct copy_scan){.sum = {-g->count, -g->hash}};
+    *scan = (struct copy_scan){.sum = {-g->count, -g->hash}, .by_fingerprint = g->collects};
     buf_put(&scan->next, from);
     return scan;
 }
@@ -206,8 +214,9 @@ static struct copy_scan *scan_new(const struct copying *g, struct bytes from)
 /* A step ends before the last row that one prefetch of `rest` reads, so the step touches no other block. */
 static enum rgkv_err find_step_end(struct overlay *o, const struct cold_range *rest, struct buf *end)
 {
-    const struct table_ops *ops = o->table->ops;
-    struct table_iter *i = o->cold ? ops->iter_now(o->table, rest->from, rest->to) : table_iter(o->table, NULL, rest->from, rest->to);
+    struct table *t = rest->unresolved ? table_unresolved(o->table) : o->table;
+    const struct table_ops *ops = t->ops;
+    struct table_iter *i = o->cold ? ops->iter_now(t, rest->from, rest->to) : table_iter(t, NULL, rest->from, rest->to);
     buf_set(end, rest->to);
     for (size_t rows = 1, bytes = 0; ops->iter_next(i); rows++) {
         bytes += ops->iter_value(i).len;
@@ -226,9 +235,9 @@ static enum rgkv_err find_step_end(struct overlay *o, const struct cold_range *r
 static void count_row(struct copy_scan *scan, struct bytes key, struct bytes value)
 {
     scan->sum.count++;
-    scan->sum.hash += copy_row_hash(key, value);
+    scan->sum.hash += copy_row_hash(scan->by_fingerprint, key, value);
     scan->steps++;
-    scan->bytes += PIECE_ROW_HEAD_BYTES + key.len + value.len;
+    scan->bytes += PIECE_ROW_HEAD_BYTES + key.len + row_summary_of(key, value).len;
 }
 
 static bool is_being_saved(struct overlay *o, struct bytes key)
@@ -240,9 +249,10 @@ static bool is_being_saved(struct overlay *o, struct bytes key)
 /* Counts the rows as they were last recorded. The rows of a running save come from memory: the table may not have them yet. */
 static enum rgkv_err count_rows(struct overlay *o, struct copy_scan *scan, struct bytes to)
 {
-    const struct table_ops *ops = o->table->ops;
+    struct table *t = scan->by_fingerprint ? table_unresolved(o->table) : o->table;
+    const struct table_ops *ops = t->ops;
     const struct bytes from = buf_bytes(&scan->next);
-    struct table_iter *i = ops->iter_cached ? ops->iter_cached(o->table, from, to) : table_iter(o->table, NULL, from, to);
+    struct table_iter *i = ops->iter_cached ? ops->iter_cached(t, from, to) : table_iter(t, NULL, from, to);
     while (ops->iter_next(i))
         if (!is_being_saved(o, ops->iter_key(i)))
             count_row(scan, ops->iter_key(i), ops->iter_value(i));
@@ -259,7 +269,7 @@ static enum rgkv_err count_rows(struct overlay *o, struct copy_scan *scan, struc
 /* After a miss or an error the scan is unchanged, so the next call repeats the step. */
 static void count_step(struct overlay *o, struct copy_scan *scan, struct bytes to)
 {
-    const struct cold_range rest = {buf_bytes(&scan->next), to, SUM_STEP_ROWS};
+    const struct cold_range rest = {buf_bytes(&scan->next), to, SUM_STEP_ROWS, .unresolved = scan->by_fingerprint};
     struct copy_scan after = *scan;
     struct buf end = {0};
     if (!bytes_eq(rest.from, to) && !find_step_end(o, &rest, &end) && !count_rows(o, &after, buf_bytes(&end))) {

@@ -23,7 +23,8 @@ void copy_record(struct kv *k);              /* Records the changes that are abo
 void copy_probe_record(struct kv *k);        /* Looks for the rows that copy_record() reads. */
 bool copy_waits(struct kv *k, const struct kv_command *c); /* It begins a round, and earlier changes are unrecorded. */
 bool copy_full(const struct kv *k);                        /* There are enough changes to record. */
-uint64_t copy_row_hash(struct bytes key, struct bytes value); /* The hash of a shard is the sum over its rows. */
+/* The hash of a shard is the sum over its rows. With `by_fingerprint`, `value` may be a reference (rows/extent.h). */
+uint64_t copy_row_hash(bool by_fingerprint, struct bytes key, struct bytes value);
 /* Counts some more rows of the shard. True: the count is complete, and *ret_c is the command to log. */
 bool copy_sum(struct kv *k, uint32_t shard, struct kv_command *ret_c);
 uint64_t copy_sum_steps(const struct shard *s);
@@ -40,6 +41,7 @@ bool renumber_some(struct kv *k, uint32_t shard); /* From the suspended shard's 
 void shard_load(struct kv *k, uint32_t shard,
                 struct scan *s); /* Reads what a serving, frozen or suspended shard keeps in memory. */
 enum rgkv_err shard_command(struct kv *k, const struct kv_command *c);
+void shard_probe_chunk(struct kv *k, const struct kv_command *c); /* Looks for the data rows that a piece replaces. */
 enum rgkv_err shards_suspend(struct kv *k, uint64_t recovery_id); /* KV_RECOVER */
 
 #endif

@@ -10,6 +10,7 @@
 #define COPY_ROUNDS_MAX 32u    /* then the last difference is what it is */
 #define SKIPPED_ROW_BYTES_MIN 4096u /* A smaller row is sent twice, which costs less than looking for it in the record. */
 #define SKIPPED_PIECES_MAX 8u       /* One piece skips at most so many times its size. */
+#define GONE_DATA_ROW_BYTES 256u    /* A deleted data row takes this much more of a piece, because the destination must look it up. */
 
 /* ---- one row ---- */
 
@@ -18,21 +19,24 @@ struct piece {
     size_t before, bytes_max;
     uint64_t count, hash;      /* of its rows that are there */
     size_t skipped_bytes;
+    size_t gone_data_rows;
+    bool by_fingerprint;
 };
 
 /* False: it does not fit any more; the first one always does. */
 static bool piece_add(struct piece *p, struct bytes key, const struct bytes *value)
 {
     size_t have = p->out->len - p->before, row = PIECE_ROW_HEAD_BYTES + key.len + (value ? value->len : 0);
-    if (have && have + row > p->bytes_max)
+    if (have && have + p->gone_data_rows * GONE_DATA_ROW_BYTES + row > p->bytes_max)
         return false;
+    p->gone_data_rows += !value && row_is_data(key);
     buf_put_le32(p->out, (uint32_t)key.len);
     buf_put(p->out, key);
     buf_put_le32(p->out, value ? (uint32_t)value->len : ROW_GONE);
     if (value) {
         buf_put(p->out, *value);
         p->count++;
-        p->hash += copy_row_hash(key, *value);
+        p->hash += copy_row_hash(p->by_fingerprint, key, *value);
     }
     return true;
 }
@@ -158,10 +162,18 @@ static void add_totals_row(struct kv *k, uint32_t shard, struct piece *piece, st
     totals_encode(&k->shards[shard].totals, &k->row);
     struct bytes value = buf_bytes(&k->row);
     p->count++;
-    p->hash += copy_row_hash(rowkey_bytes(&key), value);
+    p->hash += copy_row_hash(piece->by_fingerprint, rowkey_bytes(&key), value);
     piece->bytes_max = SIZE_MAX;
     if (p->done)
         piece_add(piece, rowkey_bytes(&key), &value);
+}
+
+/* The mark tells the destination which hash to use. It looks like a deleted row, so it is in no totals, and a
+ * destination refuses the piece until it has FORMAT_UPKEEP. */
+static void add_copy_mark(uint32_t shard, struct piece *piece)
+{
+    struct rowkey key = row_kind(shard, ROW_COPY_MARK);
+    piece_add(piece, rowkey_bytes(&key), NULL);
 }
 
 /* Of a frozen shard that fits into one piece that is all: nothing changes any more, so no round is to come, and its totals are the piece's. */
@@ -182,8 +194,10 @@ enum rgkv_err kv_pull(struct kv *k, const struct kv_pull *q, struct buf *out, st
     const struct shard *s = &k->shards[q->shard];
     bool last_round = is_frozen(s, q->epoch) && q->round >= s->copying.round;
     struct kv_pulled p = totals(k, s);
-    struct piece piece = {.out = out, .before = out->len, .bytes_max = q->bytes_max};
+    struct piece piece = {.out = out, .before = out->len, .bytes_max = q->bytes_max, .by_fingerprint = s->copying.collects};
     size_t before = out->len;
+    if (s->copying.collects && q->round == 0 && q->after.len == 0)
+        add_copy_mark(q->shard, &piece);
     p.done = (last_round && MUTANT(last_difference_skipped)) || rows_take(k, q, &piece);
     p.last = p.done && last_round;
     if (is_frozen(s, q->epoch))

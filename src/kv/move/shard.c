@@ -28,6 +28,7 @@
 #include "kv/txn/parts.h"
 #include "kv/usage/usage.h"
 #include "kv/watch/history.h"
+#include "rows/extent.h"
 
 void shard_load(struct kv *k, uint32_t shard, struct scan *s)
 {
@@ -98,6 +99,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
     s->import_round = s->import_rows = s->import_hash = s->import_bytes = 0;
+    s->import_is_marked = false;
     s->due_us = UINT64_MAX;
     buf_clear(&s->cursor);
 }
@@ -144,6 +146,14 @@ static bool row_next(struct reader *r, struct image_row *ret_row)
     return r->ok;
 }
 
+static bool is_copy_mark(const struct kv *k, const struct kv_command *c, const struct image_row *row)
+{
+    if (!row->gone || c->round || k->format < FORMAT_UPKEEP)
+        return false;
+    struct rowkey mark = row_kind(c->shard, ROW_COPY_MARK);
+    return bytes_eq(row->key, rowkey_bytes(&mark));
+}
+
 static bool image_row_valid(struct kv *k, uint32_t shard, uint64_t round, const struct image_row *row)
 {
     struct rowkey range = row_shard_range(shard);
@@ -158,7 +168,7 @@ static bool rows_valid(struct kv *k, const struct kv_command *c)
     struct bytes last = c->after;
     struct image_row row;
     while (row_next(&r, &row)) {
-        if (bytes_cmp(row.key, last) <= 0 || !image_row_valid(k, c->shard, c->round, &row))
+        if (bytes_cmp(row.key, last) <= 0 || !(is_copy_mark(k, c, &row) || image_row_valid(k, c->shard, c->round, &row)))
             return false;
         last = row.key;
     }
@@ -172,7 +182,7 @@ static void row_count(struct shard *s, struct bytes key, struct bytes value, uin
 {
     struct kv_attr a;
     s->import_rows += n;
-    s->import_hash += n * copy_row_hash(key, value);
+    s->import_hash += n * copy_row_hash(s->import_is_marked, key, value);
     if (key.data[2] == ROW_SESSION)
         s->sessions += n;
     if (key.data[2] != ROW_META || !attr_decode(value, &a))
@@ -198,10 +208,25 @@ static void row_write(struct kv *k, const struct image_row *row)
         memcpy(to, row->value.data, row->value.len);
 }
 
+/* Reads the row that arrived under this key in an earlier round into k->row. False: there is none. */
+static bool get_replaced(struct kv *k, const struct shard *s, struct bytes key)
+{
+    return (s->import_is_marked ? overlay_get_unresolved : overlay_get)(&k->rows, key, &k->row);
+}
+
+void shard_probe_chunk(struct kv *k, const struct kv_command *c)
+{
+    struct reader r = reader_of(c->rows);
+    struct image_row row;
+    while (c->round && c->shard < k->nshards && row_next(&r, &row))
+        if (extent_key_fits(row.key))
+            get_replaced(k, &k->shards[c->shard], row.key);
+}
+
 /* In round 0 every row is new. */
 static void row_import(struct kv *k, struct shard *s, const struct image_row *row)
 {
-    if (s->import_round && overlay_get(&k->rows, row->key, &k->row))
+    if (s->import_round && get_replaced(k, s, row->key))
         row_count(s, row->key, buf_bytes(&k->row), (uint64_t)-1);
     if (!row->gone)
         row_count(s, row->key, row->value, 1);
@@ -219,8 +244,10 @@ static enum rgkv_err shard_chunk(struct kv *k, const struct kv_command *c)
         return RGKV_INVALID;
     struct reader r = reader_of(c->rows);
     struct image_row row;
-    while (row_next(&r, &row))
+    while (row_next(&r, &row)) {
+        s->import_is_marked |= is_copy_mark(k, c, &row);
         row_import(k, s, &row);
+    }
     if (c->done) {
         s->import_round++;
         buf_clear(&s->cursor);
@@ -286,6 +313,7 @@ static enum rgkv_err shard_activate(struct kv *k, const struct kv_command *c)
         return RGKV_STALE;
     clock_start(k, s);
     s->from = s->import_round = s->import_rows = s->import_hash = 0;
+    s->import_is_marked = false;
     shard_reload(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
     index_backfill_begin(k, c->shard, false);

@@ -245,7 +245,9 @@ void replica_propose_clock(struct node *n, struct replica *r, const struct kv_co
     struct raft_status s;
     raft_status(r->raft, &s);
     bool in_flight = r->clock.term == s.term && r->clock.index > r->applied.index;
-    if (in_flight || replica_propose(n, r, kv_command_encode(c), 0, 0))
+    struct kv_command clock = *c;
+    clock.skips_copies = c->kind == KV_CLOCK && kv_clock_skips_copies(r->kv);
+    if (in_flight || replica_propose(n, r, kv_command_encode(&clock), 0, 0))
         return;
     r->clock.index = s.last_index + 1;
     r->clock.term = s.term;

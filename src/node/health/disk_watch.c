@@ -244,6 +244,8 @@ void disk_watch_tick(struct node *n, struct replica *r)
         r->faults.fails_until_us = MAX(r->faults.fails_until_us, r->faults.unusable_until_us);
     }
     recheck_tick(n, r);
+    if (r->kv)
+        kv_note_damage(r->kv, r->faults.damaged || disk_watch_means_damage(r, RGKV_IO));
 }
 
 void disk_watch_table(struct node *n, struct replica *r)

@@ -197,25 +197,6 @@ static void P16_what_is_recorded_does_not_depend_on_where_batches_end(void **sta
     rig_free(many);
 }
 
-static void P16_nothing_is_collected_while_a_shard_is_copied(void **state)
-{
-    static uint8_t big[200000];
-    struct rig *a = rig_new(1);
-    append(a, "f", bytes_of(big, sizeof(big)));
-    put(a, "f", "new");
-    uint64_t rows = rows_of_table(a, "\0\0d", 3);
-    struct kv_command c = {.kind = KV_COPY, .epoch = 2, .round = 1};
-    rig_apply(a, &c);
-    a->time_us += 2 * OLD_VERSION_TTL_US;
-    assert_false(kv_clock_due(a->kv, a->time_us, 0));
-    clock_to(a, a->time_us);
-    assert_int_equal(rows_of_table(a, "\0\0d", 3), rows);
-    rig_shard(a, KV_THAW, 0, 3, 0);
-    clock_to(a, a->time_us);
-    assert_int_equal(rows_of_table(a, "\0\0d", 3), 0);
-    rig_free(a);
-}
-
 static void P16_a_row_that_is_written_ahead_of_the_copy_is_sent_once(void **state)
 {
     static uint8_t big[VALUE_CHUNK_BYTES];
@@ -262,7 +243,6 @@ int main(void)
         cmocka_unit_test(P16_a_destination_that_differs_is_never_prepared),
         cmocka_unit_test(P16_a_record_that_began_again_is_not_taken_for_the_first),
         cmocka_unit_test(P16_what_is_recorded_does_not_depend_on_where_batches_end),
-        cmocka_unit_test(P16_nothing_is_collected_while_a_shard_is_copied),
         cmocka_unit_test(P16_a_row_that_is_written_ahead_of_the_copy_is_sent_once),
         cmocka_unit_test(a_source_that_has_restarted_still_knows_the_size_of_its_copy),
     };

@@ -174,6 +174,15 @@ static void a_removed_file_that_is_open_counts_nothing(void **state)
     assert_int_equal(chunks(), 0);
 }
 
+static void garbage_of_a_copied_shard_counts_only_if_it_is_collected(void **state)
+{
+    assert_int_equal(rig_apply(rig, &(struct kv_command){.kind = KV_COPY, .epoch = 2, .round = 1}), RGKV_OK);
+    remove_name("d/f");
+    assert_int_equal(chunks(), CHUNKS);
+    kv_note_damage(rig->kv, true);
+    assert_int_equal(chunks(), 0);
+}
+
 static void a_pinned_version_counts_nothing(void **state)
 {
     assert_int_equal(put(rig, "d/f", "new"), RGKV_OK);
@@ -198,6 +207,7 @@ int main(void)
         TEST(rows_of_a_snapshot_count_when_it_is_dropped),
         TEST(a_clone_that_a_snapshot_has_counts_nothing),
         TEST(a_removed_file_that_is_open_counts_nothing),
+        TEST(garbage_of_a_copied_shard_counts_only_if_it_is_collected),
         TEST(a_pinned_version_counts_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

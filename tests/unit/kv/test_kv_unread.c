@@ -18,6 +18,7 @@
 static uint8_t noise[4 * CHUNK];
 static struct {
     struct rig *sound, *damaged;
+    struct rig *destination; /* Of a move of the shard, or NULL. */
     struct extent_table_options extents;
     bool rows_unreadable; /* The damaged member cannot read any data row. */
     bool prefetches_fail; /* Reads of extents may be tried, as long as no command needs them. */
@@ -175,8 +176,24 @@ static void pass_time(uint64_t us)
 
 static void take_snapshot(void) { apply((struct kv_command){.kind = KV_BARRIER, .fs_snapshot = 1}); }
 
+/* The damaged member counts the rows, and the sound member sends them. */
+static void copy_first_round(void)
+{
+    struct kv_shard_status s = {0};
+    struct kv_command sum;
+    uint64_t steps;
+    assert_int_equal(rig_shard(t.destination, KV_IMPORT, 0, 2, 1), RGKV_OK);
+    apply((struct kv_command){.kind = KV_COPY, .epoch = 2, .round = 1});
+    assert_true(kv_copy_next(t.damaged->kv, &(struct kv_pull){.epoch = 2}, &sum, &steps));
+    apply(sum);
+    for (; !s.import_round; kv_shard_status(t.destination->kv, 0, &s))
+        rig_copy_piece(t.sound, t.destination, 2, CHUNK);
+}
+
 static void collect_everything(bool has_snapshot)
 {
+    if (t.destination)
+        copy_first_round();
     pass_time(OLD_VERSION_TTL_US);
     if (has_snapshot)
         apply((struct kv_command){.kind = KV_DROP_SNAPSHOT, .fs_snapshot = 1});
@@ -368,6 +385,19 @@ static void patches_that_pass_the_check_need_no_lost_row(void **state)
     members_free();
 }
 
+static void P141_deleting_during_a_move_reads_no_extent_and_reaches_the_destination(void **state)
+{
+    for (unsigned i = 0; i < 2 * ARRAY_LEN(lengths); i++) {
+        members_start(FORMAT_NEWEST);
+        t.destination = rig_new_blank(1);
+        end_files_in_each_way(lengths[i / 2], i % 2, false);
+        rig_copy(t.sound, t.destination, 2, CHUNK);
+        assert_int_equal(rows_of_table(t.destination, "\0\0d", 3), 0);
+        rig_free(t.destination);
+        members_free();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +409,7 @@ int main(void)
         cmocka_unit_test(a_read_of_a_lost_extent_still_fails),
         cmocka_unit_test(lost_rows_that_only_a_snapshot_needs_fail_no_read),
         cmocka_unit_test(patches_that_pass_the_check_need_no_lost_row),
+        cmocka_unit_test(P141_deleting_during_a_move_reads_no_extent_and_reaches_the_destination),
     };
     for (size_t i = 0; i < sizeof(noise); i++)
         noise[i] = (uint8_t)(i * 131 + (i >> 8));
