@@ -69,9 +69,16 @@ machine_remove() {
     machine_dies "$1"
 }
 
+# A test may redefine this function, to disturb the steps.
+between_polls() { :; }
+poll_steps() {
+    between_polls
+    "$@"
+}
+
 # steps_lead_to WHAT COMMAND…: waits until the command succeeds.
 steps_lead_to() {
-    wait_until "$settle_s" "${@:2}" || die "$1: $(cat "$m"/.ctrl/{machines,moves,status})"
+    wait_until "$settle_s" poll_steps "${@:2}" || die "$1: $(cat "$m"/.ctrl/{machines,moves,status})"
     checks=$((checks + 1))
 }
 balance_settles() { steps_lead_to "the balance settles" lists "^balance settled"; }

@@ -5,6 +5,7 @@
 #     DATA_MIB, FILES   the size of the archive when all machines are there
 #     SCALE             multiplies the sizes of the disks, and the time limits
 #     ON_DISK           so many machines, from the first on, get a sparse ext4 image in $TMPDIR instead of a tmpfs
+#     REBOOT_S          every so many seconds the next machine is killed for 12 s, except while one is dead
 #
 # RGKVFS_FULL=1 DATA_MIB=20000 FILES=500000 SCALE=20 ON_DISK=10 needs about 60 GB of disk, a machine with 24 GB of
 # memory, and two and a half hours on two cores.
@@ -37,6 +38,20 @@ disk_make() {
     fi
 }
 
+# ---- reboots ----
+
+reboots=0 rebooted_at=0
+between_polls() {
+    local machines=("${!node_pid[@]}") i
+    [ -n "${REBOOT_S:-}" ] && [ $((SECONDS - rebooted_at)) -ge "$REBOOT_S" ] || return 0
+    rebooted_at=$SECONDS
+    i=${machines[reboots++ % ${#machines[@]}]}
+    node_kill "$i"
+    sleep 12
+    node_again "$i"
+    REBOOT_S="" steps_lead_to "machine $i is back" lists "^machine ${node_addr[$i]} .* state=up"
+}
+
 # ---- the archive ----
 
 # room_mib MIB…: the data of which three copies fit on such disks, if 128 MiB stay free on each.
@@ -60,6 +75,7 @@ archive() {
     local number name
     for number in "${@:2}"; do
         name=archive$number
+        between_polls
         if is_volume "$number"; then
             volume_on m1 "$name" "$name"
             visit "$1" "$work/$name"
@@ -132,7 +148,8 @@ stage_ends() {
     local i
     wait_until 60 have_passed "$(commits)" "$(recordings)" ||
         die "$1: a program has stopped: $(tail "$work"/{pgbench,postgres}.log "$m/.ctrl/error")"
-    echo -n "$SECONDS s: $1; $((archived * data_mib / directories)) MiB in $(data_groups | wc -l) groups; disks:"
+    echo -n "$SECONDS s, $reboots reboots: $1;"
+    echo -n " $((archived * data_mib / directories)) MiB in $(data_groups | wc -l) groups; disks:"
     for i in $(seq "$n_nodes"); do [ -z "${node_pid[$i]:-}" ] || echo -n " $(disk_used_mib "$i")/${disks[i - 1]}"; done
     echo
 }
@@ -186,7 +203,7 @@ check "the replicas of the grown cluster agree" run verify
 
 machines_command heal 5s
 machine_dies 1
-steps_lead_to "the dead machine is healed without a spare" is_healed
+REBOOT_S="" steps_lead_to "the dead machine is healed without a spare" is_healed
 machines_command heal 30m
 stage_ends "machine 1 is healed"
 
