@@ -11,7 +11,7 @@
  *     |     409    3276    8192   SPARES          the logs keep no spare segments (P109) [1]
  *           204    3276    4096   ABSENT_LOG      no log is kept for an absent voter (P61) [1]
  *           204    3276    4096   EARLY_TRIM      smaller amounts of garbage are compacted, without a pause (P110)
- *     |     204    1638    4096   STEP            a step of growth is cancelled (P100)
+ *     |     204    1638    4096   STEP            a step of growth is cancelled (P100; but see P136)
  *     |     128    1638    4096   NEARLY_FULL     `status` warns
  *     |     128    1024    2048   RECLAIM         old versions go after 10 s, and nearly all garbage goes (P29)
  *     |     128     576    1088     + BATCH       the leader computes what each batch of a volume adds (V12)

@@ -342,6 +342,7 @@
     X(second_copy_on_machine, "P93: a successor is chosen on the machine of another member")                     \
     X(successor_votes_beside, "P93: a successor gets its vote before its predecessor on that machine loses one") \
     X(growth_ignores_room, "P100: a step copies to a disk without room for it")                                  \
+    X(drain_fills_other_group, "P136: a drain fills the disks of an existing group, and makes no room")          \
     X(growth_doubles_machine, "P100: a step puts two copies on one machine")                                     \
     X(drain_drops_member, "P100: a draining member leaves without a successor")                                  \
     X(growth_while_degraded, "P101: data is balanced while a member is missing")                                 \

@@ -70,8 +70,18 @@ static void measure(const struct fleet *f, const struct layout *l, struct layout
     uint64_t ours = MIN(MIN(n->report.disk_free + table_bytes(f, l, n), total), REPORTED_BYTES_MAX);
     d->size_bytes = less(ours, disk_low_water_bytes(total));
     d->limit_bytes = less(ours, MAX(reserve, disk_mark_bytes(ours, MARK_PLANNED)));
-    if (!plan_node_signs(n).full)
-        d->free_bytes = less(n->report.disk_free, reserve + plan_incoming_bytes(f->plan, f->view, d->node, f->now_us));
+    if (plan_node_signs(n).full)
+        return;
+    uint64_t free_bytes = less(n->report.disk_free, plan_incoming_bytes(f->plan, f->view, d->node, f->now_us));
+    d->free_bytes = less(free_bytes, reserve);
+    d->writable_bytes = less(free_bytes, disk_low_water_bytes(total));
+}
+
+enum disk_mark growth_step_mark(const struct fleet *f, const struct growth_step *s, uint64_t node)
+{
+    const struct ctrl_group *from = s->n_shards ? ctrl_view_group(f->view, f->view->shards[s->shards[0]].holder) : NULL;
+    bool holds_shard_twice = from && ctrl_member_on_node(from->members, from->n, node);
+    return s->reason == REASON_DRAIN && holds_shard_twice ? MARK_LOW_WATER : MARK_STEP;
 }
 
 /* Returns the index of the first disk on the node's machine. fleet_share_machine() is slow if all nodes are on one
@@ -191,6 +201,37 @@ void growth_build_layout(const struct fleet *f, struct layout *ret_l)
         measure(f, ret_l, d);
     layout_sort_shards(ret_l);
     mem_free(leaders);
+}
+
+/* add_shard() has counted such a shard in both groups, and its bytes at the holder. */
+static void finish_move(const struct fleet *f, struct layout *l, uint32_t number)
+{
+    const struct ctrl_shard *s = &f->view->shards[number];
+    const struct ctrl_group *holder = ctrl_view_group(f->view, s->holder),
+                            *wanted = ctrl_view_group(f->view, s->wanted);
+    if (!holder || !wanted || (wanted == holder && s->active && !s->target))
+        return;
+    const struct plan_leader leader = plan_leader(f->plan, holder, f->now_us);
+    unsigned from = (unsigned)(holder - f->view->groups), to = (unsigned)(wanted - f->view->groups);
+    uint64_t bytes = MIN(plan_shard_table_bytes(&leader, number), REPORTED_BYTES_MAX);
+    layout_add_bytes(l, from, -(int64_t)bytes);
+    l->groups[from].n_shards--;
+    l->groups[to].n_shards -= to != from;
+    layout_add_shard(l, (struct layout_shard){(uint16_t)number, to, bytes, bytes <= EMPTY_BYTES_MAX});
+}
+
+void growth_build_final_layout(const struct fleet *f, struct layout *ret_l)
+{
+    growth_build_layout(f, ret_l);
+    for (uint32_t shard = 0; shard < f->view->nshards; shard++)
+        finish_move(f, ret_l, shard);
+    layout_sort_shards(ret_l);
+    ARRAY_FOR_EACH(struct layout_disk, d, ret_l->disks, ret_l->n_disks)
+        d->free_bytes = d->writable_bytes = UINT64_MAX;
+    for (unsigned i = 0; i < ret_l->n_groups; i++) {
+        ret_l->groups[i].is_busy = false;
+        ret_l->groups[i].takes_shards = f->view->groups[i].in_config;
+    }
 }
 
 /* A joining member counts with the bytes that it has received so far. */

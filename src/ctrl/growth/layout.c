@@ -1,5 +1,6 @@
 #include "base/array.h"
 #include "base/capacity.h"
+#include "base/mutant.h"
 #include "ctrl/growth/layout.h"
 
 #include <stdlib.h>
@@ -36,6 +37,12 @@ static unsigned group_index(const struct layout *l, uint64_t gid)
     return at;
 }
 
+struct layout_group *layout_group(const struct layout *l, uint64_t gid)
+{
+    unsigned at = group_index(l, gid);
+    return at < l->n_groups ? &l->groups[at] : NULL;
+}
+
 /* Steps use no id twice, so that an id means one group in logs and graphs. */
 uint64_t layout_next_gid(const struct layout *l)
 {
@@ -56,6 +63,46 @@ bool layout_group_has_disk(const struct layout_group *g, unsigned disk)
 uint64_t layout_room_bytes(const struct layout_disk *d)
 {
     return MIN(d->free_bytes, d->limit_bytes - MIN(d->limit_bytes, d->used_bytes));
+}
+
+uint64_t layout_shortfall(const struct layout_disk *d, uint64_t needed_bytes)
+{
+    uint64_t wanted = d->used_bytes + needed_bytes;
+    return wanted - MIN(wanted, d->limit_bytes);
+}
+
+unsigned layout_draining_disk(const struct layout *l, const struct layout_group *g)
+{
+    unsigned leaving = LAYOUT_NO_DISK;
+    for (unsigned i = 0; i < g->n; i++) {
+        if (l->disks[g->disks[i]].use == USE_DEAD)
+            return g->disks[i];
+        if (l->disks[g->disks[i]].use == USE_LEAVING)
+            leaving = g->disks[i];
+    }
+    return leaving;
+}
+
+static bool share_machine(const struct layout *l, unsigned a, unsigned b)
+{
+    return l->disks[a].machine == l->disks[b].machine && !MUTANT(growth_doubles_machine);
+}
+
+bool layout_keeps_machines_apart(const struct layout *l, const struct layout_group *g, unsigned disk, unsigned replaced)
+{
+    for (unsigned i = 0; i < g->n; i++)
+        if (g->disks[i] == disk || (g->disks[i] != replaced && share_machine(l, g->disks[i], disk)))
+            return false;
+    return true;
+}
+
+bool layout_group_may_receive(const struct layout *l, const struct layout_group *g, unsigned copies)
+{
+    for (unsigned i = 0; i < g->n; i++)
+        for (unsigned k = 0; k < i; k++)
+            if (share_machine(l, g->disks[i], g->disks[k]))
+                return false;
+    return g->takes_shards && g->is_measured && g->n >= MAX(copies, l->copies);
 }
 
 uint64_t layout_capacity_bytes(const struct layout *l, uint64_t without_node)
@@ -121,7 +168,35 @@ void layout_sort_shards(struct layout *l)
         qsort(l->shards, l->n_shards, sizeof(*l->shards), largest_first);
 }
 
+unsigned layout_count_used_shards(const struct layout *l)
+{
+    unsigned n = 0;
+    ARRAY_FOR_EACH(const struct layout_shard, s, l->shards, l->n_shards)
+        n += !s->is_empty;
+    return n;
+}
+
 /* ---- steps ---- */
+
+uint64_t layout_step_bytes(const struct layout *l, const struct growth_step *s)
+{
+    uint64_t bytes = 0;
+    ARRAY_FOR_EACH(const struct layout_shard, shard, l->shards, l->n_shards) {
+        bool is_copied = s->kind == STEP_REPLACE && l->groups[shard->group].gid == s->gid;
+        for (unsigned i = 0; i < s->n_shards; i++)
+            is_copied |= s->shards[i] == shard->number;
+        bytes += is_copied && !shard->is_empty ? shard->bytes : 0;
+    }
+    return bytes;
+}
+
+struct growth_step layout_founding(const struct layout *l, const struct layout_group *g, enum step_reason reason)
+{
+    struct growth_step step = {STEP_FOUND, reason, layout_next_gid(l), .n_nodes = (uint8_t)g->n};
+    for (unsigned i = 0; i < g->n; i++)
+        step.nodes[i] = l->disks[g->disks[i]].node;
+    return step;
+}
 
 static unsigned disk_index(const struct layout *l, uint64_t node)
 {
@@ -162,6 +237,7 @@ static void move(struct layout *l, uint16_t number, unsigned group)
         count_shard(l, s, -1);
         s->group = group;
         count_shard(l, s, 1);
+        return;
     }
 }
 

@@ -5,20 +5,15 @@
 
 /* ---- forecasts ---- */
 
-/* Assumes that running changes have ended, and that deleted data has freed its space. It changes the layout. */
+/* It changes the layout. */
 static struct drain_forecast forecast(struct layout *l, uint64_t node)
 {
     struct layout_disk *drained = layout_disk(l, node);
     if (drained && !layout_disk_drains(drained))
         drained->use = USE_LEAVING;
-    ARRAY_FOR_EACH(struct layout_disk, d, l->disks, l->n_disks)
-        d->free_bytes = UINT64_MAX;
-    ARRAY_FOR_EACH(struct layout_group, g, l->groups, l->n_groups) {
+    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
         if (drained && !g->is_measured && layout_group_has_disk(g, (unsigned)(drained - l->disks)))
             return (struct drain_forecast){DRAIN_UNKNOWN};
-        g->is_busy = false;
-        g->takes_shards = true;
-    }
     uint64_t missing = planner_try_drains(l);
     if (missing == UINT64_MAX)
         return (struct drain_forecast){DRAIN_LACKS_MACHINE};
@@ -28,7 +23,7 @@ static struct drain_forecast forecast(struct layout *l, uint64_t node)
 struct drain_forecast growth_forecast_drain(const struct fleet *f, uint64_t node)
 {
     struct layout l;
-    growth_build_layout(f, &l);
+    growth_build_final_layout(f, &l);
     struct drain_forecast result = forecast(&l, node);
     layout_release(&l);
     return result;
@@ -79,7 +74,7 @@ struct growth_outlook growth_outlook(const struct fleet *f)
         o.largest_shard_bytes = l.n_shards ? l.shards[0].bytes : 0;
         if (!f->growth->running[SLOT_DATA].kind)
             o.blockage = planner_blockage(&l);
-        o.after_loss = forecast(&l, o.largest_node);
+        o.after_loss = growth_forecast_drain(f, o.largest_node);
     }
     layout_release(&l);
     return o.is_known ? o : (struct growth_outlook){0};

@@ -1,5 +1,5 @@
-/* One rule places the data. A further byte costs fill³ on a disk, so the *strain* of a disk is limit × fill⁴ / 4.
- * A byte on a draining disk costs far more. A step's *gain* is the strain that it takes off all disks:
+/* One rule balances the data. A further byte costs fill³ on a disk, so the *strain* of a disk is limit × fill⁴ / 4.
+ * A step's *gain* is the strain that it takes off all disks:
  *
  *     replacing a member                            copies the group once
  *     moving a shard to another group               copies the shard to each member
@@ -22,13 +22,11 @@
 #include "ctrl/growth/planner.h"
 
 #include <float.h>
-#include <limits.h>
 
 #define GAIN_PER_BYTE_MIN 0.05 /* So no data moves while all disks are less than 37 % full. */
 #define WEIGHT_OF_MOVE 1.5     /* Against 1 for a replacement, because a moved byte also passes through the logs. */
 #define WEIGHT_OF_FOUNDING 1.6 /* Existing groups are preferred. */
-#define PRICE_LEAVING 10.0
-#define PRICE_DEAD 100.0
+#define PRICE_OF_MISSING_COPY 10.0
 #define STEP_COST_BYTES (1u << 20) /* Fixed cost of a step, in copied bytes, so that tiny shards do not move. */
 /* Steps are ranked as if each also copied this part of the source's group. So a large step goes before many
  * small ones. */
@@ -36,7 +34,6 @@
 #define QUOTA_TOLERANCE 1.5    /* Empty shards move if a group is off its quota by this factor. */
 #define CROWDING_GAIN_PARTS 8u /* A group goes to a larger disk if the crowding falls by 1/8 of the group's size. */
 #define GROWTH_ROOM_PARTS 4u   /* If possible, evictions leave room for the group to grow by 1/4 during its copy. */
-#define NO_DISK UINT_MAX
 #define NO_RANK (-DBL_MAX)
 
 static const struct growth_step no_step;
@@ -55,8 +52,6 @@ struct search {
 /* The strain that `bytes` add to a disk that holds `base_bytes`. after⁴ - before⁴ is factored to keep its precision. */
 static double strain(const struct layout_disk *d, uint64_t base_bytes, uint64_t bytes)
 {
-    if (layout_disk_drains(d))
-        return (d->use == USE_DEAD ? PRICE_DEAD : PRICE_LEAVING) * (double)bytes;
     double limit = (double)MAX(d->limit_bytes, STEP_COST_BYTES);
     double before = (double)base_bytes / limit, after = (double)(base_bytes + bytes) / limit;
     return (double)bytes * (before + after) * (before * before + after * after) / 4;
@@ -69,8 +64,6 @@ static double relief(const struct layout_disk *d, uint64_t bytes) { return strai
 static double rank_of(const struct search *s, const struct layout_group *source, double gain, double copied_bytes)
 {
     double copied = copied_bytes + STEP_COST_BYTES;
-    if (s->reason == REASON_DRAIN)
-        return gain; /* The largest copies go first, while there is the most room for them. */
     if (gain < GAIN_PER_BYTE_MIN * copied && !s->takes_losses)
         return NO_RANK;
     return gain / (copied + (double)source->bytes / RANK_COST_PARTS);
@@ -82,55 +75,34 @@ static bool is_best(const struct search *s, double rank) { return rank > (s->bes
 
 static bool takes_bytes(const struct search *s, const struct layout_disk *d, uint64_t needed_bytes)
 {
-    bool is_usable = s->reason == REASON_DRAIN ? d->use <= USE_SPARE : d->use == USE_ALL && !d->is_slow;
+    bool is_usable = d->use == USE_ALL && !d->is_slow;
     bool is_roomy = s->roomy && layout_group_has_disk(s->roomy, (unsigned)(d - s->l->disks));
     return is_usable && d->is_healthy &&
            (needed_bytes <= layout_room_bytes(d) || is_roomy || MUTANT(growth_ignores_room));
 }
 
-/* True if `disk` may join the group, in the place of the disk `replaced` or of NO_DISK. */
+/* True if `disk` may join the group, in the place of the disk `replaced` or of LAYOUT_NO_DISK. */
 static bool may_join(const struct search *s, const struct layout_group *g, unsigned disk, unsigned replaced,
                      uint64_t needed_bytes)
 {
     const struct layout_disk *d = &s->l->disks[disk];
-    unsigned groups_max = s->reason == REASON_DRAIN ? REPLICAS_MAX / 2 : PLANNER_GROUPS_PER_DISK_MAX;
-    for (unsigned i = 0; i < g->n && !MUTANT(growth_doubles_machine); i++)
-        if (g->disks[i] != replaced && s->l->disks[g->disks[i]].machine == d->machine)
-            return false;
-    return !layout_group_has_disk(g, disk) && d->n_groups < groups_max && takes_bytes(s, d, needed_bytes);
+    return layout_keeps_machines_apart(s->l, g, disk, replaced) && d->n_groups < PLANNER_GROUPS_PER_DISK_MAX &&
+           takes_bytes(s, d, needed_bytes);
 }
 
 /* A disk of both groups needs the room too, because it holds the shard twice until the move ends. */
 static bool may_receive(const struct search *s, const struct layout_group *to, unsigned copies, uint64_t needed_bytes)
 {
-    if (!to->takes_shards || !to->is_measured || to->n < MAX(copies, s->l->copies))
-        return false;
-    for (unsigned i = 0; i < to->n; i++) {
-        const struct layout_disk *d = &s->l->disks[to->disks[i]];
-        for (unsigned k = 0; k < i; k++)
-            if (s->l->disks[to->disks[k]].machine == d->machine && !MUTANT(growth_doubles_machine))
-                return false;
-        if (!takes_bytes(s, d, needed_bytes))
+    for (unsigned i = 0; i < to->n; i++)
+        if (!takes_bytes(s, &s->l->disks[to->disks[i]], needed_bytes))
             return false;
-    }
-    return true;
+    return layout_group_may_receive(s->l, to, copies);
 }
 
-/* The room that the disk lacks for `needed_bytes`, once deleted data has freed its space. */
-static uint64_t shortfall(const struct layout_disk *d, uint64_t needed_bytes)
-{
-    uint64_t wanted = d->used_bytes + needed_bytes;
-    return wanted - MIN(wanted, d->limit_bytes);
-}
-
-/* True if the search may take data from the group: a drain from a group with a draining disk, balancing from
- * the others. */
+/* True if balancing may take data from the group. */
 static bool is_source(const struct search *s, const struct layout_group *g)
 {
-    bool drains = false;
-    for (unsigned i = 0; i < g->n; i++)
-        drains |= layout_disk_drains(&s->l->disks[g->disks[i]]);
-    return g->is_measured && !g->is_busy && drains == (s->reason == REASON_DRAIN);
+    return g->is_measured && !g->is_busy && layout_draining_disk(s->l, g) == LAYOUT_NO_DISK;
 }
 
 /* ---- steps that copy data ---- */
@@ -149,8 +121,7 @@ static void try_replacing(struct search *s, const struct layout_group *g, unsign
         if (!may_join(s, g, disk, replaced, disk_copy_bytes(g->bytes)))
             continue;
         double rank = rank_of(s, g, relief(old, g->bytes) - cost(d, g->bytes), (double)g->bytes);
-        if (is_best(s, rank) &&
-            (s->reason == REASON_DRAIN || crowding_gain_of_replacement(s->l, g, replaced, disk) >= 0)) {
+        if (is_best(s, rank) && crowding_gain_of_replacement(s->l, g, replaced, disk) >= 0) {
             s->best = replacement(s, g, replaced, disk);
             s->best_rank = rank;
         }
@@ -161,8 +132,7 @@ static void try_members(struct search *s)
 {
     ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
         for (unsigned i = 0; i < g->n && is_source(s, g); i++)
-            if (s->reason == REASON_DRAIN ? layout_disk_drains(&s->l->disks[g->disks[i]])
-                                          : g->takes_shards && g->n_shards > g->n_empty)
+            if (g->takes_shards && g->n_shards > g->n_empty)
                 try_replacing(s, g, g->disks[i]);
 }
 
@@ -175,8 +145,8 @@ static double cost_after_move(const struct layout *l, const struct layout_group 
 static double gain_of_move(const struct layout *l, const struct layout_group *from, const struct layout_group *to,
                            uint64_t bytes)
 {
-    unsigned missing_copies = l->copies - MIN(l->copies, from->n); /* Each counts like a copy on a leaving disk. */
-    double gain = missing_copies * PRICE_LEAVING * (double)bytes;
+    unsigned missing_copies = l->copies - MIN(l->copies, from->n);
+    double gain = missing_copies * PRICE_OF_MISSING_COPY * (double)bytes;
     for (unsigned i = 0; i < from->n; i++)
         gain += relief(&l->disks[from->disks[i]], bytes);
     for (unsigned i = 0; i < to->n; i++)
@@ -190,25 +160,17 @@ static bool choose_founders(const struct search *s, struct layout_group *g, cons
 {
     const uint64_t needed_bytes = disk_move_bytes(bytes) + LAYOUT_GROUP_BYTES;
     while (g->n < s->l->copies) {
-        unsigned best = NO_DISK;
+        unsigned best = LAYOUT_NO_DISK;
         for (unsigned disk = 0; disk < s->l->n_disks; disk++)
-            if (may_join(s, g, disk, NO_DISK, needed_bytes) &&
-                (best == NO_DISK ||
+            if (may_join(s, g, disk, LAYOUT_NO_DISK, needed_bytes) &&
+                (best == LAYOUT_NO_DISK ||
                  cost_after_move(s->l, from, disk, bytes) < cost_after_move(s->l, from, best, bytes)))
                 best = disk;
-        if (best == NO_DISK)
+        if (best == LAYOUT_NO_DISK)
             return false;
         g->disks[g->n++] = best;
     }
     return s->l->n_groups && s->l->n_groups < GROUPS_MAX && g->n >= from->n;
-}
-
-static struct growth_step founding(const struct search *s, const struct layout_group *g)
-{
-    struct growth_step step = {STEP_FOUND, s->reason, layout_next_gid(s->l), .n_nodes = (uint8_t)g->n};
-    for (unsigned i = 0; i < g->n; i++)
-        step.nodes[i] = s->l->disks[g->disks[i]].node;
-    return step;
 }
 
 /* True if the move is the best step so far. This function then stores the rank, and the caller stores the step.
@@ -218,7 +180,7 @@ static bool move_improves(struct search *s, const struct layout_shard *shard, co
 {
     const struct layout_group *from = &s->l->groups[shard->group];
     double rank = rank_of(s, from, gain_of_move(s->l, from, to, shard->bytes), weight * to->n * (double)shard->bytes);
-    bool restores_copies = s->reason == REASON_DRAIN || from->n < s->l->copies;
+    bool restores_copies = from->n < s->l->copies;
     if (!is_best(s, rank) || (!restores_copies && crowding_gain_of_move(s->l, shard, to) < 0))
         return false;
     s->best_rank = rank;
@@ -236,14 +198,8 @@ static void try_moving(struct search *s, const struct layout_shard *shard)
         if (to != from && !to->is_busy && may_receive(s, to, from->n, disk_move_bytes(bytes)) &&
             move_improves(s, shard, to, WEIGHT_OF_MOVE))
             s->best = (struct growth_step){STEP_MOVE, s->reason, to->gid, .n_shards = 1, .shards = {shard->number}};
-    if (s->reason == REASON_DRAIN && s->best.kind)
-        return;
-    /* A drain keeps the shard on its other disks, because the free disks are needed for the drained copies. */
-    for (unsigned i = 0; s->reason == REASON_DRAIN && i < from->n; i++)
-        if (may_join(s, &founded, from->disks[i], NO_DISK, disk_move_bytes(bytes) + LAYOUT_GROUP_BYTES))
-            founded.disks[founded.n++] = from->disks[i];
     if (choose_founders(s, &founded, from, bytes) && move_improves(s, shard, &founded, WEIGHT_OF_FOUNDING)) {
-        s->best = founding(s, &founded);
+        s->best = layout_founding(s->l, &founded, s->reason);
         s->best.shards[s->best.n_shards++] = shard->number;
     }
 }
@@ -336,81 +292,6 @@ static struct growth_step balance_data(const struct layout *l)
     return s.best;
 }
 
-/* ---- drains ---- */
-
-/* The least room that `disk` lacks for a draining member. UINT64_MAX: it may replace none. */
-static uint64_t least_shortfall(const struct search *s, unsigned disk)
-{
-    const struct layout_disk *d = &s->l->disks[disk];
-    uint64_t least = UINT64_MAX;
-    ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
-        for (unsigned i = 0; i < g->n; i++)
-            if (layout_disk_drains(&s->l->disks[g->disks[i]]) && is_source(s, g) &&
-                may_join(s, g, disk, g->disks[i], 0))
-                least = MIN(least, shortfall(d, disk_copy_bytes(g->bytes)));
-    return least;
-}
-
-/* Moves a member of a healthy group off a disk, if that makes room there for a draining member. */
-static void try_making_room(struct search *s)
-{
-    for (unsigned disk = 0; disk < s->l->n_disks; disk++) {
-        uint64_t missing = least_shortfall(s, disk);
-        if (!missing) { /* The room is there once deleted data has freed its space. */
-            s->best = no_step;
-            return;
-        }
-        ARRAY_FOR_EACH(const struct layout_group, g, s->l->groups, s->l->n_groups)
-            if (g->bytes >= missing && layout_group_has_disk(g, disk) && !g->is_busy && may_receive(s, g, 1, 0))
-                try_replacing(s, g, disk);
-    }
-}
-
-/* Shards move only until the rest of their group fits on one disk. */
-struct growth_step planner_drain(const struct layout *l)
-{
-    struct search s = {l, REASON_DRAIN};
-    try_members(&s);
-    for (unsigned i = 0; !s.best.kind && i < l->n_shards; i++)
-        try_moving(&s, &l->shards[i]);
-    if (!s.best.kind)
-        try_making_room(&s);
-    return s.best;
-}
-
-/* Places the member on the disk with the most room, and returns the room that this disk lacks; or UINT64_MAX. */
-static uint64_t force_member(struct layout *l, const struct layout_group *g, unsigned replaced)
-{
-    const struct search s = {l, REASON_DRAIN};
-    const struct layout_disk *best = NULL;
-    for (unsigned disk = 0; disk < l->n_disks; disk++)
-        if (may_join(&s, g, disk, replaced, 0) &&
-            (!best || layout_room_bytes(&l->disks[disk]) > layout_room_bytes(best)))
-            best = &l->disks[disk];
-    if (!best)
-        return UINT64_MAX;
-    uint64_t missing = shortfall(best, disk_copy_bytes(g->bytes));
-    l->disks[best - l->disks].limit_bytes += missing;
-    layout_apply(l, &(struct growth_step){STEP_REPLACE, .gid = g->gid, .nodes = {l->disks[replaced].node, best->node}});
-    return missing;
-}
-
-/* A group with more members than copies loses its draining member without a step. */
-uint64_t planner_try_drains(struct layout *l)
-{
-    uint64_t sum = 0;
-    for (struct growth_step step; (step = planner_drain(l)).kind;)
-        layout_apply(l, &step);
-    ARRAY_FOR_EACH(const struct layout_group, g, l->groups, l->n_groups)
-        for (unsigned i = 0; i < g->n && (!l->copies || g->n <= l->copies); i++) {
-            uint64_t missing = layout_disk_drains(&l->disks[g->disks[i]]) ? force_member(l, g, g->disks[i]) : 0;
-            if (missing == UINT64_MAX)
-                return missing;
-            sum += missing;
-        }
-    return sum;
-}
-
 /* ---- the number of groups ---- */
 
 struct growth_step planner_new_machine(const struct layout *l)
@@ -420,7 +301,7 @@ struct growth_step planner_new_machine(const struct layout *l)
         struct layout_group g = {.n = 1, .disks = {disk}};
         if (!l->disks[disk].n_groups && takes_bytes(&s, &l->disks[disk], disk_move_bytes(STEP_COST_BYTES)) &&
             choose_founders(&s, &g, &(struct layout_group){0}, LAYOUT_GROUP_BYTES))
-            return founding(&s, &g);
+            return layout_founding(l, &g, s.reason);
     }
     return no_step;
 }
@@ -528,8 +409,8 @@ struct blockage planner_blockage(const struct layout *l)
     }
     for (unsigned disk = 0; s.best.kind && disk < l->n_disks; disk++) {
         const struct layout_disk *d = &l->disks[disk];
-        if (receives(l, &s.best, disk) && shortfall(d, needed_bytes) > worst.missing_bytes)
-            worst = (struct blockage){d->node, shortfall(d, needed_bytes)};
+        if (receives(l, &s.best, disk) && layout_shortfall(d, needed_bytes) > worst.missing_bytes)
+            worst = (struct blockage){d->node, layout_shortfall(d, needed_bytes)};
     }
     return worst.node && !balance_data(l).kind ? worst : (struct blockage){0};
 }

@@ -45,7 +45,7 @@ static bool fills_a_disk(const struct fleet *f, const struct growth_step *s, con
         const struct plan_node *n = fleet_report(f, m->node);
         bool receives = s->kind == STEP_REPLACE ? m->node == s->nodes[1] : s->n_shards > 0;
         if (n && n->report.disk_total && receives &&
-            n->report.disk_free < disk_mark_bytes(n->report.disk_total, MARK_STEP))
+            n->report.disk_free < disk_mark_bytes(n->report.disk_total, growth_step_mark(f, s, m->node)))
             return true;
     }
     return false;

@@ -233,7 +233,10 @@ static const char *state_word(const struct fleet *f, uint64_t node)
 static void print_added_room(const struct fleet *f, const struct layout *l, uint64_t node, struct outlook *o,
                              struct buf *out)
 {
+    const struct plan_node *n = fleet_report(f, node);
     uint64_t bytes;
+    if (n && !n->report.disk_total) /* The node has not measured its disk yet. `connect` waits for the figures. */
+        return;
     const char *none = growth_added_bytes(f, l, node, &bytes);
     buf_printf(out, " adds_bytes=%lu", bytes);
     if (none)

@@ -36,14 +36,24 @@ static void check_whole(struct sim *s, const struct ctrl_view *v)
                 sim_fail(s, "growth: data is balanced while %s is missing in group %lu", m->addr, g->gid);
 }
 
-static void check_room(struct sim *s, const struct ctrl_view *v, uint64_t node, uint64_t incoming_bytes)
+/* A disk that holds a shard twice for a drain may fill until just before writes are refused (P136). */
+static enum disk_mark lowest_mark(const struct ctrl_view *v, const struct growth_step *step, uint64_t node)
+{
+    const struct ctrl_group *from = step->n_shards ? ctrl_view_group(v, v->shards[step->shards[0]].holder) : NULL;
+    bool holds_twice = from && ctrl_member_on_node(from->members, from->n, node);
+    return step->reason == REASON_DRAIN && holds_twice ? MARK_LOW_WATER : MARK_STEP;
+}
+
+static void check_room(struct sim *s, const struct ctrl_view *v, const struct growth_step *step, uint64_t node,
+                       uint64_t incoming_bytes)
 {
     const struct sim_machine *m = machine_of(s, node);
     const struct growth_disk *d = &s->growth->disks[m->index];
     uint64_t used_bytes = machine_weight(s, v, m->index);
     if (s->now_us > d->foreign_since_us + REPORTED_US)
         used_bytes += d->foreign_bytes;
-    if (incoming_bytes && used_bytes + incoming_bytes + disk_mark_bytes(d->total_bytes, MARK_STEP) > d->total_bytes)
+    if (incoming_bytes &&
+        used_bytes + incoming_bytes + disk_mark_bytes(d->total_bytes, lowest_mark(v, step, node)) > d->total_bytes)
         sim_fail(s, "growth: a step copies %lu MiB to %s, which uses %lu of %lu MiB", incoming_bytes / MIB(1), m->addr,
                  used_bytes / MIB(1), d->total_bytes / MIB(1));
 }
@@ -63,18 +73,18 @@ static void check_destinations(struct sim *s, const struct ctrl_view *v, const s
         moved_bytes += v->shards[step->shards[i]].holder == step->gid ? 0 : s->growth->weights[step->shards[i]];
     switch (step->kind) {
     case STEP_REPLACE:
-        check_room(s, v, step->nodes[1], group_weight(s, v, step->gid));
+        check_room(s, v, step, step->nodes[1], group_weight(s, v, step->gid));
         ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
             if (m->node != step->nodes[0])
                 check_apart(s, step->nodes[1], m->node);
         break;
     case STEP_MOVE:
         ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
-            check_room(s, v, m->node, moved_bytes);
+            check_room(s, v, step, m->node, moved_bytes);
         break;
     case STEP_FOUND:
         for (unsigned i = 0; i < step->n_nodes; i++) {
-            check_room(s, v, step->nodes[i], moved_bytes);
+            check_room(s, v, step, step->nodes[i], moved_bytes);
             for (unsigned k = 0; k < i; k++)
                 check_apart(s, step->nodes[i], step->nodes[k]);
         }

@@ -191,6 +191,76 @@ static void healing_waits_for_room(struct sim *s)
     end(s);
 }
 
+/* Machines 3 to 5 form a second group, which gets the used shards from `first_shard` on. */
+static void begin_two_triples(struct sim *s, uint32_t first_shard)
+{
+    begin(s, 1);
+    for (unsigned i = 3; i < 6; i++)
+        add(s, i, 8000);
+    join_on(s, BED_FIRST_GROUP + 1, 3);
+    fleet_order(s, "grow on");
+    for (uint32_t shard = 0; shard < USED_SHARDS; shard++) /* This pauses the balancing. */
+        move(s, shard, BED_FIRST_GROUP + (shard >= first_shard));
+    settled(s);
+}
+
+/* Returns the machine whose loss the cluster could heal, according to the status; or n_machines. */
+static unsigned promised_loss(struct sim *s)
+{
+    static const char promise[] = "could heal after the loss of its largest machine, ";
+    unsigned i = 0;
+    pass(s, REPORTED_US / 1000);
+    if (!text_has(s, CTRL_READ_STATUS, promise))
+        return s->n_machines;
+    const char *addr = strstr(buf_string(&s->bed->text), promise) + strlen(promise);
+    while (i < s->n_machines && strncmp(addr, s->machines[i].addr, strcspn(addr, "\n")) != 0)
+        i++;
+    return i;
+}
+
+/* The data shrinks until the status first gives the promise, so the copies only just fit. */
+static void keeps_the_promise(struct sim *s)
+{
+    unsigned dead = 0;
+    while (!s->failed && (dead = promised_loss(s)) == s->n_machines) {
+        expect(s, weight_on(s, 0) + weight_on(s, 3) > MIB(8000), "disks that are half full can heal");
+        for (uint32_t shard = 0; shard < USED_SHARDS; shard++)
+            s->growth->weights[shard] -= s->growth->weights[shard] / 25;
+    }
+    if (s->failed)
+        return;
+    fleet_order(s, "heal 5s");
+    fleet_unplug(s, dead);
+    drains(s, dead);
+    await_words(s, "may_fail 1");
+    end(s);
+}
+
+static void can_heal_is_a_promise(struct sim *s)
+{
+    begin_two_triples(s, USED_SHARDS / 2);
+    for (uint32_t shard = 0; shard < USED_SHARDS; shard += 2) {
+        s->growth->weights[shard] = MIB(300 + draw(s, 1400));
+        s->growth->weights[shard + 1] = MIB(3300) - s->growth->weights[shard];
+    }
+    for (unsigned unequal = draw(s, 2) ? 6 : 0; unequal-- > 0;)
+        s->growth->disks[unequal].total_bytes += MIB(draw(s, 3000));
+    keeps_the_promise(s);
+}
+
+/* Release 0.14.0 left this layout: the second group's disks have no room for the last shard of the first group. */
+static void full_disks_make_room(struct sim *s)
+{
+    begin_two_triples(s, 1);
+    weigh(s, 930 + draw(s, 30));
+    pass(s, REPORTED_US / 1000);
+    fleet_order(s, "heal 5s");
+    fleet_unplug(s, 0);
+    drains(s, 0);
+    await_words(s, "may_fail 1");
+    end(s);
+}
+
 static void nodes_share_a_machine(struct sim *s)
 {
     begin(s, 800);
@@ -339,6 +409,8 @@ static void restarts_move_nothing(struct sim *s)
 
 #define GROWS .grows = true, .extra_s = 1000
 const struct scenario scenarios_growth[] = {
+    {"GH1", "a cluster heals if its status says that it could", 6, 20000, can_heal_is_a_promise, GROWS},
+    {"GH2", "full disks make room for healing", 6, 20000, full_disks_make_room, GROWS},
     {"GR1", "three machines become six, and three with one group", 6, 20000, grows_and_shrinks, GROWS},
     {"GR2", "healing and removal need no spare", 5, 20000, heals_without_a_spare, GROWS},
     {"GR3", "healing waits for room", 5, 20000, healing_waits_for_room, GROWS},

@@ -26,8 +26,14 @@ static void connect_disk(uint64_t size_bytes, unsigned machine)
 {
     unsigned at = t.l.n_disks;
     t.l.disks = array_insert(t.l.disks, &t.l.n_disks, sizeof(*t.l.disks), at);
-    t.l.disks[at] = (struct layout_disk){
-        at + 1, machine, USE_ALL, true, .size_bytes = size_bytes, size_bytes / 20 * 19, .free_bytes = UINT64_MAX};
+    t.l.disks[at] = (struct layout_disk){at + 1,
+                                         machine,
+                                         USE_ALL,
+                                         true,
+                                         .size_bytes = size_bytes,
+                                         size_bytes / 20 * 19,
+                                         .free_bytes = UINT64_MAX,
+                                         .writable_bytes = UINT64_MAX};
 }
 
 static void connect_machine(uint64_t size_bytes) { connect_disk(size_bytes, t.l.n_disks); }
@@ -66,9 +72,12 @@ static void fill_shards(unsigned count, uint64_t bytes)
 
 /* ---- steps, each with its checks ---- */
 
-static void receive(const struct layout_disk *d, uint64_t bytes)
+/* `drained` is the group from which a drain moves a shard, or NULL. Its disks may use their reserve (P136). */
+static void receive(const struct layout_disk *d, uint64_t bytes, const struct layout_group *drained)
 {
-    assert_true(d->used_bytes + bytes <= d->limit_bytes && d->is_healthy && !layout_disk_drains(d));
+    bool has_reserve = drained && layout_group_has_disk(drained, (unsigned)(d - t.l.disks));
+    assert_true(d->used_bytes + bytes <= (has_reserve ? d->size_bytes : d->limit_bytes) && d->is_healthy &&
+                !layout_disk_drains(d));
     t.copied_bytes += bytes;
 }
 
@@ -78,13 +87,17 @@ static void check_room(const struct growth_step *step)
     ARRAY_FOR_EACH(const struct layout_shard, s, t.l.shards, t.l.n_shards)
         for (unsigned i = 0; i < step->n_shards; i++)
             bytes += s->number == step->shards[i] ? s->bytes : 0;
+    const struct layout_group *drained = NULL;
+    ARRAY_FOR_EACH(const struct layout_shard, s, t.l.shards, t.l.n_shards)
+        if (step->reason == REASON_DRAIN && s->number == step->shards[0])
+            drained = &t.l.groups[s->group];
     for (unsigned i = 0; step->kind == STEP_FOUND && i < step->n_nodes; i++)
-        receive(layout_disk(&t.l, step->nodes[i]), bytes);
+        receive(layout_disk(&t.l, step->nodes[i]), bytes, drained);
     ARRAY_FOR_EACH(const struct layout_group, g, t.l.groups, t.l.n_groups) {
         if (g->gid == step->gid && step->kind == STEP_REPLACE)
-            receive(layout_disk(&t.l, step->nodes[1]), g->bytes);
+            receive(layout_disk(&t.l, step->nodes[1]), g->bytes, NULL);
         for (unsigned i = 0; g->gid == step->gid && step->kind == STEP_MOVE && i < g->n; i++)
-            receive(&t.l.disks[g->disks[i]], bytes);
+            receive(&t.l.disks[g->disks[i]], bytes, drained);
         assert_false(g->gid == step->gid && step->kind == STEP_RETIRE && g->n_shards);
     }
 }
@@ -247,7 +260,7 @@ static void the_median_fleet_uses_85_percent_and_copies_at_most_twice_the_least(
 static void thirty_machines_add_room(void **state) { check_fleets(3, 30, 1, 0.85); }
 static void five_copies_grow_too(void **state) { check_fleets(5, 8, 11, 0.85); }
 
-static void nine_of_ten_fleets_with_enough_bytes_heal_without_a_spare(void **state)
+static void grown_fleets_with_enough_bytes_heal_without_a_spare(void **state)
 {
     unsigned possible = 0, healed = 0;
     for (unsigned seed = 0; seed < 90; seed++) {
@@ -264,7 +277,7 @@ static void nine_of_ten_fleets_with_enough_bytes_heal_without_a_spare(void **sta
         healed += planner_try_drains(&t.l) == 0;
     }
     printf("%u of %u fleets heal\n", healed, possible);
-    assert_true(possible > 50 && 10 * healed >= 9 * possible);
+    assert_true(possible > 50 && healed == possible);
 }
 
 /* The largest size of a directory on the three largest disks, if the other data could be cut anywhere. */
@@ -515,7 +528,7 @@ int main(void)
         TEST(the_median_fleet_uses_85_percent_and_copies_at_most_twice_the_least),
         TEST(thirty_machines_add_room),
         TEST(five_copies_grow_too),
-        TEST(nine_of_ten_fleets_with_enough_bytes_heal_without_a_spare),
+        TEST(grown_fleets_with_enough_bytes_heal_without_a_spare),
         TEST(a_directory_that_grows_gets_the_largest_disks),
         TEST(a_fleet_shrinks_back_to_one_group),
         TEST(three_machines_keep_one_group),

@@ -149,6 +149,18 @@ static void P126_a_copy_fits_for_healing_exactly_if_it_fits_for_the_planner(void
     }
 }
 
+static void a_disk_that_is_not_measured_yet_has_no_figures(void **state)
+{
+    for (f.fourth_disk_gib = 0; f.fourth_disk_gib <= 1; f.fourth_disk_gib++) {
+        expect(true, "growth");
+        buf_clear(&f.text);
+        const struct fleet fleet = fleet_of(ctrl_view(f.w.c), f.plan, f.now_us);
+        machines_print(&fleet, ctrl_inventory(f.w.c), &f.text);
+        const char *line = strstr(buf_string(&f.text), "machine h4:1");
+        assert_int_equal(strstr(line, " adds_") != NULL, f.fourth_disk_gib);
+    }
+}
+
 static void disks_without_room_for_a_second_copy_are_named(void **state)
 {
     for (unsigned i = 0; i < SHARDS; i++)
@@ -198,6 +210,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_running_machine_that_cannot_drain_has_the_missing_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(P126_a_copy_fits_for_healing_exactly_if_it_fits_for_the_planner, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_disk_that_is_not_measured_yet_has_no_figures, setup, teardown),
         cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
         cmocka_unit_test_setup_teardown(the_copy_of_a_new_member_is_missing_until_it_arrives, setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_joins_for_balancing_needs_no_attention, setup, teardown),
