@@ -417,13 +417,15 @@ void gc_find_due(struct kv *k, uint32_t shard, struct scan *s) { find_due_from(k
 /* ---- beforehand ---- */
 
 /* Rows that are read before they go. To look for each of them first would take as long as to collect them: they are named. */
-static void probe_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
+static void probe_rows(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
 {
     struct rowkey from = row_generation(shard, i->generation), to = rowkey_end(from);
     if (i->kind == QUEUE_CHUNK || i->kind == QUEUE_CUT)
         from = row_data(shard, i->generation, i->chunk, i->revision - 1);
     if (i->kind == QUEUE_CHUNK)
         to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
+    if (i->kind == QUEUE_CUT && value.len >= sizeof(uint32_t))
+        to = row_data(shard, i->generation, le_read(value.data, sizeof(uint32_t)), UINT64_MAX);
     k->rows.missed = true;
     cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX, .unresolved = true});
 }
@@ -467,19 +469,19 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     case QUEUE_SHARED: /* mostly others still share its rows, and none goes: they are read beforehand only if a snapshot held them */
         row_get(k, row_shared(shard, i->generation));
         if (values && value.len && !goes_unread(k, i))
-            probe_rows(k, shard, i);
+            probe_rows(k, shard, i, value);
         break;
     case QUEUE_UPLOAD:
         row_get(k, row_upload(shard, i->generation));
         /* fall through */
     case QUEUE_GENERATION:
         if (values && !goes_unread(k, i))
-            probe_rows(k, shard, i);
+            probe_rows(k, shard, i, value);
         break;
     case QUEUE_CHUNK:
     case QUEUE_CUT:
         if (values)
-            probe_rows(k, shard, i);
+            probe_rows(k, shard, i, value);
         break;
     case QUEUE_SESSION:
         row_get(k, row_session(shard, i->generation));

@@ -600,6 +600,36 @@ static void a_small_write_reads_no_chunk_even_after_a_restart(void **state)
     rig_free(r);
 }
 
+/* Each truncation cuts some nodes of the map. The later nodes, with all their versions, are none of its rows. */
+static void P140_the_prefetch_after_truncations_reads_about_as_much_as_the_collection(void **state)
+{
+    struct rig *r = watch(rig_new(1));
+    uint64_t prefetched = 0, collected = 0;
+    struct prng p;
+    prng_init(&p, 1);
+    assert_int_equal(put(r, "f", ""), RGKV_OK);
+    for (unsigned i = 0; i < 1000; i++) {
+        write_at(r, "f", prng_below(&p, GIB / 4), bytes_of(noise, 512));
+        assert_int_equal(resize(r, "f", prng_below(&p, GIB / 4)), RGKV_OK);
+    }
+    for (r->time_us += 2 * OLD_VERSION_TTL_US; kv_clock_due(r->kv, r->time_us, 0);) {
+        struct kv_command clock = {.kind = KV_CLOCK, .time_us = r->time_us};
+        struct buf misses = {0};
+        rig_save(r);
+        bytes_read = 0;
+        if (!kv_is_cached(r->kv, &clock, 0, &misses))
+            kv_prefetch(r->table, buf_bytes(&misses));
+        prefetched += bytes_read;
+        bytes_read = 0;
+        assert_int_equal(rig_apply(r, &clock), RGKV_OK);
+        collected += bytes_read;
+        buf_release(&misses);
+        buf_release(&probed);
+    }
+    assert_in_range(prefetched, collected / 2, 3 * collected);
+    rig_free(r);
+}
+
 static void small_writes_between_clones_stay_readable(void **state)
 {
     struct rig *r = rig_new_first(1);
@@ -685,6 +715,7 @@ int main(void)
         cmocka_unit_test(a_reservation_writes_a_few_rows_however_holes_and_data_alternate),
         cmocka_unit_test(a_hole_is_collected_unread_and_later_writes_stay),
         cmocka_unit_test(a_small_write_reads_no_chunk_even_after_a_restart),
+        cmocka_unit_test(P140_the_prefetch_after_truncations_reads_about_as_much_as_the_collection),
         cmocka_unit_test(small_writes_between_clones_stay_readable),
         cmocka_unit_test(an_old_client_gets_no_holes_and_no_large_writes),
         cmocka_unit_test(a_cut_from_before_the_switch_keeps_the_new_holes),
