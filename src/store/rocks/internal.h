@@ -33,6 +33,9 @@ struct table_rocks_levels {
     unsigned halvings; /* Of the size of level 1 in the table's options. */
     uint64_t reopens;  /* The table's count of reopenings at the last write. */
     uint64_t bulk_bytes; /* How far the recent writes of extents outweigh those of other rows. */
+    uint64_t row_bytes;  /* Of the other rows that were written since the last requested flush. */
+    uint64_t cap_bytes;  /* The limit of level 1 while flushes are tiny, or 0. */
+    bool moves_whole_files; /* The table's options let files from before the cap move down unchanged. */
     bool defers;       /* The table's options defer the compaction of level 0. */
 };
 
@@ -137,6 +140,9 @@ uint64_t table_rocks_levels_follow(struct table_rocks *t);
 MUST_USE bool table_rocks_levels_admit(struct table_rocks *t);
 /* Takes account of a written batch. The caller holds `writing`. */
 void table_rocks_levels_count(struct table_rocks *t, const struct table_change *changes, size_t n);
+/* These two set or lift the cap of level 1, which table_rocks_levels_follow() applies. The caller holds `writing`. */
+void table_rocks_levels_before_flush(struct table_rocks *t);
+void table_rocks_levels_before_trim(struct table_rocks *t);
 /* Sets whether level 0 collects more files before its compaction. The caller holds no lock. */
 void table_rocks_levels_defer(struct table_rocks *t, bool defers);
 

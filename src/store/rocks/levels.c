@@ -8,7 +8,10 @@
  * bound may never fit its compaction. So the sizes are also adapted after each opening, and before each trim.
  *
  * When nearly all written data goes to extents (P113), a flush holds little more than references, but its compaction
- * still rewrites level 1. So level 1 is then made smaller too, which makes those rewrites cheaper. */
+ * still rewrites level 1. So level 1 is then made smaller too, which makes those rewrites cheaper.
+ *
+ * Each deletion of extents needs a flush, so a table may also get a tiny flush every few seconds. Level 1 is then
+ * *capped* at ten times the size of a full level 0 (P140). The rows that nobody changes move down once, and stay. */
 #include "store/rocks/internal.h"
 
 #include <libgen.h>
@@ -30,6 +33,10 @@
 #define BULK_STEP_BYTES (1ull << 30) /* So many bytes in extents halve level 1, … */
 #define BULK_HALVINGS_MAX 4u
 #define BULK_ROW_WEIGHT 16u /* … and a byte in another row undoes so many. */
+/* RocksDB moves a file down without rewriting it only if the file is within the bound of a compaction. */
+#define WHOLE_FILE_BYTES (64u << 20)
+#define LEVEL_RATIO 10u
+#define FIRST_FILES_SAMPLE 8u /* So many files of level 0 show the usual size of a flush. */
 
 static uint64_t file_bytes(uint64_t level_bytes) { return MIN(FILE_BYTES, level_bytes / 4); }
 static uint64_t compaction_bytes(uint64_t level_bytes) { return MIN(COMPACTION_BYTES, 3 * level_bytes); }
@@ -54,20 +61,23 @@ static uint64_t level_bytes(const struct table_rocks *t, unsigned halvings)
 }
 
 /* A failure changes nothing, and the next write tries again. */
-static void resize(struct table_rocks *t, unsigned halvings)
+static void resize(struct table_rocks *t, unsigned halvings, bool moves_whole_files)
 {
     static const char *const names[] = {"max_bytes_for_level_base", "target_file_size_base", "max_compaction_bytes",
                                         "max_bytes_for_level_multiplier_additional"};
     uint64_t bytes = level_bytes(t, halvings);
+    uint64_t bytes_max = MAX(compaction_bytes(bytes), moves_whole_files ? WHOLE_FILE_BYTES : 0);
     char values[ARRAY_LEN(names)][32], *text = NULL;
     snprintf(values[0], sizeof(values[0]), "%llu", (unsigned long long)bytes);
     snprintf(values[1], sizeof(values[1]), "%llu", (unsigned long long)file_bytes(bytes));
-    snprintf(values[2], sizeof(values[2]), "%llu", (unsigned long long)compaction_bytes(bytes));
+    snprintf(values[2], sizeof(values[2]), "%llu", (unsigned long long)bytes_max);
     snprintf(values[3], sizeof(values[3]), "1:%u:1:1:1:1:1", 1u << halvings);
     const char *texts[] = {values[0], values[1], values[2], values[3]};
     rocksdb_set_options(t->db, ARRAY_LEN(names), names, texts, &text);
-    if (!table_rocks_failed(text, NULL))
-        t->levels.halvings = halvings;
+    if (table_rocks_failed(text, NULL))
+        return;
+    t->levels.halvings = halvings;
+    t->levels.moves_whole_files = moves_whole_files;
 }
 
 void table_rocks_levels_count(struct table_rocks *t, const struct table_change *changes, size_t n)
@@ -79,9 +89,12 @@ void table_rocks_levels_count(struct table_rocks *t, const struct table_change *
         if (extent_decode(changes[i].key, value, &e))
             bulk += e.len;
         else
-            other += BULK_ROW_WEIGHT * (changes[i].key.len + value.len);
+            other += changes[i].key.len + value.len;
     }
-    t->levels.bulk_bytes = MIN(bulk - MIN(bulk, other), BULK_HALVINGS_MAX * BULK_STEP_BYTES);
+    t->levels.bulk_bytes = MIN(bulk - MIN(bulk, BULK_ROW_WEIGHT * other), BULK_HALVINGS_MAX * BULK_STEP_BYTES);
+    t->levels.row_bytes += other;
+    if (t->levels.row_bytes > SMALL_LEVEL_BYTES)
+        t->levels.cap_bytes = 0;
 }
 
 /* Logs and compactions make the free space swing, so the levels grow again only when twice the need is free. */
@@ -91,16 +104,24 @@ static void follow(struct table_rocks *t, uint64_t free_bytes)
     unsigned halvings = t->levels.halvings, bulk_steps = (unsigned)(t->levels.bulk_bytes / BULK_STEP_BYTES);
     if (t->levels.bulk_bytes >= BULK_STEP_BYTES / 2)
         share = MIN(share, LEVEL_BYTES >> bulk_steps);
+    if (t->levels.cap_bytes)
+        share = MIN(share, t->levels.cap_bytes);
     while (halvings && level_bytes(t, halvings - 1) <= share / 2)
         halvings--;
     while (level_bytes(t, halvings) > MAX(share, SMALL_LEVEL_BYTES))
         halvings++;
-    if (halvings != t->levels.halvings)
-        resize(t, halvings);
+    const bool moves_whole_files = t->levels.cap_bytes && free_bytes >= SMALL_DISK_BYTES;
+    if (halvings != t->levels.halvings || moves_whole_files != t->levels.moves_whole_files)
+        resize(t, halvings, moves_whole_files);
 }
 
+struct upper_levels {
+    uint64_t first_files, first_bytes; /* Of level 0. */
+    uint64_t second_bytes;             /* Of level 1. */
+};
+
 /* The property has two lines of headings, and then a line for each level: its number, files and MiB. */
-static uint64_t upper_bytes(struct table_rocks *t)
+static struct upper_levels upper_levels(struct table_rocks *t)
 {
     char *text = rocksdb_property_value(t->db, "rocksdb.levelstats");
     char *next = text ? strrchr(text, '-') : NULL;
@@ -110,8 +131,31 @@ static uint64_t upper_bytes(struct table_rocks *t)
     for (size_t i = 0; next && i < ARRAY_LEN(numbers); i++)
         numbers[i] = strtoull(next, &next, 10);
     rocksdb_free(text);
-    return (numbers[2] + numbers[5]) << 20;
+    return (struct upper_levels){numbers[1], numbers[2] << 20, numbers[5] << 20};
 }
+
+static uint64_t upper_bytes(struct table_rocks *t)
+{
+    const struct upper_levels u = upper_levels(t);
+    return u.first_bytes + u.second_bytes;
+}
+
+/* A level 1 that is small anyway gets no cap, because a cap also makes new files smaller. */
+void table_rocks_levels_before_flush(struct table_rocks *t)
+{
+    struct table_rocks_levels *l = &t->levels;
+    const struct upper_levels u = upper_levels(t);
+    const uint64_t full_bytes = u.first_bytes * FIRST_FILES_TOGETHER / MIN(MAX(u.first_files, 1), FIRST_FILES_TOGETHER);
+    const uint64_t cap_bytes = MAX(LEVEL_RATIO * full_bytes, SMALL_LEVEL_BYTES);
+    if (u.first_files >= FIRST_FILES_SAMPLE && l->row_bytes <= SMALL_LEVEL_BYTES && u.second_bytes > cap_bytes)
+        l->cap_bytes = cap_bytes;
+    else if (l->cap_bytes)
+        l->cap_bytes = MAX(l->cap_bytes, LEVEL_RATIO * u.first_bytes);
+    l->row_bytes = 0;
+}
+
+/* With the cap, a trim would cut all its data into tiny files. */
+void table_rocks_levels_before_trim(struct table_rocks *t) { t->levels.cap_bytes = 0; }
 
 uint64_t table_rocks_levels_follow(struct table_rocks *t)
 {

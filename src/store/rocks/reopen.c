@@ -100,7 +100,7 @@ enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *setti
     if (!err) {
         table_rocks_remove_leftovers(t);
         t->levels.halvings = 0;
-        t->levels.defers = false;
+        t->levels.defers = t->levels.moves_whole_files = false;
         table_rocks_levels_follow(t);
     } else if (why) {
         buf_printf(why, "%s", buf_string(&message));

@@ -383,6 +383,10 @@ static enum rgkv_err job_begin(struct table_rocks *t, bool compacts, struct long
         err = RGKV_DAMAGED;
     *ret_j = (struct long_job){.reopens = t->reopens, .written = t->unflushed.written};
     if (!err) {
+        if (compacts)
+            table_rocks_levels_before_trim(t);
+        else
+            table_rocks_levels_before_flush(t);
         table_rocks_levels_follow(t);
         pthread_rwlock_rdlock(&t->in_use);
     }

@@ -2,6 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/prng.h"
 #include "rows/extent.h"
@@ -224,6 +225,65 @@ static void level_1_is_small_only_while_extents_are_nearly_all_that_is_written(v
     table_free(t);
 }
 
+/* ---- tiny flushes ---- */
+
+static uint64_t bytes_written(void)
+{
+    unsigned long long bytes = 0;
+    FILE *io = fopen("/proc/self/io", "r");
+    assert_non_null(io);
+    assert_int_equal(fscanf(io, "rchar: %*u wchar: %llu", &bytes), 1);
+    fclose(io);
+    return bytes;
+}
+
+/* Each flush spans all keys. Returns the bytes that the flushes and their compactions have written. */
+static uint64_t flush_often(struct table *t, unsigned flushes)
+{
+    const uint64_t before = bytes_written();
+    while (flushes--) {
+        add('a', 0, 0, 0, 8);
+        add('m', 0, 0, 0, 8);
+        write_batch(t);
+        assert_int_equal(table_rocks_flush(t), RGKV_OK);
+        while (table_rocks_property(table_rocks_of(t), "rocksdb.compaction-pending") ||
+               table_rocks_property(table_rocks_of(t), "rocksdb.num-running-compactions"))
+            usleep(1000);
+    }
+    return bytes_written() - before;
+}
+
+static bool has_files_on_level_0(struct table *t)
+{
+    char *files = rocksdb_property_value(table_rocks_of(t)->db, "rocksdb.num-files-at-level0");
+    bool has_files = strcmp(files, "0") != 0;
+    rocksdb_free(files);
+    return has_files;
+}
+
+static void write_small_files(struct table *t, unsigned directory, unsigned files)
+{
+    for (unsigned i = 0; i < files; i++) {
+        add('d', directory, i, 0, 16000);
+        if (i % 100 == 99)
+            write_batch(t);
+    }
+}
+
+static void P140_tiny_flushes_do_not_rewrite_the_rows_that_nobody_changes(void **state)
+{
+    struct table *t = table_named("clips");
+    const unsigned usual = halvings_of(t);
+    write_small_files(t, 0, 4000);
+    flush_often(t, usual ? 24 : 1); /* On a short disk the rows are rewritten once as they move down. */
+    while (has_files_on_level_0(t))
+        flush_often(t, 1);
+    assert_in_range(flush_often(t, 36), 1, 36u << 20); /* A flush frees at least 1 MiB. */
+    write_small_files(t, 1, 600);
+    assert_in_range(halvings_of(t), 0, usual + 1);
+    table_free(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +292,7 @@ int main(void)
         cmocka_unit_test(a_value_whose_pieces_end_inside_chunks_is_written_once),
         cmocka_unit_test(a_range_deletion_takes_a_row_behind_many_deleted_ones),
         cmocka_unit_test(level_1_is_small_only_while_extents_are_nearly_all_that_is_written),
+        cmocka_unit_test(P140_tiny_flushes_do_not_rewrite_the_rows_that_nobody_changes),
         cmocka_unit_test(a_lookup_reads_little_of_indexes_that_exceed_the_cache),
     };
     return cmocka_run_group_tests_name("table costs", tests, group_setup, group_teardown);
