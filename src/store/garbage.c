@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 #include "rows/rows.h"
+#include "store/overwrites.h"
 
 #define WORTH_PARTS 4u          /* One byte of garbage is worth rewriting so many, … */
 #define NEIGHBOUR_PARTS 8u      /* … or so many beside a chosen note, … */
@@ -209,36 +210,9 @@ struct noting {
     struct garbage *g;
     struct buf probe, to;
     uint64_t dead_bytes;
-    size_t fresh;           /* The note that was measured last, or SIZE_MAX. */
-    struct buf overwritten; /* The sorted keys of the chunks with overwrites, CHUNK_KEY_BYTES each. */
+    size_t fresh; /* The note that was measured last, or SIZE_MAX. */
+    struct overwrites overwrites;
 };
-
-static int by_chunk(const void *a, const void *b) { return memcmp(a, b, CHUNK_KEY_BYTES); }
-
-/* The collector deletes a QUEUE_CHUNK row together with the rows that a write to that chunk has hidden (kv/gc.c). */
-static void list_overwritten(struct noting *b, const struct bytes *keys, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        struct reader r = reader_of(keys[i]);
-        uint32_t shard = read_be16(&r);
-        struct queue_item item;
-        if (read_u8(&r) != ROW_QUEUE || !row_queue_item(keys[i], &item) || item.kind != QUEUE_CHUNK)
-            continue;
-        struct rowkey row = row_data(shard, item.generation, item.chunk, 0);
-        buf_put(&b->overwritten, bytes_first(rowkey_bytes(&row), CHUNK_KEY_BYTES));
-    }
-    if (b->overwritten.len)
-        qsort(b->overwritten.data, b->overwritten.len / CHUNK_KEY_BYTES, CHUNK_KEY_BYTES, by_chunk);
-}
-
-/* Each overwrite also leaves rows in the queue and in the history. */
-static bool is_of_overwrite(const struct noting *b, struct bytes key)
-{
-    if (!b->overwritten.len || key.len < CHUNK_KEY_BYTES)
-        return false;
-    return key.data[2] == ROW_QUEUE || key.data[2] == ROW_HISTORY ||
-           bsearch(key.data, b->overwritten.data, b->overwritten.len / CHUNK_KEY_BYTES, CHUNK_KEY_BYTES, by_chunk);
-}
 
 /* Most rows lie in a note already. They come in the order of their keys, so a batch measures that note once. */
 static void note_garbage(struct noting *b, struct bytes from, struct bytes to, struct garbage_note note)
@@ -291,10 +265,13 @@ static uint64_t measure_in_old_file(struct noting *b, struct bytes key)
         return bytes;
     buf_set(&b->probe, bytes_first(key, GENERATION_KEY_BYTES));
     buf_put_u8(&b->probe, 1);
-    buf_set(&b->to, bytes_first(key, GENERATION_KEY_BYTES));
-    step_over(&b->to);
-    buf_put_u8(&b->to, 0);
-    return MIN(measure(b->g, buf_bytes(&b->probe), buf_bytes(&b->to)), VALUE_CHUNK_BYTES);
+    bytes = measure_through(b, buf_bytes(&b->probe));
+    if (!bytes) { /* The value's map and row lists lie between these two keys, and must not count. */
+        b->probe.len--;
+        step_over(&b->probe);
+        bytes = measure_through(b, buf_bytes(&b->probe));
+    }
+    return MIN(bytes, VALUE_CHUNK_BYTES);
 }
 
 /* A block counts for the key of its last row. So a row among small ones has nothing or the whole block, which is right
@@ -306,7 +283,7 @@ static void note_row(struct noting *b, struct bytes key)
     if (!bytes && key.len == DATA_KEY_BYTES && key.data[2] == ROW_DATA)
         bytes = measure_in_old_file(b, key);
     struct garbage_note note = {.bytes = bytes, .dead_bytes = bytes * SAMPLE_ONE_IN};
-    note.deleted_bytes = is_of_overwrite(b, key) ? 0 : note.dead_bytes;
+    note.deleted_bytes = overwrites_explain(&b->overwrites, key) ? 0 : note.dead_bytes;
     note_garbage(b, key, buf_bytes(&b->to), note);
 }
 
@@ -324,7 +301,7 @@ static int by_key(const void *a, const void *b)
 uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes, size_t n)
 {
     struct bytes *keys = mem_alloc((n + 1) * sizeof(*keys));
-    struct noting b = {.g = g, .fresh = SIZE_MAX};
+    struct noting b = {.g = g, .fresh = SIZE_MAX, .overwrites = overwrites_of_batch(changes, n)};
     size_t n_keys = 0;
     for (const struct table_change *c = changes; c < changes + n; c++) {
         if (c->kind == TABLE_DELETE)
@@ -333,7 +310,6 @@ uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes
             note_range(&b, c->key, c->end);
     }
     qsort(keys, n_keys, sizeof(*keys), by_key);
-    list_overwritten(&b, keys, n_keys);
     for (size_t first = 0; first < n_keys; first += SAMPLE_ONE_IN) {
         size_t sample = first + prng_below(&g->prng, SAMPLE_ONE_IN);
         if (sample < n_keys)
@@ -341,7 +317,7 @@ uint64_t garbage_add_batch(struct garbage *g, const struct table_change *changes
     }
     buf_release(&b.probe);
     buf_release(&b.to);
-    buf_release(&b.overwritten);
+    overwrites_release(&b.overwrites);
     mem_free(keys);
     g->new_bytes += b.dead_bytes;
     return b.dead_bytes;

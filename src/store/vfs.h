@@ -33,6 +33,9 @@ struct vfs_ops {
     bool (*can_punch)(struct vfs_file *f); /* True if a hole in the file gives its blocks back. */
     /* Turns the range into a hole, which is durable after a sync. Without support for holes it does nothing. */
     enum rgkv_err (*punch)(struct vfs_file *f, uint64_t offset, uint64_t len);
+    /* True if the file's holes also become durable when any file that is created later in this file system is synced
+     * with its directory. */
+    bool (*orders_holes)(struct vfs_file *f);
     enum rgkv_err (*link)(struct vfs *v, const char *from, const char *to); /* A hard link. EXISTS. */
     enum rgkv_err (*rename)(struct vfs *v, const char *from, const char *to);
     enum rgkv_err (*unlink)(struct vfs *v, const char *path);

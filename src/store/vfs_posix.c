@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "store/disk_errors.h"
@@ -265,6 +266,33 @@ static enum rgkv_err posix_punch(struct vfs_file *f, uint64_t offset, uint64_t l
     return punch_hole(f->fd, offset, len) || errno == EOPNOTSUPP ? RGKV_OK : failed("punch a hole in", f->path);
 }
 
+/* The file `journal_task` holds a process id, or "<none>". False also if sysfs cannot be read. */
+static bool ext4_has_journal(dev_t device)
+{
+    char path[VFS_PATH_BYTES], target[VFS_PATH_BYTES] = "", first;
+    snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
+    const char *name = readlink(path, target, sizeof(target) - 1) > 0 ? strrchr(target, '/') : NULL;
+    if (!name)
+        return false;
+    snprintf(path, sizeof(path), "/sys/fs/ext4%.255s/journal_task", name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool has_journal = read(fd, &first, 1) == 1 && first != '<';
+    close(fd);
+    return has_journal;
+}
+
+/* ext4 and XFS commit all changes of metadata in order, through one journal. */
+static bool posix_orders_holes(struct vfs_file *f)
+{
+    struct statfs fs;
+    struct stat st;
+    if (fstatfs(f->fd, &fs) != 0 || fstat(f->fd, &st) != 0)
+        return false;
+    return fs.f_type == XFS_SUPER_MAGIC || (fs.f_type == EXT4_SUPER_MAGIC && ext4_has_journal(st.st_dev));
+}
+
 static enum rgkv_err posix_link(struct vfs *v, const char *from, const char *to)
 {
     return link(from, to) == 0 ? RGKV_OK : failed("link", from);
@@ -385,6 +413,7 @@ static const struct vfs_ops posix_ops = {
     .can_overwrite = posix_can_overwrite,
     .can_punch = posix_can_punch,
     .punch = posix_punch,
+    .orders_holes = posix_orders_holes,
     .link = posix_link,
     .rename = posix_rename,
     .unlink = posix_unlink,

@@ -62,7 +62,7 @@ struct vfs_mem {
     size_t n_locks;
     uint64_t torn_block_bytes;
     uint64_t capacity, epoch, halt_in, bytes_read;
-    bool halting, grows, writes_fail;
+    bool halting, grows, writes_fail, orders_holes;
     char error[256];
 };
 
@@ -585,6 +585,31 @@ static enum rgkv_err mem_punch(struct vfs_file *f, uint64_t offset, uint64_t len
     return err;
 }
 
+static bool mem_orders_holes(struct vfs_file *f) { return f->disk->orders_holes; }
+void vfs_mem_order_holes(struct vfs *v, bool orders) { mem(v)->orders_holes = orders; }
+
+/* The journal also has the length of the file, but none of its bytes. */
+static void inode_commit_holes(struct inode *i)
+{
+    const uint64_t len = i->data.len;
+    if (!i->hole_bytes)
+        return;
+    set_length(&i->durable, len);
+    set_length(&i->durable_holes, MAX(i->holes.len, i->durable_holes.len));
+    for (uint64_t at = 0; at < len; at += BLOCK) {
+        if (!is_hole(&i->holes, at / BLOCK))
+            continue;
+        memset(i->durable.data + at, 0, MIN(BLOCK, len - at));
+        i->durable_holes.data[at / BLOCK] = 1;
+    }
+}
+
+void vfs_mem_commit_holes(struct vfs *v)
+{
+    for (size_t at = 0; mem(v)->orders_holes && at < mem(v)->now.n; at++)
+        inode_commit_holes(mem(v)->now.entries[at].inode);
+}
+
 /* Names */
 
 static enum rgkv_err mem_link(struct vfs *v, const char *from, const char *to)
@@ -732,6 +757,7 @@ static const struct vfs_ops mem_ops = {
     .can_overwrite = mem_can_overwrite,
     .can_punch = mem_can_punch,
     .punch = mem_punch,
+    .orders_holes = mem_orders_holes,
     .link = mem_link,
     .rename = mem_rename,
     .unlink = mem_unlink,

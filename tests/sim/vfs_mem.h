@@ -36,6 +36,9 @@ enum vfs_mem_call {
 typedef void vfs_mem_hook(void *arg, enum vfs_mem_call call, const char *path);
 void vfs_mem_before_call(struct vfs *v, vfs_mem_hook *hook, void *arg);
 void vfs_mem_lack(struct vfs *v, enum vfs_mem_call call); /* The file system has no PUNCH, or no LINK. */
+void vfs_mem_order_holes(struct vfs *v, bool orders);     /* Sets the answer of orders_holes. False at first. */
+/* Stands for the sync of a new file, for a table in memory: if the disk orders holes, all holes become durable. */
+void vfs_mem_commit_holes(struct vfs *v);
 /* The nth call of this kind from now on (1 = the next) fails with `err`, once. A failing write writes its first half. */
 void vfs_mem_fail(struct vfs *v, enum vfs_mem_call call, unsigned nth, enum rgkv_err err);
 void vfs_mem_fail_writes(struct vfs *v, bool fail); /* Every write and sync of a file gives IO, also after a crash. */

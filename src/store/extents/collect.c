@@ -7,7 +7,7 @@
  *     CLOSED    Each own segment that is closed gets its first sweep (P130).
  *     DEAD      Segments are swept for their dead extents. If those are worth a flush, the phase runs again after it.
  *
- * The index records a sweep only when the sweep is durable, so a crash at any point just repeats work. A segment that
+ * The record of a sweep is never durable before the sweep, so a crash at any point just repeats work. A segment that
  * has left the log or is closed gets no new extents, so a sweep needs no lock. */
 #include "base/mutant.h"
 #include "store/extents/internal.h"
@@ -16,6 +16,7 @@
 #define STEP_STRIPES 64u
 #define PASS_RANGE_STEPS 64u /* So the space of a huge range returns in pieces of 4 GiB. */
 #define STEP_SEGMENTS 16u
+#define WAITING_MINIMUMS 512u /* So many times garbage_bytes_min get a flush, even if they come from overwrites. */
 
 /* ---- sweeps ---- */
 
@@ -39,6 +40,8 @@ static void sweeps_release(struct sweeps *s)
     }
 }
 
+/* The record of a sweep becomes durable only in a new file of the inner table. Where the sync of that file also commits
+ * all earlier holes, the segment needs no sync (P140). */
 static enum rgkv_err punch_gaps(const struct extent_table *t, struct vfs_file *f, const struct sweep *s)
 {
     const struct vfs_ops *ops = t->o.vfs->ops;
@@ -56,7 +59,7 @@ static enum rgkv_err punch_gaps(const struct extent_table *t, struct vfs_file *f
         err = ops->punch(f, from, to - from);
         has_punched = true;
     }
-    return err || !has_punched || MUTANT(extent_hole_unsynced) ? err : ops->sync(f);
+    return err || !has_punched || ops->orders_holes(f) || MUTANT(extent_hole_unsynced) ? err : ops->sync(f);
 }
 
 /* Truncates a segment before its link is removed, so that a mount's open descriptor pins no space and the log does not
@@ -151,12 +154,24 @@ enum rgkv_err extent_table_flush(struct table *table)
     return RGKV_OK;
 }
 
-/* Deleted files get a flush at once. Overwrites fill the log, which soon causes a flush anyway, and each further
- * flush would wear the disk (P110). */
-static bool flush_is_worth_it(const struct extent_collector *c, enum table_pressure pressure, uint64_t now_us)
+/* Deleted files get a flush at once. Overwrites and small writes fill the log, which soon causes a flush anyway, and
+ * each further flush would cost several syncs (P110). */
+static bool flush_is_worth_it(const struct extent_table *t, enum table_pressure pressure, uint64_t now_us)
 {
-    return pressure != TABLE_HAS_ROOM || c->pass.unflushed_bytes >= 2 * c->rewritten_bytes ||
-           now_us >= c->waiting_us + GARBAGE_OVERWRITES_QUIET_US;
+    const struct extent_collector *c = &t->collector;
+    if (pressure != TABLE_HAS_ROOM || now_us >= c->waiting_us + GARBAGE_OVERWRITES_QUIET_US ||
+        c->pass.unflushed_bytes >= (uint64_t)WAITING_MINIMUMS * t->o.sizes.garbage_bytes_min)
+        return true;
+    return c->deleted_bytes >= t->o.sizes.garbage_bytes_min && c->pass.unflushed_bytes >= 2 * c->rewritten_bytes;
+}
+
+static enum rgkv_err flush_for_garbage(struct extent_table *t)
+{
+    const uint64_t deleted_bytes = t->collector.deleted_bytes;
+    enum rgkv_err err = extent_table_flush(&t->table);
+    if (!err)
+        t->collector.deleted_bytes -= deleted_bytes;
+    return err;
 }
 
 /* ---- the phases ---- */
@@ -165,6 +180,7 @@ static enum rgkv_err step_ranges(struct extent_table *t, struct collection *p)
 {
     struct index_edit e = lock_index(t);
     p->has_ranges_left = index_edit_resolve_ranges(&e, STEP_STRIPES);
+    t->collector.deleted_bytes += e.root.dead_bytes - t->index.root.dead_bytes;
     if (!p->has_ranges_left || ++p->range_steps == PASS_RANGE_STEPS)
         p->phase = PASS_UNSWEPT;
     return unlock_index(t, &e);
@@ -286,13 +302,13 @@ static enum rgkv_err step_ending(struct extent_table *t, enum table_pressure pre
     c->waiting_us = !waits ? 0 : c->waiting_us ? c->waiting_us : now_us;
     if (waits)
         c->is_due = true;
-    if (!waits || c->pass.has_flushed || !flush_is_worth_it(c, pressure, now_us)) {
+    if (!waits || c->pass.has_flushed || !flush_is_worth_it(t, pressure, now_us)) {
         c->pass = (struct collection){c->pass.has_ranges_left ? PASS_RANGES : PASS_NONE};
         return RGKV_OK;
     }
     c->waiting_us = 0;
     c->pass = (struct collection){PASS_DEAD, .has_ranges_left = c->pass.has_ranges_left, .has_flushed = true};
-    return extent_table_flush(&t->table);
+    return flush_for_garbage(t);
 }
 
 static enum rgkv_err step(struct extent_table *t, enum table_pressure pressure, uint64_t now_us, struct buf *why)

@@ -42,9 +42,9 @@ struct extent_sizes {
 
 /* The table copies `dir`, and borrows the other pointers until it is freed. */
 struct extent_table_options {
-    struct table *inner; /* All its rows are durable, as after a start. */
-    enum rgkv_err (*flush)(struct table *inner);
-    void (*free)(struct table *inner); /* Called by table_free(). May be NULL. */
+    struct table *inner;                         /* All its rows are durable, as after a start. */
+    enum rgkv_err (*flush)(struct table *inner); /* Any flush syncs a new file in the file system of `dir` (P140). */
+    void (*free)(struct table *inner);           /* Called by table_free(). May be NULL. */
     struct vfs *vfs;
     const char *dir; /* For the links. It is made with the first link, and must go when the inner table goes. */
     struct wal_places *places;

@@ -101,7 +101,7 @@ struct index_segment {
 struct index_segment index_edit_segment(struct index_edit *e, uint32_t segment);
 /* Lists up to `n_max` segments with dead extents, from `first` on. Returns their number. */
 unsigned index_edit_list_dead(struct index_edit *e, uint32_t first, unsigned n_max, uint32_t *ret_segments);
-void index_edit_forget_dead(struct index_edit *e, uint32_t segment); /* Their space is durably free. */
+void index_edit_forget_dead(struct index_edit *e, uint32_t segment); /* Their space is free (P115). */
 /* Reports the size of the extents in each log segment that the edit has read or changed, after the commit. */
 void index_edit_report(struct index_edit *e, struct wal_places *to);
 

@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "store/extents/internal.h"
 #include "store/extents/match.h"
+#include "store/overwrites.h"
 
 #define NUMBER_MAX INT32_MAX /* For segments and offsets, which are stored in 32 bits. */
 #define WORTH_PARTS 4u       /* Links prevent reuse and appends cost a sync, so extents must be 1/4 of the batch. */
@@ -201,10 +202,16 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
 {
     struct table_change *stored = mem_alloc((w->n + 1) * sizeof(*stored));
     struct index_edit e = index_edit_begin(&t->index);
+    struct overwrites overwrites = overwrites_of_batch(w->changes, w->n);
+    uint64_t deleted_bytes = 0;
     for (size_t i = 0, next = 0; i < w->n; i++) {
+        const uint64_t dead_bytes = e.root.dead_bytes;
         bool is_candidate = next < w->n_candidates && w->candidates[next].change == i;
         stored[i] = translate(&e, w->changes[i], is_candidate ? &w->candidates[next++] : NULL);
+        if (e.root.dead_bytes > dead_bytes && !overwrites_explain(&overwrites, w->changes[i].key))
+            deleted_bytes += e.root.dead_bytes - dead_bytes;
     }
+    overwrites_release(&overwrites);
     enum rgkv_err err = index_edit_commit(&e, stored, w->n);
     if (!err) {
         index_edit_report(&e, t->o.places);
@@ -212,6 +219,7 @@ static enum rgkv_err write_indexed(struct extent_table *t, struct write *w)
     }
     if (!err && e.makes_garbage) {
         t->collector.rewritten_bytes += w->bytes - w->candidate_bytes;
+        t->collector.deleted_bytes += deleted_bytes;
         t->collector.is_due = true;
     }
     if (e.err)

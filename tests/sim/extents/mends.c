@@ -46,7 +46,7 @@ static void remember_segment(struct model *m, uint32_t segment)
         if (extent_decode(ops->iter_key(i), ops->iter_value(i), &e) && e.segment == segment)
             remember(m, ops->iter_key(i), &e);
     ops->iter_free(i);
-    table_mem_flush(m->rig.inner);
+    model_make_durable(m);
 }
 
 /* Segments that the log still has are spared, because the model's log must stay whole. */

@@ -135,10 +135,16 @@ static void save(struct model *m)
 
 static void flush(struct model *m) { model_succeeded(m, extent_table_flush(m->rig.table)); }
 
+void model_make_durable(struct model *m)
+{
+    vfs_mem_commit_holes(m->rig.vfs);
+    table_mem_flush(m->rig.inner);
+}
+
 /* The extent table does not learn of this flush. */
 static void flush_by_itself(struct model *m)
 {
-    table_mem_flush(m->rig.inner);
+    model_make_durable(m);
     m->flushed = m->applied;
 }
 
@@ -258,7 +264,7 @@ void model_step(struct model *m)
 static void cut(struct model *m)
 {
     if (prng_chance(&m->luck, 1, 2))
-        table_mem_flush(m->rig.inner);
+        model_make_durable(m);
     vfs_mem_halt_after(m->rig.vfs, 0);
     m->must_restart = true;
 }

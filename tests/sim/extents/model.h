@@ -74,8 +74,9 @@ void model_start(struct model *m); /* Sets must_restart if a cut hits the start.
 void model_end(struct model *m, enum model_end how);
 void model_step(struct model *m);
 void model_step_with_fault(struct model *m);
-void model_collect_all(struct model *m); /* One pass. */
-void model_settle(struct model *m);      /* Ends all views, mends, saves, flushes, empties the log, and collects. */
+void model_make_durable(struct model *m); /* The effect of any flush of the inner table. */
+void model_collect_all(struct model *m);  /* One pass. */
+void model_settle(struct model *m);       /* Ends all views, mends, saves, flushes, empties the log, and collects. */
 
 /* ---- draw.c ---- */
 

@@ -18,6 +18,8 @@ static struct prng stream(const struct sim *s, uint64_t number) { return sim_str
 static struct model *model_of_run(const struct sim *s, unsigned run)
 {
     struct model *m = extent_model_new(stream(s, run));
+    struct prng journal = sim_stream(s, "journal", run);
+    vfs_mem_order_holes(m->rig.vfs, prng_chance(&journal, 1, 2));
     m->has_passes = run >= FIRST_RUN_WITH_PASSES;
     m->has_mends = run >= FIRST_RUN_WITH_MENDS;
     return m;

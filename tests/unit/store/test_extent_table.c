@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "store/garbage.h"
 #include "store/rocks/table_rocks.h"
 #include "store/table_mem.h"
 #include "store/wal/spares.h"
@@ -252,6 +253,91 @@ static void P114_a_snapshot_keeps_no_file_that_was_written_after_it(void **state
     table_snapshot_free(rig.table, s);
     collect();
     assert_int_equal(count_links(), 0);
+}
+
+/* ---- syncs and flushes (P140) ---- */
+
+enum { IMAGE_SEGMENTS = 40 };
+static unsigned flushes;
+
+static enum rgkv_err flush_counted(struct table *inner)
+{
+    flushes++;
+    return rig_flush_memory(inner);
+}
+
+static void write_image(void)
+{
+    rig.flush = flush_counted;
+    rig.sizes.garbage_bytes_min = ROW_BYTES;
+    must(restart());
+    grow(1, IMAGE_SEGMENTS);
+}
+
+/* Deletes one row of each segment, as kv/gc.c does for a queue item of this kind. */
+static void delete_scattered(unsigned row, unsigned kind)
+{
+    struct buf payload = {0};
+    for (unsigned file = 1; file <= IMAGE_SEGMENTS; file++) {
+        const struct queue_item item = {.kind = kind, .generation = file, .chunk = row * STRIPE_CHUNKS};
+        struct rowkey data = key_of(file, row), queue = row_queue(0, &item);
+        rig_put_change(&payload, TABLE_DELETE, rowkey_bytes(&data), BYTES_EMPTY);
+        rig_put_change(&payload, TABLE_DELETE, rowkey_bytes(&queue), BYTES_EMPTY);
+    }
+    log_and_save(&payload);
+}
+
+/* True if a pass frees all dead extents, with one flush. Otherwise the pass must make no flush. */
+static bool pass_frees(enum table_pressure pressure, uint64_t now_us)
+{
+    flushes = 0;
+    for (bool more = true; more;)
+        must(extent_table_collect(rig.table, pressure, now_us, &more, NULL));
+    assert_int_equal(flushes, extents_shared_returning_bytes(rig.shared) == 0);
+    return flushes;
+}
+
+static void P140_holes_need_no_sync_where_the_file_system_orders_them(void **state)
+{
+    write_image();
+    for (unsigned orders = 0; orders < 2; orders++) {
+        vfs_mem_order_holes(rig.vfs, orders);
+        delete_scattered(orders, QUEUE_CHUNK);
+        const uint64_t syncs = vfs_mem_syncs(rig.vfs), holes = vfs_mem_calls(rig.vfs, VFS_MEM_PUNCH);
+        collect();
+        assert_int_equal(vfs_mem_calls(rig.vfs, VFS_MEM_PUNCH) - holes, IMAGE_SEGMENTS);
+        assert_int_equal(vfs_mem_syncs(rig.vfs) - syncs, orders ? 0 : IMAGE_SEGMENTS);
+    }
+}
+
+static void P140_overwrites_get_a_flush_only_late_or_in_bulk_or_on_a_short_disk(void **state)
+{
+    const uint64_t late_us = 1 + GARBAGE_OVERWRITES_QUIET_US;
+    unsigned row = 0;
+    write_image();
+    delete_scattered(row++, QUEUE_CHUNK);
+    assert_false(pass_frees(TABLE_HAS_ROOM, 1));
+    assert_false(pass_frees(TABLE_HAS_ROOM, late_us - 1));
+    assert_true(pass_frees(TABLE_HAS_ROOM, late_us));
+    delete_scattered(row++, QUEUE_CHUNK);
+    assert_true(pass_frees(TABLE_SPACE_SHORT, late_us));
+    for (unsigned dead_rows = 0; dead_rows < 512;) {
+        delete_scattered(row++, QUEUE_CHUNK);
+        dead_rows += IMAGE_SEGMENTS;
+        assert_int_equal(pass_frees(TABLE_HAS_ROOM, late_us), dead_rows >= 512);
+    }
+}
+
+static void P140_deletions_beside_overwrites_get_a_flush_at_once(void **state)
+{
+    write_image();
+    delete_scattered(0, QUEUE_CHUNK);
+    delete_scattered(1, QUEUE_GENERATION);
+    assert_true(pass_frees(TABLE_HAS_ROOM, 1));
+    delete_scattered(2, QUEUE_CHUNK);
+    assert_false(pass_frees(TABLE_HAS_ROOM, 1));
+    delete_file(1);
+    assert_true(pass_frees(TABLE_HAS_ROOM, 1));
 }
 
 /* ---- faults ---- */
@@ -511,6 +597,9 @@ int main(void)
         MEMORY(a_huge_file_is_measured_and_deleted_in_bounded_steps),
         MEMORY(a_scan_has_one_segment_open_and_fills_a_bounded_cache),
         MEMORY(P114_a_snapshot_keeps_no_file_that_was_written_after_it),
+        MEMORY(P140_holes_need_no_sync_where_the_file_system_orders_them),
+        MEMORY(P140_overwrites_get_a_flush_only_late_or_in_bulk_or_on_a_short_disk),
+        MEMORY(P140_deletions_beside_overwrites_get_a_flush_at_once),
         MEMORY(P113_a_segment_that_could_not_be_emptied_is_not_reused),
         MEMORY(a_damaged_index_takes_writes_and_frees_no_live_extent),
         MEMORY(P115_a_start_with_a_damaged_index_fails_and_removes_no_link),

@@ -114,6 +114,26 @@ static void files_of_older_releases_are_measured_too(void **state)
     a_tenth_returns(10000);
 }
 
+/* Each 4 MiB of noted garbage cost two syncs. The rows are as small as the references of an image. */
+static void P140_the_row_lists_of_a_file_do_not_count_as_garbage_of_its_chunks(void **state)
+{
+    const unsigned chunks = 20000;
+    for (unsigned i = 0; i < 2 * chunks; i++) {
+        struct rowkey key = row_data(1, 1, i < chunks ? i : CHUNK_LISTS + i, 1);
+        uint64_t value[8];
+        for (size_t word = 0; word < ARRAY_LEN(value); word++)
+            value[word] = hash64_seeded(rowkey_bytes(&key), word);
+        const struct table_change put = {TABLE_PUT, rowkey_bytes(&key), bytes_of(value, sizeof(value))};
+        assert_int_equal(table_write(t, &put, 1), RGKV_OK);
+    }
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    for (unsigned i = 0; i < chunks; i += 40) {
+        struct rowkey key = row_data(1, 1, i, 1);
+        assert_int_equal(table_write(t, &(struct table_change){TABLE_DELETE, rowkey_bytes(&key)}, 1), RGKV_OK);
+    }
+    assert_false(t->ops->has_garbage(t));
+}
+
 static void a_scattered_tenth_stays_until_space_is_short(void **state)
 {
     fill(10000);
@@ -185,6 +205,7 @@ int main(void)
         TEST(a_tenth_of_files_of_10_kb_returns),
         TEST(a_tenth_of_files_of_2_mb_returns),
         TEST(files_of_older_releases_are_measured_too),
+        TEST(P140_the_row_lists_of_a_file_do_not_count_as_garbage_of_its_chunks),
         TEST(a_scattered_tenth_stays_until_space_is_short),
         TEST(thin_garbage_returns_on_a_full_disk),
         TEST(a_scattered_third_returns),
