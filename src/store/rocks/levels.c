@@ -110,7 +110,8 @@ static void follow(struct table_rocks *t, uint64_t free_bytes)
         halvings--;
     while (level_bytes(t, halvings) > MAX(share, SMALL_LEVEL_BYTES))
         halvings++;
-    const bool moves_whole_files = t->levels.cap_bytes && free_bytes >= SMALL_DISK_BYTES;
+    const bool moves_whole_files =
+        halvings && t->levels.cap_bytes && compaction_bytes(free_bytes / FREE_PARTS) >= WHOLE_FILE_BYTES;
     if (halvings != t->levels.halvings || moves_whole_files != t->levels.moves_whole_files)
         resize(t, halvings, moves_whole_files);
 }
