@@ -87,7 +87,7 @@ fuse/shared/lock/takers.c
     fuse/shared/lock/takers.c lock_takers survivors
     fuse/shared/lock/takers.c lock_taker cluster_locks
 fuse/shared/open/multipart.c
-    fuse/shared/open/multipart.c multipart queue in_flight grew ended dropped waiters
+    fuse/shared/open/multipart.c multipart first_key queue in_flight grew ended dropped waiters
 fuse/shared/open/retain.c
     fuse/shared/open/retain.c retained m node reader busy prev next
 fuse/shared/open/orphan.c
