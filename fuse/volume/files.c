@@ -137,7 +137,7 @@ void vol_lseek(fuse_req_t req, fuse_ino_t id, off_t off, int whence, struct fuse
 
 static bool flush_deletions(struct mount *m) { return volume_flush_deletions(m->volume->volume, mount_boot_us()); }
 
-void vol_statfs(fuse_req_t req, fuse_ino_t id) { statfs_serve(volume_mount_of(req)->m, req, flush_deletions); }
+void vol_statfs(fuse_req_t req, fuse_ino_t id) { statfs_serve(volume_mount_of(req)->m, req, NULL, flush_deletions); }
 
 void vol_fsync(fuse_req_t req, fuse_ino_t id, int datasync, struct fuse_file_info *fi)
 {

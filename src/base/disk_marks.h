@@ -9,7 +9,7 @@
  *           102    1638  209715   PLANNED         the planner of growth places no more data here
  *     |    8192    8192    8192   BALLAST         the node holds its ballast (P29)
  *     |     409    3276    8192   SPARES          the logs keep no spare segments (P109) [1]
- *           204    3276    4096   ABSENT_LOG      no log is kept for an absent voter (P61) [1]
+ *           204    3276    4096   ABSENT_LOG      no log is kept for an absent voter (P61) [1]; a pass may yield (P139)
  *           204    3276    4096   EARLY_TRIM      smaller amounts of garbage are compacted, without a pause (P110)
  *     |     204    1638    4096   STEP            a step of growth is cancelled (P100; but see P136)
  *     |     128    1638    4096   NEARLY_FULL     `status` warns

@@ -86,7 +86,8 @@ enum ctrl_metric_label {
     X(BAD_ROWS,        gauge,   NONE,    "rgkv_replica_bad_blocks", "Bad blocks that the member has not mended yet.") \
     X(LOST_ROWS,       gauge,   NONE,    "rgkv_replica_lost_blocks", "Bad blocks for which the member finds no good copy.") \
     X(MENDED_ROWS,     counter, NONE,    "rgkv_node_mended_blocks_total", "Bad blocks that the node has mended.") \
-    X(MENDED_BOOT,     gauge,   PRIVATE, NULL, NULL)
+    X(MENDED_BOOT,     gauge,   PRIVATE, NULL, NULL) \
+    X(COPY_YIELDS,     gauge,   PEER,    "rgkv_member_catch_up_pauses", "Pauses of the running copy to free space.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,
@@ -102,6 +103,8 @@ enum ctrl_reason {
 enum ctrl_memory { CTRL_MEMORY_BUFFERS, CTRL_MEMORY_CACHE, CTRL_MEMORY_INDEXES, CTRL_MEMORY_COUNT };
 /* The values of CTRL_METRIC_IMPORT_REFUSED. The controller aborts such a move at once. */
 enum ctrl_refusal { CTRL_REFUSAL_NONE, CTRL_REFUSAL_ROWS, CTRL_REFUSAL_CHECKSUM, CTRL_REFUSAL_DISK_FULL, CTRL_REFUSAL_COUNT };
+/* The values behind `filling=` in ctrl_print_disks(): the member is still getting its copy. */
+enum ctrl_filling { CTRL_FILLING_NONE, CTRL_FILLING_LEARNER, CTRL_FILLING_VOTER };
 enum ctrl_reply { CTRL_REPLY_KV, CTRL_REPLY_ADMIN, CTRL_REPLY_TEXT, CTRL_REPLY_VIEW, CTRL_REPLY_COUNT };
 #define CTRL_KEY_RENEWS 1ull           /* in CTRL_METRIC_KEY: the node knows the key before as well */
 #define CTRL_KEY_MASK 0xffffffffffffull /* what Prometheus can tell apart */

@@ -154,6 +154,7 @@ struct replica {
     struct withhold withhold;
     struct relays relays;
     struct pass *passes; /* pass.c */
+    struct pass_summary pass_summary;
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */
     struct admin admin;

@@ -69,6 +69,8 @@ struct table_ops {
     enum rgkv_err (*take_read_error)(struct table *t, struct buf *why);
     /* As range_bytes, without the garbage that the table already expects to free. NULL: it expects none. */
     uint64_t (*uncounted_bytes)(struct table *t, struct bytes from, struct bytes to);
+    /* The space that the table expects to free, as last measured. Never waits. NULL: none. */
+    uint64_t (*returning_bytes)(struct table *t);
     /* The bytes of deleted rows whose space returns only when the log is compacted. Never waits. NULL: none. */
     uint64_t (*logged_garbage_bytes)(struct table *t);
     /* The part of range_bytes that lies in the log's files, and stays when the log goes. Never waits. NULL: none. */
@@ -101,6 +103,11 @@ static inline void table_snapshot_free(struct table *t, struct table_snapshot *s
 static inline struct table_iter *table_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
 {
     return t->ops->iter(t, s, from, to);
+}
+
+static inline uint64_t table_returning_bytes(struct table *t)
+{
+    return t->ops->returning_bytes ? t->ops->returning_bytes(t) : 0;
 }
 
 #endif

@@ -16,6 +16,7 @@ struct statfs_call {
     struct call call;
     deletions_flush *flush;
     struct later *poll;
+    struct key key;           /* Of the file that is asked about. Empty: the whole cluster. */
     struct space_disks disks; /* A copy, since another call may replace the mount's while this one waits. */
     uint64_t asked_gid;       /* Groups are asked in the order of their ids. */
 };
@@ -30,21 +31,19 @@ static void release(struct call *c)
     space_disks_release(&statfs_of(c)->disks);
 }
 
-/* Returns the group that holds the mounted directory, or 0 for a mount of the whole cluster. */
-static uint64_t mounted_group(const struct call *c)
+/* Returns the group that holds the file, or 0 for the whole cluster. */
+static uint64_t group_of_file(struct call *c)
 {
     const struct ctrl_view *v = client_view(engine_of(c));
-    struct key dir;
-    if (!v || tree_key(c->m->inodes.root, &dir) || !dir.len)
-        return 0;
-    return v->shards[client_key_shard(engine_of(c), key_bytes_of(&dir))].holder;
+    const struct bytes key = key_bytes_of(&statfs_of(c)->key);
+    return v && key.len ? v->shards[client_key_shard(engine_of(c), key)].holder : 0;
 }
 
 /* Never reports a size of zero or zero free inodes, which installers take for a full disk. */
 static void reply_space(struct call *c)
 {
     uint64_t total_bytes, free_bytes;
-    space_count(&statfs_of(c)->disks, copies_of_view(client_view(engine_of(c))), mounted_group(c), &c->m->space);
+    space_count(&statfs_of(c)->disks, copies_of_view(client_view(engine_of(c))), group_of_file(c), &c->m->space);
     space_seen(&c->m->space, &total_bytes, &free_bytes);
     struct statvfs st = {.f_bsize = BLOCK_BYTES,
                          .f_frsize = BLOCK_BYTES,
@@ -138,11 +137,13 @@ static void await_deletions(struct call *c)
     read_nodes(c);
 }
 
-void statfs_serve(struct mount *m, fuse_req_t req, deletions_flush *flush)
+void statfs_serve(struct mount *m, fuse_req_t req, const struct inode *node, deletions_flush *flush)
 {
     struct statfs_call *s = call_begin(m, req, "statfs", sizeof *s);
     s->call.patience_us = PATIENCE_US;
     s->call.release = release;
     s->flush = flush;
+    if ((!node || tree_key(node, &s->key)) && tree_key(m->inodes.root, &s->key))
+        s->key.len = 0;
     await_deletions(&s->call);
 }

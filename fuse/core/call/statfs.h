@@ -8,7 +8,8 @@
 /* True if the store has all deletions that the mount has accepted. Otherwise starts sending them at once. */
 typedef bool deletions_flush(struct mount *m);
 
-/* Replies, after two seconds at most. `flush` is NULL for a mount whose calls wait for the store. */
-void statfs_serve(struct mount *m, fuse_req_t req, deletions_flush *flush);
+/* Replies, after two seconds at most. `flush` is NULL for a mount whose calls wait for the store. The
+ * figures are those of the group that holds `node`; for NULL, those of the mounted directory. */
+void statfs_serve(struct mount *m, fuse_req_t req, const struct inode *node, deletions_flush *flush);
 
 #endif

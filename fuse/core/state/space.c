@@ -4,6 +4,7 @@
 
 #include "base/capacity.h"
 #include "base/disk_marks.h"
+#include "ctrl/metric.h"
 #include "kv/request.h"
 
 struct space_disk {
@@ -18,6 +19,7 @@ struct space_replica {
     uint64_t gid;
     unsigned disk;
     uint64_t stamp_us; /* 0: the replica has no stamp. */
+    uint64_t filling;  /* An enum ctrl_filling. */
 };
 
 /* ---- the reports ---- */
@@ -39,27 +41,28 @@ static uint64_t number(const char *line, const char *name)
 }
 
 /* The list is like "101:5000,102:7000". */
-static uint64_t stamp_in(const char *list, uint64_t gid)
+static uint64_t value_in(const char *list, uint64_t gid)
 {
     for (char *end = NULL; list; list = *end == ',' ? end + 1 : NULL) {
         bool is_wanted = strtoull(list, &end, 10) == gid;
-        uint64_t stamp_us = *end == ':' ? strtoull(end + 1, &end, 10) : 0;
+        uint64_t value = *end == ':' ? strtoull(end + 1, &end, 10) : 0;
         if (is_wanted)
-            return stamp_us;
+            return value;
     }
     return 0;
 }
 
 /* The controller holds no data, so the list "0,101" gives one replica. Returns the number of replicas. */
-static unsigned parse_replicas(const char *list, const char *stamps, struct space_disks *d)
+static unsigned parse_replicas(const char *line, const char *stamps, struct space_disks *d)
 {
+    const char *list = field(line, "groups"), *filling = field(line, "filling");
     unsigned before = d->n_replicas;
     for (char *end = NULL; list; list = *end == ',' ? end + 1 : NULL) {
         uint64_t gid = strtoull(list, &end, 10);
         if (!gid)
             continue;
         ARRAY_RESERVE_ONE(d->replicas, d->n_replicas, d->replicas_room);
-        d->replicas[d->n_replicas++] = (struct space_replica){gid, d->n, stamp_in(stamps, gid)};
+        d->replicas[d->n_replicas++] = (struct space_replica){gid, d->n, value_in(stamps, gid), value_in(filling, gid)};
     }
     return d->n_replicas - before;
 }
@@ -79,7 +82,7 @@ static void parse_line(const char *line, struct space_disks *d)
     if (!disk.total)
         return;
     disk.ours = MIN(disk.ours, disk.total);
-    disk.groups = parse_replicas(field(line, "groups"), disk.is_silent ? NULL : field(line, "stamps"), d);
+    disk.groups = parse_replicas(line, disk.is_silent ? NULL : field(line, "stamps"), d);
     if (!disk.groups && !disk.machine)
         return;
     ARRAY_RESERVE_ONE(d->disks, d->n, d->room);
@@ -315,15 +318,35 @@ static bool each_disk_has_all(const struct space_disks *d)
     return true;
 }
 
+/* A member that is getting its copy stores no write, and a deletion frees nothing on its disk. So that disk does not
+ * count (P139). Returns the number of learners. */
+static unsigned drop_filling(const struct space_disks *d, uint64_t gid, struct members *m)
+{
+    unsigned learners = 0;
+    ARRAY_FOR_EACH(const struct space_replica, r, d->replicas, d->n_replicas) {
+        if (r->gid != gid || !r->filling)
+            continue;
+        struct members others = {0};
+        for (unsigned i = 0; i < m->n; i++)
+            if (m->disks[i] != r->disk)
+                others.disks[others.n++] = m->disks[i];
+        *m = others.n ? others : *m;
+        learners += r->filling == CTRL_FILLING_LEARNER;
+    }
+    return learners;
+}
+
 void space_count(const struct space_disks *d, unsigned copies, uint64_t gid, struct space *ret_s)
 {
     if (!d->n)
         return;
     const struct pool pool = pool_of(d);
     bool can_rearrange = pool.machines > d->growth_copies, by_majority = !can_rearrange && each_disk_has_all(d);
-    const struct members m = members_of(d, by_majority ? d->replicas[0].gid : gid);
+    gid = by_majority && !members_of(d, gid).n ? d->replicas[0].gid : gid;
+    struct members m = members_of(d, gid);
+    const unsigned learners = drop_filling(d, gid, &m), voters = copies - MIN(copies, learners);
     if (m.n) {
-        const struct space_disk *deciding = &d->disks[m.disks[by_majority ? MIN(copies / 2, m.n - 1) : m.n - 1]];
+        const struct space_disk *deciding = &d->disks[m.disks[by_majority ? MIN(voters / 2, m.n - 1) : m.n - 1]];
         ret_s->total = deciding->total;
         ret_s->free = room_of(deciding);
     } else if (can_rearrange) {

@@ -150,4 +150,7 @@ void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
 
 /* ---- statfs ---- */
 
-void fs_statfs(fuse_req_t req, fuse_ino_t ino) { statfs_serve(mount_of(req), req, NULL); }
+void fs_statfs(fuse_req_t req, fuse_ino_t ino)
+{
+    statfs_serve(mount_of(req), req, inode_find(&mount_of(req)->inodes, ino), NULL);
+}

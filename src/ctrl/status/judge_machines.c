@@ -159,6 +159,19 @@ static void add_no_room(struct status *s, const struct suspect *x)
     buf_printf(&p->advice, "Make room there, or delete files. It then goes on by itself.");
 }
 
+static void judge_yields(struct status *s, const struct suspect *x)
+{
+    uint64_t yields = x->leader.replica ? plan_member_metric(&x->leader, CTRL_METRIC_COPY_YIELDS, x->member->id) : 0;
+    if (!yields)
+        return;
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_COPY_YIELDS, x->member->addr,
+                    "the copy of %s to %s gives way to programs: it has paused %lu time%s, so that "
+                    "deleted data could free its space on the nearly full disk of %s",
+                    x->group_name, x->member->addr, yields, yields == 1 ? "" : "s", x->leader.node->report.addr);
+    buf_printf(&p->advice, "The copy keeps what has arrived. If it does not end, write less or keep more space free.");
+}
+
 static void add_lost_replica(struct status *s, const struct suspect *x)
 {
     const struct ctrl_member *m = x->member;
@@ -249,6 +262,7 @@ static void judge_member(struct status *s, const struct status_group *g, const s
     x.leader = status_leader(s, g);
     x.lag = plan_member_lag(s->plan, g->group.gid, m->id);
     ctrl_group_name(g->group.gid, x.group_name);
+    judge_yields(s, &x);
     enum ailment cause = plan_member_ailment(s->plan, x.group, m->id, s->now_us);
     if (plan_is_old(x.node, x.group, m->id))
         add_old_copy(s, &x);

@@ -77,6 +77,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(VOLUME_FULL, "volume_full", SOUND)                                                                               \
     X(OWNER_SILENT, "owner_silent", SOUND)                                                                             \
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
+    X(COPY_YIELDS, "copy_gives_way", SOUND)                                                                            \
     X(DRAIN_BLOCKED, "drain_blocked", SOUND)                                                                           \
     X(BALANCE_BLOCKED, "balancing_blocked", SOUND)                                                                     \
     X(DIRECTORY_LARGE, "directory_near_maximum", SOUND)                                                                \

@@ -120,6 +120,24 @@ static void print_stamps(const struct ctrl_report *r, struct buf *out)
     }
 }
 
+/* Lists the groups in which the node's member stores no write yet, each with an enum ctrl_filling. */
+static void print_filling(const struct fleet *f, const struct ctrl_report *r, struct buf *out)
+{
+    const char *separator = " filling=";
+    ARRAY_FOR_EACH(const struct ctrl_report_replica, replica, r->replicas, r->n_replicas) {
+        const struct ctrl_group *g = replica->gid ? ctrl_view_group(f->view, replica->gid) : NULL;
+        const struct ctrl_member *m = g ? ctrl_member_find(g->members, g->n, replica->member) : NULL;
+        if (!m)
+            continue;
+        const struct plan_leader l = plan_leader(f->plan, g, f->now_us);
+        const bool joins = m->state == CTRL_MEMBER_JOINING;
+        if (!joins && !(l.replica && plan_member_metric(&l, CTRL_METRIC_NEEDS_SNAPSHOT, m->id)))
+            continue;
+        buf_printf(out, "%s%lu:%d", separator, g->gid, joins ? CTRL_FILLING_LEARNER : CTRL_FILLING_VOTER);
+        separator = ",";
+    }
+}
+
 /* A machine is numbered by the line of its first node. */
 static void print_growth(const struct fleet *f, const struct status *s, const struct status_machine *m, struct buf *out)
 {
@@ -147,6 +165,8 @@ static void print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, ui
             print_growth(&f, &s, m, out);
         if (m->report && for_statfs)
             print_stamps(m->report, out);
+        if (m->report && for_statfs && v->format >= FORMAT_UPKEEP)
+            print_filling(&f, m->report, out);
         buf_printf(out, "\n");
     }
     status_release(&s);

@@ -13,11 +13,13 @@
  * A pass that began before FORMAT_MENDING reads all rows, and offers each range in a DIGEST of its own.
  *
  * A message counts as lost only if a later probe has arrived without it, so a thin link carries nothing twice. Writes
- * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). */
+ * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). The snapshot keeps the space of deleted
+ * rows, so on a short disk one copy takes several passes (node/space/pass_room.h). */
 #include <utlist.h>
 
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/space/pass_room.h"
 #include "rows/extent.h"
 
 #define PROBE_GAP_US 100000u
@@ -59,8 +61,11 @@ struct pass {
     struct offer *offers;        /* A ring of RANGE_WINDOW. */
     struct buf cursor;           /* First key of range `end`. Empty behind the last range. */
     struct source whole, stored; /* For RANGE_READ and RANGE_LIST. */
+    uint64_t sources_us;         /* When their iterators were made. */
     struct range read;           /* Result of RANGE_READ. The loop may use the offer during that job. */
     struct obstacle obstacle;
+    struct pass_room room;
+    bool yields; /* It has given its snapshot up, or does so after its job. */
     struct range_job job;
     uint64_t job_number; /* 0: no job runs. */
     uint64_t probes, probe_us;
@@ -74,6 +79,8 @@ struct pass {
 
 static struct offer *offer_of(struct pass *p, uint64_t number) { return &p->offers[number % RANGE_WINDOW]; }
 
+static bool is_suspended(const struct pass *p) { return p->yields || p->obstacle.state == OBSTACLE_LASTS; }
+
 static void forget_until(struct pass *p, uint64_t number)
 {
     for (; p->first < number; p->first++) {
@@ -82,12 +89,17 @@ static void forget_until(struct pass *p, uint64_t number)
     }
 }
 
+static void close_sources(struct pass *p)
+{
+    p->job.table->ops->iter_free(p->whole.iter);
+    table_unresolved(p->job.table)->ops->iter_free(p->stored.iter);
+}
+
 static void close_snapshot(struct pass *p)
 {
     if (!p->job.snapshot)
         return;
-    p->job.table->ops->iter_free(p->whole.iter);
-    table_unresolved(p->job.table)->ops->iter_free(p->stored.iter);
+    close_sources(p);
     table_snapshot_free(p->job.table, p->job.snapshot);
     p->job.snapshot = NULL;
 }
@@ -215,14 +227,39 @@ static void run(struct node *n, struct replica *r, struct pass *p, enum range_wo
                             .kind = NODE_RANGE, .replica = r->id, .number = p->job_number, .range_job = &p->job});
 }
 
+static struct pass_disk disk_of(const struct node *n, const struct replica *r)
+{
+    return (struct pass_disk){.now_us = n->now_us,
+                              .free_bytes = n->disk_free,
+                              .total_bytes = n->disk_total,
+                              .garbage_bytes = table_returning_bytes(r->table),
+                              .is_wanted = n->now_us < r->trim.reclaim_until_us};
+}
+
+static void open_sources(const struct node *n, struct replica *r, struct pass *p)
+{
+    p->whole.iter = table_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
+    p->stored.iter = range_stored_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
+    p->sources_us = n->now_us;
+}
+
+static void renew_sources(const struct node *n, struct replica *r, struct pass *p)
+{
+    const struct pass_disk disk = disk_of(n, r);
+    if (p->job_number || !p->job.snapshot || n->now_us < p->sources_us + pass_room_iterators_us(&disk))
+        return;
+    close_sources(p);
+    open_sources(n, r, p);
+    p->whole.number = p->stored.number = 0;
+}
+
 /* A marked member takes no table from before its mark. Otherwise the table will do as it is. */
 static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uint64_t mark_index)
 {
     if (mark_index && (r->applied.index < mark_index || !save_reaches(n, r, &mark_index)))
         return;
     p->job.snapshot = table_snapshot(r->table);
-    p->whole.iter = table_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
-    p->stored.iter = range_stored_iter(r->table, p->job.snapshot, BYTES_EMPTY, BYTES_EMPTY);
+    open_sources(n, r, p);
     p->job.applied = &p->applied;
     run(n, r, p, RANGE_POSITION);
 }
@@ -369,6 +406,8 @@ void pass_job_done(struct node *n, struct replica *r, const struct node_input *i
         err = applied_row_decode(buf_bytes(&p->applied), &p->index, &p->term, &config);
     if (p->dropped) {
         drop(r, p);
+    } else if (p->yields) {
+        return;
     } else if (err && has_met_new_bad_row(p)) {
         p->obstacle.state = OBSTACLE_MENDING;
         p->whole.number = UINT64_MAX; /* Only a seek clears the iterator's error. */
@@ -381,6 +420,7 @@ void pass_job_done(struct node *n, struct replica *r, const struct node_input *i
         probe(n, r, p);
     } else if (!p->failed) {
         (p->job.work == RANGE_LIST ? offer_list : offer_rows)(n, r, p);
+        renew_sources(n, r, p);
         read_next(n, r, p);
     }
 }
@@ -427,7 +467,7 @@ static void end(struct node *n, struct replica *r, struct pass *p, enum raft_inp
 void pass_reply(struct node *n, struct replica *r, const struct msg_range_reply *m)
 {
     struct pass *p = pass_to(r, m->envelope.from);
-    if (!p || p->id != m->pass || !p->positioned || p->failed || p->obstacle.state == OBSTACLE_LASTS)
+    if (!p || p->id != m->pass || !p->positioned || p->failed || is_suspended(p))
         return;
     switch (m->state) {
     case PASS_RUNS:
@@ -466,13 +506,59 @@ static void watch_obstacle(struct node *n, struct replica *r, struct pass *p)
     }
 }
 
+static struct pass *add_pass(struct node *n, struct replica *r, uint64_t peer, uint64_t table_bytes)
+{
+    struct pass *p = mem_alloc(sizeof(*p));
+    *p = (struct pass){.next = r->passes,
+                       .peer = peer,
+                       .id = prng_next(&n->prng) | 1,
+                       .leader_term = r->role_term,
+                       .table_bytes = table_bytes,
+                       .lists = n->manifest.format >= FORMAT_MENDING,
+                       .offers = mem_zalloc(RANGE_WINDOW * sizeof(*p->offers)),
+                       .log_bytes = r->disk_bytes,
+                       .index = save_index(r),
+                       .give_up_us = n->now_us + GIVE_UP_US,
+                       .job = {.table = r->table,
+                               .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES}};
+    r->passes = p;
+    return p;
+}
+
+static bool must_yield(const struct node *n, const struct replica *r, struct pass *p)
+{
+    const struct pass_disk disk = disk_of(n, r);
+    return p->job.snapshot && p->positioned && pass_room_must_yield(&p->room, &disk);
+}
+
+/* To the member, the next pass is like that of a new leader. Raft sees one long snapshot. */
+static void yield(struct node *n, struct replica *r, struct pass *p)
+{
+    const struct pass_disk disk = disk_of(n, r);
+    p->yields = true;
+    if (p->job_number)
+        return;
+    if (p->job.snapshot) {
+        node_event(n, "group %llu: the copy for member %llu pauses, so that deleted data can free its space",
+                   (unsigned long long)r->desc.gid, (unsigned long long)p->peer);
+        close_snapshot(p);
+        trim_soon(n, r);
+    } else if (pass_room_may_resume(&p->room, &disk)) {
+        add_pass(n, r, p->peer, table_sizes_estimate(r))->room = p->room;
+        drop(r, p);
+    }
+}
+
 static void tick_one(struct node *n, struct replica *r, struct pass *p)
 {
     struct raft_peer_status peer;
+    renew_sources(n, r, p);
     if (!raft_peer_status(r->raft, p->peer, &peer) || !peer.snapshotting || r->role_term != p->leader_term)
         drop(r, p);
     else if (p->positioned && peer.match >= p->index) /* The last reply was lost. */
         end(n, r, p, RAFT_SNAPSHOT_SENT);
+    else if (p->yields || must_yield(n, r, p))
+        yield(n, r, p);
     else if (p->obstacle.state != OBSTACLE_NONE && !p->failed)
         watch_obstacle(n, r, p);
     else if (!p->job_number && (n->now_us >= p->give_up_us || (p->positioned && peer.mark_index > p->index)))
@@ -490,21 +576,18 @@ void pass_start(struct node *n, struct replica *r, uint64_t peer, uint64_t table
     struct pass *p = pass_to(r, peer);
     if (p)
         drop(r, p);
-    p = mem_alloc(sizeof(*p));
-    *p = (struct pass){.next = r->passes,
-                       .peer = peer,
-                       .id = prng_next(&n->prng) | 1,
-                       .leader_term = r->role_term,
-                       .table_bytes = table_bytes,
-                       .lists = n->manifest.format >= FORMAT_MENDING,
-                       .offers = mem_zalloc(RANGE_WINDOW * sizeof(*p->offers)),
-                       .log_bytes = r->disk_bytes,
-                       .index = save_index(r),
-                       .give_up_us = n->now_us + GIVE_UP_US,
-                       .job = {.table = r->table,
-                               .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES}};
-    r->passes = p;
-    tick_one(n, r, p);
+    tick_one(n, r, add_pass(n, r, peer, table_bytes));
+}
+
+static void summarise(struct replica *r)
+{
+    struct pass_summary *s = &r->pass_summary;
+    *s = (struct pass_summary){0};
+    for (const struct pass *p = r->passes; p; p = p->next) {
+        s->has_snapshot |= p->job.snapshot != NULL;
+        if (!p->dropped && p->room.yields && s->n_yielding < MEMBERS_MAX)
+            s->yielding[s->n_yielding++] = (struct yielding_copy){p->peer, p->room.yields};
+    }
 }
 
 void pass_tick(struct node *n, struct replica *r)
@@ -514,6 +597,7 @@ void pass_tick(struct node *n, struct replica *r)
         if (!p->dropped)
             tick_one(n, r, p);
     }
+    summarise(r);
 }
 
 uint64_t pass_deadline_us(const struct node *n, const struct replica *r)
@@ -527,6 +611,7 @@ void pass_free(struct replica *r)
         r->passes->job_number = 0;
         drop(r, r->passes);
     }
+    summarise(r);
 }
 
 bool pass_status(const struct replica *r, uint64_t peer, uint64_t *ret_index, uint64_t *ret_done_bytes)
@@ -543,7 +628,7 @@ uint64_t pass_index(const struct replica *r)
 {
     uint64_t index = UINT64_MAX;
     for (const struct pass *p = r->passes; p; p = p->next)
-        if (!p->dropped && p->obstacle.state != OBSTACLE_LASTS)
+        if (!p->dropped && !is_suspended(p))
             index = MIN(index, p->index);
     return index;
 }

@@ -4,6 +4,15 @@
 
 #include "node/node.h"
 
+/* A replica's passes at the last tick, for the parts of the node that may not call this one. */
+struct pass_summary {
+    bool has_snapshot;
+    struct yielding_copy {
+        uint64_t member, yields;
+    } yielding[MEMBERS_MAX]; /* The running copies that have given a snapshot up for lack of room (P139). */
+    unsigned n_yielding;
+};
+
 void pass_start(struct node *n, struct replica *r, uint64_t peer, uint64_t table_bytes); /* The size is an estimate. */
 void pass_reply(struct node *n, struct replica *r, const struct msg_range_reply *m);
 void pass_job_done(struct node *n, struct replica *r, const struct node_input *i);

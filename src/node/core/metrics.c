@@ -174,6 +174,9 @@ static void put_replica(const struct node *n, const struct replica *r, uint32_t 
     for (unsigned i = 0; i < c->n; i++)
         if (raft_peer_status(r->raft, c->members[i].id, &peer) && peer.needs_snapshot)
             put(to, scope, CTRL_METRIC_NEEDS_SNAPSHOT, c->members[i].id, 1);
+    ARRAY_FOR_EACH(const struct yielding_copy, copy, r->pass_summary.yielding, r->pass_summary.n_yielding)
+        if (n->manifest.format >= FORMAT_UPKEEP)
+            put(to, scope, CTRL_METRIC_COPY_YIELDS, copy->member, copy->yields);
 }
 
 /* Mounts trust the leases of a lost leader for so long, and the survivor may not know those mounts. */

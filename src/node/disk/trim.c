@@ -70,6 +70,13 @@ static void postpone(struct replica *r, struct kv_trim *t)
     buf_release(&t->to);
 }
 
+/* Under a pass's snapshot a compaction only takes more space, and the table would forget the garbage that stays. The
+ * pass yields instead (P139). */
+static enum table_pressure garbage_pressure(const struct node *n, const struct replica *r)
+{
+    return r->pass_summary.has_snapshot && !r->save.table_full ? TABLE_HAS_ROOM : trim_pressure(n, r);
+}
+
 /* Returns false at the end of the round. */
 static bool next_trim(const struct node *n, struct replica *r, struct node_effect *e)
 {
@@ -85,8 +92,13 @@ static bool next_trim(const struct node *n, struct replica *r, struct node_effec
         return true;
     }
     r->trim.phase = TRIM_GARBAGE;
-    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = trim_pressure(n, r)};
+    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = garbage_pressure(n, r)};
     return r->table->ops->has_garbage(r->table);
+}
+
+void trim_soon(const struct node *n, struct replica *r)
+{
+    r->trim.next_us = MIN(r->trim.next_us, n->now_us + TRIM_HURRIED_US);
 }
 
 void trim_tick(struct node *n, struct replica *r)
@@ -94,7 +106,7 @@ void trim_tick(struct node *n, struct replica *r)
     struct node_effect e;
     trim_reclaim(n, r);
     if (r->kv && forecast_awaits_save(r->kv) && trim_pressure(n, r) != TABLE_HAS_ROOM)
-        r->trim.next_us = MIN(r->trim.next_us, n->now_us + TRIM_HURRIED_US);
+        trim_soon(n, r);
     if (!may_begin(n, r))
         return;
     if (r->trim.phase == TRIM_WAITING)

@@ -18,6 +18,7 @@ struct trim {
 void trim_reclaim(struct node *n, struct replica *r); /* A leader that is short of space collects old versions early. */
 /* Makes the leader collect early for a while: a write waits for space. */
 void trim_hurry(const struct node *n, struct replica *r);
+void trim_soon(const struct node *n, struct replica *r); /* Brings the next round forward: garbage waits for it. */
 enum table_pressure trim_pressure(const struct node *n, const struct replica *r);
 void trim_tick(struct node *n, struct replica *r);
 void trim_done(struct node *n, struct replica *r, const struct node_input *i);

@@ -143,11 +143,18 @@ static bool absence_needs_pass(const struct node *n, const struct replica *r)
            space > stored->ops->range_bytes(stored, bytes_of("", 1), bytes_str(TABLE_APPLIED_KEY));
 }
 
+/* True if dropping the flushed entries would at least double the room for writes (P139). */
+static bool log_crowds_writes(const struct node *n, const struct replica *r)
+{
+    const uint64_t space = replica_log_space(r), flushed = space - MIN(space, r->compact.log_bytes);
+    return flushed > LOGS_ON_FULL_DISK_BYTES && n->disk_free < disk_low_water_bytes(n->disk_total) + flushed;
+}
+
 /* For a live member. The disk is for the data. But a member that got the table needs all that was written meanwhile,
  * however much that is. It gets as much time again to catch up. */
 static bool log_is_too_long(const struct node *n, const struct replica *r)
 {
-    if (n->disk_total && n->disk_free < replica_log_space(r))
+    if (n->disk_total && (n->disk_free < replica_log_space(r) || log_crowds_writes(n, r)))
         return true;
     return r->disk_bytes > 2 * r->compact.transfer_log_bytes && log_exceeds_bound(n, r);
 }

@@ -33,10 +33,12 @@ bool rebuild_room_admits(const struct node *n, const struct rebuild_room *room)
     return n->now_us >= room->retry_us || spare_bytes(n, room, false) >= worth_bytes(room);
 }
 
-/* Compactions have had their time during a whole pause. They keep their room unless it is enough to finish. */
+/* Compactions have had their time during a whole pause. They keep their room unless it is enough to finish. A pass
+ * that follows an interrupted pass continues its work, and so may take the same room. */
 void rebuild_room_begin(const struct node *n, struct rebuild_room *room)
 {
-    room->tight = room->retry_us && n->now_us >= room->retry_us && room->emptied_bytes <= spare_bytes(n, room, true);
+    if (room->retry_us)
+        room->tight = n->now_us >= room->retry_us && room->emptied_bytes <= spare_bytes(n, room, true);
     room->emptied_bytes = room->retry_us = 0;
     room->begun_us = n->now_us;
 }

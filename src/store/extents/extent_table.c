@@ -5,6 +5,11 @@ struct table *extent_table_inner(struct table *t) { return extent_table_of(t)->o
 static uint64_t logged_garbage_bytes(struct table *t) { return wal_places_extents(extent_table_of(t)->o.places).dead; }
 static uint64_t logged_live_bytes(struct table *t) { return wal_places_extents(extent_table_of(t)->o.places).live; }
 
+static uint64_t returning_bytes(struct table *t)
+{
+    return extent_table_of(t)->returning_bytes + table_returning_bytes(extent_table_inner(t));
+}
+
 /* Dead extents have no keys, so their bytes are charged to any range that reaches into the index. Dead extents in
  * segments that the log still has are left out, because they count as the log's space. */
 static uint64_t garbage_bytes_before(struct extent_table *t, struct bytes to)
@@ -76,6 +81,7 @@ static const struct table_ops ops = {
     .has_garbage = has_garbage,
     .take_read_error = extents_take_read_error,
     .uncounted_bytes = uncounted_bytes,
+    .returning_bytes = returning_bytes,
     .logged_garbage_bytes = logged_garbage_bytes,
     .logged_live_bytes = logged_live_bytes,
     .unresolved = extent_table_inner,

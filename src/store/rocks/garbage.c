@@ -28,6 +28,7 @@ struct table_rocks_garbage {
     struct buf path;
     struct table_rocks_returning returning; /* As last measured, … */
     uint64_t returning_version;             /* … with this version of the table's files. 0: the notes have changed. */
+    _Atomic uint64_t returning_bytes;       /* returning.dead_bytes, for the loop. */
 };
 
 /* A failure costs no row. The next change tries again. */
@@ -208,7 +209,10 @@ static void measure_returning(struct table_rocks *t)
     if (!is_current || g->returning.compaction_bytes || table_rocks_property(t, "rocksdb.num-running-compactions"))
         g->returning.compaction_bytes = compaction_bytes(t);
     g->returning_version = version;
+    g->returning_bytes = g->returning.dead_bytes;
 }
+
+uint64_t table_rocks_returning_bytes(struct table *t) { return table_rocks_of(t)->garbage->returning_bytes; }
 
 /* A table that is being opened again holds `in_use` and waits for the list's lock, so it is left out. */
 struct table_rocks_returning table_rocks_returning(struct table_rocks_shared *s)

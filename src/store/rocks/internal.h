@@ -181,6 +181,7 @@ void table_rocks_garbage_open(struct table_rocks *t);
 void table_rocks_garbage_close(struct table_rocks *t);
 void table_rocks_garbage_note(struct table_rocks *t, const struct table_change *changes, size_t n); /* Once written. */
 bool table_rocks_has_garbage(struct table *t);
+uint64_t table_rocks_returning_bytes(struct table *t);
 uint64_t table_rocks_uncounted_bytes(struct table *t, struct bytes from, struct bytes to);
 
 /* ---- files.c ---- */

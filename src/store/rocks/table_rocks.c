@@ -314,6 +314,7 @@ static const struct table_ops rocks_ops = {
     .range_bytes = table_rocks_range_bytes,
     .has_garbage = table_rocks_has_garbage,
     .take_read_error = table_rocks_take_read_error,
+    .returning_bytes = table_rocks_returning_bytes,
     .uncounted_bytes = table_rocks_uncounted_bytes,
 };
 

@@ -21,6 +21,7 @@
 #define FILE_BYTES 700u
 #define FILLER_BYTES 10000u
 #define PHOTOS 8u
+#define CLIPS 150u /* Photos that are enough garbage for a pass to yield. */
 #define PHOTO_BYTES 9000u
 
 static struct {
@@ -238,10 +239,10 @@ static void lists_survive_losses(struct sim *s)
     check(s, gate.largest_batch > 1, "ranges that arrive together are written together");
 }
 
-static void change_photos(struct sim *s, enum kv_op op)
+static void change_photos(struct sim *s, enum kv_op op, unsigned n)
 {
     char name[16];
-    for (unsigned i = 0; i < PHOTOS; i++) {
+    for (unsigned i = 0; i < n; i++) {
         struct buf data = {0};
         snprintf(name, sizeof(name), "photo%u", i);
         if (op == KV_PUT)
@@ -282,7 +283,7 @@ static void miss_damaged_photos(struct sim *s, bool are_lost)
 {
     fill(s, GIDS(GROUP));
     machine_down(s, MEMBER);
-    change_photos(s, KV_PUT);
+    change_photos(s, KV_PUT, PHOTOS);
     outrun_log(s);
     restart_survivors(s);
     within(s, 20000, has_leader, "the group has a leader");
@@ -317,9 +318,34 @@ static void waits_for_lost_rows(struct sim *s)
     uint64_t read = s->counts.ranges_read;
     pass(s, 150000);
     check(s, is_marked(s) && s->counts.ranges_read == read, "nothing is read while the row is lost");
-    change_photos(s, KV_DELETE);
+    change_photos(s, KV_DELETE, PHOTOS);
     pass(s, OLD_VERSION_TTL_US / 1000 + 5000);
     finish_without_bad_rows(s);
+}
+
+static uint64_t leaders_garbage(struct sim *s)
+{
+    return has_leader(s) ? table_returning_bytes(stored_table(copy_on(s, leader_machine(s, GROUP)))) : UINT64_MAX;
+}
+
+static bool has_yielded(struct sim *s) { return gate.n_passes > 1 && leaders_garbage(s) < CLIPS * PHOTO_BYTES / 4; }
+
+static void yields_to_deletions(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP), 10);
+    change_photos(s, KV_PUT, CLIPS);
+    run_until(s, 100);
+    change_photos(s, KV_DELETE, CLIPS);
+    run_until(s, 200);
+    pass(s, OLD_VERSION_TTL_US / 1000 + 10000);
+    check(s, leaders_garbage(s) > CLIPS * PHOTO_BYTES / 2 && gate.n_passes == 1, "with ample room the pass goes on");
+    s->machines[3].is_nearly_full = s->machines[4].is_nearly_full = true;
+    within(s, 15000, has_yielded, "the space returns, and another pass begins");
+    pass(s, 20000);
+    check(s, gate.n_passes == 2, "a pass that keeps no garbage goes on");
+    check(s, text_has(s, CTRL_READ_STATUS, "gives way to programs"), "status says why the copy has paused");
+    finish(s);
+    s->machines[3].is_nearly_full = s->machines[4].is_nearly_full = false;
 }
 
 static void survives_faults(struct sim *s)
@@ -495,5 +521,7 @@ const struct scenario scenarios_rebuild[] = {
      .extra_s = 300, .has_extents = true},
     {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, waits_for_lost_rows, .extra_s = 600,
      .has_extents = true},
+    {"P139", "a pass yields when a short disk needs the space of deleted files", 6, SNAPSHOT_BYTES, yields_to_deletions,
+     .extra_s = 600, .has_extents = true},
     {0},
 };

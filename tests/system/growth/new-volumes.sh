@@ -36,6 +36,7 @@ volume create "$home" || die "no volume"
 check_same "without growth a volume stays in its name's group" "$(group_of "$home")" "$full"
 mount_start prefix "hard,prefix=$home"
 check "a mount of the directory shows the room of its group" wait_until 30 shows_mib prefix 100
+check "so does the directory in a mount of the cluster" wait_until 30 shows_mib "b/$home" 100
 echo "tenant write $made" >"$m/.ctrl/invite" && (umask 77 && cat "$m/.ctrl/invite" >"$work/tenant.key") ||
     die "no invite"
 
@@ -54,6 +55,9 @@ for name in "$made" "$mounted_name" "$imported" "$plain" "$raced"; do
     check_same "$name is in the other group" "$(group_of "$name")" "$roomy"
 done
 check "a volume shows the room of its data's group" wait_until 30 shows_mib first 300
+must mkdir "$m/$plain/below"
+check "so does a directory below a redirect" wait_until 30 shows_mib "b/$plain/below" 300
+check "a directory of the full group shows no room" wait_until 30 shows_mib "b/$home" 0
 
 # ---- a volume whose name is in the full group ----
 check "a snapshot is taken" volume snapshot "$imported@old"

@@ -155,6 +155,30 @@ static void with_growth_data_that_lacks_copies_is_used_in_full(void **state)
     buf_release(&text);
 }
 
+/* Two whole members have 10 and 20 bytes of room. */
+static uint64_t room_beside(const char *others, unsigned members)
+{
+    struct buf text = {0};
+    struct space s = {0};
+    for (unsigned room = 10; room <= 20; room += 10)
+        buf_printf(&text, "a:1 groups=101 disk_free=%llu disk_total=900000000\n", DISK_LOW_WATER_BYTES + room);
+    buf_printf(&text, "%s", others);
+    assert_true(space_parse(buf_bytes(&text), members, 101, &s));
+    buf_release(&text);
+    return s.free;
+}
+
+static void a_member_that_is_getting_its_copy_gives_no_room_and_takes_none(void **state)
+{
+#define EMPTY "b:1 groups=101 disk_free=800000000 disk_total=900000000"
+#define FULL "c:1 groups=101 disk_free=1 disk_total=900000000"
+    assert_int_equal(room_beside(EMPTY, 3), 20);
+    assert_int_equal(room_beside(EMPTY " filling=101:2", 3), 10);
+    assert_int_equal(room_beside(FULL " filling=101:1", 4), 10);
+    assert_int_equal(room_beside(EMPTY "\n" FULL " filling=101:1", 4), 20);
+    assert_int_equal(room_beside(FULL "\n" EMPTY " filling=101:1", 4), 10);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +187,7 @@ int main(void)
         cmocka_unit_test(room_rests_on_the_nodes_that_answer),
         cmocka_unit_test(a_large_disk_counts_only_as_far_as_others_hold_its_copies),
         cmocka_unit_test(groups_that_share_a_disk_share_its_room),
+        cmocka_unit_test(a_member_that_is_getting_its_copy_gives_no_room_and_takes_none),
         cmocka_unit_test(a_directory_has_the_room_of_its_group),
         cmocka_unit_test(three_machines_show_their_second_disk_also_with_growth),
         cmocka_unit_test(with_growth_a_new_machine_counts_before_data_moves),

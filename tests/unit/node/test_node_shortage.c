@@ -456,6 +456,19 @@ static void live_extents_are_no_reason_to_drop_the_log_of_an_absent_member(void 
     assert_false(keeps_flushed_entries());
 }
 
+static void the_log_of_a_lagging_member_goes_before_writes_lack_room(void **state)
+{
+    keep_log_for(THIRD_IS_ABSENT);
+    log_has_extents(160 * MIB, 40 * MIB);
+    lead_for(3, 0, THIRD_LAGS);
+    own_disk_has(DISK_LOW_WATER_BYTES + 45 * MIB);
+    lead_for(3, 0, THIRD_LAGS);
+    assert_true(keeps_flushed_entries());
+    own_disk_has(DISK_LOW_WATER_BYTES + 35 * MIB);
+    lead_for(3, 0, THIRD_LAGS);
+    assert_false(keeps_flushed_entries());
+}
+
 static uint64_t stored_bytes;
 static uint64_t stored_range_bytes(struct table *t, struct bytes from, struct bytes to) { return stored_bytes; }
 
@@ -555,6 +568,7 @@ int main(void)
         TEST(dead_extents_need_no_pause_on_a_short_disk),
         TEST(a_log_that_a_lagging_member_needs_is_flushed_again_when_it_has_caught_up),
         TEST(live_extents_are_no_reason_to_drop_the_log_of_an_absent_member),
+        TEST(the_log_of_a_lagging_member_goes_before_writes_lack_room),
         TEST(overwrites_are_kept_for_a_day_and_new_files_for_longer),
         TEST(extents_in_the_log_count_once),
         TEST(a_full_table_frees_its_dead_extents),
