@@ -346,6 +346,11 @@
     X(growth_doubles_machine, "P100: a step puts two copies on one machine")                                     \
     X(drain_drops_member, "P100: a draining member leaves without a successor")                                  \
     X(growth_while_degraded, "P101: data is balanced while a member is missing")                                 \
+    X(move_never_waits, "P137: a stalled move is aborted although its shard is served")                          \
+    X(drain_cancels_step, "P137: a drain cannot run beside a step")                                              \
+    X(joiner_not_redirected, "P137: a new member replaces a healthy member beside a dead one")                   \
+    X(move_ignores_voter, "P137: balancing moves a shard into a group that lacks a voter")                       \
+    X(silence_unlogged, "P137: an election shortens the silence of a machine")                                   \
     X(growth_undoes_command, "P102: balancing goes on after a command by hand")                                  \
     X(move_ignores_room, "P103: a move begins although it cannot fit")                                           \
     X(heals_heard_member,    "P81: a member that its group hears is replaced")                                   \

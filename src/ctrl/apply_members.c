@@ -125,6 +125,13 @@ struct ctrl_member *ctrl_members_add(struct ctrl *c, const struct ctrl_members *
     return &all->all[*all->n - 1];
 }
 
+void ctrl_members_redirect(struct ctrl *c, const struct ctrl_members *all, uint64_t id, uint64_t replaces,
+                           struct ctrl_result *r)
+{
+    ctrl_members_find(all, id)->replaces = replaces;
+    wish_recorded(c, all, r);
+}
+
 void ctrl_apply_add_member(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct ctrl_members all;

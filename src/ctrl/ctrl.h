@@ -97,6 +97,7 @@ struct ctrl_view {
     uint32_t format;               /* an enum format, or a newer release's: what all nodes know */
     uint32_t founding_format;      /* the format that the cluster began with; 0: one before FORMAT_RESERVES */
     uint64_t abandon_version;      /* the version in which a group was last abandoned, or 0. Since FORMAT_GROWTH */
+    uint64_t balancing_target;     /* The group to which balancing moves data, or 0. Sent since FORMAT_UPKEEP */
     uint32_t nshards;
     struct ctrl_shard *shards;
     unsigned n_groups;             /* sorted by gid */

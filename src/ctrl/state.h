@@ -121,6 +121,9 @@ void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m); /* their 
 struct ctrl_member *ctrl_members_add(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces, struct ctrl_result *r);
 /* Gives the member the node of `k`, a CTRL_BIND or MACHINES_ADD_MEMBER. The caller stores the members. */
 void ctrl_members_take_node(const struct ctrl *c, const struct ctrl_members *all, struct ctrl_member *m, const struct ctrl_command *k);
+/* The joining member `id` will replace the member `replaces`. Both must exist. */
+void ctrl_members_redirect(struct ctrl *c, const struct ctrl_members *all, uint64_t id, uint64_t replaces,
+                           struct ctrl_result *r);
 void ctrl_members_remove(struct ctrl *c, const struct ctrl_members *all, uint64_t id, struct ctrl_result *r); /* it leaves; or refuses */
 void ctrl_bury_later(struct ctrl *c, const struct ctrl_tombstone *t);
 

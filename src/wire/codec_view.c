@@ -305,11 +305,22 @@ static unsigned paced_sent(const struct ctrl_view *v)
 
 static unsigned marks_before_abandon(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v) + paced_sent(v); }
 
-/* The last mark: no group, this mark, and abandon_version. */
+/* The next mark: no group, this mark, and abandon_version. */
 #define MARK_ABANDON 0x6162616e646f6e20ull
 static bool abandon_sent(const struct ctrl_view *v) { return v->abandon_version && marks_before_abandon(v) < VIEW_TOMBSTONES_MAX; }
 
-static unsigned marks_sent(const struct ctrl_view *v) { return marks_before_abandon(v) + abandon_sent(v); }
+/* The last mark: no group, this mark, and balancing_target. */
+#define MARK_BALANCING 0x62616c616e636520ull
+static bool balancing_sent(const struct ctrl_view *v)
+{
+    return v->format >= FORMAT_UPKEEP && v->balancing_target &&
+           marks_before_abandon(v) + abandon_sent(v) < VIEW_TOMBSTONES_MAX;
+}
+
+static unsigned marks_sent(const struct ctrl_view *v)
+{
+    return marks_before_abandon(v) + abandon_sent(v) + balancing_sent(v);
+}
 
 /* Tombstones over the limit wait until earlier ones were buried: nothing relies on seeing all. */
 static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - marks_sent(v)); }
@@ -398,6 +409,8 @@ static void put_view(struct body_out *o, const struct ctrl_view *v, const struct
     put_marked(o, v, MARK_PACED, paced_sent(v));
     if (abandon_sent(v))
         put_tombstone(o, &(struct ctrl_tombstone){.incarnation = MARK_ABANDON, .member = v->abandon_version});
+    if (balancing_sent(v))
+        put_tombstone(o, &(struct ctrl_tombstone){.incarnation = MARK_BALANCING, .member = v->balancing_target});
     for (unsigned i = 0, n = tombstones_sent(v); i < n; i++)
         put_tombstone(o, &v->tombstones[i]);
 }
@@ -551,6 +564,8 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
     take_all_marked(in, v, MARK_SHARES_MACHINE);
     take_all_marked(in, v, MARK_PACED);
     v->abandon_version = take_marked_number(in, v, MARK_ABANDON, 1, UINT64_MAX);
+    if (v->format >= FORMAT_UPKEEP)
+        v->balancing_target = take_marked_number(in, v, MARK_BALANCING, 1, UINT64_MAX);
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

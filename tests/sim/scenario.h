@@ -38,7 +38,7 @@ extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
 extern const struct scenario scenarios_pages[], scenarios_repair[], scenarios_rescue[], scenarios_relay[], scenarios_reuse[];
 extern const struct scenario scenarios_sick[], scenarios_watches[], scenarios_growth[], scenarios_extents[];
-extern const struct scenario scenarios_mending[];
+extern const struct scenario scenarios_mending[], scenarios_progress[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[], scenarios_bad_disks[];
 extern const struct scenario scenarios_late_catch_up[], scenarios_late_deposed[], scenarios_late_elections[];

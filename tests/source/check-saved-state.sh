@@ -122,7 +122,7 @@ src/client/handover.c
         polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence
         lease notices stats
     src/client/engine.h session shard window queue contact_wait contact
-    src/ctrl/ctrl.h ctrl_view n_tombstones tombstones recovery founding_format abandon_version
+    src/ctrl/ctrl.h ctrl_view n_tombstones tombstones recovery founding_format abandon_version balancing_target
     src/ctrl/ctrl.h ctrl_group recovery
     src/ctrl/ctrl.h ctrl_member non_voter unsound shares_machine paced
     src/ctrl/ctrl.h ctrl_shard recovery

@@ -156,13 +156,6 @@ static bool verify_reply_eq(const struct msg_verify_reply *a, const struct msg_v
            memcmp(a->reading.digests, b->reading.digests, sizeof(a->reading.digests)) == 0;
 }
 
-static bool growth_step_eq(const struct growth_step *a, const struct growth_step *b)
-{
-    return EQ(kind) && EQ(reason) && EQ(gid) && EQ(n_nodes) && EQ(n_shards) &&
-           memcmp(a->nodes, b->nodes, a->n_nodes * sizeof(a->nodes[0])) == 0 &&
-           memcmp(a->shards, b->shards, a->n_shards * sizeof(a->shards[0])) == 0;
-}
-
 bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
 {
     bool eq = EQ(op) && EQ(time_us) && EQ(client) && EQ(seq) && EQ(born_us) && EQ(n_groups) && EQ(n_gids) && EQ(gid) &&
@@ -268,7 +261,8 @@ static bool tombstone_eq(const struct ctrl_tombstone *a, const struct ctrl_tombs
 static bool view_eq(const struct ctrl_view *a, const struct ctrl_view *b)
 {
     bool eq = EQ(cluster) && EQ(version) && EQ(format) && EQ(config_num) && EQ(nshards) && EQ(n_groups) && EQ(n_controllers) &&
-              EQ(founding_format) && EQ(abandon_version) && EQ(n_tombstones) && members_eq(a->controllers, b->controllers, a->n_controllers);
+              EQ(founding_format) && EQ(abandon_version) && EQ(balancing_target) && EQ(n_tombstones) &&
+              members_eq(a->controllers, b->controllers, a->n_controllers);
     for (unsigned i = 0; eq && i < a->nshards; i++)
         eq = shard_eq(&a->shards[i], &b->shards[i]);
     for (unsigned i = 0; eq && i < a->n_groups; i++)

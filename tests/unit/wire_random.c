@@ -668,6 +668,7 @@ static void random_view(struct prng *p, struct arena *a, struct ctrl_view *v)
     if (v->format >= FORMAT_RESERVES && v->n_tombstones < VIEW_TOMBSTONES_MAX && random_bool(p))
         v->founding_format = FORMAT_RESERVES;
     v->abandon_version = v->founding_format && v->n_tombstones < 100 ? v->version : 0;
+    v->balancing_target = v->format >= FORMAT_UPKEEP && v->n_tombstones < 100 ? v->config_num : 0;
     v->shards = arena_alloc(a, v->nshards * sizeof(*v->shards));
     v->groups = arena_alloc(a, v->n_groups * sizeof(*v->groups));
     v->tombstones = arena_alloc(a, v->n_tombstones * sizeof(*v->tombstones));

@@ -89,11 +89,47 @@ static bool begin_in_config(struct ctrl *c, const struct growth_step *s, struct 
 static void begin(struct ctrl *c, const struct ctrl_command *k, struct growth_step *slot, struct ctrl_result *r)
 {
     const struct growth_step *s = &k->growth.step;
-    bool may_begin = s->kind && !slot->kind && is_well_formed(c, s);
-    if (may_begin && (s->kind == STEP_REPLACE ? begin_replacement(c, k, r) : begin_in_config(c, s, r)))
+    struct growth_step *aside = &c->growth.running[SLOT_ASIDE];
+    bool takes_slot = c->view.format >= FORMAT_UPKEEP && s->reason == REASON_DRAIN && !aside->kind;
+    bool may_begin = s->kind && (!slot->kind || takes_slot) && is_well_formed(c, s);
+    if (may_begin && (s->kind == STEP_REPLACE ? begin_replacement(c, k, r) : begin_in_config(c, s, r))) {
+        if (slot->kind)
+            *aside = *slot;
         *slot = *s;
-    else if (!r->err)
+    } else if (!r->err) {
         ctrl_refuse(r, RGKV_CONFLICT, "the step does not fit the cluster");
+    }
+}
+
+/* ---- a member dies during a replacement ---- */
+
+static const struct ctrl_member *member_to_replace(const struct ctrl *c, const struct growth_step *s,
+                                                   const struct ctrl_group *g)
+{
+    const struct ctrl_member *planned = ctrl_member_on_node(g->members, g->n, s->nodes[0]);
+    if (machine_has_failed(machines_record(&c->machines, s->nodes[0])))
+        return planned;
+    for (unsigned i = 0; i < g->n; i++)
+        if (g->members[i].state == CTRL_MEMBER_IN &&
+            machine_has_failed(machines_record(&c->machines, g->members[i].node)))
+            return &g->members[i];
+    return planned;
+}
+
+/* Nodes do not learn whom a member replaces, so the copy notices nothing. A successor on its predecessor's machine
+ * cannot replace another member, because that machine would keep two members (P93). */
+void growth_redirect_joiners(struct ctrl *c, struct ctrl_result *r)
+{
+    for (unsigned slot = 0; slot < SLOT_COUNT && c->view.format >= FORMAT_UPKEEP; slot++) {
+        const struct growth_step *s = &c->growth.running[slot];
+        const struct ctrl_member *joiner = growth_step_joiner(&c->view, s);
+        struct ctrl_members all;
+        if (!joiner || !joiner->replaces || joiner->shares_machine || !ctrl_members_of(c, s->gid, &all))
+            continue;
+        const struct ctrl_member *old = member_to_replace(c, s, all.group);
+        if (old && old->id != joiner->replaces && !MUTANT(joiner_not_redirected))
+            ctrl_members_redirect(c, &all, joiner->id, old->id, r);
+    }
 }
 
 /* ---- cancellation ---- */
@@ -163,6 +199,9 @@ void growth_note_command(struct ctrl *c, const struct ctrl_command *k)
 static void execute(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct growth_step *slot = &c->growth.running[growth_slot_of(&k->growth.step)];
+    struct growth_step *aside = &c->growth.running[SLOT_ASIDE];
+    if (aside->kind && growth_step_eq(aside, &k->growth.step))
+        slot = aside;
     switch (k->growth.action) {
     case GROWTH_TURN_OFF:
         turn_off(c, r);

@@ -38,6 +38,13 @@ struct growth_step {
 
 static_assert(NSHARDS_MAX <= UINT16_MAX, "a step can name every shard");
 
+static inline bool growth_step_eq(const struct growth_step *a, const struct growth_step *b)
+{
+    return a->kind == b->kind && a->reason == b->reason && a->gid == b->gid && a->n_nodes == b->n_nodes &&
+           a->n_shards == b->n_shards && !memcmp(a->nodes, b->nodes, a->n_nodes * sizeof(*a->nodes)) &&
+           !memcmp(a->shards, b->shards, a->n_shards * sizeof(*a->shards));
+}
+
 enum growth_action {
     /* CTRL_GROWTH: */
     GROWTH_TURN_OFF,

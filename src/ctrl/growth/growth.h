@@ -3,6 +3,8 @@
  *     view, reports ──input.h──▶ layout ──planner.h──▶ a step ──round.h──▶ CTRL_GROWTH_STEP ──record.h──▶ config
  *                                   └──outlook.h──▶ status, and the refusals of `remove`
  *
+ * verdict.h decides whether a running step goes on, wait.h says what it waits for, and job.h how much is left.
+ *
  * A *step* only changes the config. The ordinary changes of members and moves of shards then copy the data. A machine
  * *drains* if it departs without a successor, and steps take its copies to other machines. All other steps are called
  * *balancing*. */
@@ -20,9 +22,11 @@ enum growth_mode {
 };
 
 /* One step runs in each slot. Steps that move empty shards or found an empty group share the second slot, so they do
- * not wait for a long copy. */
-enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_COUNT };
+ * not wait for a long copy. Since FORMAT_UPKEEP, a drain may take SLOT_DATA from a running step. That step goes on in
+ * SLOT_ASIDE, and returns when SLOT_DATA is free (P137). */
+enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_ASIDE, SLOT_COUNT };
 
+/* The slot in which the step begins. */
 static inline enum step_slot growth_slot_of(const struct growth_step *s)
 {
     return s->reason == REASON_EMPTY_SHARDS || s->reason == REASON_NEW_MACHINE ? SLOT_EMPTY_SHARDS : SLOT_DATA;
@@ -53,5 +57,13 @@ static inline bool growth_is_paused_by(const struct ctrl_command *k)
 
 const struct growth_state *ctrl_growth(const struct ctrl *c); /* The pointer lives as long as `c`. */
 const char *growth_mode_word(enum growth_mode mode);          /* "off", "on" or "paused" */
+
+/* The new member of a STEP_REPLACE while it joins, and the member that will leave for it; else NULL. The replaced
+ * member is the one on nodes[0], unless another member needs healing (record.h). */
+const struct ctrl_member *growth_step_joiner(const struct ctrl_view *v, const struct growth_step *s);
+const struct ctrl_member *growth_step_replaced(const struct ctrl_view *v, const struct growth_step *s);
+/* The running step whose new member has this id, or NULL. */
+const struct growth_step *growth_step_of_joiner(const struct growth_state *g, const struct ctrl_view *v,
+                                                uint64_t member);
 
 #endif

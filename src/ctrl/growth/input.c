@@ -10,7 +10,6 @@
 
 #define EMPTY_BYTES_MAX (64u << 10)      /* A shard without keys still has some rows of its own. */
 #define STALL_SHUNNED_US (60 * US_PER_S) /* After a copy to a node has stalled, steps choose other nodes for so long. */
-#define REPORTED_BYTES_MAX (UINT64_C(1) << 50) /* Larger figures in reports are cut, so that sums cannot overflow. */
 
 /* ---- disks ---- */
 

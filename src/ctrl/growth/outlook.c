@@ -133,14 +133,15 @@ struct progress growth_step_progress(const struct fleet *f, const struct growth_
     if (m) {
         struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
         plan_progress_of_member(&leader, m->id, &p);
+    } else if (s->n_shards == 1 && f->growth->running[SLOT_ASIDE].kind) { /* Both steps may move shards. */
+        plan_progress_of_shard(f->plan, f->view, s->shards[0], &p);
     } else if (s->n_shards) {
         plan_progress_of_moves(f->plan, &p);
     }
     return p;
 }
 
-const struct growth_step *growth_describe_step(const struct fleet *f, struct buf *what, struct buf *reason,
-                                               struct progress *ret_progress)
+void growth_describe(const struct fleet *f, const struct growth_step *s, struct buf *what, struct buf *reason)
 {
     static const char *const reasons[] = {
         [REASON_DRAIN] = "to take over the copies of a dead or leaving machine",
@@ -150,17 +151,25 @@ const struct growth_step *growth_describe_step(const struct fleet *f, struct buf
         [REASON_FEWER_GROUPS] = "to reduce the number of groups",
     };
     static_assert(ARRAY_LEN(reasons) == REASON_LAST + 1, "each reason has a phrase");
-    const struct growth_step *s =
-        &f->growth->running[f->growth->running[SLOT_DATA].kind ? SLOT_DATA : SLOT_EMPTY_SHARDS];
-    if (!s->kind)
-        return NULL;
+    const struct ctrl_member *old = growth_step_replaced(f->view, s);
     if (s->kind == STEP_REPLACE)
-        buf_printf(what, "%s replaces %s in group %lu", fleet_addr(f, s->nodes[1]), fleet_addr(f, s->nodes[0]), s->gid);
+        buf_printf(what, "%s replaces %s in group %lu", fleet_addr(f, s->nodes[1]),
+                   fleet_addr(f, old ? old->node : s->nodes[0]), s->gid);
     else if (s->n_shards)
         print_shards(s, what);
     else
         buf_printf(what, "group %lu %s", s->gid, s->kind == STEP_FOUND ? "is founded" : "retires");
-    buf_printf(reason, "%s", reasons[s->reason]);
+    buf_printf(reason, "%s", reasons[old && fleet_departs(f, old->node) ? REASON_DRAIN : s->reason]);
+}
+
+const struct growth_step *growth_describe_step(const struct fleet *f, struct buf *what, struct buf *reason,
+                                               struct progress *ret_progress)
+{
+    const struct growth_step *s =
+        &f->growth->running[f->growth->running[SLOT_DATA].kind ? SLOT_DATA : SLOT_EMPTY_SHARDS];
+    if (!s->kind)
+        return NULL;
+    growth_describe(f, s, what, reason);
     *ret_progress = growth_step_progress(f, s);
     return s;
 }

@@ -44,8 +44,9 @@ struct growth_outlook growth_outlook(const struct fleet *f);
 const char *growth_added_bytes(const struct fleet *f, const struct layout *l, uint64_t node, uint64_t *ret_bytes);
 
 struct progress growth_step_progress(const struct fleet *f, const struct growth_step *s); /* {0}: not known. */
-/* Appends a sentence about the running step, and a phrase like "to even out the disks". The progress has no bytes if
- * it is not known. Returns the step, or NULL if none runs. */
+/* Appends a sentence about the step, and a phrase like "to even out the disks". */
+void growth_describe(const struct fleet *f, const struct growth_step *s, struct buf *what, struct buf *reason);
+/* Describes the most urgent running step, and returns it; or NULL. The progress has no bytes if it is not known. */
 const struct growth_step *growth_describe_step(const struct fleet *f, struct buf *what, struct buf *reason,
                                                struct progress *ret_progress);
 

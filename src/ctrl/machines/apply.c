@@ -1,5 +1,6 @@
 /* The controller's leader has judged each command by the reports (admin.c, plan.c). A step compares
  * the view's version, and each decision here raises that version. So a step meets the state that it was planned for. */
+#include "ctrl/growth/record.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/state.h"
 
@@ -11,25 +12,36 @@ static struct machine_record record_for(const struct ctrl *c, const struct ctrl_
     return m;
 }
 
+/* True if a step of growth has added the member, and still needs it after the command `k` (P137). Only the commands of
+ * an administrator have a client. A machine that has returned needs no drain. */
+static bool step_keeps(const struct ctrl *c, const struct ctrl_command *k, uint64_t member)
+{
+    const struct growth_step *s = growth_step_of_joiner(&c->growth, &c->view, member);
+    return s && c->view.format >= FORMAT_UPKEEP && !k->client &&
+           (k->machines.action != MACHINES_CANCEL || s->reason != REASON_DRAIN);
+}
+
 /* Gives up the members that are joining in the place of `node`, but not those on `successor`. */
-static void drop_successors(struct ctrl *c, uint64_t node, uint64_t successor, struct ctrl_result *r)
+static void drop_successors(struct ctrl *c, const struct ctrl_command *k, uint64_t node, uint64_t successor,
+                            struct ctrl_result *r)
 {
     struct ctrl_members all;
     for (unsigned i = 0; i <= c->view.n_groups; i++) {
         ctrl_members_of(c, i ? c->view.groups[i - 1].gid : 0, &all);
         const struct ctrl_member *old = ctrl_member_on_node(all.all, *all.n, node);
         const struct ctrl_member *next = old ? ctrl_member_successor(all.all, *all.n, old->id) : NULL;
-        if (next && (!successor || next->node != successor))
+        if (next && (!successor || next->node != successor) && !step_keeps(c, k, next->id))
             ctrl_members_remove(c, &all, next->id, r);
     }
 }
 
-static void cancel(struct ctrl *c, uint64_t node, struct ctrl_result *r)
+static void cancel(struct ctrl *c, const struct ctrl_command *k, uint64_t node, struct ctrl_result *r)
 {
     if (!machine_departs(machines_record(&c->machines, node)))
         return;
-    drop_successors(c, node, 0, r);
     machines_reactivate(c, node);
+    growth_redirect_joiners(c, r);
+    drop_successors(c, k, node, 0, r);
 }
 
 /* A command that is repeated neither begins nor ends a drain, unless it uses force. */
@@ -47,7 +59,7 @@ static void order_departure(struct ctrl *c, const struct ctrl_command *k, struct
         return;
     for (unsigned i = 0; i < c->machines.n_records; i++)
         if (c->machines.records[i].successor == m.node)
-            cancel(c, c->machines.records[i].node, r);
+            cancel(c, k, c->machines.records[i].node, r);
     bool drained = m.drains;
     m.drains = shall_drain(c, &m, &k->machines);
     if (k->op == CTRL_MACHINES)
@@ -57,8 +69,10 @@ static void order_departure(struct ctrl *c, const struct ctrl_command *k, struct
     m.successor = k->machines.successor;
     m.successor_named = k->machines.action == MACHINES_REPLACE;
     if (!drained || !m.drains)
-        drop_successors(c, m.node, m.successor, r);
+        drop_successors(c, k, m.node, m.successor, r);
     machines_store(c, &m);
+    if (machine_has_failed(&m))
+        growth_redirect_joiners(c, r);
 }
 
 static void finish(struct ctrl *c, const struct ctrl_command *k)
@@ -125,7 +139,7 @@ static void execute(struct ctrl *c, const struct ctrl_members *all, const struct
         break;
     case MACHINES_KEEP:
     case MACHINES_CANCEL:
-        cancel(c, k->node, r);
+        cancel(c, k, k->node, r);
         break;
     case MACHINES_RECORD:
         record(c, k);

@@ -92,6 +92,16 @@ enum machine_phase fleet_phase(const struct fleet *f, uint64_t node)
     return m ? m->phase : MACHINE_ACTIVE;
 }
 
+unsigned fleet_seats_of_steps(const struct fleet *f, uint64_t node)
+{
+    unsigned seats = 0;
+    for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+        const struct ctrl_member *m = growth_step_joiner(f->view, &f->growth->running[slot]);
+        seats += m && m->node == node && fleet_phase(f, node) != MACHINE_LEAVING;
+    }
+    return seats;
+}
+
 bool fleet_departs(const struct fleet *f, uint64_t node) { return machine_departs(machines_record(f->stored, node)); }
 
 bool fleet_hears(const struct fleet *f, uint64_t node)

@@ -98,7 +98,8 @@ static struct ctrl_command unblock(const struct group_facts *s, const struct ctr
     bool stalled = fleet_watch(s->f, m->node).stalled_us >= STALLED_US;
     if (m->non_voter && fleet_member_votes(&s->leader, m->id) && !dispensable) /* It may be a recovery's survivor. */
         return step(s, MACHINES_GIVE_VOTE, m->id, 0);
-    if (dispensable && fleet_departs(s->f, m->node))
+    bool is_awaited = growth_step_of_joiner(s->f->growth, s->f->view, m->id) && fleet_seats_of_steps(s->f, m->node);
+    if (dispensable && fleet_departs(s->f, m->node) && !is_awaited)
         return step(s, MACHINES_DROP_MEMBER, m->id, 0);
     if (dispensable && stalled && !m->non_voter && !m->replaces && fleet_sizes(s->f, s->g))
         return step(s, MACHINES_TAKE_VOTE, m->id, 0);
@@ -111,7 +112,8 @@ static struct ctrl_command unblock(const struct group_facts *s, const struct ctr
 static struct ctrl_command replace(const struct group_facts *s, const struct ctrl_member *m, uint64_t successor)
 {
     const struct ctrl_member *there = ctrl_member_at_addr(s->g->members, s->g->n, fleet_addr(s->f, successor));
-    if ((!s->g->gid && fleet_seats(s->f, m->node).data) || s->g->n == MEMBERS_MAX || (there && there != m) ||
+    bool holds_files = fleet_seats(s->f, m->node).data > fleet_seats_of_steps(s->f, m->node);
+    if ((!s->g->gid && holds_files) || s->g->n == MEMBERS_MAX || (there && there != m) ||
         fleet_must_delete(s->f, successor, s->g) || !fleet_judge_successor(s->f, m->node, successor).node)
         return no_step;
     struct ctrl_command k = step(s, MACHINES_ADD_MEMBER, m->id, successor);

@@ -40,6 +40,12 @@ static inline bool machine_departs(const struct machine_record *m)
     return m && m->phase != MACHINE_ACTIVE && m->phase != MACHINE_REMOVED;
 }
 
+/* True if the machine departs because it has failed, and not by a command. */
+static inline bool machine_has_failed(const struct machine_record *m)
+{
+    return machine_departs(m) && m->phase != MACHINE_LEAVING;
+}
+
 struct machines {
     struct machines_policy policy;
     struct machine_record *records; /* Sorted by node. Without a policy, only commands create them. */

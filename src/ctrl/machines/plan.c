@@ -1,4 +1,5 @@
 /* One round for machines. It proposes at most one decision, because each is planned for the present view. */
+#include "base/array.h"
 #include "base/mutant.h"
 #include "ctrl/growth/outlook.h"
 #include "ctrl/machines/internal.h"
@@ -43,12 +44,14 @@ static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct c
     return c.fitness == FIT_NOW ? k : no_step;
 }
 
-/* A successor on the same node is a repair in place, which must not keep the machine from being replaced. */
+/* A successor on the same node is a repair in place, which must not keep the machine from being replaced. Nor must
+ * a step of growth, once healing leaves its new member alone. */
 static bool is_replaced_by_hand(const struct fleet *f, uint64_t node)
 {
     for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
         const struct ctrl_member *next = ctrl_member_successor(s.group.members, s.group.n, s.member->id);
-        if (next && next->node != node)
+        if (next && next->node != node &&
+            (f->view->format < FORMAT_UPKEEP || !growth_step_of_joiner(f->growth, f->view, next->id)))
             return true;
     }
     return false;
@@ -65,9 +68,26 @@ static struct ctrl_command begin_healing(const struct fleet *f, uint64_t node)
     return overdue || c.node == reinstalled ? assign(f, node, c) : no_step;
 }
 
+/* A new leader has seen only a part of the stall, but the successor's silence is logged. */
+static uint64_t successor_stalled_us(const struct fleet *f, uint64_t successor)
+{
+    return MAX(fleet_watch(f, successor).stalled_us, plan_silent_us(f->plan, successor, f->now_us));
+}
+
+/* True if the successor is only absent, and no copy is missing meanwhile (P137). */
+static bool can_await_successor(const struct fleet *f, const struct machine_record *m)
+{
+    for (struct seat s = {0}; fleet_next_seat(f, m->successor, &s);)
+        ARRAY_FOR_EACH(const struct ctrl_member, other, s.group.members, s.group.n)
+            if (other->state == CTRL_MEMBER_IN && (other->unsound || fleet_is_overdue(f, other->node)))
+                return false;
+    return m->phase == MACHINE_LEAVING && !fleet_report(f, m->successor) && fleet_seats(f, m->successor).data &&
+           !fleet_reinstalled_as(f, m->successor) && successor_stalled_us(f, m->successor) < ABSENCE_US_MAX;
+}
+
 static bool successor_has_failed(const struct fleet *f, const struct machine_record *m)
 {
-    uint64_t heal_us = f->stored->policy.heal_s * US_PER_S, stalled_us = fleet_watch(f, m->successor).stalled_us;
+    uint64_t heal_us = f->stored->policy.heal_s * US_PER_S, stalled_us = successor_stalled_us(f, m->successor);
     if (stalled_us < STALLED_US)
         return false;
     if (m->successor_named)
@@ -79,15 +99,20 @@ static bool successor_has_failed(const struct fleet *f, const struct machine_rec
 static struct ctrl_command follow_departure(const struct fleet *f, const struct machine_record *m)
 {
     bool failed = successor_has_failed(f, m);
-    bool revocable = m->phase == MACHINE_HEALING || (m->phase == MACHINE_REPLACED && (failed || m->drains));
+    bool is_needed = failed || m->drains || fleet_seats_of_steps(f, m->node);
+    bool revocable = m->phase == MACHINE_HEALING || (m->phase == MACHINE_REPLACED && is_needed);
     if (revocable && !fleet_needs_healing(f, m->node) && !MUTANT(healing_not_cancelled))
         return fleet_step(f, MACHINES_CANCEL, m->node);
-    return failed ? assign(f, m->node, fleet_best_successor(f, m->node)) : no_step;
+    if (!failed)
+        return no_step;
+    struct candidate c = fleet_best_successor(f, m->node);
+    bool has_other_spare = !m->successor_named && c.fitness >= FIT_SOON;
+    return has_other_spare || !can_await_successor(f, m) ? assign(f, m->node, c) : no_step;
 }
 
 static struct ctrl_command machine_step(const struct fleet *f, const struct machine_record *m)
 {
-    if (fleet_seats(f, m->node).all && m->phase != MACHINE_REMOVED)
+    if (fleet_seats(f, m->node).all > fleet_seats_of_steps(f, m->node) && m->phase != MACHINE_REMOVED)
         return machine_departs(m) ? follow_departure(f, m) : begin_healing(f, m->node);
     if (machine_departs(m))
         return fleet_step(f, MACHINES_FINISH, m->node);

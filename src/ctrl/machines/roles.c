@@ -69,6 +69,9 @@ struct healing fleet_healing(const struct fleet *f, uint64_t node)
     const struct machine_record *m = machines_record(f->stored, node);
     uint64_t heal_us = f->stored->policy.heal_s * US_PER_S;
     uint64_t left_us = heal_us - MIN(heal_us, fleet_watch(f, node).silent_us);
+    unsigned step_seats = fleet_seats_of_steps(f, node);
+    if (step_seats && step_seats == fleet_seats(f, node).all)
+        return (struct healing){.state = HEALING_STEP_WAITS};
     if (m && m->drains)
         return (struct healing){.state = HEALING_DRAINS};
     if (machine_departs(m))

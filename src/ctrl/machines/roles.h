@@ -57,6 +57,7 @@ struct healing {
     enum healing_state {
         HEALING_OFF,
         HEALING_NOT_NEEDED,  /* The controller's leader or a group's leader hears it, or it is in no group. */
+        HEALING_STEP_WAITS,  /* The machine has only the new member of a step of growth (P137). */
         HEALING_NO_MAJORITY, /* One of its groups has no leader, so the healing time does not run. */
         HEALING_NO_SPARE,
         HEALING_NO_ROOM,     /* `spare` has less than `needed_bytes` free. */

@@ -121,7 +121,9 @@ static struct machine_watch sample(const struct fleet *f, uint64_t node, uint64_
     struct machine_watch w = fleet_watch(f, node);
     w.node = node;
     sample_silence(f, &w, passed_us);
-    w.stalled_us = is_stalled(f, node) ? w.stalled_us + passed_us : 0;
+    bool has_returned = w.was_absent && fleet_report(f, node); /* Its replicas need a moment to open. */
+    w.was_absent = plan_silent_us(f->plan, node, f->now_us) >= STALLED_US;
+    w.stalled_us = is_stalled(f, node) && !has_returned ? w.stalled_us + passed_us : 0;
     if (w.stalled_us >= STALLED_US)
         w.stalled_at_us = f->now_us;
     if (!needs_probes(f, node))

@@ -10,6 +10,7 @@ struct machine_watch {
     uint32_t recorded_s; /* machine_record.silent_s at the last sample. */
     uint64_t stalled_us; /* How long the node has been unable to copy the data that it should. */
     uint64_t stalled_at_us;
+    bool was_absent;          /* At the last sample, the node had been silent for STALLED_US. */
     uint64_t probed_since_us; /* 0: it is not probed. */
     uint64_t replied_us;
 };

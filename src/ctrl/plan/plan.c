@@ -55,6 +55,7 @@ static void unreachable_copy(struct ctrl_plan *p, const struct ctrl *c)
     const struct ctrl_unreachable *unreachable = ctrl_unreachable(c, &p->n_unreachable);
     mem_free(p->unreachable);
     p->unreachable = array_copy(unreachable, p->n_unreachable, sizeof(*unreachable));
+    p->logged_us = ctrl_time_us(c);
 }
 
 static void round_begin(struct plan_round *r)

@@ -1,4 +1,4 @@
-/* When a shard's move begins, ends and is given up (P13 to P17, P103). */
+/* When a shard's move begins, ends and is given up (P13 to P17, P103, P137). */
 #include "base/mutant.h"
 #include "ctrl/plan/plan_room.h"
 
@@ -8,11 +8,12 @@ static bool fits(const struct plan_room *room, uint32_t shard) { return !plan_ro
 
 static void track_begin(struct plan_track *t, const struct ctrl_shard *s, uint64_t now_us)
 {
+    t->arrived = t->since_us ? ARRIVED_NOTHING : ARRIVED_UNKNOWN;
     t->holder = s->holder;
     t->epoch = s->epoch;
     t->target = s->target;
     t->since_us = t->heard_us = t->progress_us = now_us;
-    t->keys = t->bytes = t->progress = 0;
+    t->keys = t->bytes = t->progress = t->table_bytes = 0;
     t->state = KV_NONE;
 }
 
@@ -22,8 +23,13 @@ static void track_listen(struct plan_track *t, const struct plan_leader *l, uint
         return;
     t->heard_us = MAX(t->heard_us, l->node->received_us);
     const struct ctrl_report_shard *told = plan_shard(l, shard);
+    if (t->arrived == ARRIVED_UNKNOWN)
+        t->arrived = ARRIVED_NOTHING;
     if (!told || told->epoch != t->epoch)
         return;
+    if (told->bytes || told->table_bytes)
+        t->arrived = ARRIVED_ROWS;
+    t->table_bytes = told->table_bytes;
     if (told->state != t->state || told->progress != t->progress || told->keys != t->keys || told->bytes != t->bytes)
         t->progress_us = now_us;
     t->state = told->state;
@@ -61,6 +67,12 @@ void plan_tracks_follow(struct plan_round *r)
         track_follow(r, s);
 }
 
+bool plan_move_has_progress(const struct ctrl_plan *p, const struct ctrl_view *v, uint32_t shard)
+{
+    const struct ctrl_shard *s = &v->shards[shard];
+    return s->target && s->holder && shard < p->n_tracks && p->tracks[shard].arrived != ARRIVED_NOTHING;
+}
+
 /* ---- the end ---- */
 
 static void ask_shard(struct plan_round *r, enum ctrl_op op, uint32_t shard)
@@ -76,7 +88,22 @@ static bool move_stalled(const struct plan_round *r, uint32_t shard)
     const struct plan_group *to = plan_round_group(r, t->target), *from = plan_round_group(r, t->holder);
     bool from_silent = from && !from->leader.replica;
     uint64_t progress_us = from_silent ? t->progress_us : MAX(t->progress_us, to->progress_us);
-    return r->now_us - progress_us > MOVE_STALLED_US;
+    return r->now_us - MAX(progress_us, t->excused_us) > MOVE_STALLED_US;
+}
+
+/* A stalled move harms no program while its shard is served. A source without a leader could not thaw the shard after
+ * an abort either. Before FORMAT_UPKEEP a moving shard keeps its garbage, so a full source needs the abort. */
+static bool may_wait(const struct plan_round *r, uint32_t shard)
+{
+    const struct plan_track *t = &r->p->tracks[shard];
+    const struct plan_group *from = plan_round_group(r, t->holder);
+    if (!from || !plan_move_has_progress(r->p, r->v, shard) || ctrl_recovery_runs(r->v) ||
+        r->now_us - t->progress_us > ABSENCE_US_MAX)
+        return false;
+    if (r->v->format < FORMAT_UPKEEP && plan_disk_full(&from->leader))
+        return false;
+    const struct ctrl_report_shard *source = plan_shard(&from->leader, shard);
+    return !source || source->state == KV_SERVING;
 }
 
 /* A refusal ends the move at once, because the shard may be frozen until then. */
@@ -89,9 +116,9 @@ static enum plan_abort_reason abort_reason(const struct plan_round *r, const str
     enum ctrl_refusal refusal = plan_refusal(&to->leader, shard, t->epoch);
     if (refusal)
         return of_refusal[refusal];
-    if (r->now_us - t->heard_us > REPORT_FRESH_US)
+    if (r->now_us - MAX(t->heard_us, t->excused_us) > REPORT_FRESH_US)
         return PLAN_ABORT_TARGET_SILENT;
-    if (!fits(room, shard))
+    if (plan_sizes_are_known(&to->leader) && !fits(room, shard)) /* Else the arrived rows would count twice. */
         return PLAN_ABORT_DISK_FULL;
     if (!move_stalled(r, shard))
         return PLAN_ABORT_NONE;
@@ -113,6 +140,8 @@ static void moving_end(struct plan_round *r, const struct plan_room *room, uint3
 {
     const struct ctrl_shard *s = &r->v->shards[shard];
     const struct ctrl_report_shard *told = plan_shard(&plan_round_group(r, s->target)->leader, shard);
+    if (may_wait(r, shard) && !MUTANT(move_never_waits))
+        r->p->tracks[shard].excused_us = r->now_us;
     enum plan_abort_reason reason = abort_reason(r, room, shard);
     if (s->wanted != s->target && !ctrl_shard_revives(s)) {
         ask_shard(r, CTRL_ABORT, shard);

@@ -76,6 +76,8 @@ static struct progress follow_copy(struct plan_round *r, uint32_t shard)
     const struct plan_track *t = &r->p->tracks[shard];
     struct plan_copy *c = copy_for(&r->p->progress, shard, &r->v->shards[shard]);
     uint64_t new_bytes = newly_copied_bytes(r, c, t), done = MAX(c->progress.done_bytes + new_bytes, t->bytes);
+    if (!c->seen_bytes) /* A destination that has restarted counts from 0, but its table has the earlier rows. */
+        done = MAX(done, t->table_bytes);
     uint64_t total = MAX(copy_bytes(r, shard), c->progress.total_bytes);
     if (t->state == KV_IMPORTING && done)
         total = MAX(total, done + 1); /* Only a copy that has ended shows 100 %. */

@@ -4,6 +4,8 @@
 
 #include "ctrl/plan/plan_state.h"
 
+#define REPORTED_BYTES_MAX (UINT64_C(1) << 50) /* Larger figures in reports are cut, so that sums cannot overflow. */
+
 /* True if the group has a leader, and that leader reports the sizes of its shards. */
 bool plan_sizes_are_known(const struct plan_leader *l);
 /* The bytes that a copy of the shard would take in a table, without deleted data. 0 if that is not known. */

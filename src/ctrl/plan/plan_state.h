@@ -28,7 +28,8 @@
 
 #define REPORT_FRESH_US 3000000u      /* a leader or node that said nothing for longer does not answer */
 #define SOURCE_SILENT_US 1500000u     /* a move whose source said nothing for longer takes no other's turn */
-#define MOVE_STALLED_US 10000000u     /* a copy without progress is given up after that */
+#define MOVE_STALLED_US 10000000u     /* A stalled move is aborted after this, unless it may wait (P137). */
+#define ABSENCE_US_MAX (UINT64_C(24) * 3600 * 1000000) /* A copy or a move waits at most so long. */
 #define ASK_AGAIN_US 1000000u
 #define BACKOFF_US_MAX 30000000u
 #define ABORTS_ALARM 2u               /* `status` shows a move that was aborted so often. */
@@ -71,6 +72,9 @@ struct plan_track {
     uint64_t progress_us;
     uint64_t keys, bytes, progress;
     enum kv_shard_state state;
+    enum { ARRIVED_UNKNOWN, ARRIVED_NOTHING, ARRIVED_ROWS } arrived;
+    uint64_t table_bytes;             /* The size of the arrived rows in the destination's table. */
+    uint64_t excused_us;              /* When the move was last allowed to wait. The short timeouts count from here. */
     struct plan_aborts aborts;
 };
 
@@ -117,6 +121,7 @@ struct ctrl_plan {
     uint64_t time_ahead_us;           /* logged time is so much ahead of this leader's clock, modulo 2^64 */
     struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
     unsigned n_unreachable;
+    uint64_t logged_us;               /* The time of the newest applied entry. */
     struct plan_inventory inventory;
     struct machine_watches machines;
     struct growth_watch growth;
@@ -210,6 +215,8 @@ struct plan_strength plan_strength(const struct plan_leader *l);
 unsigned plan_may_fail(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g, uint64_t now_us);
 
 void plan_tracks_follow(struct plan_round *r);
+/* True if the shard is being copied, and its destination has rows, or has not reported to this leader yet. */
+bool plan_move_has_progress(const struct ctrl_plan *p, const struct ctrl_view *v, uint32_t shard);
 void plan_moves_end(struct plan_round *r);    /* commit, abort, active */
 void plan_moves_begin(struct plan_round *r);  /* prepare */
 

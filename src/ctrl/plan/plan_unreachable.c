@@ -1,7 +1,12 @@
 /* Unreachable nodes. The controller logs when a node falls silent and when it returns, so that every later leader knows
  * the length of the outage. */
+#include "base/mutant.h"
 #include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"
+
+#define CLOCK_PARTS 32u /* An election loses at most one such part of a silence, within these bounds: */
+#define CLOCK_GAP_US_MIN 2000000u
+#define CLOCK_GAP_US_MAX 60000000u
 
 void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us) { p->time_ahead_us = time_us - now_us; }
 
@@ -20,7 +25,8 @@ uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_u
     if (!node || (n && plan_fresh(n, now_us)) || !ctrl_plan_settled_in(p, now_us))
         return 0;
     uint64_t observed_us = now_us - (n ? n->received_us : p->began_us);
-    return a ? MAX(observed_us, now_us + p->time_ahead_us - a->since_us) : observed_us;
+    uint64_t time_us = now_us + p->time_ahead_us;
+    return a ? MAX(observed_us, time_us - MIN(time_us, a->since_us)) : observed_us;
 }
 
 /* ---- proposals ---- */
@@ -39,11 +45,20 @@ static bool has_members(const struct ctrl_view *v, uint64_t node)
     return false;
 }
 
+/* The next leader's time continues from the last entry (P18). So the command is repeated while the node is silent: the
+ * repetition is refused, but advances the logged time. */
+static bool silence_is_due(const struct plan_round *r, uint64_t node)
+{
+    uint64_t silent_us = plan_silent_us(r->p, node, r->now_us);
+    uint64_t gap_us = MAX(CLOCK_GAP_US_MIN, MIN(silent_us / CLOCK_PARTS, CLOCK_GAP_US_MAX));
+    bool clock_is_due = r->now_us + r->p->time_ahead_us >= r->p->logged_us + gap_us && !MUTANT(silence_unlogged);
+    return silent_us >= UNREACHABLE_US && (!find_unreachable(r->p, node) || clock_is_due);
+}
+
 static void check_members(struct plan_round *r, const struct ctrl_group *g)
 {
     for (unsigned i = 0; i < g->n; i++)
-        if (plan_silent_us(r->p, g->members[i].node, r->now_us) >= UNREACHABLE_US &&
-            !find_unreachable(r->p, g->members[i].node))
+        if (silence_is_due(r, g->members[i].node))
             propose(r, g->members[i].node, true);
 }
 

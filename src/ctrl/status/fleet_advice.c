@@ -68,6 +68,8 @@ static void advise_healing(const struct fleet *f, const struct status_machine *m
     case HEALING_NOT_NEEDED:
         buf_printf(&p->advice, " It is not replaced while a leader hears it.");
         return;
+    case HEALING_STEP_WAITS: /* judge_growth.c has the advice. */
+        return;
     case HEALING_NO_MAJORITY:
         buf_printf(&p->advice, " It cannot be replaced until all its groups have a majority.");
         return;

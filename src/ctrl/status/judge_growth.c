@@ -13,8 +13,11 @@ enum growth_mode status_growth_mode(const struct status *s)
 
 bool status_balances_group(const struct status *s, uint64_t gid)
 {
-    const struct growth_step *step = &fleet_of(s->view, s->plan, s->now_us).growth->running[SLOT_DATA];
-    return step->kind == STEP_REPLACE && step->reason != REASON_DRAIN && step->gid == gid;
+    const struct growth_step *running = fleet_of(s->view, s->plan, s->now_us).growth->running;
+    for (const struct growth_step *step = running; step < running + SLOT_COUNT; step++)
+        if (step->kind == STEP_REPLACE && step->reason != REASON_DRAIN && step->gid == gid)
+            return true;
+    return false;
 }
 
 void growth_advise_room(const struct status *s, struct problem *p)
@@ -110,11 +113,25 @@ static void note_pause(struct status *s)
     buf_printf(&p->commands, "rgkvfs grow on\n");
 }
 
+/* A machine without a voter does not count as lost, but its absence holds up all balancing. */
+static void note_absent_joiner(struct status *s, const struct fleet *f, const struct status_machine *m)
+{
+    if (m->silent_us < UNREACHABLE_US || fleet_healing(f, m->node).state != HEALING_STEP_WAITS)
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_MEMBER_CHANGE, m->addr,
+                                    "%s has an unfinished copy, and has been silent for %s", m->addr,
+                                    phrase_duration(m->silent_us).text);
+    buf_printf(&p->advice, "The copy waits for a day at most. If that machine is lost for ever, type:");
+    buf_printf(&p->commands, "rgkvfs remove %s\n", m->addr);
+}
+
 void judge_growth(struct status *s)
 {
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
-    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         judge_drain(s, &f, m);
+        note_absent_joiner(s, &f, m);
+    }
     if (f.growth->mode == GROWTH_OFF)
         return;
     s->outlook = growth_outlook(&f);

@@ -1,10 +1,12 @@
 #include "ctrl/status/moves.h"
 
+#include "ctrl/growth/input.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/phrase.h"
 
+#define STALL_ALARM_US 60000000u
 #define STUCK_NAMED_MAX 5u /* `status` is one page, and thousands of moves may fail for one reason. */
 
 const char *shard_state_word(const struct ctrl_shard *s)
@@ -80,6 +82,12 @@ static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, ui
                    MOVES_PER_GROUP_MAX);
 }
 
+/* How long a move that keeps its rows (P137) has not advanced. 0 for other moves. */
+static uint64_t stalled_us(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us)
+{
+    return p && plan_move_has_progress(p, v, shard) ? now_us - MIN(now_us, p->tracks[shard].progress_us) : 0;
+}
+
 static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us,
                               struct buf *why)
 {
@@ -101,6 +109,8 @@ static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan 
         buf_printf(why, "the disk of group %lu's leader is full: nothing can be copied there", s->target);
     else if (copying && reported->state == KV_PREPARED)
         buf_printf(why, "copied: group %lu is about to take over", s->target);
+    else if (stalled_us(v, p, shard, now_us) > MOVE_STALLED_US)
+        buf_printf(why, "the copy in group %lu does not advance, and is kept", s->target);
     else if (s->holder)
         buf_printf(why, "group %lu copies it from group %lu", s->target, s->holder);
     else
@@ -189,22 +199,37 @@ void status_move_init(struct status_move *m, const struct ctrl_view *v, const st
 
 void status_move_release(struct status_move *m) { buf_release(&m->why); }
 
+/* A missing or sick member explains a stall, and is a problem of its own. */
+static bool stalls_without_cause(const struct status *s, uint32_t shard)
+{
+    if (stalled_us(s->view, s->plan, shard, s->now_us) < STALL_ALARM_US)
+        return false;
+    const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    return growth_group_is_whole(&f, ctrl_view_group(s->view, s->view->shards[shard].target)) &&
+           leader_of(s->view, s->plan, s->view->shards[shard].holder, s->now_us).replica;
+}
+
 static void add_stuck_move(struct status *s, uint32_t number, struct plan_shortfall missing)
 {
     const struct ctrl_shard *shard = &s->view->shards[number];
     struct problem *p =
         problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL, "shard %u: its move from group %lu to group %lu ", number,
                     shard->holder, shard->wanted);
+    const char *next = "is tried again";
     if (missing.node) {
         say_shortfall(s->plan, missing, &p->text);
+        next = "begins once it fits";
+    } else if (stalls_without_cause(s, number)) {
+        buf_printf(&p->text, "has not advanced for %s",
+                   phrase_duration(stalled_us(s->view, s->plan, number, s->now_us)).text);
+        next = "keeps its copied data for a day";
     } else {
         buf_printf(&p->text, "was aborted %u times, the last time because ", aborts_of(s->view, s->plan, number));
         say_abort_reason(&s->plan->tracks[number], &p->text);
     }
     if (!shard->holder || !ctrl_view_group(s->view, shard->holder)->in_config)
         return;
-    buf_printf(&p->advice,
-               "The move %s. To leave the shard where it is:", missing.node ? "begins once it fits" : "is tried again");
+    buf_printf(&p->advice, "The move %s. To leave the shard where it is:", next);
     buf_printf(&p->commands, "echo \"%u %lu\" > .ctrl/move\n", number, shard->holder);
 }
 
@@ -219,7 +244,8 @@ void judge_moves(struct status *s)
         any_runs |= s->view->shards[i].target != 0;
     for (uint32_t i = 0; i < s->view->nshards; i++) {
         struct plan_shortfall missing = any_runs ? (struct plan_shortfall){0} : plan_room_shortfall(&room, i);
-        if ((missing.node || aborts_of(s->view, s->plan, i) >= ABORTS_ALARM) && ++stuck <= STUCK_NAMED_MAX)
+        bool is_stuck = missing.node || aborts_of(s->view, s->plan, i) >= ABORTS_ALARM || stalls_without_cause(s, i);
+        if (is_stuck && ++stuck <= STUCK_NAMED_MAX)
             add_stuck_move(s, i, missing);
     }
     if (stuck > STUCK_NAMED_MAX)

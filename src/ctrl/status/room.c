@@ -2,6 +2,7 @@
 
 #include "base/prometheus.h"
 #include "ctrl/growth/input.h"
+#include "ctrl/growth/wait.h"
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
@@ -28,15 +29,41 @@ struct machine_room room_of_machine(const struct status *s, const struct status_
                                  .held_bytes = plan_node_table_bytes(plan_node(s->plan, m->node))};
 }
 
+struct shown_step {
+    const struct growth_step *step; /* NULL: there is no such step. */
+    struct buf what, reason, waits;
+    struct progress progress;
+    enum wait_cause cause;
+};
+
 /* What growth does at this moment. */
 struct activity {
     struct fleet fleet;
     enum growth_mode mode;
-    const struct growth_step *step; /* Or NULL. */
-    struct buf what, reason;
-    struct progress progress;
+    struct shown_step first, second; /* The second step is the one in SLOT_ASIDE. */
+    struct job_estimate job;
     const char *obstacle; /* Why no step of the balancing can begin, or NULL. */
 };
+
+static void shown_step_init(struct shown_step *shown, const struct fleet *f, enum step_slot slot)
+{
+    const struct growth_step *step = &f->growth->running[slot];
+    if (!step->kind)
+        return;
+    struct step_wait wait = step_wait_of(f, step);
+    *shown = (struct shown_step){step, .progress = growth_step_progress(f, step), .cause = wait.cause};
+    growth_describe(f, step, &shown->what, &shown->reason);
+    step_wait_print(f, wait, &shown->waits);
+    if (wait.cause)
+        shown->progress.bytes_per_second = 0;
+}
+
+static void shown_step_release(struct shown_step *shown)
+{
+    buf_release(&shown->what);
+    buf_release(&shown->reason);
+    buf_release(&shown->waits);
+}
 
 static void activity_init(struct activity *a, const struct status *s)
 {
@@ -45,15 +72,19 @@ static void activity_init(struct activity *a, const struct status *s)
         return;
     a->fleet = fleet_of(s->view, s->plan, s->now_us);
     a->mode = a->fleet.growth->mode;
-    a->step = growth_describe_step(&a->fleet, &a->what, &a->reason, &a->progress);
-    if (!a->step && a->mode == GROWTH_ON)
+    shown_step_init(&a->first, &a->fleet, a->fleet.growth->running[SLOT_DATA].kind ? SLOT_DATA : SLOT_EMPTY_SHARDS);
+    shown_step_init(&a->second, &a->fleet, SLOT_ASIDE);
+    if (!a->first.step && a->mode == GROWTH_ON)
         a->obstacle = growth_obstacle(&a->fleet);
+    a->job = s->plan->growth.job.estimate;
+    if (a->first.cause || a->obstacle) /* Nobody knows how long a wait lasts. */
+        a->job.left_us = 0;
 }
 
 static void activity_release(struct activity *a)
 {
-    buf_release(&a->what);
-    buf_release(&a->reason);
+    shown_step_release(&a->first);
+    shown_step_release(&a->second);
 }
 
 /* ---- text ---- */
@@ -73,13 +104,28 @@ static void print_outlook(const struct growth_outlook *o, const struct fleet *f,
     buf_put_u8(out, '\n');
 }
 
-static void print_step(struct activity *a, struct buf *out)
+static void print_step(struct shown_step *shown, struct buf *out)
 {
-    buf_printf(out, "step    %s, %s", buf_string(&a->what), buf_string(&a->reason));
-    if (a->progress.total_bytes) {
+    if (!shown->step)
+        return;
+    buf_printf(out, "step    %s, %s", buf_string(&shown->what), buf_string(&shown->reason));
+    if (shown->progress.total_bytes) {
         buf_printf(out, ": ");
-        progress_print(&a->progress, out);
+        progress_print(&shown->progress, out);
     }
+    buf_put_u8(out, '\n');
+    if (shown->cause)
+        buf_printf(out, "        this step waits, because %s\n", buf_string(&shown->waits));
+}
+
+static void print_job(const struct job_estimate *job, struct buf *out)
+{
+    if (!job->steps)
+        return;
+    buf_printf(out, "left    %s%s in %u step%s", job->is_partial ? "at least " : "", phrase_bytes(job->left_bytes).text,
+               job->steps, job->steps == 1 ? "" : "s");
+    if (job->left_us)
+        buf_printf(out, ", about %s", phrase_duration(job->left_us).text);
     buf_put_u8(out, '\n');
 }
 
@@ -91,8 +137,9 @@ void room_print_lines(const struct status *s, struct buf *out)
         buf_printf(out, "growth  on; balancing waits, because %s\n", a.obstacle);
     else if (a.mode != GROWTH_OFF)
         buf_printf(out, "growth  %s\n", growth_mode_word(a.mode));
-    if (a.step)
-        print_step(&a, out);
+    print_step(&a.first, out);
+    print_step(&a.second, out);
+    print_job(&a.job, out);
     if (s->outlook.is_known)
         print_outlook(&s->outlook, &a.fleet, out);
     activity_release(&a);
@@ -119,23 +166,37 @@ static json_t *outlook_json(const struct growth_outlook *o)
                      "largest_shard_bytes", json_count(o->largest_shard_bytes));
 }
 
-static json_t *step_json(const struct activity *a)
+static json_t *step_json(const struct shown_step *shown)
 {
-    if (!a->step)
+    if (!shown->step)
         return json_null();
-    return json_pack("{s:o, s:o, s:s, s:o}", "gid", json_count(a->step->gid), "text", json_text(buf_bytes(&a->what)),
-                     "reason", reason_words[a->step->reason], "why", json_text(buf_bytes(&a->reason)));
+    json_t *waits = shown->cause ? json_pack("{s:s, s:o}", "cause", wait_cause_word(shown->cause), "text",
+                                             json_text(buf_bytes(&shown->waits)))
+                                 : json_null();
+    return json_pack("{s:o, s:o, s:s, s:o, s:o}", "gid", json_count(shown->step->gid), "text",
+                     json_text(buf_bytes(&shown->what)), "reason", reason_words[shown->step->reason], "why",
+                     json_text(buf_bytes(&shown->reason)), "waits", waits);
 }
 
-json_t *room_json(const struct status *s, struct progress *ret_progress)
+static json_t *job_json(const struct job_estimate *job)
+{
+    if (!job->steps)
+        return json_null();
+    return json_pack("{s:o, s:o, s:o, s:b}", "steps", json_count(job->steps), "bytes", json_count(job->left_bytes),
+                     "us", job->left_us ? json_count(job->left_us) : json_null(), "at_least", job->is_partial);
+}
+
+json_t *room_json(const struct status *s, struct progress *ret_first, struct progress *ret_second)
 {
     struct activity a;
     activity_init(&a, s);
     json_t *o = json_null();
     if (s->plan)
-        o = json_pack("{s:s, s:s?, s:o, s:o, s:o}", "mode", growth_mode_word(a.mode), "waits", a.obstacle, "step",
-                      step_json(&a), "room", outlook_json(&s->outlook), "after_loss", loss_json(&s->outlook, &a.fleet));
-    *ret_progress = a.progress;
+        o = json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "mode", growth_mode_word(a.mode), "waits", a.obstacle,
+                      "step", step_json(&a.first), "second_step", step_json(&a.second), "left", job_json(&a.job),
+                      "room", outlook_json(&s->outlook), "after_loss", loss_json(&s->outlook, &a.fleet));
+    *ret_first = a.first.progress;
+    *ret_second = a.second.progress;
     activity_release(&a);
     return o;
 }
@@ -182,10 +243,26 @@ static void print_step_metrics(const struct activity *a, struct buf *out)
     prometheus_head("rgkv_growth_step", "gauge", "1: a step of growth runs for this reason.", out);
     for (enum step_reason reason = 0; reason <= REASON_LAST; reason++)
         buf_printf(out, "rgkv_growth_step{reason=\"%s\"} %d\n", reason_words[reason],
-                   a->step && a->step->reason == reason);
-    prometheus_gauge("rgkv_growth_step_done_bytes", "Bytes that the step has copied.", a->progress.done_bytes, out);
+                   (a->first.step && a->first.step->reason == reason) ||
+                       (a->second.step && a->second.step->reason == reason));
+    prometheus_head("rgkv_growth_step_waits", "gauge", "1: a running step waits for this cause.", out);
+    for (enum wait_cause cause = WAIT_NONE + 1; cause <= WAIT_CAUSE_LAST; cause++)
+        buf_printf(out, "rgkv_growth_step_waits{cause=\"%s\"} %d\n", wait_cause_word(cause),
+                   a->first.cause == cause || a->second.cause == cause);
+    prometheus_gauge("rgkv_growth_step_done_bytes", "Bytes that the step has copied.", a->first.progress.done_bytes,
+                     out);
     prometheus_gauge("rgkv_growth_step_total_bytes", "Estimate of the bytes that the step copies in all.",
-                     a->progress.total_bytes, out);
+                     a->first.progress.total_bytes, out);
+}
+
+static void print_job_metrics(const struct job_estimate *job, struct buf *out)
+{
+    prometheus_gauge("rgkv_growth_left_steps", "Estimate of the running and future steps.", job->steps, out);
+    prometheus_gauge("rgkv_growth_left_bytes", "Estimate of the bytes that all steps have yet to copy.",
+                     job->left_bytes, out);
+    if (job->left_us || !job->steps)
+        prometheus_gauge("rgkv_growth_left_seconds", "Estimate of the time until all steps have ended.",
+                         job->left_us / 1000000, out);
 }
 
 void room_print_metrics(const struct status *s, struct buf *out)
@@ -195,6 +272,7 @@ void room_print_metrics(const struct status *s, struct buf *out)
     print_disk_metrics(s, out);
     prometheus_gauge("rgkv_growth_mode", "0: off, 1: on, 2: paused by a command.", a.mode, out);
     print_step_metrics(&a, out);
+    print_job_metrics(&a.job, out);
     if (s->outlook.is_known)
         print_outlook_metrics(&s->outlook, out);
     activity_release(&a);

@@ -14,7 +14,7 @@ struct machine_room room_of_machine(const struct status *s, const struct status_
 
 void room_print_lines(const struct status *s, struct buf *out);   /* Nothing while growth is off and no step runs. */
 void room_print_metrics(const struct status *s, struct buf *out); /* It needs the plan. */
-/* Returns "growth" of status_json.h. The caller adds the progress to its "step". */
-json_t *room_json(const struct status *s, struct progress *ret_progress);
+/* Returns "growth" of status_json.h. The caller adds the progress to its "step" and "second_step". */
+json_t *room_json(const struct status *s, struct progress *ret_first, struct progress *ret_second);
 
 #endif

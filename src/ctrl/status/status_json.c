@@ -323,12 +323,18 @@ static void put_verification(const struct status *s, json_t *o)
     json_put(o, "verify", v);
 }
 
+static void put_step_progress(json_t *step, const struct progress *progress)
+{
+    if (json_is_object(step))
+        json_put(step, "progress", progress_json(progress->total_bytes != 0, progress));
+}
+
 static void put_growth(const struct status *s, json_t *o)
 {
-    struct progress progress;
-    json_t *growth = room_json(s, &progress), *step = json_object_get(growth, "step");
-    if (json_is_object(step))
-        json_put(step, "progress", progress_json(progress.total_bytes != 0, &progress));
+    struct progress first, second;
+    json_t *growth = room_json(s, &first, &second);
+    put_step_progress(json_object_get(growth, "step"), &first);
+    put_step_progress(json_object_get(growth, "second_step"), &second);
     json_put(o, "growth", growth);
 }
 

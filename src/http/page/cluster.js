@@ -158,13 +158,27 @@ function moveTasks(status) {
     ].filter(Boolean);
 }
 
+function stepTask({ text, why, waits, progress }) {
+    const title = html("b", {}, sentence(`${text}, ${why}`));
+    return task(waits ? [title, ` (waits, because ${waits.text})`] : title, { progress });
+}
+
+function leftText({ steps, bytes, us, at_least }) {
+    const size = `${at_least ? "at least " : ""}${format.bytes(bytes)} in ${steps} ${steps === 1 ? "step" : "steps"}`;
+    return us == null ? size : `${size} · about ${format.duration(us)}`;
+}
+
+const growthTasks = ({ step, second_step, left }) => [
+    step && stepTask(step),
+    second_step && stepTask(second_step),
+    left && task(html("b", {}, "Left of all steps"), { why: leftText(left) }),
+].filter(Boolean);
+
 export function work(status) {
     if (!isCurrent(status))
         return [];
     const tasks = [...status.replica_groups.flatMap(g => memberTasks(status, g)), ...moveTasks(status)];
-    const step = status.growth?.step;
-    if (step)
-        tasks.unshift(task(html("b", {}, sentence(`${step.text}, ${step.why}`)), { progress: step.progress }));
+    tasks.unshift(...growthTasks(status.growth ?? {}));
     if (status.verify?.running)
         tasks.push(task("Verifying the replicas", status.verify));
     return tasks.length > 0 && [html("h2", {}, "Work in progress"), html("ul", { class: "card tasks" }, tasks)];

@@ -279,6 +279,19 @@ static bool yields_room(const struct node *n, const struct replica *r, const str
     return false;
 }
 
+/* True if balancing must pause, because the shard would arrive with fewer copies than it has (P137). As above, only the
+ * first round pauses. */
+static bool awaits_voter(const struct node *n, const struct replica *r, const struct kv_shard_status *st)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    if (n->view.balancing_target != r->desc.gid || st->import_round || !st->import_rows || MUTANT(move_ignores_voter))
+        return false;
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->members[i].voter && !member_health(n, r, c->members[i].id).stores)
+            return true;
+    return false;
+}
+
 static void pull(struct node *n, struct replica *r, uint32_t s, const struct kv_shard_status *st)
 {
     struct pulling *p = pulling_of(r, s);
@@ -286,7 +299,7 @@ static void pull(struct node *n, struct replica *r, uint32_t s, const struct kv_
         return;
     if (n->now_us < p->call.due_us)
         return;
-    if (yields_room(n, r, st)) {
+    if (yields_room(n, r, st) || awaits_voter(n, r, st)) {
         p->call.due_us = n->now_us + PULL_AGAIN_US;
         return;
     }

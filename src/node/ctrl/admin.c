@@ -430,8 +430,19 @@ static void initialise(struct node *n, struct replica *r)
     replica_propose_ctrl(n, r, &init);
 }
 
+/* A new leader may apply entries of its predecessor after it has set its clock. */
+static void catch_up_clock(const struct node *n, struct replica *r)
+{
+    uint64_t time_us = replica_time_us(n, r), logged_us = ctrl_time_us(r->ctrl);
+    if (time_us >= logged_us)
+        return;
+    r->clock.time_base_us += logged_us - time_us;
+    ctrl_plan_time(r->plan, logged_us, n->now_us);
+}
+
 static void run_plan(struct node *n, struct replica *r)
 {
+    catch_up_clock(n, r);
     struct ctrl_command *commands = mem_alloc(PLAN_COMMANDS_MAX * sizeof(*commands));
     unsigned count = ctrl_plan_next(r->plan, r->ctrl, n->now_us, commands, PLAN_COMMANDS_MAX);
     for (unsigned i = 0; i < count; i++)

@@ -42,7 +42,9 @@ static unsigned report_shards(const struct replica *r, struct ctrl_report_shard 
         struct kv_shard_status status;
         kv_shard_status(r->kv, s, &status);
         /* Values count where their names are, which come last; what has come so far is what people want to see. */
-        uint64_t bytes = status.state == KV_IMPORTING ? status.import_bytes : status.bytes;
+        uint64_t bytes = status.bytes;
+        if (status.state == KV_IMPORTING) /* A restart forgets the bytes, but the stored rows show progress (P137). */
+            bytes = MAX(status.import_bytes, status.import_rows);
         if (status.state != KV_NONE)
             to[count++] = (struct ctrl_report_shard){.shard = s, .state = status.state, .epoch = status.epoch, .keys = status.keys,
                                                      .bytes = bytes, .progress = status.import_steps + moves_steps(r, s),

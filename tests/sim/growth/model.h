@@ -31,6 +31,12 @@ struct sim_growth {
     unsigned steps;
     bool step_runs;
     uint64_t stepped_us; /* When a step last began or ended. */
+
+    struct held_step { /* The step whose data progress.c withholds. */
+        bool wants_move;
+        struct growth_step step;
+        uint64_t attempt; /* The epoch of the move, or the id of the new member. */
+    } held;
 };
 
 /* ---- disks.c ---- */
@@ -42,6 +48,12 @@ void disk_fill_up(struct sim *s, unsigned machine, uint64_t free_bytes); /* Anot
 /* ---- checks.c ---- */
 
 void steps_end(struct sim *s); /* Runs until no step has run for some time. The run fails if that never happens. */
+
+/* ---- scenarios.c ---- */
+
+void cluster_begin(struct sim *s, unsigned mib_each); /* One group on the machines 0 to 2, with eight written shards. */
+void cluster_add(struct sim *s, unsigned machine, unsigned mib);
+void cluster_end(struct sim *s); /* Waits for all steps, and checks the keys. */
 
 /* ---- workload.c ---- */
 

@@ -75,7 +75,7 @@ static void join_on(struct sim *s, uint64_t gid, unsigned first)
     settled(s);
 }
 
-static void begin(struct sim *s, unsigned mib_each)
+void cluster_begin(struct sim *s, unsigned mib_each)
 {
     weigh(s, mib_each);
     join_on(s, BED_FIRST_GROUP, 0);
@@ -86,7 +86,7 @@ static void begin(struct sim *s, unsigned mib_each)
     fleet_order(s, "copies 3");
 }
 
-static void add(struct sim *s, unsigned machine, unsigned mib)
+void cluster_add(struct sim *s, unsigned machine, unsigned mib)
 {
     s->growth->disks[machine].total_bytes = MIB(mib);
     fleet_connect(s, machine);
@@ -96,7 +96,7 @@ static void grow_to(struct sim *s, unsigned machines)
 {
     fleet_order(s, "grow on");
     for (unsigned i = 3; i < machines; i++)
-        add(s, i, 8000 + draw(s, 4000));
+        cluster_add(s, i, 8000 + draw(s, 4000));
     balance_settles(s);
 }
 
@@ -107,7 +107,7 @@ static void take_out(struct sim *s, unsigned machine)
     balance_settles(s);
 }
 
-static void end(struct sim *s)
+void cluster_end(struct sim *s)
 {
     steps_end(s);
     appenders_stop(s);
@@ -117,8 +117,8 @@ static void end(struct sim *s)
 
 static void grows_and_shrinks(struct sim *s)
 {
-    begin(s, 700);
-    add(s, 3, 9000);
+    cluster_begin(s, 700);
+    cluster_add(s, 3, 9000);
     stays_idle(s, "nothing happens before `grow on`");
     grow_to(s, 6);
     for (unsigned mib = 800; mib <= 1200; mib += 100) { /* In the end, no founder could hold all shards. */
@@ -135,7 +135,7 @@ static void grows_and_shrinks(struct sim *s)
     balance_settles(s);
     for (unsigned i = 0; i < 3; i++)
         take_out(s, 2 * i + draw(s, 2));
-    end(s);
+    cluster_end(s);
     expect(s, caller_newest_view(s)->n_groups == 1, "three machines have one group");
     expect(s, fleet_command(s, "remove host%u", groups_on(s, 0) ? 0 : 1) == RGKV_INVALID, "three machines stay");
 }
@@ -143,7 +143,7 @@ static void grows_and_shrinks(struct sim *s)
 static void heals_without_a_spare(struct sim *s)
 {
     unsigned dead = draw(s, 5);
-    begin(s, 600);
+    cluster_begin(s, 600);
     grow_to(s, 5);
     fleet_order(s, "heal 5s");
     fleet_unplug(s, dead);
@@ -152,13 +152,13 @@ static void heals_without_a_spare(struct sim *s)
     balance_settles(s);
     take_out(s, (dead + 1 + draw(s, 4)) % 5);
     await_words(s, "may_fail 1");
-    end(s);
+    cluster_end(s);
 }
 
 static void read_only_disk_drains(struct sim *s)
 {
     unsigned sick = draw(s, 5);
-    begin(s, 600);
+    cluster_begin(s, 600);
     grow_to(s, 5);
     fleet_order(s, "heal 5s");
     sickness_make_read_only(s, &s->machines[sick]);
@@ -169,14 +169,14 @@ static void read_only_disk_drains(struct sim *s)
     sickness_cure(s, &s->machines[sick]);
     expect(s, step_await(s, WAIT_MS * 1000ull), "the cured disk is used again");
     balance_settles(s);
-    end(s);
+    cluster_end(s);
 }
 
 static void healing_waits_for_room(struct sim *s)
 {
-    begin(s, 700);
+    cluster_begin(s, 700);
     fleet_order(s, "grow on");
-    add(s, 3, 3000 + draw(s, 3000));
+    cluster_add(s, 3, 3000 + draw(s, 3000));
     balance_settles(s);
     if (draw(s, 2))
         expect(s, fleet_command(s, "remove host1") != RGKV_OK, "a removal that cannot fit is refused");
@@ -185,18 +185,18 @@ static void healing_waits_for_room(struct sim *s)
     pass(s, IDLE_MS);
     steps_end(s);
     expect(s, weight_on(s, 1), "copies that fit nowhere are not healed");
-    add(s, 4, 9000);
+    cluster_add(s, 4, 9000);
     drains(s, 1);
     await_words(s, "may_fail 1");
-    end(s);
+    cluster_end(s);
 }
 
 /* Machines 3 to 5 form a second group, which gets the used shards from `first_shard` on. */
 static void begin_two_triples(struct sim *s, uint32_t first_shard)
 {
-    begin(s, 1);
+    cluster_begin(s, 1);
     for (unsigned i = 3; i < 6; i++)
-        add(s, i, 8000);
+        cluster_add(s, i, 8000);
     join_on(s, BED_FIRST_GROUP + 1, 3);
     fleet_order(s, "grow on");
     for (uint32_t shard = 0; shard < USED_SHARDS; shard++) /* This pauses the balancing. */
@@ -233,7 +233,7 @@ static void keeps_the_promise(struct sim *s)
     fleet_unplug(s, dead);
     drains(s, dead);
     await_words(s, "may_fail 1");
-    end(s);
+    cluster_end(s);
 }
 
 static void can_heal_is_a_promise(struct sim *s)
@@ -258,39 +258,39 @@ static void full_disks_make_room(struct sim *s)
     fleet_unplug(s, 0);
     drains(s, 0);
     await_words(s, "may_fail 1");
-    end(s);
+    cluster_end(s);
 }
 
 static void nodes_share_a_machine(struct sim *s)
 {
-    begin(s, 800);
+    cluster_begin(s, 800);
     s->machines[4].host = s->machines[3].host;
     s->machines[5].host = s->machines[draw(s, 3)].host;
     grow_to(s, 6);
     expect(s, weight_on(s, 3) + weight_on(s, 4), "the fourth machine holds data");
-    end(s);
+    cluster_end(s);
 }
 
 static void waits_for_a_missing_member(struct sim *s)
 {
     unsigned missing = draw(s, 4);
-    begin(s, 800);
+    cluster_begin(s, 800);
     grow_to(s, 4);
     fleet_unplug(s, missing);
     pass(s, REPORTED_US / 1000);
-    add(s, 4, 9000);
+    cluster_add(s, 4, 9000);
     stays_idle(s, "nothing is balanced while a member is missing");
     fleet_connect(s, missing);
     balance_settles(s);
     expect(s, weight_on(s, 4), "balancing goes on when the member is back");
-    end(s);
+    cluster_end(s);
 }
 
 static void commands_stay(struct sim *s)
 {
-    begin(s, 600);
+    cluster_begin(s, 600);
     grow_to(s, 4);
-    add(s, 4, 9000);
+    cluster_add(s, 4, 9000);
     expect(s, step_await(s, IDLE_MS * 1000ull), "a step begins");
     uint64_t gid = holder_of(s, draw(s, USED_SHARDS));
     for (uint32_t shard = 0; shard < USED_SHARDS; shard++)
@@ -311,8 +311,8 @@ static void move_waits_for_room(struct sim *s)
 {
     const uint64_t target = BED_FIRST_GROUP + 1;
     uint32_t shard = 0;
-    begin(s, 600);
-    add(s, 3, 8000);
+    cluster_begin(s, 600);
+    cluster_add(s, 3, 8000);
     join_on(s, target, 1);
     while (!s->failed && holder_of(s, shard) == target)
         shard++;
@@ -331,23 +331,23 @@ static void move_waits_for_room(struct sim *s)
 
 static void five_copies(struct sim *s)
 {
-    begin(s, 700);
+    cluster_begin(s, 700);
     grow_to(s, 5);
     fleet_order(s, "copies 5");
     await_words(s, "may_fail 2");
-    add(s, 5, 9000);
-    add(s, 6, 9000);
+    cluster_add(s, 5, 9000);
+    cluster_add(s, 6, 9000);
     balance_settles(s);
     expect(s, weight_on(s, 5) && weight_on(s, 6), "the new machines hold data");
     take_out(s, draw(s, 7));
     for (uint32_t shard = 0; shard < s->nshards; shard++)
         expect(s, s->growth->shard_copies[shard] == 5, "each shard has five copies");
-    end(s);
+    cluster_end(s);
 }
 
 static void grow_under_faults(struct sim *s, enum step_fault first, unsigned kinds)
 {
-    begin(s, 700);
+    cluster_begin(s, 700);
     fleet_order(s, "grow on");
     for (unsigned i = 3; i < s->n_machines; i++) {
         fleet_connect(s, i);
@@ -362,7 +362,7 @@ static void grow_under_faults(struct sim *s, enum step_fault first, unsigned kin
         step_disturb(s, first + draw(s, kinds));
     drains(s, 2);
     balance_settles(s);
-    end(s);
+    cluster_end(s);
 }
 
 static void leaders_change(struct sim *s) { grow_under_faults(s, STEP_FAULT_NEW_LEADER, 1); }
@@ -370,7 +370,7 @@ static void steps_meet_faults(struct sim *s) { grow_under_faults(s, 0, STEP_FAUL
 
 static void grows_after_a_recovery(struct sim *s)
 {
-    begin(s, 700);
+    cluster_begin(s, 700);
     fleet_order(s, "heal 5s");
     grow_to(s, 3);
     appenders_stop(s);
@@ -397,7 +397,7 @@ static void grows_after_a_recovery(struct sim *s)
 /* A node's first reports lack the sizes of its disk and its tables, so the disk could seem full. */
 static void restarts_move_nothing(struct sim *s)
 {
-    begin(s, 600);
+    cluster_begin(s, 600);
     grow_to(s, 4);
     for (unsigned i = 0; i < 2 * s->n_machines; i++) {
         machine_down(s, i / 2);

@@ -57,6 +57,9 @@ steps_lead_to "the directory moves to the new machine" is_relieved
 check "the step had a reason and progress" grep -qE "^step .*, to even out the disks: .* of .*%" "$work/seen"
 check "also in the JSON" grep -qE '"reason": *"balance"[^}]*"total_bytes"' "$work/seen"
 check "and in the metrics" grep -qF 'rgkv_growth_step{reason="balance"} 1' "$work/seen"
+check "the status had the whole job" grep -qE "^left .* MiB in [0-9]+ step" "$work/seen"
+check "also the JSON" grep -qE '"left": *\{"steps": *[1-9]' "$work/seen"
+check "and the metrics" grep -qE '^rgkv_growth_left_bytes [1-9]' "$work/seen"
 kinds='member_change|small_group|fewer_copies|node_missing|spares_idle'
 check_fails "the step was no notice" grep -E "^rgkv_problems.kind=.($kinds).. [1-9]" "$work/seen"
 

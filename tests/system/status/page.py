@@ -21,6 +21,8 @@ TAMPER = """
         if (path === "status.json") {
             reply.shards.holders = Array(4096).fill(101);
             reply.moves = [{ shard: 7, from: 101, to: 102, progress: { done_bytes: 1, total_bytes: 4 } }];
+            reply.growth.step = { text: "shard 7 moves", why: "to heal", waits: { text: "delta is missing" } };
+            reply.growth.left = { steps: 3, bytes: 5 << 20, us: 600e6, at_least: false };
         }
         if (path === "volumes.json")
             reply.volumes.forEach(volume => { volume.rollback = { snapshot: hostile("name", "monday") }; });
@@ -146,6 +148,7 @@ def hostile_text_stays_text(browser):
     assert browser.evaluate(count("body img, body script")) == 0
     assert browser.evaluate(count(".map i")) == 4096
     assert browser.evaluate("[...document.querySelectorAll('#work progress')].some(bar => bar.position === 0.25)")
+    browser.wait_until(f"/waits, because delta is missing.*MiB in 3 steps · about 10/.test({text('#work')})")
     check_layout(browser, "hostile")
     browser.evaluate("window.fetch = realFetch")
     browser.wait_until(f"!{text('#machines')}.includes('script')")

@@ -374,13 +374,42 @@ static void a_new_controller_leader_waits_3_s_before_it_aborts(void **state)
     ctrl_plan_free(st.p);
     st.now_us += 60 * S;
     st.p = ctrl_plan_new(st.now_us);
+    heard_shard(&st, 1, 0, KV_FROZEN, 2);
     assert_int_equal(stage_next(&st), 0);
     st.now_us += 3 * S;
+    heard_shard(&st, 1, 0, KV_FROZEN, 2);
     assert_int_equal(stage_next(&st), 0);
     st.now_us += 1;
     assert_int_equal(stage_next(&st), 1);
     assert_int_equal(st.out[0].op, CTRL_ABORT);
     stage_release(&st);
+}
+
+/* Some rows have arrived, and no more follow. Returns the seconds until the abort. KV_NONE: the source is silent. */
+static uint64_t seconds_until_abort(enum kv_shard_state source, bool destination_reports)
+{
+    struct stage st;
+    stage_moving(&st);
+    for (uint64_t seconds = 0;; seconds++, st.now_us += S) {
+        if (destination_reports || !seconds)
+            heard_leader(&st, 2, 1, &(struct ctrl_report_shard){.state = KV_IMPORTING, .epoch = 2, .bytes = 1000});
+        if (source != KV_NONE)
+            heard_shard(&st, 1, 0, source, source == KV_FROZEN ? 2 : 1);
+        stage_next(&st);
+        if (stage_count(&st, CTRL_ABORT) || seconds > 100000) {
+            stage_release(&st);
+            return seconds;
+        }
+    }
+}
+
+static void P137_a_partly_copied_shard_waits_for_a_day_unless_it_is_frozen(void **state)
+{
+    assert_int_equal(seconds_until_abort(KV_SERVING, false) / 3600, 24);
+    assert_int_equal(seconds_until_abort(KV_SERVING, true) / 3600, 24);
+    assert_int_equal(seconds_until_abort(KV_NONE, true) / 3600, 24);
+    assert_int_equal(seconds_until_abort(KV_FROZEN, false), 4);
+    assert_int_equal(seconds_until_abort(KV_FROZEN, true), 11);
 }
 
 static void a_copy_shows_its_source_s_total_and_never_100_percent(void **state)
@@ -922,6 +951,7 @@ int main(void)
         cmocka_unit_test(p17_an_unwanted_target_is_aborted_though_it_is_prepared),
         cmocka_unit_test(p16_a_move_is_aborted_after_3_s_without_its_destination),
         cmocka_unit_test(a_new_controller_leader_waits_3_s_before_it_aborts),
+        cmocka_unit_test(P137_a_partly_copied_shard_waits_for_a_day_unless_it_is_frozen),
         cmocka_unit_test(p16_only_a_refusal_of_this_shard_and_epoch_aborts_a_move_at_once),
         cmocka_unit_test(status_shows_a_move_from_its_second_abort_until_it_is_called_off),
         cmocka_unit_test(aborted_moves_do_not_delay_a_move_to_another_group),

@@ -13,7 +13,7 @@ static struct fixture {
     struct world w;
     struct ctrl_plan *plan;
     uint64_t now_us, log_bytes, arrived_bytes;
-    bool commands_are_in_flight;
+    bool commands_are_in_flight, destination_has_restarted;
 } t;
 
 static void report(uint64_t node, uint64_t free_bytes)
@@ -22,7 +22,7 @@ static void report(uint64_t node, uint64_t free_bytes)
     struct ctrl_report_shard shards[SHARDS];
     struct ctrl_report_replica r = {g->gid, g->incarnation, g->members[node == 3].id, .leader = node != 3};
     r.disk_bytes = t.log_bytes;
-    r.has_sizes = true;
+    r.has_sizes = node == 1 || !t.destination_has_restarted;
     r.shards = shards;
     for (uint32_t s = 0; s < SHARDS; s++) {
         const struct ctrl_shard *at = world_at(&t.w, s);
@@ -113,6 +113,14 @@ static void a_move_gives_way_to_other_data_but_not_to_its_own(void **state)
     assert_int_equal(proposed(CTRL_PREPARE, 850), 0);
 }
 
+/* The free space lacks the arrived rows, which the destination has not measured yet. */
+static void P137_a_restart_does_not_count_the_arrived_rows_twice(void **state)
+{
+    assert_int_equal(proposed(CTRL_PREPARE, 1000), 1);
+    t.destination_has_restarted = true;
+    assert_int_equal(proposed(CTRL_ABORT, 500), 0);
+}
+
 static void the_log_of_an_aborted_copy_does_not_block_the_next_attempt(void **state)
 {
     t.log_bytes = 80 * MIB;
@@ -125,6 +133,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_move_begins_when_the_named_node_has_got_the_named_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(proposed_and_running_moves_count_together, setup, teardown),
         cmocka_unit_test_setup_teardown(an_empty_shard_needs_no_room, setup, teardown),
+        cmocka_unit_test_setup_teardown(P137_a_restart_does_not_count_the_arrived_rows_twice, setup, teardown),
         cmocka_unit_test_setup_teardown(a_move_gives_way_to_other_data_but_not_to_its_own, setup, teardown),
         cmocka_unit_test_setup_teardown(the_log_of_an_aborted_copy_does_not_block_the_next_attempt, setup, teardown),
     };

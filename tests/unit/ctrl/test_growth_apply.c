@@ -176,9 +176,31 @@ static void the_last_member_stays_even_if_it_is_joining(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void P137_a_drain_runs_beside_a_step_and_either_may_end_first(void **state)
+{
+    const struct growth_step drain = {STEP_REPLACE, REASON_DRAIN, 101, .n_nodes = 2, .nodes = {1, 4}};
+    const struct growth_step next_drain = {STEP_MOVE, REASON_DRAIN, 102, .n_shards = 1};
+    assert_int_equal(step(GROWTH_BEGIN, founding), RGKV_OK);
+    assert_int_equal(step(GROWTH_BEGIN, drain), RGKV_CONFLICT);
+    world_do(&w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_UPKEEP});
+    assert_int_equal(step(GROWTH_BEGIN, replacement), RGKV_CONFLICT);
+    assert_int_equal(step(GROWTH_BEGIN, drain), RGKV_OK);
+    assert_int_equal(step(GROWTH_BEGIN, next_drain), RGKV_CONFLICT);
+    assert_int_equal(ctrl_view(w.c)->balancing_target, 102);
+    assert_int_equal(step(GROWTH_END, drain), RGKV_OK);
+    assert_true(growth_step_eq(&ctrl_growth(w.c)->running[SLOT_DATA], &founding));
+
+    assert_int_equal(step(GROWTH_BEGIN, next_drain), RGKV_OK);
+    assert_int_equal(step(GROWTH_CANCEL, founding), RGKV_OK);
+    assert_true(growth_step_eq(&ctrl_growth(w.c)->running[SLOT_DATA], &next_drain));
+    assert_int_equal(wanted_in(102), 1);
+    assert_int_equal(ctrl_view(w.c)->balancing_target, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(P137_a_drain_runs_beside_a_step_and_either_may_end_first, setup, teardown),
         TEST(a_founded_group_gets_only_the_named_shards_and_only_by_moves),
         TEST(a_stale_second_or_impossible_step_is_refused),
         TEST(only_a_member_that_joins_for_balancing_is_paced),

@@ -14,19 +14,34 @@
 #define GIB (UINT64_C(1) << 30)
 #define SHARDS 4u
 #define NODES 4u
+#define JOINER 1003u
 
 static struct fixture {
     struct world w;
     struct ctrl_plan *plan;
     uint64_t now_us;
     uint64_t shard_gib[SHARDS], fourth_disk_gib; /* The other disks have 100 GiB. */
+    struct progress copy;                        /* Of the member that joins on node 4. */
+    uint64_t written_bytes;                      /* Each report adds these to the copy's total. */
+    unsigned silent_node, damaged_node;
+    bool wants_to_cancel; /* The planner has proposed to cancel a step. */
     struct buf text;
 } f;
+
+static unsigned report_copy(struct ctrl_report_replica *leader, struct ctrl_report_metric metrics[3])
+{
+    f.copy.total_bytes += f.written_bytes;
+    leader->members[leader->n_members++] = (struct ctrl_report_member){JOINER, false, f.silent_node != NODES, 1};
+    metrics[0] = (struct ctrl_report_metric){1, CTRL_METRIC_CATCH_UP_DONE, JOINER, f.copy.done_bytes};
+    metrics[1] = (struct ctrl_report_metric){1, CTRL_METRIC_CATCH_UP_TOTAL, JOINER, f.copy.total_bytes};
+    metrics[2] = (struct ctrl_report_metric){1, CTRL_METRIC_CATCH_UP_RATE, JOINER, f.copy.bytes_per_second};
+    return 3;
+}
 
 static void report(unsigned node)
 {
     struct ctrl_report_shard shards[SHARDS];
-    struct ctrl_report_metric metrics[3] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST}};
+    struct ctrl_report_metric metrics[7] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST}};
     struct ctrl_report_replica replica = {.gid = 101,
                                           .incarnation = 1,
                                           .member = 999 + node,
@@ -54,6 +69,10 @@ static void report(unsigned node)
         replica.members[replica.n_members++] = (struct ctrl_report_member){1000 + i, true, true};
     if (replica.leader)
         r.n_metrics += largest_directory_to_rows(&(struct largest_directory){0, GIB, "films"}, 1, metrics + 1, 2);
+    if (replica.leader && f.copy.total_bytes)
+        r.n_metrics += report_copy(&replica, metrics + r.n_metrics);
+    if (node == f.damaged_node)
+        metrics[r.n_metrics++] = (struct ctrl_report_metric){1, CTRL_METRIC_DISK_FLAGS, 0, DISK_DAMAGED};
     r.disk_total = (node < NODES ? 100 : f.fourth_disk_gib) * GIB;
     r.disk_free = r.disk_total - r.n_replicas * replica.table_bytes;
     snprintf(r.addr, sizeof(r.addr), "h%u:1", node);
@@ -64,12 +83,14 @@ static void report(unsigned node)
 /* Lets four seconds pass. The planner's commands are not applied. */
 static void expect(bool wanted, const char *words)
 {
-    struct ctrl_command ignored[16];
+    struct ctrl_command proposed[16];
     for (unsigned i = 0; i < 8; i++) {
         f.now_us += 500000;
         for (unsigned node = 1; node <= NODES; node++)
-            report(node);
-        ctrl_plan_next(f.plan, f.w.c, f.now_us, ignored, ARRAY_LEN(ignored));
+            if (node != f.silent_node)
+                report(node);
+        for (unsigned k = ctrl_plan_next(f.plan, f.w.c, f.now_us, proposed, ARRAY_LEN(proposed)); k-- > 0;)
+            f.wants_to_cancel |= proposed[k].op == CTRL_GROWTH_STEP && proposed[k].growth.action == GROWTH_CANCEL;
     }
     buf_clear(&f.text);
     ctrl_print_status(ctrl_view(f.w.c), f.plan, f.now_us, &f.text);
@@ -180,6 +201,53 @@ static void a_member_that_joins_for_balancing_needs_no_attention(void **state)
     expect(false, "\nneeds attention");
 }
 
+/* Node 4 replaces node 1, and has 20 of 60 GiB. */
+static void begin_copy(void)
+{
+    f.fourth_disk_gib = 400;
+    f.shard_gib[0] = 60;
+    expect(true, "\nleft    60 GiB in 1 step\n");
+    f.copy = (struct progress){20 * GIB, 60 * GIB, GIB / 60};
+    a_member_that_joins_for_balancing_needs_no_attention(NULL);
+}
+
+static bool is_cancelled_after(uint64_t seconds)
+{
+    expect(true, "\nstep ");
+    f.now_us += seconds * US_PER_S;
+    expect(true, "\nstep ");
+    return f.wants_to_cancel;
+}
+
+static void the_job_has_a_time_unless_writers_outrun_the_copy(void **state)
+{
+    begin_copy();
+    expect(true, "\nleft    40 GiB in 1 step, about 40 minutes\n");
+    f.written_bytes = 1000;
+    assert_false(is_cancelled_after(10));
+    expect(true, "because programs write to group 101 faster than h4:1 can copy\nleft    40 GiB in 1 step\n");
+    assert_false(is_cancelled_after(100000));
+}
+
+static void P137_a_step_waits_one_day_for_its_new_member(void **state)
+{
+    begin_copy();
+    f.silent_node = 4;
+    assert_false(is_cancelled_after(86000));
+    expect(true, "this step waits, because h4:1 is missing\n");
+    expect(true, "rgkvfs remove h4:1");
+    assert_true(is_cancelled_after(400));
+}
+
+static void P137_a_step_gives_way_to_the_repair_of_a_member_that_stays(void **state)
+{
+    begin_copy();
+    f.damaged_node = 1;
+    assert_false(is_cancelled_after(1000));
+    f.damaged_node = 2;
+    assert_true(is_cancelled_after(10));
+}
+
 static struct missing_copies missing_copies(void)
 {
     expect(true, "growth");
@@ -214,6 +282,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
         cmocka_unit_test_setup_teardown(the_copy_of_a_new_member_is_missing_until_it_arrives, setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_joins_for_balancing_needs_no_attention, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_job_has_a_time_unless_writers_outrun_the_copy, setup, teardown),
+        cmocka_unit_test_setup_teardown(P137_a_step_waits_one_day_for_its_new_member, setup, teardown),
+        cmocka_unit_test_setup_teardown(P137_a_step_gives_way_to_the_repair_of_a_member_that_stays, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
