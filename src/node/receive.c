@@ -222,7 +222,7 @@ void receive_message(struct node *n, const struct node_input *i)
             serve_ctrl_read(n, i->conn, m);
         break;
     case MSG_VIEW: view_receive(n, m); break;
-    case MSG_PULL: moves_pull_request(n, i->conn, m); break;
+    case MSG_PULL: pull_source_request(n, i->conn, m); break;
     case MSG_PULL_REPLY: remote_receive(n, m, m->pull_reply.err); break;
     case MSG_TRANSFER: handover_receive(n, &m->transfer); break;
     case MSG_VERIFY:

@@ -47,7 +47,7 @@ static unsigned report_shards(const struct replica *r, struct ctrl_report_shard 
             bytes = MAX(status.import_bytes, status.import_rows);
         if (status.state != KV_NONE)
             to[count++] = (struct ctrl_report_shard){.shard = s, .state = status.state, .epoch = status.epoch, .keys = status.keys,
-                                                     .bytes = bytes, .progress = status.import_steps + moves_steps(r, s),
+                                                     .bytes = bytes, .progress = status.import_steps + pulls_steps(r, s),
                                                      .table_bytes = r->table_sizes.shards ? r->table_sizes.shards[s] : 0};
     }
     return count;
