@@ -33,6 +33,8 @@
 #define TABLE_AGAIN_US 2000u                        /* when a table has refused a write because its disk is behind */
 #define APPLY_BYTES_MAX (256u << 10)                /* applied at a time: the loop looks at the clock in between */
 #define PULL_CHUNK_BYTES (128u << 10)               /* rows in one answer of a shard's holder */
+#define PULL_STREAM_PIECE_BYTES (256u << 10)        /* The same since FORMAT_UPKEEP. Such a piece is large enough for a relay. */
+#define PULL_LINK_PIECES_MAX 12u                    /* Pieces of a moving shard that are requested and have not arrived. */
 #define LIST_BYTES_MAX (256u << 10)
 #define LIST_ENTRIES_MAX 4096u
 
@@ -69,7 +71,7 @@ static_assert(DATA_BYTES_MAX + KEY_BYTES_MAX * 2 + PATCH_RANGES_MAX * 16 + 4096 
 static_assert(ENTRY_BYTES_MAX <= APPEND_BYTES_MAX, "the largest entry fits into one message");
 static_assert(APPEND_BYTES_MAX <= FRAME_BULK_BYTES_MAX, "entries fit into a frame");
 static_assert(SNAPSHOT_CHUNK_BYTES + VALUE_CHUNK_BYTES <= FRAME_BULK_BYTES_MAX, "a chunk fits into a frame");
-static_assert(PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES * 2 <= ENTRY_BYTES_MAX, "pulled rows fit into one entry");
+static_assert(PULL_STREAM_PIECE_BYTES + VALUE_CHUNK_BYTES * 2 <= ENTRY_BYTES_MAX, "pulled rows fit into one entry");
 static_assert(LIST_BYTES_MAX <= DATA_BYTES_MAX, "a page of names is a read");
 
 #endif

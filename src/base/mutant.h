@@ -138,6 +138,11 @@
     X(frozen_writes,         "B31: a frozen shard accepts writes")                                               \
     X(pull_unfrozen,         "a shard is copied while it is served and never frozen")                            \
     X(import_uncleared,      "B34: an import begins on what was there before")                                   \
+    X(piece_resent,          "a repeated request sends the pieces in flight again")                              \
+    X(round_asked_early,     "the next round is requested before the last one is applied")                       \
+    X(relay_is_source,       "the source of a move also relays its pieces")                                      \
+    X(copy_rests_idle,       "a copy rests although no program waits")                                           \
+    X(copy_never_yields,     "a copy keeps its whole window beside busy programs")                               \
     X(chunk_twice,           "a piece of a shard is taken at any place")                                         \
     X(chunk_lost,            "an import is prepared without its last rows")                                      \
     X(change_unrecorded,     "what changes while a shard is copied is not copied again")                         \

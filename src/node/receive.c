@@ -94,6 +94,7 @@ static void note_sender(struct node *n, struct replica *r, const struct node_inp
     if (m->full)
         withhold_update(n, r);
     avoid_leading_heard(r, m->envelope.from, m->avoids_leading);
+    demand_heard(n, m);
     relays_heard(r, m, i->addr);
     if (!replica_member_addr(n, r, m->envelope.from)) {
         r->stranger = m->envelope.from;

@@ -149,31 +149,48 @@ const struct codec codec_recall = {
 
 /* ---- PULL ---- */
 
+#define STREAM_NUMBERS 2u /* The tail of both messages. The upper half of the shard's number announces it. */
+
+static uint32_t take_pulled_shard(struct body_in *in, bool *ret_has_tail)
+{
+    uint32_t shard, flags;
+    take_pair(in, &shard, &flags);
+    in_refuse(in, flags & ~HAS_TAIL);
+    *ret_has_tail = flags != 0;
+    return shard;
+}
+
 static void pull_encode(const struct msg *m, struct body_out *o)
 {
     put_number(o, m->pull.gid);
     put_number(o, m->pull.incarnation);
-    put_number(o, m->pull.shard);
+    put_pair(o, m->pull.shard, m->pull.received || m->pull.granted ? HAS_TAIL : 0);
     put_number(o, m->pull.epoch);
     put_number(o, m->pull.round);
     put_bytes(o, m->pull.after);
+    put_tail(o, (uint64_t[]){m->pull.received, m->pull.granted}, STREAM_NUMBERS);
 }
 
 static void pull_decode(struct body_in *in, struct msg *m)
 {
+    uint64_t tail[STREAM_NUMBERS];
+    bool has_tail;
     m->pull.gid = take_number(in);
     m->pull.incarnation = take_number(in);
-    m->pull.shard = in_u32(in, take_number(in));
+    m->pull.shard = take_pulled_shard(in, &has_tail);
     m->pull.epoch = take_number(in);
     m->pull.round = take_number(in);
     m->pull.after = take_bytes(in, CURSOR_BYTES_MAX);
+    take_tail(in, has_tail, tail, STREAM_NUMBERS);
+    m->pull.received = tail[0];
+    m->pull.granted = tail[1];
 }
 
 const struct codec codec_pull = {
     .name = "PULL",
     .struct_bytes = sizeof(struct msg_pull),
     .shape = {.numbers = 6},
-    .bulk_max = CURSOR_BYTES_MAX,
+    .bulk_max = CURSOR_BYTES_MAX + STREAM_NUMBERS * sizeof(uint64_t),
     .encode = pull_encode,
     .decode = pull_decode,
 };
@@ -185,7 +202,7 @@ static void pull_reply_encode(const struct msg *m, struct body_out *o)
     const struct msg_pull_reply *r = &m->pull_reply;
     put_number(o, r->err);
     put_text(o, r->leader_addr);
-    put_number(o, r->shard);
+    put_pair(o, r->shard, r->sent || r->demand ? HAS_TAIL : 0);
     put_number(o, r->epoch);
     put_number(o, r->round);
     put_number(o, r->pulled.done);
@@ -196,14 +213,17 @@ static void pull_reply_encode(const struct msg *m, struct body_out *o)
     put_number(o, r->pulled.clock_us);
     put_bytes(o, r->after);
     put_bytes(o, r->rows);
+    put_tail(o, (uint64_t[]){r->sent, r->demand}, STREAM_NUMBERS);
 }
 
 static void pull_reply_decode(struct body_in *in, struct msg *m)
 {
     struct msg_pull_reply *r = &m->pull_reply;
+    uint64_t tail[STREAM_NUMBERS];
+    bool has_tail;
     r->err = take_err(in);
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
-    r->shard = in_u32(in, take_number(in));
+    r->shard = take_pulled_shard(in, &has_tail);
     r->epoch = take_number(in);
     r->round = take_number(in);
     r->pulled.done = in_bool(in, take_number(in));
@@ -214,13 +234,16 @@ static void pull_reply_decode(struct body_in *in, struct msg *m)
     r->pulled.clock_us = take_number(in);
     r->after = take_bytes(in, CURSOR_BYTES_MAX);
     r->rows = take_bytes(in, ENTRY_BYTES_MAX);
+    take_tail(in, has_tail, tail, STREAM_NUMBERS);
+    r->sent = tail[0];
+    r->demand = in_range(in, tail[1], PULL_DEMAND_NONE, PULL_DEMAND_WAITS);
 }
 
 const struct codec codec_pull_reply = {
     .name = "PULL_REPLY",
     .struct_bytes = sizeof(struct msg_pull_reply),
     .shape = {.numbers = 13},
-    .bulk_max = ADDR_BYTES_MAX + CURSOR_BYTES_MAX + ENTRY_BYTES_MAX,
+    .bulk_max = ADDR_BYTES_MAX + CURSOR_BYTES_MAX + ENTRY_BYTES_MAX + STREAM_NUMBERS * sizeof(uint64_t),
     .encode = pull_reply_encode,
     .decode = pull_reply_decode,
 };

@@ -102,6 +102,7 @@ struct msg_raft {
     uint32_t leader_epoch_tag;    /* RAFT_RELAYED: the `epoch_tag` of the leader's order. */
     bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
     bool avoids_leading;          /* The sender would hand leadership on, or is stopping. Since FORMAT_REPORTS. */
+    bool serves_programs;         /* Programs use the sender's node (P138). Since FORMAT_UPKEEP. */
     struct msg_disk disk;         /* Since FORMAT_RESERVES. */
     struct disk_signs signs;      /* Since FORMAT_HEALTH. */
     struct raft_message message;
@@ -271,6 +272,12 @@ struct msg_pull {
     uint32_t shard;
     uint64_t epoch, round;
     struct bytes after;
+    uint64_t received, granted;   /* Pieces of the stream (node/cross/pulls.h). Both are 0 before FORMAT_UPKEEP. */
+};
+enum pull_demand {
+    PULL_DEMAND_NONE,
+    PULL_DEMAND_BUSY,             /* Programs use the source. */
+    PULL_DEMAND_WAITS,            /* The shard is frozen, or its writers wait for the copy. */
 };
 struct msg_pull_reply {
     enum rgkv_err err;            /* NOT_LEADER, MOVING: not yet (pulled.count: something that grows while it is prepared), WRONG_GROUP: never */
@@ -278,8 +285,10 @@ struct msg_pull_reply {
     uint32_t shard;
     uint64_t epoch, round;
     struct kv_pulled pulled;
-    struct bytes after;           /* echoed */
+    struct bytes after;           /* The cursor before the piece. */
     struct bytes rows;
+    uint64_t sent;                /* Earlier pieces of the stream. This field and the next are 0 unless the request had `granted`. */
+    enum pull_demand demand;
 };
 
 /* Founding (P2). The record is what every founding member syncs before it may vote. */

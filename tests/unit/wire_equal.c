@@ -99,13 +99,13 @@ static bool kv_reply_eq(const struct kv_reply *a, const struct kv_reply *b)
 
 static bool pull_eq(const struct msg_pull *a, const struct msg_pull *b)
 {
-    return EQ(gid) && EQ(incarnation) && EQ(shard) && EQ(epoch) && EQ(round) && EQ_BYTES(after);
+    return EQ(gid) && EQ(incarnation) && EQ(shard) && EQ(epoch) && EQ(round) && EQ_BYTES(after) && EQ(received) && EQ(granted);
 }
 
 static bool pull_reply_eq(const struct msg_pull_reply *a, const struct msg_pull_reply *b)
 {
     return EQ(err) && EQ_TEXT(leader_addr) && EQ(shard) && EQ(epoch) && EQ(round) && EQ(pulled.done) && EQ(pulled.last) && EQ(pulled.count) &&
-           EQ(pulled.hash) && EQ(pulled.revision) && EQ(pulled.clock_us) && EQ_BYTES(after) && EQ_BYTES(rows);
+           EQ(pulled.hash) && EQ(pulled.revision) && EQ(pulled.clock_us) && EQ(sent) && EQ(demand) && EQ_BYTES(after) && EQ_BYTES(rows);
 }
 
 bool kv_command_eq(const struct kv_command *a, const struct kv_command *b)

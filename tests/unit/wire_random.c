@@ -289,6 +289,10 @@ static void random_pull(struct prng *p, struct arena *a, struct msg_pull *u)
 {
     *u = (struct msg_pull){.gid = random_number(p), .incarnation = random_number(p), .shard = random_u32(p),
                            .epoch = random_number(p), .round = random_number(p), .after = random_bytes(p, a, KEY_BYTES_MAX)};
+    if (random_bool(p)) {
+        u->received = random_number(p);
+        u->granted = random_number(p);
+    }
 }
 
 static void random_pull_reply(struct prng *p, struct arena *a, struct msg_pull_reply *r)
@@ -299,6 +303,10 @@ static void random_pull_reply(struct prng *p, struct arena *a, struct msg_pull_r
                    .revision = random_number(p), .clock_us = random_number(p)},
         .after = random_bytes(p, a, KEY_BYTES_MAX), .rows = random_bytes(p, a, PULL_CHUNK_BYTES),
     };
+    if (random_bool(p)) {
+        r->sent = random_number(p);
+        r->demand = (enum pull_demand)prng_below(p, PULL_DEMAND_WAITS + 1);
+    }
     RANDOM_TEXT(p, r->leader_addr);
 }
 

@@ -154,6 +154,15 @@ static bool is_copy_mark(const struct kv *k, const struct kv_command *c, const s
     return bytes_eq(row->key, rowkey_bytes(&mark));
 }
 
+struct bytes kv_piece_cursor(struct bytes rows, struct bytes after)
+{
+    struct reader r = reader_of(rows);
+    struct image_row row;
+    while (row_next(&r, &row) && row.key.len <= ROW_KEY_BYTES_MAX)
+        after = row.key;
+    return after;
+}
+
 static bool image_row_valid(struct kv *k, uint32_t shard, uint64_t round, const struct image_row *row)
 {
     struct rowkey range = row_shard_range(shard);

@@ -1,7 +1,5 @@
 #include "node/internal.h"
 
-#define REST_FACTOR 2u
-#define REST_US_MAX 1000000u
 #define BURST_US_MAX 5000000u /* After this the burst counts as lost. */
 #define LOG_PARTS 4u          /* The rests stop once the log is 1/4 as large as the remaining room. */
 
@@ -19,7 +17,7 @@ bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t 
 {
     const struct raft_config *c = raft_config(r->raft);
     const struct ctrl_member *in_view = replica_member_in_view(n, r, member);
-    if (!in_view || !in_view->paced || !replica_is_leader(r))
+    if (!in_view || !in_view->paced || !replica_is_leader(r) || !demand_is_near(n))
         return false;
     ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
         if (m->voter &&
@@ -27,10 +25,6 @@ bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t 
             return false;
     return replica_log_space(r) < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
 }
-
-/* The pause is proportional to the burst's duration, so the copy backs off while disks, links or processors are
- * busy. */
-uint64_t duty_cycle_rest_us(uint64_t burst_us) { return MIN(REST_FACTOR * burst_us, REST_US_MAX); }
 
 /* A learner gets its vote only after a quick round (node/member/members.c), so the last entries are not paced. */
 static uint64_t resting_member(const struct node *n, const struct replica *r)
@@ -56,7 +50,7 @@ void duty_cycle_tick(struct node *n, struct replica *r)
     }
     raft_status(r->raft, &s);
     if (!p->rest_until_us && peer.match + 1 >= peer.next)
-        p->rest_until_us = n->now_us + duty_cycle_rest_us(n->now_us - p->began_us);
+        p->rest_until_us = n->now_us + pacing_rest_us(n->now_us - p->began_us);
     bool gains = peer.next > p->next + 2 * (s.last_index - p->last_index);
     uint64_t until_us = p->rest_until_us ? p->rest_until_us : p->began_us + BURST_US_MAX;
     p->rests = p->member == member && gains && n->now_us < until_us;

@@ -1,5 +1,5 @@
-/* The copy to a member that joins for balancing leaves most of the time to programs (P104). The leader sends a burst,
- * waits for its acknowledgement, and then rests. pass.c does that for ranges, and this file for entries of the log. */
+/* The copy to a member that joins for balancing yields to busy programs (P104, node/core/pacing.h). This file decides
+ * when the copy yields, and paces the entries of the log. pass.c paces the ranges. */
 #ifndef RGKV_NODE_DUTY_CYCLE_H
 #define RGKV_NODE_DUTY_CYCLE_H
 
@@ -15,7 +15,6 @@ struct duty_cycle {
 };
 
 bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t member);
-uint64_t duty_cycle_rest_us(uint64_t burst_us);
 static inline bool duty_cycle_rests(const struct duty_cycle *p, uint64_t member)
 {
     return p->rests && p->member == member;

@@ -23,7 +23,6 @@
 #include "rows/extent.h"
 
 #define PROBE_GAP_US 100000u
-#define BURST_RANGES 4u       /* Between two rests of a paced pass (duty_cycle.h). */
 #define REFUSED_US 2000000u   /* The pause before the next pass. */
 #define GIVE_UP_US 120000000u /* Without progress. A machine restarts in less. */
 
@@ -70,11 +69,11 @@ struct pass {
     uint64_t job_number; /* 0: no job runs. */
     uint64_t probes, probe_us;
     uint64_t give_up_us;
-    unsigned burst_ranges; /* Ranges that a paced pass has read in this burst. */
-    uint64_t burst_us;     /* Start of the burst. It lies ahead during a rest. */
-    uint64_t log_bytes;    /* Size of the log's files when the pass began. */
-    bool failed;           /* It only waits for give_up_us. */
-    bool dropped;          /* It only waits for its job. */
+    struct pacing pacing; /* A piece is a job that reads rows or a list. */
+    bool is_held;         /* The pacing has held back the next job. */
+    uint64_t log_bytes;   /* Size of the log's files when the pass began. */
+    bool failed;          /* It only waits for give_up_us. */
+    bool dropped;         /* It only waits for its job. */
 };
 
 static struct offer *offer_of(struct pass *p, uint64_t number) { return &p->offers[number % RANGE_WINDOW]; }
@@ -266,22 +265,27 @@ static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uin
 
 static bool awaits_read(const struct offer *o) { return o->wanted && !o->has_rows; }
 
-/* Counts the next job into the burst, or returns false if the pass must wait. The member must later fetch all that is
- * logged during the pass, so the pass pauses only if it has sent at least twice the log's growth. */
-static bool burst_admits(const struct node *n, const struct replica *r, struct pass *p)
+/* Counts the ranges before `number` whose rows are in flight. Lists that await their comparison count as one. */
+static unsigned open_pieces(struct pass *p, uint64_t number)
 {
-    if (!duty_cycle_applies(n, r, p->peer))
-        return true;
-    if (p->burst_ranges == BURST_RANGES && (p->first == p->end || awaits_read(offer_of(p, p->first)))) {
-        bool is_ahead = r->disk_bytes <= p->log_bytes + p->first * p->job.bytes_max / 2;
-        p->burst_ranges = 0;
-        p->burst_us = n->now_us + (is_ahead ? duty_cycle_rest_us(n->now_us - p->burst_us) : 0);
-    }
-    if (p->burst_ranges == BURST_RANGES || n->now_us < p->burst_us)
-        return false;
-    if (!p->burst_ranges++)
-        p->burst_us = n->now_us;
-    return true;
+    unsigned open = 0;
+    for (uint64_t i = p->first; i < number; i++)
+        open += offer_of(p, i)->has_rows;
+    return open ? open : number > p->first;
+}
+
+/* Counts the job for range `number`, or returns false if the pass must wait. The member must later fetch all that is
+ * logged during the pass, so the pass rests only if it has sent at least twice the log's growth. */
+static bool pacing_admits(const struct node *n, const struct replica *r, struct pass *p, uint64_t number)
+{
+    struct pacing_input in = {.open = open_pieces(p, number), .window = RANGES_UNWRITTEN, .now_us = n->now_us};
+    bool is_ahead = r->disk_bytes <= p->log_bytes + p->first * p->job.bytes_max / 2;
+    if (duty_cycle_applies(n, r, p->peer))
+        in.mode = is_ahead ? PACING_YIELD : PACING_STEADY;
+    p->is_held = !pacing_allow(&p->pacing, &in);
+    if (!p->is_held)
+        pacing_start(&p->pacing, 1, n->now_us);
+    return !p->is_held;
 }
 
 static void use_source(struct pass *p, struct source *s, uint64_t number)
@@ -347,7 +351,7 @@ static void read_next(struct node *n, struct replica *r, struct pass *p)
     uint64_t number;
     if (p->job_number || p->obstacle.state != OBSTACLE_NONE || !find_next_rows(p, &number))
         return;
-    if ((number == p->end && !may_offer_more(p)) || !burst_admits(n, r, p))
+    if ((number == p->end && !may_offer_more(p)) || !pacing_admits(n, r, p, number))
         return;
     if (number == p->end && needs_list(p))
         read_list(n, r, p);
@@ -567,7 +571,7 @@ static void tick_one(struct node *n, struct replica *r, struct pass *p)
         open_snapshot(n, r, p, peer.mark_index);
     else if (p->positioned && !p->failed && n->now_us >= p->probe_us)
         probe(n, r, p);
-    else if (p->burst_us && !p->failed)
+    else if (p->is_held && !p->failed)
         read_next(n, r, p);
 }
 

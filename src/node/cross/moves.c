@@ -168,15 +168,14 @@ static bool check_shards(struct node *n, struct replica *r)
 
 void moves_tick(struct node *n, struct replica *r)
 {
-    pending_try_all(n, &r->moves.held_pulls);
-    throttle_tick(n, r);
+    pull_source_tick(n, r);
     if (!replica_is_leader(r) || !shard_log_has_view(n, r) || n->stopping) {
         pulls_end(r);
         r->moves.phase_index = 0;
         r->moves.idle = false;
         return;
     }
-    pulls_tick(n, r);
+    pulls_prune(r);
     r->moves.idle = r->moves.idle || !check_shards(n, r);
     log_clock(n, r, false);
 }
@@ -185,9 +184,7 @@ void moves_wake(struct replica *r) { r->moves.idle = false; }
 
 uint64_t moves_deadline_us(const struct node *n, const struct replica *r)
 {
-    uint64_t at = UINT64_MAX;
-    for (unsigned i = 0; i < r->moves.n_pulls; i++)
-        at = MIN(at, r->moves.pulls[i]->call.due_us);
+    uint64_t at = MIN(pulls_deadline_us(n, r), pull_source_deadline_us(n, r));
     return replica_is_leader(r) ? MIN(at, n->now_us + 200000) : at;
 }
 
@@ -195,5 +192,6 @@ void moves_release(struct replica *r)
 {
     mem_free(r->moves.proposals);
     throttle_release(r);
+    pull_source_release(r);
     pulls_end(r);
 }

@@ -2,7 +2,6 @@
 #ifndef RGKV_NODE_MOVES_H
 #define RGKV_NODE_MOVES_H
 
-#include "node/core/pending.h"
 #include "node/cross/pull_source.h"
 #include "node/cross/pulls.h"
 #include "node/cross/shard_log.h"
@@ -14,7 +13,7 @@ struct moves {
     struct shard_proposal *proposals; /* One for each shard, or NULL. */
     struct pulling *pulls[PULLS_MAX];
     unsigned n_pulls;
-    struct pending_list held_pulls;
+    struct pull_stream *streams; /* pull_source.c */
     struct throttles throttles;
 };
 

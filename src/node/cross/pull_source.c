@@ -1,25 +1,38 @@
+#include <utlist.h>
+
+#include "base/mutant.h"
 #include "kv/move/cached.h"
 #include "kv/move/size.h"
 #include "node/internal.h"
 
-#define PULL_HOLD_US 200000u /* so long an answer waits for what is on its way into the log */
-#define HELD_PULLS_MAX 64u
-#define HURRY_FACTOR 4u /* A piece is so many times as large while writers wait for the copy. */
+#define HOLD_US 200000u         /* The first request of a copy waits this long for a view or an entry. */
+#define STREAM_IDLE_US 5000000u /* A stream without requests is forgotten after this time. */
+#define STREAM_TURN_BYTES                                                                                              \
+    (4ull * TURN_BYTES_MAX) /* Streams add no piece to a turn that has so many bytes of replies. */
+#define HURRY_FACTOR 4u /* Before FORMAT_UPKEEP, a piece is so many times as large while writers wait for the copy. */
 
 static_assert(HURRY_FACTOR * PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES <= DATA_BYTES_MAX,
               "a destination takes such a piece");
 
-struct
-    held_pull { /* A request that waits for a prefetch. The first request of a copy also waits for a view or an entry. */
-    struct pending pending;
-    struct msg_pull request;
-    struct buf after; /* The memory of request.after. */
+/* A shard has one stream at most. Any request can restore it, so it may be forgotten at any time. */
+struct pull_stream {
+    struct pull_stream *next;
+    uint64_t conn, request_id;
+    uint32_t shard;
+    uint64_t epoch, round;
+    struct buf cursor;      /* The last row that was sent. */
+    uint64_t sent, granted; /* Pieces. */
+    bool is_numbered;       /* The destination has FORMAT_UPKEEP. */
+    bool is_done;           /* The round's last piece is sent. */
+    uint64_t requested_us;  /* Time of the last request. */
+    uint64_t held_state;    /* state_hash() when the first request of a copy was held. 0: none is held. */
     struct prefetch_wait prefetch;
-    uint64_t seen; /* Hash of the state that the reply depends on. 0: a prefetch was needed. */
 };
 
+/* ---- reading a piece ---- */
+
 /* Epochs come from the controller only (P14): a copy or freeze at one that it never gave would be for ever. */
-static bool move_is_known(const struct node *n, const struct replica *r, const struct msg_pull *q)
+static bool move_is_known(const struct node *n, const struct replica *r, const struct kv_pull *q)
 {
     return shard_log_has_view(n, r) && n->view.shards[q->shard].epoch == q->epoch && n->view.shards[q->shard].target;
 }
@@ -62,8 +75,8 @@ static enum rgkv_err read_piece_and_next(void *arg, struct buf *misses)
     return next_err == RGKV_PENDING ? next_err : err;
 }
 
-/* The destination logs one piece at a time, so only larger pieces make the copy quicker. */
-static size_t piece_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q)
+/* An older destination logs one piece at a time, so only larger pieces make the copy quicker. */
+static size_t single_piece_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q)
 {
     if (throttle_just_sent_bytes(n, r, q, shard_log_position(q->round, q->after)) >
         PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES)
@@ -84,126 +97,222 @@ static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pul
     return err;
 }
 
-/* PENDING: rows are being prefetched. *ret_later: what it waits for is on its way, a view or an entry of the log. */
-static enum rgkv_err answer_pull(struct node *n, struct replica *r, uint64_t conn, const struct msg_pull *q,
-                                 struct prefetch_wait *wait, struct msg_pull_reply *a, bool *ret_later)
+/* 0: no piece is sent now. */
+static size_t piece_bytes(const struct node *n, const struct replica *r, const struct pull_stream *s,
+                          const struct kv_pull *q)
 {
-    if (!r || !r->kv || r->desc.incarnation != q->incarnation || q->shard >= kv_nshards(r->kv))
-        return RGKV_WRONG_GROUP;
-    if (!replica_is_leader(r))
-        return RGKV_NOT_LEADER;
-    struct kv_pull pull = {.shard = q->shard,
-                           .epoch = q->epoch,
-                           .round = q->round,
-                           .after = q->after,
-                           .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : PULL_CHUNK_BYTES,
-                           .calm = shard_log_is_calm(n, r, q->shard)};
-    /* It asks for a hundred thousand bytes with two hundred: when there is no place for them now, it asks again soon. */
-    bool room = !out_must_wait(&n->out, conn);
-    struct pull_read d = {r->kv, pull, room ? piece_bytes(n, r, &pull) : 0, move_is_known(n, r, q), &n->scratch};
-    enum rgkv_err err = read_and_pace(n, r, &d, wait);
+    if (s->is_numbered)
+        return n->options.chunk_bytes ? n->options.chunk_bytes : PULL_STREAM_PIECE_BYTES;
+    return out_must_wait(&n->out, s->conn) ? 0 : single_piece_bytes(n, r, q);
+}
+
+/* Reads the stream's next piece into n->scratch, and proposes the command that the copy needs next. PENDING: rows are
+ * being prefetched. *ret_soon: the piece waits only for a view or an entry that is on its way. */
+static enum rgkv_err read_next(struct node *n, struct replica *r, struct pull_stream *s, struct kv_pulled *ret_pulled,
+                               bool *ret_soon)
+{
+    struct kv_pull q = {.shard = s->shard,
+                        .epoch = s->epoch,
+                        .round = s->round,
+                        .after = buf_bytes(&s->cursor),
+                        .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : PULL_CHUNK_BYTES,
+                        .calm = shard_log_is_calm(n, r, s->shard)};
+    struct pull_read d = {r->kv, q, piece_bytes(n, r, s, &q), move_is_known(n, r, &q), &n->scratch};
+    enum rgkv_err err = read_and_pace(n, r, &d, &s->prefetch);
     if (d.next_due) {
         copy_first_if_in_doubt(r, &d.next);
         if (d.next.kind != KV_FREEZE || grants_prepare_freeze(n, r, d.next.shard))
             shard_log_propose(n, r, &d.next);
     }
-    *ret_later = err == RGKV_MOVING && room && (d.next_due || !d.is_known);
-    a->pulled = err ? (struct kv_pulled){.count = d.steps} : d.pulled;
-    a->rows = buf_bytes(&n->scratch);
+    *ret_soon = err == RGKV_MOVING && d.piece_bytes && (d.next_due || !d.is_known);
+    *ret_pulled = err ? (struct kv_pulled){.count = d.steps} : d.pulled;
     return err;
 }
 
-/* False: not yet. */
-static bool pull_reply(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, const struct msg_pull *q,
-                       struct prefetch_wait *wait, bool is_late)
+/* ---- sending ---- */
+
+static enum pull_demand demand_for(const struct node *n, const struct replica *r, uint32_t shard)
 {
-    struct msg reply = {.kind = MSG_PULL_REPLY,
-                        .pull_reply = {.shard = q->shard, .epoch = q->epoch, .round = q->round, .after = q->after}};
-    bool later = false;
-    reply.pull_reply.err = answer_pull(n, r, conn, q, wait, &reply.pull_reply, &later);
-    if (reply.pull_reply.err == RGKV_PENDING || (later && !is_late && q->round == 0 && q->after.len == 0))
-        return false;
-    if (reply.pull_reply.err)
-        reply.pull_reply.rows = BYTES_EMPTY;
-    if (reply.pull_reply.err == RGKV_NOT_LEADER)
-        strncpy(reply.pull_reply.leader_addr, replica_leader_addr(n, r, NULL), ADDR_BYTES_MAX - 1);
-    node_reply(n, conn, request_id, &reply);
-    return true;
+    if (throttle_slowed_lately(n, r, shard) || !replica_serves_shard(r, shard))
+        return PULL_DEMAND_WAITS;
+    return demand_is_near(n) ? PULL_DEMAND_BUSY : PULL_DEMAND_NONE;
 }
 
-/* What an answer to the first question of a copy depends on. */
-static uint64_t seen_of(const struct node *n, const struct replica *r, uint32_t shard)
+/* Without an error, the reply has the rows in n->scratch. */
+static void reply(struct node *n, const struct replica *r, const struct pull_stream *s, enum rgkv_err err,
+                  struct kv_pulled pulled)
+{
+    struct msg m = {.kind = MSG_PULL_REPLY};
+    m.pull_reply = (struct msg_pull_reply){.err = err,
+                                           .shard = s->shard,
+                                           .epoch = s->epoch,
+                                           .round = s->round,
+                                           .pulled = pulled,
+                                           .after = buf_bytes(&s->cursor),
+                                           .rows = err ? BYTES_EMPTY : buf_bytes(&n->scratch),
+                                           .sent = s->sent,
+                                           .demand = s->is_numbered ? demand_for(n, r, s->shard) : PULL_DEMAND_NONE};
+    node_reply(n, s->conn, s->request_id, &m);
+}
+
+/* Covers all that the reply to the first request of a copy depends on. */
+static uint64_t state_hash(const struct node *n, const struct replica *r, uint32_t shard)
 {
     struct kv_shard_status st;
     kv_shard_status(r->kv, shard, &st);
-    const uint64_t of[] = {st.state,
-                           st.epoch,
-                           st.copy_epoch,
-                           st.copy_round,
-                           n->view.version,
-                           r->role,
-                           holdback_is_closed(&r->holdback, shard),
+    const uint64_t of[] = {st.state,       st.epoch,        st.copy_epoch,
+                           st.copy_round,  n->view.version, holdback_is_closed(&r->holdback, shard),
                            r->applied.term};
     return hash64(bytes_of(of, sizeof(of)));
 }
 
-static bool try_held_pull(struct node *n, struct replica *r, struct pending *p)
+/* False: the stream must wait. After an error it waits for the next request. */
+static bool send_next(struct node *n, struct replica *r, struct pull_stream *s)
 {
-    struct held_pull *h = CONTAINER_OF(p, held_pull, pending);
-    bool over = n->now_us >= p->deadline_us || !replica_is_leader(r);
-    uint64_t seen = seen_of(n, r, h->request.shard);
-    if ((over || seen != h->seen) && pull_reply(n, r, p->conn, p->request_id, &h->request, &h->prefetch, over))
-        return true;
-    h->seen = h->prefetch.job ? 0 : seen;
-    return false;
-}
-
-static void release_held_pull(struct replica *r, struct pending *p)
-{
-    buf_release(&CONTAINER_OF(p, held_pull, pending)->after);
-}
-
-/* A repeated request replaces the held one and inherits its prefetch, so a slow disk gets no further jobs. */
-static struct prefetch_wait take_over_held(struct node *n, struct replica *r, const struct msg_pull *q)
-{
-    for (struct pending *p = r ? r->moves.held_pulls.first : NULL; p; p = p->next) {
-        const struct held_pull *h = CONTAINER_OF(p, held_pull, pending);
-        const struct prefetch_wait wait = h->prefetch;
-        if (h->request.shard == q->shard && h->request.epoch == q->epoch && h->request.round == q->round &&
-            bytes_eq(h->request.after, q->after)) {
-            pending_free(n, p);
-            return wait;
-        }
+    struct kv_pulled pulled;
+    bool soon, may_hold = !s->round && !s->cursor.len && n->now_us < s->requested_us + HOLD_US;
+    if (may_hold && s->held_state == state_hash(n, r, s->shard))
+        return false;
+    enum rgkv_err err = read_next(n, r, s, &pulled, &soon);
+    s->held_state = may_hold && soon ? state_hash(n, r, s->shard) : 0;
+    if (err == RGKV_PENDING || s->held_state)
+        return false;
+    reply(n, r, s, err, pulled);
+    if (err) {
+        s->granted = s->sent;
+        return false;
     }
-    return (struct prefetch_wait){0};
+    s->sent++;
+    s->is_done = pulled.done;
+    buf_set(&s->cursor, kv_piece_cursor(buf_bytes(&n->scratch), BYTES_EMPTY));
+    return true;
+}
+
+static bool owes_piece(const struct pull_stream *s) { return s->sent < s->granted && !s->is_done; }
+
+static bool awaits_room(const struct node *n, const struct pull_stream *s)
+{
+    return s->is_numbered && (n->out.replied_bytes >= STREAM_TURN_BYTES || out_is_full(&n->out, s->conn));
+}
+
+static void send_granted(struct node *n, struct replica *r, struct pull_stream *s)
+{
+    while (owes_piece(s) && !awaits_room(n, s) && send_next(n, r, s))
+        continue;
+}
+
+/* ---- requests ---- */
+
+static struct pull_stream *stream_of(struct replica *r, uint32_t shard)
+{
+    struct pull_stream *s;
+    LL_SEARCH_SCALAR(r->moves.streams, s, shard, shard);
+    if (!s) {
+        s = mem_zalloc(sizeof(*s));
+        LL_APPEND(r->moves.streams, s);
+    }
+    return s;
+}
+
+static void stream_free(struct replica *r, struct pull_stream *s)
+{
+    LL_DELETE(r->moves.streams, s);
+    buf_release(&s->cursor);
+    mem_free(s);
+}
+
+static bool continues(const struct pull_stream *s, uint64_t conn, const struct msg *m)
+{
+    const struct msg_pull *q = &m->pull;
+    return s->is_numbered && q->granted && s->conn == conn && s->request_id == m->id && s->epoch == q->epoch &&
+           s->round == q->round && s->sent >= q->received && !(MUTANT(piece_resent) && q->granted == s->granted);
+}
+
+/* The new stream inherits a running prefetch, so a slow disk gets no further jobs. */
+static void stream_begin(struct pull_stream *s, uint64_t conn, const struct msg *m)
+{
+    const struct msg_pull *q = &m->pull;
+    const uint64_t sent = q->granted ? q->received : 0;
+    *s = (struct pull_stream){.next = s->next,
+                              .conn = conn,
+                              .request_id = m->id,
+                              .shard = q->shard,
+                              .epoch = q->epoch,
+                              .round = q->round,
+                              .cursor = s->cursor,
+                              .sent = sent,
+                              .granted = sent + 1,
+                              .is_numbered = q->granted != 0,
+                              .prefetch = s->prefetch};
+    buf_set(&s->cursor, q->after);
+}
+
+static void refuse(struct node *n, uint64_t conn, const struct msg *m, enum rgkv_err err, const char *leader_addr)
+{
+    const struct msg_pull *q = &m->pull;
+    struct msg a = {.kind = MSG_PULL_REPLY};
+    a.pull_reply =
+        (struct msg_pull_reply){.err = err, .shard = q->shard, .epoch = q->epoch, .round = q->round, .after = q->after};
+    strncpy(a.pull_reply.leader_addr, leader_addr, ADDR_BYTES_MAX - 1);
+    node_reply(n, conn, m->id, &a);
+}
+
+static void serve(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    const struct msg_pull *q = &m->pull;
+    struct pull_stream *s = stream_of(r, q->shard);
+    if (!continues(s, conn, m))
+        stream_begin(s, conn, m);
+    else if (q->granted <= s->granted && s->sent > q->received)
+        reply(n, r, s, RGKV_BUSY, (struct kv_pulled){0});
+    s->granted = MAX(s->granted, MIN(q->granted, s->sent + PULL_LINK_PIECES_MAX));
+    s->requested_us = n->now_us;
+    s->held_state = 0;
+    send_granted(n, r, s);
+    throttle_tick(n, r);
 }
 
 void pull_source_request(struct node *n, uint64_t conn, const struct msg *m)
 {
-    static const struct pending_kind kind = {sizeof(struct held_pull), try_held_pull, release_held_pull};
     struct replica *r = node_group(n, m->pull.gid);
-    const struct msg_pull *q = &m->pull;
-    struct prefetch_wait wait = take_over_held(n, r, q);
-    if (pull_reply(n, r, conn, m->id, q, &wait, false)) {
-        if (r)
-            throttle_tick(n, r);
-        return;
+    if (!r || !r->kv || r->desc.incarnation != m->pull.incarnation || m->pull.shard >= kv_nshards(r->kv))
+        refuse(n, conn, m, RGKV_WRONG_GROUP, "");
+    else if (!replica_is_leader(r))
+        refuse(n, conn, m, RGKV_NOT_LEADER, replica_leader_addr(n, r, NULL));
+    else
+        serve(n, r, conn, m);
+}
+
+void pull_source_tick(struct node *n, struct replica *r)
+{
+    for (struct pull_stream *s = r->moves.streams, *next; s; s = next) {
+        next = s->next;
+        if (!replica_is_leader(r) || n->now_us >= s->requested_us + STREAM_IDLE_US)
+            stream_free(r, s);
+        else
+            send_granted(n, r, s);
     }
-    if (r->moves.held_pulls.n == HELD_PULLS_MAX)
-        return;
-    struct held_pull *h = pending_add(n, r, &r->moves.held_pulls, &kind, conn, m->id);
-    *h = (struct held_pull){h->pending, *q, .prefetch = wait, .seen = wait.job ? 0 : seen_of(n, r, q->shard)};
-    buf_put(&h->after, q->after);
-    h->request.after = buf_bytes(&h->after);
-    pending_set_deadline(n, &h->pending, n->now_us + PULL_HOLD_US);
+    throttle_tick(n, r);
 }
 
 void pull_source_prefetched(struct node *n, struct replica *r, uint64_t job)
 {
-    if (!r->moves.held_pulls.n)
-        return;
-    for (struct pending *p = r->moves.held_pulls.first; p; p = p->next)
-        prefetch_wake(&CONTAINER_OF(p, held_pull, pending)->prefetch, job);
-    pending_try_all(n, &r->moves.held_pulls);
-    throttle_tick(n, r);
+    for (struct pull_stream *s = r->moves.streams; s; s = s->next)
+        prefetch_wake(&s->prefetch, job);
+    if (r->moves.streams && r->state == REPLICA_RUNNING)
+        pull_source_tick(n, r);
+}
+
+uint64_t pull_source_deadline_us(const struct node *n, const struct replica *r)
+{
+    for (const struct pull_stream *s = r->moves.streams; s; s = s->next)
+        if (owes_piece(s))
+            return n->now_us + TICK_US;
+    return UINT64_MAX;
+}
+
+void pull_source_release(struct replica *r)
+{
+    while (r->moves.streams)
+        stream_free(r, r->moves.streams);
 }

@@ -1,15 +1,18 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-#define PULL_AGAIN_US 60000u     /* a question that is not answered is repeated after this, … */
-#define PULL_TIMEOUT_US 1000000u /* … then after twice as long, until this */
-#define PULL_RETRY_US 3000u
-#define REST_FACTOR 2u
-#define REST_US_MAX 500000u
-#define PULLS_PER_NODE_MAX 8u /* at once in all replicas of a node; those whose source is silent do not count */
+#define PULL_AGAIN_US 60000u     /* An unanswered request is repeated after this time, … */
+#define PULL_TIMEOUT_US 1000000u /* … which then doubles up to this limit. */
+#define PULL_RETRY_US 3000u      /* After a refusal. */
+#define PULLS_PER_NODE_MAX 8u    /* Large pulls in all replicas of a node. Those with a silent source do not count. */
 #define SILENCES_MAX 4u
+#define SINGLES_AFTER_LOSS 16u /* A loss wastes all pieces behind the lost one. */
+#define SHORT_ROUND_PIECES 16u
+#define WINDOW_ROOM_BYTES (2ull * PULL_WINDOW_PIECES * PULL_STREAM_PIECE_BYTES) /* For the log and the table. */
 
 static remote_replied pull_replied;
+
+/* ---- the list ---- */
 
 static struct pulling *pulling_of(const struct replica *r, uint32_t shard)
 {
@@ -19,9 +22,30 @@ static struct pulling *pulling_of(const struct replica *r, uint32_t shard)
     return NULL;
 }
 
+static unsigned pulls_of_node(const struct node *n)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct moves *m = &n->replicas[i]->moves;
+        for (unsigned k = 0; k < m->n_pulls; k++)
+            count += m->pulls[k]->large && m->pulls[k]->route.silences < SILENCES_MAX;
+    }
+    return count;
+}
+
+static struct pulling *pull_begin(struct node *n, struct replica *r, uint32_t shard, const struct kv_shard_status *st)
+{
+    if (r->moves.n_pulls == PULLS_MAX || pulls_of_node(n) >= PULLS_PER_NODE_MAX)
+        return NULL;
+    struct pulling *p = r->moves.pulls[r->moves.n_pulls++] = mem_alloc(sizeof(*p));
+    *p = (struct pulling){.shard = shard, .epoch = st->epoch, .term = r->role_term, .source = st->from, .singles = 1};
+    return p;
+}
+
 static void pull_end(struct replica *r, unsigned i)
 {
     remote_end(&r->moves.pulls[i]->call);
+    buf_release(&r->moves.pulls[i]->window.cursor);
     mem_free(r->moves.pulls[i]);
     r->moves.pulls[i] = r->moves.pulls[--r->moves.n_pulls];
 }
@@ -32,80 +56,84 @@ void pulls_end(struct replica *r)
         pull_end(r, 0);
 }
 
-static unsigned pulls_of_node(const struct node *n)
+void pulls_prune(struct replica *r)
 {
-    unsigned count = 0;
-    for (unsigned i = 0; i < n->n_replicas; i++)
-        for (unsigned k = 0; k < n->replicas[i]->moves.n_pulls; k++)
-            count += n->replicas[i]->moves.pulls[k]->large && n->replicas[i]->moves.pulls[k]->silences < SILENCES_MAX;
-    return count;
-}
-
-static struct pulling *pull_begin(struct node *n, struct replica *r, uint32_t shard, uint64_t epoch)
-{
-    if (r->moves.n_pulls == PULLS_MAX || pulls_of_node(n) >= PULLS_PER_NODE_MAX)
-        return NULL;
-    struct pulling *p = r->moves.pulls[r->moves.n_pulls++] = mem_alloc(sizeof(*p));
-    *p = (struct pulling){.shard = shard, .epoch = epoch};
-    return p;
-}
-
-static void pull_ask(struct node *n, struct pulling *p, const struct ctrl_group *g, struct msg *m)
-{
-    p->all = !p->addr[0];
-    if (p->addr[0])
-        node_send(n, p->addr, m);
-    for (unsigned i = 0; !p->addr[0] && i < g->n; i++)
-        if (g->members[i].addr[0])
-            node_send(n, g->members[i].addr, m);
-}
-
-/* The same question keeps its number: any member's answer will do, also a late one (copy.c). */
-static void pull_send(struct node *n, struct replica *r, struct pulling *p, uint64_t source)
-{
-    const struct ctrl_group *g = ctrl_view_group(&n->view, source);
-    if (!g || g->n == 0)
-        return;
-    struct kv_shard_status st;
-    kv_shard_status(r->kv, p->shard, &st);
-    struct msg m = {.kind = MSG_PULL,
-                    .pull = {.gid = g->gid,
-                             .incarnation = g->incarnation,
-                             .shard = p->shard,
-                             .epoch = p->epoch,
-                             .round = st.import_round,
-                             .after = kv_import_cursor(r->kv, p->shard)}};
-    uint64_t position = shard_log_position(st.import_round, m.pull.after);
-    if (!p->call.id || p->position != position) {
-        remote_begin(n, r, &p->call, MSG_PULL_REPLY, pull_replied);
-        p->position = position;
-        p->sent_us = n->now_us;
+    for (unsigned i = r->moves.n_pulls; i-- > 0;) {
+        const struct pulling *p = r->moves.pulls[i];
+        struct kv_shard_status st;
+        kv_shard_status(r->kv, p->shard, &st);
+        if (st.state != KV_IMPORTING || st.epoch != p->epoch || p->term != r->role_term)
+            pull_end(r, i);
     }
-    m.id = p->call.id;
-    p->waiting = true;
-    pull_ask(n, p, g, &m);
 }
 
-/* If all members were asked, the leader's answer may still come. */
-static void pull_elsewhere(struct node *n, struct pulling *p, const char *hint)
+uint64_t pulls_steps(const struct replica *r, uint32_t shard)
 {
-    bool known = hint[0] && (p->all || strcmp(hint, p->addr) != 0);
-    p->heard = true;
-    memset(p->addr, 0, sizeof(p->addr));
-    if (known)
-        memcpy(p->addr, hint, strlen(hint) + 1);
-    if (p->all)
+    const struct pulling *p = pulling_of(r, shard);
+    return p ? p->steps : 0;
+}
+
+bool pulls_come_from(const struct replica *r, const char *addr)
+{
+    for (unsigned i = 0; addr && i < r->moves.n_pulls; i++)
+        if (r->moves.pulls[i]->large && strcmp(r->moves.pulls[i]->route.addr, addr) == 0)
+            return true;
+    return false;
+}
+
+/* ---- requests ---- */
+
+static unsigned on_link(const struct pulling *p) { return (unsigned)(p->granted - p->received); }
+
+static void stream_end(struct pulling *p)
+{
+    remote_end(&p->call);
+    p->granted = p->received = 0;
+}
+
+static void send_request(struct node *n, struct pulling *p)
+{
+    const struct ctrl_group *g = ctrl_view_group(&n->view, p->source);
+    struct pull_route *route = &p->route;
+    p->call.due_us = n->now_us + MIN((uint64_t)PULL_AGAIN_US << MIN(route->silences, 5), PULL_TIMEOUT_US);
+    if (!g)
         return;
-    p->waiting = false;
-    p->call.due_us = n->now_us + PULL_RETRY_US;
+    struct msg m = {.kind = MSG_PULL, .id = p->call.id};
+    m.pull = (struct msg_pull){.gid = g->gid,
+                               .incarnation = g->incarnation,
+                               .shard = p->shard,
+                               .epoch = p->epoch,
+                               .round = p->window.round,
+                               .after = buf_bytes(&p->window.cursor),
+                               .received = p->received,
+                               .granted = p->is_numbered ? p->granted : 0};
+    p->waiting = true;
+    route->all = !route->addr[0] || route->silences > 1;
+    if (!route->all)
+        node_send(n, route->addr, &m);
+    for (unsigned i = 0; route->all && i < g->n; i++)
+        if (g->members[i].addr[0])
+            node_send(n, g->members[i].addr, &m);
 }
 
-static void pull_silent(struct pulling *p)
+static void note_silence(struct pull_route *route)
 {
-    p->silences = p->heard ? 0 : p->silences + 1;
-    p->heard = false;
-    if (p->silences != 1)
-        memset(p->addr, 0, sizeof(p->addr));
+    route->silences = route->heard ? 0 : route->silences + 1;
+    route->heard = false;
+}
+
+/* True if a member's disk has less than `bytes` above the mark at which an import pauses. */
+static bool lacks_room(const struct node *n, const struct replica *r, uint64_t bytes)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n) {
+        struct msg_disk d =
+            m->id == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, m->id);
+        if (d.total_bytes && d.free_bytes < disk_low_water_bytes(d.total_bytes) + DISK_IMPORT_MARGIN_BYTES + bytes &&
+            member_health(n, r, m->id).stores)
+            return true;
+    }
+    return false;
 }
 
 /* True if the import must pause, to leave the last free space to other writers (P103). The pause lasts until the logs
@@ -113,16 +141,7 @@ static void pull_silent(struct pulling *p)
  * because the shard may be frozen in later rounds. */
 static bool yields_room(const struct node *n, const struct replica *r, const struct kv_shard_status *st)
 {
-    const struct raft_config *c = raft_config(r->raft);
-    for (unsigned i = 0; st->import_round == 0 && st->import_bytes > DISK_IMPORT_MARGIN_BYTES && i < c->n; i++) {
-        uint64_t id = c->members[i].id;
-        struct msg_disk d =
-            id == r->desc.member ? (struct msg_disk){n->disk_free, n->disk_total} : member_disks_of(r, id);
-        if (d.total_bytes && d.free_bytes < disk_low_water_bytes(d.total_bytes) + DISK_IMPORT_MARGIN_BYTES &&
-            member_health(n, r, id).stores)
-            return true;
-    }
-    return false;
+    return st->import_round == 0 && st->import_bytes > DISK_IMPORT_MARGIN_BYTES && lacks_room(n, r, 0);
 }
 
 /* True if balancing must pause, because the shard would arrive with fewer copies than it has (P137). As above, only the
@@ -138,35 +157,97 @@ static bool awaits_voter(const struct node *n, const struct replica *r, const st
     return false;
 }
 
-void pulls_advance(struct node *n, struct replica *r, uint32_t s, const struct kv_shard_status *st)
+static bool must_pause(const struct node *n, const struct replica *r, const struct pulling *p)
 {
-    struct pulling *p = pulling_of(r, s);
-    if (!p && !(p = pull_begin(n, r, s, st->epoch)))
-        return;
-    if (n->now_us < p->call.due_us)
-        return;
-    if (yields_room(n, r, st) || awaits_voter(n, r, st)) {
-        p->call.due_us = n->now_us + PULL_AGAIN_US;
-        return;
-    }
-    if (p->waiting)
-        pull_silent(p);
-    pull_send(n, r, p, st->from);
-    p->call.due_us = n->now_us + MIN((uint64_t)PULL_AGAIN_US << MIN(p->silences, 5), PULL_TIMEOUT_US);
+    struct kv_shard_status st;
+    kv_shard_status(r->kv, p->shard, &st);
+    return yields_room(n, r, &st) || awaits_voter(n, r, &st);
 }
 
-/* Those that are not importing any more need nothing. */
-static void pulls_prune(struct replica *r)
+/* The last rounds have no rests, because the freeze waits for a short round. Near the mark of P103 the copy is slow, so
+ * that the reports of free space keep up with it. */
+static struct pacing_input pacing_input_of(const struct node *n, const struct replica *r, const struct pulling *p)
 {
-    for (unsigned i = 0; i < r->moves.n_pulls;) {
-        struct kv_shard_status st;
-        kv_shard_status(r->kv, r->moves.pulls[i]->shard, &st);
-        if (st.state != KV_IMPORTING || st.epoch != r->moves.pulls[i]->epoch)
-            pull_end(r, i);
-        else
-            i++;
-    }
+    const unsigned pulls = pulls_of_node(n), others = pulls ? pulls - 1 : 0;
+    const bool is_tight = !p->window.round && lacks_room(n, r, WINDOW_ROOM_BYTES);
+    const bool may_end_soon = !p->large || (p->window.round && p->window.round_pieces < SHORT_ROUND_PIECES);
+    struct pacing_input in = {.open = on_link(p) + p->window.n, .other_copies = others, .now_us = n->now_us};
+    in.window = is_tight ? 1 : MAX(PULL_WINDOW_PIECES / (others + 1), 1);
+    if (p->demand != PULL_DEMAND_NONE || demand_is_near(n) || is_tight)
+        in.mode = p->demand == PULL_DEMAND_WAITS || may_end_soon ? PACING_STEADY : PACING_YIELD;
+    return in;
 }
+
+/* A request for the next round lets the source forget this round. So the round's end must be applied first: a new
+ * leader could otherwise need the round again. */
+static void grant(struct node *n, struct replica *r, struct pulling *p)
+{
+    if (p->window.ends_round || n->now_us < p->paused_until_us || must_pause(n, r, p))
+        return;
+    if (!p->call.id)
+        p->is_numbered = n->view.format >= FORMAT_UPKEEP;
+    const struct pacing_input in = pacing_input_of(n, r, p);
+    unsigned link_max = p->is_numbered && !p->singles ? PULL_LINK_PIECES_MAX : 1;
+    unsigned pieces = pacing_allow(&p->pacing, &in);
+    if (!pieces || on_link(p) >= link_max)
+        return;
+    pieces = MIN(pieces, link_max - on_link(p));
+    pacing_start(&p->pacing, pieces, n->now_us);
+    if (!p->call.id)
+        remote_begin(n, r, &p->call, MSG_PULL_REPLY, pull_replied);
+    p->granted += pieces;
+    send_request(n, p);
+}
+
+/* Once all pieces are applied, the import's own cursor counts. That cursor differs from the window's at the start, at
+ * the end of a round, and after a refused piece. */
+static void window_follow(const struct replica *r, struct pulling *p, uint64_t round)
+{
+    struct pull_window *w = &p->window;
+    const struct bytes cursor = kv_import_cursor(r->kv, p->shard);
+    unsigned applied = 0;
+    while (applied < w->n && w->indexes[applied] <= r->applied.index)
+        applied++;
+    w->n -= applied;
+    memmove(w->indexes, w->indexes + applied, w->n * sizeof(*w->indexes));
+    if (w->n || (!w->ends_round && w->round == round && bytes_eq(buf_bytes(&w->cursor), cursor)))
+        return;
+    stream_end(p);
+    *w = (struct pull_window){.round = round, .cursor = w->cursor};
+    buf_set(&w->cursor, cursor);
+}
+
+void pulls_advance(struct node *n, struct replica *r, uint32_t shard, const struct kv_shard_status *st)
+{
+    struct pulling *p = pulling_of(r, shard);
+    p = p ? p : pull_begin(n, r, shard, st);
+    if (!p)
+        return;
+    window_follow(r, p, st->import_round);
+    grant(n, r, p);
+    if (!on_link(p) || n->now_us < p->call.due_us)
+        return;
+    if (p->waiting)
+        note_silence(&p->route);
+    if (must_pause(n, r, p))
+        stream_end(p);
+    else
+        send_request(n, p);
+}
+
+uint64_t pulls_deadline_us(const struct node *n, const struct replica *r)
+{
+    uint64_t at_us = UINT64_MAX;
+    for (unsigned i = 0; i < r->moves.n_pulls; i++) {
+        const struct pulling *p = r->moves.pulls[i];
+        at_us = MIN(at_us, on_link(p) ? p->call.due_us : n->now_us + PULL_AGAIN_US);
+        if (p->pacing.resumes_us > n->now_us)
+            at_us = MIN(at_us, p->pacing.resumes_us);
+    }
+    return at_us;
+}
+
+/* ---- replies ---- */
 
 static void refuse(struct node *n, struct pulling *p, enum ctrl_refusal why)
 {
@@ -176,9 +257,27 @@ static void refuse(struct node *n, struct pulling *p, enum ctrl_refusal why)
     node_report_soon(n);
 }
 
-/* Both at once, if it was the last: they are applied one after the other. An end without the rows that it ends says nothing:
- * it comes with them when they are asked for again. */
-static void log_pulled(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
+/* The group could not take a piece, and may refuse the next attempt too. */
+static void back_off(const struct node *n, struct pulling *p)
+{
+    stream_end(p);
+    p->paused_until_us = n->now_us + PULL_TIMEOUT_US;
+    p->singles = MAX(p->singles, 1);
+}
+
+void pulls_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result)
+{
+    bool rows = c->kind == KV_CHUNK && result == RGKV_INVALID;
+    bool checksum = c->kind == KV_IMPORT_END && result == RGKV_DAMAGED;
+    struct pulling *p = rows || checksum ? pulling_of(r, c->shard) : NULL;
+    if (!p || p->epoch != c->epoch)
+        return;
+    refuse(n, p, rows ? CTRL_REFUSAL_ROWS : CTRL_REFUSAL_CHECKSUM);
+    back_off(n, p);
+}
+
+/* False: the piece was not proposed. The end of the import is proposed only right behind the last piece. */
+static bool propose_piece(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
 {
     bool lost = MUTANT(chunk_lost) && a->pulled.last;
     struct kv_command c = {.kind = KV_CHUNK,
@@ -199,86 +298,105 @@ static void log_pulled(struct node *n, struct replica *r, struct pulling *p, con
     if (p->refusal == CTRL_REFUSAL_DISK_FULL && !replica_disk_full(n, r))
         refuse(n, p, CTRL_REFUSAL_NONE);
     if (!kv_takes_rows(r->kv, &c)) {
-        if (kv_format(r->kv) >=
-            n->view.format) /* Otherwise the rows may be of the format that the group is about to log. */
+        if (kv_format(r->kv) >= n->view.format) /* Otherwise the group may be about to log the rows' format. */
             refuse(n, p, CTRL_REFUSAL_ROWS);
-    } else if (a->pulled.last && replica_disk_full(n, r)) {
-        refuse(n, p,
-               CTRL_REFUSAL_DISK_FULL); /* Earlier pieces can wait for space, because the shard is still served. */
-    } else if (shard_log_propose(n, r, &c) && a->pulled.last) {
+        return false;
+    }
+    if (a->pulled.last && replica_disk_full(n, r)) /* Earlier pieces can wait, because the shard is still served. */
+        refuse(n, p, CTRL_REFUSAL_DISK_FULL);
+    if (!shard_log_propose(n, r, &c))
+        return false;
+    if (a->pulled.last)
         shard_log_propose(n, r, &end);
+    return true;
+}
+
+static void window_add(const struct replica *r, struct pull_window *w, const struct msg_pull_reply *a)
+{
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    w->indexes[w->n++] = s.last_index;
+    w->round_pieces++;
+    w->ends_round = a->pulled.done;
+    buf_set(&w->cursor, kv_piece_cursor(a->rows, a->after));
+    if (w->ends_round && MUTANT(round_asked_early)) {
+        w->ends_round = false;
+        w->round++;
+        buf_clear(&w->cursor);
     }
 }
 
-static void pull_later(struct node *n, struct pulling *p, const struct msg_pull_reply *a)
+/* Before FORMAT_UPKEEP a source does not report its programs, and only a large piece shows that writers wait. */
+static enum pull_demand demand_of(const struct pulling *p, const struct msg_pull_reply *a)
+{
+    if (p->is_numbered)
+        return a->demand;
+    return a->rows.len > PULL_CHUNK_BYTES || a->round ? PULL_DEMAND_WAITS : PULL_DEMAND_BUSY;
+}
+
+static void take_piece(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
+{
+    p->large |= !a->pulled.last;
+    if (!propose_piece(n, r, p, a)) {
+        back_off(n, p);
+        return;
+    }
+    window_add(r, &p->window, a);
+    p->demand = demand_of(p, a);
+    p->received++;
+    p->singles -= p->singles > 0;
+    p->call.due_us = n->now_us + PULL_AGAIN_US;
+    if (a->pulled.done || !p->is_numbered)
+        stream_end(p);
+}
+
+static void retry_soon(const struct node *n, struct pulling *p)
 {
     p->waiting = false;
-    p->call.due_us = n->now_us + PULL_RETRY_US;
-    p->steps += a->pulled.count != p->source_steps;
-    p->source_steps = a->pulled.count;
+    p->call.due_us = MIN(p->call.due_us, n->now_us + PULL_RETRY_US);
+}
+
+/* If all members were asked, the leader's reply may still come. A hint at the present address is a late one. */
+static void follow_hint(const struct node *n, struct pulling *p, const char *hint)
+{
+    if (hint[0] && strcmp(hint, p->route.addr) == 0)
+        return;
+    p->route.heard = true;
+    memcpy(p->route.addr, hint, strlen(hint) + 1);
+    if (!p->route.all)
+        retry_soon(n, p);
+}
+
+static bool shows_loss(const struct pulling *p, const struct msg_pull_reply *a)
+{
+    bool continues = a->round == p->window.round && bytes_eq(a->after, buf_bytes(&p->window.cursor));
+    return a->sent > p->received || (!a->err && !continues);
+}
+
+static void stream_replied(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
+{
+    if (shows_loss(p, a)) {
+        stream_end(p);
+        p->singles = SINGLES_AFTER_LOSS;
+    } else if (a->err == RGKV_MOVING) {
+        retry_soon(n, p);
+        p->steps += a->pulled.count != p->source_steps;
+        p->source_steps = a->pulled.count;
+    } else if (!a->err) {
+        take_piece(n, r, p, a);
+    }
+    grant(n, r, p);
 }
 
 static void pull_replied(struct node *n, struct replica *r, struct remote_call *c, const struct msg *m)
 {
     const struct msg_pull_reply *a = &m->pull_reply;
     struct pulling *p = CONTAINER_OF(c, pulling, call);
-    if (!p->waiting || a->shard != p->shard)
+    if (a->shard != p->shard || !replica_is_leader(r) || p->term != r->role_term)
         return;
-    p->silences = 0;
-    p->large |= !a->err && !a->pulled.last;
-    if (a->err == RGKV_MOVING) {
-        pull_later(n, p, a);
-    } else if (a->err || a->rows.len > DATA_BYTES_MAX) { /* more than an entry may hold: nobody of ours sends that */
-        pull_elsewhere(n, p, a->leader_addr);
-    } else if (replica_is_leader(r) && p->epoch == a->epoch) {
-        p->waiting = false;
-        p->logged = true;
-        p->hurried = a->rows.len > PULL_CHUNK_BYTES;
-        if (a->round == 0 && a->after.len == 0)
-            p->sent_us = n->now_us; /* it waited for the copy to begin, which says nothing of how busy anybody is */
-        p->call.due_us = n->now_us + PULL_TIMEOUT_US; /* sooner if the chunk is applied: see moves_tick */
-        log_pulled(n, r, p, a);
-    }
-}
-
-/* Unless its writers are slowed nobody waits for the copy of a served shard, and everybody else for the disks and processors that it uses: after each
- * piece it rests, longer the longer the piece took (they are busy) and the more shards are on their way to this node. */
-static uint64_t rest_us(const struct node *n, const struct pulling *p, const struct kv_shard_status *st)
-{
-    uint64_t took_us = n->now_us - p->sent_us;
-    return st->import_round == 0 && !p->hurried ? MIN(REST_FACTOR * took_us * pulls_of_node(n), REST_US_MAX) : 0;
-}
-
-static void cursor_moved(struct node *n, struct replica *r)
-{
-    for (unsigned i = 0; i < r->moves.n_pulls; i++) {
-        struct pulling *p = r->moves.pulls[i];
-        struct kv_shard_status st;
-        kv_shard_status(r->kv, p->shard, &st);
-        if (!p->logged || p->position == shard_log_position(st.import_round, kv_import_cursor(r->kv, p->shard)))
-            continue;
-        p->logged = false;
-        p->call.due_us = n->now_us + rest_us(n, p, &st);
-    }
-}
-
-uint64_t pulls_steps(const struct replica *r, uint32_t shard)
-{
-    const struct pulling *p = pulling_of(r, shard);
-    return p ? p->steps : 0;
-}
-
-void pulls_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result)
-{
-    bool rows = c->kind == KV_CHUNK && result == RGKV_INVALID,
-         checksum = c->kind == KV_IMPORT_END && result == RGKV_DAMAGED;
-    struct pulling *p = rows || checksum ? pulling_of(r, c->shard) : NULL;
-    if (p && p->epoch == c->epoch)
-        refuse(n, p, rows ? CTRL_REFUSAL_ROWS : CTRL_REFUSAL_CHECKSUM);
-}
-
-void pulls_tick(struct node *n, struct replica *r)
-{
-    pulls_prune(r);
-    cursor_moved(n, r);
+    p->route.silences = 0;
+    if ((a->err && a->err != RGKV_MOVING && a->err != RGKV_BUSY) || a->rows.len > DATA_BYTES_MAX)
+        follow_hint(n, p, a->leader_addr);
+    else if (a->epoch == p->epoch && on_link(p) && a->sent >= p->received)
+        stream_replied(n, r, p, a);
 }

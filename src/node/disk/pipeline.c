@@ -22,6 +22,7 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
                  .avoids_leading = (n->options.avoid_leading || n->stopping || r->state == REPLICA_LOG_ONLY) &&
                                    n->manifest.format >= FORMAT_REPORTS},
     };
+    wire.raft.serves_programs = r->desc.gid && n->manifest.format >= FORMAT_UPKEEP && demand_is_here(n);
     if (n->manifest.format >= FORMAT_HEALTH)
         wire.raft.signs = disk_watch_signs(n, r);
     if (m->kind == RAFT_RELAYED)

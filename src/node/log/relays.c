@@ -62,6 +62,15 @@ void relays_note_request(struct node *n, const struct msg_kv_request *m, const c
     w->writer_us = n->now_us;
 }
 
+static bool follower_is_source(const struct node *n, const struct replica *r)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    for (unsigned i = 0; r->moves.n_pulls && i < c->n; i++)
+        if (c->members[i].id != r->desc.member && pulls_come_from(r, replica_member_addr(n, r, c->members[i].id)))
+            return true;
+    return false;
+}
+
 /* A follower on the leader's own machine uses no network bandwidth, so it stays outside the chain. */
 static enum raft_chain_place place_of(const struct node *n, const struct replica *r, uint64_t member, uint64_t host)
 {
@@ -69,6 +78,9 @@ static enum raft_chain_place place_of(const struct node *n, const struct replica
         health_rank(member_health(n, r, member)) < HEALTH_RANK_BEST)
         return CHAIN_NOWHERE;
     bool writes = host && host == r->relays.writer_host && !MUTANT(relay_is_writer);
+    bool writer_is_idle = n->now_us >= r->relays.writer_us + WRITER_IDLE_US;
+    if (writer_is_idle && follower_is_source(n, r) && !MUTANT(relay_is_source))
+        writes = pulls_come_from(r, replica_member_addr(n, r, member));
     bool unwilling = avoid_leading_is_unwilling(&r->avoid_leading, member) && !MUTANT(relay_unwilling);
     return writes || unwilling ? CHAIN_END : CHAIN_ANYWHERE;
 }

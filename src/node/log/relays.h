@@ -2,7 +2,8 @@
  * rest (raft/chain.h).
  *
  * The follower on the busiest writer's machine does not relay, because that machine's link already carries the
- * requests. A client and a member count as one machine if their connections come from the same host address. */
+ * requests. A client and a member count as one machine if their connections come from the same host address.
+ * While no follower's machine writes, the source of an arriving shard counts as the writer (P138). */
 #ifndef RGKV_NODE_RELAYS_H
 #define RGKV_NODE_RELAYS_H
 

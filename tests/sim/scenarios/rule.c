@@ -1,5 +1,6 @@
 /* Rules of shards and of the controller, by their numbers, that no scenario of the originals meets: groups that die for ever, that leave and come
  * back, that are the last; and a controller that is alone. */
+#include "node/internal.h"
 #include "tests/sim/scenario.h"
 
 #include <limits.h>
@@ -146,7 +147,25 @@ static void two_groups_that_save_often(struct sim *s)
     keys_choose(s, 3);
 }
 
-/* The destination's tables stall during a copy. Its leader asks for a piece again that is in its log already, and logs it twice. */
+/* The destination's tables stall during a copy. Its leader then logs pieces twice, as releases before 0.15.0 do. */
+static void repeat_pieces(struct sim *s)
+{
+    unsigned leader = leader_machine(s, 101), repeated = 0;
+    struct node *n = leader < s->n_machines ? s->machines[leader].node : NULL;
+    struct replica *r = n ? node_group(n, 101) : NULL;
+    struct raft_status status = {0};
+    struct arena arena = {0};
+    if (r)
+        raft_status(r->raft, &status);
+    for (uint64_t i = status.first_index; r && i <= status.last_index; i++) {
+        const struct raft_entry *e = raft_entry_at(r->raft, i);
+        struct kv_command c;
+        if (e->kind == RAFT_COMMAND && !kv_command_decode(blob_bytes(e->payload), &arena, &c) && c.kind == KV_CHUNK)
+            repeated += !replica_propose(n, r, kv_command_encode(&c), 0, 0);
+    }
+    arena_release(&arena);
+    check(s, repeated, "a piece is logged twice");
+}
 static bool each_shard_counts_three_keys(struct sim *s)
 {
     struct node_replica_info r;
@@ -167,6 +186,7 @@ static void P17(struct sim *s)
         table_stalls(s, m, true);
     leave(s, GIDS(100));
     pass(s, 2000 + draw(s, 2000));
+    repeat_pieces(s);
     for (unsigned m = 6; m < 9; m++)
         table_stalls(s, m, false);
     settled(s);

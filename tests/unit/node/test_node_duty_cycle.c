@@ -5,6 +5,7 @@
 #define ROUND_TICKS 5u
 
 static struct outside node;
+static bool is_idle; /* No program uses the node. */
 static struct learner {
     uint64_t index, pass, ranges;
 } learner, in_flight[ROUND_TICKS];
@@ -31,6 +32,8 @@ static void begin(bool paced)
     g.members[g.n++] = (struct ctrl_member){2, 6, .state = CTRL_MEMBER_JOINING, .addr = OTHER, .paced = paced};
     learner = (struct learner){0};
     node = with_large_value();
+    if (is_idle)
+        tick(&node, DEMAND_LASTS_US);
     node.watch = watch;
     node.n->options.snapshot_bytes = -1;
     answer_poll(&node, (struct ctrl_view){CLUSTER, 9, .format = FORMAT_GROWTH, .nshards = 4, .shards = shards,
@@ -59,6 +62,8 @@ static void learner_says(enum raft_message_kind kind, uint64_t index)
 static struct learner next_tick(unsigned ticks)
 {
     in_flight[ticks % ROUND_TICKS] = learner;
+    if (!is_idle)
+        demand_note_request(node.n, &(struct kv_request){.op = KV_PUT});
     tick(&node, TICK_US);
     return in_flight[(ticks + 1) % ROUND_TICKS];
 }
@@ -112,7 +117,7 @@ static uint64_t ranges_in_12_rounds(bool paced, uint64_t free_bytes, uint64_t lo
 static void ranges_are_sent_with_rests_unless_the_log_would_fill_the_disk(void **state)
 {
     assert_int_equal(ranges_in_12_rounds(false, 500u << 20, 0), 12 * RANGES_IN_FLIGHT);
-    assert_in_range(ranges_in_12_rounds(true, 500u << 20, 0), 16, 20); /* Four ranges in each third round. */
+    assert_int_equal(ranges_in_12_rounds(true, 500u << 20, 0), 1 + 2 + 4 + 8); /* A burst in each third round. */
     assert_int_equal(ranges_in_12_rounds(true, 90u << 20, 0), 12 * RANGES_IN_FLIGHT);
     assert_int_equal(ranges_in_12_rounds(true, 120u << 20, 0), 12 * RANGES_IN_FLIGHT); /* The disk is 88 % full. */
 }
@@ -122,6 +127,14 @@ static void writers_that_outrun_a_pass_end_its_rests(void **state)
     assert_int_equal(ranges_in_12_rounds(true, 500u << 20, 100), 12 * 4);
 }
 
+static void P138_nothing_rests_while_no_program_waits(void **state)
+{
+    is_idle = true;
+    assert_int_equal(ranges_in_12_rounds(true, 500u << 20, 0), 12 * RANGES_IN_FLIGHT);
+    assert_int_equal(rounds_to_catch_up(true, 0), rounds_to_catch_up(false, 0));
+    is_idle = false;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +142,7 @@ int main(void)
         cmocka_unit_test(a_steady_writer_shortens_the_rests),
         cmocka_unit_test(ranges_are_sent_with_rests_unless_the_log_would_fill_the_disk),
         cmocka_unit_test(writers_that_outrun_a_pass_end_its_rests),
+        cmocka_unit_test(P138_nothing_rests_while_no_program_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,95 @@
+#include "base/mutant.h"
+#include "node/internal.h"
+
+#define LOOKUP_LASTS_US 20000u /* So a monitor's occasional lookups delay no copy, but a walk of a tree does. */
+#define REST_FACTOR 2u
+#define REST_US_MAX 1000000u
+#define DOUBLINGS_MAX 4u
+#define HOLD_BURSTS 8u
+#define CYCLE_BURSTS 32u /* Then a single piece is measured again, because the last measurement may have met a stall. */
+
+/* ---- are programs at work? ---- */
+
+void demand_note_request(struct node *n, const struct kv_request *q)
+{
+    if (!kv_op_info(q->op)->load)
+        return;
+    uint64_t lasts_us = kv_op_reads(q->op) && q->op != KV_GET ? LOOKUP_LASTS_US : DEMAND_LASTS_US;
+    n->demand.own_until_us = MIN(MAX(n->demand.own_until_us, n->now_us) + lasts_us, n->now_us + DEMAND_LASTS_US);
+}
+
+void demand_heard(struct node *n, const struct msg_raft *m)
+{
+    if (m->serves_programs)
+        n->demand.peers_until_us = n->now_us + DEMAND_LASTS_US / 4;
+}
+
+/* On a thin link a change may wait behind a full window for longer than the demand lasts. */
+void demand_tick(struct node *n, struct replica *r)
+{
+    if (r->waiters.n && demand_is_here(n))
+        n->demand.own_until_us = n->now_us + DEMAND_LASTS_US;
+}
+
+bool demand_is_here(const struct node *n) { return n->demand.own_until_us > n->now_us + 4ull * LOOKUP_LASTS_US; }
+
+bool demand_is_near(const struct node *n)
+{
+    return demand_is_here(n) || n->now_us < n->demand.peers_until_us || MUTANT(copy_rests_idle);
+}
+
+/* ---- one copy ---- */
+
+/* The rest is proportional to the burst, so the copy backs off while disks, links or processors are busy. */
+uint64_t pacing_rest_us(uint64_t burst_us) { return MIN(REST_FACTOR * burst_us, REST_US_MAX); }
+
+/* A commit may wait for a whole burst, so a burst grows only while it takes hardly longer than a single piece. That is
+ * the case where syncs or round trips take most of the time, and a commit pays for those anyway. */
+static void resize_burst(struct pacing *p, uint64_t took_us)
+{
+    if (!p->doublings || took_us < p->single_us)
+        p->single_us = p->single_us ? (3 * p->single_us + took_us) / 4 : took_us;
+    if (++p->bursts % CYCLE_BURSTS == 0) {
+        p->doublings = p->hold = 0;
+        p->single_us = 0;
+    } else if (p->doublings && took_us > p->single_us * 3 / 2) {
+        p->doublings--;
+        p->hold = HOLD_BURSTS;
+    } else if (p->hold) {
+        p->hold--;
+    } else {
+        p->doublings = MIN(p->doublings + 1, DOUBLINGS_MAX);
+    }
+}
+
+static unsigned burst_allows(struct pacing *p, const struct pacing_input *in)
+{
+    if (p->started >= 1u << p->doublings && !in->open) {
+        uint64_t took_us = in->now_us - p->began_us;
+        resize_burst(p, took_us);
+        p->resumes_us = in->now_us + pacing_rest_us(took_us * (1 + in->other_copies));
+        p->started = 0;
+    }
+    unsigned pieces = 1u << p->doublings;
+    return in->now_us < p->resumes_us || in->open > p->started ? 0 : pieces - MIN(pieces, p->started);
+}
+
+unsigned pacing_allow(struct pacing *p, const struct pacing_input *in)
+{
+    unsigned window = in->mode == PACING_STEADY ? MIN(in->window, PACING_STEADY_PIECES) : in->window;
+    unsigned room = window - MIN(window, in->open);
+    p->yields = in->mode == PACING_YIELD && !MUTANT(copy_never_yields);
+    if (!p->yields) {
+        p->started = 0;
+        return room;
+    }
+    unsigned pieces = burst_allows(p, in);
+    return MIN(room, pieces);
+}
+
+void pacing_start(struct pacing *p, unsigned pieces, uint64_t now_us)
+{
+    if (!p->started)
+        p->began_us = now_us;
+    p->started += p->yields ? pieces : 0;
+}

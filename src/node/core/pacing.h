@@ -1,0 +1,57 @@
+/* Copies use what programs leave (P138). Moves and the copies to new members share this pacing.
+ *
+ * A copy consists of *pieces*. A piece is *open* from its start until its receiver has stored it. */
+#ifndef RGKV_NODE_PACING_H
+#define RGKV_NODE_PACING_H
+
+#include "node/node.h"
+
+/* ---- are programs at work? ---- */
+
+#define DEMAND_LASTS_US 1000000u /* A program counts as busy for this long after a change or a read of data. */
+
+struct demand {              /* One for each node. */
+    uint64_t own_until_us;   /* Programs use this node until then. */
+    uint64_t peers_until_us; /* Likewise another node of one of its shard groups. */
+};
+
+void demand_note_request(struct node *n, const struct kv_request *q);
+void demand_heard(struct node *n, const struct msg_raft *m);
+void demand_tick(struct node *n, struct replica *r);
+bool demand_is_here(const struct node *n); /* Programs use this node. */
+bool demand_is_near(const struct node *n); /* Programs use this node, or a node that shares a group with it. */
+
+/* ---- one copy ---- */
+
+#define PACING_STEADY_PIECES 4u
+
+enum pacing_mode {
+    PACING_FULL,   /* No program waits: the whole window may be open. */
+    PACING_STEADY, /* Programs wait, but the copy must not fall behind: PACING_STEADY_PIECES may be open. */
+    PACING_YIELD,  /* Programs wait: a burst, the wait until it is stored, and a rest of twice that time. */
+};
+
+struct pacing {          /* {0} is ready for a burst of one piece. */
+    unsigned doublings;  /* A burst has 2^doublings pieces. */
+    unsigned bursts;     /* Finished ones. */
+    unsigned hold;       /* Bursts until the next attempt to double. */
+    bool yields;         /* In the last call of pacing_allow(). */
+    unsigned started;    /* Pieces of the running burst. */
+    uint64_t began_us;   /* Start of that burst. */
+    uint64_t single_us;  /* The usual duration of a burst of one piece. 0: unknown. */
+    uint64_t resumes_us; /* End of the rest. */
+};
+
+struct pacing_input {
+    enum pacing_mode mode;
+    unsigned open, window; /* Pieces that are open now, and at most. */
+    unsigned other_copies; /* They share the time with this copy, so its rests are longer. */
+    uint64_t now_us;
+};
+
+/* Returns how many pieces may start now. A burst ends at the first call that finds it stored. */
+unsigned pacing_allow(struct pacing *p, const struct pacing_input *in);
+void pacing_start(struct pacing *p, unsigned pieces, uint64_t now_us);
+uint64_t pacing_rest_us(uint64_t burst_us);
+
+#endif
