@@ -4,6 +4,10 @@
 #   growth.sh speed [RATE]          six writers in six volumes, on three machines and on six; default 40mbit
 #   growth.sh steps [RATE [KIB]]    a writer that syncs each KIB, while a member of its group is replaced and while a
 #                                   shard leaves it; default 200mbit and 256. MOVED=db moves the writer's own shard
+#   growth.sh idle [RATE]           without programs: the rates of a new member, of a move to other machines and of a
+#                                   move between groups that share two; default 200mbit, and `none` is no limit
+#
+# The copied data is MIB (250) in files of FILE_KIB (4096). SYNC_MS delays each sync of the nodes, as a hard disk does.
 #
 # The disks are tmpfs. Each writer owns a volume on one of the machines, and appends and syncs blocks. Only new volumes
 # gain from further machines, because the earlier ones stay in their group.
@@ -18,13 +22,21 @@ limit 2400
 settle_s=900
 measure_s=12
 moved=${MOVED:-films}
+data_mib=${MIB:-250}
 
 shape_links() {
     local i shape=(root tbf rate "$1" burst 64kb latency 20ms)
+    [ "$1" != none ] || return 0
     for i in {1..6}; do
         tc qdisc replace dev "v$i" "${shape[@]}" && tc -n "n$i" qdisc replace dev eth0 "${shape[@]}" ||
             skip "no tbf here"
     done
+}
+
+slow_down_syncs() {
+    ${CC:-cc} -std=gnu17 -D_GNU_SOURCE -O2 -shared -fPIC -o "$work/slow_sync.so" \
+        "$top_srcdir/tests/bench/slow_sync.c" -ldl || die "slow_sync.c does not compile"
+    sed -i "1a export SLOW_SYNC_MS=$SYNC_MS LD_PRELOAD=$work/slow_sync.so" "$rgkvd"
 }
 
 # start_three MIB…: makes the disks of all machines, and starts the first three.
@@ -34,6 +46,7 @@ start_three() {
     netns_make 6
     rgkvd=$unnamed_rgkvd
     netns_daemon
+    [ -z "${SYNC_MS:-}" ] || slow_down_syncs
     name_nodes m{1..6}
     n_nodes=$# shards=64 controllers=${node_addr[1]},${node_addr[2]},${node_addr[3]}
     node_options=(--insecure --snapshot-bytes 16M --nice -10)
@@ -56,10 +69,10 @@ writers_start() {
     echo "$writers" >>"$work/pids"
 }
 
-# Sets $rate, in KiB/s.
+# Sets $rate, in KiB/s, and the times for one block.
 writers_stop() {
     kill "$writers" && wait "$writers" || die "a writer has failed"
-    rate=$(cat "$work/rate")
+    read -r rate mean_us median_us p99_us <"$work/rate"
 }
 
 measure() {
@@ -96,6 +109,18 @@ member_joins() { grep -q 'change=joining' "$m/.ctrl/groups/101/members"; }
 member_has_joined() { ! member_joins; }
 shard_has_moved() { no_match -q . "$m/.ctrl/moves"; }
 
+latency_figures() {
+    figure "$1_fsync_mean_us" "$mean_us"
+    figure "$1_fsync_median_us" "$median_us"
+    figure "$1_fsync_p99_us" "$p99_us"
+}
+
+# Sets $program_rate, in KiB/s.
+store_files() {
+    program_rate=$(python3 "$top_srcdir/tests/bench/growth_files.py" "$work/$moved" "$data_mib" "${FILE_KIB:-4096}") ||
+        die "the data is not stored"
+}
+
 # measure_step NAME COMMAND: measures the writer until the command succeeds.
 measure_step() {
     local began=$SECONDS
@@ -104,12 +129,14 @@ measure_step() {
     writers_stop
     figure "$1_s" $((SECONDS - began))
     figure "$1_percent" $((100 * rate / quiet))
+    latency_figures "$1"
 }
 
 measure_quiet() {
     measure "$block_kib" "$work/db"
     quiet=$rate
     figure quiet_kib_s "$quiet"
+    latency_figures quiet
 }
 
 # The small third disk makes the planner replace that member. A move by hand is copied like one of the planner.
@@ -119,7 +146,7 @@ steps() {
     start_three 4000 4000 550 4000
     mount_on 3 db
     [ "$moved" = db ] || mount_on 3 "$moved"
-    dd if=/dev/urandom of="$work/$moved/data" bs=1M count=250 conv=fsync status=none || die "the data is not stored"
+    store_files
     shape_links "${1:-200mbit}"
     measure_quiet
     node_again 4
@@ -134,9 +161,47 @@ steps() {
     measure_step move shard_has_moved
 }
 
+# Prints the bytes that each machine has sent and received, one number a line.
+link_bytes() { awk '/^ *v[0-9]+:/ { sub(/.*:/, ""); print $1; print $9 }' /proc/net/dev; }
+
+# measure_copy NAME FILE LINE COMMAND: writes the line to the control file, and measures until the command succeeds.
+measure_copy() {
+    local began_us
+    sleep 2 # Copies yield for a second after a program's last request.
+    link_bytes >"$work/links"
+    began_us=${EPOCHREALTIME/./}
+    echo "$3" >"$m/.ctrl/$2" || die "$3: $(cat "$m/.ctrl/error")"
+    steps_lead_to "the $1 ends" "$4"
+    rate=$((data_mib * 1024000000 / (${EPOCHREALTIME/./} - began_us)))
+    figure "$1_kib_s" "$rate"
+    figure "$1_of_program_percent" $((100 * rate / program_rate))
+    figure "$1_busiest_link_percent" "$(link_bytes | paste - "$work/links" |
+        awk -v mib="$data_mib" '$1 - $2 > most { most = $1 - $2 } END { print int(100 * most / mib / 1048576) }')"
+}
+
+idle() {
+    local i shard used_mib
+    start_three 4000 4000 4000 4000 4000 4000
+    grow off
+    for i in 4 5 6; do node_again "$i"; done
+    join_group 102 4 5 6 && join_group 103 3 4 5 || exit 1
+    mount_on 3 "$moved"
+    shard=$(attribute shard)
+    echo "$shard 101" >"$m/.ctrl/move" && settled a || die "the empty volume does not move"
+    shape_links "${1:-200mbit}"
+    store_files
+    figure program_kib_s "$program_rate"
+    measure_copy member groups/101/members "add ${node_addr[4]}" member_has_joined
+    used_mib=$(disk_used_mib 6)
+    measure_copy move move "$shard 102" shard_has_moved
+    figure move_disk_percent $((100 * ($(disk_used_mib 6) - used_mib) / data_mib))
+    measure_copy shared_move move "$shard 103" shard_has_moved
+}
+
 case ${1:-} in
 speed) speed "${@:2}" ;;
 steps) steps "${@:2}" ;;
-*) die "usage: growth.sh speed [RATE] | steps [RATE [KIB]]" ;;
+idle) idle "${@:2}" ;;
+*) die "usage: growth.sh speed [RATE] | steps [RATE [KIB]] | idle [RATE]" ;;
 esac
 done_testing

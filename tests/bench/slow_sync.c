@@ -1,6 +1,6 @@
 /* A disk with slow commits, for LD_PRELOAD: fsync, fdatasync and syncfs of its files return later.
  *
- *     SLOW_SYNC_DEVICE=N   st_dev of the disk's file system
+ *     SLOW_SYNC_DEVICE=N   st_dev of the disk's file system; without it, all files are slow
  *     SLOW_SYNC_MS=T       the added time
  *
  * Files of other file systems are left alone, so a program on a mount pays only for the syncs of the mount's servers.
@@ -35,6 +35,8 @@ __attribute__((constructor)) static void slow_sync_init(void)
 static bool is_on_slow_disk(int fd)
 {
     struct statx status;
+    if (!slow_device)
+        return true;
     return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &status) == 0 &&
            makedev(status.stx_dev_major, status.stx_dev_minor) == slow_device;
 }
