@@ -26,7 +26,8 @@ struct pull_stream {
     bool is_done;           /* The round's last piece is sent. */
     uint64_t requested_us;  /* Time of the last request. */
     uint64_t held_state;    /* state_hash() when the first request of a copy was held. 0: none is held. */
-    struct prefetch_wait prefetch;
+    bool count_is_left;     /* A piece was sent while a step of the count waited for its rows. */
+    struct prefetch_wait piece_prefetch, command_prefetch;
 };
 
 /* ---- reading a piece ---- */
@@ -61,18 +62,57 @@ struct pull_read {
     uint64_t steps;
 };
 
-static enum rgkv_err read_piece_and_next(void *arg, struct buf *misses)
+static enum rgkv_err read_piece(void *arg, struct buf *misses)
 {
     struct pull_read *d = arg;
     struct kv_pull piece = d->pull;
     piece.bytes_max = d->piece_bytes;
     buf_clear(d->rows);
-    enum rgkv_err err = d->piece_bytes ? kv_pull_now(d->kv, &piece, d->rows, &d->pulled, misses) : RGKV_MOVING;
-    if (err == RGKV_PENDING || !d->is_known || (!err && d->pulled.last))
+    return d->piece_bytes ? kv_pull_now(d->kv, &piece, d->rows, &d->pulled, misses) : RGKV_MOVING;
+}
+
+static enum rgkv_err find_command(void *arg, struct buf *misses)
+{
+    struct pull_read *d = arg;
+    enum rgkv_err err = kv_copy_next_now(d->kv, &d->pull, &d->next, &d->steps, misses);
+    d->next_due = !err;
+    return err == RGKV_PENDING ? err : RGKV_OK;
+}
+
+static struct pull_read read_of(struct node *n, const struct replica *r, const struct pull_stream *s)
+{
+    struct kv_pull q = {.shard = s->shard,
+                        .epoch = s->epoch,
+                        .round = s->round,
+                        .after = buf_bytes(&s->cursor),
+                        .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : PULL_CHUNK_BYTES,
+                        .calm = shard_log_is_calm(n, r, s->shard)};
+    return (struct pull_read){.kv = r->kv, .pull = q, .is_known = move_is_known(n, r, &q), .rows = &n->scratch};
+}
+
+/* Counts some of the shard's rows, and proposes the command that the copy needs next. False: rows are being prefetched. */
+static bool advance_copy(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
+{
+    if (d->is_known && prefetch_run(n, r, find_command, d, &s->command_prefetch) == RGKV_PENDING)
+        return false;
+    if (d->next_due) {
+        copy_first_if_in_doubt(r, &d->next);
+        if (d->next.kind != KV_FREEZE || grants_prepare_freeze(n, r, d->next.shard))
+            shard_log_propose(n, r, &d->next);
+    }
+    return true;
+}
+
+/* A piece does not wait for the rows of the count. */
+static enum rgkv_err read_piece_and_command(struct node *n, struct replica *r, struct pull_read *d,
+                                            struct pull_stream *s)
+{
+    enum rgkv_err err = prefetch_run(n, r, read_piece, d, &s->piece_prefetch);
+    if (err == RGKV_PENDING || (!err && d->pulled.last))
         return err;
-    enum rgkv_err next_err = kv_copy_next_now(d->kv, &d->pull, &d->next, &d->steps, misses);
-    d->next_due = !next_err;
-    return next_err == RGKV_PENDING ? next_err : err;
+    bool waits = !advance_copy(n, r, d, s);
+    s->count_is_left = waits && !err;
+    return waits && err == RGKV_MOVING ? RGKV_PENDING : err;
 }
 
 /* An older destination logs one piece at a time, so only larger pieces make the copy quicker. */
@@ -85,10 +125,10 @@ static size_t single_piece_bytes(const struct node *n, const struct replica *r, 
 }
 
 /* While a round waits for the count of the rows, that count paces the writers. They could otherwise add rows ahead of it for ever. */
-static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pull_read *d, struct prefetch_wait *wait)
+static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
 {
     uint64_t before = kv_copy_size(r->kv, d->pull.shard).counted_bytes;
-    enum rgkv_err err = prefetch_run(n, r, read_piece_and_next, d, wait);
+    enum rgkv_err err = read_piece_and_command(n, r, d, s);
     uint64_t counted = kv_copy_size(r->kv, d->pull.shard).counted_bytes;
     if (!err)
         throttle_sent(n, r, &d->pull, shard_log_position(d->pull.round, d->pull.after), d->rows->len);
@@ -111,19 +151,9 @@ static size_t piece_bytes(const struct node *n, const struct replica *r, const s
 static enum rgkv_err read_next(struct node *n, struct replica *r, struct pull_stream *s, struct kv_pulled *ret_pulled,
                                bool *ret_soon)
 {
-    struct kv_pull q = {.shard = s->shard,
-                        .epoch = s->epoch,
-                        .round = s->round,
-                        .after = buf_bytes(&s->cursor),
-                        .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : PULL_CHUNK_BYTES,
-                        .calm = shard_log_is_calm(n, r, s->shard)};
-    struct pull_read d = {r->kv, q, piece_bytes(n, r, s, &q), move_is_known(n, r, &q), &n->scratch};
-    enum rgkv_err err = read_and_pace(n, r, &d, &s->prefetch);
-    if (d.next_due) {
-        copy_first_if_in_doubt(r, &d.next);
-        if (d.next.kind != KV_FREEZE || grants_prepare_freeze(n, r, d.next.shard))
-            shard_log_propose(n, r, &d.next);
-    }
+    struct pull_read d = read_of(n, r, s);
+    d.piece_bytes = piece_bytes(n, r, s, &d.pull);
+    enum rgkv_err err = read_and_pace(n, r, &d, s);
     *ret_soon = err == RGKV_MOVING && d.piece_bytes && (d.next_due || !d.is_known);
     *ret_pulled = err ? (struct kv_pulled){.count = d.steps} : d.pulled;
     return err;
@@ -197,6 +227,10 @@ static bool awaits_room(const struct node *n, const struct pull_stream *s)
 
 static void send_granted(struct node *n, struct replica *r, struct pull_stream *s)
 {
+    if (s->count_is_left) { /* The cache may have lost the prefetched rows by the time of the next piece. */
+        struct pull_read d = read_of(n, r, s);
+        s->count_is_left = !advance_copy(n, r, &d, s);
+    }
     while (owes_piece(s) && !awaits_room(n, s) && send_next(n, r, s))
         continue;
 }
@@ -228,7 +262,7 @@ static bool continues(const struct pull_stream *s, uint64_t conn, const struct m
            s->round == q->round && s->sent >= q->received && !(MUTANT(piece_resent) && q->granted == s->granted);
 }
 
-/* The new stream inherits a running prefetch, so a slow disk gets no further jobs. */
+/* The new stream inherits the running prefetches, so a slow disk gets no further jobs. */
 static void stream_begin(struct pull_stream *s, uint64_t conn, const struct msg *m)
 {
     const struct msg_pull *q = &m->pull;
@@ -243,7 +277,8 @@ static void stream_begin(struct pull_stream *s, uint64_t conn, const struct msg 
                               .sent = sent,
                               .granted = sent + 1,
                               .is_numbered = q->granted != 0,
-                              .prefetch = s->prefetch};
+                              .piece_prefetch = s->piece_prefetch,
+                              .command_prefetch = s->command_prefetch};
     buf_set(&s->cursor, q->after);
 }
 
@@ -297,8 +332,10 @@ void pull_source_tick(struct node *n, struct replica *r)
 
 void pull_source_prefetched(struct node *n, struct replica *r, uint64_t job)
 {
-    for (struct pull_stream *s = r->moves.streams; s; s = s->next)
-        prefetch_wake(&s->prefetch, job);
+    for (struct pull_stream *s = r->moves.streams; s; s = s->next) {
+        prefetch_wake(&s->piece_prefetch, job);
+        prefetch_wake(&s->command_prefetch, job);
+    }
     if (r->moves.streams && r->state == REPLICA_RUNNING)
         pull_source_tick(n, r);
 }

@@ -7,6 +7,8 @@
 #define PULLS_PER_NODE_MAX 8u    /* Large pulls in all replicas of a node. Those with a silent source do not count. */
 #define SILENCES_MAX 4u
 #define SINGLES_AFTER_LOSS 16u /* A loss wastes all pieces behind the lost one. */
+#define WINDOW_PIECES_MIN 3u
+#define QUEUE_US 80000u /* The window shrinks if pieces queue for longer. */
 #define SHORT_ROUND_PIECES 16u
 #define WINDOW_ROOM_BYTES (2ull * PULL_WINDOW_PIECES * PULL_STREAM_PIECE_BYTES) /* For the log and the table. */
 
@@ -39,6 +41,7 @@ static struct pulling *pull_begin(struct node *n, struct replica *r, uint32_t sh
         return NULL;
     struct pulling *p = r->moves.pulls[r->moves.n_pulls++] = mem_alloc(sizeof(*p));
     *p = (struct pulling){.shard = shard, .epoch = st->epoch, .term = r->role_term, .source = st->from, .singles = 1};
+    p->window = (struct pull_window){.limit = WINDOW_PIECES_MIN, .shortest_us = UINT64_MAX};
     return p;
 }
 
@@ -172,7 +175,7 @@ static struct pacing_input pacing_input_of(const struct node *n, const struct re
     const bool is_tight = !p->window.round && lacks_room(n, r, WINDOW_ROOM_BYTES);
     const bool may_end_soon = !p->large || (p->window.round && p->window.round_pieces < SHORT_ROUND_PIECES);
     struct pacing_input in = {.open = on_link(p) + p->window.n, .other_copies = others, .now_us = n->now_us};
-    in.window = is_tight ? 1 : MAX(PULL_WINDOW_PIECES / (others + 1), 1);
+    in.window = is_tight ? 1 : MIN(p->window.limit, MAX(PULL_WINDOW_PIECES / (others + 1), 1));
     if (p->demand != PULL_DEMAND_NONE || demand_is_near(n) || is_tight)
         in.mode = p->demand == PULL_DEMAND_WAITS || may_end_soon ? PACING_STEADY : PACING_YIELD;
     return in;
@@ -199,21 +202,34 @@ static void grant(struct node *n, struct replica *r, struct pulling *p)
     send_request(n, p);
 }
 
+/* The heartbeats of other groups queue behind the pieces, so a full window on a thin link would cause elections.
+ * Only a window that is in use grows. */
+static void window_resize(struct pull_window *w, unsigned open, uint64_t took_us)
+{
+    w->shortest_us = MIN(w->shortest_us, took_us);
+    if (took_us >= 2 * w->shortest_us + QUEUE_US)
+        w->limit = MAX(w->limit - 1, WINDOW_PIECES_MIN);
+    else if (w->limit < 2 * open)
+        w->limit = MIN(w->limit + 1, PULL_WINDOW_PIECES);
+}
+
 /* Once all pieces are applied, the import's own cursor counts. That cursor differs from the window's at the start, at
  * the end of a round, and after a refused piece. */
-static void window_follow(const struct replica *r, struct pulling *p, uint64_t round)
+static void window_follow(const struct node *n, const struct replica *r, struct pulling *p, uint64_t round)
 {
     struct pull_window *w = &p->window;
     const struct bytes cursor = kv_import_cursor(r->kv, p->shard);
     unsigned applied = 0;
-    while (applied < w->n && w->indexes[applied] <= r->applied.index)
-        applied++;
+    while (applied < w->n && w->pieces[applied].index <= r->applied.index)
+        window_resize(w, on_link(p) + w->n, n->now_us - w->pieces[applied++].at_us);
     w->n -= applied;
-    memmove(w->indexes, w->indexes + applied, w->n * sizeof(*w->indexes));
+    memmove(w->pieces, w->pieces + applied, w->n * sizeof(*w->pieces));
     if (w->n || (!w->ends_round && w->round == round && bytes_eq(buf_bytes(&w->cursor), cursor)))
         return;
     stream_end(p);
-    *w = (struct pull_window){.round = round, .cursor = w->cursor};
+    w->round = round;
+    w->round_pieces = 0;
+    w->ends_round = false;
     buf_set(&w->cursor, cursor);
 }
 
@@ -223,7 +239,7 @@ void pulls_advance(struct node *n, struct replica *r, uint32_t shard, const stru
     p = p ? p : pull_begin(n, r, shard, st);
     if (!p)
         return;
-    window_follow(r, p, st->import_round);
+    window_follow(n, r, p, st->import_round);
     grant(n, r, p);
     if (!on_link(p) || n->now_us < p->call.due_us)
         return;
@@ -311,11 +327,12 @@ static bool propose_piece(struct node *n, struct replica *r, struct pulling *p, 
     return true;
 }
 
-static void window_add(const struct replica *r, struct pull_window *w, const struct msg_pull_reply *a)
+static void window_add(const struct node *n, const struct replica *r, struct pull_window *w,
+                       const struct msg_pull_reply *a)
 {
     struct raft_status s;
     raft_status(r->raft, &s);
-    w->indexes[w->n++] = s.last_index;
+    w->pieces[w->n++] = (struct proposed_piece){s.last_index, n->now_us};
     w->round_pieces++;
     w->ends_round = a->pulled.done;
     buf_set(&w->cursor, kv_piece_cursor(a->rows, a->after));
@@ -341,7 +358,7 @@ static void take_piece(struct node *n, struct replica *r, struct pulling *p, con
         back_off(n, p);
         return;
     }
-    window_add(r, &p->window, a);
+    window_add(n, r, &p->window, a);
     p->demand = demand_of(p, a);
     p->received++;
     p->singles -= p->singles > 0;

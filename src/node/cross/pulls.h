@@ -32,7 +32,11 @@ struct pull_window {       /* The pieces that are proposed and not applied. */
     bool ends_round;       /* The last of the pieces ends the round. */
     uint64_t round_pieces; /* All that this leader has proposed in the round. */
     unsigned n;
-    uint64_t indexes[PULL_WINDOW_PIECES]; /* In the log, ascending. */
+    struct proposed_piece {
+        uint64_t index, at_us;
+    } pieces[PULL_WINDOW_PIECES]; /* Oldest first. */
+    unsigned limit;               /* The present size of the window. */
+    uint64_t shortest_us;         /* From the proposal of a piece until it was applied. */
 };
 
 /* One shard that this group imports. Each is allocated alone, because its call must stay in place. */

@@ -67,7 +67,7 @@ static void begin(struct sim *s, unsigned mib)
         snprintf(path, sizeof(path), "%s/f%u", dir, i);
         put(s, path, FILE_BYTES);
     }
-    pass(s, 12000); /* The controller spreads the leaders meanwhile. */
+    pass(s, 3000);
     limit_links(s, LINK_BYTES_PER_SECOND);
     s->bed->late.passes = count_frame;
 }
@@ -112,7 +112,12 @@ static void fills_the_link(struct sim *s)
 static void shares_machines(struct sim *s)
 {
     begin(s, 36);
+    const unsigned leader = FIRST + s->seed % 3;
+    if (!s->failed && leader_machine(s, GROUP) != leader)
+        check(s, !transfer(s, GROUP, replica_of(s, leader).member), "the source gets another leader");
+    pass(s, 1000);
     move_shard(s);
+    check(s, leader_machine(s, GROUP) == leader, "the pieces cause no election");
     check_full_speed(s);
 }
 
