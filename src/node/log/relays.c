@@ -62,13 +62,15 @@ void relays_note_request(struct node *n, const struct msg_kv_request *m, const c
     w->writer_us = n->now_us;
 }
 
-static bool follower_is_source(const struct node *n, const struct replica *r)
+/* The source stays the writer after its move, because a change of the chain would resend the last pieces. */
+static void note_move_source(const struct node *n, struct replica *r)
 {
     const struct raft_config *c = raft_config(r->raft);
-    for (unsigned i = 0; r->moves.n_pulls && i < c->n; i++)
+    if (!r->moves.n_pulls || n->now_us < r->relays.writer_us + WRITER_IDLE_US || MUTANT(relay_is_source))
+        return;
+    for (unsigned i = 0; i < c->n; i++)
         if (c->members[i].id != r->desc.member && pulls_come_from(r, replica_member_addr(n, r, c->members[i].id)))
-            return true;
-    return false;
+            r->relays.writer_host = r->relays.hosts[i];
 }
 
 /* A follower on the leader's own machine uses no network bandwidth, so it stays outside the chain. */
@@ -78,9 +80,6 @@ static enum raft_chain_place place_of(const struct node *n, const struct replica
         health_rank(member_health(n, r, member)) < HEALTH_RANK_BEST)
         return CHAIN_NOWHERE;
     bool writes = host && host == r->relays.writer_host && !MUTANT(relay_is_writer);
-    bool writer_is_idle = n->now_us >= r->relays.writer_us + WRITER_IDLE_US;
-    if (writer_is_idle && follower_is_source(n, r) && !MUTANT(relay_is_source))
-        writes = pulls_come_from(r, replica_member_addr(n, r, member));
     bool unwilling = avoid_leading_is_unwilling(&r->avoid_leading, member) && !MUTANT(relay_unwilling);
     return writes || unwilling ? CHAIN_END : CHAIN_ANYWHERE;
 }
@@ -89,6 +88,7 @@ void relays_tick(struct node *n, struct replica *r)
 {
     if (!replica_is_leader(r) || (n->manifest.format < FORMAT_DATA_PATH && !MUTANT(relay_before_format)))
         return;
+    note_move_source(n, r);
     const struct raft_config *c = raft_config(r->raft);
     for (unsigned i = 0; i < c->n; i++) {
         uint64_t member = c->members[i].id;
