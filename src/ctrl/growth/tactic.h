@@ -11,7 +11,8 @@
 
 #define TACTIC_FIRST_RANDOM 4u
 
-/* `l` lists only the shards that may move. Returns STEP_NONE if the tactic has no step. Sets *ret_drains to false if the step only makes room. */
+/* `l` lists only the shards that may move. Returns STEP_NONE if the tactic has no step. Sets *ret_drains to
+ * false if the step only makes room. */
 struct growth_step tactic_step(const struct layout *l, unsigned number, bool *ret_drains);
 
 /* True if the group has a draining disk, and steps may take data from the group now. */

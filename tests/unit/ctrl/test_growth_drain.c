@@ -132,13 +132,19 @@ static void take(const struct growth_step *step)
     layout_release(&before);
 }
 
+static bool can_heal(void)
+{
+    struct layout trial = layout_copy(&l);
+    uint64_t missing_bytes = planner_try_drains(&trial);
+    layout_release(&trial);
+    return !missing_bytes;
+}
+
 /* Takes the planner's steps, one round at a time. A forecast of success must come true. */
 static bool heals(void)
 {
-    struct layout trial = layout_copy(&l);
-    bool is_promised = planner_try_drains(&trial) == 0, is_healed = true;
+    bool is_promised = can_heal(), is_healed = true;
     unsigned steps = 0;
-    layout_release(&trial);
     for (struct growth_step step; (step = planner_drain(&l)).kind; take(&step))
         assert_true(++steps < 10 * l.n_shards);
     ARRAY_FOR_EACH(const struct layout_disk, d, l.disks, l.n_disks)
@@ -338,6 +344,21 @@ static void the_plan_survives_sizes_that_change_in_each_round(void **state)
     }
 }
 
+static void space_that_returns_late_leads_into_no_dead_end(void **state)
+{
+    for (unsigned seed = 0; seed < scaled(100); seed++) {
+        begin(seed, 5 + seed % 2, false);
+        for (bool fits = fill(5, 8, 88) && can_heal(); fits && l.disks[0].n_groups;) {
+            ARRAY_FOR_EACH(struct layout_disk, d, l.disks, l.n_disks)
+                d->free_bytes = d->writable_bytes = below(3) ? UINT64_MAX : below(500) * GIB;
+            const struct growth_step step = planner_drain(&l);
+            if (step.kind)
+                take(&step);
+            assert_true(can_heal());
+        }
+    }
+}
+
 /* The large group fits only on disk 3, and the small group fits on disk 3 or 4. */
 static void a_busy_group_and_deleted_data_delay_only_their_own_steps(void **state)
 {
@@ -391,6 +412,7 @@ int main(void)
         TEST(a_dead_and_a_leaving_disk_of_one_group_drain),
         TEST(fleets_that_0_14_0_left_stuck_heal_if_a_shard_can_move),
         TEST(the_plan_survives_sizes_that_change_in_each_round),
+        TEST(space_that_returns_late_leads_into_no_dead_end),
         TEST(a_busy_group_and_deleted_data_delay_only_their_own_steps),
         TEST(no_data_moves_to_make_room_that_would_not_suffice),
         TEST(the_forecast_counts_the_steps_that_follow),

@@ -182,6 +182,30 @@ static void a_disk_that_is_not_measured_yet_has_no_figures(void **state)
     }
 }
 
+static void P136_a_forecast_counts_a_running_move_as_complete(void **state)
+{
+    struct layout l;
+    f.shard_gib[3] = 60;
+    world_join(&f.w, 102, "h5:1 h6:1 h7:1");
+    expect(true, "growth");
+    assert_true(world_at(&f.w, 3)->holder == 101 && world_at(&f.w, 3)->wanted == 102);
+    const struct fleet fleet = fleet_of(ctrl_view(f.w.c), f.plan, f.now_us);
+    growth_build_final_layout(&fleet, &l);
+    assert_true(l.groups[0].n_shards == 2 && l.groups[1].n_shards == 2 && l.groups[1].bytes / GIB == 60);
+    layout_release(&l);
+    assert_int_equal(growth_forecast_drain(&fleet, 1).verdict, DRAIN_FITS); /* Node 4 could not take shard 3. */
+}
+
+static void P136_only_a_drain_fills_a_disk_that_holds_its_shard_twice(void **state)
+{
+    const struct fleet fleet = fleet_of(ctrl_view(f.w.c), f.plan, f.now_us);
+    struct growth_step move = {STEP_MOVE, REASON_DRAIN, 102, .n_shards = 1};
+    assert_int_equal(growth_step_mark(&fleet, &move, 2), MARK_LOW_WATER);
+    assert_int_equal(growth_step_mark(&fleet, &move, 4), MARK_STEP);
+    move.reason = REASON_BALANCE;
+    assert_int_equal(growth_step_mark(&fleet, &move, 2), MARK_STEP);
+}
+
 static void disks_without_room_for_a_second_copy_are_named(void **state)
 {
     for (unsigned i = 0; i < SHARDS; i++)
@@ -279,6 +303,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(P126_a_copy_fits_for_healing_exactly_if_it_fits_for_the_planner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_disk_that_is_not_measured_yet_has_no_figures, setup, teardown),
+        cmocka_unit_test_setup_teardown(P136_a_forecast_counts_a_running_move_as_complete, setup, teardown),
+        cmocka_unit_test_setup_teardown(P136_only_a_drain_fills_a_disk_that_holds_its_shard_twice, setup, teardown),
         cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
         cmocka_unit_test_setup_teardown(the_copy_of_a_new_member_is_missing_until_it_arrives, setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_joins_for_balancing_needs_no_attention, setup, teardown),
