@@ -8,7 +8,7 @@
 #define SILENCES_MAX 4u
 #define SINGLES_AFTER_LOSS 16u /* A loss wastes all pieces behind the lost one. */
 #define WINDOW_PIECES_MIN 3u
-#define QUEUE_US 80000u /* The window shrinks if pieces queue for longer. */
+#define QUEUE_US 40000u /* The window shrinks if pieces queue for longer. */
 #define SHORT_ROUND_PIECES 16u
 #define WINDOW_ROOM_BYTES (2ull * PULL_WINDOW_PIECES * PULL_STREAM_PIECE_BYTES) /* For the log and the table. */
 
