@@ -73,6 +73,17 @@ static void renew_forecast(struct job_watch *w, const struct fleet *f)
     layout_release(&l);
 }
 
+/* The status shows the running step's time at its present rate, and the whole job must not seem shorter. */
+static uint64_t time_left_us(const struct job_watch *w, const struct progress *now, const struct job_estimate *e)
+{
+    uint64_t all_us, running_us;
+    if (!progress_left_us(&(struct progress){0, e->left_bytes, (uint64_t)MIN(w->bytes_per_second, 1e18)}, &all_us))
+        return 0;
+    if (progress_left_us(now, &running_us))
+        all_us = MAX(all_us, running_us);
+    return all_us + (uint64_t)e->steps * GROWTH_REST_US;
+}
+
 void job_follow(struct job_watch *w, const struct fleet *f)
 {
     const struct growth_step *running = f->growth->running;
@@ -89,8 +100,7 @@ void job_follow(struct job_watch *w, const struct fleet *f)
                                       (running[SLOT_ASIDE].kind != STEP_NONE),
                              .left_bytes = now.total_bytes - now.done_bytes + w->later.bytes,
                              .is_partial = w->later.is_partial};
-    if (progress_left_us(&(struct progress){0, e.left_bytes, (uint64_t)MIN(w->bytes_per_second, 1e18)}, &e.left_us))
-        e.left_us += (uint64_t)e.steps * GROWTH_REST_US;
+    e.left_us = time_left_us(w, &now, &e);
     w->estimate = e.steps ? e : (struct job_estimate){0};
     w->rate_samples = e.steps ? w->rate_samples : 0;
 }

@@ -93,8 +93,9 @@ void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t
  * active (P15, P16), first assignments included (P13); commit on a fresh prepared(e) report, active on serving(e); abort after 3 s without a
  * report of the destination's leader or when the target is no longer wanted (P17: a target that is still wanted lives through new configs);
  * dropped, retire, buried, and members promoted and removed (P20), from reports. A move whose copy makes no progress for 10 s is aborted too, with back-off, and none is
- * prepared while its holder does not answer (P16): it would only wait. A move that its destination refuses is aborted at once.
- * Neither timeout applies while a shard is served and has partly arrived (P137). time_us of the commands is the proposer's to set. */
+ * prepared while its holder does not answer (P16): it would only wait. A move that its destination refuses is
+ * aborted at once. Neither timeout applies while a shard is served and has partly arrived (P137). time_us of the
+ * commands is the proposer's to set. */
 unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_us, struct ctrl_command *ret_commands, unsigned max);
 /* The logged time at `now_us` of this leader's clock: said before the first ctrl_plan_next, and if it jumps. */
 void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us);

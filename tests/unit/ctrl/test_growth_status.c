@@ -247,6 +247,8 @@ static void the_job_has_a_time_unless_writers_outrun_the_copy(void **state)
 {
     begin_copy();
     expect(true, "\nleft    40 GiB in 1 step, about 40 minutes\n");
+    f.copy.bytes_per_second = GIB / 75;
+    expect(true, ", about 50 minutes\n");
     f.written_bytes = 1000;
     assert_false(is_cancelled_after(10));
     expect(true, "because programs write to group 101 faster than h4:1 can copy\nleft    40 GiB in 1 step\n");
