@@ -10,7 +10,7 @@
 if [ $# = 0 ]; then
     unshare --net --mount --pid --fork tc qdisc add dev lo root htb || skip "no namespaces, or no htb"
     rows="verification shared video   absence volume video   new_member shared video
-          repair volume video         drain volume video"
+          repair volume video         move shared video      drain volume video"
     [ -z "${RGKVFS_FULL:-}" ] ||
         rows=$(echo {verification,absence,new_member,repair,move,drain}\ {shared,volume}\ {video,text})
     check "all rows hold" xargs -n 3 -P 6 "$top_srcdir/tests/isolate.sh" "$0" <<<"$rows"
