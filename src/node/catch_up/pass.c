@@ -275,12 +275,13 @@ static unsigned open_pieces(struct pass *p, uint64_t number)
 }
 
 /* Counts the job for range `number`, or returns false if the pass must wait. The member must later fetch all that is
- * logged during the pass, so the pass rests only if it has sent at least twice the log's growth. */
+ * logged during the pass, so the pass rests only if it has sent at least twice the log's growth. A copy that has
+ * yielded races the writers for the free space, so that copy is not paced. */
 static bool pacing_admits(const struct node *n, const struct replica *r, struct pass *p, uint64_t number)
 {
     struct pacing_input in = {.open = open_pieces(p, number), .window = RANGES_UNWRITTEN, .now_us = n->now_us};
     bool is_ahead = r->disk_bytes <= p->log_bytes + p->first * p->job.bytes_max / 2;
-    if (duty_cycle_applies(n, r, p->peer))
+    if (!p->room.yields && duty_cycle_applies(n, r, p->peer))
         in.mode = is_ahead ? PACING_YIELD : PACING_STEADY;
     p->is_held = !pacing_allow(&p->pacing, &in);
     if (!p->is_held)
