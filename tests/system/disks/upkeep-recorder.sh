@@ -18,8 +18,10 @@ if [ $# = 0 ]; then
 fi
 
 upkeep=$1 kind=$3
-limit 500
-disk_mib=720 free_mib=108 archive_mib=100
+limit 800
+disk_mib=720 archive_mib=100
+[ "$kind" = video ] || disk_mib=1000 # Compactions borrow about 30 MiB.
+free_mib=$((disk_mib * 15 / 100))
 room_mib=$((free_mib - 64)) # What df shows: the free space above the low-water mark.
 node_options+=(--election-ms 3000)
 fleet_shards=4
@@ -119,10 +121,12 @@ move() {
     meanwhile "the move ends" is_held_by 102
 }
 
+# A move by hand pauses the balancing, which would otherwise take the new machine first.
 drain() {
+    grow on
+    echo "$shard 101" >"$m/.ctrl/move" && lists "^grow paused" || die "the balancing does not pause"
     machine_add "$disk_mib"
     link_to 4 "$slow_mbit"
-    grow on
     meanwhile "the removal is accepted" removal_is_accepted "$follower"
     turn_over
     link_to 4 "$fast_mbit"
