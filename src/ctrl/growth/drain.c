@@ -12,7 +12,7 @@
 
 /* Small shards are easy to place, so the random tactics move only the largest shards. To bound the time, the number of
  * random tactics is RANDOM_WORK / (shards × disks). */
-#define RANDOM_SHARDS_PER_DISK 6u
+#define RANDOM_SHARDS_PER_DISK 4u
 #define RANDOM_WORK 24576u
 #define RANDOM_TACTICS_MAX 512u
 
