@@ -129,12 +129,13 @@ measure_step() {
     writers_stop
     figure "$1_s" $((SECONDS - began))
     figure "$1_percent" $((100 * rate / quiet))
+    figure "$1_fsync_percent" $((100 * median_us / quiet_median_us))
     latency_figures "$1"
 }
 
 measure_quiet() {
     measure "$block_kib" "$work/db"
-    quiet=$rate
+    quiet=$rate quiet_median_us=$median_us
     figure quiet_kib_s "$quiet"
     latency_figures quiet
 }

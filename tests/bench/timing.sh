@@ -74,6 +74,17 @@ bench_growth() {
     MOVED=db run bench/growth.sh steps 200mbit 4 || return
     at_least replacement_percent 50
     at_least move_percent 50
+    at_most replacement_fsync_percent 300
+    at_most move_fsync_percent 300
+    local step
+    run bench/growth.sh idle || return
+    for step in member move shared_move; do
+        at_least "${step}_kib_s" 19532 # 80 % of 200 Mbit/s.
+        at_most "${step}_busiest_link_percent" 115
+    done
+    at_most move_disk_percent 115
+    SYNC_MS=20 run bench/growth.sh idle none || return
+    for step in member move shared_move; do at_least "${step}_of_program_percent" 80; done
 }
 
 bench_large() {

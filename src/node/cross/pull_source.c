@@ -38,8 +38,8 @@ static bool move_is_known(const struct node *n, const struct replica *r, const s
     return shard_log_has_view(n, r) && n->view.shards[q->shard].epoch == q->epoch && n->view.shards[q->shard].target;
 }
 
-/* A small shard is frozen without a copy before, unless the destination may refuse it: after an abort, and while nodes may run a release that
- * does not report refusals. */
+/* A small shard is frozen without a copy before, unless the destination may refuse it: after an abort, and while nodes
+ * may run a release that does not report refusals. */
 static void copy_first_if_in_doubt(const struct replica *r, struct kv_command *next)
 {
     struct kv_shard_status st;
@@ -90,7 +90,7 @@ static struct pull_read read_of(struct node *n, const struct replica *r, const s
     return (struct pull_read){.kv = r->kv, .pull = q, .is_known = move_is_known(n, r, &q), .rows = &n->scratch};
 }
 
-/* Counts some of the shard's rows, and proposes the command that the copy needs next. False: rows are being prefetched. */
+/* Counts some of the shard's rows, and proposes the command that the copy needs next. False: a prefetch runs. */
 static bool advance_copy(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
 {
     if (d->is_known && prefetch_run(n, r, find_command, d, &s->command_prefetch) == RGKV_PENDING)
@@ -124,7 +124,8 @@ static size_t single_piece_bytes(const struct node *n, const struct replica *r, 
     return throttle_slowed_lately(n, r, q->shard) ? MIN(q->bytes_max, PULL_CHUNK_BYTES) * HURRY_FACTOR : q->bytes_max;
 }
 
-/* While a round waits for the count of the rows, that count paces the writers. They could otherwise add rows ahead of it for ever. */
+/* While a round waits for the count of the rows, that count paces the writers. They could otherwise add rows ahead
+ * of it for ever. */
 static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
 {
     uint64_t before = kv_copy_size(r->kv, d->pull.shard).counted_bytes;
