@@ -159,7 +159,7 @@ static void admin_done(struct sim *s, struct sim_op *o, const struct client_effe
 
 /* ---- what the controller says ---- */
 
-static struct bytes text_read(struct sim *s, enum ctrl_read what, uint64_t number)
+struct bytes text_read(struct sim *s, enum ctrl_read what, uint64_t number)
 {
     struct bed *b = s->bed;
     struct client_request r = {.kind = CLIENT_READ, .tag = &b->text_op, .read = what, .number = number};

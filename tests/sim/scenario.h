@@ -83,6 +83,7 @@ void config_read(struct sim *s, uint64_t num, struct bed_config *ret_c); /* rele
 void config_release(struct bed_config *c);
 /* Exactly these groups; with at least one, every shard is on one of them, and max <= min + 1. */
 void config_is_balanced(struct sim *s, const uint64_t *gids);
+struct bytes text_read(struct sim *s, enum ctrl_read what, uint64_t number); /* Valid until the next call. */
 bool text_has(struct sim *s, enum ctrl_read what, const char *words); /* a control file */
 void settled(struct sim *s);                                          /* waits until placement equals config */
 unsigned shards_at(const struct sim *s, uint64_t gid);                /* that it serves, one bit each */

@@ -408,15 +408,23 @@ static void never_leads(struct sim *s)
     machine_up(s, 4);
 }
 
+static bool df_skips_member(struct sim *s)
+{
+    const struct bytes text = text_read(s, CTRL_READ_NODES, CTRL_READ_WITH_STAMPS), field = bytes_str(" filling=100:2");
+    return text.len && memmem(text.data, text.len, field.data, field.len);
+}
+
 static void has_no_spare(struct sim *s)
 {
     fall_behind(s, GIDS(GROUP), 10);
     run_until(s, 20);
     pass(s, 3000);
     check(s, text_has(s, CTRL_READ_LOSSES, "survives 100 0"), "the group can lose no member");
+    check(s, df_skips_member(s), "df does not count the member's disk");
     finish(s);
     pass(s, 3000);
     check(s, text_has(s, CTRL_READ_LOSSES, "survives 100 1"), "the group can lose a member again");
+    check(s, !df_skips_member(s), "df counts the member's disk again");
 }
 
 static uint64_t needed_member; /* The follower without which nothing is committed during the rebuild. */
