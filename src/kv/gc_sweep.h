@@ -1,5 +1,6 @@
 /* A *sweep* deletes a dead generation row by row. The collector sweeps while the shard is copied, because a copy records
- * single rows and no ranges (P141). A sweep reads no extent. */
+ * single rows and no ranges (P141). A sweep reads no extent. It is unrelated to the sweep of a segment in
+ * store/extents/collect.c. */
 #ifndef RGKV_KV_GC_SWEEP_H
 #define RGKV_KV_GC_SWEEP_H
 

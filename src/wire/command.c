@@ -65,7 +65,7 @@ static bool payload_open(struct bytes payload, enum family *ret_family, struct b
 
 /* ---- commands of a group ---- */
 
-#define CLOCK_SKIPS_COPIES 2u /* The lowest bit of the same number is the one flag that other kinds may have, too. */
+#define CLOCK_SKIPS_COPIES 2u /* Bit 1 of the flags. Bit 0 is `reclaim`, `renumber` or `done`, by kind. */
 
 static void put_kv_shard(struct body_out *o, const struct kv_command *c)
 {

@@ -349,8 +349,9 @@ static void drop_done(struct call *c, const struct client_effect *e)
     collect(u);
 }
 
-/* A file that was never stored has no number, and may have lost its name. Its first key still leads to the shard of the
- * upload, which would otherwise count against limits until it expires. */
+/* A file that was never stored has no inode number, and may have lost its name. Its first key still leads to the shard
+ * of the upload, so the request then uses that key. An upload that is not dropped counts against limits until it
+ * expires. */
 static void drop(struct multipart *u)
 {
     const struct kv_request q = {.op = KV_UPLOAD_DROP, .key = buf_bytes(&u->first_key), .upload.id = u->upload.id};

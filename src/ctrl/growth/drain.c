@@ -1,9 +1,9 @@
 /* Placing the copies is a bin-packing problem, and a greedy step can lead into a dead end. So the planner plays one
  * tactic (tactic.h) after the other on a copy of the layout, and follows the first tactic that drains everything.
  *
- * No plan is stored, so a reboot or an election loses nothing. A tactic depends only on the layout. After its first
- * step it therefore still succeeds, and the next round follows the same tactic or an earlier one. Hence the drains end
- * if one tactic succeeds at the start, and the sizes stay. */
+ * No plan is stored, so a reboot or an election loses nothing. A tactic depends only on the layout. So a successful
+ * tactic still succeeds after its first step, and the next round follows the same tactic or an earlier one. Hence the
+ * drains end if one tactic succeeds at the start, and no size changes. */
 #include "base/array.h"
 #include "base/capacity.h"
 #include "base/disk_marks.h"
@@ -42,7 +42,7 @@ static bool is_drained(const struct layout *l)
 static void apply(struct layout *l, const struct growth_step *step)
 {
     layout_apply(l, step);
-    layout_group(l, step->gid)->takes_shards = true; /* A dead member has kept the group from taking shards. */
+    layout_group(l, step->gid)->takes_shards = true; /* Assume that no dead member blocks the group any more. */
 }
 
 /* Returns a copy of `l` that lists only the shards that the tactic may move. The caller releases the copy. */

@@ -202,7 +202,8 @@ void growth_build_layout(const struct fleet *f, struct layout *ret_l)
     mem_free(leaders);
 }
 
-/* add_shard() has counted such a shard in both groups, and its bytes at the holder. */
+/* Puts a moving shard into its destination. add_shard() has counted the shard in both groups, and its bytes at the
+ * holder. */
 static void finish_move(const struct fleet *f, struct layout *l, uint32_t number)
 {
     const struct ctrl_shard *s = &f->view->shards[number];

@@ -1,5 +1,5 @@
 /* The *job* is all that growth has yet to copy: the rest of the running copies, and the steps that will follow.
- * The controller's leader keeps the estimate in memory. Nothing is cancelled or planned by it. */
+ * The controller's leader keeps the estimate in memory. No decision depends on the estimate. */
 #ifndef RGKV_CTRL_GROWTH_JOB_H
 #define RGKV_CTRL_GROWTH_JOB_H
 

@@ -24,7 +24,7 @@ struct layout_disk {
     bool is_healthy;         /* Its node reports, is reachable and is not sick. */
     bool is_slow;            /* Only drains may copy to it. */
     uint64_t size_bytes;     /* The size of its tables at which writes are refused. */
-    uint64_t limit_bytes;    /* No step makes its tables larger than this. */
+    uint64_t limit_bytes;    /* No finished step leaves its tables larger than this (P100, P136). */
     uint64_t used_bytes;     /* The sum of its groups. */
     uint64_t free_bytes;     /* The free space that a step may take now. Excludes space that awaits compaction. */
     uint64_t writable_bytes; /* Like free_bytes, but down to the mark at which writes are refused. */

@@ -5,7 +5,7 @@
 
 /* ---- forecasts ---- */
 
-/* It changes the layout. */
+/* Modifies `l`. */
 static struct drain_forecast forecast(struct layout *l, uint64_t node)
 {
     struct layout_disk *drained = layout_disk(l, node);

@@ -32,7 +32,8 @@ static void follow(struct plan_round *r, const struct fleet *f, const struct lay
 
 /* ---- the next step ---- */
 
-/* When the slot's last step ended. A step in SLOT_DATA has left SLOT_ASIDE when the last drain beside it ended. */
+/* When the slot's last step ended. While a step runs in SLOT_DATA, returns when the last drain beside that step ended,
+ * which is when SLOT_ASIDE was last in use. */
 static uint64_t ended_us(const struct fleet *f, enum step_slot slot)
 {
     return f->plan->growth.slots[slot == SLOT_DATA && f->growth->running[slot].kind ? SLOT_ASIDE : slot].ran_us;

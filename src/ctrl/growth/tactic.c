@@ -32,11 +32,11 @@ struct tactic {
     struct disk_bias *disks;
     const struct layout_shard *largest; /* Of the groups that can drain, or NULL. */
     bool uses_reserve;
-    bool is_strict; /* It rather makes room for the largest shard than drains a smaller one. */
+    bool is_strict; /* Making room for the largest shard goes before draining a smaller shard. */
     bool is_random;
-    double deviation; /* The probability that it passes over the greedy choice. */
+    double deviation; /* The probability of skipping the greedy choice. */
     struct prng random;
-    bool makes_room; /* The kind of step that it looks for. */
+    bool makes_room; /* The search is for a step that makes room, not for one that drains. */
     struct growth_step best;
     double best_rank;
 };
@@ -313,7 +313,8 @@ static void try_shards(struct tactic *t, void (*try_shard)(struct tactic *, cons
 
 /* ---- making room ---- */
 
-/* Wants the room on the disk that lacks the least, among those that could replace the draining member of `g`. */
+/* Sets the wanted room of one disk: of the possible successors of the draining member of `g`, the disk that lacks the
+ * least room. */
 static bool want_successor(struct tactic *t, const struct layout_group *g, double needed_bytes)
 {
     const unsigned old = layout_draining_disk(t->l, g);

@@ -222,7 +222,8 @@ static bool blocks_drain(const struct fleet *f, const struct layout *l, enum ste
 
 /* ---- the verdict ---- */
 
-/* The removal of the replaced member's machine is left out, because that command drops the successor by itself. */
+/* True if a recovery runs, or a command removes a machine of the group. The removal of the replaced member's machine
+ * does not count, because that command drops the successor by itself. */
 static bool is_overruled(const struct fleet *f, const struct growth_step *s, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)

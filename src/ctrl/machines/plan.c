@@ -44,8 +44,8 @@ static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct c
     return c.fitness == FIT_NOW ? k : no_step;
 }
 
-/* A successor on the same node is a repair in place, which must not keep the machine from being replaced. Nor must
- * a step of growth, once healing leaves its new member alone. */
+/* A successor on the same node is a repair in place, which must not keep the machine from being replaced. The same
+ * holds for a successor that a step of growth has added, since FORMAT_UPKEEP (P137). */
 static bool is_replaced_by_hand(const struct fleet *f, uint64_t node)
 {
     for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {

@@ -91,8 +91,9 @@ static bool move_stalled(const struct plan_round *r, uint32_t shard)
     return r->now_us - MAX(progress_us, t->excused_us) > MOVE_STALLED_US;
 }
 
-/* A stalled move harms no program while its shard is served. A source without a leader could not thaw the shard after
- * an abort either. Before FORMAT_UPKEEP a moving shard keeps its garbage, so a full source needs the abort. */
+/* A stalled move may wait while its shard is served, because that harms no program. It may also wait while the source
+ * has no leader, because an abort could not thaw the shard then. Before FORMAT_UPKEEP a moving shard keeps its garbage,
+ * so a full source needs the abort. */
 static bool may_wait(const struct plan_round *r, uint32_t shard)
 {
     const struct plan_track *t = &r->p->tracks[shard];

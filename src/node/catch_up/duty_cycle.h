@@ -1,5 +1,5 @@
-/* The copy to a member that joins for balancing yields to busy programs (P104, node/core/pacing.h). This file decides
- * when the copy yields, and paces the entries of the log. pass.c paces the ranges. */
+/* The copy to a member that joins for balancing rests beside busy programs (P104, node/core/pacing.h). This file
+ * decides when the copy rests, and paces the entries of the log. pass.c paces the ranges. */
 #ifndef RGKV_NODE_DUTY_CYCLE_H
 #define RGKV_NODE_DUTY_CYCLE_H
 

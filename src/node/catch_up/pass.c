@@ -14,7 +14,7 @@
  *
  * A message counts as lost only if a later probe has arrived without it, so a thin link carries nothing twice. Writes
  * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). The snapshot keeps the space of deleted
- * rows, so on a short disk one copy takes several passes (node/space/pass_room.h). */
+ * rows, so on a nearly full disk one copy takes several passes (node/space/pass_room.h). */
 #include <utlist.h>
 
 #include "base/mutant.h"
@@ -64,7 +64,7 @@ struct pass {
     struct range read;           /* Result of RANGE_READ. The loop may use the offer during that job. */
     struct obstacle obstacle;
     struct pass_room room;
-    bool yields; /* It has given its snapshot up, or does so after its job. */
+    bool yields; /* The pass has given its snapshot up, or does so after its job. */
     struct range_job job;
     uint64_t job_number; /* 0: no job runs. */
     uint64_t probes, probe_us;
@@ -275,8 +275,8 @@ static unsigned open_pieces(struct pass *p, uint64_t number)
 }
 
 /* Counts the job for range `number`, or returns false if the pass must wait. The member must later fetch all that is
- * logged during the pass, so the pass rests only if it has sent at least twice the log's growth. A copy that has
- * yielded races the writers for the free space, so that copy is not paced. */
+ * logged during the pass, so the pass rests only if it has sent at least twice the log's growth. A copy that has given
+ * up a snapshot (P139) races the writers for the free space, so that copy is not paced. */
 static bool pacing_admits(const struct node *n, const struct replica *r, struct pass *p, uint64_t number)
 {
     struct pacing_input in = {.open = open_pieces(p, number), .window = RANGES_UNWRITTEN, .now_us = n->now_us};

@@ -24,7 +24,8 @@ void demand_heard(struct node *n, const struct msg_raft *m)
         n->demand.peers_until_us = n->now_us + DEMAND_LASTS_US / 4;
 }
 
-/* On a thin link a change may wait behind a full window for longer than the demand lasts. */
+/* On a thin link a change may wait behind a full window for longer than DEMAND_LASTS_US. So a waiting change renews the
+ * demand. */
 void demand_tick(struct node *n, struct replica *r)
 {
     if (r->waiters.n && demand_is_here(n))

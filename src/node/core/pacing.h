@@ -1,4 +1,4 @@
-/* Copies use what programs leave (P138). Moves and the copies to new members share this pacing.
+/* Copies use the bandwidth that programs leave (P138). Moves and the copies to new members share this pacing.
  *
  * A copy consists of *pieces*. A piece is *open* from its start until its receiver has stored it. */
 #ifndef RGKV_NODE_PACING_H
@@ -26,16 +26,16 @@ bool demand_is_near(const struct node *n); /* Programs use this node, or a node 
 #define PACING_STEADY_PIECES 4u
 
 enum pacing_mode {
-    PACING_FULL,   /* No program waits: the whole window may be open. */
-    PACING_STEADY, /* Programs wait, but the copy must not fall behind: PACING_STEADY_PIECES may be open. */
-    PACING_YIELD,  /* Programs wait: a burst, the wait until it is stored, and a rest of twice that time. */
+    PACING_FULL,   /* No program is busy: the whole window may be open. */
+    PACING_STEADY, /* Programs are busy, but the copy must not fall behind: PACING_STEADY_PIECES may be open. */
+    PACING_YIELD,  /* Programs are busy: a burst, the wait until it is stored, and a rest of twice that time. */
 };
 
 struct pacing {          /* {0} is ready for a burst of one piece. */
     unsigned doublings;  /* A burst has 2^doublings pieces. */
-    unsigned bursts;     /* Finished ones. */
+    unsigned bursts;     /* The number of finished bursts. */
     unsigned hold;       /* Bursts until the next attempt to double. */
-    bool yields;         /* In the last call of pacing_allow(). */
+    bool yields;         /* The last call of pacing_allow() had PACING_YIELD. */
     unsigned started;    /* Pieces of the running burst. */
     uint64_t began_us;   /* Start of that burst. */
     uint64_t single_us;  /* The usual duration of a burst of one piece. 0: unknown. */

@@ -14,7 +14,7 @@
 static_assert(HURRY_FACTOR * PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES <= DATA_BYTES_MAX,
               "a destination takes such a piece");
 
-/* A shard has one stream at most. Any request can restore it, so it may be forgotten at any time. */
+/* A shard has one stream at most. Any request can restore the stream, so the source may forget it at any time. */
 struct pull_stream {
     struct pull_stream *next;
     uint64_t conn, request_id;
@@ -32,7 +32,7 @@ struct pull_stream {
 
 /* ---- reading a piece ---- */
 
-/* Epochs come from the controller only (P14): a copy or freeze at one that it never gave would be for ever. */
+/* Epochs come from the controller only (P14): a copy or freeze at any other epoch would never end. */
 static bool move_is_known(const struct node *n, const struct replica *r, const struct kv_pull *q)
 {
     return shard_log_has_view(n, r) && n->view.shards[q->shard].epoch == q->epoch && n->view.shards[q->shard].target;

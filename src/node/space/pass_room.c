@@ -35,7 +35,8 @@ bool pass_room_must_yield(struct pass_room *room, const struct pass_disk *d)
     return true;
 }
 
-/* An early snapshot would keep the old garbage, too: a segment is swept as a whole, and compactions wait. */
+/* Waits until most garbage is freed, or freeing stalls. An earlier snapshot would keep the old garbage, too: a segment
+ * is swept as a whole, and compactions wait. */
 bool pass_room_may_resume(struct pass_room *room, const struct pass_disk *d)
 {
     const uint64_t waited_us = d->now_us - room->yielded_us;

@@ -21,7 +21,7 @@ struct pass_room {
     uint64_t freed_us;      /* When the garbage last shrank after that yield. */
 };
 
-/* Call one of the two regularly: the first while the snapshot is open, and the second after it has returned true. */
+/* Poll pass_room_must_yield() while the snapshot is open. Once it returns true, poll pass_room_may_resume(). */
 bool pass_room_must_yield(struct pass_room *room, const struct pass_disk *d);
 bool pass_room_may_resume(struct pass_room *room, const struct pass_disk *d);
 /* How long a pass may use its iterators. They keep the table files that compactions have replaced. */

@@ -72,7 +72,7 @@ struct extent_collector {
     _Atomic uint64_t unswept;         /* As in the index. */
     _Atomic uint64_t flushed_serial;  /* The batches up to here are durable. */
     _Atomic uint64_t rewritten_bytes; /* Non-extent bytes of the batches that made extents dead, since the flush. */
-    _Atomic uint64_t deleted_bytes;   /* Of extents that died by no overwrite, since the collector's own flush. */
+    _Atomic uint64_t deleted_bytes;   /* Extent bytes deleted, not overwritten, since the collector last flushed. */
     uint64_t waiting_us;              /* Since when garbage waits for a flush, or 0. */
     struct collection pass;
 };
