@@ -17,6 +17,8 @@ static struct run {
     uint64_t sent_bytes[SIM_MACHINES_MAX];
     unsigned pieces, lost_piece;
     unsigned cut_leader; /* 0: none. */
+    struct sim_caller *writer;
+    bool is_committed;
 } run;
 
 static bool count_frame(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
@@ -35,10 +37,10 @@ static bool count_frame(struct sim *s, unsigned from, unsigned to, struct sim_pa
     return run.pieces != run.lost_piece;
 }
 
-static void put(struct sim *s, const char *key, size_t bytes)
+static void put(struct sim *s, const char *key)
 {
     static const uint8_t data[FILE_BYTES] = {1};
-    struct kv_request q = {.op = KV_PUT, .key = bytes_str(key), .mode = 0644, .data = bytes_of(data, bytes)};
+    struct kv_request q = {.op = KV_PUT, .key = bytes_str(key), .mode = 0644, .data = bytes_of(data, sizeof(data))};
     check(s, !bed_request(s, 1, &q), "a file is written");
 }
 
@@ -65,7 +67,7 @@ static void begin(struct sim *s, unsigned mib)
     run = (struct run){.shard_bytes = (uint64_t)mib << 20};
     for (unsigned i = 0; i < run.shard_bytes / FILE_BYTES; i++) {
         snprintf(path, sizeof(path), "%s/f%u", dir, i);
-        put(s, path, FILE_BYTES);
+        put(s, path);
     }
     pass(s, 3000);
     limit_links(s, LINK_BYTES_PER_SECOND);
@@ -144,11 +146,32 @@ static void loses_a_piece(struct sim *s)
 
 /* ---- beside a program ---- */
 
+static void commit_done(struct sim *s, const struct client_effect *e)
+{
+    check(s, !e->err, "a small file is written");
+    run.is_committed = true;
+}
+
+/* bed_request() would notice the reply too late for a measurement. */
+static void commit(struct sim *s, const char *key)
+{
+    static const uint8_t data[4096];
+    struct kv_request q = {.op = KV_PUT, .key = bytes_str(key), .mode = 0644, .data = bytes_of(data, sizeof(data))};
+    const uint64_t deadline_us = s->now_us + BED_WAIT_US;
+    run.is_committed = false;
+    client_submit(run.writer->client, &(struct client_request){.kind = CLIENT_KV, .tag = &run, .kv = &q}, s->now_us);
+    caller_drain(s, run.writer);
+    while (!run.is_committed && !s->failed) {
+        check(s, s->now_us < deadline_us, "a commit ends");
+        sim_until(s, s->now_us + 100, NULL);
+    }
+}
+
 static uint64_t mean_commit_us(struct sim *s, const char *key, uint64_t for_us)
 {
     uint64_t began_us = s->now_us, n = 0;
     do {
-        put(s, key, 4096);
+        commit(s, key);
         n++;
     } while (!s->failed && s->now_us < began_us + for_us);
     return (s->now_us - began_us) / n;
@@ -159,8 +182,13 @@ static void yields_to_a_program(struct sim *s)
     char key[NAME_BYTES];
     begin(s, 16);
     name_in_shard(s, s->seed % 2 ? 1 : s->nshards - 1, key); /* At the source, or at the destination. */
+    run.writer = &s->callers[caller_new(s, LIE_NONE)];
+    run.writer->on_done = commit_done;
+    commit(s, key);
     const uint64_t alone_us = mean_commit_us(s, key, 100000);
     move(s, 0, TARGET);
+    for (unsigned i = 0; i < 10000 && !run.pieces && !s->failed; i++)
+        commit(s, key);
     const uint64_t beside_us = mean_commit_us(s, key, 600000), stopped_us = s->now_us;
     sim_trace(s, "figures: a commit takes %lu us, and %lu us beside %u pieces", alone_us, beside_us, run.pieces);
     check(s, run.pieces > 3, "the copy advances");

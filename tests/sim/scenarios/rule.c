@@ -148,7 +148,7 @@ static void two_groups_that_save_often(struct sim *s)
 }
 
 /* The destination's tables stall during a copy. Its leader then logs pieces twice, as releases before 0.15.0 do. */
-static void repeat_pieces(struct sim *s)
+static bool repeats_pieces(struct sim *s)
 {
     unsigned leader = leader_machine(s, 101), repeated = 0;
     struct node *n = leader < s->n_machines ? s->machines[leader].node : NULL;
@@ -164,7 +164,7 @@ static void repeat_pieces(struct sim *s)
             repeated += !replica_propose(n, r, kv_command_encode(&c), 0, 0);
     }
     arena_release(&arena);
-    check(s, repeated, "a piece is logged twice");
+    return repeated;
 }
 static bool each_shard_counts_three_keys(struct sim *s)
 {
@@ -185,8 +185,13 @@ static void P17(struct sim *s)
     for (unsigned m = 6; m < 9; m++)
         table_stalls(s, m, true);
     leave(s, GIDS(100));
+    unsigned repetitions = 0;
+    for (unsigned ms = 0; ms < 5000 && repetitions < 4; ms++) {
+        repetitions += repeats_pieces(s);
+        pass(s, 1);
+    }
+    check(s, repetitions, "a piece is logged twice");
     pass(s, 2000 + draw(s, 2000));
-    repeat_pieces(s);
     for (unsigned m = 6; m < 9; m++)
         table_stalls(s, m, false);
     settled(s);
