@@ -5,7 +5,7 @@
  * The collector needs only the head and the length of a data row, so it reads no extent (P124). */
 #include "rows/cold.h"
 #include "kv/gc_range.h"
-#include "kv/gc_sweep.h"
+#include "kv/gc_stepwise.h"
 #include "kv/move/move.h"
 #include "kv/pin/pins.h"
 #include "kv/usage/usage.h"
@@ -98,7 +98,7 @@ static bool collect_guarded(struct collector *c, const struct queue_item *i, uin
         const struct row_summary row = row_summary_of(s.key, s.value);
         hidden = hidden && id.chunk == chunk;
         chunk = id.chunk;
-        spend(c, is_copied(c->k, c->shard) ? 0 : row.len); /* As in a sweep, or a large truncation would take hours. */
+        spend(c, is_copied(c->k, c->shard) ? 0 : row.len); /* As in gc_stepwise.c, or a large truncation would take hours. */
         if (id.revision >= i->revision || (hidden && catalog_holder(c->k, c->shard, id.revision, i->revision))) {
             seek_older(c, i, &s, chunk + hidden, end_chunk);
             continue;
@@ -150,13 +150,13 @@ static void collect_small(struct collector *c, const struct queue_item *i, struc
     rows->err = before;
 }
 
-/* Unless it is swept, a generation is deleted in one call, even beyond the budget: it has few rows, or takes one range deletion.
+/* Unless its shard is copied, a generation is deleted in one call, even beyond the budget: it has few rows, or takes one range deletion.
  * `size` is the file's size in bytes as le64, or empty. */
 static void collect_generation(struct collector *c, const struct queue_item *i, struct bytes size)
 {
     bool unread = goes_unread(c->k, i);
     if (is_copied(c->k, c->shard))
-        sweep_generation(c->k, c->shard, i, &c->budget);
+        stepwise_delete(c->k, c->shard, i, &c->budget);
     else if (!unread && c->k->format >= FORMAT_BAD_DISKS)
         collect_small(c, i, size);
     else if (unread || !delete_singly(c, i))
@@ -298,7 +298,7 @@ static void collect(struct collector *c, const struct queue_item *i, struct byte
         collect_released(c, i);
         break;
     case QUEUE_GENERATION:
-    case QUEUE_SWEEP:
+    case QUEUE_REST:
         collect_generation(c, i, value);
         break;
     case QUEUE_VALUE:
@@ -375,7 +375,7 @@ static void find_due_from(struct kv *k, uint32_t shard, uint64_t from_us, struct
 
 static bool is_old_version(const struct queue_item *i)
 {
-    return i->kind == QUEUE_REMOVED || i->kind == QUEUE_HISTORY || i->kind == QUEUE_SWEEP || queue_deletes_data(i->kind);
+    return i->kind == QUEUE_REMOVED || i->kind == QUEUE_HISTORY || i->kind == QUEUE_REST || queue_deletes_data(i->kind);
 }
 
 /* Old versions go `early_us` before they are due. They keep their order, so a version leaves the history before its rows go. */
@@ -490,7 +490,7 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     case QUEUE_VALUE:
     case QUEUE_REMOVED:
     case QUEUE_MOVED:
-    case QUEUE_SWEEP:
+    case QUEUE_REST:
         break; /* they go unread, or are small */
     case QUEUE_PIN_SESSION:
     case QUEUE_UNPARK:
@@ -512,9 +512,9 @@ static unsigned probe_cost(const struct kv *k, const struct queue_item *i, struc
     return chunks > 1 && chunks <= GENERATION_ROWS_SINGLY ? (chunks - 1) * PROBE_CHUNK_COST : 1;
 }
 
-static bool may_be_swept(const struct queue_item *i)
+static bool may_end_generation(const struct queue_item *i)
 {
-    return i->kind == QUEUE_GENERATION || i->kind == QUEUE_SHARED || i->kind == QUEUE_UPLOAD || i->kind == QUEUE_SWEEP;
+    return i->kind == QUEUE_GENERATION || i->kind == QUEUE_SHARED || i->kind == QUEUE_UPLOAD || i->kind == QUEUE_REST;
 }
 
 /* And the first that is not due: how long nothing is to be done is seen by it. */
@@ -524,14 +524,14 @@ static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned 
     struct scan s;
     struct queue_item i;
     bool due = true;
-    unsigned sweep_budget = is_copied(k, shard) ? BUDGET : 0;
+    unsigned stepwise_budget = is_copied(k, shard) ? BUDGET : 0;
     scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), BUDGET);
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
         if (due)
             probe_item(k, shard, &i, s.value, values);
-        if (due && sweep_budget && may_be_swept(&i))
-            sweep_probe(k, shard, &i, &sweep_budget);
+        if (due && stepwise_budget && may_end_generation(&i))
+            stepwise_probe(k, shard, &i, &stepwise_budget);
         *budget -= MIN(*budget, due ? probe_cost(k, &i, s.value) : 1);
     }
     scan_close(&s);

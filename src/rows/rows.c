@@ -316,7 +316,7 @@ bool queue_deletes_data(uint8_t kind) { return queue_kind_has_chunk(kind); }
 static bool queue_kind_has_key(uint8_t kind)
 {
     return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL || kind == QUEUE_RELEASE || kind == QUEUE_UNPARK ||
-           kind == QUEUE_USAGE || kind == QUEUE_SWEEP;
+           kind == QUEUE_USAGE || kind == QUEUE_REST;
 }
 
 static bool queue_kind_known(uint8_t kind)

@@ -36,7 +36,7 @@
  *   be16 shard 'p' name                                 redirect: that top-level name and its directory are in different shards (redirect.c)
  *   be16 shard 'q' be64 due kind …                      queue: what to collect when the shard's time reaches `due`, in this
  *                                                       order: a history row goes before the data it speaks of
- *        'G' be64 generation suffix                       the rest of a generation, from the key with that suffix on (kv/gc_sweep.h)
+ *        'G' be64 generation suffix                       the rest of a generation, from the key with that suffix on (kv/gc_stepwise.h)
  *        'O' be64 ino                                     a removed row
  *        'P' be64 client                                  a pin session, if it was not renewed since; else queued again
  *        'U' be64 generation key                          the parked rows of that generation that no pin needs, from that queue key on
@@ -148,7 +148,7 @@ enum { ROW_LIFETIME = 'E' };
 enum { ROW_REMOVED = 'O', ROW_PIN = 'P' };
 enum { QUEUE_REMOVED = 'O', QUEUE_PIN_SESSION = 'P', QUEUE_UNPARK = 'U' };
 enum { ROW_USAGE = 'Q', QUEUE_USAGE = 'u' };
-enum { ROW_COPY_MARK = '!', QUEUE_SWEEP = 'G' };
+enum { ROW_COPY_MARK = '!', QUEUE_REST = 'G' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };

@@ -97,7 +97,7 @@ static void kv_fill(struct kv *k)
 /* One of each kind, of values that nobody has. */
 static void queue_fill(struct table *t)
 {
-    static const char kinds[] = {QUEUE_HISTORY, QUEUE_CHUNK, QUEUE_GENERATION, QUEUE_SESSION, QUEUE_UPLOAD, QUEUE_VALUE, QUEUE_CUT, QUEUE_SWEEP};
+    static const char kinds[] = {QUEUE_HISTORY, QUEUE_CHUNK, QUEUE_GENERATION, QUEUE_SESSION, QUEUE_UPLOAD, QUEUE_VALUE, QUEUE_CUT, QUEUE_REST};
     for (unsigned i = 0; i < sizeof kinds; i++) {
         struct queue_item item = {.due_us = 4000000 + i, .kind = (uint8_t)kinds[i], .generation = 2, .chunk = 3, .revision = 4, .key = bytes_str("a")};
         struct rowkey k = row_queue(0, &item);

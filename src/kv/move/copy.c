@@ -15,7 +15,7 @@
  * (node/cross/throttle.h).
  *
  * What is recorded is found where rows are saved and not where rows are changed, so no operation can forget it.
- * No range of rows ever goes: the collector deletes row by row (gc_sweep.h), or not at all if the copy began before FORMAT_UPKEEP.
+ * No range of rows ever goes: the collector deletes row by row (gc_stepwise.h), or not at all if the copy began before FORMAT_UPKEEP.
  *
  * A shard that fits into a single piece is frozen at once: to read it takes no longer than to begin a copy.
  *

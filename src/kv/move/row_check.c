@@ -160,7 +160,7 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
         return format >= FORMAT_LARGE;
     if (i.kind == QUEUE_RELEASE)
         return format >= FORMAT_SNAPSHOTS;
-    if (i.kind == QUEUE_SWEEP)
+    if (i.kind == QUEUE_REST)
         return format >= FORMAT_UPKEEP;
     if (i.kind == QUEUE_USAGE)
         return format >= FORMAT_LARGE;

@@ -87,7 +87,7 @@ static void a_truncation_frees_its_rows_and_spares_later_writes(void **state)
     assert_true(bytes_eq(destination->reply.data, bytes_str("later")));
 }
 
-static void the_destination_or_a_thawed_source_finishes_a_sweep(void **state)
+static void the_destination_or_a_thawed_source_deletes_the_rest(void **state)
 {
     begin_move(FORMAT_NEWEST, FORMAT_NEWEST);
     collect_all(source);
@@ -104,7 +104,7 @@ static void the_destination_or_a_thawed_source_finishes_a_sweep(void **state)
     assert_int_equal(data_rows(source), 0);
 }
 
-static void a_sweep_does_not_use_up_the_budget_of_the_writers(void **state)
+static void collecting_does_not_use_up_the_budget_of_the_writers(void **state)
 {
     begin_move(FORMAT_NEWEST, FORMAT_NEWEST);
     collect_all(source);
@@ -164,8 +164,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_deletion_frees_the_source_at_once_and_reaches_the_destination),
         TEST(a_truncation_frees_its_rows_and_spares_later_writes),
-        TEST(the_destination_or_a_thawed_source_finishes_a_sweep),
-        TEST(a_sweep_does_not_use_up_the_budget_of_the_writers),
+        TEST(the_destination_or_a_thawed_source_deletes_the_rest),
+        TEST(collecting_does_not_use_up_the_budget_of_the_writers),
         TEST(a_copy_from_before_the_format_collects_nothing),
         TEST(a_destination_takes_a_marked_piece_only_with_the_format),
         TEST(a_leader_with_a_damaged_table_leaves_the_copied_shard_alone),

@@ -1,4 +1,4 @@
-#include "kv/gc_sweep.h"
+#include "kv/gc_stepwise.h"
 
 /* Returns the length of the prefix that all keys of the generation share. */
 static size_t scan_rest(struct scan *s, struct kv *k, uint32_t shard, const struct queue_item *i, unsigned budget)
@@ -17,13 +17,13 @@ static size_t scan_rest(struct scan *s, struct kv *k, uint32_t shard, const stru
 static void queue_rest(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes from)
 {
     const struct queue_item rest = {.due_us = i->due_us + 1,
-                                    .kind = QUEUE_SWEEP,
+                                    .kind = QUEUE_REST,
                                     .generation = i->generation,
                                     .key = from};
     gc_queue_row(k, shard, &rest, BYTES_EMPTY);
 }
 
-void sweep_generation(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget)
+void stepwise_delete(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget)
 {
     struct scan s;
     size_t prefix_len = scan_rest(&s, k, shard, i, *budget);
@@ -37,7 +37,7 @@ void sweep_generation(struct kv *k, uint32_t shard, const struct queue_item *i, 
     scan_close(&s);
 }
 
-void sweep_probe(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget)
+void stepwise_probe(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget)
 {
     struct scan s;
     scan_rest(&s, k, shard, i, *budget);
