@@ -124,6 +124,14 @@ static size_t single_piece_bytes(const struct node *n, const struct replica *r, 
     return throttle_slowed_lately(n, r, q->shard) ? MIN(q->bytes_max, PULL_CHUNK_BYTES) * HURRY_FACTOR : q->bytes_max;
 }
 
+/* A piece that is full of deletions has few bytes. It still counts as full, or a large deletion would starve the
+ * writers (P141). */
+static size_t earned_bytes(const struct pull_read *d)
+{
+    bool has_deletions = d->pull.round && !d->pulled.done && d->rows->len < d->piece_bytes / 4;
+    return has_deletions ? d->piece_bytes : d->rows->len;
+}
+
 /* While a round waits for the count of the rows, that count paces the writers. They could otherwise add rows ahead
  * of it for ever. */
 static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
@@ -132,7 +140,7 @@ static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pul
     enum rgkv_err err = read_piece_and_command(n, r, d, s);
     uint64_t counted = kv_copy_size(r->kv, d->pull.shard).counted_bytes;
     if (!err)
-        throttle_sent(n, r, &d->pull, shard_log_position(d->pull.round, d->pull.after), d->rows->len);
+        throttle_sent(n, r, &d->pull, shard_log_position(d->pull.round, d->pull.after), earned_bytes(d));
     else if (err == RGKV_MOVING && d->piece_bytes && counted > before)
         throttle_sent(n, r, &d->pull, counted, counted - before);
     return err;

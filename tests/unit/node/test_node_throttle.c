@@ -163,6 +163,30 @@ static void smaller_pieces_give_writers_a_smaller_head_start(void **state)
     assert_in_range(write_until_slowed(s, ALICE), writes, writes + 1);
 }
 
+static void P141_writers_go_on_while_the_pieces_carry_only_deletions(void **state)
+{
+    struct site *s = *state;
+    while (destination_status().import_round == 0)
+        pull(s);
+    site_wait(s, THROTTLE_STALL_US);
+    for (uint64_t chunk = 0; chunk < 3000; chunk++) {
+        struct kv_range range = {chunk * VALUE_CHUNK_BYTES, 1};
+        struct kv_request q = {.op = KV_PATCH, .shard = shard(), .key = bytes_str("f"), .data = bytes_str("x")};
+        q.ranges = &range;
+        q.n_ranges = 1;
+        assert_int_equal(mount_request(s, ALICE, q), RGKV_OK);
+    }
+    assert_int_equal(write_to(s, ALICE, "f"), RGKV_OK);
+    site_wait(s, 2 * OLD_VERSION_TTL_US);
+    const uint64_t bytes = destination.bytes;
+    while (destination.bytes == bytes)
+        pull(s);
+    assert_in_range(write_until_slowed(s, ALICE), 1, 20);
+    pull(s);
+    assert_in_range(destination.bytes - bytes, 1, PULL_CHUNK_BYTES);
+    assert_int_equal(s->mounts[ALICE].err, RGKV_OK);
+}
+
 static void a_refused_change_keeps_its_turn(void **state)
 {
     struct site *s = *state;
@@ -301,6 +325,7 @@ int main(void)
         MOVE_TEST(P16_a_move_ends_under_writers_that_never_rest),
         MOVE_TEST(other_shards_and_locks_do_not_wait),
         MOVE_TEST(smaller_pieces_give_writers_a_smaller_head_start),
+        MOVE_TEST(P141_writers_go_on_while_the_pieces_carry_only_deletions),
         MOVE_TEST(a_refused_change_keeps_its_turn),
         MOVE_TEST(no_change_waits_beyond_the_bound),
         MOVE_TEST(a_destination_that_takes_nothing_slows_nobody),
