@@ -109,15 +109,8 @@ check "a hole does not count" truncate -s 1G "$q/other"
 rm -r "${q:?}"/*
 
 # The file is never stored, and has no name when its upload is dropped.
-check_fails "a removed file beyond the limit is refused" python3 - "$q/removed" <<'PY'
-import os, sys
-with open(sys.argv[1], "wb", buffering=0) as file:
-    try:
-        for _ in range(38):
-            file.write(bytes(128 << 10))
-    finally:
-        os.unlink(sys.argv[1])
-PY
+out=$(python3 "$top_srcdir/tests/system/security/removed_upload.py" "$q/removed" 2>&1)
+check "a removed file beyond the limit is refused ($out)" grep -q "quota exceeded\|too large" <<<"$out"
 check "and its upload does not count" wait_until 20 fill "$q/next" 3900000
 rm -f "$q/next"
 
