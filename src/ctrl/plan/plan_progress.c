@@ -1,6 +1,7 @@
 /* The destination of a move reports the bytes that it has received, and the source those that it has to send. A
  * member's progress is measured by its group's leader (node/log/backlog.c), and only passed on here. */
 #include "base/array.h"
+#include "ctrl/plan/plan_room.h"
 #include "ctrl/plan/plan_state.h"
 
 struct plan_copy {
@@ -32,6 +33,17 @@ static uint64_t copy_bytes(const struct plan_round *r, uint32_t shard)
     if (!holder || !holder->leader.replica)
         return 0;
     return MAX(plan_member_metric(&holder->leader, CTRL_METRIC_COPY_TOTAL, shard), shard_bytes(r, shard));
+}
+
+/* The source's total includes rows that were deleted before they were sent (P141). So the shard's present size bounds
+ * what is left. The factor allows for old versions, and for snapshots that the table has compressed. */
+static uint64_t left_bytes_max(const struct plan_round *r, uint32_t shard)
+{
+    const struct plan_group *holder = plan_round_group(r, r->v->shards[shard].holder);
+    uint64_t table_bytes = holder ? plan_shard_table_bytes(&holder->leader, shard) : 0;
+    if (!table_bytes)
+        return REPORTED_BYTES_MAX;
+    return 2 * MIN(MAX(table_bytes, shard_bytes(r, shard)), REPORTED_BYTES_MAX);
 }
 
 static void end_copies(struct plan_progress *p, const struct ctrl_view *v)
@@ -79,6 +91,7 @@ static struct progress follow_copy(struct plan_round *r, uint32_t shard)
     if (!c->seen_bytes) /* A destination that has restarted counts from 0, but its table has the earlier rows. */
         done = MAX(done, t->table_bytes);
     uint64_t total = MAX(copy_bytes(r, shard), c->progress.total_bytes);
+    total = MIN(total, done + left_bytes_max(r, shard));
     if (t->state == KV_IMPORTING && done)
         total = MAX(total, done + 1); /* Only a copy that has ended shows 100 %. */
     if (t->state == KV_PREPARED)

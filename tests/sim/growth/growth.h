@@ -7,7 +7,7 @@
  *   checks.c      judges each step by the true weights and machines, without the planner's code
  *   workload.c    the administrator, and the faults that wait for a step
  *   scenarios.c   one promise each
- *   progress.c    scenarios in which a long step meets faults */
+ *   progress_scenarios.c   a long step meets faults */
 #ifndef RGKV_TESTS_SIM_GROWTH_H
 #define RGKV_TESTS_SIM_GROWTH_H
 

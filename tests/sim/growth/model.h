@@ -32,7 +32,7 @@ struct sim_growth {
     bool step_runs;
     uint64_t stepped_us; /* When a step last began or ended. */
 
-    struct held_step { /* The step whose data progress.c withholds. */
+    struct held_step { /* The step whose data progress_scenarios.c withholds. */
         bool wants_move;
         struct growth_step step;
         uint64_t attempt; /* The epoch of the move, or the id of the new member. */

@@ -432,6 +432,12 @@ static void a_copy_shows_its_source_s_total_and_never_100_percent(void **state)
         assert_true(plan_progress_of_shard(st.p, ctrl_view(st.w.c), 0, &p));
         assert_int_equal(progress_percent(&p), MIN(bytes / 40, 99));
     }
+    total.value = 1000000; /* Most of that has been deleted again. */
+    source.table_bytes = 300;
+    ctrl_plan_report(st.p, &r, st.now_us);
+    stage_next(&st);
+    assert_true(plan_progress_of_shard(st.p, ctrl_view(st.w.c), 0, &p));
+    assert_in_range(p.total_bytes - p.done_bytes, 300, 600);
     stage_release(&st);
 }
 
