@@ -25,6 +25,7 @@ struct wal_reading {
     uint64_t number;              /* of the segment; 0: nowhere */
     uint64_t next;                /* the entry after the last one read */
     struct wal_place place;       /* of the batch */
+    struct buf batch;             /* Its checked bytes, if the next wal_read will probably need them. Else empty. */
 };
 
 struct wal {

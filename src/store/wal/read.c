@@ -72,7 +72,6 @@ static enum rgkv_err view(struct reader_state *s, uint64_t offset, uint64_t len,
 static enum rgkv_err open_file(struct reader_state *s)
 {
     struct buf path = {0};
-    buf_clear(&s->window);
     enum rgkv_err err = io(s, s->w->vfs->ops->open(s->w->vfs, wal_segment_path(s->w, s->w->reading.number, &path), false, &s->file));
     buf_release(&path);
     return err;
@@ -87,6 +86,7 @@ static enum rgkv_err begin_segment(struct reader_state *s, const struct wal_segm
     if (s->file)
         s->w->vfs->ops->close(s->file);
     s->file = NULL;
+    buf_clear(&s->window);
     at->number = segment->number;
     at->place = (struct wal_place){0};
     enum rgkv_err err = open_file(s);
@@ -144,6 +144,8 @@ static enum rgkv_err read_batch(struct reader_state *s)
     if (!s->full) {
         at->place.offset += len;
         at->place.sequence++;
+    } else if (s->next <= s->what->last) { /* A batch may be many times as large as what one call returns. */
+        buf_set(&at->batch, batch);
     }
     return RGKV_OK;
 }
@@ -178,6 +180,9 @@ enum rgkv_err wal_read(struct wal *w, const struct raft_fetch *what, struct wal_
     /* What was read up to now may have passed by the one that is wanted: it is not known to come later. */
     if (what->first != w->reading.next)
         w->reading.number = 0;
+    s.window = w->reading.batch;
+    s.window_at = w->reading.place.offset;
+    w->reading.batch = (struct buf){0};
     ret_range->before_term = wal_terms_at(&w->terms, what->first - 1);
     enum rgkv_err err = read_range(&s);
     if (s.file)

@@ -434,6 +434,7 @@ void wal_close(struct wal *w)
     seal_close(&w->seal, w->vfs);
     wal_spares_reduce_slack(w->spares, w->slack_bytes);
     wal_terms_release(&w->terms);
+    buf_release(&w->reading.batch);
     buf_release(&w->why);
     buf_release(&w->encoded);
     mem_free(w->segments);

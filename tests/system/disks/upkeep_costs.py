@@ -241,7 +241,7 @@ EVENTS: list[tuple[Callable[[Store], None], Cost, Cost]] = [
     (away_beyond_the_log, Cost(72, 48, 28), Cost(2 * COMPARISON, 0, 0)),
     (new_member_with_election, Cost(64, 24, 16), Cost(1 + 2 * COMPARISON, 1.05, 1.02)),
     (deletion, Cost(32, 32, 3), Cost(0, 0, 0)),
-    (move_with_restart, Cost(64, 48, 8), Cost(2.1, 1.3, 1.05)),
+    (move_with_restart, Cost(64, 48, 8), Cost(1.3, 1.3, 1.05)),
 ]
 
 

@@ -174,6 +174,20 @@ static void damage_is_told_and_harms_nobody_else(void **state)
     assert_int_equal(read_right(w, 5, 20, 1000000, 1000), 16);
 }
 
+static void a_large_batch_is_read_once_for_all_its_pieces(void **state)
+{
+    struct world *w = *state;
+    reopen(w);
+    append(w, 1, 100, 1);
+    uint64_t before = vfs_mem_bytes_read(w->vfs);
+    read_right(w, 1, last(w), 0, 1);
+    assert_true(vfs_mem_bytes_read(w->vfs) > before);
+    before = vfs_mem_bytes_read(w->vfs);
+    for (uint64_t at = 2; at <= last(w); at++)
+        read_right(w, at, last(w), 0, 1);
+    assert_int_equal(vfs_mem_bytes_read(w->vfs), before);
+}
+
 static void a_start_reads_little_of_a_long_log_that_the_table_has(void **state)
 {
     struct world *w = *state;
@@ -220,6 +234,7 @@ int main(void)
         TEST(only_what_is_wanted_is_given_at_a_start_and_the_rest_can_be_read),
         TEST(what_a_batch_has_beyond_the_end_of_the_log_is_passed_by),
         TEST(damage_is_told_and_harms_nobody_else),
+        TEST(a_large_batch_is_read_once_for_all_its_pieces),
         TEST(a_start_reads_little_of_a_long_log_that_the_table_has),
         TEST(damage_in_a_segment_that_a_start_skips_is_found_by_the_read),
     };
