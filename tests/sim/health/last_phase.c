@@ -114,10 +114,12 @@ static void kill_machines(struct sim *s, struct prng *p, unsigned n, uint64_t gi
 
 /* ---- the steps ---- */
 
+/* The last report from a lost disk still counts for a while, so the state may not show that loss yet. */
 static bool is_steady(const struct sim *s)
 {
     const struct sim_state *now = health_state(s);
-    return now->state != CLUSTER_DOWN && s->now_us - MAX(now->state_since_us, now->may_fail_since_us) >= STEADY_US;
+    uint64_t since_us = MAX(MAX(now->state_since_us, now->may_fail_since_us), s->members.wiped_us + 2ull * STEP_US);
+    return now->state != CLUSTER_DOWN && s->now_us >= since_us + STEADY_US;
 }
 
 static bool is_sound(const struct sim *s) { return is_steady(s) && health_state(s)->state == CLUSTER_SOUND; }

@@ -162,6 +162,19 @@ static uint64_t bytes_of_cut(const struct kv_request *q)
     return c.kind == CHANGE_TRUNCATE && c.offset <= VALUE_INLINE_BYTES ? c.offset : 0;
 }
 
+/* Between two owners, another client's put may shrink such a file, too. */
+static uint64_t bytes_of_foreign_cuts(const struct model *before, const struct model *after, const struct kv_request *q)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; before && (q->op == KV_PUT || q->op == KV_TXN) && i < MODEL_FILES; i++) {
+        const struct volume_stat *now = &after->files[i].stat;
+        for (const struct model_file *old = before->files; old < before->files + MODEL_FILES; old++)
+            if (old->stat.ino == now->ino && old->stat.size > VALUE_INLINE_BYTES && now->size <= VALUE_INLINE_BYTES)
+                bytes += now->size;
+    }
+    return bytes;
+}
+
 /* Each chunk that write-back touches may have been a hole. */
 static uint64_t bytes_of_write_back(const struct kv_request *q)
 {
@@ -183,10 +196,12 @@ static void check_limit(struct sim *s, struct reading *r, const struct kv_reques
     q.xattr_name = bytes_str(USAGE_SPACE_XATTR);
     struct reader space = reader_of(read_one(r, q).data);
     uint64_t limit = read_le64(&space), used = read_le64(&space);
+    uint64_t cut_bytes = bytes_of_cut(applied) + bytes_of_foreign_cuts(s->volumes->store, r->files, applied);
     s->volumes->limit_is_late |= !limit && applied->op == KV_VOLUME_BATCH;
     if (!s->volumes->limit_is_late &&
-        used > MAX(limit, s->volumes->used_bytes + bytes_of_cut(applied)) + bytes_of_write_back(applied))
-        sim_fail(s, "volume: it uses %lu bytes, and its limit is %lu", used, limit);
+        used > MAX(limit, s->volumes->used_bytes + cut_bytes) + bytes_of_write_back(applied))
+        sim_fail(s, "volume: %s raises its use from %lu to %lu bytes, and its limit is %lu",
+                 kv_op_name(applied->op) ? kv_op_name(applied->op) : "a step", s->volumes->used_bytes, used, limit);
     s->volumes->used_bytes = used;
 }
 
