@@ -619,13 +619,15 @@ void pass_free(struct replica *r)
     summarise(r);
 }
 
-bool pass_status(const struct replica *r, uint64_t peer, uint64_t *ret_index, uint64_t *ret_done_bytes)
+bool pass_status(const struct replica *r, uint64_t peer, uint64_t *ret_index, uint64_t *ret_done_bytes,
+                 uint64_t *ret_total_bytes)
 {
     const struct pass *p = pass_to(r, peer);
     if (!p || p->obstacle.state == OBSTACLE_LASTS)
         return false;
     *ret_index = p->index;
     *ret_done_bytes = p->first * p->job.bytes_max;
+    *ret_total_bytes = p->table_bytes;
     return true;
 }
 

@@ -20,8 +20,9 @@ void pass_tick(struct node *n, struct replica *r);
 uint64_t pass_deadline_us(const struct node *n, const struct replica *r);
 void pass_free(struct replica *r); /* No job may be reading the table. */
 
-/* Gives the pass's log index, and about how many bytes of rows match. Returns false if none runs. */
-bool pass_status(const struct replica *r, uint64_t peer, uint64_t *ret_index, uint64_t *ret_done_bytes);
+/* Gives the pass's log index, and about how many bytes of rows match, of how many. Returns false if none runs. */
+bool pass_status(const struct replica *r, uint64_t peer, uint64_t *ret_index, uint64_t *ret_done_bytes,
+                 uint64_t *ret_total_bytes);
 uint64_t pass_index(const struct replica *r); /* Index of the oldest pass. UINT64_MAX: none. */
 bool pass_reads(const struct replica *r);     /* True if a job reads the table. */
 

@@ -68,7 +68,7 @@ bool transfer_status(const struct replica *r, uint64_t peer, struct transfer_sta
     const struct outgoing *o = outgoing_to(r, peer);
     if (o)
         *ret_s = (struct transfer_status){o->index, o->sent_bytes};
-    return o || pass_status(r, peer, &ret_s->index, &ret_s->sent_bytes);
+    return o || pass_status(r, peer, &ret_s->index, &ret_s->sent_bytes, &ret_s->total_bytes);
 }
 
 uint64_t transfer_index(const struct replica *r)

@@ -7,8 +7,9 @@
 #define TRANSFER_GIVE_UP_US 30000000u /* A transfer without progress ends after this time. */
 
 struct transfer_status {
-    uint64_t index;      /* Log index of the snapshot. */
-    uint64_t sent_bytes; /* Bytes of rows that the member has acknowledged. */
+    uint64_t index;       /* Log index of the snapshot. */
+    uint64_t sent_bytes;  /* Bytes of rows that the member has acknowledged. */
+    uint64_t total_bytes; /* The estimated size of the snapshot, or 0. Later deletions do not lower it. */
 };
 
 bool transfer_status(const struct replica *r, uint64_t peer, struct transfer_status *ret_s); /* False: none runs. */

@@ -24,7 +24,7 @@ static uint64_t lacking_bytes(const struct replica *r, uint64_t member, const st
         return log_bytes_after(r, &s, peer->match);
     struct transfer_status snapshot = {.index = save_index(r)};
     transfer_status(r, member, &snapshot);
-    uint64_t table = table_sizes_estimate(r);
+    uint64_t table = snapshot.total_bytes ? snapshot.total_bytes : table_sizes_estimate(r);
     return table - MIN(table, snapshot.sent_bytes) + log_bytes_after(r, &s, snapshot.index);
 }
 

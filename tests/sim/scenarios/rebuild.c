@@ -330,12 +330,28 @@ static uint64_t leaders_garbage(struct sim *s)
 
 static bool has_yielded(struct sim *s) { return gate.n_passes > 1 && leaders_garbage(s) < CLIPS * PHOTO_BYTES / 4; }
 
+/* The leader begins to measure only a larger backlog of a voter, but it continues any measurement. */
+static uint64_t bytes_left(struct sim *s)
+{
+    if (!has_leader(s))
+        return 0;
+    struct node *n = s->machines[leader_machine(s, GROUP)].node;
+    struct replica *r = node_group(n, GROUP);
+    r->backlogs = (struct backlogs){.n = raft_config(r->raft)->n};
+    for (unsigned i = 0; i < r->backlogs.n; i++)
+        r->backlogs.items[i].member = raft_config(r->raft)->members[i].id;
+    backlog_tick(n, r);
+    return r->backlogs.items[0].progress.total_bytes;
+}
+
 static void yields_to_deletions(struct sim *s)
 {
     fall_behind(s, GIDS(GROUP), 10);
     change_photos(s, KV_PUT, CLIPS);
     run_until(s, 100);
+    const uint64_t left = bytes_left(s);
     change_photos(s, KV_DELETE, CLIPS);
+    check(s, bytes_left(s) > left - left / 8, "deleted files that the pass still sends do not count as copied");
     run_until(s, 200);
     pass(s, OLD_VERSION_TTL_US / 1000 + 10000);
     check(s, leaders_garbage(s) > CLIPS * PHOTO_BYTES / 2 && gate.n_passes == 1, "with ample room the pass goes on");
