@@ -13,7 +13,8 @@ if [ $# = 0 ]; then
           repair volume video         move shared video      drain volume video"
     [ -z "${RGKVFS_FULL:-}" ] ||
         rows=$(echo {verification,absence,new_member,repair,move,drain}\ {shared,volume}\ {video,text})
-    check "all rows hold" xargs -n 3 -P 6 "$top_srcdir/tests/isolate.sh" "$0" <<<"$rows"
+    # The disks of one row take about 2 GB of memory.
+    check "all rows hold" xargs -n 3 -P 3 "$top_srcdir/tests/isolate.sh" "$0" <<<"$rows"
     done_testing
 fi
 
