@@ -8,7 +8,7 @@
 #     REBOOT_S          every so many seconds the next machine is killed for 12 s, except while one is dead
 #
 # RGKVFS_FULL=1 DATA_MIB=20000 FILES=500000 SCALE=20 ON_DISK=10 needs about 60 GB of disk, a machine with 24 GB of
-# memory, and two and a half hours on two cores.
+# memory, and 80 minutes on two cores.
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/postgres-lib.sh" || exit 1
