@@ -168,8 +168,8 @@ static void add_totals_row(struct kv *k, uint32_t shard, struct piece *piece, st
         piece_add(piece, rowkey_bytes(&key), &value);
 }
 
-/* The mark tells the destination which hash to use. It looks like a deleted row, so it is in no totals, and a
- * destination refuses the piece until it has FORMAT_UPKEEP. */
+/* The mark makes the destination sum fingerprints. The mark is encoded as a deleted row, so no total counts it, and a
+ * destination without FORMAT_UPKEEP refuses the piece. */
 static void add_copy_mark(uint32_t shard, struct piece *piece)
 {
     struct rowkey key = row_kind(shard, ROW_COPY_MARK);
