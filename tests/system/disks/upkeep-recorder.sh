@@ -6,6 +6,7 @@
 #     upkeep-recorder.sh repair volume text   one row of the table; run it by tests/isolate.sh
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh"
+. "$top_srcdir/tests/lib/slow-link-lib.sh"
 
 if [ $# = 0 ]; then
     unshare --net --mount --pid --fork tc qdisc add dev lo root htb || skip "no namespaces, or no htb"
@@ -52,12 +53,7 @@ fill_disks() {
 }
 nothing_returns() { no_match -q disk_free_soon "$m/.ctrl/nodes"; }
 
-# link_to MACHINE MBIT: the recorder writes 12 Mbit/s.
-link_to() {
-    must tc class replace dev lo parent 1: classid "1:$1" htb rate "$2mbit" quantum 65536
-    must tc filter add dev lo parent 1: protocol ip u32 match ip dport "${node_addr[$1]#*:}" 0xffff flowid "1:$1"
-}
-slow_mbit=10 fast_mbit=48
+slow_mbit=10 fast_mbit=48 # The recorder writes 12 Mbit/s.
 
 # ---- the upkeep ----
 
@@ -136,8 +132,7 @@ drain() {
 
 # ---- one row ----
 
-[ "$(ip -o link show up | wc -l)" = 1 ] || die "a row needs a network of its own"
-must tc qdisc add dev lo root handle 1: htb
+links_start
 fleet_start "$disk_mib" "$disk_mib" "$disk_mib"
 if [ "$2" = volume ]; then
     archive=$work/volume

@@ -1,7 +1,11 @@
 #!/bin/bash
 # What the commands, the status, the metrics and the page say while a cluster grows. SCREENSHOTS=DIR keeps a picture.
+. "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/slow-link-lib.sh"
 limit 400
+must ip link set lo up
+links_start
 node_options+=(--http 0)
 fleet_shards=16
 fleet_start 400 400 400
@@ -46,20 +50,26 @@ machine_add 1000
 
 # ---- a step ----
 
-# Keeps each status and all metrics until a step has relieved machine 1.
+# Keeps all metrics until a step has relieved machine 1.
+keep_metrics() { cat "$m/.ctrl/metrics" >>"$work/seen"; }
+file_has() { keep_metrics && grep -qE -- "$2" "$m/.ctrl/$1"; }
+shows() { steps_lead_to "$1" file_has "$2" "$3"; }
 is_relieved() {
-    cat "$m"/.ctrl/{status,json/status,metrics} >>"$work/seen"
-    run volume list films >/dev/null && grep -q "holds it, on .*${node_addr[4]}" "$work/said" &&
+    keep_metrics && run volume list films >/dev/null && grep -q "holds it, on .*${node_addr[4]}" "$work/said" &&
         lists "^balance settled"
 }
+
+# At full speed the copy could end between two reports of its leader, and would then never show progress.
+link_to 4 8
 grow on
+shows "the step has a reason and progress" status "^step .*, to even out the disks: .* of .*%"
+shows "also in the JSON" json/status '"reason": *"balance"[^}]*"total_bytes"'
+shows "and in the metrics" metrics '^rgkv_growth_step\{reason="balance"\} 1$'
+shows "the status has the whole job" status "^left .* MiB in [0-9]+ step"
+shows "also the JSON" json/status '"left": *\{"steps": *[1-9]'
+shows "and the metrics" metrics '^rgkv_growth_left_bytes [1-9]'
+link_to 4 1000
 steps_lead_to "the directory moves to the new machine" is_relieved
-check "the step had a reason and progress" grep -qE "^step .*, to even out the disks: .* of .*%" "$work/seen"
-check "also in the JSON" grep -qE '"reason": *"balance"[^}]*"total_bytes"' "$work/seen"
-check "and in the metrics" grep -qF 'rgkv_growth_step{reason="balance"} 1' "$work/seen"
-check "the status had the whole job" grep -qE "^left .* MiB in [0-9]+ step" "$work/seen"
-check "also the JSON" grep -qE '"left": *\{"steps": *[1-9]' "$work/seen"
-check "and the metrics" grep -qE '^rgkv_growth_left_bytes [1-9]' "$work/seen"
 kinds='member_change|small_group|fewer_copies|node_missing|spares_idle'
 check_fails "the step was no notice" grep -E "^rgkv_problems.kind=.($kinds).. [1-9]" "$work/seen"
 

@@ -1,0 +1,16 @@
+# Limits the rate at which a node receives, so that a copy to that node lasts as long as the test needs. The test must
+# have a network of its own, from own-net.sh or tests/isolate.sh. Include it after cluster-lib.sh. Bash.
+#
+#     links_start
+#     link_to 4 10      # The connections to the port of node 4 carry 10 Mbit/s in all. Its answers have no limit.
+
+links_start() {
+    [ "$(ip -o link show up | wc -l)" = 1 ] || die "the test needs a network of its own"
+    tc qdisc add dev lo root handle 1: htb || skip "this kernel has no htb"
+}
+
+# link_to NODE MBIT
+link_to() {
+    must tc class replace dev lo parent 1: classid "1:$1" htb rate "$2mbit" quantum 65536
+    must tc filter add dev lo parent 1: protocol ip u32 match ip dport "${node_addr[$1]#*:}" 0xffff flowid "1:$1"
+}
