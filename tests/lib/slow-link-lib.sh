@@ -1,8 +1,8 @@
-# Limits the rate at which a node receives, so that a copy to that node lasts as long as the test needs. The test must
-# have a network of its own, from own-net.sh or tests/isolate.sh. Include it after cluster-lib.sh. Bash.
+# Limits the rate of the traffic to a node's port, so that a copy to that node lasts as long as the test needs. The test
+# must have a network of its own (own-net.sh) whose loopback device is up. Include this after cluster-lib.sh. Bash.
 #
 #     links_start
-#     link_to 4 10      # The connections to the port of node 4 carry 10 Mbit/s in all. Its answers have no limit.
+#     link_to 4 10      # 10 Mbit/s for all connections to node 4 together. The other direction has no limit.
 
 links_start() {
     [ "$(ip -o link show up | wc -l)" = 1 ] || die "the test needs a network of its own"

@@ -4,6 +4,7 @@
 # and the volume v have old mounts. Of the shared mounts, `a` stays old and `b` is new.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
+. "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.14.0}")
@@ -13,6 +14,9 @@ old_format=31
 . "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/busy-volumes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
+. "$top_srcdir/tests/lib/slow-link-lib.sh"
+must ip link set lo up
+links_start
 busy=(db)
 control=$work/a/.ctrl
 
@@ -31,10 +35,18 @@ is_in_mid_move() {
     return 1
 }
 
-# replace_in_mid_move I old|new
+# all_links MBIT
+all_links() {
+    local i
+    for i in 1 2 3 4; do link_to $i "$1"; done
+}
+
+# replace_in_mid_move I old|new. At full speed the copy would end before the controller hears of its progress.
 replace_in_mid_move() {
+    all_links 16
     wait_until 90 is_in_mid_move || die "the shard does not move: $(tail "$control"/{error,moves,machines})"
     node_kill "$1" TERM
+    all_links 1000
     rgkvd=${node_program[$2]} node_again "$1"
     check "the $2 node $1 joins its groups again" wait_until 60 all_members_are_up
     check_work "replaced-$((++replaced))"

@@ -50,16 +50,17 @@ machine_add 1000
 
 # ---- a step ----
 
-# Keeps all metrics until a step has relieved machine 1.
+# Each poll saves the metrics, for the check of notices below.
 keep_metrics() { cat "$m/.ctrl/metrics" >>"$work/seen"; }
 file_has() { keep_metrics && grep -qE -- "$2" "$m/.ctrl/$1"; }
+# shows WHAT CONTROL_FILE PATTERN
 shows() { steps_lead_to "$1" file_has "$2" "$3"; }
 is_relieved() {
     keep_metrics && run volume list films >/dev/null && grep -q "holds it, on .*${node_addr[4]}" "$work/said" &&
         lists "^balance settled"
 }
 
-# At full speed the copy could end between two reports of its leader, and would then never show progress.
+# At full speed the copy could end between two reports of the group's leader, and never show progress.
 link_to 4 8
 grow on
 shows "the step has a reason and progress" status "^step .*, to even out the disks: .* of .*%"

@@ -2,8 +2,8 @@
 # Rollbacks and clones while the cluster is in trouble: full disks, moves, a lost group and a lost majority.
 # ONLY=TEXT runs the parts with that text in their name.
 . "${top_srcdir:-.}/tests/lib/rollback-parts-lib.sh" || exit 1
-moves=1
-[ -z "${RGKVFS_FULL:-}" ] || moves=6
+rounds=1
+[ -z "${RGKVFS_FULL:-}" ] || rounds=6
 
 has_less_than() { [ "$(df --output=avail -m "$m" | tail -n 1)" -lt "$1" ]; }
 is_full() { ! head -c 100K /dev/zero >"$m/probe"; }
@@ -36,16 +36,17 @@ fi
 
 if part "moves"; then
     prepare moved 60
-    for _ in $(seq $moves); do move_all || exit 1; done &
-    mover=$! round=0
-    while [ "$round" = 0 ] || ! process_gone $mover; do
+    until [ -e "$work/rounds-done" ]; do move_all || exit 1; done &
+    mover=$!
+    for round in $(seq $rounds); do
         check "a rollback while all shards move" volume rollback moved@old
         note_undo
-        check "a clone succeeds during a move" volume clone moved "moved$((++round))"
+        check "a clone succeeds during a move" volume clone moved "moved$round"
         check "an undo succeeds during a move" volume rollback "$undo"
     done
+    : >"$work/rounds-done"
     check "the shards have moved" wait $mover
-    for i in $(seq "$round"); do check "round $i has given the snapshot" equals "moved$i" old; done
+    for i in $(seq $rounds); do check "round $i has given the snapshot" equals "moved$i" old; done
     check "the volume is as before the rounds" equals moved new
 fi
 
