@@ -10,6 +10,7 @@ mount_start a || exit 1
 join_all 101 || exit 1
 m=$work/a file=$work/rgkvfs-backup
 export SEEN=$work/seen
+unset A B C count # The environment would override the file.
 
 # configure LINE…: writes the mount's variable and these lines to the file, and clears the record of the last backup.
 configure() {
