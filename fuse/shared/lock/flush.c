@@ -170,11 +170,18 @@ void lock_flush_begin(struct mount *m, struct lock_flush **list, const struct lo
         pages_written(&f->call, RGKV_OK, "");
 }
 
+/* A read of the locked file carries the claim's token. If the claim ended first, the file could go to a shard that does
+ * not know the token, and the read would fail. */
+static bool depends_on_claim(const struct lock_flush *f, const struct call *c)
+{
+    return c->changes || (c->fenced && is_of_file(f, c->node));
+}
+
 /* The first call from `c` on that the flush waits for, or NULL. */
 static struct call *awaited_call(const struct lock_flush *f, struct call *c)
 {
     for (; c && c->id <= f->last_call; c = c->next)
-        if (c->changes && flush_awaits_call(&f->scope, c->stamp, call_is_in_shard(f, c)))
+        if (depends_on_claim(f, c) && flush_awaits_call(&f->scope, c->stamp, call_is_in_shard(f, c)))
             return c;
     return NULL;
 }

@@ -1,7 +1,7 @@
 /* The work of a LOCKER_FLUSH: before a lock passes to another mount, the store gets all that programs wrote under it.
  *
  *     pages    the kernel writes the dirty pages of all mappings
- *     calls    the changes that were accepted under the lock end
+ *     calls    the changes that were accepted under the lock end, and so do the reads of the locked file
  *     buffers  the writes that are buffered until then are committed
  *
  * No step waits for work that begins after the step itself, so a busy writer cannot delay the flush for long. Of the

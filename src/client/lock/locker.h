@@ -121,7 +121,8 @@ enum locker_effect_kind {
     LOCKER_DONE = 1, /* A waiting call has ended: `tag`, `result`. */
     LOCKER_SUBMIT,   /* Submit `request` as it is, with `timeout_us` (0: none). Then call locker_replied(`id`). */
     /* Send the buffered writes to the file `ino`, and the other buffered writes in `scope` that programs regard as
-     * visible. Call locker_flushed(`id`) when these, and the calls in `scope`, have ended. `ino` may be 0. */
+     * visible. Call locker_flushed(`id`) when these, and the calls in `scope`, have ended. The calls are changes,
+     * and the reads of `ino` that have a fence. `ino` may be 0. */
     LOCKER_FLUSH,
     LOCKER_LOST, /* For the error log: `lost` on the file `ino` is lost, and its program must release it. */
     /* Call locker_drained() with the oldest stamp of all buffers and calls, or with locker_stamp() if there is none. */

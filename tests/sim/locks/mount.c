@@ -225,6 +225,8 @@ static uint32_t shard_of_name(const struct sim *s, struct name name, bool is_nei
 static bool flush_awaits(const struct flush *f, const struct request *r)
 {
     const struct write *w = r->write;
+    if (r->kind == REQUEST_READ)
+        return r->has_fence && r->file->ino == f->ino && flush_awaits_call(&f->scope, r->stamp, true);
     if (!w || !r->sent || w->serial > f->serial || r->stamp > f->scope.stamp)
         return false;
     const struct change *c = &w->change;
@@ -252,7 +254,7 @@ static void flush_begin(struct sim_mount *m, const struct locker_effect *e)
         if (!r->sent && (r->write->change.kind != WRITE_SLOT || r->write->file->ino == ino))
             write_send(m, r);
     DL_FOREACH(m->requests, r)
-        if (flush_awaits(f, r) && r->write->change.kind == WRITE_RENAME)
+        if (flush_awaits(f, r) && r->write && r->write->change.kind == WRITE_RENAME)
             locker_flush_awaits_rename(m->locker, f->id, mount_clock_us(m));
 }
 

@@ -773,6 +773,26 @@ static void rename_outlasts_lease(struct sim *s)
     mounts_end(s);
 }
 
+/* A read carries the token of another program's lock. The file's next shard does not know that token. */
+static void read_outlasts_lock(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    struct sim_mount *m = c.holder->mount;
+    open_file(c.bystander, c.name);
+    if (s->failed)
+        return;
+    outage_cut(s, m->caller, ALL_MACHINES, 0);
+    c.bystander->request = mount_read(m, c.bystander);
+    mount_drain(m);
+    pass(s, 50);
+    outage_cut(s, m->caller, 0, 0);
+    unlock(c.holder);
+    write_ends(c.rival, (struct change){WRITE_RENAME, c.name, {DIR_C, 0}}, RGKV_OK, "the file leaves its shard");
+    await(c.bystander, 5 * PROMPT_MS, "the read ends");
+    check(s, !c.bystander->err, "the read succeeds");
+    mounts_end(s);
+}
+
 const struct scenario scenarios_locks[] = {
     {"K1", "The lock of a dead mount passes on within 10 s", 9, -1, dead_holder, true},
     {"K2", "A frozen holder is fenced in its directory, and only there", 9, -1, frozen_holder, true},
@@ -808,5 +828,6 @@ const struct scenario scenarios_locks[] = {
     {"K32", "A lost lock waits for a rename to another shard", 9, -1, rename_outlasts_lease, true},
     {"K33", "The refusal of an old request fails no later lock call", 9, -1, late_refusal, true},
     {"K34", "A mount with a lost lock is upgraded while a first claim is open", 9, -1, upgrade_after_loss, true},
+    {"K35", "A slow read survives the end of a lock and a rename", 9, -1, read_outlasts_lock, true},
     {0},
 };
