@@ -140,13 +140,14 @@ static void append(struct op *o, struct watch_record *e, struct bytes at, struct
     watch_history_append(o->k, o->q->shard, e);
 }
 
-/* Appends the event for each name of the file. Without an event it only reads the rows. */
-static void visit_names(struct op *o, uint64_t ino, struct watch_record *e)
+/* Appends the event for each name of the file, and returns their number. Without an event it only reads the rows. */
+static unsigned visit_names(struct op *o, uint64_t ino, struct watch_record *e)
 {
     struct rowkey from = row_alias(o->q->shard, ino, BYTES_EMPTY), to = rowkey_end(from);
     struct scan s;
+    unsigned n = 0;
     scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    for (unsigned n = 0; n < WATCH_NAMES_MAX && scan_next(&s); n++) {
+    for (; n < WATCH_NAMES_MAX && scan_next(&s); n++) {
         struct rowkey name = {.len = MIN(s.key.len - from.len, KEY_BYTES_MAX)};
         memcpy(name.data, s.key.data + from.len, name.len);
         if (e)
@@ -155,6 +156,15 @@ static void visit_names(struct op *o, uint64_t ino, struct watch_record *e)
             walk_up(o, rowkey_bytes(&name), &o->k->watches->steps);
     }
     scan_close(&s);
+    return n;
+}
+
+/* Hard links from before FORMAT_INODES are missing from the alias index until its backfill has reached them. */
+static void append_for_all_names(struct op *o, const struct kv_attr *attr, struct watch_record *e)
+{
+    unsigned names = o->nameless ? 0 : MAX(attr->links, 1), found = visit_names(o, attr->ino, e);
+    if (found < MIN(names, WATCH_NAMES_MAX) && o->k->format >= FORMAT_UPKEEP)
+        watch_history_lose(o->k, o->q->shard, o->revision);
 }
 
 void watch_note(struct op *o, enum watch_op op, struct bytes dentry, const struct kv_attr *attr)
@@ -163,7 +173,7 @@ void watch_note(struct op *o, enum watch_op op, struct bytes dentry, const struc
         return;
     struct watch_record e = record_of(o, op, attr, NULL);
     if (dentry_is_shared(dentry))
-        visit_names(o, attr->ino, &e);
+        append_for_all_names(o, attr, &e);
     else
         append(o, &e, dentry, BYTES_EMPTY);
 }

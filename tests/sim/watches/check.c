@@ -178,22 +178,30 @@ static bool has_lost_a_name(struct sim *s, const struct watch_model *w)
     return false;
 }
 
+static bool may_have_lost_events(const struct sim *s, const struct watch_model *w)
+{
+    for (uint32_t shard = 0; shard < s->nshards; shard++)
+        if (has_shard(w, shard) && s->watches->shards[shard].lost_revision > w->shards[shard].after)
+            return true;
+    return false;
+}
+
 /* No run is long enough to overflow a history. But a leader whose clock jumps by an hour can outlive it. */
 static bool may_end(struct sim *s, const struct watch_model *w, const struct watch_report *r)
 {
-    bool may_be_outlived = s->now_us + s->jumped_us >= WATCH_RESUME_US;
+    bool may_be_lost = s->now_us + s->jumped_us >= WATCH_RESUME_US || may_have_lost_events(s, w);
     switch (r->end) {
     case WATCH_END_FAILED:
         return !w->started && r->err == RGKV_NOT_FOUND;
     case WATCH_END_OLD_FORMAT:
         return !w->started;
     case WATCH_END_NOT_RESUMABLE:
-        return !w->started && w->spec.resumes && (!w->must_resume || may_be_outlived);
+        return !w->started && w->spec.resumes && (!w->must_resume || may_be_lost);
     case WATCH_END_GONE:
     case WATCH_END_MOVED:
         return w->started && has_lost_a_name(s, w);
     case WATCH_END_LOST:
-        return may_be_outlived;
+        return may_be_lost;
     }
     return false;
 }

@@ -19,6 +19,7 @@ struct change {
 
 struct shard_model {
     uint64_t since, revision;   /* As of its last change. */
+    uint64_t lost_revision;     /* The last change whose events the history may have lost, or 0. */
     struct name_entry *entries; /* Sorted by directory and name. */
     unsigned n_entries;
     struct change *changes;

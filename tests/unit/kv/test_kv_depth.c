@@ -291,6 +291,46 @@ static void only_many_deep_names_make_a_batch_lose_its_events(void **state)
     chain_free(&c);
 }
 
+/* Returns the number of events of one write, or -1 if the history has lost them. */
+static int events_of_write(struct rig *r, const char *key)
+{
+    uint64_t before = r->kv->shards[0].revision, count = watch_history_of(r->kv, 0)->count, oldest;
+    assert_int_equal(put(r, key, "new"), RGKV_OK);
+    return watch_history_reaches(r->kv, 0, before, &oldest) ? (int)(watch_history_of(r->kv, 0)->count - count) : -1;
+}
+
+static void names_that_are_not_indexed_yet_make_a_write_lose_its_events(void **state)
+{
+    struct chain c = chain_new(1, FORMAT_INODES - 1);
+    assert_int_equal(put(c.rig, "v/f", ""), RGKV_OK);
+    assert_int_equal(rename_to(c.rig, KV_HARD_LINK, "v/f", "v/g", 0), RGKV_OK);
+    assert_int_equal(rig_apply(c.rig, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_NEWEST}), RGKV_OK);
+    assert_int_equal(on(c.rig, KV_WATCH, "v"), RGKV_OK);
+    assert_int_equal(events_of_write(c.rig, "v/f"), -1);
+    assert_int_equal(rename_to(c.rig, KV_HARD_LINK, "v/f", "v/h", 0), RGKV_OK);
+    assert_int_equal(events_of_write(c.rig, "v/h"), -1);
+    clock_to(c.rig, c.rig->time_us + SECOND);
+    assert_int_equal(events_of_write(c.rig, "v/f"), 3);
+    chain_free(&c);
+}
+
+static void a_write_to_a_nameless_file_loses_no_events(void **state)
+{
+    struct chain c = chain_new(1, FORMAT_NEWEST);
+    assert_int_equal(put(c.rig, "v/f", ""), RGKV_OK);
+    const struct kv_request append = {.op = KV_APPEND,
+                                      .flags = KV_IF_INO | KV_MUST_EXIST | KV_NAMELESS,
+                                      .key = bytes_str("v/f"),
+                                      .ino = c.rig->last.reply.attr.ino,
+                                      .data = bytes_str("new")};
+    assert_int_equal(on(c.rig, KV_WATCH, "v"), RGKV_OK);
+    uint64_t before = c.rig->kv->shards[0].revision, oldest;
+    assert_int_equal(on(c.rig, KV_DELETE, "v/f"), RGKV_OK);
+    assert_int_equal(rig_do(c.rig, append), RGKV_OK);
+    assert_true(watch_history_reaches(c.rig->kv, 0, before, &oldest));
+    chain_free(&c);
+}
+
 /* ---- answers ---- */
 
 static void an_event_has_the_highest_directories_and_the_last_one(void **state)
@@ -446,6 +486,8 @@ int main(void)
         cmocka_unit_test(ordinary_changes_cost_the_same_at_any_depth),
         cmocka_unit_test(other_changes_read_each_level_only_once_after_a_restart),
         cmocka_unit_test(only_many_deep_names_make_a_batch_lose_its_events),
+        cmocka_unit_test(names_that_are_not_indexed_yet_make_a_write_lose_its_events),
+        cmocka_unit_test(a_write_to_a_nameless_file_loses_no_events),
         cmocka_unit_test(an_event_has_the_highest_directories_and_the_last_one),
         cmocka_unit_test(removed_and_undone_directories_leave_no_memory),
         cmocka_unit_test(a_shard_that_comes_back_has_its_new_ancestors),
