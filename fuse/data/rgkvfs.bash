@@ -99,7 +99,7 @@ _rgkvfs() {
     elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"
     elif [[ $cur == -* ]]; then
-        mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json --cluster --config" -- "$cur")
+        mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json --verbose --cluster --config" -- "$cur")
     elif [ "$COMP_CWORD" = 1 ] || [ "$COMP_CWORD ${COMP_WORDS[1]}" = "2 help" ]; then
         verbs=$("${COMP_WORDS[0]}" --help 2>/dev/null | sed -n '/^Commands/,/^$/s/^  .*   //p')
         [ "$COMP_CWORD" = 1 ] || verbs+=" options"

@@ -78,7 +78,7 @@ poll_steps() {
 
 # steps_lead_to WHAT COMMAND…: waits until the command succeeds.
 steps_lead_to() {
-    wait_until "$settle_s" poll_steps "${@:2}" || die "$1: $(cat "$m"/.ctrl/{machines,moves,status})"
+    wait_until "$settle_s" poll_steps "${@:2}" || die "$1: $(cat "$m"/.ctrl/{machines,moves,details})"
     checks=$((checks + 1))
 }
 balance_settles() { steps_lead_to "the balance settles" lists "^balance settled"; }

@@ -252,13 +252,18 @@ one_group() {
 
 # ---- asking the cluster ----
 
-# status_says PATTERN [MOUNT]: does a line of .ctrl/status match the extended regular expression? The default mount is `a`.
-status_says() { grep -qE -- "$1" "$work/${2:-a}/.ctrl/status"; }
+# status_says PATTERN [MOUNT]: does a line of .ctrl/details match the extended regular expression? The default mount is `a`.
+# That file has all notices, with addresses and without line breaks. Mounts before 0.15.0 call it `status`.
+status_says() {
+    local control=$work/${2:-a}/.ctrl name=details
+    [ -e "$control/$name" ] || name=status
+    grep -qE -- "$1" "$control/$name"
+}
 
-# status_prints PATTERN: the same for `rgkvfs status`, which also explains an outage. Status 2 if that prints nothing.
+# status_prints PATTERN: the same for `rgkvfs status --verbose`, which also explains an outage. Status 2 if that prints nothing.
 status_prints() {
     local text
-    text=$("$rgkvfs" status "$work/a")
+    text=$("$rgkvfs" status --verbose "$work/a")
     [ -n "$text" ] || return 2
     grep -qE -- "$1" <<<"$text"
 }

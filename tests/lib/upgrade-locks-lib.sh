@@ -25,8 +25,8 @@ is_refused() {
 # Unlike mv, this does not copy after EXDEV.
 rename() { python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/$1" "$work/$2"; }
 # names_mounts N REASON
-names_mounts() { [ "$(grep -c "^  [0-9.]*\(, key .*\)\?: it.*$2" "$work/b/.ctrl/status")" = "$1" ]; }
-lists_old_mounts() { [ "$(grep -cE '^  - +[0-9.]+ +< 0.8.0 .* locks=local' "$work/b/.ctrl/status")" = "$1" ]; }
+names_mounts() { [ "$(grep -c "^  [0-9.]*\(, key .*\)\?: it.*$2" "$work/b/.ctrl/details")" = "$1" ]; }
+lists_old_mounts() { [ "$(grep -cE '^  - +[0-9.]+ +< 0.8.0 .* locks=local' "$work/b/.ctrl/details")" = "$1" ]; }
 has_early_locks() { grep -q "^why the locks on 1 file hold only on this mount" "$work/b/.ctrl/health"; }
 has_no_early_locks() { no_match -q "^why the locks" "$work/b/.ctrl/health"; }
 

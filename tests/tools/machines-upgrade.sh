@@ -80,7 +80,7 @@ step "packages on the second" by_package 2
 step "its node runs $new" restart 2 "$new"
 step "packages on the third" by_package 3
 step "its node runs $new" restart 3 "$new"
-upgraded() { on 1 grep -qx "release $new on 3 nodes" /mnt/kv/.ctrl/status; }
+upgraded() { on 1 rgkvfs status --verbose /mnt/kv | grep -x "release $new on 3 nodes" >/dev/null; }
 step "status says so" wait_until 30 upgraded
 
 no_append_was_missed() {

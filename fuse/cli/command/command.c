@@ -53,9 +53,10 @@ static int print_help(const struct command *c, const char *word)
         return COMMAND_OK;
     }
     unsigned shown = c->own_operands ? 0 : c->syntax;
-    printf("usage: rgkvfs %s%s%s%s%s%s%s\n\n", c->name, shown & ARG_JSON ? " [--json]" : "",
-           shown & ARG_FORCE ? " [--force]" : "", shown & ARG_CLUSTER ? " [--cluster[=HOST,...]]" : "",
-           c->operands ? " " : "", c->operands ? c->operands : "", c->own_operands ? "" : " [MOUNTPOINT]");
+    printf("usage: rgkvfs %s%s%s%s%s%s%s%s\n\n", c->name, shown & ARG_JSON ? " [--json]" : "",
+           shown & ARG_VERBOSE ? " [--verbose]" : "", shown & ARG_FORCE ? " [--force]" : "",
+           shown & ARG_CLUSTER ? " [--cluster[=HOST,...]]" : "", c->operands ? " " : "", c->operands ? c->operands : "",
+           c->own_operands ? "" : " [MOUNTPOINT]");
     printf("%c%s.\n", c->summary[0] - 'a' + 'A', c->summary + 1);
     if (c->details)
         printf("\n%s", c->details);
@@ -207,7 +208,7 @@ static bool run_on_cluster(const struct command *c, const struct invocation *in,
     if (in->cluster[0] && ctrl_parse_addrs(bytes_str(in->cluster), t.addrs, MEMBERS_MAX, &t.n, why))
         *ret_code = COMMAND_WRONG;
     else if (t.n)
-        *ret_code = c->unmounted(&t, in->json, why);
+        *ret_code = c->unmounted(&t, in, why);
     else
         return false;
     return true;
@@ -224,7 +225,7 @@ static int run_without_mount(const struct command *c, const struct invocation *i
         buf_printf(why, "; to ask a cluster without a mount, add --cluster=HOST");
         return COMMAND_WRONG;
     }
-    int code = c->unmounted(&t, in->json, why);
+    int code = c->unmounted(&t, in, why);
     fflush(stdout);
     if (code != COMMAND_WRONG && in->json) /* `check` has only one stream, which must stay JSON. */
         buf_clear(why);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "ctrl/status/status_json.h"
-#include "ctrl/text/text.h"
+#include "ctrl/text/overview.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/virtual/control/lock_text.h"
 #include "fuse/virtual/control/volume_text.h"
@@ -161,14 +161,14 @@ static int status_as_json(const char *mount)
 }
 
 /* A credential for one directory may not read the page, but the problems at its top. Returns false if that fails. */
-static bool read_problems(const char *mount, struct buf *out)
+static bool read_problems(const char *mount, bool verbose, struct buf *out)
 {
     struct problems list = {0};
     json_t *state = try_json(mount, "json/state");
     if (!state)
         return false;
     problems_from_json(state, &list);
-    ctrl_print_problems(&list, out);
+    status_print_head(&(struct status){.problems = list}, verbose, out);
     buf_printf(out, "\nThe credential of this mount may not see the groups and machines.\n");
     problems_release(&list);
     json_decref(state);
@@ -187,6 +187,13 @@ static bool explain_down(const char *mount)
     return down;
 }
 
+/* Returns an errno. A mount before 0.15.0 has the details in `status`. */
+static int read_page(const char *mount, bool verbose, struct buf *out)
+{
+    int number = verbose ? reply_read(mount, "details", out) : ENOENT;
+    return number == ENOENT ? reply_read(mount, "status", out) : number;
+}
+
 int command_status(const struct invocation *in)
 {
     if (in->json)
@@ -197,8 +204,9 @@ int command_status(const struct invocation *in)
         buf_release(&text);
         return COMMAND_DOWN;
     }
-    int number = reply_read(in->mount, "status", &text);
-    if (number == EPERM && read_problems(in->mount, &text))
+    bool verbose = in->given & ARG_VERBOSE;
+    int number = read_page(in->mount, verbose, &text);
+    if (number == EPERM && read_problems(in->mount, verbose, &text))
         number = 0;
     if (number && !explain_down(in->mount))
         command_complain(in->mount, "status", number);

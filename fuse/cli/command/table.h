@@ -22,7 +22,7 @@ struct command {
     void (*help)(const char *word);
     void (*prepare)(const struct invocation *in); /* It runs before anything is printed or read. It may be NULL. */
     /* The command without a mount (unmounted.h), or NULL. Such a command has ARG_CLUSTER. */
-    int (*unmounted)(const struct target *t, bool json, struct buf *why);
+    int (*unmounted)(const struct target *t, const struct invocation *in, struct buf *why);
     int (*run)(const struct invocation *in); /* Returns the exit code. */
 };
 

@@ -14,13 +14,14 @@ static int fail(struct buf *sentence, struct buf *why)
     return COMMAND_WRONG;
 }
 
-int command_status_unmounted(const struct target *t, bool json, struct buf *why)
+int command_status_unmounted(const struct target *t, const struct invocation *in, struct buf *why)
 {
     struct buf text = {0};
-    enum direct_outcome outcome = direct_read(t, json ? DIRECT_ALL : DIRECT_PAGE, &text);
+    enum direct_form page = in->given & ARG_VERBOSE ? DIRECT_DETAILS : DIRECT_OVERVIEW;
+    enum direct_outcome outcome = direct_read(t, in->json ? DIRECT_ALL : page, &text);
     if (outcome == DIRECT_FAILED)
         return fail(&text, why);
-    json_t *status = json ? json_parse(buf_bytes(&text)) : NULL;
+    json_t *status = in->json ? json_parse(buf_bytes(&text)) : NULL;
     if (status) {
         buf_clear(&text);
         json_layout_status(status, &text);
@@ -31,12 +32,12 @@ int command_status_unmounted(const struct target *t, bool json, struct buf *why)
     return outcome == DIRECT_JUDGED ? COMMAND_OK : COMMAND_DOWN;
 }
 
-int command_check_unmounted(const struct target *t, bool json, struct buf *why)
+int command_check_unmounted(const struct target *t, const struct invocation *in, struct buf *why)
 {
     struct buf text = {0};
     json_t *state = direct_read(t, DIRECT_STATE, &text) == DIRECT_FAILED ? NULL : json_parse(buf_bytes(&text));
     if (!state)
         return fail(&text, why);
     buf_release(&text);
-    return command_check_report(state, json);
+    return command_check_report(state, in->json);
 }

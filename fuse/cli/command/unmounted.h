@@ -7,7 +7,7 @@
 
 /* Each prints the state, and returns the exit code that a mount would give. With COMMAND_WRONG the state is not known,
  * and a sentence is appended to `why`. */
-int command_status_unmounted(const struct target *t, bool json, struct buf *why);
-int command_check_unmounted(const struct target *t, bool json, struct buf *why);
+int command_status_unmounted(const struct target *t, const struct invocation *in, struct buf *why);
+int command_check_unmounted(const struct target *t, const struct invocation *in, struct buf *why);
 
 #endif

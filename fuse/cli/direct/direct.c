@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "ctrl/status/status_json.h"
-#include "ctrl/text/text.h"
+#include "ctrl/text/overview.h"
 #include "fuse/host/cluster.h"
 #include "loop/clock.h"
 #include "net/roll_caller.h"
@@ -40,13 +40,15 @@ static enum rgkv_err ask(struct direct *d, enum client_kind kind, enum ctrl_read
     return d->err;
 }
 
-static void turn_state_into_page(struct buf *text)
+static bool is_page(enum direct_form form) { return form == DIRECT_OVERVIEW || form == DIRECT_DETAILS; }
+
+static void turn_state_into_page(enum direct_form form, struct buf *text)
 {
     struct problems list = {0};
     json_t *state = json_parse(buf_bytes(text));
     problems_from_json(state, &list);
     buf_clear(text);
-    ctrl_print_problems(&list, text);
+    status_print_head(&(struct status){.problems = list}, form == DIRECT_DETAILS, text);
     problems_release(&list);
     json_decref(state);
 }
@@ -57,20 +59,21 @@ static enum rgkv_err ask_leader(struct direct *d, enum direct_form form)
     if (err)
         return err;
     bool has_json = client_view(net_client_engine(d->cluster.client))->format >= FORMAT_REPORTS;
-    if (form != DIRECT_PAGE && !has_json)
+    if (!is_page(form) && !has_json)
         return FAILURE(&d->text, RGKV_INVALID, "without a mount this needs release %s on every node",
                        FORMAT_RELEASE(FORMAT_REPORTS));
     if (form != DIRECT_STATE) {
-        err = form == DIRECT_PAGE ? ask(d, CLIENT_READ, CTRL_READ_STATUS, CTRL_READ_DIRECTORIES)
-                                  : ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_ALL_MOVES | CTRL_READ_DIRECTORIES);
+        uint64_t page = form == DIRECT_OVERVIEW ? CTRL_READ_OVERVIEW : 0;
+        err = is_page(form) ? ask(d, CLIENT_READ, CTRL_READ_STATUS, page | CTRL_READ_DIRECTORIES)
+                            : ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_ALL_MOVES | CTRL_READ_DIRECTORIES);
         if (!has_json || (err != RGKV_NOT_PERMITTED && err != RGKV_TOO_LARGE))
             return err;
     }
     err = ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_STATE | CTRL_READ_DIRECTORIES);
     if (err == RGKV_NOT_PERMITTED)
         err = ask(d, CLIENT_READ, CTRL_READ_STATE, 0);
-    if (!err && form == DIRECT_PAGE)
-        turn_state_into_page(&d->text);
+    if (!err && is_page(form))
+        turn_state_into_page(form, &d->text);
     return err;
 }
 
@@ -78,8 +81,8 @@ static void print_roll_call(const struct unreached *u, enum direct_form form, st
 {
     struct status s;
     status_init_roll_call(&s, u);
-    if (form == DIRECT_PAGE)
-        ctrl_print_problems(&s.problems, out);
+    if (is_page(form))
+        status_print_head(&s, form == DIRECT_DETAILS, out);
     else
         json_print(status_json(&s, form == DIRECT_ALL ? STATUS_JSON_ALL_MOVES : STATUS_JSON_STATE), out);
     status_release(&s);

@@ -5,9 +5,10 @@
 #include "fuse/host/target.h"
 
 enum direct_form {
-    DIRECT_PAGE,  /* The text of `status`. */
-    DIRECT_STATE, /* STATUS_JSON_STATE */
-    DIRECT_ALL,   /* STATUS_JSON_ALL_MOVES */
+    DIRECT_OVERVIEW, /* The text of `status`. */
+    DIRECT_DETAILS,  /* The text of `status --verbose`. */
+    DIRECT_STATE,    /* STATUS_JSON_STATE */
+    DIRECT_ALL,      /* STATUS_JSON_ALL_MOVES */
 };
 
 enum direct_outcome {

@@ -23,6 +23,7 @@ static const struct spelling {
     char letter;
 } spellings[] = {
     {ARG_JSON, "--json"},
+    {ARG_VERBOSE, "--verbose"},
     {ARG_FORCE, "--force"},
     {ARG_CLUSTER, "--cluster", optional_argument},
     {ARG_ADDRESS, "--address", required_argument},

@@ -36,6 +36,7 @@ enum {
     ARG_DEFAULT = 1 << 23,
     ARG_REGISTRY = 1 << 24,
     ARG_SPARE = 1 << 25,
+    ARG_VERBOSE = 1 << 26,
 
     SYNTAX_PREFIXES = 1 << 27,      /* A long option may be abbreviated, and short ones may be joined. */
     SYNTAX_DASH = 1 << 28,          /* The word "-" is an operand. */

@@ -155,7 +155,7 @@ void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     fi->fh = f->fh;
     fi->noflush = 1;
     fi->direct_io = 1; /* so that st_size does not matter */
-    if (control_has_paths(kind_of(f)) || kind_of(f) == CONTROL_STATUS || kind_of(f) == CONTROL_JSON_STATUS ||
+    if (control_has_paths(kind_of(f)) || control_is_status_text(kind_of(f)) || kind_of(f) == CONTROL_JSON_STATUS ||
         kind_of(f) == CONTROL_JSON_STATE)
         f->opener = opener_of(req);
     if (kind_of(f) == CONTROL_EVENTS) {
@@ -353,7 +353,7 @@ void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
         control_damaged_read(f->m, req, &f->text, size, off);
         return;
     }
-    if (kind_of(f) == CONTROL_STATUS || control_row(f->id)->parent == CONTROL_JSON) {
+    if (control_is_status_text(kind_of(f)) || control_row(f->id)->parent == CONTROL_JSON) {
         control_status_read(f->m, req, f->id, f->opener.uid, &f->text, size, off);
         return;
     }

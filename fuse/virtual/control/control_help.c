@@ -9,6 +9,7 @@ static const struct help {
     const char *says;
 } helps[] = {
     {CONTROL_STATUS, NULL, "the cluster, for people, and what needs to be done"},
+    {CONTROL_DETAILS, NULL, "the same with all notices, groups, mounts and events"},
     {CONTROL_HEALTH, NULL, "ok, degraded or down, and why. Answers at once"},
     {CONTROL_ERROR, NULL, "why the last commands failed, the newest last"},
     {CONTROL_MACHINES, NULL, "each machine with its role, and how many may fail"},

@@ -1,9 +1,9 @@
-/* /.ctrl/status and the files in /.ctrl/json, except locks and volumes. The controller's leader judges the cluster. The
- * mount adds what only it can know: that no controller answers, that it cannot reach a group, or that its prefix is
- * gone. */
+/* /.ctrl/status, /.ctrl/details and the files in /.ctrl/json, except locks and volumes. The controller's leader judges
+ * the cluster. The mount adds what only it can know: that no controller answers, that it cannot reach a group, or that
+ * its prefix is gone. */
 #include "ctrl/snapshot/list_json.h"
 #include "ctrl/status/status_json.h"
-#include "ctrl/text/text.h"
+#include "ctrl/text/overview.h"
 #include "fuse/core/call/root.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/control/health.h"
@@ -38,23 +38,23 @@ static bool is_unanswered(const struct call *call, enum rgkv_err err)
 
 /* ---- text ---- */
 
-static void print_unreached(const struct mount *m, struct buf *out)
+static void print_unreached(const struct mount *m, bool verbose, struct buf *out)
 {
     struct status s;
     health_judge_unreached(m->health, &s);
     if (problems_state(&s.problems) != CLUSTER_DOWN)
         health_report_add_own(m, &s.problems);
-    ctrl_print_problems(&s.problems, out);
+    status_print_head(&s, verbose, out);
     status_release(&s);
 }
 
-static void print_page(const struct mount *m, struct bytes page, struct buf *out)
+static void print_page(const struct mount *m, bool verbose, struct bytes page, struct buf *out)
 {
     struct problems own = {0};
     if (!bytes_starts(page, bytes_str(cluster_state_word(CLUSTER_DOWN))))
         health_report_add_own(m, &own);
     if (own.n) {
-        ctrl_print_problems(&own, out);
+        status_print_head(&(struct status){.problems = own}, verbose, out);
         buf_printf(out, "\nthe controller says\n");
     }
     buf_put(out, page);
@@ -70,9 +70,9 @@ static void page_replied(struct call *call, const struct client_effect *e)
         return;
     }
     if (e->err)
-        print_unreached(call->m, &page);
+        print_unreached(call->m, c->kind == CONTROL_DETAILS, &page);
     else
-        print_page(call->m, e->text, &page);
+        print_page(call->m, c->kind == CONTROL_DETAILS, e->text, &page);
     buf_clear(c->text);
     control_put_paths(call->m, buf_bytes(&page), c->text);
     buf_release(&page);
@@ -189,12 +189,12 @@ static void ask_state(struct call *call)
     struct status_call *c = status_call_of(call);
     struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = STATUS_JSON_STATE};
     call_done *replied = c->kind == CONTROL_JSON_STATE ? named_state_replied : state_replied;
-    if (c->kind == CONTROL_STATUS)
+    if (control_is_status_text(c->kind))
         q = control_question(c->id);
     else if (c->kind == CONTROL_JSON_STATUS)
         q.number = STATUS_JSON_ALL_MOVES;
     control_allow_directories(call->m, c->opener_uid, &q);
-    call_ask_within(call, &q, DOWN_AFTER_US, c->kind == CONTROL_STATUS ? page_replied : replied);
+    call_ask_within(call, &q, DOWN_AFTER_US, control_is_status_text(c->kind) ? page_replied : replied);
 }
 
 /* An idle mount would not notice that the directory of its prefix is gone. */
@@ -239,7 +239,7 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t 
     c->offset = (uint64_t)off;
     if (off && text->len)
         serve(c);
-    else if (c->kind == CONTROL_STATUS)
+    else if (control_is_status_text(c->kind))
         read_state(c);
     else if (c->kind == CONTROL_JSON_SNAPSHOTS)
         call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_SNAPSHOTS},

@@ -1,4 +1,5 @@
 #include "base/quote.h"
+#include "ctrl/text/overview.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/control/health.h"
 #include "fuse/virtual/control/health_report.h"
@@ -53,7 +54,7 @@ static enum ctrl_read what_to_read(enum control_kind kind)
     case CONTROL_SHARDS: return CTRL_READ_SHARDS;
     case CONTROL_MOVES: return CTRL_READ_MOVES;
     case CONTROL_SETTLED: return CTRL_READ_SETTLED;
-    case CONTROL_STATUS: return CTRL_READ_STATUS;
+    case CONTROL_STATUS: case CONTROL_DETAILS: return CTRL_READ_STATUS;
     case CONTROL_NODES: return CTRL_READ_NODES;
     case CONTROL_MACHINES: return CTRL_READ_MACHINES;
     case CONTROL_METRICS: return CTRL_READ_METRICS;
@@ -80,7 +81,8 @@ struct client_request control_question(uint64_t id)
 {
     const struct control_row *r = control_row(id);
     bool numbered = r->kind == CONTROL_CONFIG_N || r->parent == CONTROL_GROUP;
-    return (struct client_request){.kind = CLIENT_READ, .read = what_to_read(r->kind), .number = numbered ? control_number(id) : UINT64_MAX};
+    uint64_t number = numbered ? control_number(id) : r->kind == CONTROL_STATUS ? CTRL_READ_OVERVIEW : UINT64_MAX;
+    return (struct client_request){.kind = CLIENT_READ, .read = what_to_read(r->kind), .number = number};
 }
 
 bool control_has_paths(enum control_kind kind) { return kind == CONTROL_ERROR || kind == CONTROL_MOUNT_INFLIGHT; }

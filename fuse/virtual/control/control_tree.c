@@ -25,6 +25,7 @@ static const struct control_row rows[] = {
     {CONTROL_MOVES,          CONTROL_TOP,     "moves",    false, 0444, false},
     {CONTROL_SETTLED,        CONTROL_TOP,     "settled",  false, 0444, false},
     {CONTROL_STATUS,         CONTROL_TOP,     "status",   false, 0444, false},
+    {CONTROL_DETAILS,        CONTROL_TOP,     "details",  false, 0444, false},
     {CONTROL_HEALTH,         CONTROL_TOP,     "health",   false, 0444, true},
     {CONTROL_GROUPS,         CONTROL_TOP,     "groups",   true,  0555, false},
     {CONTROL_GROUP,          CONTROL_GROUPS,  NULL,       true,  0555, false},

@@ -23,6 +23,7 @@ enum control_kind {
     CONTROL_MACHINES,
     CONTROL_BACKUP,
     CONTROL_DAMAGED,
+    CONTROL_DETAILS,
     CONTROL_KIND_COUNT
 };
 struct control_row {
@@ -35,6 +36,7 @@ struct control_row {
 
 #define CONTROL_TOP_ID (INODE_ROOT + CONTROL_TOP)
 #define CONTROL_NUMBER_MAX ((1ull << 48) - 1)
+static inline bool control_is_status_text(enum control_kind kind) { return kind == CONTROL_STATUS || kind == CONTROL_DETAILS; }
 bool control_is(uint64_t id);
 uint64_t control_id(enum control_kind kind, uint64_t number);
 /* The kernel lets one write(2) into an inode at a time. So each lookup of `txn` gets an id of its own, by any serial number. */

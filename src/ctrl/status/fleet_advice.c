@@ -186,6 +186,22 @@ static void note_silent_spare(struct status *s, const struct status_machine *m)
     buf_printf(&p->commands, "rgkvfs remove %s\n", m->addr);
 }
 
+static void reword_silent_spare(const struct status *s, const struct status_machine *m, struct problem *p)
+{
+    buf_clear(&p->text);
+    buf_printf(&p->text, "%s is unused, and has been silent for %s", m->addr,
+               phrase_duration(roster_silent_us(s, m)).text);
+    buf_set(&p->advice, bytes_str("If it is gone for ever:"));
+}
+
+void reword_silent_spares(struct status *s)
+{
+    ARRAY_FOR_EACH(struct problem, p, s->problems.all, s->problems.n)
+        ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
+            if (p->kind == PROBLEM_SPARE_LOST && m->silent_us && !strcmp(m->addr, p->machine))
+                reword_silent_spare(s, m, p);
+}
+
 static uint64_t unused_gid(const struct ctrl_view *v)
 {
     uint64_t gid = v->groups[0].gid;

@@ -8,5 +8,8 @@
 void judge_fleet(struct status *s);
 /* Appends to the advice and the commands how the silent machine is replaced. */
 void advise_replacement(struct status *s, const struct status_machine *m, struct problem *p);
+/* Rewrites the notices of silent spares for the text of `status`. Such a machine may have died as a member and been
+ * drained, so the text calls it unused. The JSON keeps the word "spare". */
+void reword_silent_spares(struct status *s);
 
 #endif

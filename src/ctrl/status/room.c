@@ -89,14 +89,30 @@ static void activity_release(struct activity *a)
 
 /* ---- text ---- */
 
-static void print_outlook(const struct growth_outlook *o, const struct fleet *f, struct buf *out)
+void room_print_least_free(const struct status *s, struct buf *out)
 {
-    buf_printf(out, "room    %s of %s used; one directory can hold %s\n", phrase_bytes(o->stored_bytes).text,
-               phrase_bytes(o->capacity_bytes).text, phrase_bytes(o->group_bytes_max).text);
+    const struct status_machine *m = s->least_free;
+    if (m)
+        buf_printf(out, "free    %s of %s on %s, which has the least\n", phrase_bytes(m->report->disk_free).text,
+                   phrase_bytes(m->report->disk_total).text, m->addr);
+}
+
+void room_print_capacity(const struct status *s, struct buf *out)
+{
+    const struct growth_outlook *o = &s->outlook;
+    if (o->is_known)
+        buf_printf(out, "room    %s of %s used; one directory can hold %s\n", phrase_bytes(o->stored_bytes).text,
+                   phrase_bytes(o->capacity_bytes).text, phrase_bytes(o->group_bytes_max).text);
+}
+
+void room_print_loss(const struct status *s, struct buf *out)
+{
+    const struct growth_outlook *o = &s->outlook;
     if (o->after_loss.verdict == DRAIN_UNKNOWN)
         return;
+    const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     buf_printf(out, "loss    the cluster could %sheal after the loss of its largest machine, %s",
-               o->after_loss.verdict == DRAIN_FITS ? "" : "not ", fleet_addr(f, o->largest_node));
+               o->after_loss.verdict == DRAIN_FITS ? "" : "not ", fleet_addr(&f, o->largest_node));
     if (o->after_loss.verdict == DRAIN_LACKS_ROOM)
         buf_printf(out, ": the others lack %s", phrase_bytes(o->after_loss.missing_bytes).text);
     else if (o->after_loss.verdict == DRAIN_LACKS_MACHINE)
@@ -129,19 +145,34 @@ static void print_job(const struct job_estimate *job, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
+static void print_activity(struct activity *a, struct buf *out)
+{
+    if (a->obstacle)
+        buf_printf(out, "growth  on; balancing waits, because %s\n", a->obstacle);
+    print_step(&a->first, out);
+    print_step(&a->second, out);
+    print_job(&a->job, out);
+}
+
+void room_print_work(const struct status *s, struct buf *out)
+{
+    struct activity a;
+    activity_init(&a, s);
+    if (a.job.steps && !a.obstacle && !a.first.step && !a.second.step) /* Alone, "left" would read as free room. */
+        buf_printf(out, "step    the next step that moves data has not begun yet\n");
+    print_activity(&a, out);
+    activity_release(&a);
+}
+
 void room_print_lines(const struct status *s, struct buf *out)
 {
     struct activity a;
     activity_init(&a, s);
-    if (a.obstacle)
-        buf_printf(out, "growth  on; balancing waits, because %s\n", a.obstacle);
-    else if (a.mode != GROWTH_OFF)
+    if (!a.obstacle && a.mode != GROWTH_OFF)
         buf_printf(out, "growth  %s\n", growth_mode_word(a.mode));
-    print_step(&a.first, out);
-    print_step(&a.second, out);
-    print_job(&a.job, out);
-    if (s->outlook.is_known)
-        print_outlook(&s->outlook, &a.fleet, out);
+    print_activity(&a, out);
+    room_print_capacity(s, out);
+    room_print_loss(s, out);
     activity_release(&a);
 }
 

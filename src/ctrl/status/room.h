@@ -12,7 +12,13 @@ struct machine_room {
 };
 struct machine_room room_of_machine(const struct status *s, const struct status_machine *m);
 
-void room_print_lines(const struct status *s, struct buf *out);   /* Nothing while growth is off and no step runs. */
+/* Each appends lines of the text, or nothing if there is nothing to say. */
+void room_print_least_free(const struct status *s, struct buf *out);
+void room_print_work(const struct status *s, struct buf *out); /* The steps, what they wait for, and what is left. */
+void room_print_capacity(const struct status *s, struct buf *out);
+void room_print_loss(const struct status *s, struct buf *out);  /* Could the cluster heal after its worst loss? */
+void room_print_lines(const struct status *s, struct buf *out); /* The mode of growth, the work, capacity and loss. */
+
 void room_print_metrics(const struct status *s, struct buf *out); /* It needs the plan. */
 /* Returns "growth" of status_json.h. The caller adds the progress to its "step" and "second_step". */
 json_t *room_json(const struct status *s, struct progress *ret_first, struct progress *ret_second);

@@ -22,6 +22,42 @@ static const struct inventory *inventory_of(const struct status *s)
 
 const char *roster_host(const struct status *s, uint64_t node) { return inventory_host(inventory_of(s), node); }
 
+static const char *host_of(const struct status *s, const struct status_machine *m)
+{
+    return s->plan ? roster_host(s, m->node) : m->called_host;
+}
+
+/* Counts the nodes at other addresses that have this host name, or any name if `host` is NULL. */
+static unsigned count_others(const struct status *s, struct bytes addr, const char *host)
+{
+    unsigned n = 0;
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
+        n += !bytes_eq(addr, bytes_str(m->addr)) && *host_of(s, m) && (!host || !strcmp(host, host_of(s, m)));
+    return n;
+}
+
+const char *roster_host_at(const struct status *s, struct bytes addr)
+{
+    const char *host = "";
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
+        if (!bytes_eq(addr, bytes_str(m->addr)) || !*host_of(s, m))
+            continue;
+        if (*host && strcmp(host, host_of(s, m)) != 0)
+            return ""; /* Another machine has taken the address, so either name could be wrong. */
+        host = host_of(s, m);
+    }
+    unsigned namesakes = count_others(s, addr, host);
+    return namesakes && namesakes == count_others(s, addr, NULL) ? "" : host;
+}
+
+void roster_print_name(const struct status *s, struct bytes addr, struct buf *out)
+{
+    const char *host = roster_host_at(s, addr);
+    buf_put(out, *host ? bytes_str(host) : addr);
+    if (count_others(s, addr, host))
+        buf_printf(out, " (%.*s)", (int)addr.len, (const char *)addr.data);
+}
+
 static const char *shown_directory(const struct status *s, const char *name)
 {
     return s->plan->inventory.shows_directories ? name : "";
@@ -69,7 +105,7 @@ static const char *role_of(const struct status *s, uint64_t node)
 
 void roster_put_node(const struct status *s, const struct status_machine *m, json_t *object)
 {
-    json_put(object, "host", text_or_null(s->plan ? roster_host(s, m->node) : m->called_host));
+    json_put(object, "host", text_or_null(host_of(s, m)));
     json_put(object, "role", text_or_null(role_of(s, m->node)));
 }
 
@@ -87,16 +123,45 @@ static int compare_machines(const void *a, const void *b)
     return order ? order : (x->node > y->node) - (x->node < y->node);
 }
 
+/* The caller frees the array. */
+static struct status_machine *sorted_machines(const struct status *s)
+{
+    struct status_machine *all = array_copy(s->machines, s->n_machines, sizeof(*all));
+    qsort(all, s->n_machines, sizeof(*all), compare_machines);
+    return all;
+}
+
+/* A silent machine in no group can replace nothing, so the text does not call it a spare. */
+static void print_role(const struct status *s, const struct status_machine *m, struct buf *table)
+{
+    const char *role = role_of(s, m->node);
+    buf_printf(table, "%s\t", !m->up && !strcmp(role, machine_role_word(ROLE_SPARE)) ? "unused" : or_dash(role));
+}
+
+static void print_last_seen(const struct status *s, const struct status_machine *m, struct buf *table)
+{
+    if (m->silent_us)
+        buf_printf(table, "%s ago\n", phrase_duration(roster_silent_us(s, m)).text);
+    else
+        buf_printf(table, "%s\n", m->up ? "now" : "-");
+}
+
+static void print_fill_and_size(const struct status *s, const struct status_machine *m, struct buf *table)
+{
+    struct machine_room use = room_of_machine(s, m);
+    if (use.has_fill)
+        buf_printf(table, "%u%%\t%s\t", use.fill_percent, phrase_bytes(m->report->disk_total).text);
+    else
+        buf_printf(table, "-\t-\t");
+}
+
 static void print_disk(const struct status *s, const struct status_machine *m, struct buf *table)
 {
     struct machine_room use = room_of_machine(s, m);
     struct buf groups = {0};
     machine_print_groups(s, m, &groups);
     buf_printf(table, "  %s\t", m->addr);
-    if (use.has_fill)
-        buf_printf(table, "%u%%\t%s\t", use.fill_percent, phrase_bytes(m->report->disk_total).text);
-    else
-        buf_printf(table, "-\t-\t");
+    print_fill_and_size(s, m, table);
     buf_printf(table, "%s\t%s\n", use.has_bytes ? phrase_bytes(use.held_bytes).text : "-",
                or_dash(buf_string(&groups)));
     buf_release(&groups);
@@ -104,16 +169,13 @@ static void print_disk(const struct status *s, const struct status_machine *m, s
 
 static void print_machines(const struct status *s, struct buf *out)
 {
-    struct status_machine *all = array_copy(s->machines, s->n_machines, sizeof(*all));
+    struct status_machine *all = sorted_machines(s);
     struct buf table = {0};
-    qsort(all, s->n_machines, sizeof(*all), compare_machines);
     buf_printf(&table, "\nmachines\taddress\trole\tlast seen\n");
     ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines) {
-        buf_printf(&table, "  %s\t%s\t%s\t", or_dash(roster_host(s, m->node)), m->addr, or_dash(role_of(s, m->node)));
-        if (m->silent_us)
-            buf_printf(&table, "%s ago\n", phrase_duration(roster_silent_us(s, m)).text);
-        else
-            buf_printf(&table, "%s\n", m->up ? "now" : "-");
+        buf_printf(&table, "  %s\t%s\t", or_dash(roster_host(s, m->node)), m->addr);
+        print_role(s, m, &table);
+        print_last_seen(s, m, &table);
     }
     print_table(&table, out);
     const struct growth_state *growth = s->plan ? s->plan->growth.stored : NULL;
@@ -124,6 +186,47 @@ static void print_machines(const struct status *s, struct buf *out)
         print_table(&table, out);
     }
     mem_free(all);
+}
+
+static void print_overview_rows(const struct status *s, bool has_addresses, struct buf *out)
+{
+    struct status_machine *all = sorted_machines(s);
+    struct buf table = {0};
+    buf_printf(&table, "\nmachines\t%srole\tfill\tsize\tlast seen\n", has_addresses ? "address\t" : "");
+    ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines) {
+        buf_printf(&table, "  ");
+        if (has_addresses)
+            buf_printf(&table, "%s\t%s", or_dash(host_of(s, m)), m->addr);
+        else
+            roster_print_name(s, bytes_str(m->addr), &table);
+        buf_put_u8(&table, '\t');
+        print_role(s, m, &table);
+        print_fill_and_size(s, m, &table);
+        print_last_seen(s, m, &table);
+    }
+    print_table(&table, out);
+    mem_free(all);
+}
+
+static bool lines_fit(struct bytes lines, unsigned columns)
+{
+    while (lines.len)
+        if (bytes_take_field(&lines, '\n').len > columns)
+            return false;
+    return true;
+}
+
+void roster_print_overview(const struct status *s, unsigned columns, struct buf *out)
+{
+    if (!s->n_machines)
+        return;
+    struct buf wide = {0};
+    print_overview_rows(s, true, &wide);
+    if (lines_fit(buf_bytes(&wide), columns))
+        buf_put(out, buf_bytes(&wide));
+    else
+        print_overview_rows(s, false, out);
+    buf_release(&wide);
 }
 
 /* ---- mounts ---- */
@@ -259,7 +362,12 @@ static void print_events(const struct status *s, const struct inventory *inv, st
         buf_printf(out, "  ");
         verify_print_time(e->time_s, out);
         buf_printf(out, "  ");
-        print_event(s, e, out);
+        if (e->kind == INVENTORY_RELEASED) { /* The machine may be dead, so only the JSON calls it a spare. */
+            print_name("", &e->machine, out);
+            buf_printf(out, " left its last group");
+        } else {
+            print_event(s, e, out);
+        }
         buf_printf(out, "\n");
     }
 }

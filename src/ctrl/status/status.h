@@ -1,7 +1,7 @@
 /* The judgement of the cluster. `status`, `health`, `rgkvfs check`, the metrics, all JSON and the web page derive from
  * it, so they cannot disagree. Pure.
  *
- *     view, reports ──status_init()──▶ struct status ──▶ ctrl_print_status()   text for people
+ *     view, reports ──status_init()──▶ struct status ──▶ overview_print(), ctrl_print_status()   texts for people
  *                     status.c: facts                 ├─▶ status_json()         status_json.h
  *                     judge_*.c: problems             └─▶ ctrl_print_metrics()
  *

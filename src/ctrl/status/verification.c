@@ -78,19 +78,27 @@ static void print_audit(const struct plan_verification *v, struct buf *out)
     buf_printf(out, "\n");
 }
 
+void verification_print_work(const struct status *s, struct buf *out)
+{
+    const struct verify_record *r = record_of(s);
+    if (r && r->running) {
+        buf_printf(out, "verify  running, ");
+        progress_print(&s->plan->verification.progress, out);
+        buf_printf(out, "\n");
+    }
+    if (r && s->plan->verification.audited_gid)
+        print_audit(&s->plan->verification, out);
+}
+
 void verification_print_line(const struct status *s, struct buf *out)
 {
     const struct verify_record *r = record_of(s);
-    if (!r)
-        return;
-    buf_printf(out, "verify  %s", r->running ? "running, " : "");
-    if (r->running)
-        progress_print(&s->plan->verification.progress, out);
-    else
+    if (r && !r->running) {
+        buf_printf(out, "verify  ");
         print_result(s, r, out);
-    buf_printf(out, "\n");
-    if (s->plan->verification.audited_gid)
-        print_audit(&s->plan->verification, out);
+        buf_printf(out, "\n");
+    }
+    verification_print_work(s, out);
 }
 
 void verification_print_metrics(const struct status *s, struct buf *out)

@@ -7,6 +7,7 @@
 
 void judge_verification(struct status *s);
 bool verification_retired(const struct status *s, uint64_t member);    /* It is being repaired. */
+void verification_print_work(const struct status *s, struct buf *out); /* Only the lines of running checks. */
 void verification_print_line(const struct status *s, struct buf *out); /* For `status`. */
 void verification_print_metrics(const struct status *s, struct buf *out);
 /* Returns null, or {"running", "run", "result", "ended_s", "next_s"}. The caller adds the progress. */

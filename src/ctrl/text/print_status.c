@@ -1,9 +1,10 @@
-/* `status`: one page for people. The state comes first, then what to do, then the groups. */
+/* The details: the text of `rgkvfs status --verbose`. The state comes first, then what to do, then the groups. */
 #include <stdio.h>
 
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/backups.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/room.h"
 #include "ctrl/status/roster.h"
@@ -51,13 +52,6 @@ static void print_placement(const struct status *s, struct buf *out)
         progress_print(&progress, out);
     }
     buf_printf(out, "\n");
-}
-
-static void print_free(const struct status_machine *m, struct buf *out)
-{
-    if (m)
-        buf_printf(out, "free    %s of %s on %s, which has the least\n", phrase_bytes(m->report->disk_free).text,
-                   phrase_bytes(m->report->disk_total).text, m->addr);
 }
 
 /* Counts the machines in [from, to) that are up and run this release. */
@@ -133,9 +127,10 @@ void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uin
 {
     struct status s;
     status_init(&s, v, p, now_us);
+    reword_silent_spares(&s);
     ctrl_print_problems(&s.problems, out);
     print_placement(&s, out);
-    print_free(s.least_free, out);
+    room_print_least_free(&s, out);
     room_print_lines(&s, out);
     print_releases(&s, out);
     print_roles(&s, out);

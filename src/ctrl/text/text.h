@@ -32,7 +32,7 @@ void ctrl_print_shards(const struct ctrl_view *v, struct buf *out);     /* SHARD
 void ctrl_print_moves(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out); /* p may be NULL */
 MUST_USE enum rgkv_err ctrl_print_settled(const struct ctrl_view *v, struct buf *out); /* "ok", or MOVING or NO_GROUP */
 void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
-/* The head of `status`: the state in one line, and then each problem with its remedy. */
+/* The head of `status --verbose`: the state in one line, and then each problem with its remedy. */
 void ctrl_print_problems(const struct problems *list, struct buf *out);
 void ctrl_print_lines(const char *prefix, struct bytes lines, struct buf *out); /* Each line gets the prefix. */
 /* `part` is an enum status_json_part, else INVALID. TOO_LARGE: the text would not fit into a reply. */

@@ -15,6 +15,7 @@
 #include "ctrl/plan/plan_probe.h"
 #include "ctrl/repair/repair_text.h"
 #include "ctrl/status/status_json.h"
+#include "ctrl/text/overview.h"
 #include "ctrl/text/text.h"
 #include "ctrl/verify/verify_text.h"
 
@@ -324,6 +325,20 @@ static enum rgkv_err print_group(struct node *n, struct replica *r, const struct
     return RGKV_OK;
 }
 
+static void print_status(struct node *n, struct replica *r, uint64_t number, struct buf *out)
+{
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    /* Before that format all mounts lock locally, and an old node's own client looks like an old mount. */
+    bool has_locks = v->format >= FORMAT_LOCKS;
+    if (number == CTRL_READ_OVERVIEW) {
+        overview_print(v, r->plan, n->now_us, has_locks && n->local_lockers.n, out);
+        return;
+    }
+    ctrl_print_status(v, r->plan, n->now_us, out);
+    if (has_locks)
+        local_lockers_print(&n->local_lockers, out);
+}
+
 static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_ctrl_read *q, struct buf *out)
 {
     const struct ctrl_view *v = ctrl_view(r->ctrl);
@@ -339,11 +354,7 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
     case CTRL_READ_SETTLED: return ctrl_print_settled(v, out);
     case CTRL_READ_STATE: return ctrl_print_json(v, r->plan, n->now_us, STATUS_JSON_STATE, out);
     case CTRL_READ_JSON: return ctrl_print_json(v, r->plan, n->now_us, q->number, out);
-    case CTRL_READ_STATUS:
-        ctrl_print_status(v, r->plan, n->now_us, out);
-        if (v->format >= FORMAT_LOCKS) /* Until then all mounts lock locally, and an old node's own client looks like an old mount. */
-            local_lockers_print(&n->local_lockers, out);
-        break;
+    case CTRL_READ_STATUS: print_status(n, r, q->number, out); break;
     case CTRL_READ_NODES: (q->number == CTRL_READ_WITH_STAMPS ? ctrl_print_disks : ctrl_print_nodes)(v, r->plan, n->now_us, out); break;
     case CTRL_READ_METRICS: ctrl_print_metrics(v, r->plan, n->now_us, out); break;
     case CTRL_READ_LOSSES: ctrl_print_losses(v, r->plan, n->now_us, out); break;

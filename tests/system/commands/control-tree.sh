@@ -64,9 +64,9 @@ is health '^(ok|(ctl|101) ok|survives (ctl|101) [0-9]+)$'
 is mount/options '^[a-z_]+ .+$'
 is mount/stats '^[a-z_]+ [0-9]+$'
 is version '^rgkvfs [0-9.]+'
-one_leader() { [ "$(grep -c 'state=leader' "$c/groups/ctl/members")" = 1 ] && grep -q '^ctl .*\*' "$c/status"; }
+one_leader() { [ "$(grep -c 'state=leader' "$c/groups/ctl/members")" = 1 ] && grep -q '^ctl .*\*' "$c/details"; }
 check "status marks the controllers' leader" wait_until 5 one_leader
-group_led() { grep -q '^101 .*\*' "$c/status"; }
+group_led() { grep -q '^101 .*\*' "$c/details"; }
 check "status marks the group's leader" wait_until 10 group_led
 check_same "a group's shards" "$(tr '\n' ' ' <"$c/groups/101/shards")" "0 1 2 3 4 5 6 7 "
 check_same "the controller's" "$(cat "$c/groups/ctl/shards" "$c/groups/ctl/keys" "$c/groups/ctl/bytes" | tr '\n' ' ')" "0 0 "
@@ -95,7 +95,7 @@ check "why not" grep -q ' /.ctrl/mount/abort EPERM this file can only be written
 check "truncation clears, too" prints_nothing cat "$c/error"
 check "a line of config is taken by move" bash -c "grep '^shard 3 ' '$c/config' > '$c/move'"
 check_same "and makes a config" "$(head -n 1 "$c/config")" "num 2"
-expected="abandon config configs damaged error events groups health help join leave locks machines metrics mount move moves nodes query settled shards status version volumes"
+expected="abandon config configs damaged details error events groups health help join leave locks machines metrics mount move moves nodes query settled shards status version volumes"
 for name in $expected; do check "$name is listed" grep -qx "$name" <(ls "$c"); done
 
 # ---- metrics ----

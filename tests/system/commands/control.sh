@@ -44,7 +44,7 @@ check_errno EINVAL "query of nonsense" bash -c "echo two > '$c/query'"
 check_same "shards" "$(wc -l <"$c/shards")" 16
 check_same "settled" "$(cat "$c/settled")" ok
 check "no moves" prints_nothing cat "$c/moves"
-check "status is for people" grep -q 101 "$c/status"
+check "status is for people" grep -q 101 "$c/details"
 check_same "nodes" "$(wc -l <"$c/nodes")" 3
 check_same "groups" "$(ls "$c/groups" | tr '\n' ' ')" "101 ctl "
 check_same "members" "$(grep -c . "$c/groups/101/members")" 3

@@ -234,7 +234,7 @@ if [ -n "${RGKVFS_FULL:-}" ]; then
         mount_volume "$how=dead-$how"
         share=$kv/.volumes/dead-$how@kv1@1
         [ $how = volume ] || on 1 sh -c "echo {} >$share; touch -d yesterday $share"
-        must wait_until 60 eval "run 1 status $kv; grep -q dead-$how '$work/out'"
+        must wait_until 60 eval "run 1 status --verbose $kv; grep -q dead-$how '$work/out'"
         kill -KILL "$(pid_of 1 "/mnt/user -o $how=")"
         on 1 umount -l /mnt/user
         check "a dead mount does not block a deletion" wait_until 60 is_ok DeleteVolume "volume_id: 'dead-$how'"

@@ -29,7 +29,7 @@ damage() { # FILE NODE…
 }
 is_whole() { timeout 60 cmp "$work/originals/${1//\//-}" "$work/$1"; }
 term() { sed -n 's/^rgkv_raft_term{.*group="101".*} //p' "$work/a/.ctrl/metrics" | sort -n | tail -n 1; }
-state_has() { "$rgkvfs" status "$work/a" | grep -- "$1" >/dev/null; }
+state_has() { "$rgkvfs" status --verbose "$work/a" | grep -- "$1" >/dev/null; }
 
 # Restarts each node, which empties its caches.
 mount_start a hard || exit 1

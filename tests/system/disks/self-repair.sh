@@ -13,7 +13,7 @@ random_text 3000000 >"$work/large"
 cp "$work/large" "$kv/data/large"
 echo "heal 30m" >"$kv/.ctrl/machines"
 
-status_has() { grep -q -- "$1" "$kv/.ctrl/status"; }
+status_has() { grep -q -- "$1" "$kv/.ctrl/details"; }
 verify_ends_with() { timeout 100 "$rgkvfs" verify "$kv"; same $? "$1"; }
 warns() { grep -q "\"warnings\": .*\"$1\"" "$kv/.ctrl/json/state"; }
 

@@ -35,7 +35,7 @@ for photo in 1 2 7; do must wait_until 30 rot "$photo"; done
 run verify
 check "all bad blocks are counted" ended_with 1 "on ${node_addr[1]} had 3 bad blocks"
 check "they need no repair" no_match 'repair\|damaged' "$kv/.ctrl/verify"
-check "and status has the result" grep -q '^verify  bad blocks were found' "$kv/.ctrl/status"
+check "and status has the result" grep -q '^verify  bad blocks were found' "$kv/.ctrl/details"
 run verify
 check "they were mended when the run ended" ended_with 0 "agree"
 

@@ -19,7 +19,7 @@ ended_with() { same "$code" "$1" && grep -q -- "$2" <<<"$out" || { echo "$out"; 
 table_of() { echo "$work/node$1"/replicas/101-*/table.*; }
 a_follower() { echo $(($(leader_of 101) % 3 + 1)); }
 another_leads() { [ "$(leader_of 101)" != "$1" ]; }
-status_has() { grep -q -- "$1" "$kv/.ctrl/status"; }
+status_has() { grep -q -- "$1" "$kv/.ctrl/details"; }
 
 # A node writes its table's files when it stops.
 restart() { node_kill "$1" TERM && "${@:2}" && node_again "$1" && wait_until 30 is_sound; }

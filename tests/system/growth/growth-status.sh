@@ -63,7 +63,8 @@ is_relieved() {
 # At full speed the copy could end between two reports of the group's leader, and never show progress.
 link_to 4 8
 grow on
-shows "the step has a reason and progress" status "^step .*, to even out the disks: .* of .*%"
+shows "the step has a reason and progress" details "^step .*, to even out the disks: .* of .*%"
+shows "the overview names its hosts" status "^step    m4 replaces m[123] in group 101"
 shows "also in the JSON" json/status '"reason": *"balance"[^}]*"total_bytes"'
 shows "and in the metrics" metrics '^rgkv_growth_step\{reason="balance"\} 1$'
 shows "the status has the whole job" status "^left .* MiB in [0-9]+ step"

@@ -30,7 +30,7 @@ check_extents 1 30
 resize_disk 200
 echo "$shard $target" >"$m/.ctrl/move" || die "the move is refused"
 eventually "the move says what is missing" lacks_room moves "^$shard .*state=waiting"
-eventually "the status says so too" lacks_room status "shard $shard"
+eventually "the status says so too" lacks_room details "shard $shard"
 before=$(placement)
 for i in {1..50}; do check "append $i in another volume" append; done
 check_same "no attempt has begun meanwhile" "$(placement)" "$before"

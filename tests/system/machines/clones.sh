@@ -10,7 +10,7 @@ join_all 101 || exit 1
 node_addr[4]=127.0.0.1:$(free_ports 1)
 moved=${node_addr[1]},${node_addr[2]},${node_addr[4]}
 
-status_lacks() { status_says sound && no_match -F -- "$1" "$m/.ctrl/status"; }
+status_lacks() { status_says sound && no_match -F -- "$1" "$m/.ctrl/details"; }
 json_says() { "$rgkvfs" status --json "$m" | grep -qF -- "$1"; }
 members() { cat "$m"/.ctrl/groups/{ctl,101}/members | cut -d' ' -f1,2; }
 replicas() { ls "$work/node$1/replicas"; }

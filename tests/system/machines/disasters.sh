@@ -61,7 +61,7 @@ check "the cluster is there at its new addresses" wait_until 20 can_write moved
 check_same "with its files" "$(cat "$m/acknowledged")" acknowledged
 check "all are members as before" wait_until 20 all_whole
 check_fails "no old address is left, except in past events" \
-    grep -qF "${old%%,*}" <(sed '/^latest events$/,/^$/d' "$m/.ctrl/status")
+    grep -qF "${old%%,*}" <(sed '/^latest events$/,/^$/d' "$m/.ctrl/details")
 
 # ---- two of three are lost ----
 

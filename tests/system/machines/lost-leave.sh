@@ -9,7 +9,7 @@ m=$work/a
 join_group 101 1 2 3 && join_group 102 4 || exit 1
 
 has_recovered() {
-    tee -a "$work/statuses" <"$m/.ctrl/status" >"$work/status"
+    tee -a "$work/statuses" <"$m/.ctrl/details" >"$work/status"
     grep -q "lost in a recovery" "$work/status" && ! grep -q "wait for the recovery\|has not ended" "$work/status"
 }
 largest_keys_age() { { echo 0 && grep -oP "not heard for \K\d+" "$work/statuses"; } | sort -n | tail -n 1; }

@@ -15,8 +15,8 @@ node_again 4
 eventually "beta's second node is a spare" role_is 4 spare
 
 node_kill 3
-eventually "no spare can replace gamma" grep -q "No spare can replace it" "$m/.ctrl/status"
-check "and the status says why" grep -q "spare ${node_addr[4]} is on a machine that has a member" "$m/.ctrl/status"
+eventually "no spare can replace gamma" grep -q "No spare can replace it" "$m/.ctrl/details"
+check "and the status says why" grep -q "spare ${node_addr[4]} is on a machine that has a member" "$m/.ctrl/details"
 node_again 5
 check "the healing time is set" run heal 5s
 eventually "delta replaces gamma" voters_are 1 2 5
@@ -29,7 +29,7 @@ reinstall 2
 eventually "beta's first node is a spare now" role_is 2 spare
 echo "add ${node_addr[2]}" >"$m/.ctrl/groups/101/members" || fail "a second member on beta is refused"
 eventually "both nodes of beta vote" members_are 101 1 2 4 5
-eventually "the status says so" grep -q "group 101 has two votes on one machine" "$m/.ctrl/status"
+eventually "the status says so" grep -q "group 101 has two votes on one machine" "$m/.ctrl/details"
 eventually "beta must not fail" lists "^may_fail 0"
 writer_check
 done_testing

@@ -8,9 +8,10 @@ set -euo pipefail
 distros_start debian12 bare debian12
 step "kv1 has a clone" add_clone
 
-# Removes what differs between runs: leaders, sizes, times, and whether the dead owner's lease still holds.
+# Removes what differs between runs: ids, sizes, times, and whether the dead owner's lease still holds.
 comparable() {
-    sed -E 's/(:7400)\*/\1/g; s/ +[0-9]+ B / N B /; s/silent for [0-9]+ s/silent for N s/
+    sed -E 's/ +[0-9]+% +[0-9.]+ .iB +/ N /; s/ size +/ size /; /^room /s/[0-9.]+ (.i)?B/N/g
+        s/^cluster [0-9a-f]{16} +release [^ ]+/cluster/; s/silent for [0-9]+ s/silent for N s/
         s/which has .* free/which has N free/
         /^rgkvfs: volume db: it is owned by a mount on kv1; waiting for up to 60 s$/d' "$1"
 }

@@ -13,9 +13,9 @@ for i in $(seq 20); do echo "value $i" >"$m/k$i" || fail "put"; done
 node_kill 1
 rm -r "$work"/node1/replicas/101-*/wal
 node_again 1
-check "a missing log is damage" wait_until 20 grep -q "rgkvfs repair" "$m/.ctrl/status"
+check "a missing log is damage" wait_until 20 grep -q "rgkvfs repair" "$m/.ctrl/details"
 check "repair accepts it" "$rgkvfs" repair "$m"
-check "the copy is replaced" wait_until 60 grep -q "on ${node_addr[1]} was damaged .* been replaced" "$m/.ctrl/status"
+check "the copy is replaced" wait_until 60 grep -q "on ${node_addr[1]} was damaged .* been replaced" "$m/.ctrl/details"
 check "and the cluster is sound" wait_until 30 "$rgkvfs" check "$m"
 
 node_kill 3

@@ -46,7 +46,7 @@ check_fails "who is no member leads nothing" bash -c "echo 77 > '$members/101/le
 # A machine that never comes, and how to give it up.
 echo "add 127.0.0.1:1" >"$members/101/members" || fail "add: $(why)"
 check "it says what it waits for" grep -q 'change=joining why="waits for a node at 127.0.0.1:1"' "$members/101/members"
-check "and status does" grep -q 'joining: it waits for a node at 127.0.0.1:1' "$m/.ctrl/status"
+check "and status does" grep -q 'joining: it waits for a node at 127.0.0.1:1' "$m/.ctrl/details"
 refused 101 "add ${node_addr[4]}" "is still joining"
 echo "remove $(sed -n 's/^\([0-9]*\) addr=127.0.0.1:1 .*/\1/p' "$members/101/members")" >"$members/101/members" || fail "give up: $(why)"
 check "given up" wait_until 10 is_whole 101 3

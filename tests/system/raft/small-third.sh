@@ -19,7 +19,7 @@ third_is_level() { third | grep -q 'state=follower .* behind=0$'; }
 big_ones_lead() { leader_now a 101 && [ "$leader" != 3 ] && leader_now a ctl && [ "$leader" != 3 ]; }
 
 check "the big machines lead" wait_until 20 big_ones_lead
-check "status names the node" wait_until 20 grep -q "${node_addr[3]}.*avoid" "$c/status"
+check "status names the node" wait_until 20 grep -q "${node_addr[3]}.*avoid" "$c/details"
 check "it has the log" wait_until 20 third_is_level
 check_errno EBUSY "a transfer to it is refused" dd of="$c/groups/101/leader" status=none <<<"$(third | cut -d ' ' -f 1)"
 check "with the reason" grep -q "runs with --avoid-leading" "$c/error"

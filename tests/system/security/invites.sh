@@ -39,6 +39,7 @@ check "large files too" cmp "$work/large" "$work/a/projects/web/large"
 check_fails "it does not administer" bash -c "echo 101 >'$work/w/.ctrl/leave'"
 check_fails "nor does it set growth" bash -c "echo grow off >'$work/w/.ctrl/machines'"
 check_fails "it sees no status" cat "$work/w/.ctrl/status"
+check_errno EPERM "and no details" cat "$work/w/.ctrl/details"
 out=$("$rgkvfs" status "$work/w" && "$rgkvfs" status --json "$work/w")
 check_same "but the command shows the state" "$? $(grep -cE '^(sound|degraded): |"summary": ' <<<"$out")" "0 2"
 check_fails "nor the keys" cat "$work/w/.ctrl/keys"

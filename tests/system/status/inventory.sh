@@ -6,7 +6,7 @@
 limit 400
 
 m=$work/a c=$work/a/.ctrl
-says() { grep -qE -- "$1" <<<"$("$rgkvfs" status "$m")"; }
+says() { grep -qE -- "$1" <<<"$("$rgkvfs" status --verbose "$m")"; }
 lacks() { local text; text=$("${@:2}") && [[ $text == *timeout=10* ]] && ! grep -E -- "$1" <<<"$text"; }
 json_holds() { python3 -c "import json, sys; j = json.load(sys.stdin); sys.exit(not ($1))" <"$c/json/status"; }
 soon() { check "$1" wait_until 60 "${@:2}"; }
@@ -35,7 +35,7 @@ page_has() { [[ $(get 4 /status.json) == *"$1"*"$2"* ]]; }
 soon "the page has the volume" page_has mounts ledger
 soon "and the prefix" page_has mounts photos
 soon "but no deeper name, credential or local path" lacks "private-album|guest|$work" get 4 /status.json
-for file in status json/status; do
+for file in details json/status; do
     soon "other users see no directory in $file" lacks "ledger|photos" as_nobody cat "$c/$file"
     soon "nor does a mount with ctrl=ro" lacks "ledger|photos" cat "$work/limited/.ctrl/$file"
 done
@@ -50,7 +50,7 @@ soon "as the same mount" json_holds 'len(j["mounts"]) == 3'
 mount_stop v1
 volume_on bravo v2 ledger
 soon "a released volume has a new owner" says "^  bravo .* volume ledger$"
-soon "that is no takeover" lacks "taken over|alpha" cat "$c/status"
+soon "that is no takeover" lacks "taken over|alpha" cat "$c/details"
 
 log_sums() { cat "$work"/node?/replicas/0-*/wal/*.wal | cksum; }
 is_idle() { local before; before=$(log_sums) && sleep 4 && [ "$before" = "$(log_sums)" ] && [ "${before#* }" != 0 ]; }
@@ -67,7 +67,7 @@ volume_on charlie v3 ledger wait=90
 soon "the dead machine keeps its name" says "^  ${node_hosts[dead]} +${node_addr[$dead]} .* ago$"
 soon "its loss is an event" says "Z  $name was lost$"
 soon "so is the takeover" says "Z  volume ledger of bravo .* was taken over by charlie "
-soon "which hides its volume from other users" lacks ledger as_nobody cat "$c/status" "$c/json/status"
+soon "which hides its volume from other users" lacks ledger as_nobody cat "$c/details" "$c/json/status"
 soon "the silent mount stays listed" json_holds \
     '[m["host"] for m in j["mounts"] if m["state"] == "silent"] == ["bravo"]'
 kill -CONT "$frozen"
@@ -83,5 +83,5 @@ for i in 1 2 3 4; do node_kill "$i"; done
 for i in 1 2 3 4; do node_again "$i"; done
 soon "a restart of all machines keeps each event once" json_holds \
     '[e["kind"] for e in j["events"] if e["successor"]] == ["machine_replaced", "volume_taken_over"]'
-cat "$c/status"
+cat "$c/details"
 done_testing

@@ -60,7 +60,7 @@ settled a
 net_quiet thin 3 1000000
 echo "replace $(cut -d ' ' -f 1 "$c/groups/101/members") ${node_addr[3]}" >"$c/groups/101/members"
 shows "the new member has its figures" "$c/groups/101/members" "change=joining .* $figures"
-shows "status has them" "$c/status" "$sentence"
+shows "status has them" "$c/details" "$sentence"
 shows "so have the metrics" "$c/metrics" '^rgkv_member_catch_up_done_bytes\{.*peer="[0-9]+"\} [1-9]'
 json_holds "all of the data is to be copied" \
     'any(m["progress"] and 22e6 < m["progress"]["total_bytes"] < 60e6 for m in s["replica_groups"][1]["members"])'

@@ -8,8 +8,8 @@ nodes_start 1 1 16
 for i in 2 3 4 5 6; do node_addr[$i]=127.0.0.$i:${node_addr[1]#*:}; done
 mount_start a 2>/dev/null && join_group 101 1 || exit 1
 
-says() { soon "$1" 0 "$2" "$rgkvfs" status "$a"; }
-lacks() { prints 0 "^sound: " "$rgkvfs" status "$a" && ! grep -qE "$1" "$work/printed"; }
+says() { soon "$1" 0 "$2" "$rgkvfs" status --verbose "$a"; }
+lacks() { prints 0 "^sound: " "$rgkvfs" status --verbose "$a" && ! grep -qE "$1" "$work/printed"; }
 set_policy() { echo "$1" >"$a/.ctrl/machines"; }
 # follow COMMAND: runs that advice of the last output.
 follow() {
@@ -53,12 +53,12 @@ check "the old machine needs no attention" wait_until 60 lacks "^needs attention
 node_again 5
 says "a spare is listed" "${node_addr[5]} +spare"
 node_kill 5
-says "a silent spare" "^sound: .*the spare ${node_addr[5]} has been silent"
+says "a silent spare" "^sound: .*${node_addr[5]} is unused, and has been silent"
 says "its loss is stored" "${node_addr[5]}\) was lost"
 for i in 1 2 4; do node_kill "$i"; done
 for i in 1 2 4; do node_again "$i"; done
-says "a new leader knows the spare" "the spare ${node_addr[5]} has been silent"
-check_fails "and does not count its silence anew" grep "the spare .* silent for [0-9] s" "$work/printed"
+says "a new leader knows the spare" "${node_addr[5]} is unused, and has been silent"
+check_fails "and does not count its silence anew" grep "is unused, .* silent for [0-9] s" "$work/printed"
 check "that advice works, too" follow remove
 check "the spare is gone" wait_until 60 lacks "^needs attention"
 

@@ -43,10 +43,11 @@ soon "open ports are sound" 0 "^sound: " "$rgkvfs" check "$work/a"
 
 check "an unknown cluster gets a hint" prints 3 "add --cluster=HOST" unmounted "$rgkvfs" status
 soon "the local node needs no file" 3 "^sound: .*no rgkvfs mount" unmounted ip netns exec n4 "$rgkvfs" check
-soon "any node can be named" 0 "^sound: .*101 +up" "$rgkvfs" status --cluster="$spare"
+soon "any node can be named" 0 "^sound: .*101 +up" "$rgkvfs" status --verbose --cluster="$spare"
 check "a wrong address is refused" prints 3 "^rgkvfs: " "$rgkvfs" status --cluster=a:b:c:
 echo "RGKVFS_CONTROLLERS=$one" >/etc/default/rgkvfs
-soon "status asks the configured controller" 3 "^sound: .*101 +up.*no rgkvfs mount" unmounted "$rgkvfs" status
+soon "status asks the configured controller" 3 "^sound: .*101 +up.*no rgkvfs mount" \
+    unmounted "$rgkvfs" status --verbose
 soon "a missing mount point is named, too" 3 "^sound: .*is not an rgkvfs mount" "$rgkvfs" check "$work/missing"
 soon "the JSON has no other line" 3 '^\{"state": "sound".*\}$' unmounted "$rgkvfs" check --json
 soon "--cluster has the usual exit status" 0 "^sound: all files can be read and written$" "$rgkvfs" check --cluster

@@ -45,7 +45,7 @@ check "a snapshot of the database is taken" volume snapshot db@x
 only_the_database_is_held "one volume"
 check_same "the cluster's list and counter lack it" \
     "$(ls "$m/.snapshots")$(grep '^rgkv_fs_snapshots ' "$m/.ctrl/metrics")" "rgkv_fs_snapshots 0"
-check "status counts it" grep -q "^history 0 snapshots and 1 of volumes hold" "$m/.ctrl/status"
+check "status counts it" grep -q "^history 0 snapshots and 1 of volumes hold" "$m/.ctrl/details"
 
 echo "every 1s keep 900" >"$m/.ctrl/schedule"
 await_schedule
@@ -73,7 +73,7 @@ check_same "an old scheduled snapshot still lacks only the recorder" "$(ls "$fir
 check "nothing warns" is_calm
 touch "$m"/note-{a..t}
 soon "status names a neighbour" 0 "keep cam in spite of snapshots=off, because it shares shard [0-3] with note-" \
-    "$rgkvfs" status "$m"
+    "$rgkvfs" status --verbose "$m"
 await_schedule
 check "and the schedule takes both" test -e "$(newest)/cam/film"
 rm "$m"/note-*
