@@ -37,4 +37,5 @@ What to type next:
   cat $mountpoint/.ctrl/error             why the last thing failed
   fusermount3 -u $mountpoint              end mount and node; the data stays, mounting again finds it
   $build/rgkvfs $mountpoint
+To make a cluster with these files, leave $mountpoint mounted: fuse/install.sh and rgkvfs init then copy them.
 TEXT

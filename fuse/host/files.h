@@ -14,6 +14,7 @@
 #define SETUP_KEY_FILE SETUP_KEY_DIR "/key"
 #define SETUP_PENDING_KEY_FILE SETUP_KEY_FILE ".pending" /* A credential that the cluster may not know yet. */
 #define SETUP_JOURNAL_FILE SETUP_KEY_DIR "/init"         /* How far init has come. */
+#define SETUP_JOURNAL_BEGUN "begun "                     /* Its first word until the cluster is founded. */
 #define SETUP_PLUGIN_SOCKET_DIR "/run/docker/plugins"
 #define SETUP_PLUGIN_SOCKET SETUP_PLUGIN_SOCKET_DIR "/rgkvfs.sock"
 

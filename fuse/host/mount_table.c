@@ -5,6 +5,7 @@
 #include <sys/sysmacros.h>
 
 #define OWNER ",user_id="
+#define GROUP ",group_id="
 #define TYPE " - fuse.rgkvfs "
 
 /* Decodes the octal escapes of blanks and backslashes. */
@@ -30,6 +31,8 @@ static bool parse(const char *line, struct mount_entry *ret_e)
         return false;
     const char *options = strrchr(line, ' '), *owner = options ? strstr(options, OWNER) : NULL;
     ret_e->owner = owner ? (uid_t)strtoul(owner + strlen(OWNER), NULL, 10) : 0;
+    const char *group = options ? strstr(options, GROUP) : NULL;
+    ret_e->group = group ? (gid_t)strtoul(group + strlen(GROUP), NULL, 10) : 0;
     const char *type = strstr(line, TYPE), *source = type ? type + strlen(TYPE) : "";
     ret_e->rgkvfs = type != NULL;
     (void)snprintf(ret_e->source, sizeof ret_e->source, "%.*s", (int)strcspn(source, " "), source);

@@ -13,6 +13,7 @@
 #include "fuse/cli/setup/engines.h"
 #include "fuse/cli/setup/exchange.h"
 #include "fuse/cli/setup/fresh.h"
+#include "fuse/cli/setup/reuse.h"
 #include "fuse/cli/setup/tokens.h"
 
 #define FRESH_ADVICE "With --fresh, connect sets its key and data aside, and deletes nothing"
@@ -24,10 +25,10 @@ struct connect {
     struct host host;
     struct services services;
     bool complete; /* The files need no change. */
+    bool reuses;   /* The machine has a node's data without settings, and the cluster has not refused that data. */
     struct exchange_reply reply;
     char addr[ADDR_BYTES_MAX]; /* Of the new node. */
     struct addr_list peers;    /* The controllers without that address. */
-    char data[PATH_MAX];       /* The directory of --data that is still to be bound, or "". */
 };
 
 static enum rgkv_err parse(struct connect *c, struct buf *why)
@@ -70,7 +71,7 @@ static bool file_is_of_cluster(const struct connect *c, const char *path, struct
 static bool node_is_of_cluster(const struct connect *c, char ret_key_file[static PATH_MAX])
 {
     struct key_text key;
-    snprintf(ret_key_file, PATH_MAX, "%s/key", host_data_dir());
+    snprintf(ret_key_file, PATH_MAX, "%s/key", host_node_dir(&c->host));
     bool is = file_is_of_cluster(c, ret_key_file, &key);
     key_text_forget(&key);
     return is && (!c->reply.cluster || c->reply.cluster == c->host.node.cluster);
@@ -93,8 +94,8 @@ static bool has_other_role(const struct connect *c)
 static enum rgkv_err check_nothing_is_replaced(const struct connect *c, struct buf *why)
 {
     const struct host *h = &c->host;
-    if (fresh_is_unfinished())
-        return FAILURE(why, RGKV_EXISTS, "a connect --fresh was interrupted: repeat it");
+    if (fresh_check_finished(h, why))
+        return RGKV_EXISTS;
     if (has_other_cluster(c))
         return FAILURE(why, RGKV_EXISTS, "this machine is set up for another cluster, as %s shows. " FRESH_ADVICE,
                        host_evidence(h));
@@ -103,39 +104,41 @@ static enum rgkv_err check_nothing_is_replaced(const struct connect *c, struct b
                        c->client ? "has the cluster secret" : "is a client of the cluster");
     if (h->node.cluster && c->args.address[0] && strcmp(c->args.address, h->node.addr) != 0)
         return FAILURE(why, RGKV_EXISTS, "this machine has a node at %s already. " FRESH_ADVICE, h->node.addr);
-    if (c->spare && !host_node_is_spare(h) && host_node_is_configured(h) && host_has_data())
+    if (c->spare && !host_node_is_spare(h) && host_node_is_configured(h) && host_has_data(h))
         return FAILURE(why, RGKV_EXISTS,
                        "this machine has connected without --spare. If it holds no files, add --spare to RGKVD_OPTIONS "
                        "in " SETUP_NODE_FILE
                        ", and restart rgkvd. Else run rgkvfs remove for it, and then connect --spare --fresh");
-    return host_check_not_cloned(why);
+    return host_check_not_cloned(h, why);
 }
 
 static bool is_complete(const struct connect *c)
 {
     const struct host *h = &c->host;
-    bool can_start = h->node.cluster || (defaults_has_option(h->node_options, "--controllers") && host_has_data());
+    bool can_start = h->node.cluster || (defaults_has_option(h->node_options, "--controllers") && host_has_data(h));
     return h->has_key && h->controllers[0] && (c->client || (host_node_is_configured(h) && can_start));
 }
 
 static enum rgkv_err look(struct connect *c, struct buf *why)
 {
-    enum rgkv_err err = host_open(&c->host, "connect", why);
+    struct host *h = &c->host;
+    enum rgkv_err err = host_open(h, "connect", why);
     if (!err && !c->client)
-        err = data_dir_open(&c->host, why);
-    if (!err && !c->fresh)
-        err = check_nothing_is_replaced(c, why);
+        err = data_dir_open(h, why);
     if (!err)
         err = services_init(&c->services, c->args.words[1], !c->client, why);
     if (!err)
-        err = data_dir_choose(c->args.data, c->services.mountpoint, c->data, why);
+        err = data_dir_choose(h, c->args.data, c->services.mountpoint, why);
     if (err)
         return err;
-    c->complete = !c->fresh && is_complete(c);
-    if (!c->host.controllers[0] && services_is_mounted(&c->services))
-        return FAILURE(why, RGKV_EXISTS, "%s is mounted already: unmount it. Its files are not copied to the cluster",
-                       c->services.mountpoint);
-    return c->host.controllers[0] && !has_other_cluster(c) ? RGKV_OK : services_check_no_others(&c->services, why);
+    c->reuses = !c->client && host_node_lacks_settings(h) && !fresh_is_unfinished(host_node_dir(h));
+    if (!c->fresh && !c->reuses) {
+        c->complete = is_complete(c);
+        err = check_nothing_is_replaced(c, why);
+    }
+    if (!err && !h->controllers[0])
+        err = services_check_mount_is_own(&c->services, h, why);
+    return err || (h->controllers[0] && !has_other_cluster(c)) ? err : services_check_no_others(&c->services, why);
 }
 
 /* ---- the exchange ---- */
@@ -166,7 +169,7 @@ static enum rgkv_err show_token(struct connect *c, struct buf *why)
     return err ? err : exchange_token(&c->token, &r, &c->reply, why);
 }
 
-/* ---- --fresh ---- */
+/* ---- the data of an earlier node ---- */
 
 /* A clone has the node id of a member, too, but not its address. */
 static bool is_member_here(const struct ctrl_view *v, uint64_t node)
@@ -185,7 +188,8 @@ static enum rgkv_err spare_a_member(struct connect *c, struct buf *why)
 {
     char key_file[PATH_MAX];
     struct cluster cluster;
-    if (!c->fresh || fresh_is_unfinished() || !c->host.node.cluster || !node_is_of_cluster(c, key_file))
+    if (!c->fresh || fresh_is_unfinished(host_node_dir(&c->host)) || !c->host.node.cluster ||
+        !node_is_of_cluster(c, key_file))
         return RGKV_OK;
     enum rgkv_err err = cluster_open(&cluster, &c->reply.controllers, key_file, why);
     bool is_member = !err && is_member_here(&cluster.view, c->host.node.id);
@@ -201,6 +205,16 @@ static enum rgkv_err spare_a_member(struct connect *c, struct buf *why)
     return check_nothing_is_replaced(c, why);
 }
 
+static enum rgkv_err judge_data(struct connect *c, struct buf *why)
+{
+    if (!c->reuses)
+        return spare_a_member(c, why);
+    enum rgkv_err err = reuse_check(&c->host, &c->reply.controllers, &c->reply.secret, why);
+    c->reuses = !err;
+    c->fresh &= err == RGKV_EXISTS;
+    return cluster_forgive(err, c->fresh, why);
+}
+
 /* A mount with the right cluster and role keeps running, and reads a new credential by itself. Any other ends before
  * its node, to store its changes. */
 static enum rgkv_err retire(struct connect *c, struct buf *why)
@@ -213,7 +227,7 @@ static enum rgkv_err retire(struct connect *c, struct buf *why)
         err = fresh_retire_node(&c->host, &c->services, why);
     if (!err && new_key)
         err = fresh_retire_mount(&c->host, why);
-    fresh_print_leftovers();
+    fresh_print_leftovers(&c->host);
     return err ? err : host_read(&c->host, why);
 }
 
@@ -237,8 +251,10 @@ static enum rgkv_err choose_address(struct connect *c, struct buf *why)
         return RGKV_OK;
     if (!c->args.address[0])
         keep_given_address(c);
-    memcpy(c->addr, c->args.address, sizeof c->addr);
-    enum rgkv_err err = c->addr[0] ? RGKV_OK : address_find_toward(all, c->addr, why);
+    const char *former = c->reuses ? c->host.node.addr : "";
+    bool keeps_former = !c->args.address[0] && former[0] && own_addr_is_local(former);
+    snprintf(c->addr, sizeof c->addr, "%s", keeps_former ? former : c->args.address);
+    enum rgkv_err err = c->addr[0] ? RGKV_OK : address_find_toward(all, former, c->addr, why);
     for (unsigned i = 0; i < all->n; i++)
         if (strcmp(all->addrs[i], c->addr) != 0)
             addr_list_add(&c->peers, all->addrs[i]);
@@ -284,12 +300,14 @@ static enum rgkv_err check_ports(struct connect *c, struct buf *why)
 
 /* ---- files and services ---- */
 
-static enum rgkv_err bind_data(struct connect *c, struct buf *why) { return data_dir_bind(c->data, why); }
+static enum rgkv_err bind_data(struct connect *c, struct buf *why) { return data_dir_bind(&c->host, why); }
 
 static enum rgkv_err store_key(struct connect *c, struct buf *why)
 {
     if (unlink(SETUP_JOURNAL_FILE) && errno != ENOENT)
         return file_failure(SETUP_JOURNAL_FILE, "removed", why);
+    if (c->reuses)
+        return reuse_store_key(&c->host, &c->reply.secret, why);
     if (c->host.has_key)
         return RGKV_OK;
     if (c->client)
@@ -306,9 +324,13 @@ static enum rgkv_err configure(struct connect *c, struct buf *why)
     enum rgkv_err err = c->spare ? host_configure_spare(&c->host, why) : RGKV_OK;
     if (!err)
         err = host_configure_mount(&c->host, &c->reply.controllers, why);
-    if (err || c->client || (c->host.node.cluster && host_node_is_configured(&c->host)))
+    if (err || c->client || (c->host.node.cluster && !c->reuses))
         return err;
-    return host_configure_node(&c->host, c->args.address, &c->peers, why);
+    char listen[ADDR_BYTES_MAX];
+    memcpy(listen, c->args.address, sizeof listen);
+    if (c->reuses && !listen[0])
+        reuse_choose_listen(&c->host.node, listen);
+    return host_configure_node(&c->host, listen, &c->peers, why);
 }
 
 static enum rgkv_err start(struct connect *c, struct buf *why)
@@ -336,12 +358,14 @@ static enum rgkv_err check_credential(const struct connect *c, struct buf *why)
 
 static enum rgkv_err set_up(struct connect *c, struct buf *why)
 {
-    static enum rgkv_err (*const steps[])(struct connect *, struct buf *) = {look,           show_token, spare_a_member,
+    static enum rgkv_err (*const steps[])(struct connect *, struct buf *) = {look,           show_token, judge_data,
                                                                              choose_address, retire,     check_ports,
-                                                                             bind_data,      store_key,  configure};
+                                                                             store_key,      bind_data,  configure};
     enum rgkv_err err = RGKV_OK;
     for (size_t i = 0; !err && !c->complete && i < ARRAY_LEN(steps); i++)
         err = steps[i](c, why);
+    if (!err && c->complete && !(c->args.given & ARG_FRESH) && c->host.node.n_members && !host_node_runs())
+        err = reuse_check_remembered(&c->host, why);
     if (!err && c->complete && c->client)
         err = check_credential(c, why);
     return err ? err : start(c, why);
@@ -355,7 +379,7 @@ static int print_outcome(const struct connect *c)
         return COMMAND_OK;
     }
     int code = command_await_machine(c->services.mountpoint, c->host.node.addr, host_node_is_spare(&c->host));
-    return host_check_not_cloned(&why) ? command_end(RGKV_EXISTS, &why) : code;
+    return host_check_not_cloned(&c->host, &why) ? command_end(RGKV_EXISTS, &why) : code;
 }
 
 int command_connect(const struct invocation *args)

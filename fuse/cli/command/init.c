@@ -13,13 +13,12 @@
 #include "fuse/cli/setup/data_dir.h"
 #include "fuse/cli/setup/defaults.h"
 #include "fuse/cli/setup/engines.h"
-#include "fuse/cli/setup/host.h"
+#include "fuse/cli/setup/fresh.h"
 #include "fuse/cli/setup/take_over.h"
 #include "fuse/cli/setup/tokens.h"
 
 #define FIRST_GID 101u
 #define COPIES 3u
-#define BEGUN "begun "
 #define FOUNDED "founded"
 #define POLL_US 50000u
 #define POLLS_MAX 1200u
@@ -31,11 +30,23 @@ struct init {
     enum { STAGE_BLANK, STAGE_BEGUN, STAGE_FOUNDED } stage;
     char store[PATH_MAX];      /* The private store that is still to be copied, or "". */
     char addr[ADDR_BYTES_MAX]; /* The address of a node that is still to be configured, or "". */
-    char data[PATH_MAX];       /* The directory of --data that is still to be bound, or "". */
     struct cluster cluster;
 };
 
 /* ---- checks ---- */
+
+static enum rgkv_err refuse_remains(const struct host *h, struct buf *why)
+{
+    return FAILURE(why, RGKV_EXISTS,
+                   "%s is left of an earlier set-up, and init overwrites nothing. To use its cluster again, run "
+                   "rgkvfs resume%s on each machine",
+                   host_evidence(h), h->new_dir[0] ? " with --data" : "");
+}
+
+static bool was_purged(const struct host *h)
+{
+    return host_node_lacks_settings(h) || (h->has_key && !h->controllers[0] && !host_node_is_configured(h));
+}
 
 static enum rgkv_err look(struct init *in, struct buf *why)
 {
@@ -46,9 +57,11 @@ static enum rgkv_err look(struct init *in, struct buf *why)
     if (!err)
         err = file_read(SETUP_JOURNAL_FILE, &journal, why);
     const char *text = buf_string(&journal);
-    if (text_starts(text, BEGUN)) {
+    if (text_starts(text, SETUP_JOURNAL_BEGUN)) {
         in->stage = STAGE_BEGUN;
-        snprintf(in->store, sizeof in->store, "%s", text + strlen(BEGUN));
+        snprintf(in->store, sizeof in->store, "%s", text + strlen(SETUP_JOURNAL_BEGUN));
+    } else if (!err && was_purged(&in->host)) {
+        err = refuse_remains(&in->host, why);
     } else if (!err && !strcmp(text, FOUNDED) && in->host.node.cluster && in->host.key.has_cluster) {
         in->stage = STAGE_FOUNDED;
     } else if (!err && host_evidence(&in->host)) {
@@ -72,13 +85,16 @@ static enum rgkv_err choose_store(struct init *in, struct buf *why)
             puts("The cluster exists already, so --take-over copies nothing now.");
         return RGKV_OK;
     }
-    bool found = take_over_find(in->args.store, store), mounted = services_is_mounted(s);
+    bool mounted = services_is_mounted(s);
+    bool found =
+        mounted ? take_over_find_mounted(in->args.store, s->mountpoint, store) : take_over_find(in->args.store, store);
+    if (mounted && !found)
+        return FAILURE(why, RGKV_EXISTS,
+                       "%s is mounted already, and init does not find its private store. Name the mount's -o data=DIR "
+                       "as --take-over=DIR, or choose another mount point",
+                       s->mountpoint);
     if (wanted && !found)
         return FAILURE(why, RGKV_NOT_FOUND, "no private store was found: give its directory as --take-over=DIR");
-    if (mounted && !(found && take_over_is_mounted_at(store, s->mountpoint)))
-        return FAILURE(why, RGKV_EXISTS,
-                       "%s is mounted already: unmount it. If it is a private store, --take-over=DIR copies its files",
-                       s->mountpoint);
     if (wanted || mounted)
         memcpy(in->store, store, sizeof store);
     else if (found)
@@ -93,7 +109,7 @@ static enum rgkv_err choose_address(struct init *in, struct buf *why)
     if (in->host.node.cluster && given[0] && strcmp(given, known) != 0)
         return FAILURE(why, RGKV_EXISTS, "the node has the address %s already: see rgkv-recovery(7) for a change",
                        known);
-    if (host_node_is_configured(&in->host) && (host_has_data() || !given[0]))
+    if (host_node_is_configured(&in->host) && (host_has_data(&in->host) || !given[0]))
         return RGKV_OK;
     memcpy(in->addr, given, sizeof in->addr);
     enum rgkv_err err = given[0] ? RGKV_OK : address_find_only(in->addr, why);
@@ -104,20 +120,24 @@ static enum rgkv_err choose_address(struct init *in, struct buf *why)
 
 static enum rgkv_err choose_data(struct init *in, struct buf *why)
 {
-    return data_dir_choose(in->args.data, in->services.mountpoint, in->data, why);
+    struct host *h = &in->host;
+    enum rgkv_err err = data_dir_choose(h, in->args.data, in->services.mountpoint, why);
+    if (!err && h->new_dir[0] && host_has_data(h))
+        return refuse_remains(h, why);
+    return err ? err : fresh_check_finished(h, why);
 }
 
 /* ---- the node ---- */
 
-static enum rgkv_err bind_data(struct init *in, struct buf *why) { return data_dir_bind(in->data, why); }
+static enum rgkv_err bind_data(struct init *in, struct buf *why) { return data_dir_bind(&in->host, why); }
 
 static enum rgkv_err begin(struct init *in, struct buf *why)
 {
-    char journal[sizeof BEGUN + PATH_MAX];
+    char journal[sizeof SETUP_JOURNAL_BEGUN + PATH_MAX];
     if (in->stage != STAGE_BLANK)
         return RGKV_OK;
     in->stage = STAGE_BEGUN;
-    snprintf(journal, sizeof journal, BEGUN "%s", in->store);
+    snprintf(journal, sizeof journal, SETUP_JOURNAL_BEGUN "%s", in->store);
     return file_replace(SETUP_JOURNAL_FILE, bytes_str(journal), why);
 }
 
@@ -137,8 +157,6 @@ static enum rgkv_err write_files(struct init *in, struct buf *why)
     if (!in->addr[0])
         return RGKV_OK;
     addr_list_add(&self, in->addr);
-    if (in->stage == STAGE_FOUNDED) /* A purge of the package has removed the file. */
-        return host_configure_node(&in->host, in->args.address, NULL, why);
     printf("Making a cluster at %s.\n", in->addr);
     enum rgkv_err err = in->host.has_key ? RGKV_OK : make_secret(&self, why);
     if (!err && !in->store[0])
@@ -255,10 +273,10 @@ static enum rgkv_err print_next_line(struct init *in, struct buf *why)
 
 int command_init(const struct invocation *args)
 {
-    static enum rgkv_err (*const steps[])(struct init *, struct buf *) = {look,        choose_store,   choose_address,
-                                                                          choose_data, bind_data,      begin,
-                                                                          write_files, start_node,     found,
-                                                                          start_mount, print_next_line};
+    static enum rgkv_err (*const steps[])(struct init *, struct buf *) = {look,           choose_data,    choose_store,
+                                                                          choose_address, bind_data,      begin,
+                                                                          write_files,    start_node,     found,
+                                                                          start_mount,    print_next_line};
     struct init in = {.args = *args};
     struct buf why = {0};
     enum rgkv_err err = RGKV_OK;

@@ -38,15 +38,28 @@ const struct command commands[] = {
         .name = "connect",
         .operands = "[--client|--spare] [--fresh] [--data DIR] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
         .summary = "add this machine to a cluster, and mount it",
-        .details = "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n\n"
-                   "  --client                only mount, with a credential instead of the cluster secret\n"
-                   "  --spare                 keep the machine free for healing, even if growth is on\n"
-                   "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
-                   "  --data DIR              keep the node's data in this new or empty directory\n"
-                   "  --address HOST[:PORT]   the address at which the others reach this machine\n",
+        .details =
+            "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n"
+            "It reuses the data of an earlier node while the cluster still lists that node.\n\n"
+            "  --client                only mount, with a credential instead of the cluster secret\n"
+            "  --spare                 keep the machine free for healing, even if growth is on\n"
+            "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
+            "  --data DIR              keep the node's data in this directory: an empty one, or its earlier one\n"
+            "  --address HOST[:PORT]   the address at which the others reach this machine\n",
         .syntax = ARG_CLIENT | ARG_SPARE | ARG_FRESH | ARG_DATA | ARG_ADDRESS | SYNTAX_DASH,
         .own_operands = true,
         .run = command_connect,
+    },
+    {
+        .name = "resume",
+        .operands = "[--data DIR] MOUNTPOINT",
+        .summary = "set a purged or reinstalled machine up again from its data",
+        .details = "It needs root, but no token and no running cluster, and can be repeated. Begin with the machines\n"
+                   "that ran last. While the cluster runs, use connect.\n\n"
+                   "  --data DIR   the directory that has the node's data\n",
+        .syntax = ARG_DATA | SYNTAX_DASH,
+        .own_operands = true,
+        .run = command_resume,
     },
     {
         .name = "token",

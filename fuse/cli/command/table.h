@@ -31,6 +31,7 @@ extern const size_t n_commands;
 
 /* These commands are in the files of their names, but for `repair`, which is in verify.c. */
 int command_connect(const struct invocation *in);
+int command_resume(const struct invocation *in);
 int command_going_down(const struct invocation *in);
 int command_init(const struct invocation *in);
 int command_notify(const struct invocation *in);

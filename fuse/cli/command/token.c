@@ -56,7 +56,7 @@ static enum rgkv_err open_cluster(struct token_command *t, struct buf *why)
         return FAILURE(why, RGKV_DENIED,
                        "\ntoken needs the cluster secret: run it as root on a machine that has a node");
     if (!strcmp(target.key, SETUP_KEY_FILE))
-        nodes = host_read_node().controllers;
+        nodes = host_read_node(host_data_dir()).controllers;
     addr_list_add_all(&nodes, target.addrs, target.n);
     addr_list_add_all(&nodes, t->key.at, t->key.n_at);
     if (!nodes.n)

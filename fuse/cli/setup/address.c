@@ -76,11 +76,12 @@ enum rgkv_err address_find_only(char ret_addr[ADDR_BYTES_MAX], struct buf *why)
     return n == 1 ? RGKV_OK : RGKV_CONFLICT;
 }
 
-enum rgkv_err address_find_toward(const struct addr_list *controllers, char ret_addr[ADDR_BYTES_MAX], struct buf *why)
+enum rgkv_err address_find_toward(const struct addr_list *controllers, const char *former,
+                                  char ret_addr[ADDR_BYTES_MAX], struct buf *why)
 {
     char port[8];
     snprintf(port, sizeof port, ":%u", PORT_DEFAULT);
-    if (own_addr_toward(controllers->addrs, controllers->n, port, ret_addr))
+    if (own_addr_toward(controllers->addrs, controllers->n, former[0] ? former : port, ret_addr))
         return RGKV_OK;
     return FAILURE(why, RGKV_CONFLICT, "no address of this machine leads to the controllers: give --address");
 }

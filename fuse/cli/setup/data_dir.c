@@ -9,11 +9,10 @@
 
 #include "base/quote.h"
 #include "base/size.h"
+#include "fuse/cli/setup/fresh.h"
 #include "fuse/host/mountpoint.h"
 #include "fuse/host/program.h"
 #include "loop/data_disk.h"
-
-#define RECIPE "\"Data on another disk\" in rgkv-setup(7)"
 
 /* Without systemd nothing else makes the link. An empty directory in its place would hide the bind mount. */
 static enum rgkv_err bind_and_link(const char *dir, struct buf *why)
@@ -62,14 +61,15 @@ static enum rgkv_err resolve(const char *given, char ret_dir[static PATH_MAX], s
 }
 
 /* A missing directory counts as empty. */
-static bool is_empty(const char *path)
+static bool is_empty(const char *path, bool ignores_former)
 {
     bool empty = true;
     DIR *dir = opendir(path);
     if (!dir)
         return errno == ENOENT;
     for (const struct dirent *e; empty && (e = readdir(dir));)
-        empty = !strcmp(e->d_name, ".") || !strcmp(e->d_name, "..") || !strcmp(e->d_name, "lost+found");
+        empty = !strcmp(e->d_name, ".") || !strcmp(e->d_name, "..") || !strcmp(e->d_name, "lost+found") ||
+                (ignores_former && fresh_is_set_aside(e->d_name));
     closedir(dir);
     return empty;
 }
@@ -82,39 +82,54 @@ static bool is_in_rgkvfs(const char *dir)
     return (mountpoint_probe(dir, &there) || mountpoint_probe(dirname(copy), &there)) && there.rgkvfs;
 }
 
-/* The directory must be empty, because systemd changes the owner of all its files to the service's user. */
+static bool is_of_node(const char *dir)
+{
+    return (file_exists(dir, "manifest") && (file_exists(dir, "key") || file_exists(dir, "replicas"))) ||
+           fresh_is_unfinished(dir);
+}
+
+static enum rgkv_err refuse_move(const char *from, const char *to, struct buf *why)
+{
+    buf_printf(
+        why,
+        "--data has no effect: this machine keeps its data in %s already. To move the data, type: rgkvd-move-data ",
+        from);
+    quote_shell(why, bytes_str(to));
+    return RGKV_EXISTS;
+}
+
+/* The directory must have no other files, because systemd changes their owner to the service's user. */
 static enum rgkv_err check_usable(const char *dir, const char *mountpoint, struct buf *why)
 {
     struct data_disk d;
     char disk[PATH_MAX];
     data_disk_probe(&d);
-    if (d.is_bound || path_is_mount_point(d.dir) || !is_empty(d.dir))
-        return FAILURE(why, RGKV_EXISTS, "this machine keeps its data in %s already. To move it, see " RECIPE,
-                       d.is_bound ? d.dir : DATA_LINK);
+    if (d.is_bound || path_is_mount_point(d.dir) || !is_empty(d.dir, false))
+        return refuse_move(d.is_bound ? d.dir : DATA_LINK, dir, why);
     if (path_is_within(dir, mountpoint) || is_in_rgkvfs(dir))
         return FAILURE(why, RGKV_INVALID, "--data needs a directory of a disk, and %s is in the rgkvfs mount", dir);
     if (path_is_within(dir, DATA_PARENT) || path_is_within(dir, DATA_LINK))
         return FAILURE(why, RGKV_INVALID, "--data cannot be %s, which belongs to systemd", dir);
     if (data_disk_is_unmounted(dir, disk))
         return FAILURE(why, RGKV_NOT_FOUND, "--data: the disk of %s is not mounted. Type: mount %s", dir, disk);
-    if (file_exists(dir, "manifest"))
-        return FAILURE(why, RGKV_NOT_EMPTY, "%s has the data of a node: choose another directory, or see " RECIPE, dir);
-    if (!is_empty(dir))
+    if (data_disk_is_in_use(dir))
+        return FAILURE(why, RGKV_BUSY, "--data: a running node uses %s. Stop it, or choose another directory", dir);
+    if (!is_of_node(dir) && !is_empty(dir, true))
         return FAILURE(why, RGKV_NOT_EMPTY, "%s is not an empty directory: give --data a new one, such as %s/rgkv", dir,
                        dir[1] ? dir : "");
     return RGKV_OK;
 }
 
-enum rgkv_err data_dir_choose(const char *given, const char *mountpoint, char ret_dir[static PATH_MAX], struct buf *why)
+enum rgkv_err data_dir_choose(struct host *h, const char *given, const char *mountpoint, struct buf *why)
 {
     char dir[PATH_MAX];
-    ret_dir[0] = 0;
     enum rgkv_err err = given ? resolve(given, dir, why) : RGKV_OK;
     if (err || !given || !strcmp(dir, DATA_LINK) || !strcmp(dir, DATA_DIR) || path_is_same_file(dir, DATA_LINK))
         return err;
-    if (!(err = check_usable(dir, mountpoint, why)))
-        memcpy(ret_dir, dir, sizeof dir);
-    return err;
+    if ((err = check_usable(dir, mountpoint, why)))
+        return err;
+    memcpy(h->new_dir, dir, sizeof dir);
+    return host_read(h, why);
 }
 
 static enum rgkv_err add_to_fstab(const char *dir, struct buf *why)
@@ -133,8 +148,9 @@ static enum rgkv_err add_to_fstab(const char *dir, struct buf *why)
 }
 
 /* Writes /etc/fstab before it mounts, so that data_dir_open() can finish after an interruption. */
-enum rgkv_err data_dir_bind(const char *dir, struct buf *why)
+enum rgkv_err data_dir_bind(const struct host *h, struct buf *why)
 {
+    const char *dir = h->new_dir;
     if (!dir[0])
         return RGKV_OK;
     enum rgkv_err err = file_make_dirs(dir, 0700, why);

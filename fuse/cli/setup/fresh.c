@@ -8,7 +8,15 @@
 #define FORMER "former-" /* A blank node accepts such names in its directory (rgkvd/datadir.c). */
 #define PARTIAL FORMER "partial"
 
-bool fresh_is_unfinished(void) { return file_exists(host_data_dir(), PARTIAL); }
+bool fresh_is_unfinished(const char *dir) { return file_exists(dir, PARTIAL); }
+bool fresh_is_set_aside(const char *name) { return text_starts(name, FORMER); }
+
+enum rgkv_err fresh_check_finished(const struct host *h, struct buf *why)
+{
+    if (fresh_is_unfinished(host_node_dir(h)))
+        return FAILURE(why, RGKV_EXISTS, "a connect --fresh was interrupted: repeat it");
+    return RGKV_OK;
+}
 
 /* Renames a file to the first free name BASE SEPARATOR former-N. */
 static enum rgkv_err rename_to_former(const char *from, const char *base, char separator, struct buf *why)
@@ -23,7 +31,7 @@ static enum rgkv_err rename_to_former(const char *from, const char *base, char s
 
 static bool stays(const char *name)
 {
-    return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "lost+found") || text_starts(name, FORMER);
+    return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "lost+found") || fresh_is_set_aside(name);
 }
 
 static enum rgkv_err move_entries(const char *data, struct buf *why)
@@ -45,9 +53,8 @@ static enum rgkv_err move_entries(const char *data, struct buf *why)
     return err;
 }
 
-static enum rgkv_err move_data(struct buf *why)
+static enum rgkv_err move_data(const char *data, struct buf *why)
 {
-    const char *data = host_data_dir();
     char partial[PATH_MAX];
     snprintf(partial, sizeof partial, "%s/" PARTIAL, data);
     enum rgkv_err err = file_make_dirs(partial, 0700, why);
@@ -59,15 +66,20 @@ static enum rgkv_err move_data(struct buf *why)
 enum rgkv_err fresh_retire_node(const struct host *h, const struct services *s, struct buf *why)
 {
     enum rgkv_err err = services_stop_node(s, why);
-    if (!err && (host_has_data() || fresh_is_unfinished()))
-        err = move_data(why);
+    if (!err && (host_has_data(h) || fresh_is_unfinished(host_node_dir(h))))
+        err = move_data(host_node_dir(h), why);
     return err ? err : host_unconfigure_node(h, why);
 }
 
 enum rgkv_err fresh_retire_mount(const struct host *h, struct buf *why)
 {
     enum rgkv_err err = host_unconfigure_mount(why);
-    return err || !h->has_key ? err : rename_to_former(SETUP_KEY_FILE, SETUP_KEY_FILE, '.', why);
+    return err ? err : fresh_retire_key(h, why);
+}
+
+enum rgkv_err fresh_retire_key(const struct host *h, struct buf *why)
+{
+    return h->has_key ? rename_to_former(SETUP_KEY_FILE, SETUP_KEY_FILE, '.', why) : RGKV_OK;
 }
 
 static void print_matches(const char *pattern, const char *what)
@@ -80,10 +92,10 @@ static void print_matches(const char *pattern, const char *what)
     globfree(&found);
 }
 
-void fresh_print_leftovers(void)
+void fresh_print_leftovers(const struct host *h)
 {
     char pattern[PATH_MAX];
-    snprintf(pattern, sizeof pattern, "%s/" FORMER "*", host_data_dir());
+    snprintf(pattern, sizeof pattern, "%s/" FORMER "*", host_node_dir(h));
     print_matches(pattern, "the data of this machine's former node. Remove it to free its space, unless it is the last "
                            "copy of files that you need");
     print_matches(SETUP_KEY_FILE "." FORMER "*",

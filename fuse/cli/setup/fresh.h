@@ -8,11 +8,15 @@
 #include "fuse/cli/setup/host.h"
 #include "fuse/cli/setup/services.h"
 
-bool fresh_is_unfinished(void); /* An interruption has left a part of the data in place. */
+bool fresh_is_unfinished(const char *dir); /* An interruption has left a part of the data in place. */
+MUST_USE enum rgkv_err fresh_check_finished(const struct host *h, struct buf *why); /* EXISTS in that case. */
+bool fresh_is_set_aside(const char *name); /* For an entry of the data directory. */
 /* Stops the node, moves its data, and removes its place from /etc/default. */
 MUST_USE enum rgkv_err fresh_retire_node(const struct host *h, const struct services *s, struct buf *why);
 /* Removes the controllers from /etc/default, and renames the key file. */
 MUST_USE enum rgkv_err fresh_retire_mount(const struct host *h, struct buf *why);
-void fresh_print_leftovers(void); /* Prints a line for each directory and key file that was set aside. */
+MUST_USE enum rgkv_err fresh_retire_key(const struct host *h, struct buf *why); /* Only renames the key file, if any. */
+/* Prints a line for each directory and key file that was set aside. */
+void fresh_print_leftovers(const struct host *h);
 
 #endif

@@ -21,18 +21,22 @@
 
 const char *host_data_dir(void) { return access(DATA_LINK, F_OK) && !access(DATA_DIR, F_OK) ? DATA_DIR : DATA_LINK; }
 
-struct host_node host_read_node(void)
+const char *host_node_dir(const struct host *h) { return h->new_dir[0] ? h->new_dir : host_data_dir(); }
+
+struct host_node host_read_node(const char *dir)
 {
-    char path[VFS_PATH_BYTES];
+    char path[PATH_MAX + sizeof "/manifest"];
     struct buf content = {0}, unused = {0};
     struct host_node node = {0};
     struct manifest *m = mem_zalloc(sizeof *m);
     struct vfs *v = vfs_posix_new();
-    vfs_path(path, host_data_dir(), "manifest");
+    snprintf(path, sizeof path, "%s/manifest", dir);
     if (!small_file_read(v, path, &content, &unused) && !manifest_decode(buf_bytes(&content), m)) {
         node = (struct host_node){.id = m->node, .cluster = m->cluster};
         memcpy(node.addr, m->addr, sizeof node.addr);
         addr_list_add_all(&node.controllers, m->controllers, m->n_controllers);
+        for (unsigned i = 0; i < m->n_replicas; i++)
+            node.members[node.n_members++] = m->replicas[i].member;
     }
     vfs_posix_free(v);
     mem_free(m);
@@ -43,15 +47,15 @@ struct host_node host_read_node(void)
 
 bool host_node_runs(void) { return data_disk_is_in_use(host_data_dir()); }
 
-bool host_has_data(void)
+bool host_has_data(const struct host *h)
 {
-    const char *dir = host_data_dir();
+    const char *dir = host_node_dir(h);
     return file_exists(dir, "manifest") || file_exists(dir, "key") || file_exists(dir, "replicas");
 }
 
-enum rgkv_err host_check_not_cloned(struct buf *why)
+enum rgkv_err host_check_not_cloned(const struct host *h, struct buf *why)
 {
-    if (!file_exists(host_data_dir(), "cloned"))
+    if (!file_exists(host_node_dir(h), "cloned"))
         return RGKV_OK;
     return FAILURE(why, RGKV_EXISTS,
                    "this machine is a clone of another: rgkvfs connect --fresh gives it a new identity");
@@ -62,8 +66,8 @@ enum rgkv_err host_await_node(struct host *h, struct buf *why)
 {
     bool advertises = defaults_has_option(h->node_options, "--advertise");
     for (unsigned i = 0; i < POLLS_MAX; i++) {
-        struct host_node node = host_read_node();
-        enum rgkv_err err = host_check_not_cloned(why);
+        struct host_node node = host_read_node(host_node_dir(h));
+        enum rgkv_err err = host_check_not_cloned(h, why);
         if (err)
             return err;
         if (node.cluster && node.controllers.n && (advertises || own_addr_is_local(node.addr)))
@@ -112,11 +116,12 @@ enum rgkv_err host_read(struct host *h, struct buf *why)
     if (!err)
         err = file_read(SETUP_MOUNT_FILE, &mount_file, why);
     host_release(h);
-    *h = (struct host){.has_key = !access(SETUP_KEY_FILE, F_OK),
-                       .node_options = defaults_get(buf_bytes(&node_file), "RGKVD_OPTIONS"),
-                       .controllers = defaults_get(buf_bytes(&mount_file), "RGKVFS_CONTROLLERS"),
-                       .mount_options = defaults_get(buf_bytes(&mount_file), "RGKVFS_OPTIONS"),
-                       .node = host_read_node()};
+    h->has_key = !access(SETUP_KEY_FILE, F_OK);
+    h->key = (struct key_text){0};
+    h->node_options = defaults_get(buf_bytes(&node_file), "RGKVD_OPTIONS");
+    h->controllers = defaults_get(buf_bytes(&mount_file), "RGKVFS_CONTROLLERS");
+    h->mount_options = defaults_get(buf_bytes(&mount_file), "RGKVFS_OPTIONS");
+    h->node = host_read_node(host_node_dir(h));
     if (!err)
         err = check_usual_files(h, buf_bytes(&node_file), buf_bytes(&mount_file), why);
     if (!err && h->has_key && key_file_read(SETUP_KEY_FILE, &h->key, why))
@@ -164,12 +169,17 @@ bool host_node_is_configured(const struct host *h)
            defaults_has_option(h->node_options, "--advertise");
 }
 
+bool host_node_lacks_settings(const struct host *h)
+{
+    return h->node.cluster && (h->new_dir[0] || !host_node_is_configured(h));
+}
+
 bool host_node_is_spare(const struct host *h) { return defaults_has_flag(h->node_options, "--spare"); }
 
 const char *host_evidence(const struct host *h)
 {
-    if (host_has_data())
-        return host_data_dir();
+    if (host_has_data(h))
+        return host_node_dir(h);
     if (host_node_is_configured(h))
         return SETUP_NODE_FILE;
     if (h->controllers[0])

@@ -2,6 +2,8 @@
 #ifndef RGKV_FUSE_SETUP_HOST_H
 #define RGKV_FUSE_SETUP_HOST_H
 
+#include <limits.h>
+
 #include "auth/addr_text.h"
 #include "auth/key_file.h"
 #include "fuse/host/files.h"
@@ -10,6 +12,8 @@ struct host_node { /* From the manifest. All is 0 without one. */
     uint64_t id, cluster;
     char addr[ADDR_BYTES_MAX];
     struct addr_list controllers;
+    unsigned n_members;
+    uint64_t members[REPLICAS_MAX]; /* The member id of each replica. */
 };
 
 struct host {
@@ -17,6 +21,7 @@ struct host {
     struct key_text key;
     char *node_options, *controllers, *mount_options; /* The variables in /etc/default; "" if unset. */
     struct host_node node;
+    char new_dir[PATH_MAX]; /* The directory of --data if this command has to bind it, or "". */
 };
 
 /* Checks for root, excludes a second init or connect until the process ends, and calls host_read(). */
@@ -26,10 +31,13 @@ MUST_USE enum rgkv_err host_read(struct host *h, struct buf *why);
 void host_release(struct host *h);
 
 const char *host_data_dir(void);
-struct host_node host_read_node(void);
+const char *host_node_dir(const struct host *h); /* The same, or `new_dir`. `node` is read from there. */
+struct host_node host_read_node(const char *dir);
 bool host_node_runs(void);
-bool host_has_data(void); /* A node has used the data directory. */
-MUST_USE enum rgkv_err host_check_not_cloned(struct buf *why);
+bool host_has_data(const struct host *h); /* A node has used host_node_dir(). */
+/* The data is that of a cluster's node, but no settings lead to it. */
+bool host_node_lacks_settings(const struct host *h);
+MUST_USE enum rgkv_err host_check_not_cloned(const struct host *h, struct buf *why);
 /* Waits until the node belongs to a cluster, and then calls host_read(). */
 MUST_USE enum rgkv_err host_await_node(struct host *h, struct buf *why);
 bool host_node_is_configured(const struct host *h);

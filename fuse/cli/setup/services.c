@@ -10,7 +10,7 @@
 
 #include "base/quote.h"
 #include "fuse/host/mountpoint.h"
-#include "fuse/cli/setup/host.h"
+#include "fuse/cli/frame/reply.h"
 #include "fuse/cli/setup/unit.h"
 #include "fuse/host/program.h"
 
@@ -102,6 +102,24 @@ enum rgkv_err services_check_no_others(const struct services *s, struct buf *why
     return err;
 }
 
+enum rgkv_err services_check_mount_is_own(const struct services *s, const struct host *h, struct buf *why)
+{
+    struct buf options = {0};
+    if (!services_is_mounted(s))
+        return RGKV_OK;
+    (void)reply_read(s->mountpoint, "mount/options", &options);
+    uint64_t cluster = strtoull(reply_field(buf_bytes(&options), "cluster").text, NULL, 16);
+    bool has_own_key = h->has_key && reply_has(buf_bytes(&options), "key", SETUP_KEY_FILE);
+    buf_release(&options);
+    if (h->node.cluster ? cluster == h->node.cluster : has_own_key)
+        return RGKV_OK;
+    return FAILURE(
+        why, RGKV_EXISTS,
+        "%s is mounted already, and its files would not be copied to the cluster. Choose another mount point, "
+        "or mount them elsewhere first: see \"From one machine to three\" in rgkv-setup(7)",
+        s->mountpoint);
+}
+
 /* ---- start and stop ---- */
 
 enum rgkv_err services_start_node(const struct services *s, struct buf *why)
@@ -114,19 +132,27 @@ enum rgkv_err services_start_node(const struct services *s, struct buf *why)
     return unit_start("start", NODE_UNIT, runs, why);
 }
 
-enum rgkv_err services_start_mount(const struct services *s, struct buf *why)
+static enum rgkv_err start_mount(const struct services *s, bool waits, struct buf *why)
 {
     bool runs = services_is_mounted(s);
     if (!s->has_systemd)
         return runs ? RGKV_OK : RGKV_PENDING;
-    if (!runs) {
-        printf("Mounting %s.\n", s->mountpoint);
-        /* Then no program writes there while it is not mounted. Some file systems lack the flag. */
-        (void)PROGRAM_RUN(PROGRAM_QUIET, "chattr", "+i", s->mountpoint);
-    }
+    enum rgkv_err err = unit_enable(s->mount_unit, why);
+    if (err || runs)
+        return err;
+    printf("Mounting %s.\n", s->mountpoint);
+    /* Then no program writes there while it is not mounted. Some file systems lack the flag. */
+    (void)PROGRAM_RUN(PROGRAM_QUIET, "chattr", "+i", s->mountpoint);
     /* The unit may still wait since the boot, for the cluster of its former settings. */
-    return unit_start("restart", s->mount_unit, runs, why);
+    if (waits)
+        return unit_run("restart", s->mount_unit, why);
+    if (!PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "--no-block", "restart", s->mount_unit))
+        return FAILURE(why, RGKV_IO, "systemctl cannot start %s", s->mount_unit);
+    return RGKV_OK;
 }
+
+enum rgkv_err services_start_mount(const struct services *s, struct buf *why) { return start_mount(s, true, why); }
+enum rgkv_err services_queue_mount(const struct services *s, struct buf *why) { return start_mount(s, false, why); }
 
 /* The unit may not be installed, so the callers check the outcome themselves. */
 static void stop(const struct services *s, const char *unit)

@@ -7,7 +7,9 @@
 
 /* Finds the store in `dir`, or with NULL that of the quick start. False: there is none. */
 bool take_over_find(const char *dir, char ret_store[static PATH_MAX]);
-bool take_over_is_mounted_at(const char *store, const char *mountpoint);
+/* Finds the store of the mount at `mountpoint`, whoever has mounted it. `dir` names the store, or is NULL.
+ * False: the mount is not of that store, or does not name a store. */
+bool take_over_find_mounted(const char *dir, const char *mountpoint, char ret_store[static PATH_MAX]);
 /* Unmounts the mount point, and copies. The store keeps its files. */
 MUST_USE enum rgkv_err take_over_copy(const char *store, const struct services *s, const char *controller,
                                       struct buf *why);

@@ -1,6 +1,7 @@
 #include "tests/unit/unit.h"
 
 #include "fuse/cli/setup/defaults.h"
+#include "fuse/cli/setup/standing.h"
 
 static struct buf out;
 
@@ -44,14 +45,37 @@ static void a_node_keeps_the_options_that_name_no_address(void **state)
     assert_false(defaults_has_option("--listen", "--listen"));
 }
 
+static void data_is_reused_only_while_the_cluster_lists_a_copy(void **state)
+{
+    struct ctrl_group group = {.gid = 101, .n = 1, .members = {{.id = 5, .node = 8}}};
+    struct ctrl_view view = {.cluster = 1, .n_groups = 1, .groups = &group};
+    struct host_node node = {.id = 8, .cluster = 1, .n_members = 2, .members = {4, 5}};
+    assert_int_equal(standing_of(&node, &view, "voter"), STANDING_LISTED);
+    assert_int_equal(standing_of(&node, &view, "leaving"), STANDING_LISTED);
+    assert_int_equal(standing_of(&node, &view, "spare"), STANDING_REPLACED);
+    group.members[0].id = 6; /* The node has got a new copy since this image of its disk. */
+    assert_int_equal(standing_of(&node, &view, "voter"), STANDING_REPLACED);
+    view.cluster = 2;
+    assert_int_equal(standing_of(&node, &view, "voter"), STANDING_FOREIGN);
+}
+
+static void a_node_without_copies_must_only_be_listed(void **state)
+{
+    const struct ctrl_view view = {.cluster = 1};
+    const struct host_node node = {.id = 8, .cluster = 1};
+    assert_int_equal(standing_of(&node, &view, "spare"), STANDING_LISTED);
+    assert_int_equal(standing_of(&node, &view, "removed"), STANDING_UNLISTED);
+    assert_int_equal(standing_of(&node, &view, ""), STANDING_UNLISTED);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, release)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(setting_a_variable_keeps_all_other_lines),
-        TEST(any_value_is_read_as_it_was_set),
-        TEST(a_node_keeps_the_options_that_name_no_address),
+        TEST(setting_a_variable_keeps_all_other_lines),      TEST(any_value_is_read_as_it_was_set),
+        TEST(a_node_keeps_the_options_that_name_no_address), TEST(data_is_reused_only_while_the_cluster_lists_a_copy),
+        TEST(a_node_without_copies_must_only_be_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
