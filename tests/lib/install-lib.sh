@@ -72,6 +72,31 @@ ends_with() {
     [ $status = "$1" ] || { cat "$work/said" && echo "the exit status is $status, not $1" && return 1; }
 }
 installs() { ends_with 0 "$@" && said "Release $version is installed."; }
+# refuses ARGUMENT…
+refuses() {
+    all changes_of >"$work/before" && ends_with 1 "$@" && said "nothing was changed" &&
+        all changes_of | diff "$work/before" -
+}
+
+# on_terminal COMMAND…: runs in the clone, and types one of $answers at each prompt. It fails if the command fails, or
+# does not ask once for each answer. A terminal would echo whatever is typed before a prompt.
+answers=()
+n_prompts() { grep -c ' for sudo on .*: ' "$work/said"; }
+type_answers() {
+    local n=0
+    until [ -e "$work/ended" ]; do
+        if [ "$(n_prompts)" -gt $n ]; then printf '%s\n' "${answers[n++]:-}"; else sleep 0.1; fi
+    done
+}
+on_terminal() {
+    rm -f "$work/ended" && : >"$work/said"
+    type_answers | {
+        on 1 env -C "$clone" SHELL=/bin/bash timeout 900 script -qec "${*@Q}" /dev/null >"$work/said"
+        echo $? >"$work/ended"
+    }
+    cat "$work/said" >>"$work/all-said"
+    [ "$(<"$work/ended") $(n_prompts)" = "0 ${#answers[@]}" ] || { cat "$work/said" && return 1; }
+}
 
 # watching_steps COMMAND…: while the command runs, each step of install.sh goes through install-step.sh.
 watching_steps() {
@@ -114,6 +139,10 @@ has_no_settings() { ! on "$1" find /etc/default /etc/systemd/system -name 'rgkv*
 has_plugin() { on "$1" systemctl -q is-active rgkvfs-plugin; }
 has_no_unfinished_step() { on "$1" test ! -e /var/lib/rgkvfs-install; }
 
+greet() { on "$1" sh -c 'echo hello >/mnt/kv/greeting'; }
+reads_greeting() { [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]; }
+# has_role MACHINE ROLE
+has_role() { on 1 grep -q "^machine 10\.0\.0\.$1:7400 .*role=$2 " /mnt/kv/.ctrl/machines; }
 has_three_voters() { on 1 rgkvfs check && [ "$(on 1 sh -c 'grep -c " role=voter " /mnt/*/.ctrl/machines')" = 3 ]; }
 gets_three_voters() { wait_until 120 has_three_voters || { on 1 rgkvfs status; return 1; }; }
 

@@ -9,20 +9,16 @@ program=/usr/bin/${0##*/}
 case ${0##*/}:$* in
 ssh:*" -O exit "*) exec "$program" "$@" ;;
 ssh:*) machine=${*: -2:1} ;;
-"sh:-s" | dd:*) machine=kv1 ;;
+"sh:-s "* | dd:*) machine=kv1 ;;
 *) exec "$program" "$@" ;;
 esac
 
 case $* in
 *of=/var/*) step=$(sed -E 's,.*of=/var/[^ ]*/([^ ]*) .*,copy \1,' <<<"$*") ;;
-*-s)
-    script=$(cat)
-    exec <<<"$script"
-    step=$(sed -nE '$s/^\{ begin; +([a-z_]*).*/\1/p' <<<"$script")
-    ;;
+*"-s "*) step=$(sed -E 's/.*-s ([a-z_]*).*/\1/' <<<"$*") ;;
 *) step=sudo ;;
 esac
-step="${machine#*@} ${step:-login}"
+step="${machine#*@} $step"
 
 cd /opt/steps || exit
 if [ -e wanted ] && read -r signal seconds wanted_step <wanted && [ "$step" = "$wanted_step" ]; then

@@ -40,9 +40,6 @@ quietly() { "$@" </dev/null >"$work/said" 2>&1 || { cat "$work/said" && return 1
 install_old() { cp "$old/$1"/*.deb "$work/$2/root/root/" && quietly on "$2" sh -c 'dpkg -i /root/rgkv*.deb'; }
 # connect MACHINE OPTION…
 connect() { quietly on "$1" rgkvfs connect "${@:2}" "$(on 1 rgkvfs token)" /mnt/kv; }
-greet() { on "$1" sh -c 'echo hello >/mnt/kv/greeting'; }
-reads_greeting() { [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]; }
-has_role() { on 1 grep "^machine 10\.0\.0\.$1:7400 .*role=$2 " /mnt/kv/.ctrl/machines; }
 
 # ---- upgrades of old releases ----
 
@@ -204,12 +201,6 @@ refusals() {
     step "no second machine makes a cluster" ends_with 1 --cluster /mnt/kv kv2 kv3
     step "while the init of another is unfinished" said "kv2: it was interrupted while it made a cluster"
     on 2 rm -r /var/lib/rgkvfs-install
-
-    chmod 755 "$root/root"
-    before_install=(runuser -u admin --)
-    step "a user does not build in root's clone" ends_with 1
-    step "and is told what to type" said "sudo chown -R admin $clone"
-    before_install=()
 
     step "kv1 has the programs" installs
     step "and a cluster without a secret" quietly on 1 sh -ec '

@@ -3,12 +3,12 @@
 # installer's code, and in a string of the file that prints it.
 set -eu
 cd "${top_srcdir:-.}"
-installer=fuse/install/machine/change.sh
+installer=fuse/install/machine
 bad=0
 
-# has FILE PATTERN: a line outside the comments matches.
+# has PATH PATTERN: a line outside the comments matches.
 has() {
-    grep -vE '^ *(# |/?\* )' "$1" | grep -qE -- "$2" && return
+    grep -rhvE '^ *(# |/?\* )' "$1" | grep -qE -- "$2" && return
     echo "FAIL: $1 lacks /$2/, so $installer would miss a message"
     bad=1
 }
@@ -23,6 +23,7 @@ recognises "a call still waits" fuse/mount/handover/quiet.c
 recognises "several addresses" fuse/cli/setup/address.c
 recognises "it needs a remount" fuse/cli/command/upgrade.c
 recognises ": upgraded from" fuse/mount/handover/handover.c '"upgraded from'
+recognises "--fresh" fuse/cli/setup/reuse.c
 recognises ": warning:" .package/bundle.sh '"warning: '
 # The installer hides these lines by their beginning.
 recognises '"Run this as root"' fuse/cli/command/init.c '("|\\n)Run this as root'

@@ -1,7 +1,7 @@
 #!/bin/sh
 # When fuse/install.sh may restart a node, and when that node has caught up, for made-up views of a cluster.
 set -eu
-. "${top_srcdir:-.}/fuse/install/machine/node.sh"
+for script in node restart; do . "${top_srcdir:-.}/fuse/install/machine/$script.sh"; done
 bad=0 node=1 release=2 own=" version=2 age_us=5"
 find_node() { :; }
 

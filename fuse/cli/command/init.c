@@ -14,6 +14,7 @@
 #include "fuse/cli/setup/defaults.h"
 #include "fuse/cli/setup/engines.h"
 #include "fuse/cli/setup/fresh.h"
+#include "fuse/cli/setup/reuse.h"
 #include "fuse/cli/setup/take_over.h"
 #include "fuse/cli/setup/tokens.h"
 
@@ -60,10 +61,12 @@ static enum rgkv_err look(struct init *in, struct buf *why)
     if (text_starts(text, SETUP_JOURNAL_BEGUN)) {
         in->stage = STAGE_BEGUN;
         snprintf(in->store, sizeof in->store, "%s", text + strlen(SETUP_JOURNAL_BEGUN));
-    } else if (!err && was_purged(&in->host)) {
-        err = refuse_remains(&in->host, why);
     } else if (!err && !strcmp(text, FOUNDED) && in->host.node.cluster && in->host.key.has_cluster) {
         in->stage = STAGE_FOUNDED;
+        if (was_purged(&in->host))
+            err = reuse_check_remembered(&in->host, why);
+    } else if (!err && was_purged(&in->host)) {
+        err = refuse_remains(&in->host, why);
     } else if (!err && host_evidence(&in->host)) {
         err = FAILURE(why, RGKV_EXISTS,
                       "this machine is set up already, as %s shows, and init overwrites nothing. To add machines to "
@@ -157,6 +160,8 @@ static enum rgkv_err write_files(struct init *in, struct buf *why)
     if (!in->addr[0])
         return RGKV_OK;
     addr_list_add(&self, in->addr);
+    if (in->stage == STAGE_FOUNDED) /* A purge of the package has removed the file. */
+        return host_configure_node(&in->host, in->args.address, NULL, why);
     printf("Making a cluster at %s.\n", in->addr);
     enum rgkv_err err = in->host.has_key ? RGKV_OK : make_secret(&self, why);
     if (!err && !in->store[0])

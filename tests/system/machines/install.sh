@@ -16,11 +16,6 @@ for name in '-oProxyCommand=touch /root/ran' 'kv2;touch /root/ran' 'a;b' 'admin@
 done
 step "and has run nothing" test ! -e "$root/root/ran" -a ! -e "$work/2/root/root/ran"
 
-# refuses ARGUMENT…
-refuses() {
-    all changes_of >"$work/before" && ends_with 1 "$@" && said "nothing was changed" &&
-        all changes_of | diff "$work/before" -
-}
 echo "10.0.0.2 stranger" >>"$root/etc/hosts"
 on 1 mkdir -p "$kv/file"
 on 2 sh -ec 'mount --bind /etc/hostname /dev/fuse
@@ -53,24 +48,12 @@ log_commands() {
         on "$1" install -m 666 /dev/null /dev/shm/commands &&
         echo /opt/log_commands.so >"$work/$1/root/etc/ld.so.preload"
 }
-# The terminal echoes whatever is typed before the prompt.
-type_password() {
-    wait_until 300 grep -q 'Password for sudo on asked@kv2: ' "$work/said" && printf '%s\n' "$password" &&
-        wait_until 900 test -e "$work/ended"
-}
-installs_on_terminal() {
-    : >"$work/said"
-    type_password | {
-        on 1 env -C "$clone" SHELL=/bin/bash timeout 900 script -qec "sh fuse/install.sh ${*@Q}" /dev/null >"$work/said"
-        echo $? >"$work/ended"
-    }
-    cat "$work/said" >>"$work/all-said"
-    said "Release $version is installed." && [ "$(<"$work/ended")" = 0 ]
-}
+answers=("$password")
 usermod --prefix "$work/2/root" --password "$(openssl passwd -6 "$password")" asked
 step "the machines log all command lines" all log_commands
 step "Ctrl-C while kv2 installs" interrupt INT "kv2 install_bundle" 0.3 "${setup[@]}" admin@kv2 admin@kv3
-step "the command then ends well, with a password for sudo" installs_on_terminal "${setup[@]}" asked@kv2 admin@kv3
+step "the command then ends well, with a password for sudo" \
+    on_terminal sh fuse/install.sh "${setup[@]}" asked@kv2 admin@kv3
 step "it says how many machines may fail" said "1 machine may fail"
 step "and the price of growth" said "no single machine holds all files"
 step "which is on" test "$(on 3 rgkvfs grow "$kv")" = on

@@ -53,6 +53,9 @@ second=$(node_at 10.0.0.22:7400) third=$(node_at 10.0.0.3:7500)
 step "a late --data of init" says 1 "no effect.*rgkvd-move-data /opt/kv" 1 init --data /opt/kv
 step "and of connect" says 1 "no effect.*rgkvd-move-data /opt/kv" 3 connect --data /opt/kv -
 
+purge 1
+step "a purged founder repeats init" says 0 "reuses its data" 1 init
+
 # ---- connect ----
 
 mount=$(mount_pid 2)
@@ -89,7 +92,6 @@ all purge
 on 4 systemctl stop rgkvfs@mnt-kv
 new_system 3
 step "connect needs the cluster" refuses 2 "refuses the connection" 2 connect -
-step "init names resume on the founder, too" refuses 1 "rgkvfs resume" 1 init
 step "a wrong --data is refused" refuses 1 "no readable manifest" 3 resume --data /srv/other
 step "a client resumes" says 0 "only the mount" 4 resume
 step "a new system resumes" says 0 "does not answer yet" 3 resume --data /srv/kv

@@ -1,0 +1,168 @@
+# shellcheck shell=sh
+# Installs the programs, and carries out the plan (plan.sh). The facts:
+#
+#     installed    this run has installed the programs, or has found them there
+#     set_up       this run has given the machine its role
+
+# ---- the programs ----
+
+copy_files() {
+    local file
+    for file in "$work/$1"/*; do
+        echo "Copying ${file##*/}, $(du -Lm "$file" | cut -f 1) MB."
+        as_root "$1" dd "of=/var/lib/rgkvfs-install/files/${file##*/}" bs=64K status=none <"$file" || return
+    done
+}
+
+install_on() {
+    local kind verb=installing
+    set_fact "$1" installed yes
+    if ! has_this_build "$1"; then
+        kind=$(fact "$1" kind)
+        if has "$1" release; then verb="upgrading from $(fact "$1" release) to"; fi
+        heading "$1" "$verb $version ($kind)"
+        run "$1" prepare && copy_files "$1" && run "$1" "install_$kind" || return
+    elif has "$1" upgrading; then
+        heading "$1" "finishing the installation"
+    else
+        echo "== $(name_of "$1") has this build already."
+        return
+    fi
+    run "$1" finish "$version" "$(facts "$1" service)" && return
+    [ $? = 3 ] && set_fact "$1" failure "mounts on $(name_of "$1") wait for their cluster, and still run the old" \
+        "program. Start the nodes, and type the same command again"
+}
+
+# A machine whose upgrade was interrupted, or whose node is down or sick, comes first: the cluster may need that machine
+# before it can spare another. Machines without a node come last.
+in_upgrade_order() {
+    local rank
+    for rank in upgrading node_is_down node_is_sick node_runs name; do those_with $rank; done | awk '!seen[$0]++'
+}
+
+upgrade_all() {
+    local machine
+    for machine in $(in_upgrade_order); do
+        if has "$machine" installed || install_on "$machine"; then continue; fi
+        if has "$machine" release; then
+            echo "The later machines are not upgraded yet. Old and new releases work together, and \"Going back\" in" \
+                "man/rgkv-upgrade.7.md shows how to return to the old one." >&2
+            offer_replacement >&2
+        fi
+        stop_at "$machine"
+    done
+}
+
+# ---- the roles ----
+
+# set_up MACHINE FUNCTION ARGUMENT…: runs a step of machine/setup.sh. If the cluster does not list the machine's old
+# data, the other machines go on.
+set_up() {
+    if run "$@"; then
+        set_fact "$1" set_up yes
+    elif [ $? = 4 ]; then
+        set_fact "$1" failure "the cluster does not list the member whose data it has, so nothing was started there." \
+            "With --rejoin it becomes a new member; its old data is set aside, and not deleted"
+    else
+        stop_at "$1"
+    fi
+}
+
+given_address_of() { if has "$1" given_ip; then fact "$1" address; fi; }
+
+found_cluster() {
+    heading 0 "making the cluster"
+    set_up 0 init "$mountpoint" "$(fact 0 usable_data)" "$(given_address_of 0)" "$(fact 0 address)"
+}
+
+# A machine that cannot resume, for example with an outdated copy or secret, tries to join afterwards.
+resume_cluster() {
+    local machine
+    for machine in $(by_last_use); do
+        heading "$machine" "starting its old node"
+        if run "$machine" resume "$mountpoint" "$(fact "$machine" usable_data)" returning; then
+            set_fact "$machine" set_up yes
+        else
+            set_fact "$machine" action join
+        fi
+    done
+    for machine in $(those_with set_up) $(those_with role isolated); do
+        run "$machine" await_cluster >"$work/answer" || stop_at "$machine"
+        keep_answer "$machine"
+    done
+    if ! any_has role member; then
+        echo "If the cluster runs elsewhere, name one of its machines, too. A removed machine also needs --rejoin." >&2
+        stop_at "$sponsor"
+    fi
+    sponsor=$(those_with role member | head -n 1)
+}
+
+# The token travels only through pipes, and soon expires.
+join_cluster() {
+    local token
+    heading "$1" "joining the cluster"
+    token=$(run "$sponsor" token | sed -n 's/^fact token //p')
+    [ -n "$token" ] || stop_at "$sponsor"
+    set_up "$1" connect "$mountpoint" "$(fact "$1" usable_data)" "$(given_address_of "$1")" $wants_rejoin "$token"
+}
+
+replace_dead_machine() {
+    local successor
+    successor=$({ those_with action join && those is_successor; } | head -n 1)
+    heading "$successor" "taking the place of $dead_machine"
+    run "$successor" replace "$dead_address" || stop_at "$successor"
+}
+
+# A silent machine that is named, or whose address a named machine has taken, is not dead.
+offer_replacement() {
+    local address host
+    [ -n "$sponsor" ] || return 0
+    facts "$sponsor" silent_peer | while read -r address host; do
+        [ "$address" != "$dead_address" ] && [ -z "$(owners_of "$(ip_of "$address")")" ] || continue
+        echo "${host:-A machine} at $address was silent. If it is dead, a new host or a spare takes its place at once" \
+            "with: sh fuse/install.sh --cluster $(quote "${mountpoint:-/mnt/kv}") --replace $(ip_of "$address") HOST..."
+    done
+}
+
+set_up_all() {
+    local machine
+    for machine in $(those_with action); do
+        has "$machine" installed || install_on "$machine" || stop_at "$machine"
+    done
+    if has 0 action found; then
+        found_cluster
+    elif [ -n "$sponsor" ] && has "$sponsor" action resume; then
+        resume_cluster
+    fi
+    for machine in $(those_with action join); do join_cluster "$machine"; done
+    for machine in $(those_with role keyholder); do
+        heading "$machine" "mounting its cluster"
+        set_up "$machine" resume "$mountpoint" "" keyholder
+    done
+    [ -z "$dead_address" ] || replace_dead_machine
+}
+
+enable_plugins() {
+    local machine
+    for machine in $(those_with engine); do
+        is_in_cluster "$machine" || has "$machine" set_up || continue
+        if has "$machine" plugin_is_decided || has "$machine" failure; then continue; fi
+        heading "$machine" "enabling the plug-in for $(facts "$machine" engine | head -n 1)"
+        run "$machine" enable_plugin || stop_at "$machine"
+    done
+}
+
+lacks_tokens() { has "$1" role member && is_in_cluster "$1" && is_newer 0.12.0 "$(fact "$1" release)"; }
+
+# New machines join before the upgrade if the cluster has tokens. A new machine may have to replace a dead machine
+# before the cluster can spare another.
+change_all() {
+    if [ -z "$mountpoint" ]; then
+        upgrade_all
+        return
+    fi
+    [ -z "$(those lacks_tokens)" ] || upgrade_all
+    set_up_all
+    upgrade_all
+    enable_plugins
+}

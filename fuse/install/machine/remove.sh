@@ -1,0 +1,127 @@
+# shellcheck shell=sh
+# The check and the steps of install.sh --remove. The marker `removing` says that the checks have passed, and that all
+# machines have unmounted. A repeated command needs it, because the cluster may then no longer answer. The facts:
+#
+#     removable    the machine has our packages or the bundle
+#     idle_ip      each IP of a machine that has no node, as after a purge
+#     listed       "ADDRESS HOST" for each machine on which its cluster counts
+#     listed_as    the address under which the cluster counts on this machine
+#     volume       "NAME HOST" for each volume of the cluster that has an owner
+
+bundle_script=/usr/local/lib/rgkvfs/bundle.sh
+
+our_packages() { ! has_program dpkg-query || packages_with '.[^n].' | grep -xE 'rgkvd|rgkvfs'; }
+
+# Prints the mount points of rgkvfs, the newest first. Odd characters are escaped, so each path is one line.
+mount_points() { findmnt -rn -t fuse.rgkvfs -o TARGET | tac; }
+unescape() { env printf %b "$1"; }
+
+# An owner that has been silent for 9 s has lost its lease. Old releases have no volumes.
+owned_volumes() {
+    local volumes
+    volumes=$(in_own_mount 40 ro,timeout=5 '[ ! -e volumes ] || cat volumes') || return
+    printf '%s\n' "$volumes" | sed -n '/ silent_s=[0-8] /s/ owner=\([^ ]*\) .*/ \1/p'
+}
+
+# ---- the check ----
+
+report_listing() {
+    if [ -n "$(node_sockets)" ] && retry_until_stalled 10 find_node >/dev/null; then
+        if listed_machines | grep -q " $node "; then report listed_as "$address"; fi
+    elif read_view; then
+        possible_selves | report_lines listed_as
+    else
+        has_marker removing || report refusal "its cluster does not answer, so nobody knows whether other machines" \
+            "need its node. Start the nodes first. To remove rgkvfs without this check, type there:" \
+            "$(if [ -e $bundle_script ]; then echo "sh $bundle_script purge"; else echo "apt purge rgkvd rgkvfs"; fi)"
+        return
+    fi
+    report cluster "$(cluster_id)"
+    listed_machines | cut -d ' ' -f 3- | report_lines listed
+    owned_volumes | report_lines volume
+}
+
+# A volume that ends while its cluster is down loses its unsent changes.
+check_volumes() {
+    local path
+    mount_points | while read -r path; do
+        path=$(unescape "$path")
+        timeout -s KILL 10 grep -qs '^volume ' "$path/.ctrl/mount/options" || continue
+        rgkvfs check "$path" >/dev/null 2>&1 || [ $? != 2 ] ||
+            report refusal "the cluster of its volume $path is down, so unsent changes would be lost. Start the nodes"
+    done
+}
+
+look_for_removal() {
+    report_identity
+    lock
+    if [ -e $bundle_script ] || [ -n "$(our_packages)" ]; then
+        report removable yes
+        check_volumes
+        if [ -n "$(node_sockets)" ] || has_node_settings; then report_listing; else own_ips | report_lines idle_ip; fi
+    elif has_program rgkvd || has_program rgkvfs; then
+        report refusal "its rgkvfs is neither a package nor the bundle. Use make uninstall there"
+    else
+        own_ips | report_lines idle_ip
+    fi
+}
+
+# ---- the steps ----
+
+# unmount_each: the input has the lines of mount_points. An unmount may have taken other mounts with it.
+unmount_each() {
+    local path
+    while read -r path; do
+        mount_points | grep -qxF "$path" || continue
+        path=$(unescape "$path")
+        umount "$path" || fail "$path cannot be unmounted. End the programs that use it: fuser -vm lists them"
+    done
+}
+
+# Prints the mount points of the enabled and the running units.
+unit_mount_points() {
+    { active_units 'rgkvfs@*.service' && find /etc/systemd/system -type l -name 'rgkvfs@?*.service' -printf '%f\n'; } |
+        sort -u | xargs -r -d '\n' -n 1 systemd-escape --unescape --path --instance
+}
+
+# The unit of a volume ends its containers, as at a shutdown. The plug-in stops first, or it would mount anew.
+unmount_all() {
+    lock
+    put_marker mount_points "$(unit_mount_points)"
+    systemctl stop 'rgkvfs-*.timer' 'rgkvfs-backup*' 'rgkvfs-csi.*' 'rgkvfs-plugin.*' &&
+        systemctl stop 'rgkvfs-volume@*' && systemctl stop 'rgkvfs@*' || fail "the mounts cannot be stopped"
+    mount_points | unmount_each
+}
+
+volumes_are_released() {
+    why=$(owned_volumes 2>&1) || return
+    why=$(printf '%s\n' "$why" | sed -n '1s/\(.*\) \(.*\)/the volume \1 is still in use on \2/p')
+    [ -z "$why" ]
+}
+
+# A container or an open file can keep a volume after its unmount.
+await_released_volumes() {
+    retry_until_stalled 60 volumes_are_released || fail "$why. End its programs or containers. All nodes still run"
+}
+
+allow_removal() { put_marker removing; }
+
+# purge COMMAND…: its lines name what it keeps.
+purge() {
+    run_detached "$@" || fail "rgkvfs cannot be removed"
+    grep -E '^rgkv(d|fs): ' $log | tr -d '\r' | cut -d ' ' -f 2- | awk '!seen[$0]++'
+}
+
+uninstall() {
+    local path packages
+    lock
+    systemctl stop 'rgkvd*' 'rgkvfs*' || fail "the node cannot be stopped"
+    grep -s . $state/mount_points | while IFS= read -r path; do chattr -i "$path" 2>/dev/null; done
+    packages=$(our_packages)
+    # shellcheck disable=SC2086
+    [ -z "$packages" ] || purge env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
+        apt-get -q -y -o DPkg::Lock::Timeout=600 --allow-change-held-packages --no-auto-remove purge $packages
+    [ ! -e $bundle_script ] || purge sh $bundle_script purge
+    systemctl reset-failed 'rgkv*'
+    rm -rf $state
+}

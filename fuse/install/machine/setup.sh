@@ -1,0 +1,107 @@
+# shellcheck shell=sh
+# The steps that give a machine its role. DATA and ADDRESS may be empty. The exit status 4 means that the cluster does
+# not list the member whose data the machine has. The marker `untested` lasts until a new cluster has shared a file.
+
+# without_hints COMMAND…: runs init, connect or resume, and hides its hints and its token.
+without_hints() {
+    local line failure=1
+    { "$@" 2>&1; echo "status $?"; } | {
+        while IFS= read -r line; do
+            case $line in
+            "status 0") return 0 ;;
+            "status "*) break ;;
+            '' | *rgkv1-* | "Run this as root"* | "Keep the line"* | "For volumes in"*) continue ;;
+            "rgkvfs: "*--fresh*) failure=4 ;;
+            esac
+            printf '%s\n' "$line"
+        done
+        return $failure
+    }
+}
+
+# give_up MARKER STATUS: the marker stays only if the failed command has left something to finish.
+give_up() {
+    if [ "$2" = 4 ] || { [ ! -e /etc/rgkvfs/key ] && ! has_mount_settings; }; then forget "$1"; fi
+    exit "$2"
+}
+
+# end_setup MARKER MOUNTPOINT
+end_setup() {
+    put_marker services "$(mount_unit "$2")"
+    if has_node_settings; then put_marker services rgkvd.service; fi
+    forget "$1"
+}
+
+# init MOUNTPOINT DATA ADDRESS CHECKED_ADDRESS. A node that was given no address follows the address of its machine.
+# So init gets the address that the checks have chosen only if it could choose another one, or finds several.
+init() {
+    local address="$3" output status=0
+    lock
+    put_marker founding
+    case $(host_of "$4") in '' | "$(default_ip)" | "$(own_ips)") ;; *) address=$4 ;; esac
+    output=$(without_hints rgkvfs init ${2:+--data "$2"} ${address:+--address "$address"} "$1") || status=1
+    if [ $status != 0 ] && [ -n "$4" ] && [ -z "${output##*several addresses*}" ]; then
+        without_hints rgkvfs init ${2:+--data "$2"} --address "$4" "$1" && status=0
+    else
+        printf '%s\n' "$output"
+    fi
+    [ $status = 0 ] || give_up founding 1
+    rgkvfs grow on "$1" || fail "growth cannot be turned on"
+    put_marker untested
+    end_setup founding "$1"
+}
+
+# Tokens need the new format, to which a cluster changes a moment after its last upgrade.
+has_token() { token=$(rgkvfs token --ttl 600 2>&1) || { why=$token && return 1; }; }
+token() {
+    retry_until_stalled 10 has_token >&2 || fail "$why"
+    report token "$token"
+}
+
+# connect MOUNTPOINT DATA ADDRESS MAY_REJOIN TOKEN. A member that the cluster lists keeps its copy even with --fresh.
+connect() {
+    local fresh=''
+    lock
+    if $4; then fresh=--fresh; fi
+    put_marker joining
+    forget resuming
+    printf '%s\n' "$5" | without_hints rgkvfs connect $fresh ${2:+--data "$2"} ${3:+--address "$3"} - "$1" ||
+        give_up joining $?
+    end_setup joining "$1"
+}
+
+# resume MOUNTPOINT DATA ROLE. The marker keeps the role, which the new settings would hide.
+resume() {
+    lock
+    put_marker resuming "$3"
+    without_hints rgkvfs resume ${2:+--data "$2"} "$1" || give_up resuming $?
+    end_setup resuming "$1"
+}
+
+await_cluster() {
+    retry_until_stalled 30 find_node >&2 ||
+        fail "$why. Name the other machines of the cluster, too, or start their nodes"
+    report role member
+    report_view
+}
+
+# replace ADDRESS: this machine takes the place of the member at that address.
+replace() {
+    retry_until_stalled 10 find_node || fail "$why"
+    [ "$address" != "$1" ] || return 0 # A machine with the same address has taken the place by itself.
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    in_own_mount 0 rw 'rgkvfs replace "$0" "$1" /tmp/view' "$1" "$address"
+}
+
+# k0s and MicroK8s keep their kubelet's directory elsewhere.
+enable_plugin() {
+    lock
+    set --
+    for directory in /var/lib/k0s/kubelet /var/snap/microk8s/common/var/lib/kubelet; do
+        [ -d /var/lib/kubelet/plugins_registry ] || [ ! -d $directory ] || set -- $directory
+    done
+    put_marker plugin
+    rgkvfs plugin enable "$@" || return
+    put_marker services rgkvfs-plugin.service
+    forget plugin
+}

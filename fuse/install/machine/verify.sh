@@ -1,0 +1,102 @@
+# shellcheck shell=sh
+# The proof that a machine works. The marker `services` lists the units that ran before a change, or that a step has
+# started. It lasts until they were seen to run, so a second run of install.sh cannot overlook a unit that has failed.
+
+# mount_unit MOUNTPOINT
+mount_unit() { systemd-escape --path --template=rgkvfs@.service "$(realpath -m "$1")"; }
+
+# active_units PATTERN…
+active_units() { systemctl list-units --state=active --plain --no-legend --full "$@" | cut -d ' ' -f 1; }
+
+# Prints the units that must run at the end. Static units, such as those of volumes and backups, come and go. The files
+# *.stopped list what the removal of a package has stopped, and what its installation starts again.
+expected_services() {
+    local unit
+    { active_units 'rgkv*' && cat /var/lib/rgkvd.stopped /var/lib/rgkvfs.stopped; } 2>/dev/null | while read -r unit; do
+        case $(systemctl is-enabled "$unit" 2>/dev/null) in
+        static | transient | masked) ;;
+        *) printf '%s\n' "$unit" ;;
+        esac
+    done
+}
+
+# Prints the units of the marker, except those that the user has stopped since.
+marked_services() {
+    local unit
+    grep -s . $state/services | while read -r unit; do
+        [ "$(systemctl is-active "$unit")" = inactive ] || printf '%s\n' "$unit"
+    done
+}
+
+# A unit that crashes and restarts is active for moments. So each unit of $units must keep one invocation for a second.
+services_run() {
+    local unit before
+    before=$(for unit in $units; do systemctl show -P InvocationID "$unit"; done)
+    sleep 1
+    for unit in $units; do
+        why="$unit does not run"
+        systemctl -q is-active "$unit" || return
+        echo "$before" | grep -qxF "$(systemctl show -P InvocationID "$unit")" || return
+    done
+}
+
+# await_services UNITS: also for the units of the marker.
+await_services() {
+    local units
+    units=$({ printf '%s\n' "$1" && marked_services; } | sort -u | grep .) || return 0
+    retry_until_stalled 20 services_run || fail "$why. journalctl -u '${why%% *}' says why"
+}
+
+# verify_services UNITS
+verify_services() {
+    await_services "$1"
+    forget services
+}
+
+mount_answers() {
+    why="the mount at $mountpoint does not answer"
+    is_mounted "$mountpoint" && timeout -s KILL 10 ls -f "$mountpoint" >/dev/null 2>&1
+}
+
+# verify_setup MOUNTPOINT: for a machine that has just got its role.
+verify_setup() {
+    local mountpoint="$1" unit units
+    units=$(mount_unit "$1" && if has_node_settings; then echo rgkvd.service; fi)
+    for unit in $units; do
+        systemctl -q is-enabled "$unit" || fail "$unit would not start at the next boot: systemctl enable '$unit'"
+    done
+    await_services "$units"
+    retry_until_stalled 30 mount_answers || fail "$why. rgkvfs status says what to do"
+}
+
+# A client may have only lines in /etc/fstab. The exit status 1 of rgkvfs check means "degraded".
+cluster_answers() {
+    if [ -n "$(node_sockets)" ]; then
+        retry_until_stalled 10 find_node
+    elif way_to_cluster >/dev/null; then
+        read_view
+    else
+        rgkvfs check "$(findmnt -fn -t fuse.rgkvfs -o TARGET)" >/dev/null 2>&1 || [ $? = 1 ]
+    fi
+}
+
+show_state() { rgkvfs status --cluster; }
+
+# ---- the test file of a new cluster ----
+
+test_file=.rgkvfs-install-test
+
+# write_test_file MOUNTPOINT TEXT
+write_test_file() {
+    is_mounted "$1" && echo "$2" | timeout -s KILL 60 dd "of=$1/$test_file" conv=fsync status=none ||
+        fail "no file can be written in $1. rgkvfs status says what to do"
+}
+
+# read_test_file MOUNTPOINT TEXT
+read_test_file() {
+    [ "$(timeout -s KILL 60 cat "$1/$test_file")" = "$2" ] ||
+        fail "$1 does not show the file that the first machine has written. Check /etc/default/rgkvfs*"
+}
+
+# remove_test_file MOUNTPOINT
+remove_test_file() { timeout -s KILL 60 rm "$1/$test_file" && forget untested; }

@@ -1,0 +1,64 @@
+# shellcheck shell=sh
+# install.sh --remove. The facts are those of machine/remove.sh.
+
+# This machine counts only if it is named, and then needs no ssh.
+keep_named_machines() {
+    local machine named=''
+    for machine in ${machines#0}; do
+        case $(name_of "$machine") in localhost | "$(name_of 0)") machine=0 ;; esac
+        named="$named $machine"
+    done
+    # shellcheck disable=SC2086
+    machines=$(printf '%s\n' $named | sort -nu | paste -sd' ')
+}
+
+# Prints the machines that the cluster of this machine lists, but that are not named.
+unnamed_peers_of() {
+    local address host
+    facts "$1" listed | while read -r address host; do
+        any_has listed_as "$address" || any_has idle_ip "$(ip_of "$address")" || echo "${host:-$address}"
+    done | paste -sd' '
+}
+
+# A machine that its cluster still lists may go only together with the whole cluster.
+check_removal() {
+    local others volume owner
+    has "$1" listed_as || return 0
+    others=$(unnamed_peers_of "$1")
+    if [ -n "$others" ]; then
+        refuse "$1" "its cluster still counts on it. First let \"rgkvfs remove $(fact "$1" listed_as)\" finish." \
+            "To remove the whole cluster instead, also name: $others"
+        return
+    fi
+    [ "$1" = "$(those_with cluster "$(fact "$1" cluster)" | head -n 1)" ] || return 0 # Each volume is named once.
+    facts "$1" volume | while read -r volume owner; do
+        any_has host_name "$owner" || refuse "$1" "$owner has mounted the volume $volume of its cluster, and would" \
+            "lose unsent changes. Unmount the volume there, or name that machine, too"
+    done
+}
+
+# on_each MACHINES TEXT FUNCTION
+on_each() {
+    local machine
+    for machine in $1; do
+        [ -z "$2" ] || heading "$machine" "$2"
+        run "$machine" "$3" || stop_at "$machine"
+    done
+}
+
+# No node stops before all machines have unmounted, because a volume needs a majority to store its last changes.
+remove_all() {
+    local machine
+    keep_named_machines
+    survey look_for_removal
+    end_if_refused
+    for machine in $machines; do check_removal "$machine"; done
+    end_if_refused
+    for machine in $machines; do has "$machine" removable || heading "$machine" "rgkvfs is not installed"; done
+    on_each "$(those_with removable)" unmounting unmount_all
+    on_each "$(those_with listed_as)" "" await_released_volumes
+    on_each "$(those_with removable)" "" allow_removal
+    on_each "$(those_with removable)" "removing rgkvfs" uninstall
+    echo "rgkvfs is removed from $(names "$machines"). Data, secret and passwords are kept."
+    if any_has listed_as; then echo "sh fuse/install.sh --cluster MOUNTPOINT HOST... brings the cluster back."; fi
+}
