@@ -6,6 +6,7 @@
 set -eu
 dir=$HOME/.rgkvfs-playground
 ports=$(seq 7501 7509)
+if [ "$(id -u)" = 0 ]; then unmount=umount lazily=-icl; else unmount="fusermount3 -u" lazily=-z; fi
 die() { echo "playground: $*" >&2 && exit 1; }
 addresses() { echo "$ports" | sed -n "$1s/^/127.0.0.1:/p" | paste -sd "$2"; }
 # The ids of the processes that have this argument. A pid file could name another process after a reboot.
@@ -14,7 +15,8 @@ pids_with() { grep -lszxF -e"$1" /proc/[0-9]*/cmdline | cut -d/ -f3; }
 mounts() { LC_ALL=C.UTF-8 findmnt -lno TARGET --source "$dir" || true; }
 
 end() {
-    mounts | xargs -rd '\n' -n 1 fusermount3 -uz
+    # shellcheck disable=SC2086 # The command may have two words.
+    mounts | xargs -rd '\n' -n 1 $unmount $lazily
     while pids=$(pids_with "-ofsname=$dir" && for port in $ports; do pids_with "--data=$dir/$port"; done) &&
         [ -n "$pids" ]; do
         echo "$pids" | xargs kill -KILL 2>/dev/null || true
@@ -43,7 +45,7 @@ fi
 build=$1 mountpoint=$(realpath -m "$2")
 ctrl=$mountpoint/.ctrl
 if ! mounts | grep -qxF "$mountpoint" && [ -e "$ctrl" ]; then
-    die "another store is mounted at $mountpoint. Choose another directory, or type: fusermount3 -u $mountpoint"
+    die "another store is mounted at $mountpoint. Choose another directory, or type: $unmount $mountpoint"
 fi
 [ -d "$dir" ] || { trap end EXIT && trap 'exit 1' HUP INT TERM; } # A first start that fails leaves nothing.
 [ -d "$dir" ] || mkdir -m 700 "$dir"

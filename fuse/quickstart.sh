@@ -13,6 +13,7 @@ if [ -z "${mountpoint##-*}" ] || [ $# -gt 1 ]; then
 fi
 source=$(cd "$(dirname "$0")/.." && pwd)
 build=${RGKVFS_BUILD:-$source/.build/quickstart}
+if [ "$(id -u)" = 0 ]; then unmount=umount; else unmount="fusermount3 -u"; fi
 say() { echo "quickstart: $*"; }
 
 say "installing packages and building in $build (a few minutes the first time)"
@@ -28,6 +29,7 @@ fi
 
 echo "hello from $(hostname 2>/dev/null || echo here)" > "$mountpoint/greeting"
 say "wrote $mountpoint/greeting; read back: $(cat "$mountpoint/greeting")"
+padding=$(printf "%$((19 - ${#unmount}))s" '')
 cat <<TEXT
 
 What to type next:
@@ -35,7 +37,7 @@ What to type next:
   cp -a /usr/share/common-licenses $mountpoint/ && ls $mountpoint
   cat $mountpoint/.ctrl/status            the cluster, for people
   cat $mountpoint/.ctrl/error             why the last thing failed
-  fusermount3 -u $mountpoint              end mount and node; the data stays, mounting again finds it
+  $unmount $mountpoint$padding end mount and node; the data stays, mounting again finds it
   $build/rgkvfs $mountpoint
 To make a cluster with these files, leave $mountpoint mounted: fuse/install.sh and rgkvfs init then copy them.
 TEXT

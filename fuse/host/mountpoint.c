@@ -100,7 +100,8 @@ enum rgkv_err mountpoint_check(const struct options *o, struct buf *why)
     else if (!S_ISDIR(st.st_mode))
         buf_printf(why, "mount point %s is not a directory", o->mountpoint);
     else if (!o->nonempty && mounted_already(o->mountpoint))
-        buf_printf(why, "mount point %s is an rgkvfs mount already: fusermount3 -u %s ends it", o->mountpoint, o->mountpoint);
+        buf_printf(why, "mount point %s is an rgkvfs mount already: %s %s ends it", o->mountpoint,
+                   geteuid() ? "fusermount3 -u" : "umount", o->mountpoint);
     else if (!o->nonempty && !mountpoint_is_empty(o->mountpoint))
         buf_printf(why, "mount point %s is not empty (-o nonempty mounts over it)", o->mountpoint);
     else

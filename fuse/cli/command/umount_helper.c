@@ -13,6 +13,7 @@
 #include "fuse/host/program.h"
 
 #define HELPER "umount.fuse.rgkvfs"
+#define UMOUNT_PROGRAM "/bin/umount"
 #define WORDS_MAX 16
 #define WAIT_US 30000000u /* For all waits together. systemd gives an unmount 90 seconds. */
 #define CONNECT_AGAIN_MS 20

@@ -3,6 +3,7 @@
 
 #include <poll.h>
 #include <stdio.h>
+#include <sys/mount.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -28,17 +29,21 @@ int unmount_report(const char *path, int code, const char *sentence)
     return code;
 }
 
-/* Both programs print their own errors. A system that has only the bundle may lack fusermount3, which root does not
- * need. */
-static int run_fusermount(const char *path)
+/* Root avoids fusermount3: a system with only the bundle may lack it, and Ubuntu's AppArmor profile confines it to a
+ * few directories. */
+static int unmount_as_root(const char *path)
 {
-    const char *const *fusermount = PROGRAM_ARGV("fusermount3", "-u", "--", path);
-    pid_t child = program_fork();
-    if (!child) {
-        (void)execvp(fusermount[0], (char *const *)fusermount);
-        program_exec(getuid() ? fusermount : PROGRAM_ARGV(UMOUNT_PROGRAM, "-ic", "--", path));
-    }
-    int status = program_wait(child);
+    char sentence[128];
+    if (!umount(path))
+        return COMMAND_OK;
+    (void)snprintf(sentence, sizeof sentence, "cannot unmount: %s", strerror(errno));
+    return unmount_report(path, COMMAND_REFUSED, sentence);
+}
+
+/* fusermount3 prints its own errors. */
+static int unmount_as_user(const char *path)
+{
+    int status = program_wait(program_start(PROGRAM_LOUD, PROGRAM_ARGV("fusermount3", "-u", "--", path)));
     return !status ? COMMAND_OK : status == PROGRAM_NOT_RUN ? COMMAND_WRONG : COMMAND_REFUSED;
 }
 
@@ -98,7 +103,7 @@ int command_unmount(const struct invocation *in)
     errno = 0;
     int fd = mountpoint_probe(in->mount, &there) ? unmount_connect(&there, unmount_socket_connect) : -1;
     bool has_died = fd < 0 && errno == ECONNREFUSED;
-    int code = run_fusermount(in->mount);
+    int code = geteuid() ? unmount_as_user(in->mount) : unmount_as_root(in->mount);
     if (!code && has_died)
         code = unmount_report(in->mount, COMMAND_REFUSED, mount_ended);
     else if (!code && fd >= 0)

@@ -5,8 +5,6 @@
 #include "fuse/cli/command/command.h"
 #include "fuse/host/mountpoint.h"
 
-#define UMOUNT_PROGRAM "/bin/umount"
-
 int command_unmount(const struct invocation *in); /* Returns the exit code. */
 
 /* Connects to a socket of that mount with a function of handover/socket.h. Returns a descriptor, or -1 with errno. */

@@ -32,7 +32,7 @@ check "help" bash -c "'$rgkvfs' --help | grep -q usage"
 # one mount to a mount point, though an empty root shows nothing
 mount_start m
 second=$("$rgkvfs" "$controllers" "$work/m" 2>&1)
-check_same "a second mount over the first one is refused" "$? $second" "32 rgkvfs: mount point $work/m is an rgkvfs mount already: fusermount3 -u $work/m ends it"
+check_same "a second mount over the first one is refused" "$? $second" "32 rgkvfs: mount point $work/m is an rgkvfs mount already: umount $work/m ends it"
 check_same "one is there" "$(findmnt -n "$work/m" | wc -l)" 1
 mkdir "$work/m/below"
 check "in a directory of a mount there may be another one" "$rgkvfs" "$controllers" "$work/m/below"

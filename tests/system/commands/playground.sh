@@ -83,7 +83,7 @@ check_same "it keeps the running processes" "$({ nodes; mount_processes; } | gre
 check_same "it brings the node back" "$(nodes | wc -l)" 9
 check "the cluster is sound again" wait_until 60 state_is sound
 check_same "the groups stay" "$(cat "$ctrl/config")" "$config"
-fusermount3 -u kv
+umount kv
 check "a start after an unmount" start
 check "it finds the data" lines_are kv/count 1000
 
@@ -113,10 +113,10 @@ check_status 2 "an option is no mount point" sh fuse/quickstart.sh --help
 check_fails "and no directory is made for it" test -e ./--help
 check "the plain quick start" sh fuse/quickstart.sh "$work/kv" >out
 check_fails "the playground refuses its mount point" start
-check "it says what to type" printed "fusermount3 -u $work/kv"
+check "it says what to type" printed "umount $work/kv"
 check "its end" sh fuse/playground.sh --end
 check "the plain quick start goes on" grep -q hello kv/greeting
-fusermount3 -u kv
+umount kv
 check "nothing is left" wait_until 30 is_gone
 
 python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 7503)); signal.pause()' &

@@ -1,6 +1,6 @@
 #!/bin/bash
 # What the README's first screen promises: quickstart.sh ends with a file written and read back, running it again is
-# harmless, fusermount3 -u ends mount and node, mounting again finds the data; and the same for the embedded node by
+# harmless, umount ends mount and node, mounting again finds the data; and the same for the embedded node by
 # itself, which ends with its mount however that ends.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 150
@@ -32,18 +32,18 @@ if [ -w "$top_srcdir" ] && [ -x "$top_srcdir/configure" ]; then
     check "quickstart" quickstart kv
     check "its mount and its node run" here kv "$data"
     check "it shows what it wrote" grep -q "read back: hello from" "$work/quickstart.out"
-    check "it says what to type next" grep -q "fusermount3 -u $work/kv" "$work/quickstart.out"
+    check "it says what to type next" grep -q "umount $work/kv" "$work/quickstart.out"
     echo kept >"$work/kv/mine"
     check "again" quickstart kv
     check "is mounted already" grep -q "is mounted already" "$work/quickstart.out"
     check_same "and harmless" "$(cat "$work/kv/mine")" kept
     check_same "still one mount" "$(pgrep -c -f -x -- "$rgkvfs $work/kv.*")" 1
-    check "unmount" fusermount3 -u "$work/kv"
+    check "unmount" umount "$work/kv"
     check "ends mount and node" ended kv
     check "again after the end" quickstart kv
     check "both run" here kv "$data"
     check_same "mounting again finds the data" "$(cat "$work/kv/mine")" kept
-    fusermount3 -u "$work/kv"
+    umount "$work/kv"
     check "and they end" ended kv
     unset "mounted[kv]"
 
@@ -61,7 +61,7 @@ if [ -w "$top_srcdir" ] && [ -x "$top_srcdir/configure" ]; then
     check "a build that succeeds" build_ends_with 0
     rgkvfs=$work/build/rgkvfs check "is mounted" here kv "$data"
     check_same "one line of progress precedes the result" "$(sed '/read back/,$d' "$work/quickstart.out" | wc -l)" 1
-    fusermount3 -u "$work/kv"
+    umount "$work/kv"
     check "that mount ends, too" ended kv
     unset "mounted[kv]"
 

@@ -90,7 +90,7 @@ check "so did nosuid" grep -q "$work/a .*rw,nosuid,nodev,noexec" /proc/mounts
 # ---- slips on the command line ----
 said() { "${@:2}" 2>&1 | grep -q -- "$1"; }
 check "no mount point" said "no mount point is given: rgkvfs ${node_addr[1]} /mnt" "$rgkvfs" "${node_addr[1]}"
-check "a second mount" said "fusermount3 -u $work/a" "$rgkvfs" "$controllers" "$work/a"
+check "a second mount" said "umount $work/a" "$rgkvfs" "$controllers" "$work/a"
 check "rgkvd -h" said "Usage" "$rgkvd" -h
 check "rgkvd -V" said "rgkvd" "$rgkvd" -V
 
