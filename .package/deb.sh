@@ -55,8 +55,9 @@ documents() {
     local doc=$build/$1.pkg/usr/share/doc/$1
     mkdir -p "$doc"
     cp "$source/LICENSE" "$doc/copyright"
-    printf '%s (%s) unstable; urgency=medium\n\n  * The release of this version.\n\n -- %s  %s\n' "$1" "$version" "$maintainer" \
-        "$(date -u -R -d "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$doc/changelog.gz"
+    # Debian's format demands a signature. This one is constant, for the reason in stage.sh.
+    printf '%s (%s) unstable; urgency=medium\n\n  * See rgkv-releases(7).\n\n -- %s\n' "$1" "$version" \
+        'rgkvfs <rgkvfs@rgkvfs.invalid>  Thu, 01 Jan 2026 00:00:00 +0000' | gzip -9n >"$doc/changelog.gz"
     find "$build/$1.pkg/usr/share/man" -type f -exec gzip -9n {} +
 }
 

@@ -7,7 +7,6 @@
 # The archive has one directory. In it are bundle.sh, the maintainer scripts of the packages, the tree `files` with the
 # paths of `make install`, the list `contents` of that tree, and the line "VERSION PROCESSOR" in `release`.
 set -euo pipefail
-umask 022
 source=$(realpath "$1") version=$2 processor=$(uname -m)
 . "$source/.package/stage.sh"
 for tool in patchelf dpkg-query; do
@@ -77,7 +76,7 @@ done
 cp "$source/.package/bundle.sh" "$top"
 echo "$version $processor" >"$top/release"
 # The libraries come before the programs, and bundle.sh keeps that order.
-(cd "$top/files" && find . ! -type d -printf '%P\n' | LC_ALL=C sort | while read -r path; do
+(cd "$top/files" && find . ! -type d -printf '%P\n' | sort | while read -r path; do
     echo "$({ readlink "$path" || cat "$path"; } | md5sum | cut -c 1-32) /$path"
 done) >"$top/contents"
 chmod -R u=rwX,go=rX "$top"

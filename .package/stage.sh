@@ -2,6 +2,11 @@
 # What deb.sh and make-bundle.sh share. Both run in a build directory, and set $source.
 # shellcheck disable=SC2154
 
+# install.sh restarts a node if the checksum of any packed file has changed. So no packed file may depend on the user,
+# the locale, the time or the clone.
+export LC_ALL=C.UTF-8
+umask 022
+
 # stage DIRECTORY OPTION…: installs everything below DIRECTORY/all, and sets $programs to the names of the compiled
 # programs. They are those of the build directory, so nothing is compiled again. A second configuration in DIRECTORY,
 # with these options, makes the units and manual pages for their paths.

@@ -8,30 +8,37 @@ case ${1:--} in -*) echo "usage: sh fuse/build.sh TARGET..., such as deb or bund
 source=$(cd "$(dirname "$0")/.." && pwd)
 build=${RGKVFS_BUILD:-$source/.build/quickstart}
 log=$build/quickstart.log
+case $* in *deb* | *bundle*) needs=--pack ;; *) needs=--build-only ;; esac
 
-# `make deb` packs these programs, so they are hardened like Debian's own.
+# CFLAGS cannot hold a path that needs quotes.
+prefix_map() { case $1 in *[![:alnum:]/._+@-]*) ;; *) echo "-ffile-prefix-map=$1=." ;; esac }
+
+# `make deb` packs these programs, so they are hardened like Debian's own. The prefix maps keep the paths of the
+# clone out of the programs, so that install.sh recognizes the same build from another clone.
 configure() {
     echo "progress: configuring"
     [ -x "$source/configure" ] && [ -e "$source/Makefile.in" ] || (cd "$source" && autoreconf -fi) || return
-    "$source/configure" CFLAGS="${CFLAGS:--g -O2 -fstack-protector-strong}" \
+    maps="$(prefix_map "$source") $(prefix_map "$PWD")"
+    "$source/configure" CFLAGS="${CFLAGS:--g -O2 -fstack-protector-strong $maps}" \
         CPPFLAGS="${CPPFLAGS:--U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2}" LDFLAGS="${LDFLAGS:--Wl,-z,relro,-z,now}"
 }
 
 # The quick start of an ordinary user may have run configure before the libraries of the CSI driver were installed.
 find_driver() { ! grep -qx 'S\["CSI_TRUE"\]="#"' config.status || { ./config.status --recheck && ./config.status; }; }
 
-install_and_build() {
-    case $* in *deb* | *bundle*) needs=--pack ;; *) needs=--build-only ;; esac
-    sh "$source/tests/packages.sh" $needs &&
-        cd "$build" &&
+# The script explains its own waits and failures on the standard error, which bypasses the log.
+install_packages() { sh "$source/tests/packages.sh" $needs && echo finished; }
+
+compile() {
+    cd "$build" &&
         { [ -f Makefile ] || configure; } &&
         { [ $needs != --pack ] || find_driver; } &&
         echo "files: $(make -n "$@" 2>/dev/null | grep -c '"  CC  ')" &&
         make -j"$(nproc)" "$@" &&
-        echo "built"
+        echo finished
 }
 
-# Copies its input to the log, and prints a line for each tenth of the work. Fails unless the last line is "built".
+# Copies its input to the log, and prints a line for each tenth of the work. Fails unless the last line is "finished".
 show_progress() {
     total=0 count=0 last=
     while IFS= read -r line; do
@@ -47,7 +54,7 @@ show_progress() {
         *"/.package/"*".sh' "*) echo "  packing" ;;
         esac
     done
-    [ "$last" = built ]
+    [ "$last" = finished ]
 }
 advance() {
     count=$((count + 1))
@@ -57,7 +64,8 @@ advance() {
 
 mkdir -p "$build"
 : >"$log"
-install_and_build "$@" 2>&1 | show_progress && exit
+install_packages | show_progress || exit 1
+compile "$@" 2>&1 | show_progress && exit
 cat "$log" >&2
 echo "the build failed; the output above is also in $log" >&2
 exit 1

@@ -14,7 +14,6 @@ set -eu
 page=$1
 name=$(basename "$page" .md)
 version=$(sed -n 's/^AC_INIT(\[rgkvfs\], \[\(.*\)\]).*/\1/p' "$(dirname "$page")/../configure.ac")
-date=$(date -u +%F -d "@${SOURCE_DATE_EPOCH:-$(stat -c %Y "$page")}")
 
 # Rewrites the conventions above as lowdown's dialect.
 prepare() {
@@ -74,7 +73,8 @@ finish() {
     { print }'
 }
 
+# The footer has the release and no date, so that all clones make the same page.
 roff=$(prepare | "${LOWDOWN:-lowdown}" -s -tman --out-no-smarty --parse-no-metadata --parse-no-super \
     --parse-no-autolink -M "title=$(echo "${name%.*}" | tr '[:lower:]' '[:upper:]')" -M "section=${name##*.}" \
-    -M "date=$date" -M "source=rgkvfs $version" -M "volume=rgkvfs Manual")
+    -M date= -M "source=rgkvfs $version" -M "volume=rgkvfs Manual")
 printf '%s\n' "$roff" | finish

@@ -4,6 +4,7 @@
 #   tests/packages.sh [--build-only | --pack | --basic | --vm | --arm64]
 #
 # The options: only for building; for packing as well; for the quick tests as well; only for tests/vm.sh; only for tests/arm64.sh.
+# The first two print apt's output. The standard error gets only a few lines about a wait or a failure.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
@@ -12,7 +13,8 @@ driver_packages="libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler" # configu
 basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
 test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck pyflakes3 mypy curl chromium
- inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static xfsprogs btrfs-progs"
+ inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static xfsprogs btrfs-progs
+ locales"
 case ${1:-} in
 --build-only) want=$packages && [ "$(id -u)" != 0 ] || want="$packages $driver_packages" ;;
 --pack) want="$packages $driver_packages $pack_packages" ;;
@@ -39,21 +41,74 @@ if [ "$(id -u)" != 0 ]; then
     echo "these packages are missing, and only root can install them:$missing" >&2
     exit 1
 fi
-export DEBIAN_FRONTEND=noninteractive
+# needrestart would restart the machine's services. The functions below read apt's English messages.
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 LC_ALL=C
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' HUP INT TERM
+
+apt_said() { grep -qE "$1" "$work/output"; }
+is_locked() { apt_said '^E: Could not get lock|^dpkg: error: .* locked by another process'; }
+
+# Runs apt-get, and repeats it for half an hour while a lock is held. apt's own timeout covers only the locks of dpkg.
+run_apt() {
+    for try in $(seq 600); do
+        rm -f "$work/failed"
+        { apt-get -q -y "$@" 2>&1 || : >"$work/failed"; } | tee "$work/output" |
+            grep --line-buffered -vE '^[EWN]: ' || true
+        [ -e "$work/failed" ] || return 0
+        is_locked || return 1
+        holder=$(sed -n 's/^E: .* It is held by //p' "$work/output")
+        [ $((try % 20)) != 1 ] || echo "Waiting for ${holder:-another program}, which holds a lock of apt or dpkg." >&2
+        sleep 3
+    done
+    return 1
+}
+
+remedy() {
+    if is_locked; then
+        echo "Let the program that holds the lock finish"
+    elif apt_said 'dpkg was interrupted|dpkg returned an error'; then
+        echo "dpkg has unfinished work. As root, type: dpkg --configure -a"
+    elif apt_said 'fix-broken'; then
+        echo "Installed packages lack their dependencies. As root, type: apt-get --fix-broken install"
+    elif apt_said 'remove is disabled'; then
+        # shellcheck disable=SC2086
+        conflicts=$(apt-get -s install --no-install-recommends $missing | awk '$1 == "Remv" { printf " %s", $2 }')
+        echo "apt would have to remove:$conflicts. If you agree, type as root: apt-get install$missing"
+    elif apt_said 'Unable to locate|no installation candidate|Failed to fetch'; then
+        echo "No mirror supplies the packages. Check the network and apt's sources, until this works: apt-get update"
+    else
+        echo "To see the whole reason, type as root: apt-get install$missing"
+    fi
+}
+
+fail() {
+    echo "apt cannot install the packages that are needed:"
+    grep -E '^(E|dpkg): ' "$work/output" | head -n 3 | sed 's/^/  /'
+    remedy
+    echo "Then repeat the command."
+    exit 1
+} >&2
+
+# shellcheck disable=SC2086
+install_missing() { run_apt install --no-install-recommends --no-remove $missing || fail; }
+
+run_apt update >/dev/null || ! is_locked || fail # One broken source need not prevent the installation.
+case ${1:-} in --build-only | --pack) install_missing && exit ;; esac
+
+exec >/dev/null
+run_apt check || fail # This waits for another installation, which the policy below must not affect.
 # The tests start their own database servers, so the installation must start none.
 policy=/usr/sbin/policy-rc.d
 if [ ! -e $policy ]; then
-    trap 'rm -f $policy' EXIT
-    trap 'exit 130' INT TERM
+    trap 'rm -rf "$work" $policy' EXIT
     printf '#!/bin/sh\nexit 101\n' >$policy
     chmod 755 $policy
 fi
-apt-get update -q >/dev/null
 installed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package}\n' | sed -n 's/^installed //p'; }
 before=$(installed)
-case ${1:-} in --build-only | --pack) ;; *) exec >/dev/null ;; esac # fuse/build.sh shows the progress.
-# shellcheck disable=SC2086
-apt-get install -q -y --no-install-recommends $missing
+install_missing
 
 # Nor may the next boot start one. The units of systemd itself stay as they are.
 command -v systemctl >/dev/null || exit 0
