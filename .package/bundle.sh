@@ -3,7 +3,7 @@
 #
 #   sh bundle.sh install       in the unpacked archive. It restarts a running node, and upgrades the mounts in place
 #   sh bundle.sh remove        stops the node, the plug-in and the CSI driver; mounts go on
-#   sh bundle.sh purge         also disables the units, and deletes their settings. The data and the secret stay
+#   sh bundle.sh purge         also disables the units, and deletes their settings. Data, secret and passwords stay
 set -eu
 umask 022
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -40,7 +40,7 @@ check() {
 
 is_wanted() {
     case $1 in
-    /etc/*) [ -d /etc/apt ] ;;
+    /etc/apt/* | /etc/needrestart/*) [ -d /etc/apt ] ;;
     /usr/local/bin/*) ! [ /usr/local/bin -ef /usr/local/sbin ] ;;
     /sbin/*) false ;; # See link_helpers.
     esac
@@ -60,7 +60,7 @@ copy_files() {
         rm -f "$path~"
         cp -P --preserve=mode "$here/files$path" "$path~"
     done
-    sync -f $libdir
+    sync -f $libdir /etc /sbin
     for path in $wanted; do mv -f "$path~" "$path"; done
     # shellcheck disable=SC2086 # No path has a space.
     ! command -v restorecon >/dev/null || restorecon $wanted || true
@@ -79,9 +79,6 @@ drop_packages() {
             fail "the package $package cannot be removed: $(cat "$empty/log" && rm -r "$empty")"
         rm -r "$empty"
         say "the bundle has replaced the package $package"
-    done
-    find /etc/systemd/system -lname '*/lib/systemd/system/rgkv*' -xtype l | while read -r link; do
-        ln -sfn "/usr/local/lib/systemd/system/$(basename "$(readlink "$link")")" "$link"
     done
 }
 
@@ -106,7 +103,7 @@ install() {
     grep -vxF "$(paths_in "$here/contents")" $libdir/leftovers | delete_files
     cp "$here/contents" $libdir # Only a complete installation has this file.
     rm $libdir/leftovers
-    sync -f $libdir
+    sync -f $libdir /etc /sbin
     say "release $version is installed. Its libraries get no updates from this system: see rgkv-install(7)"
 }
 

@@ -50,6 +50,14 @@ find_links() {
     done
 }
 
+# After a change between the packages and the bundle, the links of enabled units still lead to the other $prefix.
+repair_links() {
+    for unit in $units; do
+        find /etc/systemd/system -lname "*/lib/systemd/system/$unit" -xtype l \
+            -exec ln -sfn "$prefix/lib/systemd/system/$unit" {} \; 2>/dev/null || true
+    done
+}
+
 remove_settings() {
     for path; do
         if [ -e "$path" ] || [ -L "$path" ]; then rm -f "$path" && say "$path is deleted"; fi
@@ -65,15 +73,55 @@ purge_units() {
         case $unit in
         *@.*) remove_settings "/etc/default/${unit%@*}" "/etc/default/${unit%@*}"@* ;;
         *.timer) ! has_systemd || systemctl --system stop "$unit" 2>/dev/null || true ;;
-        rgkvfs-backup.service) ;; # See report_backup.
+        rgkvfs-backup.service | rgkvfs-notify.service) ;; # See report_passwords.
         *) remove_settings "/etc/default/${unit%.*}" ;;
         esac
     done
 }
 
+# Prints a word so that a shell reads it unchanged.
+quote() {
+    case $1 in
+    *[![:alnum:]/._@-]*) printf "'%s'" "$(printf %s "$1" | sed "s/'/'\\\\''/g")" ;;
+    *) printf %s "$1" ;;
+    esac
+}
+
+# findmnt --raw escapes as systemd does, and so keeps each path in one line.
+unescape() { env printf '%b' "$1"; }
+
+# The directory also has the passwords of the backups, so the advice names single files.
 report_secret() {
-    [ -z "$(ls -A /etc/rgkvfs 2>/dev/null)" ] ||
-        say "the cluster's secret is kept. To delete it, once no node or mount needs it: rm -rf /etc/rgkvfs"
+    for path in /etc/rgkvfs/*; do
+        [ -e "$path" ] || continue
+        case ${path##*/} in
+        key) say "the cluster's secret is kept. To delete it, once no node or mount needs it: rm $path" ;;
+        key.former-*) say "a former key file is kept. To delete it: rm $(quote "$path")" ;;
+        key.controllers-*) ;; # It has only addresses.
+        *) say "$path is kept" ;;
+        esac
+    done
+}
+
+# Prints the files of `make install` that correspond to this package's files. A glob would match the administrator's
+# own scripts and units, too.
+shadowing_files() {
+    {
+        dpkg-query -L "$package" | sed -n '/rgkv/!d; s/\.gz$//; s,^\(/etc/.*rgkvfs\),\1-local,p
+            s,^/usr/,/usr/local/,p; s,^/usr/local/lib/systemd/system/,/etc/systemd/rgkvfs-local/,p'
+        [ "$package" != rgkvfs ] || echo /etc/systemd/system-generators/rgkvfs-local
+    } | while read -r path; do [ ! -f "$path" ] || echo "$path"; done
+}
+
+report_shadowing() {
+    if [ -e /usr/local/lib/rgkvfs/bundle.sh ]; then
+        say "the bundle is used instead of this package. Remove the bundle, and then install the packages again:"
+        echo "  sh /usr/local/lib/rgkvfs/bundle.sh remove"
+        return
+    fi
+    shadowing_files >"/run/$package.shadowing"
+    say "what 'make install' put into /usr/local is used instead of this package. Remove it before the next restart:"
+    echo "  xargs rm -f </run/$package.shadowing; systemctl daemon-reload"
 }
 
 report_drop_ins() {

@@ -95,7 +95,7 @@ overlay() { mount_overlay "${lower[$1]:-/}" "$work/$1"; }
 disk() {
     local root=$work/$1/root
     overlay "$1" || return 1
-    rm -rf "$root"/etc/systemd/system/*.wants "$root"/{etc,etc/default,etc/systemd/system}/rgkv* \
+    rm -rf "$root"/etc/systemd/system/*.wants "$root"/etc{,/default,/systemd{,/system{,-generators}}}/rgkv* \
         "$root"/{var/lib,var/lib/private,root/.local/share,usr/local/sbin,usr/local/lib/systemd/system}/rgkv*
     rm -rf "$root/var/lib/kubelet" # It would start the CSI driver.
     rmdir "$root/mnt/kv" 2>/dev/null || true

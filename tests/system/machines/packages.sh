@@ -126,7 +126,7 @@ on 1 sh -ec 'mkdir "/mnt/a b"; chattr +i "/mnt/a b"; systemctl -q enable "rgkvfs
 echo "/srv/rgkv /var/lib/private/rgkv none bind,noauto 0 0" >>"$root/etc/fstab"
 echo RESTIC_PASSWORD=secret >"$root/etc/default/rgkvfs-backup"
 step "the packages are purged" runs dpkg --purge rgkvfs rgkvd
-for text in "rm -rf /etc/rgkvfs" "the data of this node is kept" "/mnt/kv stays mounted" "/mnt/kv stays immutable" \
+for text in "rm /etc/rgkvfs/key" "the data of this node is kept" "/mnt/kv stays mounted" "/mnt/kv stays immutable" \
     "/mnt/a b stays immutable" "/mnt/fstab is kept in /etc/fstab" "private/rgkv is kept in /etc/fstab" \
     "/etc/default/rgkvfs-backup is kept" "/etc/default/rgkvd is deleted"; do
     step "that says '$text'" said "$text"
