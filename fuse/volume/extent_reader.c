@@ -7,6 +7,7 @@
 #include "net/channel.h"
 
 #define SLOTS_BYTES (EXTENT_READS_MAX * sizeof(struct extent_slot))
+#define REPORT_BYTES_MIN (4u << 20) /* A report for each read would wake the node as often as local reads do. */
 
 struct extent_reader {
     struct mount *m;
@@ -15,7 +16,25 @@ struct extent_reader {
     struct extent_slot *slots; /* NULL: no process runs. */
     bool is_busy[EXTENT_READS_MAX];
     struct pass_counts passes; /* As last seen. */
+    uint64_t unreported_bytes;
 };
+
+static const struct ctrl_member *member_of(const struct net_client *client, struct map_source source)
+{
+    const struct ctrl_group *g = ctrl_view_group(client_view(net_client_engine(client)), source.gid);
+    return g ? ctrl_member_find(g->members, g->n, source.member) : NULL;
+}
+
+static void count_bytes(struct extent_reader *r, const struct extent_plan *plan)
+{
+    for (unsigned i = 0; i < plan->n_parts; i++)
+        r->unreported_bytes += plan->parts[i].len;
+    const struct ctrl_member *member = member_of(r->m->client, plan->source);
+    if (!member || r->unreported_bytes < REPORT_BYTES_MIN)
+        return;
+    net_client_report_extents_read(r->m->client, member->addr, r->unreported_bytes);
+    r->unreported_bytes = 0;
+}
 
 /* ---- the process ---- */
 
@@ -33,6 +52,8 @@ static void acknowledged(void *arg, uint8_t slot)
 {
     struct extent_reader *r = arg;
     ASSERT(slot < EXTENT_READS_MAX && r->is_busy[slot]);
+    if (r->slots[slot].is_verified)
+        count_bytes(r, &r->slots[slot].plan);
     end_read(r, slot, r->slots[slot].is_verified ? r->slots[slot].buffer : NULL);
 }
 
@@ -97,8 +118,7 @@ void extent_reader_follow_passes(struct extent_reader *r)
 
 static const struct segment_pass *pass_for(const struct net_client *client, struct map_source source)
 {
-    const struct ctrl_group *g = ctrl_view_group(client_view(net_client_engine(client)), source.gid);
-    const struct ctrl_member *member = g ? ctrl_member_find(g->members, g->n, source.member) : NULL;
+    const struct ctrl_member *member = member_of(client, source);
     return member ? channels_pass(net_client_channels(client), member->addr) : NULL;
 }
 

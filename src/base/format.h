@@ -63,7 +63,8 @@
     X(EXTENTS, "0.14.0", "large files that are written to each disk once; volumes that read straight from the disk")   \
     X(BAD_DISKS, "0.15.0", "members that notice a shortened log; deleting damaged files; spares for failing disks")    \
     X(MENDING, "0.15.0", "mending single blocks; verifying in short steps; comparing copies by their checksums")       \
-    X(UPKEEP, "0.15.0", "fast moves that outlive reboots; deletions that free space during a move")
+    X(UPKEEP, "0.15.0", "fast moves that outlive reboots; deletions that free space during a move")                    \
+    X(SURVEY, "0.15.0", "finding closed ports between any two machines; counting all bytes that volumes read")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -87,7 +87,9 @@ enum ctrl_metric_label {
     X(LOST_ROWS,       gauge,   NONE,    "rgkv_replica_lost_blocks", "Bad blocks for which the member finds no good copy.") \
     X(MENDED_ROWS,     counter, NONE,    "rgkv_node_mended_blocks_total", "Bad blocks that the node has mended.") \
     X(MENDED_BOOT,     gauge,   PRIVATE, NULL, NULL) \
-    X(COPY_YIELDS,     gauge,   PEER,    "rgkv_member_catch_up_pauses", "Pauses of the running copy to free space.")
+    X(COPY_YIELDS,     gauge,   PEER,    "rgkv_member_catch_up_pauses", "Pauses of the running copy to free space.") \
+    X(READ_BYTES,      counter, NONE,    "rgkv_node_read_bytes_total", "Bytes of files that mounts have read from the node or from its disk.") \
+    X(WRITTEN_BYTES,   counter, NONE,    "rgkv_node_written_bytes_total", "Bytes of data in the writes that the node has accepted as a leader.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -76,5 +76,9 @@ struct traffic traffic_from_rows(const struct ctrl_report_metric *rows, unsigned
             take_latency_row(&t, &rows[i]);
         else if (rows[i].id == CTRL_METRIC_REQUESTS && traffic_kind_of(rows[i].label, &kind))
             t.requests[kind] += rows[i].value;
+        else if (rows[i].id == CTRL_METRIC_READ_BYTES)
+            t.bytes[TRAFFIC_READ] = rows[i].value;
+        else if (rows[i].id == CTRL_METRIC_WRITTEN_BYTES)
+            t.bytes[TRAFFIC_WRITE] = rows[i].value;
     return t;
 }

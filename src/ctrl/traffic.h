@@ -19,6 +19,7 @@ struct latency {
 
 struct traffic {
     uint64_t requests[TRAFFIC_KINDS];
+    uint64_t bytes[TRAFFIC_KINDS]; /* 0 for a node of a release before 0.15.0. */
     struct latency latency[TRAFFIC_KINDS]; /* Under load only a sample of the requests is timed. */
 };
 

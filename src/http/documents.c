@@ -14,6 +14,7 @@ static struct history_counters counters_of(const json_t *node)
         const json_t *counts = json_object_get(json_object_get(node, "traffic"), traffic_kind_names[kind]);
         const json_t *buckets = json_object_get(counts, "buckets");
         c.traffic.requests[kind] = json_get_count(counts, "requests");
+        c.traffic.bytes[kind] = json_get_count(counts, "bytes");
         for (unsigned i = 0; i < TRAFFIC_BUCKETS; i++)
             c.traffic.latency[kind].buckets[i] = (uint64_t)MAX(json_integer_value(json_array_get(buckets, i)), 0);
     }

@@ -20,8 +20,11 @@ static void add_kind(const struct history *h, const struct history_counters *nod
         if (!before)
             continue;
         uint64_t requests = growth(before->traffic.requests[kind], now->traffic.requests[kind]);
+        uint64_t bytes = growth(before->traffic.bytes[kind], now->traffic.bytes[kind]);
+        double seconds = (double)(now->uptime_us - before->uptime_us) / 1e6;
         p->known = true;
-        p->kinds[kind].per_second += (double)requests * 1e6 / (double)(now->uptime_us - before->uptime_us);
+        p->kinds[kind].per_second += (double)requests / seconds;
+        p->kinds[kind].bytes_per_second += (double)bytes / seconds;
         for (unsigned i = 0; i < TRAFFIC_BUCKETS; i++)
             timed.buckets[i] += growth(before->traffic.latency[kind].buckets[i], now->traffic.latency[kind].buckets[i]);
     }
@@ -49,14 +52,15 @@ static json_t *rate_json(double per_second) { return json_real((double)(uint64_t
 
 static json_t *kind_json(const struct history *h, enum traffic_kind kind)
 {
-    json_t *rates = json_array(), *p50 = json_array(), *p99 = json_array();
+    json_t *rates = json_array(), *bytes = json_array(), *p50 = json_array(), *p99 = json_array();
     for (uint64_t i = oldest(h); i < h->n_added; i++) {
         const struct history_point *p = point(h, i);
         json_array_append_new(rates, p->known ? rate_json(p->kinds[kind].per_second) : json_null());
+        json_array_append_new(bytes, p->known ? rate_json(p->kinds[kind].bytes_per_second) : json_null());
         json_array_append_new(p50, time_json(p->kinds[kind].p50_us));
         json_array_append_new(p99, time_json(p->kinds[kind].p99_us));
     }
-    return json_pack("{so so so}", "per_second", rates, "p50_us", p50, "p99_us", p99);
+    return json_pack("{so so so so}", "per_second", rates, "bytes_per_second", bytes, "p50_us", p50, "p99_us", p99);
 }
 
 json_t *history_json(const struct history *h)

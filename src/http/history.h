@@ -1,4 +1,4 @@
-/* The cluster's request rates and latency over the last minutes, for the page's plots. Pure.
+/* The cluster's request rates, throughput and latency over the last minutes, for the page's plots. Pure.
  *
  * Each point is the difference between two rounds of the nodes' counters. The difference is taken for each node, over
  * that node's own uptime, so a restart, a silent node or a late report causes no spike. */
@@ -21,7 +21,7 @@ struct history_point {
     uint64_t time_us;
     bool known; /* False: no node could be compared with the round before. */
     struct {
-        double per_second;
+        double per_second, bytes_per_second;
         uint64_t p50_us, p99_us; /* 0: no request was timed. */
     } kinds[TRAFFIC_KINDS];
 };
@@ -37,7 +37,8 @@ struct history { /* {0} is empty. */
 void history_add(struct history *h, const struct history_counters *nodes, unsigned n, uint64_t now_us);
 /* Returns arrays of equal length, oldest first, with null for what is not known. Ages count from the newest point.
  *
- *     {"age_ms": […], "read": {"per_second": […], "p50_us": […], "p99_us": […]}, "write": {…}} */
+ *     {"age_ms": […], "read": {"per_second": […], "bytes_per_second": […], "p50_us": […], "p99_us": […]},
+ *      "write": {…}} */
 json_t *history_json(const struct history *h);
 void history_release(struct history *h);
 

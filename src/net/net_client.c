@@ -147,6 +147,14 @@ void net_client_on_node_reply(struct net_client *c, net_client_node_reply *liste
     c->node_reply_arg = arg;
 }
 
+void net_client_report_extents_read(struct net_client *c, const char *addr, uint64_t bytes)
+{
+    const struct ctrl_view *view = client_view(c->engine);
+    struct conn *conn = links_conn(c->links, addr);
+    if (conn && view && view->format >= FORMAT_SURVEY)
+        conn_send_msg(conn, &(struct msg){.kind = MSG_EXTENTS_READ, .cluster = view->cluster, .extents_read = {bytes}});
+}
+
 void net_client_ask_node(struct net_client *c, const char *addr, const struct msg *m)
 {
     struct buf frame = {0};

@@ -42,6 +42,8 @@ void net_client_set_hints(struct net_client *c, const char addrs[][ADDR_BYTES_MA
 /* A mount's presence goes to the controller's leader now, and then with each poll. `describe` gets zeroed memory. */
 typedef void net_client_describer(void *arg, struct presence *ret_p);
 void net_client_announce(struct net_client *c, net_client_describer *describe, void *arg);
+/* Adds bytes that a mount has read from a node's disk (V17) to that node's metrics. The report may be lost. */
+void net_client_report_extents_read(struct net_client *c, const char *addr, uint64_t bytes);
 /* The cache is off at first. The engine's times, such as the ends of leases, are those of clock_boot_us. */
 void net_client_cache_set(struct net_client *c, const struct cache_options *o);
 /* `recall` gets each CLIENT_RECALL from now on, and answers by net_client_cache_recalled (client/cache/caching.h). */

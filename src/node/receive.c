@@ -20,7 +20,7 @@ static bool speaks_for_strangers(enum msg_kind kind)
     case MSG_RANGE_WIDE_REPLY:
     case MSG_DELETE_TABLE:
     case MSG_IDENTITY: case MSG_RANGE: case MSG_RANGE_REPLY: case MSG_ROOM: case MSG_TRIAL: case MSG_TRIAL_REPLY:
-    case MSG_MEND: case MSG_MEND_REPLY:
+    case MSG_MEND: case MSG_MEND_REPLY: case MSG_SURVEY: case MSG_EXTENTS_READ:
         return false;
     }
     return false;
@@ -256,6 +256,8 @@ void receive_message(struct node *n, const struct node_input *i)
         census_greeted(n, i);
         break;
     case MSG_PRESENCE: census_receive(n, i); break;
+    case MSG_SURVEY: survey_receive(n, &m->survey); break;
+    case MSG_EXTENTS_READ: metrics_count_extents_read(n, m->extents_read.bytes); break;
     case MSG_ADMIN_REPLY: case MSG_CTRL_TEXT: case MSG_REFUSED: case MSG_NOTICE: case MSG_RECALL: case MSG_KIND_COUNT:
     case MSG_CHANNEL:
         break;

@@ -29,6 +29,7 @@ extern const struct codec codec_kv_request, codec_kv_reply, codec_notice, codec_
 extern const struct codec codec_admin_request, codec_admin_reply, codec_ctrl_read, codec_ctrl_text; /* codec_ctrl.c */
 extern const struct codec codec_poll, codec_view;                                           /* codec_view.c */
 extern const struct codec codec_found_ask, codec_found_state, codec_found, codec_found_ack; /* codec_found.c */
+extern const struct codec codec_survey, codec_extents_read;                                 /* codec_monitoring.c */
 extern const struct codec codec_fs_snapshot, codec_fs_snapshot_reply;                       /* codec_fs_snapshot.c */
 extern const struct codec codec_trial, codec_trial_reply, codec_mend, codec_mend_reply;     /* codec_raft.c */
 extern const struct codec codec_verify, codec_verify_reply, codec_retire;                   /* codec_verify.c */

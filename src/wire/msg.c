@@ -42,6 +42,8 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_RANGE_WIDE_REPLY] = &codec_range_wide_reply,
     [MSG_ROOM] = &codec_room,
     [MSG_PRESENCE] = &codec_presence,
+    [MSG_SURVEY] = &codec_survey,
+    [MSG_EXTENTS_READ] = &codec_extents_read,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

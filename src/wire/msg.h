@@ -76,6 +76,8 @@ enum msg_kind {
     MSG_MEND,           /* replica -> replica, since FORMAT_MENDING (node/health/mender.h) */
     MSG_MEND_REPLY,
     MSG_DELETE_TABLE,   /* as MSG_RETIRE and with its fields, since FORMAT_MENDING: the member keeps its log and its vote (P133) */
+    MSG_SURVEY,         /* controller's leader -> node, since FORMAT_SURVEY: probe this peer (P142); no reply */
+    MSG_EXTENTS_READ,   /* mount -> node on its machine, since FORMAT_SURVEY: for the node's metrics (V17); no reply */
     MSG_KIND_COUNT
 };
 
@@ -267,6 +269,15 @@ struct msg_view {
     struct ctrl_view view;        /* arrays from the arena */
 };
 
+struct msg_survey {
+    uint64_t node;
+    char addr[ADDR_BYTES_MAX];
+};
+
+struct msg_extents_read {
+    uint64_t bytes;               /* since the mount's last such message */
+};
+
 struct msg_pull {
     uint64_t gid, incarnation;    /* of the source */
     uint32_t shard;
@@ -398,6 +409,8 @@ struct msg {
         struct msg_found_state found_state;
         struct msg_found found;
         struct msg_found_ack found_ack;
+        struct msg_survey survey;
+        struct msg_extents_read extents_read;
         struct msg_refused refused;
         struct msg_transfer transfer;
         struct msg_boot_epochs epochs;

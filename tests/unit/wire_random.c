@@ -846,6 +846,11 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_VIEW: random_msg_view(p, a, &m->view); break;
     case MSG_PULL: random_pull(p, a, &m->pull); break;
     case MSG_PULL_REPLY: random_pull_reply(p, a, &m->pull_reply); break;
+    case MSG_SURVEY:
+        m->survey = (struct msg_survey){.node = random_number(p)};
+        RANDOM_TEXT(p, m->survey.addr);
+        break;
+    case MSG_EXTENTS_READ: m->extents_read.bytes = random_number(p); break;
     case MSG_FOUND_ASK: random_found_ask(p, &m->found_ask); break;
     case MSG_FOUND_STATE: random_found_state(p, &m->found_state); break;
     case MSG_FOUND: random_founding(p, &m->found.record); break;

@@ -57,6 +57,12 @@ struct machines {
 
 const struct machines *ctrl_machines(const struct ctrl *c); /* The pointer lives as long as `c`. */
 const struct machine_record *machines_record(const struct machines *all, uint64_t node); /* Or NULL. */
+
+static inline bool machines_is_removed(const struct machines *all, uint64_t node)
+{
+    const struct machine_record *m = machines_record(all, node);
+    return m && m->phase == MACHINE_REMOVED;
+}
 bool machines_is_manual(const struct machines *all, uint64_t gid);
 
 #endif

@@ -1,5 +1,5 @@
-/* Closed ports between machines that need no connection yet: two followers, or a spare and a member. Each node reports
- * the peers that do not reply to its probes (node/ctrl/reach.h). */
+/* Closed ports between machines that need no connection yet. Each node reports the peers that do not reply to its
+ * probes (node/ctrl/reach.h, node/ctrl/survey.h). */
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 
@@ -39,6 +39,9 @@ static unsigned count_named(const struct status *s, const char *addr)
 
 static void judge_pair(struct status *s, const struct status_machine *from, const struct status_machine *to)
 {
+    const struct machines *stored = fleet_of(s->view, s->plan, s->now_us).stored;
+    if (machines_is_removed(stored, from->node) || machines_is_removed(stored, to->node))
+        return;
     if (!runs_steadily(s, to) || !runs_steadily(s, from) || one_leads_other(s, from->node, to->node) ||
         count_named(s, to->addr) >= SOURCES_NAMED_MAX)
         return;

@@ -152,8 +152,8 @@ static json_t *traffic_json(const struct ctrl_report *r)
         for (unsigned i = 0; i < TRAFFIC_BUCKETS; i++)
             json_add(buckets, json_count(t.latency[kind].buckets[i]));
         json_put(o, traffic_kind_names[kind],
-                 json_pack("{s:o, s:o, s:o}", "requests", json_count(t.requests[kind]), "sum_us",
-                           json_count(t.latency[kind].sum_us), "buckets", buckets));
+                 json_pack("{s:o, s:o, s:o, s:o}", "requests", json_count(t.requests[kind]), "sum_us",
+                           json_count(t.latency[kind].sum_us), "buckets", buckets, "bytes", json_count(t.bytes[kind])));
     }
     return o;
 }

@@ -5,7 +5,7 @@ import * as format from "./format.js";
 
 const KINDS = ["read", "write"];
 const HEIGHT = 150;
-const MARGIN = { left: 50, right: 4, top: 8, bottom: 20 };
+const MARGIN = { left: 56, right: 4, top: 8, bottom: 20 };
 const SPANS_MINUTES = [1, 2, 5, 10];
 
 // A scale has ticks, and maps a value to the range from 0 to 1.
@@ -13,6 +13,12 @@ function linearScale(values) {
     const max = Math.max(2, ...values);
     const power = 10 ** Math.floor(Math.log10(max));
     const top = power * [1, 2, 3, 4, 6, 8, 10].find(step => step * power >= max);
+    return { ticks: [0, top / 2, top], share: value => value / top };
+}
+
+// Powers of two give round ticks in KiB, MiB and GiB.
+function binaryScale(values) {
+    const top = 2 ** Math.ceil(Math.log2(Math.max(2048, ...values)));
     return { ticks: [0, top / 2, top], share: value => value / top };
 }
 
@@ -66,8 +72,9 @@ function plot(id, title, ages, series, makeScale, print) {
 
 export function showPlots(history) {
     const ages = history.age_ms;
-    const rates = KINDS.map(kind => ({ kind, line: history[kind].per_second, shade: ages.map(() => 0) }));
+    const rates = name => KINDS.map(kind => ({ kind, line: history[kind][name], shade: ages.map(() => 0) }));
     const times = KINDS.map(kind => ({ kind, line: history[kind].p50_us, shade: history[kind].p99_us }));
-    plot("rates", "Requests per second", ages, rates, linearScale, format.rate);
+    plot("bytes", "Bytes per second", ages, rates("bytes_per_second"), binaryScale, format.bytes);
+    plot("rates", "Requests per second", ages, rates("per_second"), linearScale, format.rate);
     plot("latency", "Latency", ages, times, logScale, format.latency);
 }

@@ -3,6 +3,7 @@
 #include "kv/lock/protocol.h"
 #include "kv/move/size.h"
 #include "node/internal.h"
+#include "rows/extent_map.h"
 
 void metrics_count_request(struct node *n, enum kv_op op)
 {
@@ -23,6 +24,19 @@ void metrics_count_reply(struct node *n, const struct msg *m)
         replies[CTRL_REPLY_VIEW][m->view.err]++;
 }
 
+void metrics_count_read(struct node *n, const struct kv_request *q, const struct kv_reply *reply)
+{
+    if (q->op == KV_GET && !(q->flags & KV_MAP) && !reply->err)
+        n->metrics.bytes[TRAFFIC_READ] += reply->data.len;
+}
+
+void metrics_count_write(struct node *n, const struct kv_request *q)
+{
+    if (kv_op_info(q->op)->load)
+        n->metrics.bytes[TRAFFIC_WRITE] += q->data.len;
+}
+
+void metrics_count_extents_read(struct node *n, uint64_t bytes) { n->metrics.bytes[TRAFFIC_READ] += bytes; }
 void metrics_count_lost_session(struct node *n) { n->metrics.lost_sessions++; }
 void metrics_count_recall(struct node *n) { n->metrics.recalls++; }
 void metrics_count_lapsed_recalls(struct node *n, unsigned count) { n->metrics.lapsed_recalls += count; }
@@ -103,6 +117,12 @@ static void put_latency(const struct node *n, struct rows *to)
         to->n += latency_to_rows(&n->metrics.stopwatch.latency[kind], kind, &to->rows[to->n]);
 }
 
+static void put_unreached(const struct reach_peer *p, struct rows *to)
+{
+    if (p->node && p->misses == REACH_MISSES_REPORTED)
+        put(to, 0, CTRL_METRIC_UNREACHED, p->node, 1);
+}
+
 static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
@@ -114,12 +134,13 @@ static void put_node(const struct node *n, struct rows *to)
     for (unsigned i = 0; i < m->n_outside; i++)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
     ARRAY_FOR_EACH(const struct reach_peer, p, n->reach.peers, n->reach.n)
-        if (p->node && p->misses == REACH_MISSES_REPORTED)
-            put(to, 0, CTRL_METRIC_UNREACHED, p->node, 1);
+        put_unreached(p, to);
     put_locks(n, to);
     put_read_leases(n, to);
     put_txns(n, to);
     put_counted(to, CTRL_METRIC_LOCAL_READS, 0, m->local_reads);
+    put(to, 0, CTRL_METRIC_READ_BYTES, 0, m->bytes[TRAFFIC_READ]);
+    put(to, 0, CTRL_METRIC_WRITTEN_BYTES, 0, m->bytes[TRAFFIC_WRITE]);
     for (unsigned op = 0; op < KV_OP_END; op++)
         put_counted(to, CTRL_METRIC_REQUESTS, op, m->requests[op]);
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)
@@ -268,6 +289,8 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
             put(&rows, i + 1, CTRL_METRIC_RETURNING_STAMP, 0, n->replicas[i]->returning.stamp_us);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         put_silent_owners(buf_bytes(&n->replicas[i]->silent_owners.volumes), i + 1, &rows);
+    ARRAY_FOR_EACH(const struct survey_assignment, assigned, n->survey.assignments, SURVEY_PEERS_MAX)
+        put_unreached(&assigned->peer, &rows); /* last: these rows must not displace any that the planner reads */
     to->metrics = rows.rows;
     to->n_metrics = rows.n;
 }

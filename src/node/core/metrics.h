@@ -8,6 +8,7 @@
 struct metrics {
     uint64_t requests[KV_OP_END], replies[CTRL_REPLY_COUNT][RGKV_ERR_COUNT];
     uint64_t lost_sessions, recalls, lapsed_recalls, txn_timeouts, local_reads, mended_rows;
+    uint64_t bytes[TRAFFIC_KINDS];
     struct ctrl_report_metric outside[NODE_METRICS_MAX];
     unsigned n_outside;
     struct stopwatch stopwatch;
@@ -15,6 +16,9 @@ struct metrics {
 
 void metrics_count_request(struct node *n, enum kv_op op);
 void metrics_count_reply(struct node *n, const struct msg *m);
+void metrics_count_read(struct node *n, const struct kv_request *q, const struct kv_reply *reply);
+void metrics_count_write(struct node *n, const struct kv_request *q); /* The leader has proposed the request. */
+void metrics_count_extents_read(struct node *n, uint64_t bytes);
 void metrics_count_lost_session(struct node *n);
 void metrics_count_recall(struct node *n);
 void metrics_count_lapsed_recalls(struct node *n, unsigned count);

@@ -353,6 +353,7 @@ void founding_receive(struct node *n, uint64_t conn, const struct msg *m)
     case MSG_FOUND_STATE:
         admin_probe_replied(n, m->found_state.node);
         reach_replied(n, &m->found_state);
+        survey_replied(n, m->found_state.node);
         take_state(n, &m->found_state);
         break;
     case MSG_FOUND: take_record(n, conn, m); break;

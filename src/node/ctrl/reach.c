@@ -4,7 +4,6 @@
 #include "node/ctrl/account.h"
 #include "node/internal.h"
 
-#define PROBE_GAP_US 2000000u
 #define OUTAGE_US 2000000u    /* The controller answers a poll sooner. */
 #define OUTAGE_GAP_US 500000u /* The list of machines is then ready when the log reports the outage. */
 #define MISSES_LOGGED 2u
@@ -17,6 +16,14 @@ static const struct reach_peer *peer_at(const struct reach *r, const char *addr)
         if (!strcmp(p->addr, addr))
             return p;
     return NULL;
+}
+
+bool reach_has_peer(const struct reach *r, uint64_t node)
+{
+    ARRAY_FOR_EACH(const struct reach_peer, p, r->peers, r->n)
+        if (p->node == node)
+            return true;
+    return false;
 }
 
 static void add_peer(const struct node *n, struct reach *to, uint64_t node, const char *addr)
@@ -98,7 +105,7 @@ static void log_machines(struct node *n)
 /* ---- probes ---- */
 
 /* Nodes of all releases reply to this request on its own connection. */
-static void probe(struct node *n, struct reach_peer *p)
+void reach_probe(struct node *n, struct reach_peer *p)
 {
     struct msg m = {.kind = MSG_FOUND_ASK, .id = n->next_request++, .found_ask = {.node = n->manifest.node}};
     memcpy(m.found_ask.addr, n->manifest.addr, ADDR_BYTES_MAX);
@@ -116,7 +123,7 @@ uint64_t reach_deadline_us(const struct node *n)
 
 static void begin_round(struct node *n)
 {
-    struct reach next = {.next_us = n->now_us + (in_outage(n) ? OUTAGE_GAP_US : PROBE_GAP_US)};
+    struct reach next = {.next_us = n->now_us + (in_outage(n) ? OUTAGE_GAP_US : REACH_ROUND_US)};
     if (in_outage(n)) {
         next.logged_hash = n->reach.logged_hash;
         add_all_known(n, &next);
@@ -137,7 +144,7 @@ void reach_tick(struct node *n)
     else if (n->manifest.cluster && (due || !n->reach.logged_hash))
         log_machines(n);
     for (unsigned i = 0; due && i < n->reach.n; i++)
-        probe(n, &n->reach.peers[i]);
+        reach_probe(n, &n->reach.peers[i]);
 }
 
 void reach_replied(struct node *n, const struct msg_found_state *reply)

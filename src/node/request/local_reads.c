@@ -86,6 +86,7 @@ static bool serve(struct node *n, struct replica *r, struct local_read *l)
         m.kv_reply = (struct kv_reply){.err = err};
     if (!m.kv_reply.err)
         metrics_count_local_read(n);
+    metrics_count_read(n, &l->request, &m.kv_reply);
     node_reply(n, l->wait.pending.conn, l->wait.pending.request_id, &m);
     return true;
 }

@@ -44,7 +44,10 @@ static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, u
         c.request.flags &= ~(uint32_t)KV_HERE; /* release 0.1.0 does not know it, and follows nothing */
     if (MUTANT(answer_uncommitted))
         serve_kv_reply(n, conn, request_id, &(struct kv_reply){0});
-    return replica_propose(n, r, kv_command_encode(&c), conn, request_id);
+    err = replica_propose(n, r, kv_command_encode(&c), conn, request_id);
+    if (!err)
+        metrics_count_write(n, q);
+    return err;
 }
 
 static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
@@ -269,6 +272,7 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
         m.kv_reply.facts = grants_for_read(n, r, q);
     if (m.kv_reply.err == RGKV_ELSEWHERE && kv_redirect_dangles(r->kv, q))
         release_redirect(n, r, q);
+    metrics_count_read(n, q, &m.kv_reply);
     struct buf names = {0};
     list_guard_filter(q, kv_nshards(r->kv), &m.kv_reply, &names);
     if (q->op == KV_TIME)

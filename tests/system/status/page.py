@@ -43,6 +43,13 @@ def write():
         f.write("some traffic\n")
 
 
+def write_and_read():
+    with open(f"{work}/a/large", "wb") as f:
+        f.write(b"x" * 100_000)
+    with open(f"{work}/a/large", "rb") as f:
+        f.read()
+
+
 def check_layout(browser, name):
     backgrounds = set()
     for width, scheme in (360, "dark"), (1100, "light"):
@@ -62,6 +69,8 @@ def a_sound_cluster_is_shown_whole(browser):
     assert browser.evaluate(count("#groups article")) == 2
     assert browser.evaluate(count(".map .group-0")) == int(os.environ.get("SHARDS", 256))
     browser.wait_until(f"{count('#rates .write polyline')} && {count('#latency .write polyline')}", write)
+    for place in "first", "last":
+        browser.wait_until(f"/[KM]iB$/.test({text(f'#bytes .legend span:{place}-child b')})", write_and_read)
     check_layout(browser, "sound")
 
 

@@ -9,7 +9,7 @@ limit 400
 name_nodes alpha bravo charlie delta
 nodes_start 4 3 "${SHARDS:-256}"
 serves_http 1
-mount_start a || exit 1
+mount_start a cache=none || exit 1
 join_group 101 1 2 3 || exit 1
 mkdir "$work/a/photos" && "$rgkvfs" volume set photos size=1M snapshots=off "$work/a"
 volume_on bravo v db

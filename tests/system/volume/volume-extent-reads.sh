@@ -49,6 +49,16 @@ reads_extents() {
 }
 reads_no_extents() { ! reads_extents; }
 
+bytes_read() { awk '/^rgkv_node_read_bytes_total/ { sum += $2 } END { printf "%.0f", sum }' "$work/a/.ctrl/metrics"; }
+has_counted() { (($(bytes_read) >= $1)); }
+# The mount may keep the last 4 MiB for its next report.
+nodes_count_reads() {
+    local before
+    before=$(bytes_read)
+    for _ in {1..12}; do reads_right v; done
+    wait_until 30 has_counted $((before + (44 << 20)))
+}
+
 reads_by_safe_descriptors() {
     local flags cloexec=02000000 access_mode=3
     reads_extents && flags=$(open_segments) && (((flags & (cloexec | access_mode)) == cloexec))
@@ -89,6 +99,7 @@ dd if="$work/data" of="$work/v/file" bs=1M conv=fsync status=none
 wait_until 30 has_extents || die "node 1 stores no extents"
 wait_until 30 reads_extents || die "root's mount with the secret reads no extents"
 check "the metric shows extent reads" grep -q '^rgkv_mount_extent_reads_total.* [1-9]' "$work/v/.ctrl/metrics"
+check "the nodes' metrics include those bytes" nodes_count_reads
 check "the descriptors are read-only, and close at an exec" wait_until 30 reads_by_safe_descriptors
 for file in data v/file; do echo new | dd of="$work/$file" bs=1M seek=1 conv=notrunc,fsync status=none; done
 check "an overwrite replaces mapped bytes" reads_right v

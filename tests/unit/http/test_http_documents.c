@@ -78,6 +78,19 @@ static void each_node_counts_over_its_own_uptime(void **state)
     history_release(&h);
 }
 
+static void bytes_go_from_a_report_to_a_rate(void **state)
+{
+    struct history h = {0};
+    struct ctrl_report_metric rows[] = {{0, CTRL_METRIC_READ_BYTES, 0, 6000}, {0, CTRL_METRIC_WRITTEN_BYTES, 0, 800}};
+    struct history_counters later = node("a", 12, 0);
+    later.traffic = traffic_from_rows(rows, ARRAY_LEN(rows));
+    ADD(&h, node("a", 10, 0));
+    const struct history_point *p = add(&h, &later, 1);
+    assert_int_equal(p->kinds[TRAFFIC_READ].bytes_per_second, 3000);
+    assert_int_equal(p->kinds[TRAFFIC_WRITE].bytes_per_second, 400);
+    history_release(&h);
+}
+
 static void restarts_and_outages_cause_no_spike(void **state)
 {
     struct history h = {0};
@@ -161,6 +174,7 @@ int main(void)
         cmocka_unit_test(a_request_without_a_reply_does_not_keep_its_slot),
         cmocka_unit_test(a_histogram_survives_its_rows_and_ignores_unknown_ones),
         cmocka_unit_test(each_node_counts_over_its_own_uptime),
+        cmocka_unit_test(bytes_go_from_a_report_to_a_rate),
         cmocka_unit_test(restarts_and_outages_cause_no_spike),
         cmocka_unit_test(latency_is_that_of_the_last_round),
         cmocka_unit_test(the_history_keeps_its_newest_points_in_order),
