@@ -84,7 +84,7 @@ _rgkvfs() {
         mapfile -t COMPREPLY < <(compgen -W "$verbs --help" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = token ] && [ "$COMP_CWORD" = 2 ]; then
         mapfile -t COMPREPLY < <(compgen -W "list revoke" -- "$cur")
-    elif [ "${COMP_WORDS[1]}" = grow ] && [ "$COMP_CWORD" = 2 ] && [[ $cur != [-./]* ]]; then
+    elif [[ ${COMP_WORDS[1]} =~ ^(grow|page)$ ]] && [ "$COMP_CWORD" = 2 ] && [[ $cur != [-./]* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "on off" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = plugin ] && [ "$COMP_CWORD" = 2 ]; then
         verbs=$("${COMP_WORDS[0]}" plugin --help 2>/dev/null | grep -oE '^  [a-z]+')

@@ -1,4 +1,4 @@
-/* What `rgkvd --http` serves.
+/* What a node serves with --http, or after `rgkvfs page on`.
  *
  *     site.c        paths to replies                    httpd.c     libmicrohttpd on the loop, and its limits
  *     monitor.c     fetches from the controller         page/       the page for people (assets.h)

@@ -9,7 +9,7 @@
  *     lost.c      it is told, while it is down, that others are lost for ever
  *     holder.c    it delays the stop of the running node while the system shuts down
  *     log.c       lines to standard error that never block
- *     ../http     the status page and the metrics
+ *     ../http     the status page and the metrics; page_watch.c turns them on and off
  *     ../net      the loop: sockets, disks, time      ../node  what the node does
  *
  * Exit status: 0 stopped by a signal; 1 it could not start, or must not go on; 2 the command line is wrong;
@@ -35,6 +35,7 @@
 #include "rgkvd/log.h"
 #include "rgkvd/lost.h"
 #include "rgkvd/options.h"
+#include "rgkvd/page_watch.h"
 #include "rgkvd/process.h"
 #include "rgkvd/self.h"
 
@@ -57,6 +58,7 @@ struct daemon {
     uv_loop_t loop;
     struct server *server;
     struct site *site;           /* NULL without --http */
+    struct page_watch page;
     uv_signal_t on_term, on_int;
     uv_timer_t patience;         /* with a node that does not stop */
     uv_timer_t key_look;
@@ -85,6 +87,7 @@ static void close_everything(struct daemon *d)
     address_watch_close(&d->address);
     known_groups_close(&d->groups);
     site_close(d->site);
+    page_watch_close(&d->page);
     server_close(d->server);
     uv_close((uv_handle_t *)&d->on_term, NULL);
     uv_close((uv_handle_t *)&d->on_int, NULL);
@@ -261,7 +264,7 @@ static unsigned conns_budget(void)
 static unsigned conns_max(const struct options *o)
 {
     unsigned budget = conns_budget();
-    return o->http[0] ? budget - MIN(site_descriptors(budget), budget / 2) : budget;
+    return o->http[0] || page_watch_applies(o) ? budget - MIN(site_descriptors(budget), budget / 2) : budget;
 }
 
 /* Compactions are behind the loop, but no further: it may wait for one that has RocksDB's lock. */
@@ -305,21 +308,21 @@ static void advise_on_address(const struct daemon *d, struct buf *why)
 }
 
 /* The site is a client of the cluster, with the node's key file and the controllers that the node knows. */
-static enum rgkv_err start_site(struct daemon *d, struct buf *why)
+static enum rgkv_err open_site(void *arg, const char *addr, struct site **ret_site, struct buf *why)
 {
+    struct daemon *d = arg;
     const struct options *o = &d->options;
-    struct site_options s = {.loop = &d->loop, .addr = o->http, .descriptors = site_descriptors(conns_budget())};
+    struct site_options s = {.loop = &d->loop, .addr = addr, .descriptors = site_descriptors(conns_budget())};
     struct buf text = {0};
     s.client.key = d->keys.own;
     s.client.key_optional = !d->keyed || o->insecure;
     s.client.n_controllers = server_controllers(d->server, s.client.controllers);
-    enum rgkv_err err = site_new(&s, &d->site, &text);
-    if (err) {
-        buf_printf(why, "--http: %s", buf_string(&text));
-        buf_release(&text);
+    if (!s.client.n_controllers)
+        return FAILURE(why, RGKV_NOT_FOUND, "this node knows no controller yet");
+    enum rgkv_err err = site_new(&s, ret_site, why);
+    if (err)
         return err;
-    }
-    buf_printf(&text, "the status page is at http://%s/", site_addr(d->site));
+    buf_printf(&text, "the status page is at http://%s/", site_addr(*ret_site));
     tell(d, &text);
     return RGKV_OK;
 }
@@ -358,7 +361,10 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
         advise_on_address(d, why);
     else
         note_lost_address(d);
-    return err || !d->options.http[0] ? err : start_site(d, why);
+    if (err || !d->options.http[0])
+        return err;
+    buf_printf(why, "--http: ");
+    return open_site(d, d->options.http, &d->site, why);
 }
 
 /* Of the loop: the other threads have begun, but for libuv's, which resolve names: they have it too, and should (pool.h says why). A node
@@ -438,6 +444,8 @@ static int daemon_run(struct daemon *d)
     watch_signals(d);
     address_watch_start(&d->address, &d->loop, &d->options);
     known_groups_start(&d->groups, &d->loop, d->server, d->vfs, d->options.data);
+    d->page = (struct page_watch){.open_site = open_site, .arg = d, .log = d->log};
+    page_watch_start(&d->page, &d->loop, &d->options);
     if (d->keyed)
         uv_timer_start(&d->key_look, on_key_look, KEY_LOOK_MS, KEY_LOOK_MS);
     set_priority(d);

@@ -100,6 +100,18 @@ const struct command commands[] = {
         .run = command_health,
     },
     {
+        .name = "page",
+        .operands = "[on [ADDRESS] | off]",
+        .summary = "show or set whether this machine's node serves the cluster's web page",
+        .details = "ADDRESS is PORT, HOST or HOST:PORT, by default 127.0.0.1:7480. The page has no password.\n"
+                   "A change needs root, restarts nothing, and outlasts reboots. See rgkv-monitoring(7).\n\n"
+                   "  rgkvfs page on           for this machine, and for ssh -L\n"
+                   "  rgkvfs page on 0.0.0.0   for everyone who reaches this machine\n\n"
+                   "Exit status: 0 success, 1 refused, 2 the page does not answer, 3 wrong usage.\n",
+        .own_operands = true,
+        .run = command_page,
+    },
+    {
         .name = "notify",
         .operands = "MOUNTPOINT -- COMMAND... | --config FILE",
         .summary = "run a command if the state or the warnings have changed since the last run",

@@ -35,6 +35,7 @@ int command_resume(const struct invocation *in);
 int command_going_down(const struct invocation *in);
 int command_init(const struct invocation *in);
 int command_notify(const struct invocation *in);
+int command_page(const struct invocation *in);
 int command_plugin(const struct invocation *in);
 int command_repair(const struct invocation *in);
 int command_settled(const struct invocation *in);

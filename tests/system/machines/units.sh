@@ -33,6 +33,7 @@ set_up_cluster() {
         sh_on 2 'mkdir -p /var/lib/kubelet/plugins_registry /srv/my-db; rgkvfs plugin enable' >/dev/null
 }
 step "a cluster" set_up_cluster
+step "the page opens in the node's sandbox" sh_on 1 'umask 077; rgkvfs page on >/dev/null'
 
 # ---- a settings file that no unit reads ----
 
