@@ -79,7 +79,8 @@ build_all() {
     if [ -n "$targets" ]; then
         echo "Building release $version in $build. The first time, that takes some minutes."
         if ! has 0 user 0 && ! sh "$source/tests/packages.sh" --pack 2>/dev/null; then
-            as_root 0 sh "$source/tests/packages.sh" --pack </dev/null || exit 1
+            echo "  installing packages"
+            as_root 0 sh "$source/tests/packages.sh" --pack </dev/null >/dev/null || exit 1
         fi
         # shellcheck disable=SC2086
         sh "$source/fuse/build.sh" $targets || exit 1

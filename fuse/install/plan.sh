@@ -16,7 +16,7 @@ is_in_cluster() {
         { has "$1" role member && has "$sponsor" cluster "$(fact "$1" cluster)"; }
 }
 
-is_newcomer() { has "$1" role new || has "$1" role joining; }
+is_newcomer() { has "$1" role new || has "$1" role emptied || has "$1" role joining; }
 wants_to_join() { is_newcomer "$1" || has "$1" role returning || { $wants_rejoin && is_removed "$1"; }; }
 is_removed() { has "$1" role removed; }
 is_used() { ! has "$1" role new; }
@@ -59,6 +59,9 @@ check_choice_of_cluster() {
     if [ -z "$sponsor" ]; then
         refuse 0 "a key, data or settings of rgkvfs are on $(names "$(those is_used)"), but no named machine runs a" \
             "node that could admit $(names "$joiners"). Name such a host, too. For a new cluster, use only new machines"
+        for machine in $(those_with role emptied); do
+            refuse "$machine" "only its old secret is left. To make it new: mv /etc/rgkvfs/key /etc/rgkvfs/key.old"
+        done
     elif [ "$(for machine in $members; do fact "$machine" cluster; done | sort -u | wc -l)" -gt 1 ]; then
         refuse 0 "it runs no member of a cluster, and $(names "$members") belong to several clusters." \
             "Name the hosts of only one"

@@ -35,7 +35,7 @@ report_ips() {
     done
     report given_ip "$chosen"
     [ -n "$chosen" ] && [ -z "$(node_sockets)" ] || return 0
-    case $role in new | founding | joining | returning) report address "$(with_port "$chosen")" ;; esac
+    case $role in new | emptied | founding | joining | returning) report address "$(with_port "$chosen")" ;; esac
 }
 
 # report_address_toward ADDRESS

@@ -4,6 +4,7 @@
 #     new                  it has no key, data or settings
 #     founding, joining    install.sh was interrupted in rgkvfs init or connect
 #     returning            it has the data of a node, but no settings: it was purged, or has a new system disk
+#     emptied              it was purged, and the data of its node was deleted, but it still has the secret
 #     keyholder            it has only a key, like a client after a purge
 #     member               its node runs in a cluster, perhaps as a spare
 #     isolated             its node runs, but has no contact with a majority. The fact `trouble` says more
@@ -34,7 +35,7 @@ has_node_settings() {
         { own_data >/dev/null && [ -d /etc/systemd/system/rgkvd.service.d ] && systemctl -q is-enabled rgkvd.service; }
 }
 has_mount_settings() { grep -qsE "^[^#]*RGKVFS_CONTROLLERS=[\"']?[^\"' ]" /etc/default/rgkvfs; }
-has_own_mounts() { findmnt -t fuse.rgkvfs >/dev/null || findmnt --fstab -t rgkvfs,fuse.rgkvfs >/dev/null; }
+has_own_mounts() { { findmnt -rn -t fuse.rgkvfs; findmnt -rn --fstab -t rgkvfs,fuse.rgkvfs; } | grep -q .; }
 
 # find_role DATA: sets $role. init and connect look for the same files, and overwrite nothing if this misses one.
 find_role() {
@@ -55,6 +56,8 @@ find_role() {
         role=new
     elif has_program rgkvfs && has_own_mounts; then
         role=client
+    elif [ -d /var/lib/private/rgkv ] && grep -q '^cluster ' /etc/rgkvfs/key; then
+        role=emptied
     else
         role=keyholder
     fi
@@ -94,7 +97,7 @@ check_mount_point() {
 check_disk_at_boot() {
     local disk
     disk=$(df --output=target "$(existing_part "$1")" | tail -n 1)
-    [ "$disk" = / ] || findmnt --fstab --mountpoint "$disk" >/dev/null || [ "$(stat -fc %T "$disk")" = zfs ] ||
+    [ "$disk" = / ] || findmnt -r --fstab --mountpoint "$disk" >/dev/null || [ "$(stat -fc %T "$disk")" = zfs ] ||
         [ -n "$(systemctl show -P FragmentPath "$disk")" ] ||
         report warning "--data: $disk is not in /etc/fstab. After a boot the node waits until that disk is mounted"
 }
@@ -119,7 +122,7 @@ report_use_of_data() {
         return 0
     fi
     case $role in
-    new | founding | joining | returning) check_data "$1" "$2" ;;
+    new | emptied | founding | joining | returning) check_data "$1" "$2" ;;
     *) report unused_data "it gets no new node" ;;
     esac
 }
@@ -138,7 +141,7 @@ report_role() {
     report role $role
     [ -z "$2" ] || report_use_of_data "$1" "$2"
     [ $role != returning ] || report_old_data "$2"
-    case $role in new | returning) check_port_is_free ;; keyholder) ;; *) return 0 ;; esac
+    case $role in new | emptied | returning) check_port_is_free ;; keyholder) ;; *) return 0 ;; esac
     [ -n "$1" ] || return 0
     check_mount_point "$1"
     [ $role != new ] ||

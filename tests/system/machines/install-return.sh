@@ -76,7 +76,7 @@ step "because of the volume" said "kv3 has mounted the volume far"
 
 is_undone() {
     has_no_settings "$1" && has_no_unfinished_step "$1" && has_no_file_of_bundle "$1" &&
-        on "$1" sh -c '! findmnt -t fuse.rgkvfs && ! pgrep -ax rgkvd && ! command -v rgkvfs && rmdir /mnt/kv' &&
+        on "$1" sh -c '! grep fuse.rgkvfs /proc/mounts && ! pgrep -ax rgkvd && ! command -v rgkvfs && rmdir /mnt/kv' &&
         on "$1" test -s /srv/rgkv/manifest -a -s /etc/rgkvfs/key
 }
 step "--remove takes the removed machine" ends_with 0 --remove kv3
@@ -99,3 +99,13 @@ step "and passwords" test -s "$root/etc/rgkvfs/password"
 step "the first command brings the cluster back" installs "${setup[@]}" kv2 kv4
 step "with the same members" has_members "$before"
 step "and the last change of the volume" test "$(on 2 cat /mnt/kv/db/file)" = unsent
+
+# ---- machines that have only a key ----
+
+on 3 find /srv/rgkv -mindepth 1 -delete
+step "a node whose data was deleted joins anew" eval 'installs "${setup[@]}" kv3 && has_role 3 spare'
+step "it is removed" runs rgkvfs remove kv3
+step "and becomes a client" on 3 rgkvfs connect --client --fresh "$(on 1 rgkvfs token)" /mnt/kv
+step "a client is uninstalled at any time" ends_with 0 --remove kv3
+step "it gets the programs again" installs kv3
+step "and then its mount" eval 'installs --cluster /mnt/kv kv3 && reads_greeting 3 && ! on 3 pgrep -x rgkvd'
