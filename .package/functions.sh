@@ -95,7 +95,11 @@ report_secret() {
     for path in /etc/rgkvfs/*; do
         [ -e "$path" ] || continue
         case ${path##*/} in
-        key) say "the cluster's secret is kept. To delete it, once no node or mount needs it: rm $path" ;;
+        key)
+            what="the cluster's secret"
+            ! grep -q ' key=' "$path" || what="this machine's credential"
+            say "$what is kept. To delete it, once no node or mount needs it: rm $path"
+            ;;
         key.former-*) say "a former key file is kept. To delete it: rm $(quote "$path")" ;;
         key.controllers-*) ;; # It has only addresses.
         *) say "$path is kept" ;;

@@ -15,7 +15,7 @@ copy_files() {
 }
 
 install_on() {
-    local kind verb=installing
+    local kind verb=installing services=''
     set_fact "$1" installed yes
     if ! has_this_build "$1"; then
         kind=$(fact "$1" kind)
@@ -28,7 +28,8 @@ install_on() {
         echo "== $(name_of "$1") has this build already."
         return
     fi
-    run "$1" finish "$version" "$(facts "$1" service)" && return
+    has "$1" action || services=$(facts "$1" service) # The services of a purged machine still lack their settings.
+    run "$1" finish "$version" "$services" && return
     [ $? = 3 ] && set_fact "$1" failure "mounts on $(name_of "$1") wait for their cluster, and still run the old" \
         "program. Start the nodes, and type the same command again"
 }
@@ -113,13 +114,14 @@ replace_dead_machine() {
     run "$successor" replace "$dead_address" || stop_at "$successor"
 }
 
-# A silent machine that is named, or whose address a named machine has taken, is not dead.
+# A named machine is not dead, even if its node is silent.
 offer_replacement() {
     local address host
-    [ -n "$sponsor" ] || return 0
-    facts "$sponsor" silent_peer | while read -r address host; do
-        [ "$address" != "$dead_address" ] && [ -z "$(owners_of "$(ip_of "$address")")" ] || continue
-        echo "${host:-A machine} at $address was silent. If it is dead, a new host or a spare takes its place at once" \
+    [ -n "$sponsor" ] && has "$sponsor" silent_peer || return 0
+    ask "$sponsor" report_silent_peers
+    facts "$sponsor" still_silent | while read -r address host; do
+        [ -z "$(owners_of "$(ip_of "$address")")" ] || continue
+        echo "${host:-A machine} at $address is silent. If it is dead, a new host or a spare takes its place at once" \
             "with: sh fuse/install.sh --cluster $(quote "${mountpoint:-/mnt/kv}") --replace $(ip_of "$address") HOST..."
     done
 }
@@ -152,6 +154,16 @@ enable_plugins() {
     done
 }
 
+# After `apt remove`, the installation has started the node again, but not the mounts that a boot has ended.
+restore_removed_packages() {
+    local machine
+    for machine in $(those_with role stopped) $(those_with role client); do
+        has "$machine" release || run "$machine" start_enabled_mounts || stop_at "$machine"
+    done
+    for machine in $(those_with role stopped); do ask "$machine" report_started_node; done
+    [ -n "$sponsor" ] || sponsor=$(those_with role member | head -n 1)
+}
+
 lacks_tokens() { has "$1" role member && is_in_cluster "$1" && is_newer 0.12.0 "$(fact "$1" release)"; }
 
 # New machines join before the upgrade if the cluster has tokens. A new machine may have to replace a dead machine
@@ -164,5 +176,6 @@ change_all() {
     [ -z "$(those lacks_tokens)" ] || upgrade_all
     set_up_all
     upgrade_all
+    restore_removed_packages
     enable_plugins
 }

@@ -36,7 +36,7 @@ verify_all() {
     if has 0 action found || { has 0 untested && has 0 mounted; }; then share_test_file; fi
 }
 
-# ---- options without an effect ----
+# ---- what the command has left alone ----
 
 note_kept_role() {
     local why
@@ -44,6 +44,7 @@ note_kept_role() {
     removed) why="it was removed from its cluster. With --cluster and --rejoin it returns as a new member" ;;
     stopped) why="its node is stopped or down. To start it: systemctl enable --now rgkvd" ;;
     client) why="it is a client" ;;
+    isolated) why=$(fact "$1" trouble) ;;
     *) why="it is in another cluster" ;;
     esac
     echo "$(name_of "$1") keeps its role: $why."
@@ -55,7 +56,8 @@ note_options_of_cluster() {
     elif ! is_in_cluster "$1"; then
         note_kept_role "$1"
     elif ! has "$1" mounted; then
-        printf '%s\n' "$(name_of "$1") was set up before, and keeps its mounts. It has none at $mountpoint."
+        printf '%s %s\n' "$(name_of "$1") was set up before, and keeps its mounts. It has none at $mountpoint." \
+            "To add one, type there: rgkvfs resume $(quote "$mountpoint")"
     fi
     if has "$1" unused_data; then
         set_fact "$1" note "--data has no effect there, because $(fact "$1" unused_data)"
@@ -68,10 +70,11 @@ note_options_of_cluster() {
 uses_bundle() { [ "$(readlink "$work/$1/bundle.tar.gz")" = "$2" ]; }
 has_rejoined() { has "$1" action join && ! has "$1" role new; }
 
-name_unused_options() {
+show_notes() {
     local machine file
     for machine in $machines; do
         if [ -n "$mountpoint" ]; then
+            ask "$machine" report_idle_parts "$mountpoint"
             note_options_of_cluster "$machine"
         elif is_removed "$machine"; then
             note_kept_role "$machine"
@@ -132,7 +135,7 @@ conclude() {
         run "$machine" show_state || true
     done
     echo
-    name_unused_options
+    show_notes
     offer_replacement
     show_facts remount 'Still to remount on '
     if any_has kind bundle; then

@@ -98,7 +98,8 @@ explain_closed_port() {
         set_fact "$owner" obstacle "$(names "$callers") cannot connect to it at $1. $remedy"
     else
         set_fact "$(echo "$callers" | head -n 1)" obstacle \
-            "$(names "$callers") cannot connect to the cluster's machine at $1. $remedy"
+            "$(names "$callers") cannot connect to the cluster's machine at $1. If that machine has just stopped," \
+            "repeat the command. $remedy"
     fi
 }
 

@@ -59,6 +59,9 @@ remove_all() {
     on_each "$(those_with listed_as)" "" await_released_volumes
     on_each "$(those_with removable)" "" allow_removal
     on_each "$(those_with removable)" "removing rgkvfs" uninstall
-    echo "rgkvfs is removed from $(names "$machines"). Data, secret and passwords are kept."
-    if any_has listed_as; then echo "sh fuse/install.sh --cluster MOUNTPOINT HOST... brings the cluster back."; fi
+    any_has removable || return 0
+    echo "rgkvfs is removed from $(names "$(those_with removable)"). Data, secret and passwords are kept."
+    any_has listed_as || return 0
+    echo "The mounts of other clients now wait for the cluster: unmount them, or use --remove there, too."
+    echo "To bring the cluster back: sh fuse/install.sh --cluster MOUNTPOINT HOST..."
 }

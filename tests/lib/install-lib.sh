@@ -135,7 +135,11 @@ runs_build() {
 
 has_packages() { on "$1" test -x /usr/sbin/rgkvd -a -x /usr/sbin/rgkvfs -a ! -e /usr/local/sbin/rgkvfs; }
 has_bundle() { on "$1" test -s /usr/local/lib/rgkvfs/contents -a ! -e /usr/sbin/rgkvd -a ! -e /usr/sbin/rgkvfs; }
-has_no_settings() { ! on "$1" find /etc/default /etc/systemd/system -name 'rgkv*' ! -type d | grep .; }
+# The settings of the notifications may have a password.
+has_no_settings() {
+    ! on "$1" find /etc/default /etc/systemd/system -name 'rgkv*' ! -name rgkvfs-notify ! -type d | grep . &&
+        on "$1" test ! -e /etc/rgkvd-page
+}
 has_plugin() { on "$1" systemctl -q is-active rgkvfs-plugin; }
 has_no_unfinished_step() { on "$1" test ! -e /var/lib/rgkvfs-install; }
 

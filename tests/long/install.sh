@@ -126,6 +126,13 @@ old_mounts() {
     step "kv2 runs this release" runs_this_release 2
     step "a second run" installs kv2
     step "names no remount" said_not remount
+
+    step "kv1 has 0.13.0" eval 'reset 1 && add_clone && install_old 0.13.0 1'
+    step "with a cluster and passwords" runs sh -ec 'rgkvfs init /mnt/kv
+        echo "# password" | tee /etc/default/rgkvfs-backup /etc/default/rgkvfs-notify'
+    step "--remove takes that release, too" ends_with 0 --remove kv1
+    step "without its advice" eval 'said "secret is kept" && said_not "rm -rf"'
+    step "and keeps the passwords" test -s "$root/etc/default/rgkvfs-backup" -a -s "$root/etc/default/rgkvfs-notify"
 }
 
 # ---- roles ----

@@ -107,7 +107,7 @@ look() {
     [ -d /run/systemd/system ] || return 0
     report_mounts
     report_engines
-    expected_services | report_lines service
+    { expected_services && marked_services; } | sort -u | report_lines service
     if [ -n "$1" ] && is_mounted "$1"; then report mounted yes; fi
     report_role "$1" "$2"
     report_ips "$3"

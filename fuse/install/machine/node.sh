@@ -6,6 +6,7 @@
 #     insecure                  the cluster has no secret
 #     has_no_vote               the node is a spare, or is still copying
 #     live_peer, silent_peer    "ADDRESS HOST" for each machine on which the cluster counts
+#     still_silent              the same for the silent machines, after the changes
 
 node_pid() { systemctl show -P MainPID rgkvd.service; }
 node_words() {
@@ -16,7 +17,9 @@ is_insecure() { node_words | grep -qx -e --insecure; }
 
 # Prints the addresses at which the node listens for peers. There is none while the node is down, or waits for its disk.
 node_sockets() {
-    ss -Hltnp | awk -v pid="pid=$(node_pid)," -v http=":$(word_after --http | sed 's/.*://')\$" \
+    local page
+    page=$({ cat /etc/rgkvd-page 2>/dev/null; word_after --http; } | tail -n 1)
+    ss -Hltnp | awk -v pid="pid=$(node_pid)," -v http=":${page##*:}\$" \
         'index($0, pid) && $4 !~ http { sub(/%[^]:]*/, "", $4); print $4 }'
 }
 
@@ -115,11 +118,14 @@ possible_selves() {
 
 # ---- the facts ----
 
+peers_that_are() { listed_machines | sed -n "s/^$1 [^ ]* //p"; }
+report_silent_peers() { ! read_view || peers_that_are silent | report_lines still_silent; }
+
 report_view() {
     report cluster "$(cluster_id)"
     report address "$address"
-    listed_machines | sed -n 's/^up [^ ]* //p' | report_lines live_peer
-    listed_machines | sed -n 's/^silent [^ ]* //p' | report_lines silent_peer
+    peers_that_are up | report_lines live_peer
+    peers_that_are silent | report_lines silent_peer
     if is_insecure; then report insecure yes; fi
     if echo "$view" | grep -qF "sick $address "; then report node_is_sick yes; fi
     if has_role 'spare|copying'; then report has_no_vote yes; fi
@@ -138,7 +144,8 @@ report_running_node() {
     esac
     role=isolated
     if ! has_program rgkvfs; then
-        report refusal "it has a node, but no program rgkvfs to ask the cluster. Install that package first"
+        report refusal "it has a node, but no program rgkvfs to ask the cluster. While rgkvfs status on another" \
+            "machine says sound, type there: apt purge rgkvd. The data stays, and --cluster takes the machine back"
     elif retry_until_stalled 10 find_node >/dev/null; then
         if has_role removed; then role=removed; else role=member; fi
         report_view

@@ -80,14 +80,29 @@ unmount_each() {
 
 # Prints the mount points of the enabled and the running units.
 unit_mount_points() {
-    { active_units 'rgkvfs@*.service' && find /etc/systemd/system -type l -name 'rgkvfs@?*.service' -printf '%f\n'; } |
-        sort -u | xargs -r -d '\n' -n 1 systemd-escape --unescape --path --instance
+    { active_units 'rgkvfs@*.service' && enabled_mounts; } | sort -u |
+        xargs -r -d '\n' -n 1 systemd-escape --unescape --path --instance
 }
 
-# The unit of a volume ends its containers, as at a shutdown. The plug-in stops first, or it would mount anew.
+# stop_containers ENGINE…. The engine knows each container's stop signal, and it must tell the running plug-in that the
+# volume is unused. Otherwise Podman would take the volume for mounted until the next boot.
+stop_containers() {
+    local volume container
+    for volume in $(active_units 'rgkvfs-volume@*' | sed 's/.*@//; s/\.service$//'); do
+        for container in $("$@" ps --filter "volume=$volume" --format '{{.Names}}'); do
+            echo "Stopping the container $container, which uses the volume $volume."
+            "$@" stop -t 60 "$container" >/dev/null || fail "the container $container cannot be stopped"
+        done
+    done
+}
+
+# The unit of a volume ends the containers of other engines, as at a shutdown. The plug-in stops before those units, or
+# it would mount anew.
 unmount_all() {
     lock
     put_marker mount_points "$(unit_mount_points)"
+    if has_program podman; then stop_containers podman; fi
+    if systemctl -q is-active docker.service; then stop_containers docker --host=unix:///run/docker.sock; fi
     systemctl stop 'rgkvfs-*.timer' 'rgkvfs-backup*' 'rgkvfs-csi.*' 'rgkvfs-plugin.*' &&
         systemctl stop 'rgkvfs-volume@*' && systemctl stop 'rgkvfs@*' || fail "the mounts cannot be stopped"
     mount_points | unmount_each
@@ -106,10 +121,19 @@ await_released_volumes() {
 
 allow_removal() { put_marker removing; }
 
-# purge COMMAND…: its lines name what it keeps.
+# purge COMMAND…: its lines name what it keeps. The purge of an older release deletes settings that may have
+# passwords, and advises commands that delete more than they say.
 purge() {
-    run_detached "$@" || fail "rgkvfs cannot be removed"
-    grep -E '^rgkv(d|fs): ' $log | tr -d '\r' | cut -d ' ' -f 2- | awk '!seen[$0]++'
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    run_detached sh -c '
+        files="/etc/default/rgkvfs-backup /etc/default/rgkvfs-notify"
+        for file in $files; do [ ! -e $file ] || cp -a $file $file.kept || exit; done
+        "$@"
+        status=$?
+        for file in $files; do [ ! -e $file.kept ] || mv $file.kept $file; done
+        exit $status' sh "$@" || fail "rgkvfs cannot be removed"
+    tr -d '\r' <$log | sed -nE 's/\. To delete it.*: (rm -rf|find) .*//; s/(-backup|-notify) is deleted/\1 is kept/
+        s/^rgkv(d|fs): //p' | awk '!seen[$0]++'
 }
 
 uninstall() {
@@ -117,6 +141,7 @@ uninstall() {
     lock
     systemctl stop 'rgkvd*' 'rgkvfs*' || fail "the node cannot be stopped"
     grep -s . $state/mount_points | while IFS= read -r path; do chattr -i "$path" 2>/dev/null; done
+    grep -sH '^ *RGKV[A-Z]*_OPTIONS=' /etc/default/rgkvd /etc/default/rgkvfs /etc/default/rgkvfs@* | sed 's/:/ had: /'
     packages=$(our_packages)
     # shellcheck disable=SC2086
     [ -z "$packages" ] || purge env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \

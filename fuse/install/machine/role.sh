@@ -56,7 +56,7 @@ find_role() {
         role=new
     elif has_program rgkvfs && has_own_mounts; then
         role=client
-    elif [ -d /var/lib/private/rgkv ] && grep -q '^cluster ' /etc/rgkvfs/key; then
+    elif [ -d /var/lib/private/rgkv ] && grep -q ' cluster=' /etc/rgkvfs/key; then
         role=emptied
     else
         role=keyholder
@@ -87,6 +87,8 @@ check_mount_point() {
     local unit
     is_mounted "$1" || is_empty "$1" ||
         report obstacle "the mount point $1 is not an empty directory. Choose another one, or move its files away"
+    ! findmnt -r --fstab -t rgkvfs,fuse.rgkvfs --mountpoint "$1" >/dev/null ||
+        report obstacle "/etc/fstab has a line for $1, so a boot would mount it twice. Remove that line"
     for unit in rgkvd.service "$(mount_unit "$1")"; do
         [ "$(systemctl is-enabled "$unit" 2>/dev/null)" != masked ] ||
             report obstacle "the unit $unit is masked. Leave the host out, or type: systemctl unmask '$unit'"

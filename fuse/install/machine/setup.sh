@@ -85,6 +85,17 @@ await_cluster() {
     report_view
 }
 
+report_started_node() {
+    [ -n "$(node_sockets)" ] || return 0
+    report_running_node
+    report role "$role"
+}
+
+start_enabled_mounts() {
+    put_marker services "$(enabled_mounts)"
+    enabled_mounts | xargs -r -d '\n' systemctl --no-block start
+}
+
 # replace ADDRESS: this machine takes the place of the member at that address.
 replace() {
     retry_until_stalled 10 find_node || fail "$why"

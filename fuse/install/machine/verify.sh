@@ -8,6 +8,8 @@ mount_unit() { systemd-escape --path --template=rgkvfs@.service "$(realpath -m "
 # active_units PATTERN…
 active_units() { systemctl list-units --state=active --plain --no-legend --full "$@" | cut -d ' ' -f 1; }
 
+enabled_mounts() { find /etc/systemd/system -mindepth 2 -type l -name 'rgkvfs@?*.service' -printf '%f\n'; }
+
 # Prints the units that must run at the end. Static units, such as those of volumes and backups, come and go. The files
 # *.stopped list what the removal of a package has stopped, and what its installation starts again.
 expected_services() {
@@ -24,7 +26,7 @@ expected_services() {
 marked_services() {
     local unit
     grep -s . $state/services | while read -r unit; do
-        [ "$(systemctl is-active "$unit")" = inactive ] || printf '%s\n' "$unit"
+        [ "$(systemctl is-active "$unit")$(systemctl show -P Job "$unit")" = inactive ] || printf '%s\n' "$unit"
     done
 }
 
@@ -40,16 +42,16 @@ services_run() {
     done
 }
 
-# await_services UNITS: also for the units of the marker.
+# await_services UNITS
 await_services() {
-    local units
-    units=$({ printf '%s\n' "$1" && marked_services; } | sort -u | grep .) || return 0
+    local units="$1"
+    [ -n "$units" ] || return 0
     retry_until_stalled 20 services_run || fail "$why. journalctl -u '${why%% *}' says why"
 }
 
 # verify_services UNITS
 verify_services() {
-    await_services "$1"
+    await_services "$({ printf '%s\n' "$1" && marked_services; } | sort -u)"
     forget services
 }
 
@@ -78,6 +80,22 @@ cluster_answers() {
     else
         rgkvfs check "$(findmnt -fn -t fuse.rgkvfs -o TARGET)" >/dev/null 2>&1 || [ $? = 1 ]
     fi
+}
+
+# report_idle_parts MOUNTPOINT: after the changes, reports `mounted`, and a note for each part that is set up but off.
+report_idle_parts() {
+    local name
+    if is_mounted "$1"; then report mounted yes; fi
+    enabled_mounts | while read -r name; do
+        systemctl -q is-active "$name" || report note "$name does not run. To start it: systemctl start '$name'"
+    done
+    findmnt -rn --fstab -t rgkvfs,fuse.rgkvfs -o TARGET,OPTIONS | grep -vw noauto | while read -r name _; do
+        is_mounted "$(unescape "$name")" || report note "$name is in /etc/fstab, but is not mounted"
+    done
+    for name in rgkvfs-backup rgkvfs-notify; do
+        [ ! -e /etc/default/$name ] || systemctl -q is-enabled $name.timer ||
+            report note "$name has settings, but its timer is off. To turn it on: systemctl enable --now $name.timer"
+    done
 }
 
 show_state() { rgkvfs status --cluster; }

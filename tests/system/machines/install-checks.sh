@@ -67,9 +67,12 @@ step "a closed port is found behind equal addresses" refuses --cluster /mnt/kv k
 step "on the shared network" said "kv3: kv1, kv2 cannot connect to it at [fd00::3]:7400."
 step "in one line" is_short 2
 open_port 3
+echo "10.0.0.1 /mnt/kv rgkvfs noauto 0 0" >"$work/2/root/etc/fstab"
 step "equal and unknown addresses are refused" refuses --cluster /mnt/kv --address 10.0.2.15,10.9.9.9 kv2
 step "the equal one is named" said "kv2: kv1 has the same address, 10.0.2.15."
 step "and the unknown one" said "no named machine has 10.9.9.9"
+step "so is a line in fstab for the mount point" said "kv2: /etc/fstab has a line for /mnt/kv"
+: >"$work/2/root/etc/fstab"
 
 # ---- the quick start ----
 

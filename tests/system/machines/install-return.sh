@@ -3,6 +3,7 @@
 # undoes the installation, and keeps the data.
 set -euo pipefail
 . "$(dirname "$0")/../../lib/install-lib.sh"
+. "$(dirname "$0")/../../lib/busy-postgres-lib.sh"
 distros_start debian12 bare bare bare
 step "kv1 has a clone" add_clone
 setup=(--cluster /mnt/kv --data /srv/rgkv)
@@ -10,7 +11,8 @@ mkdir "$work/disk-3" && echo "$work/disk-3 /srv" >"$work/binds-3"
 step "kv3 has a data disk" eval 'halt 3 && power_on_with_sshd 3'
 step "a cluster of three" installs "${setup[@]}" kv2 kv3
 step "warns of a disk that a boot may not mount" said "Warning for kv3: --data: /srv is not in /etc/fstab"
-step "and gets a file" eval 'greet 1 && gets_three_voters'
+step "kv1 shows the page" runs rgkvfs page on 7300
+step "the cluster gets a file" eval 'greet 1 && gets_three_voters'
 members() { on 1 cut -d ' ' -f 1-3 /mnt/kv/.ctrl/groups/101/members; }
 has_members() { gets_three_voters && [ "$(members)" = "$1" ]; }
 before=$(members)
@@ -45,7 +47,9 @@ step "the clone gets another build" use_build second
 step "a new host alone does not let the upgrade pass" ends_with 1 "${setup[@]}" kv2 kv4
 step "but the option is named" said "--replace 10.0.0.3 HOST"
 step "with that option the upgrade passes" installs "${setup[@]}" --replace kv3 kv2 kv4
-step "and the new host votes" has_role 4 voter
+step "and is not advised any more" said_not --replace
+step "the page has outlived the upgrade" runs curl -fs http://127.0.0.1:7300/metrics
+step "the new host votes" has_role 4 voter
 ip link set v3 up
 
 # ---- a removed machine ----
@@ -68,7 +72,7 @@ step "it is removed once more" runs rgkvfs remove kv3
 
 # ---- --remove ----
 
-on 1 mkdir /mnt/kv/{db,far}
+on 1 mkdir /mnt/kv/{near,far}
 mounts_volume() { on "$1" sh -ec "mkdir /mnt/$2; rgkvfs 10.0.0.1,10.0.0.2 /mnt/$2 -o volume=$2"; }
 step "kv3 owns a volume" mounts_volume 3 far
 step "its cluster is not removed" ends_with 1 --remove localhost kv2 kv4
@@ -76,7 +80,7 @@ step "because of the volume" said "kv3 has mounted the volume far"
 
 is_undone() {
     has_no_settings "$1" && has_no_unfinished_step "$1" && has_no_file_of_bundle "$1" &&
-        on "$1" sh -c '! grep fuse.rgkvfs /proc/mounts && ! pgrep -ax rgkvd && ! command -v rgkvfs && rmdir /mnt/kv' &&
+        on "$1" sh -c '! grep fuse.rgkvfs /proc/mounts && ! pgrep -ax rgkvd && ! command -v rgkvfs && touch /mnt/kv' &&
         on "$1" test -s /srv/rgkv/manifest -a -s /etc/rgkvfs/key
 }
 step "--remove takes the removed machine" ends_with 0 --remove kv3
@@ -85,20 +89,27 @@ step "the others go on" gets_three_voters
 
 before=$(members)
 echo "of the backups" >"$root/etc/rgkvfs/password"
-step "kv4 owns a volume" mounts_volume 4 db
-step "which a program uses" start_writer /mnt/db 4
+echo "# of the notifications" >"$root/etc/default/rgkvfs-notify"
+step "a container on kv1 runs a busy database" busy_postgres_start 1
+step "kv4 owns a volume" mounts_volume 4 near
+step "which a program uses" start_writer /mnt/near 4
 step "the removal stops there" ends_with 1 --remove kv1 kv2 kv4
-step "with the cause" said "kv4: /mnt/db cannot be unmounted"
+step "with the cause" said "kv4: /mnt/near cannot be unmounted"
+step "the container was stopped" said "Stopping the container db, which uses the volume db."
+step "by its own signal" test "$(on 1 podman inspect -f '{{.State.ExitCode}}' db)" = 0
 step "the program has lost nothing" writers_end_well
-on 4 sh -c 'echo unsent >/mnt/db/file'
+on 4 sh -c 'echo unsent >/mnt/near/file'
 step "the removal is killed after most nodes have stopped" interrupt KILL "kv2 uninstall" 1 --remove kv1 kv2 kv4
 step "the same command finishes" ends_with 0 --remove kv1 kv2 kv4
 step "all machines keep only data and secret" all is_undone
-step "and passwords" test -s "$root/etc/rgkvfs/password"
+step "and passwords" test -s "$root/etc/rgkvfs/password" -a -s "$root/etc/default/rgkvfs-notify"
 
 step "the first command brings the cluster back" installs "${setup[@]}" kv2 kv4
-step "with the same members" has_members "$before"
-step "and the last change of the volume" test "$(on 2 cat /mnt/kv/db/file)" = unsent
+step "and names a timer that is off" said "Note for kv1: rgkvfs-notify has settings, but its timer is off."
+step "it has the same members" has_members "$before"
+step "the database starts again" eval 'runs podman start db && wait_until 300 sql 1 "select 1"'
+step "with all commits" test "$(sql 1 "select count(*) from t where n <= $(n_acknowledged)")" = "$(n_acknowledged)"
+step "the other volume has its last change" test "$(on 2 cat /mnt/kv/near/file)" = unsent
 
 # ---- machines that have only a key ----
 

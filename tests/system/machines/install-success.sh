@@ -47,6 +47,17 @@ on 2 touch /run/mended
 step "then the upgrade ends well" installs kv2
 step "a stopped mount has stayed off" test "$(on 2 systemctl is-active rgkvfs@mnt-kv)" = inactive
 
+# ---- removed packages ----
+
+step "kv1 shows the page" runs rgkvfs page on
+step "its packages are removed" runs dpkg --remove rgkvd rgkvfs
+step "and it reboots" eval 'halt 1 && power_on_with_sshd 1'
+step "the first command is typed again" installs --cluster /mnt/kv
+step "kv1 is a member" said_not "keeps its"
+step "with its mount and its page" runs sh -ec 'test -d /mnt/kv/.ctrl; curl -fs http://127.0.0.1:7480/metrics'
+
+# ---- stopped nodes ----
+
 for i in 1 2; do on $i systemctl stop rgkvd; done
 step "--cluster fails while no cluster answers" ends_with 1 "${setup[@]}"
 step "with the remedy" said "no cluster answers. Stopped nodes stay stopped: start them with systemctl"

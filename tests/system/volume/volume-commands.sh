@@ -100,6 +100,7 @@ check_same "the directory has no owner then" "$(field db owner)" -
 volume_on charlie next db wait=0
 kill -CONT "$frozen"
 check "the former owner says why" wait_until 20 grep -q 'volume db is lost' "$work/db/.ctrl/error"
+check "it has contact again" wait_until 20 grep -q '^ctl ok' "$work/db/.ctrl/health"
 check "its health says so" exits 1 "volume db is lost" "$rgkvfs" health "$work/db"
 check "and so does check" exits 2 "volume db is lost" "$rgkvfs" check "$work/db"
 check_errno EIO "it changes nothing" mkdir "$work/db/late"
