@@ -17,7 +17,7 @@ packages_fit() {
         has "$1" processor "$(fact 0 processor)" && has "$1" system "$(fact 0 system)"
 }
 
-# A bundle of --bundle saves the build, but replaces no packages that fit.
+# Prefers a bundle given by --bundle, unless the machine has installed packages that this machine can build.
 choose_kind() {
     local processor recipe
     recipe='"Building the bundle elsewhere" in man/rgkv-install.7.md has a command for that; then add --bundle FILE'
@@ -42,7 +42,7 @@ choose_kind() {
 
 choose_kinds() {
     local machine
-    has 0 processor || return 0 # This machine has refused.
+    has 0 processor || return 0 # This machine has failed an early check.
     for machine in $(those_with processor); do choose_kind "$machine"; done
 }
 
@@ -57,7 +57,7 @@ check_build_directory() {
 
 assign_packages() {
     local package file
-    for package in rgkvd rgkvfs; do # Packages of the system's former release may still be there.
+    for package in rgkvd rgkvfs; do # Take the newest: packages built before a distribution upgrade may remain.
         ln -s "$(ls -t "$build/deb/${package}_$version+"*.deb | head -n 1)" "$work/$1/$package.deb"
     done
     set_fact "$1" wanted "$(for file in "$work/$1"/*.deb; do dpkg-deb -I "$file" md5sums; done | md5sum)"

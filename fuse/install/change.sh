@@ -35,7 +35,7 @@ install_on() {
 }
 
 # A machine whose upgrade was interrupted, or whose node is down or sick, comes first: the cluster may need that machine
-# before it can spare another. Machines without a node come last.
+# before another node can restart. Machines without a node come last.
 in_upgrade_order() {
     local rank
     for rank in upgrading node_is_down node_is_sick node_runs name; do those_with $rank; done | awk '!seen[$0]++'
@@ -57,7 +57,7 @@ upgrade_all() {
 # ---- the roles ----
 
 # set_up MACHINE FUNCTION ARGUMENT…: runs a step of machine/setup.sh. If the cluster does not list the machine's old
-# data, the other machines go on.
+# data, it records a failure, and the run continues with the other machines.
 set_up() {
     if run "$@"; then
         set_fact "$1" set_up yes
@@ -114,7 +114,7 @@ replace_dead_machine() {
     run "$successor" replace "$dead_address" || stop_at "$successor"
 }
 
-# A named machine is not dead, even if its node is silent.
+# Suggests --replace for each silent peer. Named machines are skipped: the login has shown that they are alive.
 offer_replacement() {
     local address host
     [ -n "$sponsor" ] && has "$sponsor" silent_peer || return 0
@@ -154,7 +154,8 @@ enable_plugins() {
     done
 }
 
-# After `apt remove`, the installation has started the node again, but not the mounts that a boot has ended.
+# Starts the enabled mounts of machines that are reinstalled after `apt remove`. The packages restart the node, but not
+# the mounts that a reboot has ended in the meantime.
 restore_removed_packages() {
     local machine
     for machine in $(those_with role stopped) $(those_with role client); do
@@ -166,8 +167,8 @@ restore_removed_packages() {
 
 lacks_tokens() { has "$1" role member && is_in_cluster "$1" && is_newer 0.12.0 "$(fact "$1" release)"; }
 
-# New machines join before the upgrade if the cluster has tokens. A new machine may have to replace a dead machine
-# before the cluster can spare another.
+# New machines join before the upgrade if the cluster supports tokens, because a dead machine may have to be replaced
+# before another node can restart.
 change_all() {
     if [ -z "$mountpoint" ]; then
         upgrade_all

@@ -2,7 +2,7 @@
 # The checks of install.sh, which change nothing. check_all leaves a plan (plan.sh), or ends the command with all
 # refusals.
 
-# Prints the earlier machines of the cluster that have this machine's host name.
+# Prints the cluster's machines that have the same host name as the given machine, and precede it.
 namesakes_of() {
     local host other
     host=$(fact "$1" host_name)
@@ -48,7 +48,8 @@ check_sponsor() {
         "Follow \"Give a cluster a secret\" in man/rgkv-upgrade.7.md first"
 }
 
-# Without --cluster a new machine may still become a client, and an upgrade does not depend on any obstacle.
+# Turns the obstacles into refusals if --cluster has machines to set up, or refuses anyway. Otherwise they become
+# warnings: an obstacle prevents neither an upgrade nor the use of a machine as a client.
 weigh_obstacles() {
     local machine text weight=warning
     if [ -n "$mountpoint" ] && { any_has action || any_has refusal; }; then weight=refusal; fi

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# The end of install.sh: it proves that the machines work, names the options that had no effect, and says what to type
+# The end of install.sh: it verifies that the machines work, names the options that had no effect, and says what to type
 # next.
 
-# ---- the proof ----
+# ---- verification ----
 
 check_that_a_cluster_answers() {
     local machine

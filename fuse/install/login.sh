@@ -42,7 +42,8 @@ as_user() {
 #     rgkvfs-sudo-is-done        the line rgkvfs-input-follows, and then the command's input
 #
 # Root's shell drops all lines before the input, in case sudo has accepted a fingerprint while its prompt was open.
-# With -k, sudo neither uses nor leaves a ticket. So sudo asks at the first contact, while the user is still there.
+# With -k, sudo neither uses nor leaves cached credentials. So sudo prompts at the first login, while the user is still
+# there.
 # shellcheck disable=SC2016 # The machine's shell expands it.
 start_sudo='exec sudo -k -S -p "$(printf "rgkvfs-sudo-asks\n ")" "$@"'
 # shellcheck disable=SC2016
@@ -187,8 +188,9 @@ log_in() {
     has "$1" user 0 || check_sudo "$1"
 }
 
-# survey FUNCTION ARGUMENT…: logs in to each machine, and asks the function. A machine that is named twice, or that is
-# this machine, stays in $machines only once. So the same command works on each machine of a cluster.
+# survey FUNCTION ARGUMENT…: logs in to each machine, and collects the facts that the function reports. A machine that
+# is named twice, or that is this machine, stays in $machines only once. So the same command works on each machine of a
+# cluster.
 survey() {
     local machine identity distinct=''
     for machine in $machines; do

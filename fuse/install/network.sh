@@ -14,7 +14,7 @@ is_peer() { is_in_cluster "$1" && has "$1" address; }
 # ---- the addresses ----
 
 # Prints the IP by which the others most likely reach the machine. An IP that several machines have, as behind the NAT
-# adapters of virtual machines, leads nowhere.
+# adapters of virtual machines, is skipped.
 likely_ip_of() {
     local source ip
     for source in given_ip ssh_ipv4 default_ip ssh_ipv6 lan_ip; do
@@ -79,7 +79,7 @@ check_address() {
 
 # ---- the ports ----
 
-# These include the machines that are not named.
+# Prints the addresses of the cluster's running nodes, including those that the command line does not name.
 live_addresses() { facts "$sponsor" live_peer | cut -d ' ' -f 1; }
 
 end_listeners() {

@@ -46,10 +46,10 @@ add_host() {
     set_fact $number name "$1"
 }
 
-# overridden OPTION OLD NEW
+# overridden OPTION OLD NEW: adds a note if the option was given before with another value.
 overridden() { [ "${2:-$3}" = "$3" ] || set_fact 0 note "$1 $2 has no effect, because a later $1 overrides it"; }
 
-# add_bundle FILE. Its file `release` has the line "VERSION PROCESSOR".
+# add_bundle FILE. The bundle's file `release` has the line "VERSION PROCESSOR".
 add_bundle() {
     local release link
     [ -r "$1" ] || wrong_usage "--bundle needs a file, and cannot read \"$1\""

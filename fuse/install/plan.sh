@@ -4,9 +4,9 @@
 #
 #     found     rgkvfs init
 #     join      rgkvfs connect, which reuses the machine's old copy if the cluster still lists that member
-#     resume    rgkvfs resume, for old data or an old key while no machine could give a token
+#     resume    rgkvfs resume, for old data or an old key without a token
 
-sponsor=''      # The machine whose cluster the others join. It gives the tokens. Empty if there is none.
+sponsor=''      # The machine whose cluster the others join. It issues the tokens. Empty if there is none.
 dead_address='' # The member that --replace names.
 
 # True for the members of the sponsor's cluster, and for the machines that the plan gives a node.
@@ -21,7 +21,8 @@ wants_to_join() { is_newcomer "$1" || has "$1" role returning || { $wants_rejoin
 is_removed() { has "$1" role removed; }
 is_used() { ! has "$1" role new; }
 
-# The machine that ran last comes first. So the cluster answers before a machine with an outdated copy has its turn.
+# Prints the returning machines, the most recently active first. In that order the cluster is up in time to refuse a
+# machine with an outdated copy.
 by_last_use() {
     local machine
     for machine in $(those_with role returning); do echo "$(fact "$machine" last_used || echo 0) $machine"; done |

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # install.sh --remove. The facts are those of machine/remove.sh.
 
-# This machine counts only if it is named, and then needs no ssh.
+# Drops machine 0 from $machines unless the command line names it. Its names map to 0, so no ssh is needed.
 keep_named_machines() {
     local machine named=''
     for machine in ${machines#0}; do
@@ -12,7 +12,7 @@ keep_named_machines() {
     machines=$(printf '%s\n' $named | sort -nu | paste -sd' ')
 }
 
-# Prints the machines that the cluster of this machine lists, but that are not named.
+# Prints the machines that the given machine's cluster lists, but that the command line does not name.
 unnamed_peers_of() {
     local address host
     facts "$1" listed | while read -r address host; do
@@ -20,7 +20,7 @@ unnamed_peers_of() {
     done | paste -sd' '
 }
 
-# A machine that its cluster still lists may go only together with the whole cluster.
+# A machine that its cluster still lists may be uninstalled only together with the whole cluster.
 check_removal() {
     local others volume owner
     has "$1" listed_as || return 0

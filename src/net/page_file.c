@@ -5,7 +5,7 @@
 
 #include "net/addr.h"
 
-/* Returns 0 or an errno. `line` is zeroed. */
+/* Returns 0 or an errno. The caller must zero `line`. */
 static int read_line(char line[static ADDR_BYTES_MAX])
 {
     int fd = open(PAGE_FILE, O_RDONLY | O_CLOEXEC);

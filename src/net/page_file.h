@@ -1,5 +1,6 @@
 /* The file by which `rgkvfs page` turns the status page on (P143). It has one line with a numeric HOST:PORT, and is
- * absent while the page is off. It is not in /etc/rgkvfs, which the node cannot read, and people copy to others. */
+ * absent while the page is off. The file is not in /etc/rgkvfs, because the node cannot read that directory, and users
+ * copy the directory to other machines. */
 #ifndef RGKV_NET_PAGE_FILE_H
 #define RGKV_NET_PAGE_FILE_H
 

@@ -1,4 +1,4 @@
-/* rgkvfs page. The command only writes a file that the running node follows (net/page_file.h, P143). It never starts or
+/* rgkvfs page. The command only writes a file that the running node polls (net/page_file.h, P143). It never starts or
  * stops a node, and never edits the node's options. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -230,7 +230,7 @@ static enum rgkv_err run(const struct invocation *in, struct buf *why)
     enum rgkv_err err = read_setting(&s, why);
     if (!in->n_words)
         return err ? err : show(&s, why);
-    if (err && err != RGKV_DAMAGED) /* Both verbs replace a damaged file. */
+    if (err && err != RGKV_DAMAGED) /* Both `on` and `off` replace a damaged file. */
         return err;
     buf_clear(why);
     return on ? turn_on(&s, in->words[1], why) : turn_off(&s, why);

@@ -68,7 +68,7 @@ static enum rgkv_err resume_node(struct host *h, const struct services *s, struc
     return err ? err : host_await_node(h, why);
 }
 
-/* This follows the node's start, because a node that has moved corrects its list of controllers. */
+/* Runs after the node has started, because a node that has moved corrects its list of controllers. */
 static enum rgkv_err resume_mount(const struct host *h, const struct services *s, struct buf *why)
 {
     struct addr_list controllers = h->node.controllers;

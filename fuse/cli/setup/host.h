@@ -31,11 +31,11 @@ MUST_USE enum rgkv_err host_read(struct host *h, struct buf *why);
 void host_release(struct host *h);
 
 const char *host_data_dir(void);
-const char *host_node_dir(const struct host *h); /* The same, or `new_dir`. `node` is read from there. */
+const char *host_node_dir(const struct host *h); /* Source of h->node: h->new_dir if set, else host_data_dir(). */
 struct host_node host_read_node(const char *dir);
 bool host_node_runs(void);
 bool host_has_data(const struct host *h); /* A node has used host_node_dir(). */
-/* The data is that of a cluster's node, but no settings lead to it. */
+/* True if the data belongs to a cluster's node, but the service is not configured to use that data. */
 bool host_node_lacks_settings(const struct host *h);
 MUST_USE enum rgkv_err host_check_not_cloned(const struct host *h, struct buf *why);
 /* Waits until the node belongs to a cluster, and then calls host_read(). */

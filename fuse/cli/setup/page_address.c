@@ -58,7 +58,7 @@ enum rgkv_err page_address_check_free(const struct page_address *a, struct buf *
     return err;
 }
 
-/* Linux connects to loopback for a wildcard. */
+/* A wildcard address needs no special case, because Linux then connects to loopback. */
 static enum page_reply request(int fd, const struct page_address *a)
 {
     const struct timeval timeout = {.tv_sec = TIMEOUT_S};

@@ -104,7 +104,8 @@ static bool listens(const char *addr)
     return connected;
 }
 
-/* The last report of a node outlives the node for some seconds, so its port must be open, too. */
+/* The last report of a node outlives the node for some seconds, so a node counts as running only if its port is open,
+ * too. */
 static enum rgkv_err judge(const struct host *h, const struct ctrl_view *v, struct bytes machines, struct buf *why)
 {
     static const char *const causes[] = {
@@ -210,8 +211,8 @@ enum rgkv_err reuse_check_remembered(const struct host *h, struct buf *why)
 
 /* ---- the address ---- */
 
-/* The manifest does not say whether the address was given. An address counts as given if a new node would take
- * another one. */
+/* The manifest does not say whether the user chose the address. The address is pinned if `--listen auto` would choose a
+ * different address. */
 void reuse_choose_listen(const struct host_node *node, char ret_listen[ADDR_BYTES_MAX])
 {
     char usual[ADDR_BYTES_MAX];

@@ -8,7 +8,7 @@
 
 #include "fuse/cli/setup/host.h"
 
-/* Asks the cluster of a token. UNREACHABLE: the cluster does not answer. */
+/* Checks the node's data against the cluster that a token names. UNREACHABLE: the cluster does not answer. */
 MUST_USE enum rgkv_err reuse_check(const struct host *h, const struct addr_list *controllers,
                                    const struct key_secret *secret, struct buf *why);
 /* Asks the controllers that the node remembers, for a few seconds. Silence is no error.
@@ -18,7 +18,8 @@ MUST_USE enum rgkv_err reuse_check_remembered(const struct host *h, struct buf *
 /* Gives the key file and the node the newest secret, and calls host_read(). `secret` is that of a token, or NULL.
  * A key file with another key is set aside. CONFLICT: a mount of another cluster is configured with that file. */
 MUST_USE enum rgkv_err reuse_store_key(struct host *h, const struct key_secret *secret, struct buf *why);
-/* Returns the value of --listen with which the node keeps its port, and its address while the machine has that. */
+/* Returns the value of --listen with which the node keeps its port, and its address as long as the machine has that
+ * address. */
 void reuse_choose_listen(const struct host_node *node, char ret_listen[ADDR_BYTES_MAX]);
 
 #endif

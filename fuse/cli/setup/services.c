@@ -141,7 +141,7 @@ static enum rgkv_err start_mount(const struct services *s, bool waits, struct bu
     if (err || runs)
         return err;
     printf("Mounting %s.\n", s->mountpoint);
-    /* Then no program writes there while it is not mounted. Some file systems lack the flag. */
+    /* The immutable flag prevents writes to the bare mount point. Some file systems lack the flag. */
     (void)PROGRAM_RUN(PROGRAM_QUIET, "chattr", "+i", s->mountpoint);
     /* The unit may still wait since the boot, for the cluster of its former settings. */
     if (waits)

@@ -90,7 +90,7 @@ static bool find_by_key(struct bytes options, char ret_store[static PATH_MAX])
     return found;
 }
 
-/* A user's mount can say anything, so the store that it names must belong to that user. */
+/* A user's mount is untrusted, so the store that it names must belong to that user. */
 bool take_over_find_mounted(const char *dir, const char *mountpoint, char ret_store[static PATH_MAX])
 {
     struct buf options = {0};

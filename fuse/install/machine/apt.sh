@@ -46,7 +46,8 @@ bundle_remedy='A new machine needs no apt with --bundle FILE, which "sh fuse/bui
 # packages_with STATUS: prints the packages whose abbreviated status matches the pattern.
 packages_with() { dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n' | sed -n "s/^$1 //p"; }
 
-# check_apt DEPENDENCIES: as in a package's field Depends. The installation repairs what its own interruption has left.
+# check_apt DEPENDENCIES: as in a package's field Depends. After an interrupted upgrade only holds are checked, because
+# install_package repairs dpkg's state.
 check_apt() {
     local scratch held broken
     held=$(packages_with h.. | grep -xE 'rgkvd|rgkvfs' | paste -sd' ')

@@ -35,7 +35,7 @@ existing_part() {
     printf '%s\n' "$path"
 }
 
-# A step of an interrupted install.sh may still run.
+# Takes the machine's lock, because a step of an interrupted install.sh may still be running.
 lock() {
     exec 9>/run/rgkvfs-install.lock
     flock -n 9 || { echo "Waiting for an earlier install.sh on $(uname -n)." >&2 && flock 9; }
@@ -65,8 +65,8 @@ run_detached() {
     return 1
 }
 
-# retry_until_stalled SECONDS FUNCTION: repeats the function until it succeeds. A failure must set $why. This shows
-# $why, and gives up when that has not changed for so long.
+# retry_until_stalled SECONDS FUNCTION: repeats the function until it succeeds. A failure must set $why. The loop prints
+# $why as progress, and gives up when $why has not changed for SECONDS.
 retry_until_stalled() {
     local last_why='' changed shown now
     changed=$(date +%s) shown=$changed

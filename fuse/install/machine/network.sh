@@ -62,7 +62,7 @@ listen() {
 }
 unlisten() { systemctl stop rgkvfs-install-port.service 2>/dev/null || true; }
 
-# probe_ports ADDRESSES: a line for each.
+# probe_ports ADDRESSES: tries to connect to all addresses in parallel. ADDRESSES has one address per line.
 probe_ports() {
     local address
     set -f # An IPv6 address has brackets.

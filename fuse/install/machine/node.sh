@@ -1,11 +1,11 @@
 # shellcheck shell=sh
-# What the cluster says about the node of this machine's service rgkvd. It works with every release. The facts:
+# What the cluster says about the node of this machine's service rgkvd. The queries work with every release. The facts:
 #
 #     node_runs, node_is_down, node_is_sick
 #     cluster, address          the cluster's id, and the node's address in the cluster
 #     insecure                  the cluster has no secret
 #     has_no_vote               the node is a spare, or is still copying
-#     live_peer, silent_peer    "ADDRESS HOST" for each machine on which the cluster counts
+#     live_peer, silent_peer    "ADDRESS HOST" for each member and each running spare
 #     still_silent              the same for the silent machines, after the changes
 
 node_pid() { systemctl show -P MainPID rgkvd.service; }
@@ -32,8 +32,8 @@ way_to_cluster() {
 }
 
 # in_own_mount SECONDS OPTIONS SCRIPT [ARGUMENT…]: runs the script in .ctrl of a mount at /tmp/view. The machine may
-# have no mount of its node's cluster, so this makes one, in namespaces that end with the script. It waits for the mount
-# to end, or status would list a silent mount. 0 seconds mean no time limit.
+# have no mount of its node's cluster, so the function makes a temporary mount, in namespaces that end with the script.
+# The function waits for the mount's process to exit, or status would list a silent mount. 0 seconds mean no time limit.
 in_own_mount() {
     local seconds="$1" options="$2" key controllers
     shift 2
@@ -94,7 +94,7 @@ field() { echo "$own" | sed -n "s/.* $1=\([^ ]*\).*/\1/p"; }
 
 cluster_id() { echo "$view" | sed -n 's/^status:cluster \([0-9a-f]*\).*/\1/p'; }
 
-# Prints "STATE NODE ADDRESS HOST" for each machine on which the cluster counts: the members of groups, and the spares
+# Prints "STATE NODE ADDRESS HOST" for each machine that the cluster relies on: the members of groups, and the spares
 # that run. STATE is up or silent. Old releases have no file `machines`.
 listed_machines() {
     echo "$view" | awk '

@@ -1,11 +1,12 @@
 # shellcheck shell=sh
 # The check and the steps of install.sh --remove. The marker `removing` says that the checks have passed, and that all
-# machines have unmounted. A repeated command needs it, because the cluster may then no longer answer. The facts:
+# machines have unmounted. A repeated command needs the marker, because the cluster may then no longer answer. The
+# facts:
 #
 #     removable    the machine has our packages or the bundle
 #     idle_ip      each IP of a machine that has no node, as after a purge
-#     listed       "ADDRESS HOST" for each machine on which its cluster counts
-#     listed_as    the address under which the cluster counts on this machine
+#     listed       "ADDRESS HOST" for each member and each running spare of its cluster
+#     listed_as    this machine's address in that list
 #     volume       "NAME HOST" for each volume of the cluster that has an owner
 
 bundle_script=/usr/local/lib/rgkvfs/bundle.sh
@@ -16,7 +17,8 @@ our_packages() { ! has_program dpkg-query || packages_with '.[^n].' | grep -xE '
 mount_points() { findmnt -rn -t fuse.rgkvfs -o TARGET | tac; }
 unescape() { env printf %b "$1"; }
 
-# An owner that has been silent for 9 s has lost its lease. Old releases have no volumes.
+# Prints "NAME HOST" for each volume that has an owner. An owner that has been silent for 9 s has lost its lease, and is
+# skipped. Old releases have no volumes.
 owned_volumes() {
     local volumes
     volumes=$(in_own_mount 40 ro,timeout=5 '[ ! -e volumes ] || cat volumes') || return
@@ -41,7 +43,7 @@ report_listing() {
     owned_volumes | report_lines volume
 }
 
-# A volume that ends while its cluster is down loses its unsent changes.
+# A volume that is unmounted while its cluster is down loses its unsent changes.
 check_volumes() {
     local path
     mount_points | while read -r path; do
@@ -96,8 +98,8 @@ stop_containers() {
     done
 }
 
-# The unit of a volume ends the containers of other engines, as at a shutdown. The plug-in stops before those units, or
-# it would mount anew.
+# Docker and Podman stop their own containers. Stopping a volume's unit ends the containers of other engines, as at a
+# shutdown. The plug-in stops before those units, or it would mount the volumes again.
 unmount_all() {
     lock
     put_marker mount_points "$(unit_mount_points)"
@@ -121,8 +123,9 @@ await_released_volumes() {
 
 allow_removal() { put_marker removing; }
 
-# purge COMMAND…: its lines name what it keeps. The purge of an older release deletes settings that may have
-# passwords, and advises commands that delete more than they say.
+# purge COMMAND…: runs the purge command, and prints its messages about kept files. The purge of an older release
+# deletes settings that may have passwords, and advises commands that delete more than they say. So this function saves
+# and restores those settings, and filters out that advice.
 purge() {
     # shellcheck disable=SC2016 # The inner shell expands it.
     run_detached sh -c '

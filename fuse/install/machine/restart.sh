@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 # When the node may restart, and when it has caught up afterwards. Both are judged from the view of node.sh.
 
-# judge PROGRAM [VARIABLE=VALUE]: runs an awk program over the view. For a line of a member it has `group`, the
-# fields in `m`, and `lag` in MiB.
+# judge PROGRAM [VARIABLE=VALUE]: runs an awk program over the view. On a member's line the program can use `group`, the
+# fields in `m`, `lag` in MiB, and `keeps_up`.
 judge() {
     echo "$view" | awk -v node="$node" -v "${2:-unused=}" '
         { split("", m); group = "" }
@@ -14,8 +14,8 @@ judge() {
         echo "awk has failed"
 }
 
-# The other voters of each group must be a majority. If this node's member works, they must also be able to store
-# writes. A group of one or two voters pauses at any restart, so it is not checked.
+# The other voters of each group must be a majority. If this node's member is healthy, the other voters must also be
+# able to store writes. A group of one or two voters pauses at any restart, so it is not checked.
 can_restart() {
     find_node || return
     why=$(judge '
@@ -41,9 +41,9 @@ check_restart() {
         fail "the cluster cannot spare this machine now: $why. rgkvfs status says what to do"
 }
 
-# The node has caught up when it has applied what its groups had at its first report, and is not far behind. The former
-# process has sent no report for a second, because await_node waits that long. With growth, a joining member is not
-# awaited: it has no vote, and its paced copy can take hours.
+# The node has caught up when it has applied what its groups had at its first report, and is not far behind. A report
+# less than a second old must come from the new process, because await_node first sleeps for a second. With growth, a
+# joining member is not awaited: it has no vote, and its throttled copy can take hours.
 has_caught_up() {
     find_node || return
     why="the node has not reported release $release yet"

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# What a machine is to rgkvfs. The fact `role` is one of:
+# Determines a machine's role. The fact `role` is one of:
 #
 #     new                  it has no key, data or settings
 #     founding, joining    install.sh was interrupted in rgkvfs init or connect
@@ -37,7 +37,8 @@ has_node_settings() {
 has_mount_settings() { grep -qsE "^[^#]*RGKVFS_CONTROLLERS=[\"']?[^\"' ]" /etc/default/rgkvfs; }
 has_own_mounts() { { findmnt -rn -t fuse.rgkvfs; findmnt -rn --fstab -t rgkvfs,fuse.rgkvfs; } | grep -q .; }
 
-# find_role DATA: sets $role. init and connect look for the same files, and overwrite nothing if this misses one.
+# find_role DATA: sets $role. init and connect look for the same files, and overwrite nothing if this function misses a
+# file.
 find_role() {
     local marker
     if [ -n "$(node_sockets)" ]; then

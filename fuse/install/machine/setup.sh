@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # The steps that give a machine its role. DATA and ADDRESS may be empty. The exit status 4 means that the cluster does
-# not list the member whose data the machine has. The marker `untested` lasts until a new cluster has shared a file.
+# not list the member whose data the machine has. The marker `untested` lasts until a new cluster has passed the check
+# with the test file (verify.sh).
 
 # without_hints COMMAND…: runs init, connect or resume, and hides its hints and its token.
 without_hints() {
@@ -33,7 +34,8 @@ end_setup() {
 }
 
 # init MOUNTPOINT DATA ADDRESS CHECKED_ADDRESS. A node that was given no address follows the address of its machine.
-# So init gets the address that the checks have chosen only if it could choose another one, or finds several.
+# So init gets the address that the checks have chosen only if init might choose a different address by itself, or
+# reports several addresses.
 init() {
     local address="$3" output status=0
     lock
@@ -70,7 +72,8 @@ connect() {
     end_setup joining "$1"
 }
 
-# resume MOUNTPOINT DATA ROLE. The marker keeps the role, which the new settings would hide.
+# resume MOUNTPOINT DATA ROLE. The marker records the role for a repeated run, because find_role would derive a
+# different role from the new settings.
 resume() {
     lock
     put_marker resuming "$3"

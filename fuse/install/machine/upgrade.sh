@@ -19,8 +19,8 @@ begin_upgrade() {
 
 show_news() { grep -E ': upgraded from|: warning:' $log || true; }
 
-# needrestart would restart other services of this machine. apt's lists may be missing or outdated. After a
-# power cut, apt refuses all work until dpkg has finished what it had begun.
+# needrestart is suspended, because it would restart unrelated services. If apt fails, the function finishes dpkg's
+# interrupted work (as after a power cut), updates apt's lists, and tries once more.
 install_package() {
     export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
     echo "Installing the package $1."
@@ -39,7 +39,8 @@ install_package() {
     show_news
 }
 
-# The mounts go first, because a new node may refuse an old mount. apt can take long, so the cluster is asked again.
+# The mounts go first, because a new node may refuse an old mount. apt can take long, so check_restart runs again before
+# the node's package.
 install_packages() {
     begin_upgrade
     install_package rgkvfs
@@ -55,7 +56,7 @@ install_bundle() {
     show_news
 }
 
-# The checks have named the mounts that need a remount.
+# Upgrades the outdated mounts. Mounts that need a remount are ignored, because the checks have reported them.
 mounts_are_upgraded() {
     local lines
     lines=$(rgkvfs upgrade --outdated 2>&1) || [ $? = 1 ] || lines="rgkvfs: rgkvfs upgrade has crashed"
@@ -74,15 +75,15 @@ finish_node() {
             systemctl restart rgkvd.service || fail "the node does not start: see journalctl -u rgkvd"
         fi
         await_node "$1"
-    elif [ -n "$(node_sockets)" ]; then # It was down before, and its cluster may need the later machines.
+    elif [ -n "$(node_sockets)" ]; then # The node was down. Its cluster may have no majority before later upgrades.
         ! retry_until_stalled 5 find_node || await_node "$1"
     elif systemctl -q is-enabled rgkvd.service; then
         echo "The node does not serve, as before. journalctl -u rgkvd says why."
     fi
 }
 
-# finish RELEASE UNITS. The exit status is 3 if the node is down and a mount waits for the cluster, which may need the
-# later machines.
+# finish RELEASE UNITS. The exit status is 3 if the node is down and a mount waits for the cluster. The caller then
+# continues, because the cluster may recover only once the remaining machines are upgraded.
 finish() {
     lock
     for program in rgkvd rgkvfs; do

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# The proof that a machine works. The marker `services` lists the units that ran before a change, or that a step has
-# started. It lasts until they were seen to run, so a second run of install.sh cannot overlook a unit that has failed.
+# Verifies that a machine works. The marker `services` lists the units that ran before a change, or that a step has
+# started. The marker stays until all those units were seen running, so a second run of install.sh cannot overlook a
+# unit that has failed.
 
 # mount_unit MOUNTPOINT
 mount_unit() { systemd-escape --path --template=rgkvfs@.service "$(realpath -m "$1")"; }
@@ -30,7 +31,8 @@ marked_services() {
     done
 }
 
-# A unit that crashes and restarts is active for moments. So each unit of $units must keep one invocation for a second.
+# A unit that crashes and restarts is active for moments. So each unit of $units must keep the same InvocationID for a
+# second.
 services_run() {
     local unit before
     before=$(for unit in $units; do systemctl show -P InvocationID "$unit"; done)

@@ -173,7 +173,7 @@ static void print_release(const struct status *s, struct buf *out)
         buf_printf(out, "   release %s", release);
 }
 
-/* The number is that of the weakest group. It is not known while a group has no leader. */
+/* Prints how many machines the weakest group can lose. The number is unknown while a group has no leader. */
 static void print_tolerance(const struct status *s, struct buf *out)
 {
     unsigned least = UINT_MAX;

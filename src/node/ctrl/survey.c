@@ -4,7 +4,7 @@
 
 /* ---- each node ---- */
 
-/* Node 0 finds a free slot. */
+/* With `node` 0, returns a free slot. */
 static struct survey_assignment *assignment_of(struct node *n, uint64_t node)
 {
     ARRAY_FOR_EACH(struct survey_assignment, a, n->survey.assignments, SURVEY_PEERS_MAX)
