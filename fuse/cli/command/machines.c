@@ -85,7 +85,7 @@ static enum verdict conclude(struct wait *w, struct bytes text)
     if (may_fail)
         buf_printf(&w->sentence, "%lu machine%s may fail.", may_fail, may_fail == 1 ? "" : "s");
     else
-        buf_printf(&w->sentence, "No machine may fail: that takes three running voters.");
+        buf_printf(&w->sentence, "No machine may fail: that takes three running voters that have caught up.");
     return WAIT_DONE;
 }
 
