@@ -40,9 +40,11 @@ run verify
 check "they were mended when the run ended" ended_with 0 "agree"
 
 for i in 1 2 3; do must cp "$work/photo$i" "$kv/photos/kept$i"; done
-before=$(read_kib) began=$SECONDS
+has_done() { [ "$(sed -n 's/^running .* done_bytes=\([0-9]*\).*/\1/p' "$kv/.ctrl/verify")" -ge "$1" ]; }
 echo "start 128K" >"$kv/.ctrl/verify"
-check "a slow run advances" wait_until 60 grep -Eq '^running .* done_bytes=[0-9]{7}' "$kv/.ctrl/verify"
+check "a slow run advances" wait_until 60 has_done 500000
+before=$(read_kib) began=$SECONDS # The compaction after the last copies has ended by now.
+check "and goes on" wait_until 60 has_done 1500000
 bytes=$(($(read_kib) - before))
 echo "$bytes KiB were read in $((SECONDS - began)) s"
 # The count also has the sockets, and blocks from the page cache.
