@@ -71,7 +71,7 @@ set_up() {
 
 given_address_of() { if has "$1" given_ip; then fact "$1" address; fi; }
 
-found_cluster() {
+make_cluster() {
     heading 0 "making the cluster"
     set_up 0 init "$mountpoint" "$(fact 0 usable_data)" "$(given_address_of 0)" "$(fact 0 address)"
 }
@@ -109,7 +109,7 @@ join_cluster() {
 
 replace_dead_machine() {
     local successor
-    successor=$({ those_with action join && those is_successor; } | head -n 1)
+    successor=$(successors | sed -n 1p)
     heading "$successor" "taking the place of $dead_machine"
     run "$successor" replace "$dead_address" || stop_at "$successor"
 }
@@ -131,8 +131,8 @@ set_up_all() {
     for machine in $(those_with action); do
         has "$machine" installed || install_on "$machine" || stop_at "$machine"
     done
-    if has 0 action found; then
-        found_cluster
+    if has 0 action init; then
+        make_cluster
     elif [ -n "$sponsor" ] && has "$sponsor" action resume; then
         resume_cluster
     fi

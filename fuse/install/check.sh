@@ -36,8 +36,8 @@ check_mount_points() {
 check_isolated_nodes() {
     local machine
     for machine in $(those_with role isolated); do
-        [ -n "$mountpoint" ] && any_has action resume ||
-            refuse "$machine" "$(fact "$machine" trouble). Mend that, or stop the node first" \
+        [ -n "$mountpoint" ] && [ -n "$sponsor" ] && has "$sponsor" action resume ||
+            refuse "$machine" "$(fact "$machine" trouble). Remove that cause, or stop the node first" \
                 "(systemctl stop rgkvd): a stopped node needs no check"
     done
 }
@@ -59,7 +59,7 @@ weigh_obstacles() {
 }
 
 check_all() {
-    survey look "$mountpoint" "$data" "$given_addresses"
+    ask_all look "$mountpoint" "$data" "$given_addresses"
     choose_kinds
     if ! any_has refusal; then # A plan needs the facts of all machines.
         make_plan

@@ -33,7 +33,7 @@ verify_all() {
     done
     [ -n "$mountpoint" ] || return 0
     check_that_a_cluster_answers
-    if has 0 action found || { has 0 untested && has 0 mounted; }; then share_test_file; fi
+    if has 0 action init || { has 0 untested && has 0 mounted; }; then share_test_file; fi
 }
 
 # ---- what the command has left alone ----
@@ -117,7 +117,7 @@ suggest_next_steps() {
     fi
     if [ -z "$mountpoint" ] && any_has action; then
         suggest "sh fuse/install.sh --cluster /mnt/kv HOST..." "put the new machines into a cluster"
-    elif has 0 action found; then
+    elif has 0 action init; then
         suggest "man rgkv-growth" "a fourth machine adds room; then no machine holds all files"
     fi
     suggest "man rgkv-tutorial" "volumes, a dead machine, a restore"
@@ -142,8 +142,9 @@ conclude() {
         echo "The bundle's libraries get no updates from the system on $(names "$(those_with kind bundle)"):" \
             "see rgkv-install(7)."
     fi
-    if any_has failure; then
+    if any_has failure || any_has refusal; then # A refusal this late means that `ask` has failed.
         show_facts failure 'install.sh: ' >&2
+        show_facts refusal 'install.sh: ' >&2
         exit 1
     fi
     suggest_next_steps

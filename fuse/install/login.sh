@@ -188,10 +188,10 @@ log_in() {
     has "$1" user 0 || check_sudo "$1"
 }
 
-# survey FUNCTION ARGUMENT…: logs in to each machine, and collects the facts that the function reports. A machine that
+# ask_all FUNCTION ARGUMENT…: logs in to each machine, and collects the facts that the function reports. A machine that
 # is named twice, or that is this machine, stays in $machines only once. So the same command works on each machine of a
 # cluster.
-survey() {
+ask_all() {
     local machine identity distinct=''
     for machine in $machines; do
         echo "Checking $(name_of "$machine")."

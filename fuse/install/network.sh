@@ -40,7 +40,7 @@ choose_founder_address() {
 # A machine without a given address uses its route to the sponsor, as rgkvfs connect does.
 choose_addresses() {
     local machine
-    has "$sponsor" address || ! has 0 action found || choose_founder_address
+    has "$sponsor" address || ! has 0 action init || choose_founder_address
     has "$sponsor" address || return 0
     for machine in $(those_with action join); do
         has "$machine" address || ask "$machine" report_address_toward "$(fact "$sponsor" address)"

@@ -2,7 +2,7 @@
 # What --cluster does with each machine, by its role (machine/role.sh). Without --cluster the plan serves only the
 # checks. The fact `action` names the step that sets a machine up; a machine without that fact keeps its role.
 #
-#     found     rgkvfs init
+#     init      rgkvfs init
 #     join      rgkvfs connect, which reuses the machine's old copy if the cluster still lists that member
 #     resume    rgkvfs resume, for old data or an old key without a token
 
@@ -12,7 +12,7 @@ dead_address='' # The member that --replace names.
 # True for the members of the sponsor's cluster, and for the machines that the plan gives a node.
 is_in_cluster() {
     [ -n "$sponsor" ] || return
-    has "$1" action found || has "$1" action join || { has "$1" action resume && has "$1" role returning; } ||
+    has "$1" action init || has "$1" action join || { has "$1" action resume && has "$1" role returning; } ||
         { has "$1" role member && has "$sponsor" cluster "$(fact "$1" cluster)"; }
 }
 
@@ -32,7 +32,7 @@ by_last_use() {
 choose_sponsor() {
     if has 0 role founding || [ -z "$(those is_used)" ]; then
         sponsor=0
-        set_fact 0 action found
+        set_fact 0 action init
     elif any_has role member; then
         sponsor=$(those_with role member | head -n 1)
     else
@@ -41,13 +41,13 @@ choose_sponsor() {
 }
 
 choose_action() {
-    if has "$1" role returning && ! any_has role member && ! has 0 action found; then
+    if has "$1" role returning && ! any_has role member && ! has 0 action init; then
         set_fact "$1" action resume
     elif has "$1" role keyholder; then
         set_fact "$1" action resume
     elif is_removed "$1" && ! has "$sponsor" cluster "$(fact "$1" cluster)"; then
         return 0 # It was removed from another cluster.
-    elif wants_to_join "$1" && ! has "$1" action found; then
+    elif wants_to_join "$1" && ! has "$1" action init; then
         set_fact "$1" action join
     fi
 }
@@ -83,15 +83,21 @@ peers_named() {
 # Only the user knows that a silent machine is dead, and not in a reboot.
 choose_dead_machine() {
     dead_address=$(peers_named silent_peer)
-    if [ "$(echo "$dead_address" | wc -l)" != 1 ]; then
+    if has "$sponsor" action resume; then
+        refuse 0 "--replace needs a running cluster. Type the command without that option first"
+    elif [ "$(echo "$dead_address" | wc -l)" != 1 ]; then
         refuse 0 "--replace: several silent machines are called $dead_machine. Give the address instead"
     elif [ -z "$dead_address" ] && [ -n "$(peers_named live_peer)" ]; then
         refuse 0 "--replace: $dead_machine is not dead. Leave the option out, and then use rgkvfs replace"
-    elif [ -n "$dead_address" ] && ! any_has action join && [ -z "$(those is_successor)" ]; then
+    elif [ -n "$dead_address" ] && [ -z "$(successors)" ]; then
         refuse 0 "--replace: no machine could take the place of $dead_machine. Name a new host or a spare, too"
     fi
 }
-is_successor() { is_in_cluster "$1" && { has "$1" action join || has "$1" has_no_vote; }; }
+
+# Prints the machines that can take a dead machine's place, the new ones first. A returning member has a place already.
+successors() { those joins_anew && those is_spare; }
+joins_anew() { has "$1" action join && { ! has "$1" role returning || $wants_rejoin; }; }
+is_spare() { is_in_cluster "$1" && has "$1" has_no_vote; }
 
 # ---- the plan ----
 

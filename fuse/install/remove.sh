@@ -26,7 +26,7 @@ check_removal() {
     has "$1" listed_as || return 0
     others=$(unnamed_peers_of "$1")
     if [ -n "$others" ]; then
-        refuse "$1" "its cluster still counts on it. First let \"rgkvfs remove $(fact "$1" listed_as)\" finish." \
+        refuse "$1" "it still belongs to its cluster. First let \"rgkvfs remove $(fact "$1" listed_as)\" finish." \
             "To remove the whole cluster instead, also name: $others"
         return
     fi
@@ -50,7 +50,7 @@ on_each() {
 remove_all() {
     local machine
     keep_named_machines
-    survey look_for_removal
+    ask_all look_for_removal
     end_if_refused
     for machine in $machines; do check_removal "$machine"; done
     end_if_refused

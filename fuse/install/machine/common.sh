@@ -74,7 +74,7 @@ retry_until_stalled() {
         now=$(date +%s)
         [ "$why" = "$last_why" ] || last_why=$why changed=$now
         [ $((now - changed)) -lt "$1" ] || return 1
-        [ $((now - shown)) -lt 5 ] || { echo "Waiting: $why." && shown=$now; }
+        [ $((now - shown)) -lt 5 ] || { echo "Waiting: ${why%% (*}." && shown=$now; }
         sleep 0.5
     done
 }

@@ -26,7 +26,7 @@ node_sockets() {
 # ---- the view ----
 
 # Prints where this machine reaches its cluster: at its own node, or else at the controllers of its mounts.
-way_to_cluster() {
+cluster_addresses() {
     node_sockets | head -n 1 | sed -E 's/^(0\.0\.0\.0|\*):/127.0.0.1:/; s/^\[::\]:/[::1]:/' | grep . ||
         sed -n 's/^ *RGKVFS_CONTROLLERS=//p' /etc/default/rgkvfs 2>/dev/null | tail -n 1 | tr -d "\"' \r" | grep .
 }
@@ -39,7 +39,7 @@ in_own_mount() {
     shift 2
     key=$(word_after --key)
     [ -n "$key" ] || key=$(word_after RGKVFS_KEY)
-    controllers=$(way_to_cluster) || { echo "the node does not listen" && return 1; }
+    controllers=$(cluster_addresses) || { echo "the node does not listen" && return 1; }
     # shellcheck disable=SC2016 # The inner shell expands it.
     timeout -s KILL "$seconds" unshare --mount --pid --fork --kill-child --mount-proc sh -c '
         mount -t tmpfs tmpfs /tmp && mkdir /tmp/view && rgkvfs "$0" /tmp/view -o "$1" || exit
@@ -107,7 +107,7 @@ listed_machines() {
 
 # For a node that is down, and whose id is therefore unknown: prints each listed address that may be the node's.
 # A silent machine with this host name counts, because the IP may have changed.
-possible_selves() {
+listed_addresses_of_machine() {
     local node_state address host
     listed_machines | while read -r node_state _ address host; do
         if [ "$node_state $host" = "silent $(uname -n)" ] || resolve "$address" | grep -qxF "$(own_ips)"; then
@@ -128,10 +128,10 @@ report_view() {
     peers_that_are silent | report_lines silent_peer
     if is_insecure; then report insecure yes; fi
     if echo "$view" | grep -qF "sick $address "; then report node_is_sick yes; fi
-    if has_role 'spare|copying'; then report has_no_vote yes; fi
+    if is_listed_as 'spare|copying'; then report has_no_vote yes; fi
 }
-# has_role PATTERN
-has_role() { echo "$view" | grep -qE "^machines:.* role=($1) .* node=$node"; }
+# is_listed_as PATTERN
+is_listed_as() { echo "$view" | grep -qE "^machines:.* role=($1) .* node=$node"; }
 
 # Sets $role.
 report_running_node() {
@@ -147,7 +147,7 @@ report_running_node() {
         report refusal "it has a node, but no program rgkvfs to ask the cluster. While rgkvfs status on another" \
             "machine says sound, type there: apt purge rgkvd. The data stays, and --cluster takes the machine back"
     elif retry_until_stalled 10 find_node >/dev/null; then
-        if has_role removed; then role=removed; else role=member; fi
+        if is_listed_as removed; then role=removed; else role=member; fi
         report_view
     else
         report trouble "$why"
@@ -158,7 +158,7 @@ report_running_node() {
 report_stopped_node() {
     role=stopped
     if systemctl -q is-enabled rgkvd.service 2>/dev/null; then report node_is_down yes; fi
-    has_program rgkvfs && read_view && [ -z "$(possible_selves)" ] || return 0
+    has_program rgkvfs && read_view && [ -z "$(listed_addresses_of_machine)" ] || return 0
     ! echo "$view" | grep -qF " host=$(uname -n) role=spare " || return 0
     role=removed
     report cluster "$(cluster_id)"

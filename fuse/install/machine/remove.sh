@@ -31,7 +31,7 @@ report_listing() {
     if [ -n "$(node_sockets)" ] && retry_until_stalled 10 find_node >/dev/null; then
         if listed_machines | grep -q " $node "; then report listed_as "$address"; fi
     elif read_view; then
-        possible_selves | report_lines listed_as
+        listed_addresses_of_machine | report_lines listed_as
     else
         has_marker removing || report refusal "its cluster does not answer, so nobody knows whether other machines" \
             "need its node. Start the nodes first. To remove rgkvfs without this check, type there:" \

@@ -77,6 +77,8 @@ is_empty() {
 }
 is_mounted() { findmnt -rn -t fuse.rgkvfs --mountpoint "$1" >/dev/null; }
 
+gets_empty_node() { [ $role = new ] || [ $role = emptied ]; }
+
 check_port_is_free() {
     unlisten
     [ -n "$(node_sockets)" ] || [ -z "$(ss -Hltn "sport = :$port")" ] ||
@@ -109,7 +111,7 @@ check_disk_at_boot() {
 check_data() {
     report usable_data "$2"
     check_disk_at_boot "$2"
-    [ $role = new ] || return 0
+    gets_empty_node || return 0
     [ -d "$(dirname "$2")" ] || report obstacle "--data: there is no directory $(dirname "$2"). Mount its disk"
     is_empty "$2" 'former-*' ||
         report obstacle "--data: $2 is not an empty directory, and has no data of a node. Name a new one"
@@ -147,6 +149,6 @@ report_role() {
     case $role in new | emptied | returning) check_port_is_free ;; keyholder) ;; *) return 0 ;; esac
     [ -n "$1" ] || return 0
     check_mount_point "$1"
-    [ $role != new ] ||
+    ! gets_empty_node ||
         need_room obstacle "${2:-/var/lib/rgkv}" 1024 "Free some space, or name another disk with --data"
 }

@@ -6,7 +6,6 @@ prepare() {
     lock
     check_restart
     put_marker services "$(expected_services)"
-    forget removing
     rm -rf $state/files
     mkdir -p $state/files
 }
@@ -17,7 +16,7 @@ begin_upgrade() {
     put_marker upgrading "$([ -z "$(node_sockets)" ] || echo node)"
 }
 
-show_news() { grep -E ': upgraded from|: warning:' $log || true; }
+show_upgrades_and_warnings() { grep -E ': upgraded from|: warning:' $log || true; }
 
 # needrestart is suspended, because it would restart unrelated services. If apt fails, the function finishes dpkg's
 # interrupted work (as after a power cut), updates apt's lists, and tries once more.
@@ -36,7 +35,7 @@ install_package() {
         apt update
         install' "$state/files/$1.deb" ||
         fail "apt cannot install the package $1. Make \"apt --fix-broken install\" succeed there"
-    show_news
+    show_upgrades_and_warnings
 }
 
 # The mounts go first, because a new node may refuse an old mount. apt can take long, so check_restart runs again before
@@ -53,7 +52,7 @@ install_bundle() {
     tar -C $state/files -xzf $state/files/bundle.tar.gz --strip-components 1 || fail "the bundle cannot be unpacked"
     echo "Installing the bundle."
     run_detached sh $state/files/bundle.sh install || fail "the bundle cannot be installed"
-    show_news
+    show_upgrades_and_warnings
 }
 
 # Upgrades the outdated mounts. Mounts that need a remount are ignored, because the checks have reported them.

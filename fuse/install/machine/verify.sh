@@ -54,7 +54,7 @@ await_services() {
 # verify_services UNITS
 verify_services() {
     await_services "$({ printf '%s\n' "$1" && marked_services; } | sort -u)"
-    forget services
+    for marker in services removing mount_points; do forget $marker; done # An unfinished --remove is abandoned.
 }
 
 mount_answers() {
@@ -77,7 +77,7 @@ verify_setup() {
 cluster_answers() {
     if [ -n "$(node_sockets)" ]; then
         retry_until_stalled 10 find_node
-    elif way_to_cluster >/dev/null; then
+    elif cluster_addresses >/dev/null; then
         read_view
     else
         rgkvfs check "$(findmnt -fn -t fuse.rgkvfs -o TARGET)" >/dev/null 2>&1 || [ $? = 1 ]

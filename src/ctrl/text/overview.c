@@ -28,7 +28,7 @@ static unsigned count_lines(const struct buf *text)
 
 /* ---- problems ---- */
 
-enum extent { EXTENT_NONE, EXTENT_TEXT, EXTENT_REMEDY };
+enum depth { DEPTH_NONE, DEPTH_TEXT, DEPTH_REMEDY };
 
 static bool is_about_addresses(enum problem_kind kind)
 {
@@ -49,12 +49,12 @@ static void word_problem(const struct status *s, const struct problem *p, struct
 }
 
 /* Commands keep their addresses, because not every command takes a host name. */
-static void print_problem(const struct status *s, const struct problem *p, enum extent extent, struct buf *out)
+static void print_problem(const struct status *s, const struct problem *p, enum depth depth, struct buf *out)
 {
-    if (extent == EXTENT_NONE)
+    if (depth == DEPTH_NONE)
         return;
     struct buf text = {0}, advice = {0};
-    bool has_advice = extent == EXTENT_REMEDY && p->advice.len;
+    bool has_advice = depth == DEPTH_REMEDY && p->advice.len;
     bool text_leads_to_commands = !p->advice.len && p->commands.len;
     buf_printf(&text, "- ");
     word_problem(s, p, &text, &advice);
@@ -77,7 +77,7 @@ static void print_head(const struct status *s, struct buf *out)
     problems_print_summary(&s->problems, out);
     buf_printf(out, problems_state(&s->problems) == CLUSTER_SOUND ? "\n" : "\n\nneeds attention\n");
     ARRAY_FOR_EACH(const struct problem, p, s->problems.all, s->problems.n)
-        print_problem(s, p, EXTENT_REMEDY, out);
+        print_problem(s, p, DEPTH_REMEDY, out);
 }
 
 void status_print_head(const struct status *s, bool verbose, struct buf *out)
@@ -90,31 +90,31 @@ void status_print_head(const struct status *s, bool verbose, struct buf *out)
 
 /* ---- notices that do not all fit ---- */
 
-static unsigned problem_lines(const struct status *s, const struct problem *p, enum extent extent)
+static unsigned problem_lines(const struct status *s, const struct problem *p, enum depth depth)
 {
     struct buf text = {0};
-    print_problem(s, p, extent, &text);
+    print_problem(s, p, depth, &text);
     unsigned lines = count_lines(&text);
     buf_release(&text);
     return lines;
 }
 
 /* The first notice of each kind has priority, so that a dozen full volumes do not hide a failing disk. */
-static void choose_extents(const struct status *s, unsigned lines, enum extent *extents)
+static void choose_depths(const struct status *s, unsigned lines, enum depth *depths)
 {
     static const struct pass {
         bool is_first_of_kind;
-        enum extent extent;
-    } passes[] = {{true, EXTENT_TEXT}, {true, EXTENT_REMEDY}, {false, EXTENT_TEXT}, {false, EXTENT_REMEDY}};
+        enum depth depth;
+    } passes[] = {{true, DEPTH_TEXT}, {true, DEPTH_REMEDY}, {false, DEPTH_TEXT}, {false, DEPTH_REMEDY}};
     for (const struct pass *pass = passes; pass < passes + ARRAY_LEN(passes); pass++)
         for (unsigned i = 0; lines && i < s->problems.n; i++) {
             const struct problem *p = &s->problems.all[i];
             if (pass->is_first_of_kind != (p == problem_find(&s->problems, p->kind)))
                 continue;
-            unsigned added = problem_lines(s, p, pass->extent) - problem_lines(s, p, extents[i]);
+            unsigned added = problem_lines(s, p, pass->depth) - problem_lines(s, p, depths[i]);
             if (added <= lines) {
                 lines -= added;
-                extents[i] = pass->extent;
+                depths[i] = pass->depth;
             }
         }
 }
@@ -122,21 +122,21 @@ static void choose_extents(const struct status *s, unsigned lines, enum extent *
 /* Appends the state, notices of at most `lines` lines, and a line that says what is missing. */
 static void print_some_notices(const struct status *s, unsigned lines, struct buf *out)
 {
-    enum extent *extents = mem_zalloc(s->problems.n * sizeof(*extents));
+    enum depth *depths = mem_zalloc(s->problems.n * sizeof(*depths));
     unsigned omitted = 0;
-    choose_extents(s, lines, extents);
+    choose_depths(s, lines, depths);
     problems_print_summary(&s->problems, out);
     buf_put_u8(out, '\n');
     for (unsigned i = 0; i < s->problems.n; i++) {
-        print_problem(s, &s->problems.all[i], extents[i], out);
-        omitted += extents[i] == EXTENT_NONE;
+        print_problem(s, &s->problems.all[i], depths[i], out);
+        omitted += depths[i] == DEPTH_NONE;
     }
     if (omitted)
         buf_printf(out, "- %u %snotice%s, and what to do: " VERBOSE "\n", omitted,
                    omitted < s->problems.n ? "more " : "", omitted == 1 ? "" : "s");
     else
         buf_printf(out, "- what to do about each notice: " VERBOSE "\n");
-    mem_free(extents);
+    mem_free(depths);
 }
 
 /* ---- the lines with a label ---- */

@@ -32,11 +32,11 @@ step "the members are the same" has_members "$before"
 # ---- a dead machine ----
 
 step "a member is not removed" ends_with 1 --remove kv2 kv3
-step "but told what must come first" said 'kv3: its cluster still counts on it. First let "rgkvfs remove 10.0.0.3:7400"'
+step "but told what comes first" said 'kv3: it still belongs to its cluster. First let "rgkvfs remove 10.0.0.3:7400"'
 step "or which machine is missing" said "also name: kv1"
 on 3 systemctl stop rgkvd
 step "nor is a member whose node is stopped" ends_with 1 --remove kv3
-step "for the same reason" said "kv3: its cluster still counts on it"
+step "for the same reason" said "kv3: it still belongs to its cluster"
 
 step "kv3 dies, and gets a new system disk" reset 3
 step "the cluster notices" wait_until 60 on 1 grep 'host=kv3 .*state=silent' /mnt/kv/.ctrl/machines
