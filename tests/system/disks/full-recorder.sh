@@ -5,7 +5,7 @@
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 limit 300
 for i in 1 2 3; do small_disk "$i" 250m; done
-node_options=(--snapshot-bytes 3000000 --nice -10) # As in the unit. Otherwise compactions starve on a busy machine.
+node_options=(--snapshot-bytes 3000000 --nice -20) # Otherwise other tests starve the compactions.
 nodes_start 3
 mount_start a || exit 1
 join_all 101 || exit 1
