@@ -58,7 +58,7 @@ check_build_directory() {
 assign_packages() {
     local package file
     for package in rgkvd rgkvfs; do # Take the newest: packages built before a distribution upgrade may remain.
-        ln -s "$(ls -t "$build/deb/${package}_$version+"*.deb | head -n 1)" "$work/$1/$package.deb"
+        ln -s "$(ls -t "$build/deb/${package}_$version+"*.deb | first)" "$work/$1/$package.deb"
     done
     set_fact "$1" wanted "$(for file in "$work/$1"/*.deb; do dpkg-deb -I "$file" md5sums; done | md5sum)"
 }

@@ -62,7 +62,7 @@ set_up() {
     if run "$@"; then
         set_fact "$1" set_up yes
     elif [ $? = 4 ]; then
-        set_fact "$1" failure "the cluster does not list the member whose data it has, so nothing was started there." \
+        set_fact "$1" failure "its old data cannot be reused, for the reason above, so nothing was started there." \
             "With --rejoin it becomes a new member; its old data is set aside, and not deleted"
     else
         stop_at "$1"
@@ -80,6 +80,7 @@ make_cluster() {
 resume_cluster() {
     local machine
     for machine in $(by_last_use); do
+        has "$machine" action resume || continue
         heading "$machine" "starting its old node"
         if run "$machine" resume "$mountpoint" "$(fact "$machine" usable_data)" returning; then
             set_fact "$machine" set_up yes
@@ -95,7 +96,7 @@ resume_cluster() {
         echo "If the cluster runs elsewhere, name one of its machines, too. A removed machine also needs --rejoin." >&2
         stop_at "$sponsor"
     fi
-    sponsor=$(those_with role member | head -n 1)
+    sponsor=$(those_with role member | first)
 }
 
 # The token travels only through pipes, and soon expires.
@@ -109,7 +110,7 @@ join_cluster() {
 
 replace_dead_machine() {
     local successor
-    successor=$(successors | sed -n 1p)
+    successor=$(successors | first)
     heading "$successor" "taking the place of $dead_machine"
     run "$successor" replace "$dead_address" || stop_at "$successor"
 }
@@ -133,7 +134,7 @@ set_up_all() {
     done
     if has 0 action init; then
         make_cluster
-    elif [ -n "$sponsor" ] && has "$sponsor" action resume; then
+    elif [ -n "$(those must_resume)" ]; then
         resume_cluster
     fi
     for machine in $(those_with action join); do join_cluster "$machine"; done
@@ -149,20 +150,24 @@ enable_plugins() {
     for machine in $(those_with engine); do
         is_in_cluster "$machine" || has "$machine" set_up || continue
         if has "$machine" plugin_is_decided || has "$machine" failure; then continue; fi
-        heading "$machine" "enabling the plug-in for $(facts "$machine" engine | head -n 1)"
+        heading "$machine" "enabling the plug-in for $(facts "$machine" engine | first)"
         run "$machine" enable_plugin || stop_at "$machine"
     done
 }
 
 # Starts the enabled mounts of machines that are reinstalled after `apt remove`. The packages restart the node, but not
-# the mounts that a reboot has ended in the meantime.
-restore_removed_packages() {
+# the mounts that a reboot has ended in the meantime. It also starts what an unfinished --remove has stopped.
+restart_after_removal() {
     local machine
+    for machine in $(those_with stopped_by_removal); do
+        heading "$machine" "starting the services that --remove has stopped, but no containers"
+        run "$machine" abandon_removal || stop_at "$machine"
+    done
     for machine in $(those_with role stopped) $(those_with role client); do
         has "$machine" release || run "$machine" start_enabled_mounts || stop_at "$machine"
     done
     for machine in $(those_with role stopped); do ask "$machine" report_started_node; done
-    [ -n "$sponsor" ] || sponsor=$(those_with role member | head -n 1)
+    [ -n "$sponsor" ] || sponsor=$(those_with role member | first)
 }
 
 lacks_tokens() { has "$1" role member && is_in_cluster "$1" && is_newer 0.12.0 "$(fact "$1" release)"; }
@@ -177,6 +182,6 @@ change_all() {
     [ -z "$(those lacks_tokens)" ] || upgrade_all
     set_up_all
     upgrade_all
-    restore_removed_packages
+    restart_after_removal
     enable_plugins
 }

@@ -15,7 +15,7 @@ namesakes_of() {
 check_host_names() {
     local machine other
     for machine in $(those is_in_cluster); do
-        other=$(namesakes_of "$machine" | sed -n 1p)
+        other=$(namesakes_of "$machine" | first)
         [ -z "$other" ] || set_fact "$machine" warning "it has the same host name as $other." \
             "Kubernetes' fail-over needs different host names. To change one: hostnamectl set-hostname NAME"
     done
@@ -39,6 +39,19 @@ check_isolated_nodes() {
         [ -n "$mountpoint" ] && [ -n "$sponsor" ] && has "$sponsor" action resume ||
             refuse "$machine" "$(fact "$machine" trouble). Remove that cause, or stop the node first" \
                 "(systemctl stop rgkvd): a stopped node needs no check"
+    done
+}
+
+# A member that returns empty takes its old place, and its old copy is then worthless.
+check_empty_members() {
+    local machine directory
+    for machine in $(those_with role new); do
+        was_member "$machine" || continue
+        if [ -z "$data" ] && directory=$(fact "$sponsor" data_directory); then
+            ask "$machine" check_forgotten_data "$directory"
+        fi
+        set_fact "$machine" warning "it was a member, but has no data, so it will copy its files anew." \
+            "If its old data disk exists, interrupt this command, mount the disk, and name the directory by --data"
     done
 }
 
@@ -67,6 +80,7 @@ check_all() {
     fi
     if ! any_has refusal && [ -n "$sponsor" ]; then
         check_sponsor
+        check_empty_members
         check_mount_points
         check_host_names
         check_network

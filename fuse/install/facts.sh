@@ -13,6 +13,7 @@
 machines=0 # The numbers of all machines, with spaces between them.
 
 printable() { LC_ALL=C tr -d '\000-\011\013-\037\177'; }
+first() { sed -n 1p; } # Unlike head, sed reads all input, so the writer gets no error.
 
 # quote TEXT: prints the text as one word for a shell.
 quote() {

@@ -197,7 +197,7 @@ ask_all() {
         echo "Checking $(name_of "$machine")."
         if log_in "$machine"; then ask "$machine" "$@"; fi
         if identity=$(fact "$machine" identity); then
-            [ "$(those_with identity "$identity" | head -n 1)" = "$machine" ] || continue
+            [ "$(those_with identity "$identity" | first)" = "$machine" ] || continue
         fi
         distinct="$distinct $machine"
     done

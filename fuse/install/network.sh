@@ -27,7 +27,7 @@ likely_ip_of() {
 
 choose_founder_address() {
     local first_host ip
-    first_host=$(those_with action join | head -n 1)
+    first_host=$(those_with action join | first)
     [ -n "$first_host" ] || return 0
     if ip=$(likely_ip_of "$first_host"); then
         ask 0 report_address_toward "$ip"
@@ -91,13 +91,13 @@ end_listeners() {
 # explain_closed_port ADDRESS
 explain_closed_port() {
     local callers owner remedy='Open that TCP port in its firewall: "Firewalls" in man/rgkv-setup.7.md has the commands'
-    callers=$(those_with cannot_reach "$1") owner=$(those_with address "$1" | head -n 1)
+    callers=$(those_with cannot_reach "$1") owner=$(those_with address "$1" | first)
     [ -n "$callers" ] || return 0
     ! any_has action join || remedy="$remedy. If the machines share another network, name that by --address"
     if [ -n "$owner" ]; then
         set_fact "$owner" obstacle "$(names "$callers") cannot connect to it at $1. $remedy"
     else
-        set_fact "$(echo "$callers" | head -n 1)" obstacle \
+        set_fact "$(echo "$callers" | first)" obstacle \
             "$(names "$callers") cannot connect to the cluster's machine at $1. If that machine has just stopped," \
             "repeat the command. $remedy"
     fi

@@ -34,14 +34,28 @@ choose_sponsor() {
         sponsor=0
         set_fact 0 action init
     elif any_has role member; then
-        sponsor=$(those_with role member | head -n 1)
+        sponsor=$(those_with role member | first)
     else
-        sponsor=$(by_last_use | head -n 1)
+        sponsor=$(by_last_use | first)
     fi
 }
 
+# True if the sponsor's cluster has a silent member with the machine's IP or host name.
+was_member() {
+    local address host
+    facts "$sponsor" silent_peer | while read -r address host; do
+        if has "$1" own_ip "$(ip_of "$address")" || has "$1" host_name "$host"; then echo "$address"; fi
+    done | grep -q .
+}
+
+# Tokens are stored in a file, so a cluster whose files are down cannot issue a token.
+must_resume() {
+    has "$1" role returning && ! has 0 action init || return
+    ! any_has role member || { has "$sponsor" cluster_is_down && was_member "$1"; }
+}
+
 choose_action() {
-    if has "$1" role returning && ! any_has role member && ! has 0 action init; then
+    if must_resume "$1"; then
         set_fact "$1" action resume
     elif has "$1" role keyholder; then
         set_fact "$1" action resume

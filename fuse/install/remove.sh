@@ -20,6 +20,14 @@ unnamed_peers_of() {
     done | paste -sd' '
 }
 
+advice_on_dead_peer() {
+    local address
+    facts "$1" silent_peer | while read -r address _; do
+        any_has listed_as "$address" ||
+            printf '. If %s is dead, first type: rgkvfs remove --force %s' "$address" "$address"
+    done
+}
+
 # A machine that its cluster still lists may be uninstalled only together with the whole cluster.
 check_removal() {
     local others volume owner
@@ -27,10 +35,10 @@ check_removal() {
     others=$(unnamed_peers_of "$1")
     if [ -n "$others" ]; then
         refuse "$1" "it still belongs to its cluster. First let \"rgkvfs remove $(fact "$1" listed_as)\" finish." \
-            "To remove the whole cluster instead, also name: $others"
+            "To remove the whole cluster instead, also name: $others$(advice_on_dead_peer "$1")"
         return
     fi
-    [ "$1" = "$(those_with cluster "$(fact "$1" cluster)" | head -n 1)" ] || return 0 # Each volume is named once.
+    [ "$1" = "$(those_with cluster "$(fact "$1" cluster)" | first)" ] || return 0 # Each volume is named once.
     facts "$1" volume | while read -r volume owner; do
         any_has host_name "$owner" || refuse "$1" "$owner has mounted the volume $volume of its cluster, and would" \
             "lose unsent changes. Unmount the volume there, or name that machine, too"
@@ -42,7 +50,9 @@ on_each() {
     local machine
     for machine in $1; do
         [ -z "$2" ] || heading "$machine" "$2"
-        run "$machine" "$3" || stop_at "$machine"
+        run "$machine" "$3" && continue
+        echo "To give the removal up, and start the services again: sh fuse/install.sh --cluster MOUNTPOINT HOST..." >&2
+        stop_at "$machine"
     done
 }
 

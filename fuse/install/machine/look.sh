@@ -6,6 +6,7 @@
 #     release, in_usr_local        what is installed, and whether outside of packages
 #     packages_sum, bundle_sum     a checksum of the installed build
 #     upgrading, untested          the markers of upgrade.sh and setup.sh
+#     stopped_by_removal           a marker of remove.sh
 #     mounted                      the mount point of --cluster has a mount of rgkvfs
 #     remount, goes_first          sentences about mounts of old releases
 #     engine                       each container engine
@@ -49,7 +50,7 @@ report_installation() {
     [ ! -e /usr/local/lib/rgkvfs/contents ] || report bundle_sum "$(md5sum </usr/local/lib/rgkvfs/contents)"
     [ "$(dpkg-query -W -f '${db:Status-Status} ' rgkvd rgkvfs 2>/dev/null)" != "installed installed " ] ||
         report packages_sum "$(for name in rgkvd rgkvfs; do dpkg-query --control-show $name md5sums; done | md5sum)"
-    for marker in upgrading untested; do
+    for marker in upgrading untested stopped_by_removal; do
         if has_marker $marker; then report $marker yes; fi
     done
 }

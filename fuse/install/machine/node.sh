@@ -3,6 +3,8 @@
 #
 #     node_runs, node_is_down, node_is_sick
 #     cluster, address          the cluster's id, and the node's address in the cluster
+#     cluster_is_down           the controller answers, but some files cannot be used
+#     data_directory            the directory that --data has given to the node
 #     insecure                  the cluster has no secret
 #     has_no_vote               the node is a spare, or is still copying
 #     live_peer, silent_peer    "ADDRESS HOST" for each member and each running spare
@@ -61,7 +63,9 @@ read_view() {
 }
 
 # Prints the lines "can_lose GROUP N" and "sick ADDRESS KIND". Release 0.1.0 reports neither, and 0.4.1 only the first.
+# The line "down" means that some files cannot be used.
 summarize_json() {
+    if echo "$view" | grep -q '"state":"down"'; then echo down; fi
     echo "$view" | grep -o '"survives":{[^}]*' | tr ',{' '\n\n' | sed -n 's/^"\(.*\)":\(..*\)/can_lose \1 \2/p'
     echo "$view" | grep -oE '"kind":"(disk_(fails|hangs|full)|replica_[a-z_]*)","state":"degraded","machine":"[^"]*' |
         awk -F '"' '{ print "sick", $12, $4 }'
@@ -126,6 +130,8 @@ report_view() {
     report address "$address"
     peers_that_are up | report_lines live_peer
     peers_that_are silent | report_lines silent_peer
+    report data_directory "$(findmnt --fstab -fnl -O bind -o SOURCE --mountpoint /var/lib/private/rgkv)"
+    if echo "$view" | grep -qx down; then report cluster_is_down yes; fi
     if is_insecure; then report insecure yes; fi
     if echo "$view" | grep -qF "sick $address "; then report node_is_sick yes; fi
     if is_listed_as 'spare|copying'; then report has_no_vote yes; fi

@@ -10,6 +10,7 @@
 #     volume       "NAME HOST" for each volume of the cluster that has an owner
 
 bundle_script=/usr/local/lib/rgkvfs/bundle.sh
+drop_in=/run/systemd/system/rgkvfs-volume@.service.d/removal.conf
 
 our_packages() { ! has_program dpkg-query || packages_with '.[^n].' | grep -xE 'rgkvd|rgkvfs'; }
 
@@ -40,6 +41,7 @@ report_listing() {
     fi
     report cluster "$(cluster_id)"
     listed_machines | cut -d ' ' -f 3- | report_lines listed
+    peers_that_are silent | report_lines silent_peer
     owned_volumes | report_lines volume
 }
 
@@ -86,28 +88,61 @@ unit_mount_points() {
         xargs -r -d '\n' -n 1 systemd-escape --unescape --path --instance
 }
 
+# containers_with_volumes ENGINE…
+containers_with_volumes() {
+    local volume
+    for volume in $(active_units 'rgkvfs-volume@*' | sed 's/.*@//; s/\.service$//'); do
+        "$@" ps --filter "volume=$volume" --format '{{.Names}}'
+    done | sort -u | paste -sd' ' | grep .
+}
+
 # stop_containers ENGINE…. The engine knows each container's stop signal, and it must tell the running plug-in that the
 # volume is unused. Otherwise Podman would take the volume for mounted until the next boot.
 stop_containers() {
-    local volume container
-    for volume in $(active_units 'rgkvfs-volume@*' | sed 's/.*@//; s/\.service$//'); do
-        for container in $("$@" ps --filter "volume=$volume" --format '{{.Names}}'); do
-            echo "Stopping the container $container, which uses the volume $volume."
-            "$@" stop -t 60 "$container" >/dev/null || fail "the container $container cannot be stopped"
-        done
+    local containers volumes
+    for _ in 1 2 3; do # A container may be restarted while another one keeps its volume mounted.
+        containers=$(containers_with_volumes "$@") || break
+        echo "Stopping the containers that use volumes: $containers"
+        # shellcheck disable=SC2086
+        "$@" stop $containers >/dev/null
+        sleep 2
     done
+    volumes=$("$@" volume ls -q --filter driver=rgkvfs 2>/dev/null | paste -sd' ')
+    [ -z "$volumes" ] || echo "$1 still lists these volumes, and reports errors about them without rgkvfs: $volumes." \
+        "Only once rgkvfs is removed, \"$1 volume rm -f NAME\" forgets a volume and keeps its files."
+}
+
+# No volume can be mounted until this step ends, so a unit with Restart= cannot bring its container back.
+refuse_new_volume_mounts() {
+    trap 'rm -f $drop_in; systemctl daemon-reload' EXIT
+    trap 'exit 1' HUP INT PIPE TERM
+    mkdir -p ${drop_in%/*} && printf '[Service]\nExecStartPre=false\n' >$drop_in && systemctl daemon-reload
 }
 
 # Docker and Podman stop their own containers. Stopping a volume's unit ends the containers of other engines, as at a
-# shutdown. The plug-in stops before those units, or it would mount the volumes again.
+# shutdown.
 unmount_all() {
     lock
     put_marker mount_points "$(unit_mount_points)"
-    if has_program podman; then stop_containers podman; fi
-    if systemctl -q is-active docker.service; then stop_containers docker --host=unix:///run/docker.sock; fi
+    put_marker stopped_by_removal "$(expected_services)"
+    if systemctl -q is-active rgkvfs-plugin.service; then
+        refuse_new_volume_mounts
+        if has_program podman; then stop_containers podman; fi
+        if systemctl -q is-active docker.service; then stop_containers docker --host=unix:///run/docker.sock; fi
+    fi
     systemctl stop 'rgkvfs-*.timer' 'rgkvfs-backup*' 'rgkvfs-csi.*' 'rgkvfs-plugin.*' &&
         systemctl stop 'rgkvfs-volume@*' && systemctl stop 'rgkvfs@*' || fail "the mounts cannot be stopped"
     mount_points | unmount_each
+}
+
+# For --cluster after an unfinished --remove.
+abandon_removal() {
+    local marker
+    lock
+    rm -f $drop_in && systemctl daemon-reload
+    grep . $state/stopped_by_removal | xargs -r -d '\n' systemctl --no-block start || return
+    put_marker services "$(cat $state/stopped_by_removal)"
+    for marker in removing mount_points stopped_by_removal; do forget $marker; done
 }
 
 volumes_are_released() {
@@ -150,6 +185,7 @@ uninstall() {
     [ -z "$packages" ] || purge env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
         apt-get -q -y -o DPkg::Lock::Timeout=600 --allow-change-held-packages --no-auto-remove purge $packages
     [ ! -e $bundle_script ] || purge sh $bundle_script purge
+    find /etc/systemd/system -mindepth 2 -name 'rgkv*' -xtype l -delete # Old releases leave their units enabled.
     systemctl reset-failed 'rgkv*'
-    rm -rf $state
+    rm -rf $state $drop_in
 }

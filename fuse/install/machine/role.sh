@@ -132,6 +132,12 @@ report_use_of_data() {
     esac
 }
 
+# check_forgotten_data DIRECTORY
+check_forgotten_data() {
+    [ ! -e "$1/manifest" ] || report obstacle "it was a member, and $1 has the data of a node. To reuse that copy," \
+        "add --data $1. To copy all files anew instead, rename that directory"
+}
+
 # report_old_data DATA
 report_old_data() {
     local directory

@@ -84,6 +84,10 @@ resume() {
 await_cluster() {
     retry_until_stalled 30 find_node >&2 ||
         fail "$why. Name the other machines of the cluster, too, or start their nodes"
+    if is_listed_as removed; then
+        report failure "it was removed from its cluster. With --rejoin it returns as a new member"
+        return
+    fi
     report role member
     report_view
 }
@@ -102,7 +106,8 @@ start_enabled_mounts() {
 # replace ADDRESS: this machine takes the place of the member at that address.
 replace() {
     retry_until_stalled 10 find_node || fail "$why"
-    [ "$address" != "$1" ] || return 0 # A machine with the same address has taken the place by itself.
+    # A machine with the dead machine's address or disk has taken the place by itself.
+    [ "$address" != "$1" ] && listed_machines | grep -qF " $1 " || return 0
     # shellcheck disable=SC2016 # The inner shell expands it.
     in_own_mount 0 rw 'rgkvfs replace "$0" "$1" /tmp/view' "$1" "$address"
 }

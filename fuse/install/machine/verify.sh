@@ -54,7 +54,7 @@ await_services() {
 # verify_services UNITS
 verify_services() {
     await_services "$({ printf '%s\n' "$1" && marked_services; } | sort -u)"
-    for marker in services removing mount_points; do forget $marker; done # An unfinished --remove is abandoned.
+    forget services
 }
 
 mount_answers() {

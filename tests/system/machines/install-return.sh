@@ -20,6 +20,10 @@ before=$(members)
 # ---- old copies are reused ----
 
 step "kv3 gets a new system disk" reset 3
+is_silent() { on 1 grep "host=kv$1 .*state=silent" /mnt/kv/.ctrl/machines; }
+step "the cluster notices" wait_until 60 is_silent 3
+step "a command that forgets --data is refused" ends_with 1 --cluster /mnt/kv kv3
+step "for the old copy" said "kv3: it was a member, and /srv/rgkv has the data of a node."
 step "the first command is typed again" installs "${setup[@]}" kv2 kv3
 step "it says what it will do" said "kv3 has the data of a node in /srv/rgkv. It will reuse that copy"
 step "the members are the same" has_members "$before"
@@ -39,10 +43,11 @@ step "nor is a member whose node is stopped" ends_with 1 --remove kv3
 step "for the same reason" said "kv3: it still belongs to its cluster"
 
 step "kv3 dies, and gets a new system disk" reset 3
-step "the cluster notices" wait_until 60 on 1 grep 'host=kv3 .*state=silent' /mnt/kv/.ctrl/machines
+step "the cluster notices" wait_until 60 is_silent 3
+step "the other machines are not the whole cluster" ends_with 1 --remove kv1 kv2
+step "until the dead one is removed" said "If 10.0.0.3:7400 is dead, first type: rgkvfs remove --force 10.0.0.3:7400"
 step "a machine that lives is not replaced" ends_with 1 "${setup[@]}" --replace kv2 kv4
 step "as the checks say" said "kv2 is not dead"
-ip link set v3 down
 step "the clone gets another build" use_build second
 step "a new host alone does not let the upgrade pass" ends_with 1 "${setup[@]}" kv2 kv4
 step "but the option is named" said "--replace 10.0.0.3 HOST"
@@ -50,7 +55,6 @@ step "with that option the upgrade passes" installs "${setup[@]}" --replace kv3 
 step "and is not advised any more" said_not --replace
 step "the page has outlived the upgrade" runs curl -fs http://127.0.0.1:7300/metrics
 step "the new host votes" has_role 4 voter
-ip link set v3 up
 
 # ---- a removed machine ----
 
@@ -78,6 +82,11 @@ step "kv3 owns a volume" mounts_volume 3 far
 step "its cluster is not removed" ends_with 1 --remove localhost kv2 kv4
 step "because of the volume" said "kv3 has mounted the volume far"
 
+start_restarting_container() {
+    runs podman volume create --driver rgkvfs app && runs systemd-run --unit app -p Restart=always \
+        -p StartLimitIntervalSec=0 -p RestartSec=1 podman run --rm --replace --name app --stop-timeout 1 -v app:/data \
+        --entrypoint sleep postgres:17 9999 && wait_until 120 on 1 podman exec app true
+}
 is_undone() {
     has_no_settings "$1" && has_no_unfinished_step "$1" && has_no_file_of_bundle "$1" &&
         on "$1" sh -c '! grep fuse.rgkvfs /proc/mounts && ! pgrep -ax rgkvd && ! command -v rgkvfs && touch /mnt/kv' &&
@@ -91,13 +100,18 @@ before=$(members)
 echo "of the backups" >"$root/etc/rgkvfs/password"
 echo "# of the notifications" >"$root/etc/default/rgkvfs-notify"
 step "a container on kv1 runs a busy database" busy_postgres_start 1
+step "and a unit restarts another container at once" start_restarting_container
 step "kv4 owns a volume" mounts_volume 4 near
 step "which a program uses" start_writer /mnt/near 4
 step "the removal stops there" ends_with 1 --remove kv1 kv2 kv4
 step "with the cause" said "kv4: /mnt/near cannot be unmounted"
-step "the container was stopped" said "Stopping the container db, which uses the volume db."
-step "by its own signal" test "$(on 1 podman inspect -f '{{.State.ExitCode}}' db)" = 0
+step "the containers were stopped" said "Stopping the containers that use volumes: app db"
+step "by their own signal" test "$(on 1 podman inspect -f '{{.State.ExitCode}}' db)" = 0
 step "the program has lost nothing" writers_end_well
+step "--cluster gives the removal up" installs --cluster /mnt/kv kv2 kv4
+step "the mounts are back" eval 'reads_greeting 1 && reads_greeting 4'
+step "and the unit's container" wait_until 120 on 1 podman exec app true
+on 1 systemctl stop --no-block app
 on 4 sh -c 'echo unsent >/mnt/near/file'
 step "the removal is killed after most nodes have stopped" interrupt KILL "kv2 uninstall" 1 --remove kv1 kv2 kv4
 step "the same command finishes" ends_with 0 --remove kv1 kv2 kv4

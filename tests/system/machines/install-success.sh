@@ -56,6 +56,16 @@ step "the first command is typed again" installs --cluster /mnt/kv
 step "kv1 is a member" said_not "keeps its"
 step "with its mount and its page" runs sh -ec 'test -d /mnt/kv/.ctrl; curl -fs http://127.0.0.1:7480/metrics'
 
+# ---- a group without a majority ----
+
+step "only kv2 stores the files" runs timeout 120 sh -ec 'rgkvfs grow off
+    rgkvfs join 102 10.0.0.2; rgkvfs leave 101; rgkvfs settled; echo hello >/mnt/kv/greeting'
+on 2 sh /usr/local/lib/rgkvfs/bundle.sh purge >/dev/null
+step "its purge takes the files down" wait_until 60 on 1 sh -c 'rgkvfs check | grep ^down &&
+    rgkvfs status --cluster | grep "^  kv2 .* ago$"'
+step "the command takes it back without a token" installs "${setup[@]}"
+step "and the files" all reads_greeting
+
 # ---- stopped nodes ----
 
 for i in 1 2; do on $i systemctl stop rgkvd; done
