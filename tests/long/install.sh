@@ -285,10 +285,11 @@ cut_power() {
 power_cuts() {
     local setup=(--cluster /mnt/kv kv2 kv3)
     local between_programs='[ "$2" = /usr/local/sbin/rgkvfs~ ]' in_dpkg='[ "$DPKG_MAINTSCRIPT_PACKAGE" = rgkvd ]'
+    local at_mount='[ "$1" != is-enabled ] && echo "$*" | grep -q rgkvfs@mnt-kv'
     start debian12 bare debian12
     step "kv2 loses power with a part of the bundle" cut_power 2 mv "$between_programs" "${setup[@]}"
     step "kv3 loses power while dpkg runs" cut_power 3 systemctl "$in_dpkg" "${setup[@]}"
-    step "kv2 loses power while it joins" cut_power 2 systemctl 'echo "$*" | grep -q "rgkvfs@mnt-kv"' "${setup[@]}"
+    step "kv2 loses power while it joins" cut_power 2 systemctl "$at_mount" "${setup[@]}"
     step "the same command finishes" installs "${setup[@]}"
     has_finished
 
