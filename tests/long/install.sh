@@ -304,7 +304,10 @@ power_cuts() {
 }
 
 # Prints the steps of the last watched run, each once, with half of its duration.
-list_steps() { awk '{ seconds = $1; $1 = "" } !seen[$0]++ { print seconds / 2 $0 }' "$root/opt/steps/log"; }
+# verify_setup changes nothing, and runs only in the run that has set a machine up.
+list_steps() {
+    awk '{ seconds = $1; $1 = "" } !/verify_setup/ && !seen[$0]++ { print seconds / 2 $0 }' "$root/opt/steps/log"
+}
 
 # interrupt_each SIGNAL ARGUMENT…: each run gets one step of $work/steps further, and is interrupted in its middle.
 interrupt_each() {
