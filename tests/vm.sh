@@ -2,7 +2,7 @@
 # Runs tests of the mount on Debian's own kernels, in an emulated machine without a network. FUSE differs between
 # kernels: in how sendfile arrives, in shared mappings, in idmapped mounts.
 #
-#   tests/vm.sh [--kernel SERIES]… [TEST…]
+#   tests/vm.sh [--kernel SERIES]… [--real-time] [--disk IMAGE]… [--env NAME=VALUE]… [TEST…]
 #
 # SERIES is 6.1 or 6.12 (default: both). TEST is a name such as `basic`, or the path of a bash script relative to the
 # top directory (default: the mount's tests of `make check`, in their short form). RGKVD and RGKVFS select other
@@ -11,10 +11,12 @@
 # The guest is root and sees /usr, /etc, the sources and the build directory of this machine, read only. Its clock
 # counts instructions, one in each nanosecond, so neither the emulation nor the load of this machine makes a call time
 # out. That is still a slow processor: the limits of tests/lib/lib.sh are multiplied by RGKVFS_TIME_FACTOR (default 5).
+# With --real-time the guest has this machine's clock and runs several times faster, for tests without deadlines.
+# Each raw IMAGE becomes a disk, from /dev/vda on. --env sets a variable for the tests. A test may load any file system
+# with modprobe.
 # The unpacked kernels stay in vm/ in the build directory, or in RGKVFS_KERNELS. GUEST_FULL=1 runs the long forms.
 # Exit 77: skipped, with a reason. With CI=true a missing kernel and a skipped test are failures.
 set -euo pipefail
-PATH=$PATH:/usr/sbin:/sbin
 skip() { echo "SKIP: $*"; exit 77; }
 die() { echo "FATAL: $*"; exit 1; }
 
@@ -23,12 +25,18 @@ source=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath "${top_builddir:-.}")
 rgkvd=${RGKVD:-$build/rgkvd}
 rgkvfs=${RGKVFS:-$build/rgkvfs}
-unpacked=${RGKVFS_KERNELS:-$build/vm}
+. "$source/tests/lib/kernel-lib.sh"
 
-kernels=()
-while [ "${1:-}" = --kernel ] && [ $# -ge 2 ]; do
-    kernels+=("$2")
-    shift 2
+kernels=() clock=(-icount shift=0) disks=() variables=()
+while :; do
+    case ${1:-} in
+    --kernel) kernels+=("${2:?}") && shift ;;
+    --real-time) clock=() ;;
+    --disk) disks+=(-drive "file=${2:?},format=raw,if=virtio,cache=unsafe") && shift ;;
+    --env) variables+=("${2:?}") && shift ;;
+    *) break ;;
+    esac
+    shift
 done
 [ ${#kernels[@]} != 0 ] || kernels=(6.1 6.12)
 tests=()
@@ -52,36 +60,6 @@ qemu=
 trap '[ -z "$qemu" ] || kill "$qemu" 2>/dev/null; rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 
-# ---- the kernel ----
-
-# package_of SERIES: prints the name of the newest ordinary kernel that apt knows, or nothing.
-package_of() {
-    apt-cache search --names-only "^linux-image-${1//./\\.}\\.[0-9]+[-+](deb)?[0-9]+-amd64\$" |
-        cut -d ' ' -f 1 | sort -V | tail -n 1
-}
-
-# unpack PACKAGE DIRECTORY: puts the kernel and the guest's modules there. The modules' names sort in the order of
-# loading.
-unpack() {
-    local tree=$work/$1 version=${1#linux-image-} module file count=100
-    mkdir -p "$tree/out/modules"
-    (cd "$tree" && apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$1") || return 1
-    dpkg-deb --fsys-tarfile "$tree"/*.deb | tar -x -C "$tree" --wildcards './boot/vmlinuz*' '*/modules.*' \
-        '*/kernel/fs/*' '*/kernel/net/*' '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/drivers/virtio/*' \
-        '*/kernel/drivers/block/loop.*' '*/kernel/drivers/net/veth.*' '*/kernel/arch/*/crypto/*' || return 1
-    [ -d "$tree/lib" ] || ln -s usr/lib "$tree/lib"
-    depmod -b "$tree" "$version" || return 1
-    for module in virtio_pci 9pnet_virtio 9p fuse overlay nf_tables tcp_diag loop crc32c_generic ext4 xfs veth \
-        sch_tbf; do
-        modprobe -d "$tree" -S "$version" --show-depends $module || return 1
-    done >"$tree/depends"
-    while read -r file; do
-        count=$((count + 1))
-        xz -dcf "$file" >"$tree/out/modules/$count-$(basename "$file" .xz)" || return 1
-    done < <(awk '$1 == "insmod" && !seen[$2]++ { print $2 }' "$tree/depends")
-    mv "$tree/boot/vmlinuz-$version" "$tree/out/vmlinuz" && mkdir -p "${2%/*}" && mv "$tree/out" "$2" && rm -rf "$tree"
-}
-
 # ---- the guest ----
 
 write_init() {
@@ -90,10 +68,10 @@ write_init() {
 /bin/busybox --install -s /bin
 for module in /modules/*; do insmod "$module"; done
 mkdir /new && mount -t tmpfs -o mode=755 none /new && cd /new || poweroff -f
-mkdir -p usr etc src build job tmp proc sys dev run root var/tmp var/lib
+mkdir -p usr etc src build job kernel tmp proc sys dev run root var/tmp var/lib
 chmod 1777 tmp var/tmp
 for name in bin sbin lib lib64; do ln -s usr/$name $name; done
-for name in usr etc src build job; do
+for name in usr etc src build job kernel; do
     mount -t 9p -o trans=virtio,version=9p2000.L,msize=512000,cache=loose,ro $name $name
 done
 mount -t proc none proc
@@ -114,13 +92,18 @@ INIT
 # The guest's first process. Like automake, it reports each test in one line. It shows the output of tests that did not
 # pass.
 write_job() {
-    declare -p tests
+    declare -p tests variables
     echo "export RGKVFS_TIME_FACTOR=${RGKVFS_TIME_FACTOR:-5} VERBOSE=${VERBOSE:-} CI=${CI:-}"
     echo "export RGKVFS_FULL=${GUEST_FULL:-}"
     cat <<'JOB'
 export HOME=/root PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 top_srcdir=/src top_builddir=/build
 export RGKVD=/job/rgkvd RGKVFS=/job/rgkvfs PYTHONPYCACHEPREFIX=/run/python
 export RGKVFS_GUEST=1 # A test may change the settings of this kernel.
+export MODPROBE_OPTIONS='-d /kernel -C /dev/null' "${variables[@]}"
+# The kernel also loads modules by itself, and without this environment.
+printf '#!/bin/sh\nexec modprobe %s "$@"\n' "$MODPROBE_OPTIONS" >/modprobe
+chmod +x /modprobe
+echo /modprobe >/proc/sys/kernel/modprobe
 cd /src
 failed=0
 for test in "${tests[@]}"; do
@@ -146,18 +129,19 @@ boot() {
     local shares=() share share_options=security_model=none,readonly=on,multidevs=remap
     rm -rf "$work/initrd"
     mkdir -p "$work/initrd/bin"
-    cp -r "$1/modules" "$work/initrd/"
+    kernel_copy_modules "$1" "$work/initrd/modules" virtio_pci virtio_blk 9pnet_virtio 9p fuse overlay nf_tables \
+        tcp_diag loop crc32c_generic ext4 xfs veth sch_tbf || return 1
     cp /bin/busybox "$work/initrd/bin/"
     write_init >"$work/initrd/init"
     chmod +x "$work/initrd/init"
     (cd "$work/initrd" && find . | cpio -o -H newc --quiet) >"$work/initrd.cpio"
-    for share in usr=/usr etc=/etc "src=$source" "build=$build" "job=$work/job"; do
+    for share in usr=/usr etc=/etc "src=$source" "build=$build" "job=$work/job" "kernel=$1"; do
         shares+=(-virtfs "local,mount_tag=${share%%=*},path=${share#*=},$share_options")
     done
     : >"$work/console"
-    qemu-system-x86_64 -accel tcg -icount shift=0 -cpu Nehalem -smp 1 -m 4096 -nodefaults -display none \
+    qemu-system-x86_64 -accel tcg "${clock[@]}" -cpu Nehalem -smp 1 -m 4096 -nodefaults -display none \
         -serial "file:$work/console" -no-reboot -kernel "$1/vmlinuz" -initrd "$work/initrd.cpio" \
-        -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off" "${shares[@]}" </dev/null &
+        -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off" "${shares[@]}" "${disks[@]}" </dev/null &
     qemu=$!
     tail -n +1 -f --pid="$qemu" "$work/console" | sed -u 's/\r$//' &
     wait
@@ -171,18 +155,11 @@ write_job >"$work/job/run"
 
 booted=0 status=0
 for series in "${kernels[@]}"; do
-    package=$(package_of "$series")
-    if [ ! -d "$unpacked/${package:-none}" ] && [ "$(id -u)" = 0 ]; then # apt's lists may be missing or old.
-        apt-get update -qq || true
-        package=$(package_of "$series")
-    fi
-    if [ -z "$package" ]; then
-        echo "not tried: Linux $series: apt knows no such kernel"
-    elif [ ! -d "$unpacked/$package" ] && ! unpack "$package" "$unpacked/$package"; then
-        echo "not tried: Linux $series: $package cannot be fetched and unpacked"
-    else
+    if kernel=$(kernel_fetch "$series"); then
         booted=$((booted + 1))
-        boot "$unpacked/$package" || status=1
+        boot "$kernel" || status=1
+    else
+        echo "not tried: Linux $series: $kernel"
     fi
 done
 [ "$booted" != 0 ] || skip "none of the kernels is available (apt-get update may help)"
