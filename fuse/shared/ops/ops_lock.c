@@ -9,6 +9,10 @@
 #include "fuse/shared/open/siblings.h"
 #include "fuse/shared/ops/ops.h"
 
+/* QEMU announces its use of an image by shared locks on single bytes, and tests the bytes of conflicting uses. */
+#define QEMU_BYTE_READS 100
+#define QEMU_BYTE_BARS_READERS 200
+
 struct request {
     fuse_req_t req;
     struct handle *h;
@@ -105,13 +109,25 @@ static bool repeats_after_removal(struct call *c, int err)
     return true;
 }
 
+/* A lock in another mount's volume cannot exclude the owner, so even a shared one is refused: SQLite would read half a
+ * transaction under it (V3). But `qemu-img -U` makes only these two calls, and expects writers beside itself. */
+static bool excludes_no_writer(const struct request *r)
+{
+    struct lock_range range = r->want.range;
+    if (range.first != range.last || handle_may_write(r->h))
+        return false;
+    return range.first == (r->kind == LOCK_CALL_TEST ? QEMU_BYTE_BARS_READERS : QEMU_BYTE_READS);
+}
+
 /* After EINTR the kernel restarts the call if the signal's handler has SA_RESTART. */
 static void decided(struct call *c, const struct lock_result *result)
 {
     const struct request *r = request_of(c);
     if (repeats_after_removal(c, result->err))
         return;
-    if (result->err)
+    if (result->err == EROFS && excludes_no_writer(r))
+        reply_success(r, c, &(struct lock_result){.conflict.range.type = LOCK_NONE});
+    else if (result->err)
         lock_reply_outcome(c, result);
     else
         reply_success(r, c, result);
