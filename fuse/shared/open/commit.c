@@ -538,6 +538,13 @@ void commit_set_failure(struct handle *h, enum rgkv_err err)
     h->commit.reported = true;
 }
 
+bool commit_lacks_space(const struct handle *h)
+{
+    bool has_dropped_writes = h->commit.value_discarded || h->node->orphan || h->node->refused;
+    return (h->commit.failed == RGKV_NO_SPACE || h->commit.failed == RGKV_QUOTA) && !has_dropped_writes &&
+           !write_buffer_is_value(&h->pending.buffer);
+}
+
 enum rgkv_err commit_take_failure(struct handle *h)
 {
     enum rgkv_err err = h->commit.reported && !h->commit.value_discarded ? RGKV_OK : h->commit.failed;

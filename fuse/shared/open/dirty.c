@@ -93,8 +93,17 @@ static void mark(struct batch *b, const struct call *c)
     b->marked = true;
 }
 
+/* If the commit in flight fails, its writes return to the pending batch. That batch must keep room for them, or
+ * acknowledged writes would be lost although a later fsync succeeds. */
+static bool fits_behind_commit(const struct handle *h, uint64_t end, size_t len)
+{
+    return !handle_committing(h) || write_buffer_fits_behind(&h->pending.buffer, &h->commit.batch.buffer, end, len);
+}
+
 enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint64_t offset, struct bytes data)
 {
+    if (!fits_behind_commit(h, offset + data.len, data.len))
+        return RGKV_BUSY;
     stamp(h);
     mark(&h->pending, c);
     return write_buffer_write(&h->pending.buffer, offset, data);
@@ -102,6 +111,8 @@ enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint64_t offse
 
 enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t length)
 {
+    if (length && !fits_behind_commit(h, length, 1))
+        return RGKV_BUSY;
     stamp(h);
     mark(&h->pending, c);
     h->dirty.empty = false;

@@ -347,6 +347,39 @@ enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write_buffer *
     return err;
 }
 
+bool write_buffer_fits_behind(const struct write_buffer *b, const struct write_buffer *earlier, uint64_t end,
+                              size_t len)
+{
+    if (b->whole)
+        return true;
+    if (earlier->whole)
+        return end <= DATA_BYTES_MAX;
+    unsigned resizes = b->resized; /* resize_again may write one byte. */
+    return earlier->data.len + resizes + b->data.len + len <= DATA_BYTES_MAX &&
+           earlier->n + resizes + b->n < PATCH_RANGES_MAX;
+}
+
+static uint32_t clip(uint64_t position, uint64_t offset, uint32_t size)
+{
+    return (uint32_t)MIN(position - MIN(position, offset), size);
+}
+
+/* A write behind the slice becomes an empty range at its end, so that the hole before that write reads as zeros. */
+struct write_buffer write_buffer_slice(const struct write_buffer *b, uint64_t offset, uint32_t size)
+{
+    struct write_buffer slice = {.resized = b->resized, .length = clip(b->length, offset, size)};
+    const uint8_t *data = b->data.data;
+    for (unsigned i = 0; i < b->n; i++) {
+        struct kv_range r = b->ranges[i];
+        uint32_t from = clip(r.offset, offset, size), to = clip(r.offset + r.len, offset, size);
+        add_range(&slice, from, to - from);
+        if (from < to)
+            buf_put(&slice.data, bytes_of(data + (offset + from - r.offset), to - from));
+        data += r.len;
+    }
+    return slice;
+}
+
 void write_buffer_apply(const struct write_buffer *b, struct buf *value)
 {
     if (b->whole || b->resized)
@@ -356,6 +389,8 @@ void write_buffer_apply(const struct write_buffer *b, struct buf *value)
         resize_value(value, size);
     const uint8_t *data = b->data.data;
     for (unsigned i = 0; i < b->n; i++) {
+        if (!b->ranges[i].len)
+            continue;
         write_range(value->data, &b->ranges[i], data);
         data += b->ranges[i].len;
     }

@@ -94,6 +94,12 @@ void write_buffer_take(struct write_buffer *b, struct kv_request *q, struct kv_r
                        struct buf *ret_data);
 /* Puts the writes of `earlier`, whose commit has failed, before those of `b`. Releases `earlier`. */
 MUST_USE enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write_buffer *earlier);
+/* True if write_buffer_prepend would still succeed after `b` has got a write of `len` bytes that ends at `end`. */
+bool write_buffer_fits_behind(const struct write_buffer *b, const struct write_buffer *earlier, uint64_t end,
+                              size_t len);
+/* Copies what a Patch does to `size` bytes from `offset` on, for write_buffer_apply on only these bytes. The caller
+ * releases the copy. */
+struct write_buffer write_buffer_slice(const struct write_buffer *b, uint64_t offset, uint32_t size);
 /* Applies the buffer to a value in memory. */
 void write_buffer_apply(const struct write_buffer *b, struct buf *value);
 

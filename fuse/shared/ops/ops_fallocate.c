@@ -177,7 +177,7 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
 static void fallocate_begin(struct fallocate_call *c)
 {
     struct call *call = &c->call;
-    enum rgkv_err err = commit_take_failure(c->h);
+    enum rgkv_err err = commit_lacks_space(c->h) ? RGKV_OK : commit_take_failure(c->h); /* step() tries again. */
     if (err)
         call_reply_errno(call, rgkv_err_errno(err)); /* The commit has recorded it. */
     else if (lock_file_health(call->m, call->node) == LOCK_LOST)

@@ -524,7 +524,7 @@ static void synced(struct call *c, enum rgkv_err err, const char *why)
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
-    if (h->commit.failed && !is_fsync_retry(h)) {
+    if (h->commit.failed && !is_fsync_retry(h) && !commit_lacks_space(h)) {
         h->commit.reported = true;
         fuse_reply_err(req, flush_errno(h));
     } else

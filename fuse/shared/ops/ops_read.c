@@ -30,12 +30,15 @@ struct read_call {
     uint64_t last_lock;  /* the mount's, if the read follows a lock; else 0 */
     struct buf retained; /* bytes from retain.h */
     struct seek seek;    /* `whence` is 0 unless the call is an lseek */
+    /* The part of the handle's pending writes that the read must show, if the store has had no space for them. */
+    struct write_buffer unstored;
 };
 
 static void read_release(struct call *call)
 {
     struct read_call *c = (struct read_call *)call;
     buf_release(&c->retained);
+    write_buffer_release(&c->unstored);
     held_update(c->h);
     if (!c->of_page && !c->seek.whence)
         ops_uring_read_ended(c->h);
@@ -60,6 +63,15 @@ static void reply_with_refused_pages(struct read_call *c, struct bytes stored)
     buf_release(&data);
 }
 
+static void reply_with_unstored_writes(struct read_call *c, struct bytes stored)
+{
+    struct buf data = {0};
+    buf_put(&data, stored);
+    write_buffer_apply(&c->unstored, &data);
+    call_reply_data(&c->call, buf_bytes(&data));
+    buf_release(&data);
+}
+
 static void reply(struct read_call *c, struct bytes data)
 {
     struct pin *p = &c->h->version.pin;
@@ -77,6 +89,8 @@ static void reply(struct read_call *c, struct bytes data)
     c->call.m->stats.read_bytes += data.len;
     if (c->of_page && c->h->node->refused && version_is_shared(c->h))
         reply_with_refused_pages(c, data);
+    else if (!write_buffer_empty(&c->unstored))
+        reply_with_unstored_writes(c, data);
     else
         call_reply_data(&c->call, data);
 }
@@ -272,6 +286,16 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         read_newest(c);
 }
 
+/* No program expects ENOSPC from a read: QEMU would pass it to its guest as a failure of the disk. */
+static void own_writes_sent(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct read_call *c = (struct read_call *)call;
+    bool reads_on = err == c->h->commit.failed && commit_lacks_space(c->h) && !c->of_page && !c->seek.whence;
+    if (reads_on)
+        c->unstored = write_buffer_slice(&c->h->pending.buffer, c->offset, c->size);
+    read_settled(call, reads_on ? RGKV_OK : err, why);
+}
+
 /* Writes that the reader must see are committed first: those of other descriptors, then its own. */
 static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 {
@@ -282,7 +306,7 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
     else if (other)
         commit_await(other, call, read_begin);
     else
-        commit_own(c->h, call, read_settled);
+        commit_own(c->h, call, own_writes_sent);
 }
 
 /* ---- lseek: only SEEK_DATA and SEEK_HOLE come here ---- */

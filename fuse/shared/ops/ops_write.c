@@ -202,6 +202,14 @@ static void write_begin(struct write_call *c)
         write_append(&c->call, RGKV_OK, "");
 }
 
+static void write_after_retry(struct call *call, enum rgkv_err err, const char *why)
+{
+    if (err)
+        call_reply_err(call, err, why);
+    else
+        write_begin((struct write_call *)call);
+}
+
 void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
 {
     if (ops_uring_refuses_write(req, size, off, fi))
@@ -217,5 +225,8 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;
     c->h->users.writer_files = fi->lock_owner;
-    write_begin(c);
+    if (commit_lacks_space(c->h) && !c->h->commit.reported) /* There may be space again. */
+        commit_own(c->h, &c->call, write_after_retry);
+    else
+        write_begin(c);
 }

@@ -1,0 +1,11 @@
+#!/bin/bash
+# A program that changes a file in place meets a size limit, and repeats only the failed call when there is
+# space again, as QEMU does for a paused guest. That call must succeed, and no acknowledged write may be lost.
+. "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
+limit 120
+hold_timers
+cluster_start 1
+mount_start a hard && join_all 101 && mount_start b hard || exit 1
+
+check "refused writes" cases "$work/a" "$work/b" "${node_pid[1]}" <"$top_srcdir/tests/system/shared/space_comes_back.py"
+done_testing

@@ -1,0 +1,134 @@
+"""The cases of space-comes-back.sh. The further argument is the node's process."""
+import os
+import random
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor, wait
+
+from cases import case, equal, outcome, put, read, top_a, wait_until
+from timers import idle_timer_running
+
+PAGE, MIB = 4096, 1 << 20
+node = int(sys.argv[3])
+
+
+class Image:
+    """A sparse file whose holes cannot be filled, and the contents that its acknowledged writes give it."""
+
+    def __init__(self, a: str, b: str) -> None:
+        self.directory = b
+        self.expected = bytearray(b"s" * 16 * PAGE).ljust(4 * MIB, b"\0")
+        put(f"{a}/image", b"s" * 16 * PAGE)
+        os.truncate(f"{a}/image", 4 * MIB)
+        os.setxattr(b, "user.rgkv.max", b"70K")
+        self.fd = os.open(f"{a}/image", os.O_RDWR)
+
+    def write(self, offset: int, size: int) -> None:
+        data = os.urandom(size)
+        written = os.pwrite(self.fd, data, offset)
+        self.expected = self.expected.ljust(offset, b"\0")
+        self.expected[offset:offset + written] = data[:written]
+
+    def make_room(self) -> None:
+        os.removexattr(self.directory, "user.rgkv.max")
+
+    def sync_and_compare(self) -> None:
+        os.fsync(self.fd)
+        assert read(f"{self.directory}/image") == self.expected, "the file lacks acknowledged writes"
+
+
+def counter(name: str) -> int:
+    words = read(f"{top_a}/.ctrl/mount/stats").decode().split()
+    return int(words[words.index(name) + 1])
+
+
+def idle_until_next(name: str) -> None:
+    before = counter(name)
+    with idle_timer_running():
+        wait_until(30, lambda: counter(name) > before, name)
+
+
+@case
+def a_refused_fsync_can_be_repeated(a: str, b: str) -> None:
+    image = Image(a, b)
+    image.write(MIB, PAGE)
+    for _ in range(2):
+        equal(outcome(os.fsync, image.fd), "EDQUOT")
+    image.make_room()
+    image.sync_and_compare()
+    os.close(image.fd)
+
+
+@case
+def a_write_that_has_failed_does_not_fail_the_next_fsync(a: str, b: str) -> None:
+    image = Image(a, b)
+    equal(outcome(image.write, MIB, 8), "EDQUOT")
+    image.sync_and_compare()
+
+
+@case
+def a_failure_in_the_background_is_reported_only_while_space_is_lacking(a: str, b: str) -> None:
+    image = Image(a, b)
+    image.write(MIB, PAGE)
+    idle_until_next("commit_failures")
+    equal(outcome(image.write, 2 * MIB, PAGE), "EDQUOT")
+    image.write(3 * MIB, PAGE)
+    idle_until_next("commit_failures")
+    image.make_room()
+    image.write(2 * MIB, PAGE)
+    image.sync_and_compare()
+
+
+@case
+def fallocate_does_not_report_an_outdated_failure(a: str, b: str) -> None:
+    image = Image(a, b)
+    image.write(MIB, PAGE)
+    idle_until_next("commit_failures")
+    image.make_room()
+    os.posix_fallocate(image.fd, 0, PAGE)
+    image.sync_and_compare()
+
+
+@case
+def reads_show_the_writes_that_wait_for_space(a: str, b: str) -> None:
+    image, generator = Image(a, b), random.Random(1)
+    places = (MIB, 14 * PAGE, 4 * MIB, 5 * MIB)
+    for place in places * 3:
+        image.write(place + generator.randrange(3) * PAGE, 2 * PAGE)
+        for near in places * 3:
+            offset, size = near + generator.randrange(-4 * PAGE, 5 * PAGE), generator.randrange(1, 5 * PAGE)
+            assert os.pread(image.fd, size, offset) == image.expected[offset:offset + size], f"{size} at {offset}"
+    equal(outcome(os.close, image.fd), "EDQUOT")
+
+
+@case
+def writes_behind_a_refused_commit_are_kept(a: str, b: str) -> None:
+    """The two writes together exceed one write buffer."""
+    image = Image(a, b)
+    image.write(MIB, 768 << 10)
+    with ThreadPoolExecutor() as threads:
+        os.kill(node, signal.SIGSTOP)
+        try:
+            idle_until_next("commits")
+            second = threads.submit(outcome, image.write, 2 * MIB, 768 << 10)
+            wait([second], timeout=1)  # The write may wait for the commit.
+        finally:
+            os.kill(node, signal.SIGCONT)
+    assert second.result() in (None, "EDQUOT")
+    refusal = outcome(os.fsync, image.fd)
+    image.make_room()
+    image.write(0, PAGE)
+    image.sync_and_compare()
+    equal(refusal, "EDQUOT")
+
+
+@case
+def fsync_publishes_no_new_contents_that_lack_a_refused_write(a: str, b: str) -> None:
+    image = Image(a, b)
+    os.close(image.fd)
+    fd = os.open(f"{a}/image", os.O_WRONLY | os.O_TRUNC)
+    os.write(fd, b"n" * 64 * PAGE)
+    equal(outcome(os.write, fd, b"end"), "EDQUOT")
+    image.make_room()
+    equal(outcome(os.fsync, fd), "EDQUOT")
+    assert read(f"{b}/image") == image.expected, "the old contents are gone"
