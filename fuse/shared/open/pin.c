@@ -101,3 +101,9 @@ void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies)
     p->served |= len > 0;
     p->ended = !len;
 }
+
+void pin_sought_end(struct pin *p)
+{
+    if (p->may_write)
+        p->next = UINT64_MAX;
+}

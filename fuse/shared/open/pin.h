@@ -16,7 +16,7 @@ struct pin {
     int64_t mtime_ns, ctime_ns;
     uint64_t since_us;             /* when the open's value came; 0: a read took it */
     bool may_write;                /* set once, by the owner: the handle may write as well */
-    uint64_t next;                 /* where the last read ended */
+    uint64_t next;                 /* where the last read ended; UINT64_MAX after pin_sought_end */
     bool ended;                    /* that read returned nothing */
     bool end_seen;                 /* the program has surely seen that end */
     bool end_maybe_seen;           /* an unknown caller got it: the next one is not hidden */
@@ -45,5 +45,8 @@ void pin_continue(struct pin *p, const struct kv_attr *a, uint64_t offset, struc
 /* A read at `offset` returned `len` bytes. Linux 6.1 and 6.12 send sendfile and splice as ordinary reads, and hide the
  * first end of the file from a program that `copies` so. */
 void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies);
+/* The program has sought the end of the file. If the handle may write, its next read counts as READ_SEEKS at any
+ * offset. That seek is the only call by which a QEMU without locks takes a raw image over in a live migration. */
+void pin_sought_end(struct pin *p);
 
 #endif

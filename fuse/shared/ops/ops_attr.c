@@ -102,6 +102,8 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     c->is_getattr = true;
     /* lseek to the end, also of somebody whose parent or child writes through the same descriptor */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
+    if (h && !h->fresh.buffered)
+        pin_sought_end(&h->version.pin);
     /* A buffered read also asks first. Newer kernels turn each error of a page into EIO. */
     if (h && h->fresh.buffered && lock_file_health(c->m, c->node) == LOCK_LOST)
         lock_report_refused_read(c);

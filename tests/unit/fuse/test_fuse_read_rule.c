@@ -98,6 +98,20 @@ static void a_descriptor_that_may_write_reads_the_newest_wherever_it_does_not_go
     pin_release(&p);
 }
 
+static void a_seek_to_the_end_leads_only_a_descriptor_that_may_write_to_the_newest(void **state)
+{
+    for (int may_write = 0; may_write <= 1; may_write++) {
+        struct pin p = {.may_write = may_write};
+        take(&p, 7, "beginning", 1000000, 0);
+        pin_gave(&p, 0, 4096, ANSWER_NO);
+        pin_sought_end(&p);
+        assert_int_equal(choice(&p, 4096, 0), may_write ? READ_NEWEST : READ_PINNED);
+        pin_gave(&p, 4096, 4096, ANSWER_NO);
+        assert_int_equal(choice(&p, 8192, 0), READ_PINNED);
+        pin_release(&p);
+    }
+}
+
 /* How many ends the caller gets before a read follows the file; 0: it never does. */
 static unsigned ends_before_following(enum answer copies)
 {
@@ -165,6 +179,7 @@ int main(void)
         cmocka_unit_test(only_the_first_read_takes_what_came_with_the_open_and_only_soon),
         cmocka_unit_test(the_middle_is_read_from_the_pinned_version_until_a_lock),
         cmocka_unit_test(a_descriptor_that_may_write_reads_the_newest_wherever_it_does_not_go_on),
+        cmocka_unit_test(a_seek_to_the_end_leads_only_a_descriptor_that_may_write_to_the_newest),
         cmocka_unit_test(a_read_follows_the_file_only_after_the_program_has_surely_seen_the_end),
         cmocka_unit_test(a_small_value_is_taken_whole_also_after_it_grew),
         cmocka_unit_test(a_change_continues_only_the_version_that_it_was_applied_to),
