@@ -140,6 +140,9 @@ binds() {
     must umount "$work/root-a"
 }
 
+# trims_below IMAGE KIB: ext4 may release deleted blocks only a moment after the sync.
+trims_below() { fstrim "$work/root-a" && [ "$(kib "$1")" -lt "$2" ]; }
+
 # A loop device takes no lock. ext4's multiple mount protection (MMP) rewrites a block of the image every 5 seconds, and
 # a second host watches that block before it mounts.
 containers() {
@@ -152,8 +155,7 @@ containers() {
     used=$(kib "$b/$disk")
     must rm "$work/root-a/deleted"
     must sync -f "$work/root-a"
-    must fstrim "$work/root-a"
-    check "fstrim frees space" test "$(kib "$b/$disk")" -lt $((used - 1024))
+    check "fstrim frees space" wait_until 30 trims_below "$b/$disk" $((used - 1024))
     must qemu-img resize -q -f raw "$a/$disk" 96M
     must losetup --set-capacity "$(findmnt -no SOURCE "$work/root-a")"
     check_same "a running container's disk grows" \
