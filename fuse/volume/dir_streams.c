@@ -72,6 +72,8 @@ bool dir_stream_find(const struct dir_streams *all, uint64_t handle, uint64_t of
     return false;
 }
 
+unsigned dir_streams_count(const struct dir_streams *all) { return HASH_COUNT(all->by_handle); }
+
 void dir_streams_release(struct dir_streams *all)
 {
     struct dir_stream *s = all->by_handle;

@@ -17,6 +17,7 @@ struct buf *dir_stream_begin_page(struct dir_streams *all, uint64_t handle);
 void dir_position_put(struct buf *positions, uint32_t offset, struct bytes name);
 /* Replaces the contents of `ret_name` by the name of that offset. False: the last page does not have the offset. */
 MUST_USE bool dir_stream_find(const struct dir_streams *all, uint64_t handle, uint64_t offset, struct buf *ret_name);
+unsigned dir_streams_count(const struct dir_streams *all); /* The streams that have a page. */
 void dir_streams_release(struct dir_streams *all);
 void dir_streams_archive(struct archive *a, struct dir_streams *all);
 

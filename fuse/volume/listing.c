@@ -84,6 +84,7 @@ static void reply_page(struct request *r, const struct volume_result *result)
 void vol_readdirplus(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct request *r = request_begin(req, "readdir");
+    size = dir_page_bytes(size, dir_streams_count(&r->vm->dir_streams));
     struct volume_call c = {.op = VOLUME_READDIR, .ino = ino_of_id(r->vm, id), .length = size / ENTRY_BYTES_MIN};
     struct buf after = {0};
     r->fi = *fi;

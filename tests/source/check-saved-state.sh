@@ -12,6 +12,7 @@ fuse/mount/handover/state.c
         volume volume_loss lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         renew_timer mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
+        resident_heads cached_heads write_buffers dir_rounds open_dirs
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
         volume wait_us idmap dirsync names_source snapshot
@@ -31,8 +32,9 @@ fuse/core/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/mount/handover/open_file.c
     fuse/shared/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead cloned programs held
+        heads
     fuse/shared/open/dirty.h batch marker only_pages
-    fuse/shared/open/dirty.h dirty listed prev node_prev node_next
+    fuse/shared/open/dirty.h dirty charge listed prev node_prev node_next
     fuse/shared/open/commit.h commit batch waking
     fuse/shared/open/close_notice.h close_notice
     fuse/shared/open/write_buffer.h write_buffer packed
@@ -50,13 +52,13 @@ fuse/mount/handover/open_file.c
     fuse/core/caller/uring.h uring_write
 fuse/mount/handover/open_files.c
     fuse/shared/ops/dirhandle.h dirhandle m fh released generation n_parts next_part parts
-        in_flight failed why waiter then
+        in_flight failed why waiter then charge
     fuse/shared/ops/dirhandle.h dir_entry
 fuse/virtual/snapshot/archive.c
     fuse/virtual/snapshot/internal.h snapshots list
-    fuse/virtual/snapshot/nodes.h snap_nodes by_key prefix dir dir_shard
+    fuse/virtual/snapshot/nodes.h snap_nodes by_key prefix dir dir_shard listings
     fuse/virtual/snapshot/nodes.h snap_node top children by_key
-    fuse/virtual/snapshot/nodes.h snap_listing
+    fuse/virtual/snapshot/nodes.h snap_listing charge
     fuse/virtual/snapshot/nodes.h snap_key
 fuse/virtual/watch/archive.c
     fuse/virtual/watch/nodes.h watch_nodes dirs files

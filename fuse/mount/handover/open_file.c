@@ -120,6 +120,7 @@ static void pin_archive(struct archive *a, struct pin *p)
     ARCHIVE_NUMBER(a, 15, p->used_us);
     archive_buf(a, 16, &p->head);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, p->hole_bytes);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, p->head_is_cache);
 }
 
 static void version_archive(struct archive *a, struct handle *h)

@@ -27,6 +27,8 @@ static void open_dir_archive(struct archive *a, struct mount *m, struct dirhandl
     ARCHIVE_NUMBER(a, 6, d->next);
     ARCHIVE_NUMBER(a, 7, d->complete);
     d->cap = MAX(d->cap, d->n);
+    if (archive_is_loading(a) && !archive_has_failed(a))
+        dirhandle_rest(d);
 }
 
 /* `object` is NULL for loading, which calls fh_new once. */

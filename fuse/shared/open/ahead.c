@@ -26,8 +26,7 @@ struct ahead_cache {
     uint64_t version, generation; /* Replies of another generation are dropped. */
     struct block blocks[AHEAD_BLOCKS];
     struct ahead_waiter *waiters;
-    struct buf joined; /* The bytes of a read that spans two blocks. */
-    uint64_t room;     /* The most bytes that the blocks take; counted in m->shared->ahead_bytes. */
+    uint64_t room; /* The most bytes that the blocks take; counted in m->shared->ahead_bytes. */
 };
 
 struct block_call {
@@ -36,13 +35,15 @@ struct block_call {
     uint64_t generation, number;
 };
 
+static uint64_t room_for(const struct pin *p) { return MIN(p->size, AHEAD_BLOCKS * AHEAD_BLOCK_BYTES); }
+
 bool ahead_serves(struct ahead *run, const struct mount *m, const struct pin *p, uint64_t offset, uint32_t size)
 {
     if (run->next != offset)
         run->first = offset;
     run->next = offset + size;
     return offset - run->first >= (uint64_t)AHEAD_READS_MIN * size && offset < p->size &&
-           (run->cache || m->shared->ahead_bytes < AHEAD_BYTES_MAX);
+           ((run->cache && room_for(p) <= run->cache->room) || m->shared->ahead_bytes < AHEAD_BYTES_MAX);
 }
 
 /* ---- blocks ---- */
@@ -69,7 +70,6 @@ static void cache_unref(struct ahead_cache *a)
     ASSERT(!a->waiters);
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         buf_release(&a->blocks[i].data);
-    buf_release(&a->joined);
     a->m->shared->ahead_bytes -= a->room;
     mem_free(a);
 }
@@ -87,11 +87,13 @@ static void waiter_end(struct ahead_waiter *w, enum rgkv_err err, struct bytes d
     then(c, err, data);
 }
 
-/* OK: *ret_data has the range. BUSY: a block is still in flight. Other errors: the cache will not get it. */
-static enum rgkv_err probe(struct ahead_cache *a, uint64_t offset, uint32_t len, struct bytes *ret_data)
+/* OK: *ret_data has the range, which is in `joined` if it spans two blocks. BUSY: a block is still in flight. Other
+ * errors: the cache will not get the range. */
+static enum rgkv_err probe(struct ahead_cache *a, uint64_t offset, uint32_t len, struct buf *joined,
+                           struct bytes *ret_data)
 {
     uint64_t first = offset / AHEAD_BLOCK_BYTES, last = (offset + len - 1) / AHEAD_BLOCK_BYTES;
-    buf_clear(&a->joined);
+    buf_release(joined);
     for (uint64_t k = first; k <= last; k++) {
         struct block *b = block_of(a, k);
         if (!b || b->err)
@@ -104,19 +106,20 @@ static enum rgkv_err probe(struct ahead_cache *a, uint64_t offset, uint32_t len,
             return RGKV_STALE;
         *ret_data = bytes_of(b->data.data + from, to - from);
         if (first != last)
-            buf_put(&a->joined, *ret_data);
+            buf_put(joined, *ret_data);
     }
     if (first != last)
-        *ret_data = buf_bytes(&a->joined);
+        *ret_data = buf_bytes(joined);
     return RGKV_OK;
 }
 
 static void wake_waiters(struct ahead_cache *a)
 {
     struct ahead_waiter *w = a->waiters;
+    struct buf joined = {0};
     while (w) {
         struct bytes data = BYTES_EMPTY;
-        enum rgkv_err err = probe(a, w->offset, w->len, &data);
+        enum rgkv_err err = probe(a, w->offset, w->len, &joined, &data);
         if (err == RGKV_BUSY) {
             w = w->next;
         } else {
@@ -124,9 +127,20 @@ static void wake_waiters(struct ahead_cache *a)
             w = a->waiters;
         }
     }
+    buf_release(&joined);
 }
 
 static void wait_cancel(struct call *c) { waiter_end(c->waits, RGKV_CANCELLED, BYTES_EMPTY); }
+
+static void waiter_add(struct ahead_cache *a, struct call *c, uint64_t offset, uint32_t len, ahead_then *then)
+{
+    struct ahead_waiter *w = mem_zalloc(sizeof *w);
+    *w = (struct ahead_waiter){.a = a, .call = c, .offset = offset, .len = len, .then = then};
+    ASSERT(!c->cancel);
+    c->cancel = wait_cancel;
+    c->waits = w;
+    DL_APPEND(a->waiters, w);
+}
 
 /* ---- prefetching ---- */
 
@@ -138,8 +152,8 @@ static void block_done(struct call *call, const struct client_effect *e)
     if (b) {
         b->ready = true;
         b->err = e->err == RGKV_CANCELLED ? RGKV_STALE : e->err; /* The readers were not cancelled. */
-        if (!e->err)
-            buf_put(&b->data, e->reply->data);
+        if (!e->err) /* The reply also has the bytes that were appended since the open. */
+            buf_put(&b->data, bytes_first(e->reply->data, MIN(e->reply->data.len, a->room)));
         wake_waiters(a);
     }
     call_end(call);
@@ -196,7 +210,9 @@ static void set_version(struct ahead_cache *a, const struct pin *p)
     a->generation++;
     a->version = p->version;
     a->m->shared->ahead_bytes -= a->room;
-    a->room = MIN(p->size, AHEAD_BLOCKS * AHEAD_BLOCK_BYTES);
+    for (unsigned i = 0; i < AHEAD_BLOCKS && room_for(p) < a->room; i++)
+        buf_release(&a->blocks[i].data);
+    a->room = room_for(p);
     a->m->shared->ahead_bytes += a->room;
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         block_clear(&a->blocks[i]);
@@ -213,17 +229,13 @@ void ahead_read(struct ahead *run, struct call *c, const struct pin *p, uint64_t
     struct bytes data = BYTES_EMPTY;
     set_version(a, p);
     prefetch(run, c->node, offset, p->size);
-    enum rgkv_err err = probe(a, offset, len, &data);
-    if (err != RGKV_BUSY) {
+    struct buf joined = {0};
+    enum rgkv_err err = probe(a, offset, len, &joined, &data);
+    if (err == RGKV_BUSY)
+        waiter_add(a, c, offset, len, then);
+    else
         then(c, err, data);
-        return;
-    }
-    struct ahead_waiter *w = mem_zalloc(sizeof *w);
-    *w = (struct ahead_waiter){.a = a, .call = c, .offset = offset, .len = len, .then = then};
-    ASSERT(!c->cancel);
-    c->cancel = wait_cancel;
-    c->waits = w;
-    DL_APPEND(a->waiters, w);
+    buf_release(&joined);
 }
 
 void ahead_release(struct ahead *run)

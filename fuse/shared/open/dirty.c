@@ -32,9 +32,24 @@ static void renew_uploads(uv_timer_t *timer)
         uv_timer_stop(timer);
 }
 
+/* The commit of a whole value also needs memory for the value's gaps. */
+static size_t buffer_bytes(const struct write_buffer *b)
+{
+    return MAX(b->data.cap, b->whole ? b->length : 0) + b->cap * sizeof *b->ranges;
+}
+
+bool dirty_exceeds_budget(const struct handle *h)
+{
+    const struct shared_mount *s = h->m->shared;
+    return s->write_buffers.bytes > WRITE_BUFFERS_BYTES_MAX ||
+           (h->pending.upload && s->multipart_bytes > MULTIPART_BYTES_MAX);
+}
+
 void dirty_update_lists(struct handle *h)
 {
     uv_timer_t *timer = &h->m->shared->renew_timer;
+    size_t bytes = buffer_bytes(&h->pending.buffer) + buffer_bytes(&h->commit.batch.buffer);
+    budget_charge(&h->m->shared->write_buffers, &h->dirty.charge, h, bytes);
     set_listed(h, handle_is_dirty(h));
     if (h->pending.upload && !uv_is_active((uv_handle_t *)timer))
         uv_timer_start(timer, renew_uploads, MULTIPART_RENEW_MS, MULTIPART_RENEW_MS);
@@ -49,6 +64,7 @@ void dirty_drop_upload(struct handle *h)
 void dirty_release(struct handle *h)
 {
     set_listed(h, false);
+    charge_release(&h->dirty.charge);
     dirty_drop_upload(h);
     write_buffer_release(&h->pending.buffer);
 }

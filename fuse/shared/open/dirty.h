@@ -2,8 +2,11 @@
 #ifndef RGKV_FUSE_DIRTY_H
 #define RGKV_FUSE_DIRTY_H
 
+#include "fuse/core/state/budget.h"
 #include "fuse/shared/open/deferred.h"
 #include "fuse/shared/open/multipart.h"
+
+#define WRITE_BUFFERS_BYTES_MAX (32u << 20) /* Of a mount, pending and in flight. */
 
 /* The writes that one commit carries. A handle fills one batch while the one before may be in flight. */
 struct batch {
@@ -26,6 +29,7 @@ struct dirty {
     bool clear_suid;         /* A write has to clear setuid and setgid. */
     int64_t mtime_ns;        /* The time of the last change by the wall clock, */
     uint64_t touched_us;     /* and by the monotonic clock. */
+    struct charge charge;    /* The memory of both batches, in m->shared->write_buffers. */
     bool listed;             /* The handle is in the lists m->shared->dirty and node->dirty. */
     struct handle *prev, *next, *node_prev, *node_next;
 };
@@ -44,6 +48,9 @@ void dirty_undo(struct handle *h, const struct call *c);
 void dirty_drop_upload(struct handle *h);  /* After the buffer was cleared. */
 void dirty_update_lists(struct handle *h); /* After handle_is_dirty may have changed. */
 void dirty_release(struct handle *h);
+/* True if the mount holds too many unsent bytes. A write then returns only when its own handle's bytes are sent, so no
+ * writer waits for another file, whose shard may be down. */
+bool dirty_exceeds_budget(const struct handle *h);
 
 /* The size of the file once all is committed, if the stored value has `base` bytes. */
 uint64_t dirty_size(const struct handle *h, uint64_t base);

@@ -12,6 +12,7 @@
 #include "fuse/shared/open/commit.h"
 #include "fuse/shared/open/dirty.h"
 #include "fuse/shared/open/freshness.h"
+#include "fuse/shared/open/heads.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/program_files.h"
 #include "fuse/shared/open/retain.h"
@@ -48,6 +49,7 @@ struct handle {
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
     struct close_notice notice;  /* The report of its close to other mounts. */
     struct read_version version; /* The version being read. */
+    struct head_charges heads;   /* The memory of that version's first bytes. */
     struct freshness fresh;      /* The locks that it has followed. */
     struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
     struct held held;            /* Its pins in the store. */

@@ -69,7 +69,7 @@ void held_named(struct mount *m, struct inode *n)
 static const struct pin *version_needed(const struct handle *h, unsigned i)
 {
     const struct pin *p = i ? &h->version.opened : &h->version.pin;
-    return (!handle_may_write(h) || p->served) && p->set && p->size > p->head.len ? p : NULL;
+    return (!handle_may_write(h) || p->served) && pin_needs_store(p) ? p : NULL;
 }
 
 static void unpin_version(struct handle *h, unsigned i)
@@ -180,6 +180,7 @@ void held_update(struct handle *h)
 {
     struct held_files *f = h->m->shared->held_files;
     bool watch = handle_may_write(h), moved = !h->held.prev;
+    heads_update(h, held_by_store(h->m));
     for (unsigned i = 0; i < HELD_VERSIONS; i++) {
         const struct pin *p = version_needed(h, i);
         watch |= p != NULL;

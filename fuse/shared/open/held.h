@@ -1,9 +1,9 @@
 /* Keeps the files and versions that this mount has open in the store, by pins (src/kv/pin/protocol.h). Clusters before
  * FORMAT_LARGE have none: retain.h and orphan.h make copies there.
  *
- * An open file is checked once after its open, and again whenever a poll names its slot. A reader that has its whole
- * value in memory is not checked. A node whose file has no name left is `nameless` until its last close, and all its
- * requests have KV_NAMELESS. */
+ * An open file is checked once after its open, and again whenever a poll names its slot. A reader whose whole value
+ * stays in memory (heads.h) is not checked. A node whose file has no name left is `nameless` until its last close, and
+ * all its requests have KV_NAMELESS. */
 #ifndef RGKV_FUSE_HELD_H
 #define RGKV_FUSE_HELD_H
 
@@ -26,7 +26,7 @@ bool held_has_stopped(const struct mount *m);
 void held_free(struct mount *m);           /* After the loop has ended, and all files are released. */
 bool held_by_store(const struct mount *m); /* The cluster has FORMAT_LARGE. */
 
-void held_update(struct handle *h);  /* After the open, and after a read, which may have changed its version. */
+void held_update(struct handle *h);  /* After the open, and after a read or a lock, which may change its version. */
 void held_release(struct handle *h); /* After it has left the list of its node. */
 
 /* The store has not found this node's file. False: it is not open, or the cluster cannot keep it. */

@@ -12,10 +12,13 @@ void pin_drop(struct pin *p)
 {
     p->set = p->served = p->ended = p->end_seen = p->end_maybe_seen = p->renew = false;
     p->since_us = 0;
-    buf_clear(&p->head);
+    buf_release(&p->head);
 }
 
-bool pin_rests(const struct pin *p, uint64_t now_us) { return (!p->served || p->next >= p->size) && now_us - p->used_us > PIN_REST_US; }
+bool pin_rests(const struct pin *p, uint64_t now_us)
+{
+    return (!p->served || p->next >= p->size) && now_us - p->used_us > PIN_REST_US;
+}
 
 bool pin_replaced(const struct pin *p, const struct lineage *l, const struct kv_attr *a)
 {
@@ -57,6 +60,7 @@ static void describe(struct pin *p, const struct kv_attr *a)
     p->version = a->version;
     p->base = a->base;
     p->size = a->size;
+    p->head_is_cache = a->size > VALUE_INLINE_BYTES;
     p->hole_bytes = a->hole_bytes;
     p->mtime_ns = a->mtime_ns;
     p->ctime_ns = a->ctime_ns;
@@ -82,7 +86,7 @@ void pin_take(struct pin *p, const struct kv_attr *a, uint64_t offset, struct by
 void pin_continue(struct pin *p, const struct kv_attr *a, uint64_t offset, struct bytes data)
 {
     if (a->base > p->version)
-        buf_clear(&p->head); /* the value was changed in place */
+        buf_release(&p->head); /* the value was changed in place */
     p->renew = false;
     describe(p, a);
     add_to_head(p, offset, data);

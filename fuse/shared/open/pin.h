@@ -1,4 +1,5 @@
-/* The version that an open file reads, the beginning of its value, and how far the program has got. read_rule.h decides when it changes. Pure. */
+/* The version that an open file reads, the beginning of its value, and how far the program has got. read_rule.h
+ * decides when it changes. Pure. */
 #ifndef RGKV_FUSE_PIN_H
 #define RGKV_FUSE_PIN_H
 
@@ -11,20 +12,25 @@
 
 struct pin {
     bool set;
-    uint64_t version, size, base;  /* as in kv_attr, and so are the times */
+    uint64_t version, size, base; /* as in kv_attr, and so are the times */
     uint64_t hole_bytes;
     int64_t mtime_ns, ctime_ns;
-    uint64_t since_us;             /* when the open's value came; 0: a read took it */
-    bool may_write;                /* set once, by the owner: the handle may write as well */
-    uint64_t next;                 /* where the last read ended; UINT64_MAX after pin_sought_end */
-    bool ended;                    /* that read returned nothing */
-    bool end_seen;                 /* the program has surely seen that end */
-    bool end_maybe_seen;           /* an unknown caller got it: the next one is not hidden */
-    bool served;                   /* bytes of this version were given out */
-    bool renew;                    /* READ_RENEWED */
-    uint64_t used_us;              /* when it was opened, or read last; set by the owner */
-    struct buf head;               /* of the value, from 0 */
+    uint64_t since_us;   /* when the open's value came; 0: a read took it */
+    bool may_write;      /* set once, by the owner: the handle may write as well */
+    uint64_t next;       /* where the last read ended; UINT64_MAX after pin_sought_end */
+    bool ended;          /* that read returned nothing */
+    bool end_seen;       /* the program has surely seen that end */
+    bool end_maybe_seen; /* an unknown caller got it: the next one is not hidden */
+    bool served;         /* bytes of this version were given out */
+    bool renew;          /* READ_RENEWED */
+    uint64_t used_us;    /* when it was opened, or read last; set by the owner */
+    struct buf head;     /* of the value, from 0 */
+    bool head_is_cache;  /* the head may be dropped even if it is the whole value (heads.h) */
 };
+static inline bool pin_needs_store(const struct pin *p)
+{
+    return p->set && (p->head_is_cache || p->size > p->head.len);
+}
 void pin_release(struct pin *p);
 void pin_drop(struct pin *p);
 /* A program that asks for the size now is not in the middle of reading: it has read nothing or all, a while ago. */

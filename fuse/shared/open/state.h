@@ -3,6 +3,7 @@
 #ifndef RGKV_FUSE_SHARED_STATE_H
 #define RGKV_FUSE_SHARED_STATE_H
 
+#include "fuse/core/state/budget.h"
 #include "fuse/core/state/mount.h"
 #include "fuse/shared/open/numbers.h"
 
@@ -37,6 +38,11 @@ struct shared_mount {
     uint64_t refused_bytes;    /* Bytes in copies of pages that are not stored (refused_pages.h). */
     uint64_t multipart_bytes;  /* Bytes in pieces of values that are being sent (multipart.h). */
     unsigned background;       /* The work that an unmount waits for: commits, and what holds them back. */
+
+    struct budget resident_heads, cached_heads; /* heads.h */
+    struct budget write_buffers;                /* dirty.h */
+    struct budget dir_rounds;                   /* ops/dirhandle.h */
+    unsigned open_dirs;
 };
 
 #endif

@@ -312,6 +312,7 @@ bool version_move_pages(struct handle *self, const struct kv_attr *a, struct byt
         } else if (version_of_pages(v)->set && pin_replaced(version_of_pages(v), &n->lineage, a)) {
             move_pin(&v->opened, n, a, head);
         }
+        held_update(h);
     }
     return outdates_pages;
 }

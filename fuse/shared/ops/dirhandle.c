@@ -3,11 +3,13 @@
 #include <stdio.h>
 
 #include "fuse/core/call/fh.h"
+#include "fuse/shared/open/state.h"
 #include "kv/mode.h"
 
 #define REQUESTS_MAX 64u          /* at once */
 #define ROOT_ROUND_ENTRIES 65536u /* about what one round over all shards may hold */
 #define ROOT_PAGE_MIN 16u
+#define ROUNDS_BYTES_MAX (16u << 20)
 #define PATH_LOST "the directory was renamed or removed on another mount"
 
 /* Only a fresh part is listed together with others of its group. */
@@ -36,6 +38,7 @@ struct dirhandle *dirhandle_new(struct mount *m, struct inode *n)
 {
     struct dirhandle *d = mem_zalloc(sizeof *d);
     d->m = m;
+    m->shared->open_dirs++;
     d->fh = fh_new(FH_DIR, d);
     d->node = inode_ref(n);
     d->after_offset = DIR_OFFSET_START;
@@ -64,6 +67,8 @@ static void collect(struct dirhandle *d)
 {
     if (!d->released || d->in_flight || d->waiter)
         return;
+    d->m->shared->open_dirs--;
+    charge_release(&d->charge);
     inode_unref(&d->m->inodes, d->node);
     mem_free(d->parts);
     buf_release(&d->after);
@@ -110,6 +115,7 @@ static bool seek_in_round(struct dirhandle *d, uint64_t offset)
 
 void dirhandle_seek(struct dirhandle *d, uint64_t offset)
 {
+    charge_release(&d->charge);
     if (offset && seek_in_round(d, MAX(offset, DIR_OFFSET_START)))
         return;
     buf_clear(&d->after);
@@ -118,6 +124,55 @@ void dirhandle_seek(struct dirhandle *d, uint64_t offset)
     d->complete = false;
     memset(d->parts, 0, d->n_parts * sizeof *d->parts);
     round_clear(d);
+}
+
+static void begin_after(struct dirhandle *d, unsigned i)
+{
+    d->after_offset = dirhandle_offset(d, i);
+    buf_set(&d->after, bytes_str(dirhandle_name(d, i)));
+}
+
+/* Keeps only `n` entries from `next` on, in memory of their size. */
+static void keep_entries(struct dirhandle *d, unsigned n)
+{
+    struct dir_entry *entries = mem_alloc(n * sizeof *entries);
+    struct buf names = {0};
+    for (unsigned i = 0; i < n; i++) {
+        entries[i] = d->entries[d->next + i];
+        entries[i].name_at = names.len;
+        buf_put(&names, bytes_str(dirhandle_name(d, d->next + i)));
+        buf_put_u8(&names, 0);
+    }
+    mem_free(d->entries);
+    d->entries = entries;
+    d->n = d->cap = n;
+    d->next = 0;
+    buf_release(&d->names);
+    buf_put(&d->names, buf_bytes(&names));
+    buf_release(&names);
+}
+
+/* The kernel may continue after any entry of the last reply. Those entries have got offsets. */
+static void round_shrink(struct dirhandle *d)
+{
+    unsigned end = d->next;
+    while (end < d->n && d->entries[end].offset)
+        end++;
+    if (end < d->n) {
+        d->complete = false;
+        memset(d->parts, 0, d->n_parts * sizeof *d->parts);
+    }
+    if (d->next)
+        begin_after(d, d->next - 1);
+    keep_entries(d, end - d->next);
+}
+
+void dirhandle_rest(struct dirhandle *d)
+{
+    struct budget *rounds = &d->m->shared->dir_rounds;
+    budget_charge(rounds, &d->charge, d, d->cap * sizeof *d->entries + d->names.cap);
+    for (struct dirhandle *old; (old = budget_evict(rounds, ROUNDS_BYTES_MAX));)
+        round_shrink(old);
 }
 
 static void add(struct dirhandle *d, const struct kv_dirent *e)
@@ -334,10 +389,8 @@ void dirhandle_more(struct dirhandle *d, struct dir_call *c, call_then *then)
         then(&c->call, err, err == RGKV_STALE ? PATH_LOST : "");
         return;
     }
-    if (d->n) {
-        d->after_offset = dirhandle_offset(d, d->n - 1);
-        buf_set(&d->after, bytes_str(dirhandle_name(d, d->n - 1)));
-    }
+    if (d->n)
+        begin_after(d, d->n - 1);
     round_clear(d);
     d->failed = RGKV_OK;
     d->next_part = 0;

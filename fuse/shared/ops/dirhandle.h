@@ -1,6 +1,6 @@
 /* An open directory, listed in rounds as it is read. Names come in byte order, and each round continues after the last
  * name of the round before. So a name that stays is listed once, whatever others create or remove. Memory holds one
- * round.
+ * round. If all rounds together exceed their budget, the least recently read ones shrink to their last reply.
  *
  * Below the root a round is one page of names. The root is spread over all shards: a round merges a small page of each,
  * and ends with the first page that has more. If a shard cannot be reached the round fails, so a listing is never
@@ -10,6 +10,7 @@
 #define RGKV_FUSE_DIRHANDLE_H
 
 #include "fuse/core/call/call.h"
+#include "fuse/core/state/budget.h"
 #include "fuse/core/state/dir_offsets.h"
 
 struct dir_entry {
@@ -29,7 +30,8 @@ struct dirhandle {
     unsigned n, cap;
     unsigned next; /* the entry at the offset of the last dirhandle_seek; n: it is in the next round */
     struct buf names;
-    bool complete; /* no round follows */
+    struct charge charge; /* the round's memory, between two calls */
+    bool complete;        /* no round follows */
     bool released;
     unsigned generation;         /* replies to a cancelled round are dropped */
     uint32_t n_parts, next_part; /* shards of the root; else one */
@@ -52,6 +54,8 @@ void dirhandle_released(struct dirhandle *d);
 /* Sets `next`. Offset 0 lists the directory anew, and so does an offset that the mount does not know: names may repeat
  * then, but none is skipped. */
 void dirhandle_seek(struct dirhandle *d, uint64_t offset);
+/* The reply from `next` on is made, so the round may shrink until the next dirhandle_seek. May shrink other rounds. */
+void dirhandle_rest(struct dirhandle *d);
 const char *dirhandle_name(const struct dirhandle *d, unsigned i);
 uint32_t dirhandle_offset(struct dirhandle *d, unsigned i); /* of the place after entry i */
 /* Replaces the entries by the next round, which is empty only if the listing is complete. `then` is called from the

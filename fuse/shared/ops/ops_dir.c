@@ -62,6 +62,7 @@ static void reply_entries(struct readdir_call *c)
     bool room = put_dots(c, &page);
     for (unsigned i = c->dir.d->next; room && i < c->dir.d->n; i++)
         room = put_entry(c, &page, i);
+    dirhandle_rest(c->dir.d);
     call_reply_data(&c->dir.call, bytes_of(page.data, page.used));
     mem_free(page.data);
 }
@@ -100,7 +101,7 @@ void fs_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct f
     struct readdir_call *c = call_begin(mount_of(req), req, "readdir", sizeof *c);
     struct dirhandle *d = c->dir.d = dirhandle_of(fi);
     call_node(&c->dir.call, d->node);
-    c->size = size;
+    c->size = dir_page_bytes(size, d->m->shared->open_dirs);
     c->off = (uint64_t)off;
     dirhandle_seek(d, c->off);
     if (covered(c))

@@ -131,16 +131,35 @@ static bool commits_at_once(const struct write_call *c, bool is_short)
     return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) || (is_short && mode == COMMIT_AUTO);
 }
 
+/* Frees the buffer of a new value by a multipart upload, because a commit would publish half a file. The write is in
+ * the buffer already, so a signal only ends the wait. */
+static void write_upload(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct write_call *c = (struct write_call *)call;
+    const struct batch *pending = &c->h->pending;
+    if (err && err != RGKV_CANCELLED)
+        call_reply_err(call, err, why);
+    else if (!err && pending->buffer.n)
+        commit_make_room(c->h, call, write_upload);
+    else if (!err && pending->upload && multipart_busy(pending->upload))
+        multipart_wait(pending->upload, true, call, write_upload);
+    else
+        write_reply(c);
+}
+
 static void write_buffered(struct write_call *c, uint64_t offset, bool only_pages)
 {
     struct handle *h = c->h;
-    bool is_short = write_buffer_is_short_write(offset, c->data.len), commits = commits_at_once(c, is_short);
+    bool is_short = write_buffer_is_short_write(offset, c->data.len), must_send = dirty_exceeds_budget(h);
+    bool commits = commits_at_once(c, is_short) || (must_send && !write_buffer_is_value(&h->pending.buffer));
     h->pending.deferred.any |= is_short && !commits;
     h->pending.marked = commits; /* only a write that is answered by the outcome can be taken back */
     commit_schedule(h, &c->call);
     h->pending.only_pages = only_pages;
     if (commits)
         commit_own(h, &c->call, write_committed);
+    else if (must_send)
+        write_upload(&c->call, RGKV_OK, "");
     else
         write_reply(c);
 }

@@ -57,8 +57,10 @@ static void node_load(struct archive *a, struct snap_nodes *t)
     archive_text(a, 3, name, sizeof name);
     ARCHIVE_PART(a, 4, key_archive, &key);
     struct snap_node *n = parent ? snap_node_add(t, id, parent, name, &key) : snap_node_by_id(t, id);
-    if (archive_check(a, n != NULL, "a saved node of a snapshot has no parent"))
-        node_archive(a, n);
+    if (!archive_check(a, n != NULL, "a saved node of a snapshot has no parent"))
+        return;
+    node_archive(a, n);
+    snap_listing_used(t, n);
 }
 
 /* The table is in the order of creation, so a parent precedes its children. */

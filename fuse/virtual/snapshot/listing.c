@@ -1,4 +1,4 @@
-/* A directory of a snapshot is read whole, and its node keeps the names while it is open. They never change, so an
+/* A directory of a snapshot is read whole, and its node caches the names while it is open. They never change, so an
  * offset is the place in their order, and stays valid when the names are read again. */
 
 #include "base/array.h"
@@ -132,6 +132,7 @@ void snap_listing_reply(struct snap_call *c, size_t size, off_t off)
         room = put_entry(c->call.req, &page, i ? ".." : ".", &dots[i]);
     for (unsigned i = ARRAY_SEARCH(l->entries, l->n, offset, (uint64_t)off + 1); i < l->n && room; i++)
         room = put_entry(c->call.req, &page, (const char *)l->names.data + l->entries[i].name_at, &l->entries[i]);
+    snap_listing_used(&snapshots_of(c->call.m)->nodes, c->node);
     call_reply_data(&c->call, buf_bytes(&page));
     mem_free(page.data);
 }

@@ -6,11 +6,25 @@
 
 static_assert((NSHARDS_MAX + 1ull) << INO_SHARD_BIT < SNAP_ID_MIN, "no file of the store has the id of a snapshot's");
 
+#define LISTINGS_BYTES_MAX (16u << 20)
+#define LISTINGS_MIN 16u /* So many stay at any size, or a walk would read a huge directory again after each child. */
+
 void snap_listing_release(struct snap_listing *l)
 {
+    charge_release(&l->charge);
     mem_free(l->entries);
     buf_release(&l->names);
     *l = (struct snap_listing){0};
+}
+
+/* An entrance's names change, so its listing must stay. */
+void snap_listing_used(struct snap_nodes *t, struct snap_node *n)
+{
+    struct snap_listing *l = &n->listing;
+    size_t bytes = snap_is_entrance(n) ? 0 : l->room * sizeof *l->entries + l->names.cap;
+    budget_charge(&t->listings, &l->charge, l, MIN(bytes, LISTINGS_BYTES_MAX / LISTINGS_MIN));
+    for (struct snap_listing *old; (old = budget_evict(&t->listings, LISTINGS_BYTES_MAX));)
+        snap_listing_release(old);
 }
 
 /* ---- the table ---- */

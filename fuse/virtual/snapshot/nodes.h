@@ -10,6 +10,7 @@
 #define RGKV_FUSE_SNAPSHOT_NODES_H
 
 #include "base/hash_table.h"
+#include "fuse/core/state/budget.h"
 #include "kv/kv.h"
 
 #define SNAP_ID_MIN (3ull << 62) /* Above the store's inode numbers. The entrances have the first ids. */
@@ -41,6 +42,7 @@ struct snap_listing {
     unsigned n, room;
     struct buf names;
     bool complete;
+    struct charge charge;
 };
 void snap_listing_release(struct snap_listing *l);
 
@@ -64,6 +66,7 @@ struct snap_nodes {
     const char *prefix; /* The path of the mount's directory, or "". Borrowed. */
     uint64_t dir;       /* Its inode number, which changes when it is removed and made again. */
     uint32_t dir_shard;
+    struct budget listings;
 };
 
 void snap_nodes_init(struct snap_nodes *t); /* The caller adds the entrances first. */
@@ -74,6 +77,8 @@ struct snap_node *snap_node_by_key(const struct snap_nodes *t, const struct snap
 struct snap_node *snap_node_add(struct snap_nodes *t, uint64_t id, struct snap_node *parent, const char *name,
                                 const struct snap_key *k);
 void snap_node_forget(struct snap_nodes *t, struct snap_node *n, uint64_t lookups);
+/* Counts the memory of the node's listing. May release the listings of other nodes, which are then read again. */
+void snap_listing_used(struct snap_nodes *t, struct snap_node *n);
 
 static inline bool snap_is_entrance(const struct snap_node *n) { return !n->parent; }
 static inline bool snap_is_cluster_root(const struct snap_node *n) { return n == n->top && n->reach == TOP_CLUSTER; }
