@@ -1,9 +1,10 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --pack | --basic | --vm | --arm64]
+#   tests/packages.sh [--build-only | --pack | --basic | --vm | --guests | --arm64]
 #
 # The options: only for building; for packing as well; for the quick tests as well; only for tests/vm.sh; only for tests/arm64.sh.
+# --guests has what tests/long/guests.sh needs beyond --vm.
 # The first two print apt's output. The standard error gets only a few lines about a wait or a failure.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
@@ -20,6 +21,8 @@ case ${1:-} in
 --pack) want="$packages $driver_packages $pack_packages" ;;
 --basic) want="$packages $driver_packages $basic_packages" ;;
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
+--guests) want="libvirt-daemon-system libvirt-clients virtinst qemu-utils systemd dbus openssh-server sudo openssl
+ e2fsprogs attr" ;;
 --arm64) want="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user" ;;
 *) want="$packages $driver_packages $basic_packages $test_packages" ;;
 esac
