@@ -98,6 +98,7 @@ static bool take_turn(void *arg)
     extent_reader_follow_passes(vm->extent_reader);
     for (struct volume_effect e; volume_next(vm->volume, mount_boot_us(), &e); any = true)
         carry_out(vm, &e);
+    extent_reader_update_reason(vm->extent_reader);
     return any;
 }
 

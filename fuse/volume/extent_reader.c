@@ -1,7 +1,9 @@
 #include "fuse/volume/extent_reader.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
+#include "client/volume/extent_reason.h"
 #include "fuse/core/helper/helper.h"
 #include "fuse/volume/extent_process.h"
 #include "net/channel.h"
@@ -17,6 +19,7 @@ struct extent_reader {
     bool is_busy[EXTENT_READS_MAX];
     struct pass_counts passes; /* As last seen. */
     uint64_t unreported_bytes;
+    bool is_root;
 };
 
 static const struct ctrl_member *member_of(const struct net_client *client, struct map_source source)
@@ -94,7 +97,7 @@ static void start_process(struct extent_reader *r)
 struct extent_reader *extent_reader_new(struct mount *m, struct volume *v)
 {
     struct extent_reader *r = mem_alloc(sizeof *r);
-    *r = (struct extent_reader){.m = m, .volume = v};
+    *r = (struct extent_reader){.m = m, .volume = v, .is_root = geteuid() == 0};
     r->helper = helper_new(m->loop, &(struct helper_hooks){run, acknowledged, process_ended, r});
     return r;
 }
@@ -114,6 +117,19 @@ void extent_reader_follow_passes(struct extent_reader *r)
         volume_allow_extent_reads(r->volume, now.valid > 0);
     if (now.ended != before.ended && r->slots)
         send_byte(r);
+}
+
+void extent_reader_update_reason(struct extent_reader *r)
+{
+    if (!volume_extent_reason_is_due(r->volume))
+        return;
+    const struct local_member member = volume_local_member(r->volume);
+    struct extent_path path = {.is_root = r->is_root};
+    if (member.addr) {
+        path.has_tls = net_client_has_tls(r->m->client, member.addr);
+        path.has_socket = channels_is_up(net_client_channels(r->m->client), member.addr);
+    }
+    r->m->extent_reason = volume_extent_reason(r->volume, member, path);
 }
 
 static const struct segment_pass *pass_for(const struct net_client *client, struct map_source source)

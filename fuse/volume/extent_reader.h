@@ -12,6 +12,7 @@ struct extent_reader *extent_reader_new(struct mount *m, struct volume *v);
 void extent_reader_free(struct extent_reader *r); /* While the loop still runs. */
 /* Allows extent reads while the mount has a pass. The end of any pass drops all maps and descriptors. */
 void extent_reader_follow_passes(struct extent_reader *r);
+void extent_reader_update_reason(struct extent_reader *r); /* Sets m->extent_reason. */
 void extent_reader_start(struct extent_reader *r, unsigned slot, const struct extent_plan *plan);
 
 #endif

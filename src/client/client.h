@@ -107,6 +107,12 @@ enum client_group_health { CLIENT_GROUP_UNKNOWN, CLIENT_GROUP_OK, CLIENT_GROUP_D
 enum client_group_health client_group_health(const struct client *c, uint64_t gid);
 bool client_group_heard(const struct client *c, uint64_t gid, uint64_t within_us); /* has it answered anything since? */
 uint64_t client_group_heard_us(const struct client *c, uint64_t gid); /* The time of that. 0: never. */
+/* The member that serves the local reads (V14) of a shard. */
+struct local_member {
+    const char *addr; /* NULL: no member is connected on this machine. Valid until the next step. */
+    bool is_avoided;  /* Local reads pause (local_record.h). */
+};
+struct local_member client_local_member(const struct client *c, uint32_t shard);
 /* Advances *gid to the next higher group in which this client has changed something within `within_us`, and returns one
  * shard of that group. False: there is no such group. */
 bool client_next_changed_group(const struct client *c, uint64_t within_us, uint64_t *gid, uint32_t *ret_shard);

@@ -303,14 +303,27 @@ static bool is_local(const struct client *c, const struct link *l)
     return l && l->state == LINK_UP && l->local && is_usable(c, l);
 }
 
-/* The leader comes first, because it never lags. Only a connection shows where a member runs, so all are connected
- * while none is known to be local. */
-struct link *group_local_link(struct client *c, struct group *g)
+/* The leader comes first, because it never lags. */
+static struct link *find_local_link(const struct client *c, const struct group *g)
 {
     struct link *l = g->target;
     for (unsigned i = 0; i < g->n && !is_local(c, l); i++)
         l = link_find(c, g->addrs[i]);
-    if (is_local(c, l)) {
+    return is_local(c, l) ? l : NULL;
+}
+
+struct local_member client_local_member(const struct client *c, uint32_t shard)
+{
+    const struct group *g = shard < c->view.nshards ? group_known(c, c->view.shards[shard].holder) : NULL;
+    const struct link *l = g ? find_local_link(c, g) : NULL;
+    return l ? (struct local_member){l->addr, c->now_us < g->local.paused_until_us} : (struct local_member){0};
+}
+
+/* Only a connection shows where a member runs, so all are connected while none is known to be local. */
+struct link *group_local_link(struct client *c, struct group *g)
+{
+    struct link *l = find_local_link(c, g);
+    if (l) {
         link_use(c, l);
         return l;
     }

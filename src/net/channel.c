@@ -149,3 +149,9 @@ const struct segment_pass *channels_pass(const struct channels *all, const char 
     const struct channel *ch = find(all, addr);
     return ch && ch->has_pass ? &ch->pass : NULL;
 }
+
+bool channels_is_up(const struct channels *all, const char *addr)
+{
+    const struct channel *ch = find(all, addr);
+    return ch && ch->state == UP;
+}

@@ -36,7 +36,9 @@ void channels_offered(struct channels *all, const char *addr, const struct msg_c
 void channels_drop(struct channels *all, const char *addr); /* The parent has ended. */
 void channels_drop_all(struct channels *all);
 const struct segment_pass *channels_pass(const struct channels *all, const char *addr); /* Or NULL. */
+bool channels_is_up(const struct channels *all, const char *addr);
 
 const struct channels *net_client_channels(const struct net_client *c);
+bool net_client_has_tls(const struct net_client *c, const char *addr); /* False if `addr` is not connected. */
 
 #endif

@@ -27,7 +27,7 @@ struct channel_server {
     uv_pipe_t listener;
     char addr[ADDR_BYTES_MAX];          /* "": the server does not listen. */
     char segments_addr[ADDR_BYTES_MAX]; /* "": no channel gets a pass. */
-    uint64_t netns;
+    uint64_t netns, netns_outside_sandbox;
     struct offer *by_parent, *by_channel;
 };
 
@@ -66,9 +66,15 @@ static void offer_end(struct channel_server *s, struct offer *o)
     mem_free(o);
 }
 
+static bool is_our_netns(const struct channel_server *s, uint64_t netns)
+{
+    return netns && (netns == s->netns || netns == s->netns_outside_sandbox);
+}
+
 void channel_server_request(struct channel_server *s, struct conn *parent, const struct msg_channel *request)
 {
-    if (request->step != CHANNEL_REQUEST || !s->addr[0] || request->netns != s->netns || !conn_is_encrypted(parent))
+    if (request->step != CHANNEL_REQUEST || !s->addr[0] || !is_our_netns(s, request->netns) ||
+        !conn_is_encrypted(parent))
         return;
     offer_end(s, offer_of_parent(s, conn_id(parent)));
     struct offer *o = mem_zalloc(sizeof(*o));
@@ -181,6 +187,7 @@ struct channel_server *channel_server_new(uv_loop_t *loop, struct conns *conns, 
     struct channel_server *s = mem_alloc(sizeof(*s));
     struct buf why = {0};
     *s = (struct channel_server){.conns = conns, .events = events, .arg = arg, .netns = local_netns()};
+    s->netns_outside_sandbox = local_netns_outside_sandbox();
     uv_pipe_init(loop, &s->listener, 0);
     s->listener.data = s;
     if (s->netns && local_listen(&s->listener, on_connection, s->addr, &why))

@@ -96,12 +96,14 @@ bool local_peer_is_root(const uv_pipe_t *connected)
 }
 
 /* The device and the inode number identify a namespace: see namespaces(7). */
-uint64_t local_netns(void)
+static uint64_t netns_of_boot(uint64_t boot)
 {
     struct stat st;
-    uint64_t boot = boot_id_hash();
     if (!boot || stat("/proc/self/ns/net", &st) != 0)
         return 0;
     const uint64_t id[] = {st.st_dev, st.st_ino};
     return hash64_seeded(bytes_of(id, sizeof(id)), boot) | 1;
 }
+
+uint64_t local_netns(void) { return netns_of_boot(boot_id_hash()); }
+uint64_t local_netns_outside_sandbox(void) { return netns_of_boot(boot_id_hash_outside_sandbox()); }

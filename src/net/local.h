@@ -21,5 +21,7 @@ bool local_peer_is_root(const uv_pipe_t *connected);
 /* Identifies this kernel's boot and our network namespace. Processes with the same number reach the same socket by an
  * abstract name. 0: the system does not say. */
 uint64_t local_netns(void);
+/* What local_netns() returns in our network namespace to a process outside the service's sandbox. 0: unknown. */
+uint64_t local_netns_outside_sandbox(void);
 
 #endif

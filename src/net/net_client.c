@@ -501,6 +501,12 @@ const char *net_client_key_file(const struct net_client *c) { return c->key.path
 enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why) { return client_key_pin(&c->key, ret_pin, why); }
 bool net_client_has_own_key(const struct net_client *n) { return n->key.text.has_own && !n->key.text.has_cluster; }
 bool net_client_has_invite(const struct net_client *n) { return n->key.text.once; }
+bool net_client_has_tls(const struct net_client *c, const char *addr)
+{
+    const struct conn *conn = links_conn(c->links, addr);
+    return conn && conn_is_encrypted(conn);
+}
+
 const struct channels *net_client_channels(const struct net_client *c) { return &c->channels; }
 const struct client *net_client_engine(const struct net_client *c) { return c->engine; }
 

@@ -9,7 +9,7 @@ TABLE = """
 fuse/mount/handover/state.c
     fuse/core/state/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
         gid request_clears_suid calls last_call interrupts parked control_forgotten stopping snapshots watch_nodes
-        volume volume_loss lists_attributes notifier disks space_waited_us embedded_death
+        volume volume_loss extent_reason lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         renew_timer mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
         resident_heads cached_heads write_buffers dir_rounds open_dirs

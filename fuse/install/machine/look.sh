@@ -34,10 +34,20 @@ check_system() {
     elif [ "$(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')" -lt 249 ]; then
         report refusal "its systemd is older than release 249. Upgrade the system"
     fi
-    (: </dev/fuse) 2>/dev/null && [ -c /dev/fuse ] ||
-        report refusal "/dev/fuse cannot be opened. Type modprobe fuse there, or give the container that device"
+    check_fuse
     need_room refusal /usr/local 200 "Free some space"
     need_room refusal $state 200 "Free some space"
+}
+
+check_fuse() {
+    local weight=warning
+    if ! (: </dev/fuse) 2>/dev/null || [ ! -c /dev/fuse ]; then
+        weight=refusal # Warnings are not shown beside a refusal.
+        report refusal "/dev/fuse cannot be opened. Type modprobe fuse there, or give the container that device"
+    fi
+    [ "$(systemd-detect-virt --container 2>/dev/null)" != lxc ] ||
+        report $weight "Proxmox advises against FUSE in an LXC container, because its backups freeze the container." \
+            "Install on the host and bind a directory into the container, or back up in stop mode"
 }
 
 report_installation() {

@@ -107,6 +107,13 @@ static void print_options(const struct mount *m, struct buf *out)
         buf_printf(out, "cluster %016llx\n", (unsigned long long)v->cluster);
 }
 
+static const char *extent_reason(const struct mount *m)
+{
+    if (!m->volume)
+        return "no_volume: only the owner of a volume reads extents";
+    return m->extent_reason ? m->extent_reason : "untried: no file of more than 2 MiB was read from the cluster yet";
+}
+
 bool control_local_text(const struct mount *m, enum control_kind kind, struct buf *out)
 {
     if (kind == CONTROL_HEALTH)
@@ -121,6 +128,8 @@ bool control_local_text(const struct mount *m, enum control_kind kind, struct bu
         print_options(m, out);
     else if (kind == CONTROL_MOUNT_STATS)
         print_stats(m, out);
+    else if (kind == CONTROL_MOUNT_EXTENT_READS)
+        buf_printf(out, "%s\n", extent_reason(m));
     else if (kind == CONTROL_INVITE && m->invite.len)
         buf_put(out, buf_bytes(&m->invite));
     else

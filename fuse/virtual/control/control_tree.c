@@ -63,6 +63,7 @@ static const struct control_row rows[] = {
     {CONTROL_MOUNT,          CONTROL_TOP,     "mount",    true,  0555, true},
     {CONTROL_MOUNT_OPTIONS,  CONTROL_MOUNT,   "options",  false, 0644, true},
     {CONTROL_MOUNT_STATS,    CONTROL_MOUNT,   "stats",    false, 0444, true},
+    {CONTROL_MOUNT_EXTENT_READS, CONTROL_MOUNT, "extent_reads", false, 0444, true},
     {CONTROL_MOUNT_INFLIGHT, CONTROL_MOUNT,   "inflight", false, 0444, true},
     {CONTROL_MOUNT_ABORT,    CONTROL_MOUNT,   "abort",    false, 0200, true},
 };

@@ -24,6 +24,7 @@ enum control_kind {
     CONTROL_BACKUP,
     CONTROL_DAMAGED,
     CONTROL_DETAILS,
+    CONTROL_MOUNT_EXTENT_READS,
     CONTROL_KIND_COUNT
 };
 struct control_row {

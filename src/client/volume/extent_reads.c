@@ -4,8 +4,6 @@
 #include "client/volume/extent_reads.h"
 
 #define GAP_BYTES_MAX (32u << 10)
-#define SMALL_FILE_BYTES (2u << 20)  /* The blocks of such a file are requested before its map could arrive. */
-#define CACHE_BYTES_MIN (512u << 10) /* A smaller cache would evict the maps before their use. */
 #define WORK_BYTES (64u << 10)
 #define MAP_WORK 32
 #define FUTILE_MAP_WORK 512
@@ -36,6 +34,8 @@ static void end_permit(struct extent_reads *x, struct memory *m)
 void extent_reads_allow(struct extent_reads *x, struct memory *m, bool allowed)
 {
     x->is_allowed = allowed;
+    x->history = (struct extent_history){0};
+    x->reason_is_due |= allowed;
     end_permit(x, m);
 }
 
@@ -84,6 +84,8 @@ static void absorb_map(struct extent_reads *x, struct memory *m, struct window *
 {
     uint64_t before = window_mapped_bytes(w);
     window_absorb(m, w, pieces);
+    x->history.had_map = true;
+    x->history.had_pieces |= window_mapped_bytes(w) > 0;
     bool is_futile = window_mapped_bytes(w) < before + USEFUL_MAP_BYTES;
     unsigned futile = is_futile ? MIN(w->requests.futile + 1, REMAP_DOUBLINGS_MAX) : 0;
     w->requests = (struct window_requests){.was_requested = true, .futile = futile, .wait_work = REMAP_WORK << futile};
@@ -97,6 +99,8 @@ void extent_reads_mapped(struct extent_reads *x, struct memory *m, const struct 
     x->maps_in_flight--;
     if (!x->is_allowed || reply->requested_us < x->refused_until_us)
         return;
+    x->history.map_refused = !r.ok;
+    x->reason_is_due = true;
     if (!r.ok || !map_source_eq(source, x->source))
         end_permit(x, m);
     if (!r.ok) {
@@ -126,7 +130,7 @@ static void read_add(struct extent_reads *x, const struct block *b, const struct
 struct block_route extent_reads_route(struct extent_reads *x, struct memory *m, const struct block *b, uint64_t now_us)
 {
     struct block_route route = {.map_offset = NO_MAP};
-    bool is_small = b->file->contents.settled_size <= SMALL_FILE_BYTES || m->limit_bytes < CACHE_BYTES_MIN;
+    bool is_small = b->file->contents.settled_size <= EXTENT_SMALL_FILE_BYTES || m->limit_bytes < EXTENT_CACHE_SIZE_MIN;
     if (!x->is_allowed || (is_small && !x->is_eager) || now_us < MAX(x->refused_until_us, x->record.paused_until_us))
         return route;
     if (x->permit_end_us && now_us >= x->permit_end_us + UNPERMITTED_US)
@@ -204,6 +208,8 @@ void extent_reads_done(struct extent_reads *x, unsigned slot, struct block *b, c
 {
     struct extent_read *r = x->reads[slot];
     x->progress_us = now_us;
+    x->history.last_read = buffer ? LAST_READ_GOOD : LAST_READ_FAILED;
+    x->reason_is_due = true;
     if (b && buffer) {
         extent_plan_gather(&r->plan, buffer, b->data);
         local_record_win(&x->record);

@@ -10,9 +10,12 @@
 #define RGKV_CLIENT_VOLUME_EXTENT_READS_H
 
 #include "client/local_record.h"
+#include "client/volume/extent_reason.h"
 #include "client/volume/maps.h"
 
 #define EXTENT_PERMIT_US 1000000u
+#define EXTENT_CACHE_SIZE_MIN (512u << 10) /* A smaller cache would evict the maps before their use. */
+#define EXTENT_SMALL_FILE_BYTES (2u << 20) /* The blocks of such a file are requested before its map could arrive. */
 #define NO_MAP UINT64_MAX
 
 struct extent_reads { /* {0} allows none. */
@@ -27,6 +30,8 @@ struct extent_reads { /* {0} allows none. */
     uint64_t progress_us; /* When the disk last ended a read. */
     unsigned n_reads;
     struct extent_read *reads[EXTENT_READS_MAX]; /* By slot. */
+    struct extent_history history;
+    bool reason_is_due;
 };
 
 void extent_reads_allow(struct extent_reads *x, struct memory *m, bool allowed); /* Drops all maps. */

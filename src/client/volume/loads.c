@@ -156,6 +156,7 @@ enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f)
 
 static void route_block(struct volume *v, struct load *l)
 {
+    v->extent_reads.reason_is_due |= l->file->contents.settled_size > EXTENT_SMALL_FILE_BYTES;
     if (!kv_is_local_read(&l->request) || !cluster_has_format(v, FORMAT_EXTENTS))
         return;
     const struct block_route route = extent_reads_route(&v->extent_reads, &v->memory, l->block, v->now_us);

@@ -18,7 +18,7 @@ step "and has run nothing" test ! -e "$root/root/ran" -a ! -e "$work/2/root/root
 
 echo "10.0.0.2 stranger" >>"$root/etc/hosts"
 on 1 mkdir -p "$kv/file"
-on 2 sh -ec 'mount --bind /etc/hostname /dev/fuse
+on 2 sh -ec 'mount --bind /etc/hostname /dev/fuse; echo lxc >/run/systemd/container
     printf "#!/bin/sh\necho rgkvd 99.0.0\n" | install /dev/stdin /usr/local/sbin/rgkvd'
 on 3 sh -ec 'mount -t tmpfs -o size=1M tmpfs /usr/local; mv /usr/bin/sudo /root'
 step "one run has all refusals, and changes nothing" refuses "${setup[@]}" stranger asked@kv2 admin@kv3 kv2 kv3
@@ -28,10 +28,11 @@ step "no terminal for a password" \
 step "no root" said "admin@kv3: the user is not root, and there is no sudo"
 step "a mount point with files" said "kv1: the mount point $kv is not an empty directory"
 step "no /dev/fuse" said "kv2: /dev/fuse cannot be opened"
+step "the advice for LXC" said "kv2: Proxmox advises against FUSE"
 step "a newer release" said "kv2: it has release 99.0.0, and this clone has the older $version"
 step "no room" said "kv3: the file system of /usr/local has only 1 MiB free"
 on 1 rm -r "$kv"
-on 2 sh -ec 'umount /dev/fuse; rm /usr/local/sbin/rgkvd'
+on 2 sh -ec 'umount /dev/fuse; echo other >/run/systemd/container; rm /usr/local/sbin/rgkvd'
 on 3 sh -ec 'umount /usr/local; mv /root/sudo /usr/bin'
 
 on 3 nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }

@@ -48,6 +48,7 @@ reads_extents() {
     (($(counter v extent_reads) > before))
 }
 reads_no_extents() { ! reads_extents; }
+has_reason() { reads_right "$1" && grep -q "^$2: " "$work/$1/.ctrl/mount/extent_reads"; }
 
 bytes_read() { awk '/^rgkv_node_read_bytes_total/ { sum += $2 } END { printf "%.0f", sum }' "$work/a/.ctrl/metrics"; }
 has_counted() { (($(bytes_read) >= $1)); }
@@ -98,6 +99,8 @@ dd if="$work/data" of="$work/v/file" bs=1M conv=fsync status=none
 
 wait_until 30 has_extents || die "node 1 stores no extents"
 wait_until 30 reads_extents || die "root's mount with the secret reads no extents"
+check "the control file says so" wait_until 30 has_reason v on
+check "a shared mount has another reason" grep -q "^no_volume: " "$work/a/.ctrl/mount/extent_reads"
 check "the metric shows extent reads" grep -q '^rgkv_mount_extent_reads_total.* [1-9]' "$work/v/.ctrl/metrics"
 check "the nodes' metrics include those bytes" nodes_count_reads
 check "the descriptors are read-only, and close at an exec" wait_until 30 reads_by_safe_descriptors
@@ -111,6 +114,7 @@ node_continue 1
 check "they return with the node" wait_until 40 reads_extents
 node_kill 1
 check "the end of the connection ends them" wait_until 20 reads_no_extents
+check "the mount says why" wait_until 20 has_reason v no_local_member
 node_start 1 --avoid-leading
 check "a new connection brings them back" wait_until 40 reads_extents
 
@@ -134,6 +138,7 @@ echo "web write disk" >"$work/a/.ctrl/invite"
 mount_start web "volume=disk,key=$work/web.key" || exit 1
 for _ in 1 2 3; do reads_right web; done
 check "a mount with a credential reads no extents" has_no_helper web
+check "and says why" wait_until 40 has_reason web no_rights
 mount_stop web
 
 mount_start v volume=disk || exit 1

@@ -229,6 +229,33 @@ static int teardown(void **state)
 
 /* ---- maps ---- */
 
+static void assert_reason_for(struct local_member member, struct extent_path path, const char *code)
+{
+    const char *reason = volume_extent_reason(t.w->volume, member, path);
+    if (!bytes_starts(bytes_str(reason), bytes_str(code)))
+        fail_msg("the reason is \"%s\", and not %s", reason, code);
+}
+
+static void assert_reason(const char *code)
+{
+    assert_reason_for((struct local_member){"node"}, (struct extent_path){true, true, true}, code);
+}
+
+static void each_obstacle_has_its_reason(void **state)
+{
+    const struct local_member member = {"node"};
+    assert_reason("starting:");
+    volume_allow_extent_reads(t.w->volume, false);
+    assert_reason_for((struct local_member){0}, (struct extent_path){0}, "no_local_member:");
+    assert_reason_for((struct local_member){"node", .is_avoided = true}, (struct extent_path){0}, "slow_node:");
+    assert_reason_for(member, (struct extent_path){0}, "not_root:");
+    assert_reason_for(member, (struct extent_path){.is_root = true}, "no_tls:");
+    assert_reason_for(member, (struct extent_path){.has_tls = true, .is_root = true}, "no_local_socket:");
+    assert_reason("no_rights:");
+    volume_set_cache(t.w->volume, EXTENT_CACHE_SIZE_MIN - 1);
+    assert_reason("small_cache:");
+}
+
 static void mapped_blocks_need_no_request_and_few_reads_of_the_disk(void **state)
 {
     get_maps();
@@ -320,6 +347,7 @@ static void without_extents_maps_are_rare_and_short(void **state)
         assert_false(reads_extents(prng_below(&t.prng, FILE_BYTES)));
     assert_in_range(t.w->n_maps, 2, 12);
     assert_in_range(t.rows_seen, 1, 5ul * t.w->n_maps);
+    assert_reason("no_extents:");
 }
 
 static void empty_windows_of_a_huge_file_are_seldom_mapped(void **state)
@@ -385,6 +413,7 @@ static void a_steady_reader_renews_its_permit_until_the_node_refuses(void **stat
     world_pass(t.w, EXTENT_PERMIT_US / 2);
     assert_true(reads_extents(0));
     assert_false(reads_extents(0));
+    assert_reason("node_refuses:");
     t.w->refuses_maps = false;
     world_pass(t.w, SECOND);
     get_maps();
@@ -421,6 +450,7 @@ static void an_older_cluster_gets_no_request_for_a_map(void **state)
     fake_view_newer(t.w->cluster);
     reads_extents(0);
     assert_int_equal(t.w->n_maps, 0);
+    assert_reason("old_cluster:");
 }
 
 static void a_lost_volume_gives_no_bytes_of_a_running_read(void **state)
@@ -441,8 +471,10 @@ static void a_wrong_checksum_sends_the_read_and_the_next_one_to_the_node(void **
     end_read(0, true);
     flight_deliver(t.w, flight_of(t.w, KV_GET));
     assert_true(reads->outcome.done);
+    assert_reason("read_failed:");
     assert_false(reads_extents(0));
     assert_true(reads_extents(MIB));
+    assert_reason("on:");
 }
 
 static void a_hanging_disk_delays_three_reads_and_is_then_left_out(void **state)
@@ -453,6 +485,7 @@ static void a_hanging_disk_delays_three_reads_and_is_then_left_out(void **state)
         world_pass(t.w, 11 * MS);
         assert_true(reads->outcome.done);
     }
+    assert_reason("slow_disk:");
     assert_false(reads_extents(0));
     world_pass(t.w, SECOND);
     reads_extents(0);
@@ -522,6 +555,7 @@ static void reads_equal_a_model_under_random_changes_and_delays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(each_obstacle_has_its_reason),
         TEST(mapped_blocks_need_no_request_and_few_reads_of_the_disk),
         TEST(a_file_of_unaligned_writes_is_mostly_read_from_extents),
         TEST(a_write_outdates_only_its_pieces_also_in_a_map_in_flight),

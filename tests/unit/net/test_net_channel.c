@@ -279,6 +279,7 @@ static void a_listener_without_the_proof_gets_no_read_and_is_not_believed(void *
 static void a_mount_in_another_network_namespace_gets_no_offer(void **state)
 {
     conn_send_msg(w.parent, &(struct msg){.kind = MSG_CHANNEL, .channel = {CHANNEL_REQUEST, local_netns() + 2}});
+    conn_send_msg(w.parent, &(struct msg){.kind = MSG_CHANNEL, .channel = {CHANNEL_REQUEST, 0}});
     round_trip();
     assert_int_equal(w.offers, 0);
 }

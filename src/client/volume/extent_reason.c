@@ -1,0 +1,58 @@
+#include "client/volume/extent_reason.h"
+
+#include "client/volume/calls.h"
+
+bool volume_extent_reason_is_due(struct volume *v)
+{
+    bool is_due = v->extent_reads.reason_is_due;
+    v->extent_reads.reason_is_due = false;
+    return is_due;
+}
+
+struct local_member volume_local_member(const struct volume *v)
+{
+    return client_local_member(v->engine, volume_lease_grant(v->lease).shard);
+}
+
+static const char *reason_without_pass(struct extent_path path)
+{
+    if (!path.is_root)
+        return "not_root: the mount does not run as root";
+    if (!path.has_tls)
+        return "no_tls: the mount has not proven the cluster secret over TLS, because it has no key file or runs as "
+               "the node's own user";
+    if (!path.has_socket)
+        return "no_local_socket: the node has offered no local socket. Node and mount need the same network namespace "
+               "and the same /proc/sys/kernel/random/boot_id";
+    return "no_rights: the mount has a credential instead of the cluster secret, or is root only in its own container";
+}
+
+static const char *reason_with_pass(const struct extent_reads *x, uint64_t now_us)
+{
+    const struct extent_history *h = &x->history;
+    if (h->map_refused)
+        return "node_refuses: the local node does not say where the bytes lie. Its copy may be behind or damaged";
+    if (h->last_read == LAST_READ_FAILED)
+        return "read_failed: the mount could not read the node's file, or found a wrong checksum";
+    if (now_us < x->record.paused_until_us)
+        return "slow_disk: extent reads pause, because the node has answered faster";
+    if (h->last_read == LAST_READ_GOOD)
+        return "on: the mount reads extents from the local node's disk";
+    if (h->had_map && !h->had_pieces)
+        return "no_extents: the node keeps no extents of these files. The data is very new, came in small writes, or "
+               "lies on a file system without extents: see rgkv-planning(7)";
+    return "starting: no read has met an extent yet";
+}
+
+const char *volume_extent_reason(const struct volume *v, struct local_member member, struct extent_path path)
+{
+    if (!cluster_has_format(v, FORMAT_EXTENTS))
+        return "old_cluster: the cluster's data format has no extents. Upgrade all nodes";
+    if (v->memory.limit_bytes < EXTENT_CACHE_SIZE_MIN)
+        return "small_cache: cache_size is below 512K";
+    if (!member.addr)
+        return "no_local_member: no node of the volume's group answers on this machine, in this network namespace";
+    if (member.is_avoided)
+        return "slow_node: local reads pause, because the leader has answered faster than the local node";
+    return v->extent_reads.is_allowed ? reason_with_pass(&v->extent_reads, v->now_us) : reason_without_pass(path);
+}
