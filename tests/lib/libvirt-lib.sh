@@ -94,18 +94,25 @@ set_frozen() {
 
 virsh_on() { on "$1" timeout 300 virsh -q "${@:2}"; }
 state_is() { [[ $(virsh_on "$1" domstate --reason web) == "$2"* ]]; }
+# explain HOST: prints what is known about a guest that has not done what it should, and fails.
+explain() {
+    tail "$work/console-$1"
+    virsh_on "$1" domstate --reason web
+    on "$1" tail /mnt/kv/.ctrl/error
+    return 1
+}
 # reaches_state HOST STATE: polls slowly, because each start of virsh is costly.
-reaches_state() { wait_until 180 slowly state_is "$@" || { virsh_on "$1" domstate --reason web; return 1; }; }
+reaches_state() { wait_until 180 slowly state_is "$@" || explain "$1"; }
 slowly() { "$@" || { sleep 1; return 1; }; }
 
 count_synced() { grep -ac '^synced' "$work/console-$1" || true; }
 has_synced() { [ "$(count_synced "$1")" -ge "$2" ]; }
-writes_on() { wait_until 240 has_synced "$1" $(($(count_synced "$1") + 5)) || { tail "$work/console-$1"; return 1; }; }
+writes_on() { wait_until 240 has_synced "$1" $(($(count_synced "$1") + 5)) || explain "$1"; }
 
 n_commands=0
 send_to_guest() { printf '\n%s\n' "$((++n_commands)) $2" 1<>"$work/guest-$1/serial.in"; }
 in_guest() {
     send_to_guest "$@"
     wait_until 240 grep -aq "^command $n_commands: status [0-9]" "$work/console-$1" &&
-        grep -aq "^command $n_commands: status 0" "$work/console-$1" || { tail "$work/console-$1"; return 1; }
+        grep -aq "^command $n_commands: status 0" "$work/console-$1" || explain "$1"
 }

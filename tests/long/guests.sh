@@ -245,7 +245,7 @@ edit_disk() { on "$2" virt-xml -q web --edit --disk "$1"; }
 restart_with() { shuts_down && all edit_disk "$1" && starts; }
 
 part_default_policy() {
-    step "the guest restarts without error_policy" restart_with xpath.delete=./driver/@error_policy
+    step "the guest restarts without error_policy" restart_with error_policy=
     step "QEMU has no such option" refused '^0$' on "$host" pgrep -cf werror
     part_full_disk
 }
