@@ -26,6 +26,7 @@ struct call {
     enum call_stage stage;
     struct file *file, *dir2; /* The files of `args.ino` and `args.dir2`. */
     struct file *found;       /* The file to which the result adds a hold. */
+    struct file *by_number;   /* The file that need_file() or need_parent() has loaded. */
     struct change change;     /* After call_commit: `flags`, and the `ino` of a new file. */
     uint64_t serial;          /* The queue's serial of its change, or of the last change that it waits for. */
     bool has_serial;
@@ -89,6 +90,10 @@ static inline bool cluster_has_format(const struct volume *v, enum format format
 
 enum rgkv_err need_attrs(struct volume *v, struct call *c, struct file *f);
 enum rgkv_err need_stat(struct volume *v, struct call *c, struct file *f); /* Also the links of a directory. */
+/* For file handles (V18). These find the file `args.ino`, and the parent of the call's directory, which has no name in
+ * memory. STALE: the file is removed, or is not in the volume. */
+enum rgkv_err need_file(struct volume *v, struct call *c, struct file **ret_f);
+enum rgkv_err need_parent(struct volume *v, struct call *c, struct file **ret_f);
 enum rgkv_err need_allocation(struct volume *v, struct call *c, struct file *f);
 enum rgkv_err need_target(struct volume *v, struct call *c, struct file *f);
 enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f);

@@ -8,7 +8,18 @@
 #define LOOKUP_PAGE_NAMES 256u
 #define NAMES_PER_HIT 4u
 
-enum load_kind { LOAD_ATTRS, LOAD_TARGET, LOAD_XATTR_NAMES, LOAD_XATTR, LOAD_PAGE, LOAD_BLOCK, LOAD_MAP, LOAD_ANSWER };
+enum load_kind {
+    LOAD_ATTRS,
+    LOAD_TARGET,
+    LOAD_XATTR_NAMES,
+    LOAD_XATTR,
+    LOAD_PAGE,
+    LOAD_BLOCK,
+    LOAD_MAP,
+    LOAD_ANSWER,
+    LOAD_FILE,   /* The attributes of `request.ino`, which is not in memory. The load's file is the root. */
+    LOAD_PARENT, /* The attributes of the parent of a directory. */
+};
 
 struct load {
     uint64_t id;
@@ -25,6 +36,7 @@ struct load {
 };
 
 static struct bytes load_name(const struct load *l) { return bytes_of(l->name, l->name_len); }
+static bool finds_file(const struct load *l) { return l->kind == LOAD_FILE || l->kind == LOAD_PARENT; }
 
 /* The last possible name before `name`, because a listing begins after a name. */
 static struct bytes name_before(struct bytes name, uint8_t to[static KEY_COMPONENT_BYTES_MAX])
@@ -46,7 +58,11 @@ static void address(const struct volume *v, struct load *l)
         q->list_after = name_before(load_name(l), l->after);
         return;
     }
-    q->key = key_for_ino(v->memory.root->stat.ino, l->key);
+    q->key = key_for_ino((l->kind == LOAD_PARENT ? l->file : v->memory.root)->stat.ino, l->key);
+    if (finds_file(l)) {
+        q->within = v->memory.root->stat.ino;
+        return;
+    }
     q->flags |= KV_IF_INO | KV_MUST_EXIST | KV_NAMELESS;
     q->ino = l->file->stat.ino;
     q->xattr_name = load_name(l);
@@ -118,6 +134,26 @@ enum rgkv_err need_stat(struct volume *v, struct call *c, struct file *f)
 {
     enum rgkv_err err = need_attrs(v, c, f);
     return err || file_has_stat(f) ? err : need_page(v, c, f, BYTES_EMPTY, 0);
+}
+
+enum rgkv_err need_file(struct volume *v, struct call *c, struct file **ret_f)
+{
+    const struct kv_request q = {.op = KV_STAT, .flags = KV_IF_INO | KV_MUST_EXIST, .ino = c->args.ino};
+    *ret_f = file_find(&v->memory, q.ino);
+    if (*ret_f)
+        return file_is_removed(*ret_f) ? RGKV_STALE : RGKV_OK;
+    if (c->load_err)
+        return c->load_err;
+    if (!cluster_has_format(v, FORMAT_SURVEY)) /* Older nodes ignore `within` from a credential for all files. */
+        return RGKV_STALE;
+    return wait_for(c, c->load ? c->load : load_new(v, LOAD_FILE, v->memory.root, &q)->id);
+}
+
+/* A loaded parent cannot be out of date: a rename since the load would have left the directory's name in memory. */
+enum rgkv_err need_parent(struct volume *v, struct call *c, struct file **ret_f)
+{
+    *ret_f = c->by_number;
+    return *ret_f ? RGKV_OK : need(v, c, LOAD_PARENT, c->file, &(struct kv_request){.op = KV_STAT, .flags = KV_PARENT});
 }
 
 enum rgkv_err need_allocation(struct volume *v, struct call *c, struct file *f)
@@ -313,6 +349,10 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
         return absorb_page(m, l, r);
     case LOAD_BLOCK:
         return absorb_block(l->block, r->data);
+    case LOAD_FILE:
+        return r->has_attr && r->attr.ino == l->request.ino;
+    case LOAD_PARENT:
+        return r->has_attr && r->attr.type == KV_DIR;
     case LOAD_MAP:
     case LOAD_ANSWER:
         break;
@@ -320,9 +360,24 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
     return true;
 }
 
-static void inform(struct call *c, const struct load *l, enum rgkv_err err, const struct kv_reply *r)
+/* No name keeps such a file in memory, so the call does. A checked creation will add its new file itself. */
+static enum rgkv_err give_file(struct volume *v, struct call *c, const struct kv_attr *a)
+{
+    bool is_new = !file_find(&v->memory, a->ino);
+    if (is_new && v->checked && v->checked->change.ino == a->ino)
+        return RGKV_STALE;
+    c->by_number = file_of_listing(&v->memory, a);
+    c->by_number->calls++;
+    if (is_new) /* Only a listing says whether a file has extended attributes. */
+        c->by_number->xattrs_listed = false;
+    return RGKV_OK;
+}
+
+static void inform(struct volume *v, struct call *c, const struct load *l, enum rgkv_err err, const struct kv_reply *r)
 {
     c->load = 0;
+    if (!err && finds_file(l))
+        err = give_file(v, c, &r->attr);
     if (l->kind != LOAD_ANSWER) {
         c->load_err = err;
         return;
@@ -367,7 +422,7 @@ static void load_end(struct volume *v, struct load *l, enum rgkv_err err, const 
         block_free(&v->memory, l->block);
     for (struct call *c = v->calls; c; c = c->next)
         if (c->load == l->id)
-            inform(c, l, err, r);
+            inform(v, c, l, err, r);
     load_free(v, l);
 }
 

@@ -145,7 +145,7 @@ static inline struct bytes file_xattr_rows(const struct file *f)
     return f->xattrs ? buf_bytes(&f->xattrs->rows) : BYTES_EMPTY;
 }
 static inline struct bytes name_text(const struct name *n) { return name_node_text(&n->node); }
-/* NULL for the root and for a removed directory. */
+/* NULL for the root, for a removed directory, and for a directory that was found only by its number (V18). */
 static inline struct file *dir_parent(const struct file *dir) { return dir->names ? dir->names->dir : NULL; }
 
 /* ---- edits.c ---- */

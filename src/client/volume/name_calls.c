@@ -85,12 +85,20 @@ static enum rgkv_err give_held(struct call *c, struct file *f)
     return RGKV_OK;
 }
 
+static enum rgkv_err find_parent(struct volume *v, struct call *c, struct file **ret_f)
+{
+    if (!dir_parent(c->file) && c->file != v->memory.root)
+        return file_is_removed(c->file) ? RGKV_STALE : need_parent(v, c, ret_f);
+    *ret_f = parent_or_self(c->file);
+    return RGKV_OK;
+}
+
 enum rgkv_err call_lookup(struct volume *v, struct call *c)
 {
     struct file *f = c->file;
     enum rgkv_err err = RGKV_OK;
     if (is_dot_dot(c->args.name) && file_is_dir(f))
-        f = parent_or_self(f);
+        err = find_parent(v, c, &f);
     else if (!is_dot(c->args.name))
         err = find_present(v, c, &f);
     if (!err)
@@ -318,6 +326,9 @@ static enum rgkv_err rename_check(struct volume *v, struct call *c, const struct
         return RGKV_EXISTS;
     if (!to && exchanges)
         return RGKV_NOT_FOUND;
+    /* The checks for loops need all names up to the root. The kernel looks those up before it uses a handle (V18). */
+    if (!is_within(c->file, v->memory.root) || !is_within(c->dir2, v->memory.root))
+        return RGKV_STALE;
     if (file_is_dir(from) && is_within(c->dir2, from))
         return RGKV_LOOP;
     if (to && file_is_dir(to) && is_within(c->file, to))

@@ -86,9 +86,11 @@ struct volume_stat {
 /* Each comment lists the fields of struct volume_call that the operation reads besides `ino`, and after the arrow what
  * its result has. Errors are those of ext4, by rgkv_err_errno(). */
 enum volume_op {
-    VOLUME_LOOKUP = 1, /* name, which may be "." or "..". → a held file. */
-    VOLUME_GETATTR,    /* → file. */
-    VOLUME_SETATTR,    /* set and its fields, clear_mode. → file. A size alone sets the mtime, too. */
+    /* name, which may be "." or "..". → a held file. With "." the file `ino` need not be held (V18). Look up the names
+     * of a directory that was found in this way, and of its ancestors: until then a rename in it may be STALE. */
+    VOLUME_LOOKUP = 1,
+    VOLUME_GETATTR, /* → file. */
+    VOLUME_SETATTR, /* set and its fields, clear_mode. → file. A size alone sets the mtime, too. */
     /* name, mode with its type, umask, uid, gid; `data` is a symlink's target. → a held file. A parent with setgid
      * passes on its group, and that bit to directories. A default ACL replaces the umask. NOT_PERMITTED: a device. */
     VOLUME_CREATE,

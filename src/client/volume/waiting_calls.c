@@ -74,11 +74,19 @@ static struct file *find_held(const struct memory *m, uint64_t ino)
     return f && (f->holds || f->opens || f == m->root) ? f : NULL;
 }
 
+static bool opens_handle(const struct call *c)
+{
+    return c->args.op == VOLUME_LOOKUP && bytes_eq(c->args.name, bytes_str("."));
+}
+
 static enum rgkv_err find_files(struct volume *v, struct call *c)
 {
     if (c->file)
         return RGKV_OK;
     struct file *f = find_held(&v->memory, c->args.ino);
+    enum rgkv_err err = !f && opens_handle(c) ? need_file(v, c, &f) : RGKV_OK;
+    if (err)
+        return err;
     struct file *dir2 = operations[c->args.op].has_dir2 ? find_held(&v->memory, c->args.dir2) : NULL;
     if (!f || (!dir2 && operations[c->args.op].has_dir2))
         return RGKV_STALE;
@@ -92,6 +100,7 @@ static void call_release(struct volume *v, struct call *c)
     unrefer(&v->memory, c->file);
     unrefer(&v->memory, c->dir2);
     unrefer(&v->memory, c->found);
+    unrefer(&v->memory, c->by_number);
     buf_release(&c->answer);
     buf_release(&c->copies);
 }

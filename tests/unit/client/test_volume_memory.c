@@ -716,6 +716,58 @@ static void an_upgrade_keeps_the_queue_and_the_held_files(void **state)
     assert_value(w->rig, "v/f", "queued");
 }
 
+/* ---- file handles (V18) ---- */
+
+static struct volume_call by_handle(uint64_t ino)
+{
+    return (struct volume_call){VOLUME_LOOKUP, .ino = ino, .name = bytes_str(".")};
+}
+
+static void a_late_reply_for_a_handle_brings_no_removed_file_back(void **state)
+{
+    struct world *w = *state;
+    struct outcome finding, removal;
+    world_mount(w, 0);
+    uint64_t ino = new_file(w);
+    remount(w, 0);
+    ok(w, by_handle(w->root));
+    world_begin(w, (struct volume_call){VOLUME_UNLINK, VOLUME_DURABLE, w->root, .name = bytes_str("f")}, &removal);
+    world_begin(w, by_handle(ino), &finding);
+    flight_execute(w, flight_of(w, KV_STAT));
+    flight_deliver(w, flight_of(w, KV_LIST));
+    while (!removal.done)
+        flight_deliver(w, 1);
+    assert_int_equal(world_await(w, &finding).err, RGKV_STALE);
+    flight_deliver(w, flight_of(w, KV_STAT));
+    assert_int_equal(world_call(w, by_handle(ino)).err, RGKV_STALE);
+}
+
+static void a_directory_from_a_handle_allows_no_loop(void **state)
+{
+    struct world *w = *state;
+    const struct bytes name = bytes_str("d");
+    world_mount(w, LARGE_CACHE);
+    uint64_t outer = create(w, w->root, name, S_IFDIR), inner = create(w, outer, name, S_IFDIR);
+    const struct volume_call loop = {VOLUME_RENAME, .ino = w->root, .name = name, .dir2 = inner, .name2 = name};
+    remount(w, LARGE_CACHE);
+    ok(w, by_handle(inner));
+    assert_int_equal(world_call(w, loop).err, RGKV_STALE);
+    assert_int_equal(lookup(w, inner, bytes_str("..")).ino, outer);
+    assert_int_equal(world_call(w, loop).err, RGKV_LOOP);
+}
+
+static void a_file_from_a_handle_leaves_memory_with_its_hold(void **state)
+{
+    struct world *w = *state;
+    world_mount(w, 0);
+    uint64_t ino = new_file(w);
+    remount(w, 0);
+    assert_int_equal(ok(w, by_handle(ino)).file.ino, ino);
+    volume_forget(w->volume, ino, 1);
+    world_drain(w);
+    assert_int_equal(world_status(w).files, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -754,6 +806,9 @@ int main(void)
         TEST(a_page_below_format_1_begins_after_a_name_that_does_not_fit),
         TEST(the_version_attribute_has_the_queued_changes),
         TEST(an_upgrade_keeps_the_queue_and_the_held_files),
+        TEST(a_late_reply_for_a_handle_brings_no_removed_file_back),
+        TEST(a_directory_from_a_handle_allows_no_loop),
+        TEST(a_file_from_a_handle_leaves_memory_with_its_hold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@ enum { NODES = 40, NAMES = 5, XATTRS = 3, CALLS = 4, STEPS = 2500, FILE_BYTES_MA
 struct node {
     struct volume_stat stat; /* An `ino` of 0: the node is free. */
     uint64_t holds;
+    bool by_handle; /* True if a handle has found the node, and no lookup of its name has followed. */
     struct node *children[NAMES], *parent;
     struct buf data;
     struct buf xattrs[XATTRS]; /* Empty: there is none. */
@@ -18,6 +19,7 @@ struct slot {
     struct outcome outcome;
     struct volume_call call;
     struct node *node, *dir2;
+    bool had_name; /* True if `node` had a name at the start of a lookup by its handle. */
     struct buf data;
 };
 
@@ -147,6 +149,19 @@ static enum rgkv_err model_name_call(const struct slot *s, struct node **ret_hel
         set_child(s, s->node, child, NULL);
     }
     return err;
+}
+
+static bool is_by_handle(const struct volume_call *c) { return c->op == VOLUME_LOOKUP && c->name.data[0] == '.'; }
+
+/* A lookup that has found its file may wait for the attributes, and so return a file that was removed meanwhile. */
+static enum rgkv_err model_handle(const struct slot *s, struct node **ret_held)
+{
+    struct node *n = s->node;
+    if (bytes_eq(s->call.name, bytes_str("..")))
+        *ret_held = n == model.nodes ? n : n->parent;
+    else if (n->stat.links || n->holds || (s->had_name && !s->outcome.result.err))
+        *ret_held = n;
+    return *ret_held ? RGKV_OK : RGKV_STALE;
 }
 
 static enum rgkv_err model_link(const struct slot *s, struct node **ret_held)
@@ -281,7 +296,7 @@ static enum rgkv_err model_call(const struct slot *s, struct buf *out, struct no
     case VOLUME_SYNC:
         return RGKV_OK;
     default:
-        return model_name_call(s, ret_held);
+        return is_by_handle(c) ? model_handle(s, ret_held) : model_name_call(s, ret_held);
     }
 }
 
@@ -308,6 +323,13 @@ static bool reads_what_is_dropped(const struct slot *s)
     return reads && !s->node->stat.links && !S_ISREG(s->node->stat.mode);
 }
 
+static bool may_lack_names(const struct node *dir) { return dir && (dir->by_handle || may_lack_names(dir->parent)); }
+
+static bool is_early_rename(const struct slot *s)
+{
+    return s->call.op == VOLUME_RENAME && (may_lack_names(s->node) || may_lack_names(s->dir2));
+}
+
 static void ended(struct world *w, struct outcome *o)
 {
     const struct slot *s = CONTAINER_OF(o, slot, outcome);
@@ -321,6 +343,8 @@ static void ended(struct world *w, struct outcome *o)
     }
     if ((r->err == RGKV_QUOTA && model.has_limit) || reads_what_is_dropped(s))
         return;
+    if (r->err == RGKV_STALE && is_early_rename(s))
+        return;
     assert_string_equal(rgkv_err_name(r->err), rgkv_err_name(model_call(s, &out, &held)));
     assert_true(bytes_eq(buf_bytes(&w->copy), buf_bytes(&out)));
     buf_release(&out);
@@ -329,8 +353,10 @@ static void ended(struct world *w, struct outcome *o)
     for (unsigned i = 0; i < r->n_entries; i++)
         if (!r->entries[i].partial)
             assert_stat(&r->entries[i].file, &s->node->children[index_of(names, r->entries[i].name)]->stat);
-    if (held)
+    if (held) {
         held->holds++;
+        held->by_handle = is_by_handle(&s->call) && held != model.nodes;
+    }
     model.n_succeeded[s->call.op] += !r->err;
 }
 
@@ -441,6 +467,16 @@ static void draw_call(struct slot *s, int64_t now_ns)
     c->mtime_ns = now_ns + 1000000;
 }
 
+/* Turns the call into a lookup of "." in any file, held or not, or of ".." in a held directory. */
+static void draw_handle(struct slot *s)
+{
+    struct node *any = &model.nodes[draw(NODES)];
+    s->node = any->stat.ino ? any : draw_held(S_IFDIR);
+    s->had_name = s->node->stat.links;
+    s->call = (struct volume_call){VOLUME_LOOKUP, .ino = s->node->stat.ino};
+    s->call.name = bytes_str(any->stat.ino ? "." : "..");
+}
+
 static void finish_all(struct world *w)
 {
     for (struct slot *s = model.slots; s < model.slots + CALLS; s++)
@@ -495,6 +531,8 @@ static void take_step(struct world *w)
     uint64_t what = draw(1000);
     if (what < 500 && s->outcome.done) {
         draw_call(s, ++w->now_ns);
+        if (!draw(8))
+            draw_handle(s);
         world_begin(w, s->call, &s->outcome);
     } else if (what < 650 && w->n_flights) {
         flight_execute(w, (unsigned)draw(w->n_flights));
