@@ -137,7 +137,7 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a)
 {
     bool one = c->m->options->cache_s > 0 || n->type != KV_FILE || inode_removed_here(n) ||
-               (!n->handles && !may_be_retry(c, n));
+               (!n->handles && !may_be_retry(c, n)) || task_is_nfs_server(call_thread(c));
     uint64_t id = one ? n->id : choose(c, n, a);
     if (id != n->id)
         inode_alias_lookup(&c->m->inodes, n, id);
@@ -156,7 +156,7 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (c->m->options->cache_s > 0 || inode_removed_here(c->node))
         return true;
-    bool ok = is_retry(c) || fits(c, flags, a);
+    bool ok = is_retry(c) || fits(c, flags, a) || task_is_nfs_server(call_thread(c));
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else
@@ -254,7 +254,7 @@ void version_shown(const struct call *c, const struct kv_attr *a, struct stat *s
 {
     const struct inode *n = c->node;
     if (c->m->options->cache_s > 0 || own_value(n, call_user(c)) || is_live(n, c->node_id) ||
-        !version_has_old_readers(n, a))
+        !version_has_old_readers(n, a) || task_is_nfs_server(call_thread(c)))
         return;
     const struct handle *h = old_reader(n, c->node_id, a, has_pages);
     if (!h && !caller_moves_on(c, a))
@@ -269,9 +269,14 @@ void version_shown(const struct call *c, const struct kv_attr *a, struct stat *s
 
 /* ---- reads ---- */
 
+static bool keeps_version(const struct handle *h)
+{
+    return !handle_may_write(h) && h->m->options->cache_s == 0 && !h->serves_nfs;
+}
+
 void version_save(struct handle *h)
 {
-    if (h->version.opened.set || !h->version.pin.set || handle_may_write(h) || h->m->options->cache_s > 0)
+    if (h->version.opened.set || !h->version.pin.set || !keeps_version(h))
         return;
     pin_release(&h->version.opened);
     h->version.opened = h->version.pin;
@@ -303,7 +308,7 @@ bool version_move_pages(struct handle *self, const struct kv_attr *a, struct byt
     bool outdates_pages = false;
     for (struct handle *h = n->handles; h; h = h->node_next) {
         struct read_version *v = &h->version;
-        if (!is_open(h, self->node_id) || handle_may_write(h) || h->m->options->cache_s > 0)
+        if (!is_open(h, self->node_id) || !keeps_version(h))
             continue;
         outdates_pages |= v->paged && version_of_pages(v)->version < a->version;
         if (v->paged || h == self) {
@@ -319,8 +324,7 @@ bool version_move_pages(struct handle *self, const struct kv_attr *a, struct byt
 
 bool version_pin_pages(struct handle *h, bool of_page)
 {
-    if ((!of_page && !h->version.paged) || handle_may_write(h) || h->m->options->cache_s > 0 ||
-        is_live(h->node, h->node_id))
+    if ((!of_page && !h->version.paged) || !keeps_version(h) || is_live(h->node, h->node_id))
         return false;
     if (h->version.opened.set)
         restore_opened(h);
