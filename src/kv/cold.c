@@ -137,12 +137,12 @@ static bool patch_is_small(const struct meta *m, const struct kv_request *q)
     return truncated_size(m, q) <= VALUE_INLINE_BYTES;
 }
 
-static bool ranges_touch(const struct kv_range *ranges, unsigned n, uint64_t chunk)
+static unsigned ranges_in_chunk(const struct kv_range *ranges, unsigned n, uint64_t chunk)
 {
-    for (const struct kv_range *r = ranges; r < ranges + n; r++)
-        if (r->offset / VALUE_CHUNK_BYTES <= chunk && chunk < chunks_of(r->offset + r->len))
-            return true;
-    return false;
+    unsigned count = 0;
+    for (unsigned i = 0; i < n; i++)
+        count += range_touches_chunk(&ranges[i], chunk);
+    return count;
 }
 
 /* A chunk beyond the end gets a new list. Only chunk 0 may get a row without one. */
@@ -231,8 +231,10 @@ static void probe_large_write(struct op *o, const struct meta *m)
         for (uint64_t chunk = offset / VALUE_CHUNK_BYTES; chunk < chunks_of(end); chunk++) {
             uint64_t start = chunk * VALUE_CHUNK_BYTES;
             struct chunk_span s = {(uint32_t)(MAX(offset, start) - start), bytes_in_chunk(end, start)};
-            bool again = (start < ranges_end && ranges_touch(q->ranges, i, chunk)) ||
-                         (chunk >= changed_from / VALUE_CHUNK_BYTES && start < kept);
+            unsigned earlier = start < ranges_end ? ranges_in_chunk(q->ranges, i, chunk) : 0;
+            if (earlier > 1)
+                continue; /* The second range has probed the whole chunk. */
+            bool again = earlier || (chunk >= changed_from / VALUE_CHUNK_BYTES && start < kept);
             bool has_rows = chunk < high && (start >= kept || !chunk_is_hole(o->rows, q->shard, m, (uint32_t)chunk));
             if (has_rows && !again)
                 probe_overwrite(o, m, chunk, s, bytes_in_chunk(MAX(size, offset), start));
@@ -292,7 +294,7 @@ static void probe_old_write(struct op *o, const struct meta *m)
             resized_from = MIN(resized_from, size / VALUE_CHUNK_BYTES);
         }
         for (uint64_t chunk = offset / VALUE_CHUNK_BYTES; chunk < chunks_of(end); chunk++)
-            if ((chunk < ranges_end && (chunk >= probed || ranges_touch(q->ranges, i, chunk))) ||
+            if ((chunk < ranges_end && (chunk >= probed || ranges_in_chunk(q->ranges, i, chunk))) ||
                 (chunk >= resized_from && chunk < high))
                 probe_whole_chunk(o, m, chunk);
         ranges_end = MAX(ranges_end, chunks_of(end));

@@ -68,6 +68,10 @@ struct value {
     uint64_t revision; /* Of the command. */
     struct meta *meta;
 };
+static inline bool range_touches_chunk(const struct kv_range *r, uint64_t chunk)
+{
+    return r->len && r->offset / VALUE_CHUNK_BYTES <= chunk && chunk < chunks_of(r->offset + r->len);
+}
 void value_put(struct value *v, struct bytes data); /* Begins a new generation. */
 void value_append(struct value *v, struct bytes data);
 void value_patch(struct value *v, struct bytes key, const struct kv_request *q);

@@ -202,8 +202,8 @@ static uint32_t chunk_bytes(const struct value *v, uint32_t chunk)
     return v->meta->attr.size <= start ? 0 : (uint32_t)MIN(v->meta->attr.size - start, CHUNK);
 }
 
-/* The whole chunk in one write: what it is, with bytes put over it. */
-static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
+/* Fills k->chunk with the chunk's contents, and puts the bytes over them. */
+static void rewrite_begin(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
 {
     struct buf *all = &v->k->chunk;
     uint32_t have = chunk_bytes(v, chunk), end = MAX(have, from + (uint32_t)bytes.len);
@@ -214,9 +214,28 @@ static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct
         memset(buf_grow(all, end - kept), 0, end - kept);
     if (bytes.len)
         memcpy(all->data + from, bytes.data, bytes.len);
-    chunk_put(v, &(struct chunk_change){.chunk = chunk, .bytes = buf_bytes(all), .had_bytes = have, .rewrites = true});
+}
+
+/* Stores k->chunk in one write. */
+static void rewrite_end(struct value *v, uint32_t chunk)
+{
+    struct bytes all = buf_bytes(&v->k->chunk);
+    chunk_put(v, &(struct chunk_change){chunk, .bytes = all, .had_bytes = chunk_bytes(v, chunk), .rewrites = true});
     if (!has_lists(v))
         gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
+}
+
+static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
+{
+    rewrite_begin(v, chunk, from, bytes);
+    rewrite_end(v, chunk);
+}
+
+/* True if this command has written a row of the chunk. That row is in memory. */
+static bool chunk_is_changed(struct value *v, uint32_t chunk)
+{
+    struct rowkey ours = row_data(v->shard, v->meta->generation, chunk, v->revision);
+    return overlay_peek(&v->k->rows, rowkey_bytes(&ours)).len != 0;
 }
 
 static uint32_t chunk_rows_read(struct value *v, uint32_t chunk)
@@ -240,12 +259,11 @@ static uint32_t chunk_rows_read(struct value *v, uint32_t chunk)
 }
 
 /* How many rows of the chunk count, at most CHUNK_ROWS_MAX: then it is time to write it as one. Also if this command
- * wrote one already, which is in memory: there is one write per chunk and revision. */
+ * wrote one already: there is one write per chunk and revision. */
 static uint32_t chunk_rows(struct value *v, uint32_t chunk)
 {
     struct overlay *o = &v->k->rows;
-    struct rowkey ours = row_data(v->shard, v->meta->generation, chunk, v->revision);
-    if (overlay_peek(o, rowkey_bytes(&ours)).len)
+    if (chunk_is_changed(v, chunk))
         return CHUNK_ROWS_MAX;
     if (is_large(v)) {
         uint32_t rows = chunk < v->meta->high ? tally_rows(v->k, v->shard, v->meta->generation, chunk) : 0;
@@ -366,9 +384,54 @@ static void patch_small(struct value *v, const struct kv_request *q, uint64_t tr
     value_put(v, buf_bytes(all));
 }
 
+static bool lies_in_chunk(const struct kv_range *r, uint64_t chunk)
+{
+    return r->len && r->offset / CHUNK == chunk && chunks_of(r->offset + r->len) == chunk + 1;
+}
+
+/* True if the range lies in one full chunk, which this range and each further one would write anew. */
+static bool rewrites_full_chunk(struct value *v, const struct kv_range *r)
+{
+    uint32_t chunk = (uint32_t)(r->offset / CHUNK);
+    return has_lists(v) && lies_in_chunk(r, chunk) && chunk < meta_rows_end(v->meta) / CHUNK &&
+           chunk_is_changed(v, chunk) && !chunk_is_hole(&v->k->rows, v->shard, v->meta, chunk);
+}
+
+/* Writes the first of `n` ranges together with the later ones in its chunk, and marks those as `done`. Each rewrite
+ * would replace the rows of the one before, so the rows equal those of older releases, which make all the rewrites. */
+static void ranges_rewrite(struct value *v, const struct kv_range *ranges, unsigned n, struct bytes data, bool *done)
+{
+    uint32_t chunk = (uint32_t)(ranges->offset / CHUNK);
+    rewrite_begin(v, chunk, ranges->offset % CHUNK, bytes_first(data, ranges->len));
+    for (unsigned i = 1; i < n; i++) {
+        const struct kv_range *r = &ranges[i];
+        data = bytes_from(data, ranges[i - 1].len);
+        if (lies_in_chunk(r, chunk)) {
+            memcpy(v->k->chunk.data + r->offset % CHUNK, data.data, r->len);
+            done[i] = true;
+        } else if (range_touches_chunk(r, chunk)) {
+            break; /* Later ranges may overwrite this one. */
+        }
+    }
+    rewrite_end(v, chunk);
+}
+
+static void ranges_write(struct value *v, const struct kv_request *q)
+{
+    bool done[PATCH_RANGES_MAX] = {0};
+    struct bytes data = q->data;
+    for (unsigned i = 0; i < q->n_ranges; data = bytes_from(data, q->ranges[i++].len)) {
+        if (done[i])
+            continue;
+        if (i && rewrites_full_chunk(v, &q->ranges[i]))
+            ranges_rewrite(v, q->ranges + i, q->n_ranges - i, data, done + i);
+        else
+            value_write(v, q->ranges[i].offset, bytes_first(data, q->ranges[i].len));
+    }
+}
+
 static void patch_in_place(struct value *v, const struct kv_request *q, uint64_t truncated, uint64_t end)
 {
-    struct bytes data = q->data;
     struct meta *m = v->meta;
     if (truncated < m->attr.size)
         value_shrink(v, truncated);
@@ -377,10 +440,7 @@ static void patch_in_place(struct value *v, const struct kv_request *q, uint64_t
         value_tail_to_rows(v);
     if (truncated > m->attr.size)
         value_lengthen(v, truncated);
-    for (unsigned i = 0; i < q->n_ranges; i++) {
-        value_write(v, q->ranges[i].offset, bytes_first(data, q->ranges[i].len));
-        data = bytes_from(data, q->ranges[i].len);
-    }
+    ranges_write(v, q);
     m->attr.base = v->revision;
 }
 

@@ -14,11 +14,16 @@ static struct prng prng;
 static uint32_t draw(uint64_t n) { return (uint32_t)prng_below(&prng, n); }
 static struct bytes draw_bytes(size_t len) { return bytes_of(noise + draw(sizeof(noise) - len + 1), len); }
 
-static int make_noise(void **state)
+static void fill_noise(uint64_t seed)
 {
-    prng_init(&prng, getenv("KV_SEED") ? strtoull(getenv("KV_SEED"), NULL, 10) : 1);
+    prng_init(&prng, seed);
     for (size_t i = 0; i < sizeof(noise); i++)
         noise[i] = (uint8_t)prng_next(&prng);
+}
+
+static int make_noise(void **state)
+{
+    fill_noise(getenv("KV_SEED") ? strtoull(getenv("KV_SEED"), NULL, 10) : 1);
     return 0;
 }
 
@@ -30,6 +35,7 @@ static struct buf cached; /* A miss list. */
 static bool must_not_wait;
 static struct cost {
     uint64_t bytes, rows, scans, rounds; /* The bytes and rows are those of chunks. */
+    uint64_t loop_scans;                 /* The scans that are no prefetch. */
 } cost;
 
 static bool is_data(struct bytes key) { return key.len > 2 && key.data[2] == ROW_DATA; }
@@ -72,6 +78,7 @@ static enum rgkv_err cold_get(struct table *t, const struct table_snapshot *s, s
 static struct table_iter *cold_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
 {
     assert_true(!must_not_wait || is_cached(from, to));
+    cost.loop_scans += is_data(from);
     return plain->iter(t, s, from, to);
 }
 
@@ -269,14 +276,14 @@ static void file_write(struct file *f, uint64_t offset, struct bytes data)
 
 static void step_patch(struct rig *r, const char *key, struct file *f)
 {
-    struct kv_range ranges[3];
+    struct kv_range ranges[DATA_BYTES_MAX / CHUNK];
     struct kv_request q = ask(KV_PATCH, key);
     struct buf data = {0};
     if (!draw(30)) {
         q.flags = KV_TRUNCATE;
         file_resize(f, (uint32_t)(q.new_size = draw_range().offset));
     }
-    for (unsigned n = draw(8) ? !q.flags : 1 + draw(3); q.n_ranges < n; q.n_ranges++) {
+    for (unsigned n = draw(4) ? !q.flags : 1 + draw(ARRAY_LEN(ranges)); q.n_ranges < n; q.n_ranges++) {
         struct kv_range s = ranges[q.n_ranges] = draw_range();
         struct bytes bytes = draw_bytes(s.len);
         buf_put(&data, bytes);
@@ -460,6 +467,28 @@ static void all_kept_versions_equal_their_model_across_the_format_switch(void **
     mem_free(w);
 }
 
+/* Members of all releases must store the same rows. The sum is that of code that writes the ranges one by one. */
+static void ranges_that_are_written_together_give_the_same_rows(void **state)
+{
+    const struct prng seeded = prng;
+    struct world *w = mem_alloc(sizeof(*w));
+    uint64_t sum = 0;
+    fill_noise(1);
+    *w = (struct world){.rig = rig_of_format(FORMAT_RESTORES), .epoch = 1};
+    rig_serve_all(w->rig);
+    change(w->rig, ask(KV_MKDIR, "d"));
+    for (unsigned i = 0; i < 2; i++)
+        step_put(w->rig, keys[i], &w->files[i]);
+    for (unsigned i = 0; i < 3000; i++) {
+        random_step(w);
+        sum += i % 10 ? 0 : checksum(w->rig);
+    }
+    rig_free(w->rig);
+    mem_free(w);
+    prng = seeded;
+    assert_int_equal(sum, 0x6e37db7294b4b0au);
+}
+
 /* ---- costs ---- */
 
 #define FILE_BYTES DATA_BYTES_MAX
@@ -504,6 +533,23 @@ static void a_cold_page_costs_its_list_and_one_small_row(void **state)
         assert_in_range(c.bytes, FILE_BYTES, pages * (DATA_HEAD_BYTES + (pass < 5 ? SLICE_BYTES : PAGE + 100)));
         overwrite(r, PAGE, UINT32_MAX, 0, pass * pages);
     }
+    rig_free(r);
+}
+
+static void a_patch_reads_a_chunk_once_for_all_its_ranges(void **state)
+{
+    struct rig *r = with_file(FORMAT_PAGES);
+    struct kv_range ranges[16];
+    struct kv_request q = ask(KV_PATCH, "d/f");
+    for (; q.n_ranges < ARRAY_LEN(ranges); q.n_ranges++)
+        ranges[q.n_ranges] = (struct kv_range){q.n_ranges % 2 * CHUNK + q.n_ranges / 2 * PAGE, PAGE / 2};
+    q.ranges = ranges;
+    q.data = draw_bytes(q.n_ranges * PAGE / 2);
+    rig_reopen(r);
+    cost = (struct cost){0};
+    change(r, q);
+    assert_int_equal(cost.scans, 2);
+    assert_int_equal(cost.loop_scans, 2);
     rig_free(r);
 }
 
@@ -643,6 +689,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_kept_versions_equal_their_model_across_the_format_switch),
         cmocka_unit_test(a_cold_page_costs_its_list_and_one_small_row),
+        cmocka_unit_test(ranges_that_are_written_together_give_the_same_rows),
+        cmocka_unit_test(a_patch_reads_a_chunk_once_for_all_its_ranges),
         cmocka_unit_test(slices_are_found_in_a_late_life_of_the_shard),
         cmocka_unit_test(an_old_version_costs_the_same_where_it_has_not_changed),
         cmocka_unit_test(live_rows_take_at_most_half_as_much_again),
