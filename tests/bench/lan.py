@@ -11,10 +11,11 @@ rows:
   idle     the processor time of 30 idle volumes
   fsync    a small fsync alone, and beside a copy
   pgbench  new, and after --minutes; it runs only by name, and alone
+  guest    a guest's disk: reads and writes in a large image; it runs only by name, and alone
 
 systems:
   ext4, volume, moosefs, gluster
-  shared   a shared mount; it runs only by name, and only the row `write`
+  shared   a shared mount; it runs only by name, and only the rows `write` and `guest`
   volume=DIRECTORY and shared=DIRECTORY use the rgkvd and rgkvfs of another optimised build
 """
 import argparse
@@ -25,6 +26,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import lan_guest as guest
 import lan_rows as rows
 from lan_systems import CLIENT, MIB, Ext4, Gluster, MooseFS, Shared, System, Volume, machines_start
 
@@ -61,6 +63,13 @@ def gain(name: str, aim: str) -> Line:
 
 def written(f: rows.Figures) -> list[float]:
     return [f["ageing_written0"]] + [f[name] for name in ("ageing_written1", "ageing_written2") if name in f]
+
+
+def guest_lines(name: str) -> list[Line]:
+    return [(f"{guest.LOADS[name].title}, a second", "shared: ahead of both peers", lambda f, e: f"{f[name]:,.0f}"),
+            ("for each: processor µs · KiB from all disks · KiB to the busiest disk", "",
+             lambda f, e: f"{1e6 * f[f'{name}_processor']:,.0f} · {f[f'{name}_read'] / 1024:,.0f}"
+                          f" · {f[f'{name}_written'] / 1024:,.0f}")]
 
 
 LINES: list[Line] = [
@@ -104,6 +113,7 @@ LINES: list[Line] = [
      lambda f, e: " · ".join(f"{n / 1024:.0f}" for n in written(f))),
     ("TB a year on the busiest disk, at 100 transactions a second", "",
      lambda f, e: f"{max(written(f)) * 100 * SECONDS_PER_YEAR / 1e12:.0f}"),
+    *(line for name in guest.LOADS for line in guest_lines(name)),
 ]
 
 
@@ -170,6 +180,13 @@ def run(systems: list[System], options: argparse.Namespace) -> None:
         time.sleep(options.wait)
         measure(system, rows.space, options)
 
+    if "guest" in options.rows:
+        for system in systems:
+            measure(system, guest.fill_image, options)
+        for name in guest.LOADS:
+            in_turns(guest.use_image, name)
+        for system in systems:
+            measure(system, guest.verify_image, options)
     if options.rows & {"write", "read", "pages", "aged"}:
         in_turns(rows.write)
     systems = [system for system in systems if not isinstance(system, Shared)]
@@ -219,6 +236,8 @@ def parse_options() -> argparse.Namespace:
     add("--rows", type=lambda text: set(text.split(",")), default=set(ROWS))
     add("--quick", action="store_true", help="small sizes and short times, to try the script")
     add("--mib", type=int, default=256, help="size of the file; a copy has half of it (%(default)s)")
+    add("--image-mib", type=int, default=2048, help="size of the guest's image, a multiple of 8 (%(default)s)")
+    add("--engine", choices=["libaio", "io_uring"], default="libaio", help="of the guest; libaio is QEMU's io=native")
     add("--seconds", type=int, default=4, help="limit of a cold read; pgbench is timed for five times that (4)")
     add("--rounds", type=int, default=3, help="of each rate, in alternating order; a figure is the median (3)")
     # Old versions stay for 60 s, the next save notes their garbage, and a trim waits for 90 quiet seconds.
@@ -229,12 +248,14 @@ def parse_options() -> argparse.Namespace:
     add("--mbit", type=int, default=1000, help="Mbit/s of each link, in each direction (%(default)s)")
     add("--client", choices=["follower", "leader"], default="follower", help="role of its machine's node (follower)")
     if parser.parse_intermixed_args().quick:
-        parser.set_defaults(mib=16, seconds=1, rounds=1, wait=5, scale=1, minutes=0.1)
+        parser.set_defaults(mib=16, image_mib=16, seconds=1, rounds=1, wait=5, scale=1, minutes=0.1)
     options = parser.parse_intermixed_args()
-    if not (options.rows <= set(ROWS) or options.rows == {"pgbench"}):
-        parser.error(f"--rows is pgbench, or some of {','.join(ROWS)}")
+    if not (options.rows <= set(ROWS) or options.rows in ({"pgbench"}, {"guest"})):
+        parser.error(f"--rows is pgbench, guest, or some of {','.join(ROWS)}")
     if min(options.mib - 1, options.seconds, options.rounds, options.scale, options.minutes, options.wait) <= 0:
         parser.error("sizes and times must be positive, and the file needs 2 MiB")
+    if options.image_mib <= 0 or options.image_mib % 8:
+        parser.error("--image-mib is a positive multiple of 8")
     if options.mbit <= 0 or options.tps < 0:
         parser.error("rates must be positive")
     for name in options.systems:

@@ -25,10 +25,15 @@ STRIPE = 128 * 1024  # A cold run reads one page of each stripe, so no read hits
 IDLE_VOLUMES = 30
 
 
-def fio(options: str) -> tuple[int, float]:
-    """Returns the bytes, and the bytes per second. The data do not compress."""
+def fio_job(options: str) -> dict:
+    """Returns fio's report. The data do not compress."""
     output = sh(f"fio --output-format=json --name=row --thread --fallocate=none --refill_buffers {options}")
-    job = json.loads(output[output.index("{"):])["jobs"][0]
+    return json.loads(output[output.index("{"):])["jobs"][0]
+
+
+def fio(options: str) -> tuple[int, float]:
+    """Returns the bytes, and the bytes per second."""
+    job = fio_job(options)
     side = max(job["read"], job["write"], key=lambda side: side["io_bytes"])
     return side["io_bytes"], side["bw_bytes"]
 
@@ -42,17 +47,18 @@ def copy(path: str, mib: int) -> float:
 
 
 @functools.cache
-def digest_after(work: str, job: str) -> str:
-    """The MD5 sum of a local file that this fio job has written. fio's data depend only on the job."""
+def digest_after(work: str, *jobs: str) -> str:
+    """The MD5 sum of a local file that these fio jobs have written. fio's data depend only on the job."""
     with tempfile.TemporaryDirectory(dir=work) as directory:
-        fio(f"--filename={directory}/file {job}")
+        for job in jobs:
+            fio(f"--filename={directory}/file {job}")
         return sh(f"md5sum <{directory}/file")
 
 
-def verify(path: str, options: Namespace, job: str) -> None:
-    """Fails unless the file has the job's data. The job must have written the whole file."""
+def verify(path: str, options: Namespace, *jobs: str) -> None:
+    """Fails unless the file has the jobs' data. The jobs must have written the whole file."""
     drop_pages(path)
-    if sh(f"md5sum <{path}") != digest_after(options.work, job):
+    if sh(f"md5sum <{path}") != digest_after(options.work, *jobs):
         raise OSError(f"{path} does not hold what was written")
 
 
