@@ -26,12 +26,13 @@ fuse/mount/handover/nodes.c
     fuse/core/inode/inode.h alias n hh
     fuse/core/inode/inode.h name chain hash
     fuse/core/inode/inode.h inode_locks
-    fuse/core/inode/inode.h lineage
+    fuse/core/inode/inode.h lineage earlier_from earlier_to
     fuse/core/inode/inode.h kept_pages
 fuse/core/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/mount/handover/open_file.c
     fuse/shared/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead cloned programs held
+        direct
         heads
     fuse/shared/open/dirty.h batch marker only_pages
     fuse/shared/open/dirty.h dirty charge listed prev node_prev node_next

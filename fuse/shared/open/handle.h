@@ -10,6 +10,7 @@
 #include "fuse/shared/open/ahead.h"
 #include "fuse/shared/open/close_notice.h"
 #include "fuse/shared/open/commit.h"
+#include "fuse/shared/open/direct.h"
 #include "fuse/shared/open/dirty.h"
 #include "fuse/shared/open/freshness.h"
 #include "fuse/shared/open/heads.h"
@@ -48,6 +49,7 @@ struct handle {
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
+    struct direct direct;        /* The writes that bypass the write buffer. */
     struct close_notice notice;  /* The report of its close to other mounts. */
     struct read_version version; /* The version being read. */
     struct head_charges heads;   /* The memory of that version's first bytes. */

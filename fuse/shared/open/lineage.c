@@ -9,8 +9,21 @@ bool lineage_outdates(const struct lineage *l, uint64_t version) { return versio
 
 void lineage_add(struct lineage *l, uint64_t base_before, uint64_t version)
 {
-    if (version > l->to)
-        *l = (struct lineage){.from = lineage_base(l, base_before), .to = version, .replaced = l->replaced};
-    else if (version >= l->from)
-        l->from = MIN(l->from, base_before); /* the reply to a later change came first */
+    if (base_before > l->to) {
+        l->earlier_from = l->from;
+        l->earlier_to = l->to;
+    }
+    if (version > l->to) {
+        l->from = lineage_base(l, base_before);
+        l->to = version;
+    } else if (version >= l->from) { /* The reply to a later change came first. */
+        l->from = MIN(l->from, base_before);
+    } else if (base_before > l->earlier_to) {
+        l->earlier_from = base_before;
+        l->earlier_to = version;
+    } else {
+        l->earlier_to = MAX(l->earlier_to, version);
+    }
+    if (l->from <= l->earlier_to)
+        l->from = MIN(l->from, l->earlier_from);
 }

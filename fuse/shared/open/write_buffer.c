@@ -221,6 +221,14 @@ uint64_t write_buffer_size(const struct write_buffer *b, uint64_t base)
     return MAX(base, log_end(b));
 }
 
+bool write_buffer_touches(const struct write_buffer *b, uint64_t offset, size_t len)
+{
+    for (unsigned i = 0; i < b->n; i++)
+        if (b->ranges[i].offset < offset + len && offset < b->ranges[i].offset + b->ranges[i].len)
+            return true;
+    return write_buffer_is_value(b) || b->resized;
+}
+
 static void request_put(struct write_buffer *b, struct kv_request *q)
 {
     if (!dense(b))

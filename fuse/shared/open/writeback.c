@@ -16,7 +16,7 @@ static bool is_drained(const struct mount *m, const struct inode *top)
         if (handle_committing(h) && inode_below(h->node, top))
             return false;
     for (const struct call *c = m->calls; c; c = c->next)
-        if (c->appends && inode_below(c->node, top))
+        if (c->bypasses_buffer && inode_below(c->node, top))
             return false;
     return true;
 }

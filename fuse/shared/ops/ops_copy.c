@@ -81,7 +81,7 @@ static void copied(struct call *call, const struct client_effect *e)
 {
     struct copy_call *c = (struct copy_call *)call;
     struct mount *m = call->m;
-    call->appends = false;
+    call->bypasses_buffer = false;
     if (is_refused(e->err)) {
         call_reply_errno(call, EOPNOTSUPP);
     } else if (e->err) {
@@ -122,7 +122,7 @@ static void copy_send(struct copy_call *c, const struct clone_source *from)
         q.flags |= KV_CLEAR_SUID;
     if (handle_has_pending(to)) /* The clone carries the buffered truncation or creation. */
         c->call.stamp = MIN(c->call.stamp, to->pending.stamp);
-    c->call.appends = true;
+    c->call.bypasses_buffer = true;
     call_ask_node(&c->call, to->node, &q, copied);
 }
 

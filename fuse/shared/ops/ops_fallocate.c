@@ -71,7 +71,7 @@ static void patched(struct call *call, const struct client_effect *e)
 {
     struct fallocate_call *c = (struct fallocate_call *)call;
     struct mount *m = call->m;
-    call->appends = false;
+    call->bypasses_buffer = false;
     if ((e->err == RGKV_VERSION && call_has_time(call)) || held_retries(call, call->node, e)) {
         step(call, RGKV_OK, "");
     } else if (e->err == RGKV_VERSION) {
@@ -106,7 +106,7 @@ static void patch(struct fallocate_call *c, const struct kv_attr *a, uint32_t n_
     }
     if (call->clears_suid)
         q.flags |= KV_CLEAR_SUID;
-    call->appends = true;
+    call->bypasses_buffer = true;
     call_ask_node(call, call->node, &q, patched);
 }
 

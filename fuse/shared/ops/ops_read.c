@@ -23,6 +23,7 @@ struct read_call {
     uint64_t offset;
     uint32_t size;
     bool of_page;    /* the kernel reads for its page cache */
+    bool direct;     /* O_DIRECT */
     bool sequential; /* prefetching is worthwhile */
     bool first_page; /* the kernel has requested no page through the handle before */
     bool had_pages;  /* the kernel had pages of the node id's version; set only with `last_lock` */
@@ -296,6 +297,13 @@ static void own_writes_sent(struct call *call, enum rgkv_err err, const char *wh
     read_settled(call, reads_on ? RGKV_OK : err, why);
 }
 
+/* A descriptor that has written reads the newest version, as it does after a commit. */
+static void read_beside_writes(struct read_call *c)
+{
+    pin_drop(&c->h->version.pin);
+    read_settled(&c->call, RGKV_OK, "");
+}
+
 /* Writes that the reader must see are committed first: those of other descriptors, then its own. */
 static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 {
@@ -305,6 +313,8 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (other)
         commit_await(other, call, read_begin);
+    else if (c->direct && direct_read_passes(c->h, c->offset, c->size))
+        read_beside_writes(c);
     else
         commit_own(c->h, call, own_writes_sent);
 }
@@ -443,6 +453,7 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
     c->offset = (uint64_t)off;
     c->size = (uint32_t)MIN(size, DATA_BYTES_MAX);
     c->of_page = !fi->lock_owner; /* the kernel names an owner for each read(2), and none for a page */
+    c->direct = fi->flags & O_DIRECT && !c->of_page;
     c->call.m->stats.reads++;
     call_node(&c->call, c->h->node);
     bool maps = c->of_page && handle_is_rdwr(c->h);

@@ -1,5 +1,6 @@
 #include <fcntl.h>
 
+#include "fuse/core/call/park.h"
 #include "fuse/core/call/root.h"
 #include "fuse/shared/open/attr.h"
 #include "kv/mode.h"
@@ -326,6 +327,8 @@ static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
 {
     if (err)
         resize_handle(call, err, why);
+    else if (!direct_is_idle(call->m, call->node)) /* A later Patch would pass for a newer value, which stays. */
+        park(call, call->node, direct_is_idle, truncated_ask);
     else
         call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, truncated_fetched);
 }

@@ -19,6 +19,7 @@ struct write_call {
     bool of_map;                   /* the kernel's pages of a map, whatever the file was opened with */
     bool at_end;                   /* O_APPEND as it is by now, for fcntl(2) sets and clears it */
     bool synchronous;              /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
+    bool direct;                   /* O_DIRECT */
 };
 
 static void write_release(struct call *call)
@@ -27,6 +28,7 @@ static void write_release(struct call *call)
     if (c->of_map && call->number && call->number != EIO) /* After EIO the file is another mount's. */
         refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
     buf_release(&c->data);
+    c->h->direct.writes--;
     if (call->number)
         ops_uring_write_failed(c->h);
     handle_unref(c->h);
@@ -37,6 +39,7 @@ static struct write_call *write_new(fuse_req_t req, struct fuse_file_info *fi, o
     struct handle *h = handle_of(fi);
     struct write_call *c = call_begin(h->m, req, "write", sizeof *c);
     c->h = handle_ref(h);
+    h->direct.writes++;
     c->call.release = write_release;
     c->call.changes = true;
     c->offset = (uint64_t)off;
@@ -86,7 +89,7 @@ static void write_append_done(struct call *call, const struct client_effect *e)
 {
     struct write_call *c = (struct write_call *)call;
     struct mount *m = call->m;
-    call->appends = false;
+    call->bypasses_buffer = false;
     if (held_retries(call, c->h->node, e))
         write_append(call, RGKV_OK, "");
     else
@@ -120,8 +123,38 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
     q.flags |= close_notice_flag(call);
     if (handle_has_pending(c->h)) /* The append carries the buffered creation. */
         call->stamp = MIN(call->stamp, c->h->pending.stamp);
-    call->appends = true;
+    call->bypasses_buffer = true;
     call_ask_node(call, c->h->node, &q, write_append_done);
+}
+
+static void write_through(struct call *call, enum rgkv_err err, const char *why);
+
+static void write_through_done(struct call *call, const struct client_effect *e)
+{
+    struct write_call *c = (struct write_call *)call;
+    struct mount *m = call->m;
+    direct_replied(c->h, call, c->data.len, e);
+    if (held_retries(call, c->h->node, e))
+        write_through(call, RGKV_OK, "");
+    else if (e->err)
+        call_reply_err(call, e->err, e->why);
+    else
+        write_reply(c);
+    park_check(m);
+}
+
+/* Bypasses the write buffer (open/direct.h). */
+static void write_through(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct write_call *c = (struct write_call *)call;
+    if (err)
+        call_reply_err(call, err, why);
+    else if (!direct_may_send(call->m, call->node))
+        park(call, call->node, direct_may_send, write_through);
+    else if (call->node->orphan)
+        write_orphan(c);
+    else
+        direct_send(c->h, call, c->offset, data_of(c), write_through_done);
 }
 
 /* Pages of a map come through whichever file the kernel likes: who syncs the map, or reads the file, may have another one. */
@@ -215,6 +248,8 @@ static void write_begin(struct write_call *c)
         call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount has locked the file, too");
     else if (h->node->orphan)
         write_orphan(c);
+    else if (c->direct && !appends(c) && direct_writes_through(h, c->offset, c->data.len))
+        commit_own(h, &c->call, write_through);
     else if (!appends(c) || (write_buffer_is_value(&h->pending.buffer) && !h->pending.buffer.fresh))
         write_to_buffer(&c->call, RGKV_OK, "");
     else if (handle_is_dirty(h) && !dirty_only_creates(h))
@@ -242,6 +277,7 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
         handle_note_mapped(c->h);
     if (c->of_map || c->h->fresh.buffered) /* Without direct I/O the write also fills pages. */
         refresh_note_pages(c->h);
+    c->direct = fi->flags & O_DIRECT && !c->of_map;
     c->at_end = fi->flags & O_APPEND;
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;

@@ -169,6 +169,17 @@ static void replies_to_changes_may_come_in_any_order(void **state)
     assert_int_equal(lineage_base(&l, 9), 5);
 }
 
+static void a_change_may_overtake_several_that_are_sent_again(void **state)
+{
+    struct lineage l = {0};
+    lineage_add(&l, 1, 2);
+    lineage_add(&l, 4, 5);
+    lineage_add(&l, 2, 3);
+    assert_int_equal(lineage_base(&l, 5), 4); /* Another mount may have written version 4. */
+    lineage_add(&l, 3, 4);
+    assert_int_equal(lineage_base(&l, 5), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +195,7 @@ int main(void)
         cmocka_unit_test(a_small_value_is_taken_whole_also_after_it_grew),
         cmocka_unit_test(a_change_continues_only_the_version_that_it_was_applied_to),
         cmocka_unit_test(replies_to_changes_may_come_in_any_order),
+        cmocka_unit_test(a_change_may_overtake_several_that_are_sent_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -31,6 +31,20 @@ static void only_short_writes_that_end_off_a_block_commit_at_once(void **state)
     assert_true(write_buffer_is_short_write(4096, 4095));
 }
 
+static void a_patch_touches_only_its_ranges_unless_it_resizes(void **state)
+{
+    struct write_buffer s = {0};
+    put(&s, 20, "ab");
+    put(&s, 10, "cd");
+    assert_false(write_buffer_touches(&s, 12, 8));
+    assert_true(write_buffer_touches(&s, 11, 1) && write_buffer_touches(&s, 12, 9) && write_buffer_touches(&s, 0, 30));
+    assert_int_equal(write_buffer_resize(&s, 5), RGKV_OK);
+    assert_true(write_buffer_touches(&s, 12, 8));
+    write_buffer_clear(&s);
+    assert_true(write_buffer_touches(&s, 12, 8));
+    write_buffer_release(&s);
+}
+
 static void a_truncated_file_is_sent_as_one_put(void **state)
 {
     struct write_buffer s = {0};
@@ -403,6 +417,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_short_writes_that_end_off_a_block_commit_at_once),
+        cmocka_unit_test(a_patch_touches_only_its_ranges_unless_it_resizes),
         cmocka_unit_test(a_truncated_file_is_sent_as_one_put),
         cmocka_unit_test(holes_of_a_put_are_zeros),
         cmocka_unit_test(a_creation_without_truncation_is_put_only_if_there_is_nothing),
