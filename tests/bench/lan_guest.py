@@ -74,7 +74,7 @@ def fill_image(system: System, options: Namespace) -> Figures:
 
 def use_image(system: System, options: Namespace, name: str) -> Figures:
     """Requests per second, with a last flush. The costs are for each request, and include the servers' later work."""
-    load, path = LOADS[name], f"{system.top}/image"
+    path = f"{system.top}/image"
     job = job_of(options, name, len(system.samples.get(name, [])))
     drop_pages(path, *(disk.path for disk in system.disks))
     with locked(path), Costs(system) as costs:
