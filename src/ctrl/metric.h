@@ -89,7 +89,8 @@ enum ctrl_metric_label {
     X(MENDED_BOOT,     gauge,   PRIVATE, NULL, NULL) \
     X(COPY_YIELDS,     gauge,   PEER,    "rgkv_member_catch_up_pauses", "Pauses of the running copy to free space.") \
     X(READ_BYTES,      counter, NONE,    "rgkv_node_read_bytes_total", "Bytes of files that mounts have read from the node or from its disk.") \
-    X(WRITTEN_BYTES,   counter, NONE,    "rgkv_node_written_bytes_total", "Bytes of data in the writes that the node has accepted as a leader.")
+    X(WRITTEN_BYTES,   counter, NONE,    "rgkv_node_written_bytes_total", "Bytes of data in the writes that the node has accepted as a leader.") \
+    X(COPIES_ON_WRITE, gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

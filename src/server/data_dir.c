@@ -77,6 +77,7 @@ static void look_work(struct disk_job *j)
     struct server *s = CONTAINER_OF(j, server, look);
     replica_stores_memory(s->stores, &s->memory_seen);
     headroom_fill(s->headroom);
+    ballast_fill(s->ballast, clock_now_us());
     measure_space(s);
     if (s->space_err)
         return;
@@ -108,6 +109,9 @@ void data_dir_look(struct server *s)
 
 void data_dir_look_now(struct server *s)
 {
+    s->copies_on_write = vfs_posix_copies_on_write(s->data_dir);
+    if (s->copies_on_write)
+        s->events.line(s->arg, "on ZFS and btrfs the node cannot hold its reserve against snapshots or a full pool: see rgkv-planning(7)");
     s->look_us = clock_now_us();
     look_work(&s->look);
     look_done(&s->look);

@@ -19,6 +19,7 @@ struct server {
     struct vfs *vfs;
     struct ballast *ballast;
     struct headroom *headroom;
+    bool copies_on_write; /* The data directory is on ZFS or btrfs. */
     struct wal_spares *spares;
     uint32_t saving_format; /* Of the manifest that is being saved. */
     struct server_events events;

@@ -329,7 +329,9 @@ static enum headroom_share share_of(const struct job *j)
     switch (j->row->effect) {
     case NODE_DELETE_REPLICA: return HEADROOM_ALL;
     case NODE_OPEN_REPLICA: case NODE_RESET_LOG: return is_controller ? HEADROOM_ALL : HEADROOM_HALF;
-    case NODE_COMMIT: case NODE_FLUSH: case NODE_COMPACT: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_INSTALL:
+    case NODE_COMMIT: /* A vote needs the headroom where the file system does not hold the log's reserve. */
+        return is_controller ? HEADROOM_ALL : j->batch.n_entries ? HEADROOM_NONE : HEADROOM_HALF;
+    case NODE_FLUSH: case NODE_COMPACT: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_INSTALL:
         return is_controller ? HEADROOM_ALL : HEADROOM_NONE;
     default: return HEADROOM_NONE;
     }

@@ -361,6 +361,7 @@ static void tell_metrics(struct server *s)
         {0, CTRL_METRIC_LOOP_WORK, 0, lag_longest(&s->lag).worked_us},
         {0, CTRL_METRIC_ADDRESS_GONE, 0, s->address_gone},
         {0, CTRL_METRIC_BACKUP_TIMER, 0, backup_timer_is_enabled()},
+        {0, CTRL_METRIC_COPIES_ON_WRITE, 0, s->copies_on_write},
         {0, CTRL_METRIC_KEY, 0, cluster_key_id(s)},
         {0, CTRL_METRIC_KEYS_AGE, 0, s->keys ? key_list_age_us(s->keys) / 1000000 : 0},
     };

@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "base/disk_marks.h"
+#include "store/padding.h"
 
 #define STEP_BYTES (64u << 10)
 
@@ -51,21 +52,35 @@ static uint64_t measure(struct headroom *h)
     return err ? 0 : free_bytes;
 }
 
+/* Takes only the space that is reported as free: ZFS accepts more, and then stays full after the next loan. */
+static void grow_by_writing(struct headroom *h)
+{
+    uint64_t len = held_bytes(h) + measure(h) / STEP_BYTES * STEP_BYTES;
+    if (len > held_bytes(h) && !padding_write(h->vfs, h->file, MIN(len, h->wanted_bytes)))
+        (void)h->vfs->ops->sync(h->file);
+}
+
 /* Grows the file towards `wanted_bytes`, as far as the disk has space. */
 static void grow(struct headroom *h)
 {
-    for (uint64_t step = HEADROOM_BYTES_MAX; h->file && step >= STEP_BYTES && held_bytes(h) < h->wanted_bytes;)
-        if (h->vfs->ops->preallocate(h->file, MIN(held_bytes(h) + step, h->wanted_bytes)))
+    for (uint64_t step = HEADROOM_BYTES_MAX; h->file && step >= STEP_BYTES && held_bytes(h) < h->wanted_bytes;) {
+        enum rgkv_err err = padding_allocate(h->vfs, h->file, MIN(held_bytes(h) + step, h->wanted_bytes));
+        if (err == RGKV_NOT_PERMITTED) {
+            grow_by_writing(h);
+            return;
+        }
+        if (err)
             step /= 2;
+    }
 }
 
 /* In a copied data directory the file may be sparse, so each process allocates it anew. The file grows only if twice
  * its size is free: some file systems release a loan's space late, and the write that waits for that space must get
- * it. */
+ * it. A small disk is measured each time, because the size of a ZFS dataset follows the free space of its pool. */
 void headroom_fill(struct headroom *h)
 {
     pthread_mutex_lock(&h->lock);
-    bool is_due = !h->borrowers && (!h->allocated || held_bytes(h) < h->wanted_bytes);
+    bool is_due = !h->borrowers && (!h->allocated || held_bytes(h) < HEADROOM_BYTES_MAX);
     uint64_t free_bytes = is_due ? measure(h) : 0;
     if (free_bytes > 2 * h->wanted_bytes) {
         h->allocated = h->allocated || !h->vfs->ops->truncate(h->file, 0);
@@ -87,7 +102,9 @@ static bool lend(struct headroom *h, enum headroom_share share, uint64_t bytes)
 {
     pthread_mutex_lock(&h->lock);
     uint64_t held = held_bytes(h), kept = share == HEADROOM_HALF ? h->wanted_bytes / 2 : 0;
-    bool lent = held > kept && !h->vfs->ops->truncate(h->file, held - MIN(bytes, held - kept));
+    if (held > kept) /* A full ZFS reports an error, but frees the space. */
+        (void)h->vfs->ops->truncate(h->file, held - MIN(bytes, held - kept));
+    bool lent = held_bytes(h) < held;
     pthread_mutex_unlock(&h->lock);
     return lent;
 }

@@ -22,11 +22,13 @@ struct vfs_ops {
     enum rgkv_err (*read_uncached)(struct vfs_file *f, uint64_t offset, size_t len, struct buf *out);
     enum rgkv_err (*append)(struct vfs_file *f, struct bytes data);   /* all or an error; after an error the tail is undefined */
     enum rgkv_err (*write_at)(struct vfs_file *f, uint64_t offset, struct bytes data);
-    enum rgkv_err (*truncate)(struct vfs_file *f, uint64_t len);
+    enum rgkv_err (*truncate)(struct vfs_file *f, uint64_t len);      /* The size may change in spite of an error. */
     enum rgkv_err (*sync)(struct vfs_file *f);                         /* fdatasync */
     /* Drops the file's synced pages from the page cache, including the pages that a failed sync has left (P116). */
     void (*evict)(struct vfs_file *f);
-    enum rgkv_err (*preallocate)(struct vfs_file *f, uint64_t len);     /* reserves space, size may grow with zeros */
+    /* Reserves space if the file system can. The size may grow with zeros, also if nothing is reserved. */
+    enum rgkv_err (*preallocate)(struct vfs_file *f, uint64_t len);
+    bool (*is_allocated)(struct vfs_file *f); /* True if the file's preallocated bytes take space. */
     uint64_t (*size)(struct vfs_file *f);
     /* True if overwriting the file needs no new space, and the file has no other hard link. */
     bool (*can_overwrite)(struct vfs_file *f);
@@ -62,5 +64,7 @@ MUST_USE enum rgkv_err vfs_create_over(struct vfs *v, const char *path, struct v
 
 struct vfs *vfs_posix_new(void);
 void vfs_posix_free(struct vfs *v);
+/* True on ZFS and btrfs. There an overwrite needs new space, and deleting a file frees nothing while a snapshot has it. */
+bool vfs_posix_copies_on_write(const char *path);
 
 #endif

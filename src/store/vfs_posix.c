@@ -22,6 +22,7 @@
 #define LARGE_WRITE_BYTES (256u << 10) /* The journal adds little to the sync of such a write. */
 #define STREAM_WRITE_BYTES (100u << 10) /* Two in a row count as large: a slow link delivers a stream in such parts. */
 #define BULK_SYNCS 4u                  /* A large write is expected within so many syncs after the last one. */
+#define OPENZFS_MAGIC 0x2fc12fc1u
 
 struct vfs_posix {
     struct vfs vfs;
@@ -32,7 +33,7 @@ struct vfs_posix {
 struct vfs_file {
     int fd;
     uint64_t size;
-    uint64_t written;    /* The bytes from here to `size` are reserved, and were never written. */
+    uint64_t written;    /* The bytes from here to `size` are reserved, and wait for write_reserved(). */
     unsigned bulk_syncs; /* The number of further syncs that leave them so. */
     uint64_t write_end;  /* The end of the last write. */
     size_t write_bytes;  /* Its length. */
@@ -50,6 +51,21 @@ static enum rgkv_err failed(const char *what, const char *path)
 }
 
 static const char *posix_error(struct vfs *v) { return last_error; }
+
+/* Returns the magic number of the file's file system, or 0 after an error. */
+static uint32_t type_of(const struct vfs_file *f)
+{
+    struct statfs fs;
+    return fstatfs(f->fd, &fs) == 0 ? (uint32_t)fs.f_type : 0;
+}
+
+static bool copies_on_write(uint32_t type) { return type == BTRFS_SUPER_MAGIC || type == OPENZFS_MAGIC; }
+
+bool vfs_posix_copies_on_write(const char *path)
+{
+    struct statfs fs;
+    return statfs(path, &fs) == 0 && copies_on_write((uint32_t)fs.f_type);
+}
 
 static int open_again(const char *path, int flags)
 {
@@ -168,20 +184,24 @@ static enum rgkv_err posix_write_at(struct vfs_file *f, uint64_t offset, struct 
 
 static enum rgkv_err posix_append(struct vfs_file *f, struct bytes data) { return posix_write_at(f, f->size, data); }
 
+/* A full ZFS truncates the file, and then finds no space to log that. The error stands, because a sync would not make
+ * such a truncation durable. */
 static enum rgkv_err posix_truncate(struct vfs_file *f, uint64_t len)
 {
     int rc;
     do
         rc = ftruncate(f->fd, (off_t)len);
     while (rc != 0 && errno == EINTR);
-    if (rc != 0)
-        return failed("truncate", f->path);
-    f->size = f->written = len;
-    return RGKV_OK;
+    enum rgkv_err err = rc == 0 ? RGKV_OK : failed("truncate", f->path);
+    struct stat st;
+    if (!err || (fstat(f->fd, &st) == 0 && (uint64_t)st.st_size == len))
+        f->size = f->written = len;
+    return err;
 }
 
 /* A block's first write, and with it the next sync, waits for the file system's journal: so all reserved blocks are
  * written together. Large writes would overwrite the zeros at once, and each byte would go to the disk twice.
+ * On f2fs the sync after a first write is even a checkpoint of the whole file system, if the file has two names.
  * The blocks read as zeros anyway, so a full disk is no error. */
 static enum rgkv_err write_reserved(struct vfs_file *f)
 {
@@ -214,6 +234,7 @@ static void uncache_old(struct vfs_file *f)
         (void)posix_fadvise(f->fd, 0, (off_t)(f->write_end - CACHED_BYTES), POSIX_FADV_DONTNEED);
 }
 
+/* Only the new bytes are requested: ZFS refuses a range that exceeds the free space, even if the file has most of it. */
 static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
 {
     uncache_old(f);
@@ -221,7 +242,7 @@ static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
         return RGKV_OK;
     int rc;
     do
-        rc = fallocate(f->fd, 0, 0, (off_t)len);
+        rc = fallocate(f->fd, 0, (off_t)f->size, (off_t)(len - f->size));
     while (rc != 0 && errno == EINTR);
     if (rc != 0 && (errno == EOPNOTSUPP || errno == ENOSYS))
         return posix_truncate(f, len);
@@ -231,7 +252,16 @@ static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
         return ftruncate(f->fd, (off_t)f->size) == 0 ? err : failed("truncate", f->path);
     }
     f->size = len;
+    if (copies_on_write(type_of(f))) /* Zeros would save no later work, and on btrfs they would use up the reservation. */
+        f->written = len;
     return RGKV_OK;
+}
+
+/* ZFS never reserves, and its count of blocks can hide that, because the count includes metadata and further copies. */
+static bool posix_is_allocated(struct vfs_file *f)
+{
+    struct stat st;
+    return type_of(f) != OPENZFS_MAGIC && fstat(f->fd, &st) == 0 && st.st_blocks * S_BLKSIZE >= st.st_size;
 }
 
 static uint64_t posix_size(struct vfs_file *f) { return f->size; }
@@ -240,9 +270,9 @@ static uint64_t posix_size(struct vfs_file *f) { return f->size; }
  * would hold memory for no gain. A copied file may have holes. */
 static bool posix_can_overwrite(struct vfs_file *f)
 {
-    struct statfs fs;
+    uint32_t type = type_of(f);
     struct stat st;
-    if (fstatfs(f->fd, &fs) != 0 || (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC))
+    if (type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC)
         return false;
     return fstat(f->fd, &st) == 0 && st.st_nlink == 1 && st.st_size && st.st_blocks * S_BLKSIZE >= st.st_size;
 }
@@ -256,9 +286,8 @@ static bool punch_hole(int fd, uint64_t offset, uint64_t len)
  * behind the end of the file, which another thread may be extending. */
 static bool posix_can_punch(struct vfs_file *f)
 {
-    struct statfs fs;
-    return fstatfs(f->fd, &fs) == 0 && (uint32_t)fs.f_type != BTRFS_SUPER_MAGIC &&
-           punch_hole(f->fd, 1ull << 33, DIRECT_BLOCK_BYTES);
+    uint32_t type = type_of(f);
+    return type && type != BTRFS_SUPER_MAGIC && punch_hole(f->fd, 1ull << 33, DIRECT_BLOCK_BYTES);
 }
 
 static enum rgkv_err posix_punch(struct vfs_file *f, uint64_t offset, uint64_t len)
@@ -286,11 +315,9 @@ static bool ext4_has_journal(dev_t device)
 /* ext4 and XFS commit all changes of metadata in order, through one journal. */
 static bool posix_orders_holes(struct vfs_file *f)
 {
-    struct statfs fs;
+    uint32_t type = type_of(f);
     struct stat st;
-    if (fstatfs(f->fd, &fs) != 0 || fstat(f->fd, &st) != 0)
-        return false;
-    return fs.f_type == XFS_SUPER_MAGIC || (fs.f_type == EXT4_SUPER_MAGIC && ext4_has_journal(st.st_dev));
+    return type == XFS_SUPER_MAGIC || (type == EXT4_SUPER_MAGIC && fstat(f->fd, &st) == 0 && ext4_has_journal(st.st_dev));
 }
 
 static enum rgkv_err posix_link(struct vfs *v, const char *from, const char *to)
@@ -409,6 +436,7 @@ static const struct vfs_ops posix_ops = {
     .sync = posix_sync,
     .evict = posix_evict,
     .preallocate = posix_preallocate,
+    .is_allocated = posix_is_allocated,
     .size = posix_size,
     .can_overwrite = posix_can_overwrite,
     .can_punch = posix_can_punch,

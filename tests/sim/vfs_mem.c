@@ -566,6 +566,7 @@ static enum rgkv_err mem_preallocate(struct vfs_file *f, uint64_t len)
     return RGKV_OK;
 }
 
+static bool mem_is_allocated(struct vfs_file *f) { return !f->inode->hole_bytes; }
 static uint64_t mem_size(struct vfs_file *f) { return f->inode->data.len; }
 static bool mem_can_overwrite(struct vfs_file *f)
 {
@@ -753,6 +754,7 @@ static const struct vfs_ops mem_ops = {
     .sync = mem_sync,
     .evict = mem_evict,
     .preallocate = mem_preallocate,
+    .is_allocated = mem_is_allocated,
     .size = mem_size,
     .can_overwrite = mem_can_overwrite,
     .can_punch = mem_can_punch,

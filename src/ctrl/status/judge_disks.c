@@ -26,6 +26,9 @@ static void judge_disk(struct status *s, const struct plan_node *n)
     else
         buf_printf(&p->advice, "Delete files, or make room there. A node keeps the last %s for deletions.",
                    phrase_bytes(disk_low_water_bytes(r->disk_total)).text);
+    if (ctrl_report_metric(r, 0, CTRL_METRIC_COPIES_ON_WRITE))
+        buf_printf(&p->advice, " On ZFS and btrfs a node cannot hold its reserve against snapshots or a full pool: "
+                               "delete the snapshots of that file system, and see rgkv-planning(7).");
     growth_advise_room(s, p);
 }
 

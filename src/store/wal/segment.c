@@ -162,12 +162,12 @@ static enum rgkv_err fill(struct wal *w, const struct wal_segment_start *start, 
     return err;
 }
 
-/* A spare needs no space in the log's directory until this rename. A rename that fails with NO_SPACE has changed
- * nothing, so for a spare that error does not mark the log as broken. */
+/* A spare needs no space in the log's directory until this rename, and a full ZFS refuses every rename. A rename that
+ * fails with NO_SPACE has changed nothing, so that error does not mark the log as broken. */
 static enum rgkv_err publish(struct wal *w, const char *temporary, const char *path, struct made *made)
 {
     enum rgkv_err err = w->vfs->ops->rename(w->vfs, temporary, path);
-    if (err == RGKV_NO_SPACE && made->spare)
+    if (err == RGKV_NO_SPACE)
         return err;
     if (!err)
         err = w->vfs->ops->sync_dir(w->vfs, w->dir);

@@ -8,8 +8,13 @@
 #define DISK_BYTES (1024 * MIB)
 
 static uint64_t others_bytes, file_bytes, hole_bytes;
+static bool is_like_zfs;    /* Only written bytes take space, a write may exceed the free space, … */
+static uint64_t late_bytes; /* … and truncated bytes stay in use until the test clears this count. */
 
-static uint64_t free_bytes(void) { return DISK_BYTES - others_bytes - (file_bytes - hole_bytes); }
+static uint64_t free_bytes(void)
+{
+    return DISK_BYTES - MIN(DISK_BYTES, others_bytes + late_bytes + file_bytes - hole_bytes);
+}
 
 static enum rgkv_err disk_open(struct vfs *v, const char *path, bool create, struct vfs_file **ret_f)
 {
@@ -22,14 +27,27 @@ static uint64_t disk_size(struct vfs_file *f) { return file_bytes; }
 
 static enum rgkv_err disk_truncate(struct vfs_file *f, uint64_t len)
 {
+    uint64_t cut = file_bytes - len, cut_hole = MIN(hole_bytes, cut); /* The hole is at the end. */
+    late_bytes += is_like_zfs ? cut - cut_hole : 0;
+    hole_bytes -= cut_hole;
     file_bytes = len;
-    hole_bytes = MIN(hole_bytes, len);
+    return is_like_zfs && !free_bytes() ? RGKV_NO_SPACE : RGKV_OK;
+}
+
+static bool disk_is_allocated(struct vfs_file *f) { return !hole_bytes; }
+static enum rgkv_err disk_sync(struct vfs_file *f) { return RGKV_OK; }
+
+static enum rgkv_err disk_append(struct vfs_file *f, struct bytes data)
+{
+    file_bytes += data.len;
     return RGKV_OK;
 }
 
 static enum rgkv_err disk_preallocate(struct vfs_file *f, uint64_t len)
 {
-    if (len > file_bytes + free_bytes())
+    if (is_like_zfs)
+        hole_bytes += len - file_bytes;
+    else if (len > file_bytes + free_bytes())
         return RGKV_NO_SPACE;
     file_bytes = MAX(file_bytes, len);
     return RGKV_OK;
@@ -38,13 +56,16 @@ static enum rgkv_err disk_preallocate(struct vfs_file *f, uint64_t len)
 static enum rgkv_err disk_free_space(struct vfs *v, const char *path, uint64_t *ret_free, uint64_t *ret_total)
 {
     *ret_free = free_bytes();
-    *ret_total = DISK_BYTES;
+    *ret_total = DISK_BYTES - (is_like_zfs ? others_bytes : 0);
     return RGKV_OK;
 }
 
 static const struct vfs_ops disk_ops = {.open = disk_open,
                                         .close = disk_close,
                                         .size = disk_size,
+                                        .is_allocated = disk_is_allocated,
+                                        .append = disk_append,
+                                        .sync = disk_sync,
                                         .truncate = disk_truncate,
                                         .preallocate = disk_preallocate,
                                         .free_space = disk_free_space};
@@ -109,12 +130,29 @@ static void a_sparse_copy_of_the_file_gets_its_space(void **state)
     headroom_free(h);
 }
 
+static void a_retry_gets_written_space_that_returns_late(void **state)
+{
+    is_like_zfs = true;
+    struct headroom *h = restarted_on_a_full_disk();
+    assert_int_equal(others_bytes, DISK_BYTES - HEADROOM_BYTES_MAX);
+    assert_int_equal(write_bytes(h, HEADROOM_ALL, MIB), RGKV_NO_SPACE);
+    late_bytes = 0;
+    headroom_fill(h);
+    assert_int_equal(write_bytes(h, HEADROOM_ALL, MIB), RGKV_OK);
+    others_bytes = 0;
+    headroom_fill(h);
+    assert_int_equal(free_bytes(), DISK_BYTES - HEADROOM_BYTES_MAX);
+    headroom_free(h);
+    is_like_zfs = false;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_write_takes_only_what_it_needs),
         cmocka_unit_test(half_of_it_stays_for_the_controller),
         cmocka_unit_test(a_sparse_copy_of_the_file_gets_its_space),
+        cmocka_unit_test(a_retry_gets_written_space_that_returns_late),
     };
     return cmocka_run_group_tests_name("headroom", tests, NULL, NULL);
 }

@@ -155,6 +155,8 @@ static uint64_t cost_of_write(struct vfs *v, struct vfs_file *f, uint64_t offset
 
 static void reserved_space_is_filled_for_small_writes_and_not_for_large_ones(void **state)
 {
+    if (vfs_posix_copies_on_write(in_store_dir(".")))
+        skip();
     const uint64_t mib = 1 << 20;
     struct vfs *v = *state;
     struct vfs_file *f;
@@ -179,6 +181,8 @@ static void reserved_space_is_filled_for_small_writes_and_not_for_large_ones(voi
 
 static void reserved_space_is_not_filled_for_a_stream_of_medium_writes(void **state)
 {
+    if (vfs_posix_copies_on_write(in_store_dir(".")))
+        skip();
     const uint64_t mib = 1 << 20, medium = 128 << 10;
     struct vfs *v = *state;
     struct vfs_file *f;

@@ -189,6 +189,14 @@ static void B19_B20_a_disk_that_fails_at_any_call_loses_nothing_that_was_acknowl
     assert_true(t.final > 100 && t.full > 50);
 }
 
+static void P29_a_rename_without_space_leaves_the_log_usable(void **state)
+{
+    struct totals t = {0};
+    for (unsigned nth = 1; nth <= NTH_MAX; nth++)
+        run_once(VFS_MEM_RENAME, nth, RGKV_NO_SPACE, false, NULL, &t);
+    assert_int_equal(t.final, 0);
+}
+
 static void B19_a_disk_that_fails_at_any_call_of_a_start_is_told_and_the_next_start_finds_all(void **state)
 {
     struct totals t = {0};
@@ -201,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(B19_B20_a_disk_that_fails_at_any_call_loses_nothing_that_was_acknowledged),
         cmocka_unit_test(B19_a_disk_that_fails_at_any_call_of_a_start_is_told_and_the_next_start_finds_all),
+        cmocka_unit_test(P29_a_rename_without_space_leaves_the_log_usable),
     };
     return cmocka_run_group_tests_name("wal_faults", tests, NULL, NULL);
 }
