@@ -1,11 +1,11 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --pack | --basic | --vm | --guests | --nfs | --samba | --arm64]
+#   tests/packages.sh [--build-only | --pack | --basic | --vm | --guests | --nfs | --samba | --file-systems | --arm64]
 #
 # The options: only for building; for packing as well; for the quick tests as well; only for tests/vm.sh; only for tests/arm64.sh.
 # --guests has what tests/long/guests.sh needs beyond --vm.
-# --nfs and --samba install only those servers, for tests/long.
+# --nfs and --samba install only those servers, for tests/long. --file-systems is for tests/long/file-systems.sh.
 # The first two print apt's output. The standard error gets only a few lines about a wait or a failure.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
@@ -24,6 +24,7 @@ case ${1:-} in
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
 --guests) want="libvirt-daemon-system libvirt-clients virtinst qemu-utils systemd dbus openssh-server sudo openssl
  e2fsprogs attr" ;;
+--file-systems) want="qemu-system-x86 busybox-static cpio kmod xz-utils e2fsprogs xfsprogs btrfs-progs f2fs-tools gcc make libelf1" ;;
 --arm64) want="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user" ;;
 --nfs) want="nfs-kernel-server" ;;
 --samba) want="samba smbclient iputils-arping" ;;

@@ -137,7 +137,7 @@ wait_until() {
         wait_status=$?
         [ "$SECONDS" -lt "$end" ] || return "$wait_status"
         # Each try starts processes, so a long wait tries less often, unless a benchmark measures it.
-        if [ $((++wait_polls)) -le 25 ] || [ -n "$timed" ]; then sleep 0.02; else sleep 0.1; fi
+        if [ $((++wait_polls)) -le 25 ] || [ -n "$timed" ]; then sleep 0.02; else sleep "${poll_seconds:-0.1}"; fi
     done
 }
 
