@@ -152,6 +152,7 @@ void request_run(struct request *r, const struct volume_call *c, request_done *s
     r->succeeded = succeeded;
     r->asked = *c;
     r->asked.now_ns = c->now_ns ? c->now_ns : mount_wall_ns();
+    r->asked.timeout_us = o->timeout_us;
     if (o->commit == COMMIT_WRITE || (o->dirsync && changes_names(c->op)))
         r->asked.flags |= VOLUME_DURABLE;
     bool done = volume_call(r->vm->volume, &r->asked, r, mount_boot_us(), &result);

@@ -2,7 +2,7 @@
  *
  * An entry is a row {term, kind and payload length}: its index follows from its place (log_index + 1 + row), so entries
  * are consecutive by construction. Payloads are the bulk, in order, after the sender's disk space and disk signs if
- * those are reported, and after the leader's epoch tag if the entries are relayed. */
+ * those are reported, after the leader's epoch tag if the entries are relayed, and after any returning space. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
@@ -15,16 +15,19 @@ enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
 #define KIND_HAS_SIGNS 0x40000u
 #define KIND_HAS_LEADER 0x80000u
 #define KIND_SERVES_PROGRAMS 0x100000u
-#define KIND_BITS (KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS | KIND_HAS_LEADER | KIND_SERVES_PROGRAMS)
+#define KIND_HAS_RETURNING 0x200000u
+#define KIND_BITS \
+    (KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS | KIND_HAS_LEADER | KIND_SERVES_PROGRAMS | KIND_HAS_RETURNING)
 
 struct sender { /* The state of the sender's node. Release 0.1.0 wants zeros. */
     uint32_t above_flags;
-    bool avoids_leading, has_disk, has_signs, has_leader, serves_programs;
+    bool avoids_leading, has_disk, has_signs, has_leader, serves_programs, has_returning;
 };
 
 static bool is_blank(struct sender s)
 {
-    return !s.above_flags && !s.avoids_leading && !s.has_disk && !s.has_signs && !s.has_leader && !s.serves_programs;
+    return !s.above_flags && !s.avoids_leading && !s.has_disk && !s.has_signs && !s.has_leader && !s.serves_programs &&
+           !s.has_returning;
 }
 
 static void put_envelope(struct body_out *o, const struct msg_envelope *e)
@@ -47,7 +50,7 @@ static void put_raft_message(struct body_out *o, const struct raft_message *m, s
 {
     put_pair(o, m->kind | (sender.avoids_leading ? KIND_AVOIDS_LEADING : 0) | (sender.has_disk ? KIND_HAS_DISK : 0) |
                     (sender.has_signs ? KIND_HAS_SIGNS : 0) | (sender.has_leader ? KIND_HAS_LEADER : 0) |
-                    (sender.serves_programs ? KIND_SERVES_PROGRAMS : 0),
+                    (sender.serves_programs ? KIND_SERVES_PROGRAMS : 0) | (sender.has_returning ? KIND_HAS_RETURNING : 0),
              (m->rejected ? FLAG_REJECTED : 0) | (m->transfer ? FLAG_TRANSFER : 0) | sender.above_flags << FLAG_BITS);
     put_number(o, m->from);
     put_number(o, m->to);
@@ -81,7 +84,7 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
     m->commit = take_number(in);
     m->round = take_number(in);
     struct sender sender = {flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING, kind & KIND_HAS_DISK, kind & KIND_HAS_SIGNS,
-                            kind & KIND_HAS_LEADER, kind & KIND_SERVES_PROGRAMS};
+                            kind & KIND_HAS_LEADER, kind & KIND_SERVES_PROGRAMS, kind & KIND_HAS_RETURNING};
     if (m->kind == RAFT_RELAY_ORDER) {
         m->order.last = take_number(in);
         m->order.target = take_number(in);
@@ -120,10 +123,11 @@ static void raft_encode(const struct msg *m, struct body_out *o)
     bool has_signs = signs[0] || signs[1] || signs[2] || signs[3];
     const uint64_t leader = m->raft.leader_epoch_tag;
     put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading, has_disk, has_signs, leader != 0,
-                                           m->raft.serves_programs});
+                                           m->raft.serves_programs, m->raft.disk.returning_bytes != 0});
     put_tail(o, disk, ARRAY_LEN(disk));
     put_tail(o, signs, ARRAY_LEN(signs));
     put_tail(o, &leader, 1);
+    put_tail(o, &m->raft.disk.returning_bytes, 1);
     for (unsigned i = 0; i < r->n_entries; i++) {
         ASSERT(r->entries[i].index == r->log_index + 1 + i);
         put_entry(o, &r->entries[i]);
@@ -162,6 +166,7 @@ static void raft_decode(struct body_in *in, struct msg *m)
     uint64_t leader;
     take_tail(in, sender.has_leader, &leader, 1);
     m->raft.leader_epoch_tag = (uint32_t)in_range(in, leader, 0, r->kind == RAFT_RELAYED ? EPOCH_TAG_MAX : 0);
+    take_tail(in, sender.has_returning, &m->raft.disk.returning_bytes, 1);
     unsigned n = in->rows[TABLE_ENTRIES];
     in_refuse(in, n != 0 && !raft_carries_entries(r->kind));
     in_refuse(in, r->log_index > UINT64_MAX - n);

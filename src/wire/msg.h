@@ -96,6 +96,7 @@ struct msg_envelope {             /* P1, P3: all compared, a mismatch is dropped
 struct msg_disk {                 /* A member's disk, for its leader (V12, V13). All zeros: not reported. */
     uint64_t free_bytes, total_bytes;
     uint64_t volumes;             /* The owned ones of all groups on it. */
+    uint64_t returning_bytes;     /* Since FORMAT_SURVEY: space that is about to be freed (P96). */
 };
 
 struct msg_raft {

@@ -35,7 +35,8 @@ static bool raft_message_eq(const struct raft_message *a, const struct raft_mess
 static bool raft_eq(const struct msg_raft *a, const struct msg_raft *b)
 {
     return envelope_eq(&a->envelope, &b->envelope) && EQ(epoch_tag) && EQ(leader_epoch_tag) && EQ(full) && EQ(disk.free_bytes) && EQ(disk.total_bytes) &&
-           EQ(disk.volumes) && EQ(signs.flags) && EQ(signs.wait_us) && EQ(signs.write_min_us) && EQ(signs.write_max_us) &&
+           EQ(disk.volumes) && EQ(disk.returning_bytes) &&
+           EQ(signs.flags) && EQ(signs.wait_us) && EQ(signs.write_min_us) && EQ(signs.write_max_us) &&
            raft_message_eq(&a->message, &b->message);
 }
 

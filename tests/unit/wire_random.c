@@ -90,7 +90,7 @@ static void random_raft(struct prng *p, struct arena *a, struct msg_raft *r)
 {
     r->envelope = random_envelope(p);
     r->epoch_tag = (uint32_t)prng_below(p, EPOCH_TAG_MAX + 1u);
-    r->disk = r->epoch_tag % 2 ? (struct msg_disk){r->epoch_tag / 3, r->epoch_tag, r->epoch_tag % 5} : (struct msg_disk){0};
+    r->disk = r->epoch_tag % 2 ? (struct msg_disk){r->epoch_tag / 3, r->epoch_tag, r->epoch_tag % 5, r->epoch_tag % 3} : (struct msg_disk){0};
     r->signs = r->epoch_tag % 3 ? (struct disk_signs){r->epoch_tag % 16, r->epoch_tag / 5, r->epoch_tag / 7, r->epoch_tag} : (struct disk_signs){0};
     r->full = random_bool(p);
     r->message = random_raft_message(p);

@@ -291,8 +291,9 @@ bool calls_next(struct volume *v, struct volume_effect *ret_e)
  * wait. */
 static bool wait_for_space(struct volume *v, struct call *c)
 {
+    const uint64_t timeout_us = c->args.timeout_us ? c->args.timeout_us : UINT64_MAX;
     if (!c->space_deadline_us)
-        c->space_deadline_us = v->now_us + SPACE_WAIT_US;
+        c->space_deadline_us = v->now_us + MIN(SPACE_WAIT_US, timeout_us - timeout_us / 8);
     if (!v->space_is_coming || c->cancelled || v->now_us >= c->space_deadline_us)
         return false;
     c->stage = CALL_OPEN;

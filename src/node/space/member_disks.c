@@ -17,6 +17,7 @@ static struct msg_disk own_disk(const struct node *n, const struct replica *r)
     struct msg_disk d = {r->pipeline.disk_full ? 0 : n->disk_total ? n->disk_free : UINT64_MAX, n->disk_total};
     for (unsigned i = 0; i < n->n_replicas; i++)
         d.volumes += n->replicas[i]->kv ? kv_lock_counts(n->replicas[i]->kv).volumes : 0;
+    d.returning_bytes = n->manifest.format >= FORMAT_SURVEY ? n->returning.expected_bytes : 0;
     return r->save.table_full ? without_reserve(d) : d;
 }
 
@@ -48,6 +49,12 @@ typedef uint64_t disk_measure(struct msg_disk d, enum disk_mark mark);
 static uint64_t room_of(struct msg_disk d, enum disk_mark mark)
 {
     return d.free_bytes - MIN(d.free_bytes, disk_mark_bytes(d.total_bytes, mark));
+}
+
+static uint64_t later_room_of(struct msg_disk d, enum disk_mark mark)
+{
+    uint64_t room = room_of(d, mark);
+    return room + MIN(d.returning_bytes, UINT64_MAX - room);
 }
 
 /* Only half of the room is shared out, because a change is written twice: to the log and to the table. */
@@ -96,6 +103,11 @@ uint64_t member_disks_room(const struct node *n, const struct replica *r, enum d
     uint64_t room = of_majority(n, r, room_of, mark);
     uint64_t unflushed = mark == MARK_ACCEPTED ? n->logs_bytes - MIN(n->logs_bytes, LOGS_ON_FULL_DISK_BYTES) : 0;
     return room - MIN(room, unflushed + raft_bytes_after(r->raft, r->applied.index));
+}
+
+uint64_t member_disks_returning(const struct node *n, const struct replica *r)
+{
+    return of_majority(n, r, later_room_of, MARK_LOW_WATER) - of_majority(n, r, room_of, MARK_LOW_WATER);
 }
 
 uint64_t member_disks_share(const struct node *n, const struct replica *r)

@@ -23,5 +23,7 @@ struct msg_disk member_disks_of(const struct replica *r, uint64_t member); /* Th
 uint64_t member_disks_room(const struct node *n, const struct replica *r, enum disk_mark mark); /* Free above `mark`. */
 uint64_t member_disks_share(const struct node *n, const struct replica *r); /* A volume's room for accepted changes. */
 uint64_t member_disks_promise(const struct node *n, const struct replica *r); /* A volume's room for growth. */
+/* The most that returning space (P96) will add to the room above the low-water mark. */
+uint64_t member_disks_returning(const struct node *n, const struct replica *r);
 
 #endif

@@ -5,7 +5,7 @@
 
 #define NOTICEABLE_BYTES (1u << 20) /* A table does not compact less garbage than this. */
 #define SKIPPED_SAMPLES_MAX 3u
-#define OTHERS_LAG_US 3000000u /* Other members may free the same space this much later. */
+#define OTHERS_LAG_US 3000000u /* The samples of other members may show the same freed space this much later. */
 #define MEASURE_RETRY_US 5000u
 #define QUESTION_WAIT_US 500000u /* After this wait a mount gets the sizes measured so far. */
 #define QUESTIONS_MAX 4096u
@@ -93,22 +93,26 @@ void returning_sampled(struct node *n, const struct node_input *i)
     s->skipped_samples = 0;
     s->bytes = deleted_bytes + i->garbage.compaction_bytes;
     s->free_soon_bytes = i->disk_free + s->bytes;
-    if (deleted_bytes >= s->deleted_bytes || n->now_us >= s->deleted_until_us) {
-        s->deleted_bytes = deleted_bytes;
-        s->deleted_until_us = n->now_us + OTHERS_LAG_US;
+    /* A busy disk always has a compaction, so writes wait for its temporary files only if that gives them room. */
+    uint64_t expected_bytes = s->free_soon_bytes >= disk_low_water_bytes(n->disk_total) ? s->bytes : deleted_bytes;
+    if (expected_bytes >= s->expected_bytes || n->now_us >= s->expected_until_us) {
+        s->expected_bytes = expected_bytes;
+        s->expected_until_us = n->now_us + OTHERS_LAG_US;
     }
     uint64_t change = MAX(s->free_soon_bytes, before.free_soon_bytes) - MIN(s->free_soon_bytes, before.free_soon_bytes);
     n->report_due |= (s->bytes || before.bytes) && change >= NOTICEABLE_BYTES;
 }
 
-/* Members delete the same data, so the leader's returning space stands for that of the others. */
+/* Members delete the same data. So the leader's figure stands for members that have not reported a deletion yet, and
+ * the members' figures count if their disks are slower. */
 bool returning_is_expected(const struct node *n, const struct replica *r, uint64_t bytes)
 {
     if (!n->returning.is_sampled)
         return false;
     if (forecast_measured_us(r->kv) < kv_time_us(r->kv))
         return true;
-    uint64_t expected = n->returning.deleted_bytes + forecast_bytes(r->kv, r->returning.stamp_us, UINT64_MAX);
+    uint64_t expected = MAX(n->returning.expected_bytes, member_disks_returning(n, r)) +
+                        forecast_bytes(r->kv, r->returning.stamp_us, UINT64_MAX);
     return expected >= NOTICEABLE_BYTES && bytes - MIN(bytes, expected) <= member_disks_room(n, r, MARK_LOW_WATER);
 }
 

@@ -19,8 +19,8 @@ struct node_returning {
     bool is_sampled;          /* Nothing is measured before the first sample. */
     uint64_t bytes;           /* At the last sample. */
     uint64_t free_soon_bytes; /* The free space of that moment, plus `bytes`. */
-    uint64_t deleted_bytes;   /* Recent maximum of the deleted data's share of `bytes`. */
-    uint64_t deleted_until_us;
+    uint64_t expected_bytes;  /* Recent maximum of the part of `bytes` for which writes wait. */
+    uint64_t expected_until_us;
     unsigned skipped_samples;
 };
 

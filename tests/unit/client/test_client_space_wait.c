@@ -3,7 +3,7 @@
 
 #include "kv/volume/batch.h"
 
-#define WAIT_US_MAX (15 * SECOND)
+#define WAIT_US_MAX (60 * SECOND)
 
 /* ---- the client engine ---- */
 
@@ -99,7 +99,9 @@ static int begin_write(void **state)
     w->disks_are_full = w->space_is_coming = true;
     world_call(w, on_name(VOLUME_CREATE, "other"));
     world_drain(w);
-    world_begin(w, (struct volume_call){VOLUME_WRITE, .ino = ino, .data = bytes_of(data, sizeof(data))}, &written);
+    struct volume_call write = {VOLUME_WRITE, .ino = ino, .data = bytes_of(data, sizeof(data))};
+    write.timeout_us = *state ? *(const uint64_t *)*state : 0;
+    world_begin(w, write, &written);
     return 0;
 }
 
@@ -125,12 +127,28 @@ static void a_deletion_passes_a_waiting_write_which_then_succeeds(void **state)
     assert_int_equal(w->rig->reply.attr.size, VOLUME_IO_BYTES_MAX);
 }
 
-static void a_waiting_write_gets_no_space_within_15_s(void **state)
+static void a_waiting_write_gets_no_space_within_a_minute(void **state)
 {
     uint64_t start_us = w->now_us;
     assert_int_equal(world_await(w, &written).err, RGKV_NO_SPACE);
     assert_in_range(w->now_us - start_us, SPACE_WAIT_US, WAIT_US_MAX);
     assert_int_equal(world_status(w).state, VOLUME_OWNED);
+}
+
+static void a_write_outlasts_slow_compactions(void **state)
+{
+    world_pass(w, 40 * SECOND);
+    w->disks_are_full = false;
+    assert_int_equal(world_await(w, &written).err, RGKV_OK);
+}
+
+static uint64_t timeout_us = 30 * SECOND;
+
+static void a_write_gets_no_space_before_its_timeout(void **state)
+{
+    uint64_t start_us = w->now_us;
+    assert_int_equal(world_await(w, &written).err, RGKV_NO_SPACE);
+    assert_in_range(w->now_us - start_us, timeout_us / 2, timeout_us - SECOND);
 }
 
 static void a_write_does_not_wait_if_no_space_is_coming(void **state)
@@ -150,7 +168,10 @@ int main(void)
         cmocka_unit_test(the_wait_does_not_count_against_a_timeout),
         cmocka_unit_test(a_waiting_request_does_not_hold_the_session_back),
         VOLUME_TEST(a_deletion_passes_a_waiting_write_which_then_succeeds),
-        VOLUME_TEST(a_waiting_write_gets_no_space_within_15_s),
+        VOLUME_TEST(a_waiting_write_gets_no_space_within_a_minute),
+        VOLUME_TEST(a_write_outlasts_slow_compactions),
+        cmocka_unit_test_prestate_setup_teardown(a_write_gets_no_space_before_its_timeout, begin_write, end_world,
+                                                 &timeout_us),
         VOLUME_TEST(a_write_does_not_wait_if_no_space_is_coming),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
