@@ -93,10 +93,15 @@ try_other_writer() {
 
 try_lock() { check "$name: a lock holds" python3 -S "$top_srcdir/tests/long/nfs_lock.py" {"$client","$changer"}/data; }
 
+# After a short write, the client of Linux 6.12 repeats its refused write-back and the error until a truncation.
+# An export of tmpfs does the same.
 try_limit() {
-    check_errno EDQUOT "$name: the limit reaches the client" dd if=/dev/urandom of="$client/large" bs=1M count=5
-    sync "$client/large" 2>/dev/null # The client keeps an error of its write-back until an fsync has reported it.
-    check "$name: which can then write again" cp "$work/data" "$client/large"
+    local fill=(dd if=/dev/urandom "of=$client/large" bs=1M count=5)
+    check_errno EDQUOT "$name: the limit refuses a direct write" "${fill[@]}" oflag=direct
+    check "$name: the file can then be written again" cp "$work/data" "$client/large"
+    check_errno EDQUOT "$name: the limit refuses a cached write" "${fill[@]}"
+    truncate -s 0 "$client/large" 2>/dev/null
+    check_same "$name: a truncation frees the space" "$(stat -c %s "$m/$name/large")" 0
 }
 
 for kind in ${KINDS:-shared volume}; do
@@ -113,10 +118,10 @@ for kind in ${KINDS:-shared volume}; do
         server_start
         mount -t nfs -o "vers=${version/3/3,nolock},timeo=50" "127.0.0.1:$work/export" "$client" || die "$name: mount"
         try_data
-        try_limit
         [ "$version" = 3 ] || try_lock
         try_other_writer
         try_events
+        try_limit
         must umount "$client"
         server_stop
         mount_stop export
