@@ -39,6 +39,7 @@ const char options_usage[] =
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
     "  -o acl            access control lists and file capabilities; volumes always have them\n"
+    "  -o nfs            for a mount that an NFS server exports\n"
     "  -o nonempty       accept a mount point with files  -o idmap          allow idmapped binds\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -308,7 +309,7 @@ static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
                                         "snapshot",
-                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "nofail", "_netdev", "noauto", "defaults"};
+                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "nfs", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         suggestion_consider(&s, names[i]);
@@ -354,6 +355,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         return RGKV_OK; /* options_choice() finds it. */
     else if (!strcmp(word, "acl"))
         o->acl = true;
+    else if (!strcmp(word, "nfs"))
+        o->nfs = true;
     else if (is_one_of(word, for_kernel, ARRAY_LEN(for_kernel)))
         add_kernel(o, word);
     else if (*word && !is_one_of(word, ignored, ARRAY_LEN(ignored)) && !o->sloppy)
@@ -438,6 +441,12 @@ MUST_USE static enum rgkv_err check_for_volume(const struct options *o, struct b
     return RGKV_OK;
 }
 
+/* An NFS server confirms changes of metadata without an fsync, and may sync data through another open file. */
+MUST_USE static enum rgkv_err check_for_nfs(const struct options *o, struct buf *why)
+{
+    return o->nfs && o->commit != COMMIT_WRITE ? FAILURE(why, RGKV_INVALID, "the option nfs needs commit=write") : RGKV_OK;
+}
+
 static bool changeable(const char *at, size_t len)
 {
     return is_word(at, len, "hard") || text_starts(at, "timeout=") || text_starts(at, "cache=") ||
@@ -488,6 +497,8 @@ enum rgkv_err options_change(struct options *o, struct bytes words, struct buf *
         err = parse_options(&changed, list, why);
     if (!err && o->volume[0])
         err = check_for_volume(&changed, why);
+    if (!err)
+        err = check_for_nfs(&changed, why);
     memcpy(changed.given, o->given, sizeof changed.given);
     if (!err)
         *o = changed;
@@ -631,6 +642,10 @@ MUST_USE static enum rgkv_err use_kind(struct options *o, struct buf *why)
 {
     if (o->idmap && !o->allow_other && !o->remount)
         return FAILURE(why, RGKV_INVALID, "idmap needs allow_other");
+    if (o->nfs && !is_given(o, "commit="))
+        o->commit = COMMIT_WRITE;
+    if (check_for_nfs(o, why))
+        return RGKV_INVALID;
     if (o->snapshot[0])
         return use_snapshot(o, why);
     if (o->volume[0])

@@ -192,15 +192,6 @@ long task_process(int tid)
     return *process;
 }
 
-/* A kernel thread has no process group, so one system call rules out nearly all programs. */
-bool task_is_nfs_server(int tid)
-{
-    struct buf name = {0};
-    bool is = tid > 0 && !getpgid(tid) && procfs_read_name(tid, &name) && !strcmp((const char *)name.data, "nfsd\n");
-    buf_release(&name);
-    return is;
-}
-
 struct child_query {
     long process, parent;
 };

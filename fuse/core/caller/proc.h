@@ -40,8 +40,6 @@ enum answer process_shares_mounts(int process); /* Does it have this process's m
 MUST_USE bool process_name(int process, struct buf *out);
 /* The process of a thread; 0: it cannot be seen (any more). */
 long task_process(int tid);
-/* True for a thread of the kernel's NFS server that can be seen. */
-bool task_is_nfs_server(int tid);
 /* Callers of other pid namespaces all have the number 0. Each open file counts as a process of its own then: its users are known by the kernel's
  * number of the file. For others the thread. Never 0, which is nobody. */
 int proc_user(int tid, uint64_t number);

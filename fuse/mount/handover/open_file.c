@@ -222,7 +222,6 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 2, h->serves_nfs);
     if (!archive_is_loading(a))
         return;
     commit_when_idle(h);

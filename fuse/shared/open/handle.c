@@ -22,7 +22,6 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
     *h = (struct handle){.m = m, .node = inode_ref(n), .node_id = n->id, .flags = fi->flags};
     h->fh = fh_new(FH_FILE, h);
     h->users.opener = who->pid;
-    h->serves_nfs = task_is_nfs_server(who->pid);
     h->fresh = freshness_at_open(m, n, who->pid);
     program_files_set(h, PROGRAM_UNRESOLVED, PROGRAM_UNRESOLVED);
     h->dirty = (struct dirty){.uid = who->uid, .gid = who->gid};

@@ -34,7 +34,6 @@ struct handle {
     int flags;                            /* The flags of open(2). */
     unsigned refs;                        /* Calls and functions that still use the handle. */
     bool is_creator;                      /* The open(2) was to create the file. */
-    bool serves_nfs;                      /* The kernel's NFS server has opened it (version.h). */
     bool released;                        /* The kernel has released it. It is freed once nothing is in flight. */
     struct handle *node_prev, *node_next; /* The list node->handles. */
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */

@@ -134,10 +134,12 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
     return inode_alias_new(&c->m->inodes, n);
 }
 
+static bool has_versions(const struct mount *m) { return m->options->cache_s == 0 && !m->options->nfs; }
+
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a)
 {
-    bool one = c->m->options->cache_s > 0 || n->type != KV_FILE || inode_removed_here(n) ||
-               (!n->handles && !may_be_retry(c, n)) || task_is_nfs_server(call_thread(c));
+    bool one =
+        !has_versions(c->m) || n->type != KV_FILE || inode_removed_here(n) || (!n->handles && !may_be_retry(c, n));
     uint64_t id = one ? n->id : choose(c, n, a);
     if (id != n->id)
         inode_alias_lookup(&c->m->inodes, n, id);
@@ -154,9 +156,9 @@ static bool fits(const struct call *c, int flags, const struct kv_attr *a)
 
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
-    if (c->m->options->cache_s > 0 || inode_removed_here(c->node))
+    if (!has_versions(c->m) || inode_removed_here(c->node))
         return true;
-    bool ok = is_retry(c) || fits(c, flags, a) || task_is_nfs_server(call_thread(c));
+    bool ok = is_retry(c) || fits(c, flags, a);
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else
@@ -253,8 +255,7 @@ bool version_caller_writes(const struct call *c)
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st)
 {
     const struct inode *n = c->node;
-    if (c->m->options->cache_s > 0 || own_value(n, call_user(c)) || is_live(n, c->node_id) ||
-        !version_has_old_readers(n, a) || task_is_nfs_server(call_thread(c)))
+    if (!has_versions(c->m) || own_value(n, call_user(c)) || is_live(n, c->node_id) || !version_has_old_readers(n, a))
         return;
     const struct handle *h = old_reader(n, c->node_id, a, has_pages);
     if (!h && !caller_moves_on(c, a))
@@ -269,10 +270,7 @@ void version_shown(const struct call *c, const struct kv_attr *a, struct stat *s
 
 /* ---- reads ---- */
 
-static bool keeps_version(const struct handle *h)
-{
-    return !handle_may_write(h) && h->m->options->cache_s == 0 && !h->serves_nfs;
-}
+static bool keeps_version(const struct handle *h) { return !handle_may_write(h) && has_versions(h->m); }
 
 void version_save(struct handle *h)
 {

@@ -161,8 +161,6 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
 static bool commits_at_once(const struct write_call *c, bool is_short)
 {
     enum commit_mode mode = c->call.m->options->commit;
-    if (c->h->serves_nfs) /* The server may sync through another open file, and so miss buffered data or its error. */
-        return true;
     return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) || (is_short && mode == COMMIT_AUTO);
 }
 

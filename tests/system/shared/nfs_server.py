@@ -7,7 +7,6 @@ from cases import case, equal, put, read, top_a
 from handles import handle_of
 
 SIZE = 1 << 20
-put("/proc/self/comm", b"nfsd")
 
 
 def half_read(a: str, b: str) -> int:
