@@ -111,7 +111,7 @@ for kind in ${KINDS:-shared volume}; do
             options=prefix=$name,$mount_options changer=$m/$name
             must sysctl -q "$(from_page 'fs\.leases[^`]*')"
         else
-            options=volume=$name,$mount_options,sync changer=$work/export
+            options=volume=$name,$mount_options changer=$work/export
             must sysctl -q fs.leases-enable=1
         fi
         mkdir "$m/$name" && setfattr -n user.rgkv.max -v 4M "$m/$name" && mount_start export "$options" || exit 1
