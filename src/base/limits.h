@@ -56,7 +56,7 @@
 #define UPLOAD_TTL_US (300ull * 1000000u)            /* logged time: a staged value that nobody added to is given up */
 #define XATTR_BYTES_MAX 65536u                      /* extended attributes of one file, names and values together */
 #define OLD_VERSION_FULL_TTL_US (10ull * 1000000u)  /* replaces the next limit while a group's disks are full */
-#define SPACE_WAIT_US 59500000u                     /* a write waits so long for the space of deleted data */
+#define SPACE_WAIT_US 59500000u                     /* longest wait of a write for the space of deleted data */
 #define OLD_VERSION_TTL_US (60ull * 1000000u)       /* logged time */
 
 #define SNAPSHOT_BYTES_DEFAULT (64ll << 20)         /* compact a log beyond this */

@@ -64,7 +64,7 @@ MUST_USE enum rgkv_err vfs_create_over(struct vfs *v, const char *path, struct v
 
 struct vfs *vfs_posix_new(void);
 void vfs_posix_free(struct vfs *v);
-/* True on ZFS and btrfs. There an overwrite needs new space, and deleting a file frees nothing while a snapshot has it. */
+/* True on ZFS and btrfs, where an overwrite needs new space, and a snapshot keeps the blocks of deleted files. */
 bool vfs_posix_copies_on_write(const char *path);
 
 #endif

@@ -184,8 +184,8 @@ static enum rgkv_err posix_write_at(struct vfs_file *f, uint64_t offset, struct 
 
 static enum rgkv_err posix_append(struct vfs_file *f, struct bytes data) { return posix_write_at(f, f->size, data); }
 
-/* A full ZFS truncates the file, and then finds no space to log that. The error stands, because a sync would not make
- * such a truncation durable. */
+/* A full ZFS truncates the file, and then finds no space to log that. The error is still returned, because a sync would
+ * not make such a truncation durable. */
 static enum rgkv_err posix_truncate(struct vfs_file *f, uint64_t len)
 {
     int rc;
@@ -234,7 +234,7 @@ static void uncache_old(struct vfs_file *f)
         (void)posix_fadvise(f->fd, 0, (off_t)(f->write_end - CACHED_BYTES), POSIX_FADV_DONTNEED);
 }
 
-/* Only the new bytes are requested: ZFS refuses a range that exceeds the free space, even if the file has most of it. */
+/* Requests only the new bytes: ZFS refuses a range that exceeds the free space, even if the file has most of it. */
 static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
 {
     uncache_old(f);
@@ -252,7 +252,7 @@ static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
         return ftruncate(f->fd, (off_t)f->size) == 0 ? err : failed("truncate", f->path);
     }
     f->size = len;
-    if (copies_on_write(type_of(f))) /* Zeros would save no later work, and on btrfs they would use up the reservation. */
+    if (copies_on_write(type_of(f))) /* Zeros would save no later work, and on btrfs would use up the reservation. */
         f->written = len;
     return RGKV_OK;
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Process 1 of the guest of libvirt-lib.sh, first in the initrd and then on the guest's ext4. It appends numbered
-# records to /records, and reports each on the serial line when it is synced. It also runs the commands of that line.
+# records to /records, and reports each on the serial line when it is synced. It also runs commands received there.
 # shellcheck shell=dash
 if [ -d /modules ]; then
     for module in /modules/*; do insmod "$module"; done

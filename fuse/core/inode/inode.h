@@ -43,7 +43,7 @@ struct name {
 /* Versions from `from` to `to` differ only by appends and by changes that this mount made in place (open/lineage.h). */
 struct lineage {
     uint64_t from, to;
-    uint64_t earlier_from, earlier_to; /* the same before the last gap, which late replies may still close */
+    uint64_t earlier_from, earlier_to; /* the previous such range; late replies may close the gap between the two */
     uint64_t replaced;         /* the version in which this mount last replaced the whole value; 0: none */
 };
 

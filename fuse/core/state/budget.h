@@ -1,5 +1,5 @@
-/* Counts the memory that all open files keep for one purpose, and knows which of them was used least recently. The
- * caller has the limit, and frees the memory. Pure. */
+/* Memory accounting with an LRU list, for one kind of buffer of all open files. The caller sets the limit, and frees
+ * the evicted memory. Pure. */
 #ifndef RGKV_FUSE_BUDGET_H
 #define RGKV_FUSE_BUDGET_H
 
@@ -10,7 +10,7 @@ struct budget { /* {0} is empty. */
     struct charge *charges; /* The least recently used first. */
 };
 
-/* The memory of one owner. A charge must not move while a budget has it. */
+/* The memory of one owner. A charge must not move while it is in a budget's list. */
 struct charge {
     struct budget *budget; /* NULL: nothing is charged. */
     void *owner;

@@ -13,8 +13,8 @@
 #define DIR_OFFSET_MAX 0x7ffffffeu
 #define DIR_OFFSETS_BYTES_MAX (8u << 20)
 
-/* The size of a reply to readdir. An open directory keeps the names of its last reply, since their offsets may be
- * forgotten here. So replies are short while many directories are open. */
+/* The size of a reply to readdir. An open directory keeps the names of its last reply, because this table may evict
+ * their offsets. To bound that memory, replies are short while many directories are open. */
 static inline size_t dir_page_bytes(size_t requested, unsigned open_dirs)
 {
     return open_dirs > 32 ? MIN(requested, 4096) : requested;

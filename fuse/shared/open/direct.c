@@ -4,7 +4,8 @@
 #include "fuse/shared/open/handle.h"
 
 #define SMALL_BYTES_MAX (64u << 10)
-/* For one file. More would only delay the mount's other requests, and the renewals of its leases. */
+/* Limit of one file's bytes in flight. More would only delay the mount's other requests, and the renewals of its
+ * leases. */
 #define WINDOW_BYTES (4u * DATA_BYTES_MAX)
 
 /* True if the range lies inside a stored file that the handle changes only in place. */
@@ -14,13 +15,14 @@ static bool is_in_place(const struct handle *h, uint64_t offset, size_t len)
            !write_buffer_is_value(&h->pending.buffer) && !write_buffer_is_value(dirty_oldest_buffer(h));
 }
 
-/* A program that waits for each write is faster with the buffer, as long as that holds two of its writes. */
+/* A program that waits for each write is faster with the buffer, as long as two of its writes fit into it. */
 bool direct_writes_through(const struct handle *h, uint64_t offset, size_t len)
 {
     return len > (h->direct.writes > 1 ? SMALL_BYTES_MAX : DATA_BYTES_MAX / 2) && is_in_place(h, offset, len);
 }
 
-/* Read-ahead and the parts of a large read need one version, which the next commit would end. */
+/* Sequential and large reads are excluded: they take several requests for one version, which the next commit would
+ * replace. */
 bool direct_read_passes(const struct handle *h, uint64_t offset, size_t len)
 {
     return handle_is_dirty(h) && len <= SMALL_BYTES_MAX && offset != h->ahead.next && is_in_place(h, offset, len) &&
@@ -28,7 +30,7 @@ bool direct_read_passes(const struct handle *h, uint64_t offset, size_t len)
            !(handle_committing(h) && write_buffer_touches(&h->commit.batch.buffer, offset, len));
 }
 
-/* The writers come first in the list. */
+/* Writable handles come first in the list, so the loop stops at the first read-only one. */
 static size_t bytes_in_flight(const struct inode *n)
 {
     size_t bytes = 0;

@@ -1,4 +1,4 @@
-/* A program with O_DIRECT, such as QEMU, keeps many requests in flight. Commits would make them take turns, so two
+/* A program with O_DIRECT, such as QEMU, keeps many requests in flight. Commits would serialize them, so two
  * kinds of requests bypass the write buffer:
  *
  *   - A large write inside the file is *written through*: it is one Patch, and returns with the store's reply.
@@ -13,11 +13,11 @@
 
 struct direct {
     unsigned writes;      /* Write calls of any kind that have no reply yet. */
-    size_t bytes;         /* Of the Patches in flight. */
-    uint64_t progress_us; /* The time at which the last one succeeded. */
+    size_t bytes;         /* Total size of the Patches in flight. */
+    uint64_t progress_us; /* The time at which the last Patch succeeded. */
 };
 
-/* For calls with O_DIRECT. `writes` must include the write. */
+/* For calls with O_DIRECT. `writes` must already count the current write. */
 bool direct_writes_through(const struct handle *h, uint64_t offset, size_t len);
 bool direct_read_passes(const struct handle *h, uint64_t offset, size_t len);
 

@@ -6,7 +6,7 @@
 #include "fuse/shared/open/deferred.h"
 #include "fuse/shared/open/multipart.h"
 
-#define WRITE_BUFFERS_BYTES_MAX (32u << 20) /* Of a mount, pending and in flight. */
+#define WRITE_BUFFERS_BYTES_MAX (32u << 20) /* Limit for a mount's pending and in-flight buffers. */
 
 /* The writes that one commit carries. A handle fills one batch while the one before may be in flight. */
 struct batch {

@@ -51,8 +51,8 @@ void pin_continue(struct pin *p, const struct kv_attr *a, uint64_t offset, struc
 /* A read at `offset` returned `len` bytes. Linux 6.1 and 6.12 send sendfile and splice as ordinary reads, and hide the
  * first end of the file from a program that `copies` so. */
 void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies);
-/* The program has sought the end of the file. If the handle may write, its next read counts as READ_SEEKS at any
- * offset. That seek is the only call by which a QEMU without locks takes a raw image over in a live migration. */
+/* Call this after lseek(SEEK_END). If the handle may write, its next read counts as READ_SEEKS at any offset. In a live
+ * migration without locks, that seek is the only sign that QEMU has taken over a raw image. */
 void pin_sought_end(struct pin *p);
 
 #endif

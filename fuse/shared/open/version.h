@@ -15,9 +15,9 @@
  * files share one id, and its pages show the newest version, as on a local disk. With `cache` the kernel answers
  * lookups itself, and there is only one id.
  *
- * With `-o nfs` there is only one id, too, because an alias would be a file handle that does not last.
- * An NFS server repeats no call after ESTALE, and uses one open file for many clients. So its open files keep no version:
- * they read the newest one that the mount has seen. */
+ * With `-o nfs` there is only one id, too, because an alias would give clients a file handle that becomes stale. An NFS
+ * server retries no call after ESTALE, and uses one open file for many clients. So its open files keep no version: they
+ * read the newest one that the mount has seen. */
 #ifndef RGKV_FUSE_VERSION_H
 #define RGKV_FUSE_VERSION_H
 

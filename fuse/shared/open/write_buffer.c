@@ -372,7 +372,7 @@ static uint32_t clip(uint64_t position, uint64_t offset, uint32_t size)
     return (uint32_t)MIN(position - MIN(position, offset), size);
 }
 
-/* A write behind the slice becomes an empty range at its end, so that the hole before that write reads as zeros. */
+/* A write beyond the slice becomes an empty range at its end, so that the hole before that write reads as zeros. */
 struct write_buffer write_buffer_slice(const struct write_buffer *b, uint64_t offset, uint32_t size)
 {
     struct write_buffer slice = {.resized = b->resized, .length = clip(b->length, offset, size)};

@@ -99,8 +99,8 @@ MUST_USE enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write
 /* True if write_buffer_prepend would still succeed after `b` has got a write of `len` bytes that ends at `end`. */
 bool write_buffer_fits_behind(const struct write_buffer *b, const struct write_buffer *earlier, uint64_t end,
                               size_t len);
-/* Copies what a Patch does to `size` bytes from `offset` on, for write_buffer_apply on only these bytes. The caller
- * releases the copy. */
+/* Copies the buffered changes to the `size` bytes at `offset`, so that write_buffer_apply can apply them to a read of
+ * that range. The caller releases the copy. */
 struct write_buffer write_buffer_slice(const struct write_buffer *b, uint64_t offset, uint32_t size);
 /* Applies the buffer to a value in memory. */
 void write_buffer_apply(const struct write_buffer *b, struct buf *value);

@@ -152,7 +152,8 @@ static void keep_entries(struct dirhandle *d, unsigned n)
     buf_release(&names);
 }
 
-/* The kernel may continue after any entry of the last reply. Those entries have got offsets. */
+/* Keeps only the entries of the last reply (those with an offset), because the kernel may continue after any of
+ * them. */
 static void round_shrink(struct dirhandle *d)
 {
     unsigned end = d->next;

@@ -54,7 +54,8 @@ void dirhandle_released(struct dirhandle *d);
 /* Sets `next`. Offset 0 lists the directory anew, and so does an offset that the mount does not know: names may repeat
  * then, but none is skipped. */
 void dirhandle_seek(struct dirhandle *d, uint64_t offset);
-/* The reply from `next` on is made, so the round may shrink until the next dirhandle_seek. May shrink other rounds. */
+/* Call this after building the reply that starts at `next`. Charges the round to the budget, which may shrink other
+ * rounds now, and this round until the next dirhandle_seek. */
 void dirhandle_rest(struct dirhandle *d);
 const char *dirhandle_name(const struct dirhandle *d, unsigned i);
 uint32_t dirhandle_offset(struct dirhandle *d, unsigned i); /* of the place after entry i */

@@ -110,7 +110,8 @@ static bool repeats_after_removal(struct call *c, int err)
 }
 
 /* A lock in another mount's volume cannot exclude the owner, so even a shared one is refused: SQLite would read half a
- * transaction under it (V3). But `qemu-img -U` makes only these two calls, and expects writers beside itself. */
+ * transaction under it (V3). But `qemu-img -U` expects concurrent writers, so its one lock and its one lock test may
+ * succeed. */
 static bool excludes_no_writer(const struct request *r)
 {
     struct lock_range range = r->want.range;

@@ -327,7 +327,7 @@ static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
 {
     if (err)
         resize_handle(call, err, why);
-    else if (!direct_is_idle(call->m, call->node)) /* A later Patch would pass for a newer value, which stays. */
+    else if (!direct_is_idle(call->m, call->node)) /* A Patch stored after the STAT would survive the truncation. */
         park(call, call->node, direct_is_idle, truncated_ask);
     else
         call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, truncated_fetched);

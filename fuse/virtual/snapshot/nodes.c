@@ -7,7 +7,7 @@
 static_assert((NSHARDS_MAX + 1ull) << INO_SHARD_BIT < SNAP_ID_MIN, "no file of the store has the id of a snapshot's");
 
 #define LISTINGS_BYTES_MAX (16u << 20)
-#define LISTINGS_MIN 16u /* So many stay at any size, or a walk would read a huge directory again after each child. */
+#define LISTINGS_MIN 16u /* Listings kept at any size, so that a walk does not reread a huge parent directory. */
 
 void snap_listing_release(struct snap_listing *l)
 {

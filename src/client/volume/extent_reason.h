@@ -18,7 +18,7 @@ struct extent_path {
     bool has_tls, has_socket, is_root;
 };
 
-/* True once after reads of a large file have made progress. Idle connections close, so the reason holds only then. */
+/* True if a large file was read since the last call. Compute the reason only then, because idle connections close. */
 bool volume_extent_reason_is_due(struct volume *v);
 struct local_member volume_local_member(const struct volume *v);
 /* Returns a literal of the form "CODE: SENTENCE". Scripts may compare the code. */

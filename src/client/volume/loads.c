@@ -360,7 +360,8 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
     return true;
 }
 
-/* No name keeps such a file in memory, so the call does. A checked creation will add its new file itself. */
+/* A file loaded by inode number has no name to keep it in memory, so the call holds a reference. A checked creation
+ * will add its new file itself. */
 static enum rgkv_err give_file(struct volume *v, struct call *c, const struct kv_attr *a)
 {
     bool is_new = !file_find(&v->memory, a->ino);

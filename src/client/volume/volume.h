@@ -150,7 +150,7 @@ struct volume_call {
     int64_t atime_ns, mtime_ns;
     int64_t now_ns; /* The wall clock, for each change. */
     struct change_source source;
-    uint64_t timeout_us; /* The caller will cancel the call after so long, so a wait for space ends earlier. 0: none. */
+    uint64_t timeout_us; /* The caller's time-out; a wait for space ends before it expires. 0: none. */
 };
 
 struct volume_dirent {

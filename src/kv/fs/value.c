@@ -397,8 +397,8 @@ static bool rewrites_full_chunk(struct value *v, const struct kv_range *r)
            chunk_is_changed(v, chunk) && !chunk_is_hole(&v->k->rows, v->shard, v->meta, chunk);
 }
 
-/* Writes the first of `n` ranges together with the later ones in its chunk, and marks those as `done`. Each rewrite
- * would replace the rows of the one before, so the rows equal those of older releases, which make all the rewrites. */
+/* Writes the first of `n` ranges together with the later ones in its chunk, and marks those as `done`. Older releases
+ * rewrite the chunk once per range. The resulting rows are the same, because each rewrite replaces the previous one. */
 static void ranges_rewrite(struct value *v, const struct kv_range *ranges, unsigned n, struct bytes data, bool *done)
 {
     uint32_t chunk = (uint32_t)(ranges->offset / CHUNK);

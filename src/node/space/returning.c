@@ -93,7 +93,8 @@ void returning_sampled(struct node *n, const struct node_input *i)
     s->skipped_samples = 0;
     s->bytes = deleted_bytes + i->garbage.compaction_bytes;
     s->free_soon_bytes = i->disk_free + s->bytes;
-    /* A busy disk always has a compaction, so writes wait for its temporary files only if that gives them room. */
+    /* A busy disk always has a compaction, so its temporary files count only if freeing them brings the free space up
+     * to the low-water mark. */
     uint64_t expected_bytes = s->free_soon_bytes >= disk_low_water_bytes(n->disk_total) ? s->bytes : deleted_bytes;
     if (expected_bytes >= s->expected_bytes || n->now_us >= s->expected_until_us) {
         s->expected_bytes = expected_bytes;

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Requests with O_DIRECT that bypass the write buffer overlap, and keep the promises of buffered ones.
+# O_DIRECT requests that bypass the write buffer run concurrently, with the same guarantees as buffered requests.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 180
 [[ $(uname -m) =~ ^(x86_64|aarch64|riscv64)$ ]] || skip "direct.py lacks the numbers of this machine's system calls"

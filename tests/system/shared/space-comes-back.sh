@@ -1,5 +1,5 @@
 #!/bin/bash
-# A program that changes a file in place meets a size limit, and repeats only the failed call when there is
+# A program that changes a file in place hits a size limit, and retries only the failed call when there is
 # space again, as QEMU does for a paused guest. That call must succeed, and no acknowledged write may be lost.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 120

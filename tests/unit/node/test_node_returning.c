@@ -1,4 +1,4 @@
-/* For whose returning space a write waits, in a group of three (P96). */
+/* Tests when a write waits for space that the members of a group of three are about to free (P96). */
 #include "tests/unit/node_outside.h"
 
 #define MIB (1ull << 20)
