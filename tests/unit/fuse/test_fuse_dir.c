@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "fuse/shared/open/state.h"
 #include "fuse/shared/ops/dirhandle.h"
 
 #define PARTS 2
@@ -112,6 +113,7 @@ static void refuse(uint32_t part, enum rgkv_err err)
 
 struct reader_rig {
     struct mount m;
+    struct shared_mount shared;
     struct dirhandle *d;
     struct dir_call call;
     unsigned woken;
@@ -132,6 +134,7 @@ static struct reader_rig *rig_new(void)
     inodes_init(&r->m.inodes);
     dir_offsets_init(&r->m.dir_offsets, 0);
     r->m.nshards = PARTS;
+    r->m.shared = &r->shared;
     r->d = dirhandle_new(&r->m, r->m.inodes.root);
     r->call.d = r->d;
     r->call.call.m = &r->m;
