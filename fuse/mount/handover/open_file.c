@@ -88,6 +88,7 @@ static void commit_archive(struct archive *a, struct commit *c)
     ARCHIVE_NUMBER(a, 1, c->failed);
     ARCHIVE_NUMBER(a, 2, c->reported);
     ARCHIVE_NUMBER(a, 3, c->value_discarded);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, c->writes_discarded);
     archive_check(a, c->failed < RGKV_ERR_COUNT, "a saved error is unknown");
 }
 
@@ -222,6 +223,8 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 2, h->writer_locks.owner);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 3, h->writer_locks.have_changed);
     if (!archive_is_loading(a))
         return;
     commit_when_idle(h);

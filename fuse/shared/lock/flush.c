@@ -5,6 +5,7 @@
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/kernel_check.h"
 #include "fuse/shared/lock/lanes.h"
+#include "fuse/shared/lock/writer.h"
 #include "fuse/shared/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -210,6 +211,8 @@ static bool must_commit(const struct lock_flush *f, const struct handle *h)
 /* The next write would send a failed batch again, over the changes of the next holder. */
 static bool must_discard(const struct lock_flush *f, const struct handle *h)
 {
+    if (commit_lacks_space(h) && writer_locks_are_held(h))
+        return false;
     return is_of_file(f, h->node) && h->commit.failed && !handle_committing(h) && handle_has_pending(h);
 }
 

@@ -141,6 +141,7 @@ static bool may_be_done(const struct handle *h, enum rgkv_err err)
 void commit_discard(struct handle *h)
 {
     const struct write_buffer *b = &h->pending.buffer;
+    h->commit.writes_discarded = true;
     h->commit.value_discarded |= write_buffer_is_value(b) && !handle_updates(h);
     dirty_drop_upload(h);
     write_buffer_release(&h->pending.buffer);
@@ -494,6 +495,7 @@ void commit_schedule(struct handle *h, const struct call *c)
     if (!h->pending.since_us)
         h->pending.since_us = h->dirty.touched_us;
     h->commit.failed = RGKV_OK;
+    h->commit.writes_discarded = false;
     commit_when_idle(h);
 }
 
@@ -540,7 +542,8 @@ void commit_set_failure(struct handle *h, enum rgkv_err err)
 
 bool commit_lacks_space(const struct handle *h)
 {
-    bool has_dropped_writes = h->commit.value_discarded || h->node->orphan || h->node->refused;
+    bool has_dropped_writes =
+        h->commit.writes_discarded || h->commit.value_discarded || h->node->orphan || h->node->refused;
     return (h->commit.failed == RGKV_NO_SPACE || h->commit.failed == RGKV_QUOTA) && !has_dropped_writes &&
            !write_buffer_is_value(&h->pending.buffer);
 }

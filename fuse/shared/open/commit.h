@@ -18,6 +18,7 @@ struct commit {
     bool waking;                 /* Waiters are being woken; the next commit is delayed. */
     enum rgkv_err failed;        /* The error of the last commit or write. */
     bool reported;               /* The writer has seen that error. */
+    bool writes_discarded;       /* The failed writes are lost, so fsync fails until the next write. */
     bool value_discarded;        /* A part of a new value is lost, so all further writes fail. */
 };
 

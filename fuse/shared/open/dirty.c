@@ -76,6 +76,7 @@ static void stamp(struct handle *h)
         return;
     h->pending.stamp = locker_stamp(h->m->locker);
     h->pending.unlocked = false;
+    h->writer_locks.have_changed &= handle_committing(h);
     h->pending.deferred = (struct deferred){0};
 }
 
@@ -97,7 +98,7 @@ void dirty_truncate(struct handle *h, const struct kv_attr *a)
 void dirty_begin_value(struct handle *h)
 {
     stamp(h);
-    if (h->dirty.empty && !handle_is_dirty(h))
+    if (h->dirty.empty && !handle_is_dirty(h) && !h->node->last.size) /* Others may have filled it since the open. */
         write_buffer_create(&h->pending.buffer, false);
     h->dirty.empty = false;
 }

@@ -22,6 +22,11 @@ struct batch {
     const struct call *marker;     /* The call of that write; only compared. */
 };
 
+struct writer_locks {  /* lock/writer.h */
+    uint64_t owner;    /* Of the last lock or unlock through the handle. 0: there was none. */
+    bool have_changed; /* That owner has locked or unlocked the file since the handle became dirty. */
+};
+
 struct dirty {
     uint32_t mode, uid, gid; /* The attributes of the file if a commit creates it. */
     bool created;            /* The creation is buffered: the store does not have the file yet. */

@@ -44,7 +44,9 @@ struct handle {
      * UINT64_MAX: there are several. */
     uint64_t guard_ino;
 
-    struct users users;          /* The programs that opened and wrote the file. */
+    struct users users;               /* The programs that opened and wrote the file. */
+    struct writer_locks writer_locks; /* The locks under which it has buffered writes. */
+
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */

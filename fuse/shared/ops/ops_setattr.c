@@ -325,7 +325,8 @@ static void truncated_fetched(struct call *call, const struct client_effect *e)
 /* Only what is there now goes: others may append until it is committed. */
 static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
 {
-    if (err)
+    const struct handle *h = ((struct setattr_call *)call)->h;
+    if (err && !(err == h->commit.failed && commit_lacks_space(h))) /* The truncation drops the refused writes. */
         resize_handle(call, err, why);
     else if (!direct_is_idle(call->m, call->node)) /* A Patch stored after the STAT would survive the truncation. */
         park(call, call->node, direct_is_idle, truncated_ask);

@@ -299,6 +299,12 @@ bool locker_holds_exclusive(const struct locker *l, struct lock_file file, uint6
     return f && lock_table_conflict_any(f->table, (struct lock_range){first, last, LOCK_SHARED});
 }
 
+bool locker_has_owner(const struct locker *l, struct lock_file file, uint64_t owner)
+{
+    const struct own_file *f = own_file_find(l, file);
+    return f && lock_table_has_owner(f->table, owner);
+}
+
 bool locker_downgrades(const struct locker *l, struct lock_file file, const struct lock *want)
 {
     const struct own_file *f = own_file_find(l, file);

@@ -165,6 +165,7 @@ enum lock_delegation {
     DELEGATION_HELD,
 };
 enum lock_delegation locker_delegation(const struct locker *l, struct lock_file file);
+bool locker_has_owner(const struct locker *l, struct lock_file file, uint64_t owner); /* The owner holds a lock. */
 /* True if a program holds an exclusive lock on one of these positions. */
 bool locker_holds_exclusive(const struct locker *l, struct lock_file file, uint64_t first, uint64_t last);
 /* True if `want` turns an exclusive lock of its owner into a shared one. */

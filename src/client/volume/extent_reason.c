@@ -39,8 +39,8 @@ static const char *reason_with_pass(const struct extent_reads *x, uint64_t now_u
     if (h->last_read == LAST_READ_GOOD)
         return "on: the mount reads extents from the local node's disk";
     if (h->had_map && !h->had_pieces)
-        return "no_extents: the node keeps no extents of these files. The data is very new, came in small writes, or "
-               "lies on a file system without extents: see rgkv-planning(7)";
+        return "no_extents: the node keeps no extents of these files. The data is very new, compresses well, came in "
+               "small writes, or lies on a file system without extents: see rgkv-planning(7)";
     return "starting: no read has met an extent yet";
 }
 

@@ -1,4 +1,5 @@
 """The cases of space-comes-back.sh. The further argument is the node's process."""
+import fcntl
 import os
 import random
 import signal
@@ -132,3 +133,51 @@ def fsync_publishes_no_new_contents_that_lack_a_refused_write(a: str, b: str) ->
     image.make_room()
     equal(outcome(os.fsync, fd), "EDQUOT")
     assert read(f"{b}/image") == image.expected, "the old contents are gone"
+
+
+def refused_under_lock(a: str, b: str) -> Image:
+    image = Image(a, b)
+    fcntl.flock(image.fd, fcntl.LOCK_SH)
+    image.write(MIB, PAGE)
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    return image
+
+
+def lock_and_unlock(path: str, kind: int) -> None:
+    with open(path, "rb") as file:
+        fcntl.flock(file, kind)
+
+
+@case
+def refused_writes_stay_while_their_lock_is_held(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    lock_and_unlock(f"{b}/image", fcntl.LOCK_SH)
+    image.make_room()
+    image.sync_and_compare()
+
+
+@case
+def fsync_fails_if_refused_writes_went_with_their_lock(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    fcntl.flock(image.fd, fcntl.LOCK_UN)
+    lock_and_unlock(f"{b}/image", fcntl.LOCK_EX)
+    image.make_room()
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    equal(read(f"{b}/image")[MIB:MIB + PAGE], bytes(PAGE))
+
+
+@case
+def a_file_with_refused_writes_can_be_emptied(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    os.ftruncate(image.fd, 0)
+    image.expected.clear()
+    image.sync_and_compare()
+
+
+@case
+def a_descriptor_that_found_the_file_empty_writes_into_its_later_contents(a: str, b: str) -> None:
+    first, second = (os.open(f"{a}/new", os.O_RDWR | os.O_CREAT) for _ in range(2))
+    os.ftruncate(first, 2 * MIB)
+    os.pwrite(second, b"x" * PAGE, MIB)
+    os.fsync(second)
+    assert read(f"{b}/new") == (bytes(MIB) + b"x" * PAGE).ljust(2 * MIB, b"\0"), "the write is missing"
