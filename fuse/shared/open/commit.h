@@ -51,7 +51,7 @@ void commit_to_orphan(struct inode *n);
 /* Sets `failed` to an error that the caller reports itself. */
 void commit_set_failure(struct handle *h, enum rgkv_err err);
 /* True if a full disk or a limit has refused changes in place, and all acknowledged writes are still pending. The
- * program may go on: fsync tries again, and reads show the pending writes. False if the buffer replaces the whole
+ * program may go on: fsync may retry, and reads show the pending writes. False if the buffer replaces the whole
  * value, because that value would lack the refused write. */
 bool commit_lacks_space(const struct handle *h);
 /* Returns a failure that was not reported yet, once; else OK. A discarded value fails every time. */

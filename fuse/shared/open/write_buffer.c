@@ -206,7 +206,11 @@ void write_buffer_undo(struct write_buffer *b, const struct write_buffer_mark *m
     b->n = m->n;
     if (b->n)
         b->ranges[b->n - 1].len = m->last_len;
-    b->data.len = m->data_len;
+    struct buf kept = {0}; /* Many open files may each have a refused write, whose memory must not stay. */
+    buf_put(&kept, bytes_first(buf_bytes(&b->data), m->data_len));
+    buf_release(&b->data);
+    buf_release(&b->packed);
+    b->data = kept;
     if (b->whole)
         b->length = m->length;
     b->written = m->written;

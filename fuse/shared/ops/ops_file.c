@@ -1,6 +1,7 @@
 #include <fcntl.h>
 
 #include "fuse/shared/kernel/timeouts.h"
+#include "fuse/shared/lock/writer.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/handle.h"
@@ -511,6 +512,13 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 /* True if fsync is retried after EINTR. */
 static bool is_fsync_retry(const struct handle *h) { return h->commit.failed == RGKV_CANCELLED && handle_is_dirty(h); }
 
+/* A retry would undo what others have written since. So it is made only for a program that has the file to itself: by
+ * its locks, or as a disk (Proxmox's QEMU takes no locks). */
+static bool retries_for_space(const struct handle *h)
+{
+    return commit_lacks_space(h) && (!handle_has_pending(h) || writer_locks_are_held(h) || h->flags & O_DIRECT);
+}
+
 /* fsync(2) is about the file: what others have written to it through other descriptors counts, too. */
 static void synced(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -524,7 +532,7 @@ static void synced(struct call *c, enum rgkv_err err, const char *why)
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
-    if (h->commit.failed && !is_fsync_retry(h) && !commit_lacks_space(h)) {
+    if (h->commit.failed && !is_fsync_retry(h) && !retries_for_space(h)) {
         h->commit.reported = true;
         fuse_reply_err(req, flush_errno(h));
     } else

@@ -23,6 +23,7 @@ class Image:
         os.truncate(f"{a}/image", 4 * MIB)
         os.setxattr(b, "user.rgkv.max", b"70K")
         self.fd = os.open(f"{a}/image", os.O_RDWR)
+        fcntl.flock(self.fd, fcntl.LOCK_SH)
 
     def write(self, offset: int, size: int) -> None:
         data = os.urandom(size)
@@ -137,7 +138,6 @@ def fsync_publishes_no_new_contents_that_lack_a_refused_write(a: str, b: str) ->
 
 def refused_under_lock(a: str, b: str) -> Image:
     image = Image(a, b)
-    fcntl.flock(image.fd, fcntl.LOCK_SH)
     image.write(MIB, PAGE)
     equal(outcome(os.fsync, image.fd), "EDQUOT")
     return image
@@ -164,6 +164,27 @@ def fsync_fails_if_refused_writes_went_with_their_lock(a: str, b: str) -> None:
     image.make_room()
     equal(outcome(os.fsync, image.fd), "EDQUOT")
     equal(read(f"{b}/image")[MIB:MIB + PAGE], bytes(PAGE))
+
+
+@case
+def without_a_lock_fsync_does_not_undo_a_later_write(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    fcntl.flock(image.fd, fcntl.LOCK_UN)
+    image.make_room()
+    put(f"{a}/image", b"replaced")
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    equal(read(f"{b}/image"), b"replaced")
+
+
+@case
+def a_disk_without_locks_repeats_its_fsync(a: str, b: str) -> None:
+    image = Image(a, b)
+    os.close(image.fd)
+    image.fd = os.open(f"{a}/image", os.O_RDWR | os.O_DIRECT)
+    image.write(MIB, PAGE)
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    image.make_room()
+    image.sync_and_compare()
 
 
 @case

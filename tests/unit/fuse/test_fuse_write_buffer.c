@@ -206,6 +206,19 @@ static void a_failed_write_is_taken_back(void **state)
     write_buffer_release(&s);
 }
 
+static void an_undone_write_keeps_no_memory(void **state)
+{
+    static const uint8_t large[512 << 10];
+    struct write_buffer s = {0};
+    assert_int_equal(write_buffer_write(&s, 0, bytes_str("kept")), RGKV_OK);
+    struct write_buffer_mark mark = write_buffer_mark(&s);
+    assert_int_equal(write_buffer_write(&s, 100, bytes_of(large, sizeof large)), RGKV_OK);
+    write_buffer_undo(&s, &mark);
+    assert_in_range(s.data.cap, 4, 4096);
+    assert_memory_equal(s.data.data, "kept", 4);
+    write_buffer_release(&s);
+}
+
 static void an_undone_first_write_leaves_a_truncation_without_data(void **state)
 {
     struct write_buffer s = {0};
@@ -428,6 +441,7 @@ int main(void)
         cmocka_unit_test(a_full_patch_asks_to_be_committed_first),
         cmocka_unit_test(a_value_written_over_and_over_stays_bounded),
         cmocka_unit_test(a_failed_write_is_taken_back),
+        cmocka_unit_test(an_undone_write_keeps_no_memory),
         cmocka_unit_test(an_undone_first_write_leaves_a_truncation_without_data),
         cmocka_unit_test(what_could_not_be_sent_goes_under_what_was_written_since),
         cmocka_unit_test(a_later_truncation_buries_what_could_not_be_sent),
