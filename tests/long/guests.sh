@@ -251,7 +251,7 @@ part_default_policy() {
 }
 
 part_writeback() {
-    step "the guest restarts with cache=writeback" restart_with cache=writeback,error_policy=stop
+    step "the guest restarts with cache=writeback" restart_with cache=writeback,io=threads,error_policy=stop
     part_migration
     part_frozen
 }
