@@ -120,7 +120,7 @@ done
 echo "$failed of ${#tests[@]} tests failed on $(uname -r)"
 stty sane # returns when the serial line has sent everything
 echo o >/proc/sysrq-trigger
-sleep infinity
+while :; do :; done # No program can be loaded any more.
 JOB
 }
 
