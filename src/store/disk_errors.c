@@ -58,6 +58,7 @@ static const struct meaning {
 } meanings[] = {
     /* clang-format off */
     {ENOSPC, RGKV_NO_SPACE}, {EDQUOT, RGKV_NO_SPACE},
+    {EAGAIN, RGKV_NO_SPACE}, /* A full btrfs tries to write in place, and returns the error of that attempt. */
     {EMFILE, RGKV_NO_MEMORY}, {ENFILE, RGKV_NO_MEMORY}, {ENOMEM, RGKV_NO_MEMORY},
     {EIO, RGKV_IO},
     {ENODATA, RGKV_IO},   /* Under O_DIRECT: a medium error. */

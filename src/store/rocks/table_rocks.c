@@ -47,13 +47,13 @@ enum rgkv_err table_rocks_error_of(const char *text)
 {
     if (text_starts(text, "Result incomplete"))
         return RGKV_PENDING;
+    if (text_starts(text, "IO error: While lock file") || text_starts(text, "IO error: lock "))
+        return RGKV_CONFLICT;
     enum rgkv_err err = strstr(text, "NoSpace") ? RGKV_NO_SPACE : disk_error_in(text);
     if (err && err != RGKV_EXISTS)
         return err == RGKV_NOT_FOUND ? RGKV_DAMAGED : err;
     if (text_starts(text, TABLE_ROCKS_CORRUPTION) && !strstr(text, "IO error"))
         return RGKV_DAMAGED;
-    if (text_starts(text, "IO error: While lock file") || text_starts(text, "IO error: lock "))
-        return RGKV_CONFLICT;
     return RGKV_IO;
 }
 
