@@ -68,6 +68,7 @@ static void pending_archive(struct archive *a, struct handle *h)
     ARCHIVE_PART(a, 6, deferred_archive, &b->deferred);
     ARCHIVE_NUMBER(a, 7, b->marked);
     ARCHIVE_PART(a, 8, mark_archive, &b->mark);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, b->outdated);
 }
 
 static void dirty_archive(struct archive *a, struct dirty *d)

@@ -6,6 +6,7 @@
 #include "fuse/shared/lock/kernel_check.h"
 #include "fuse/shared/lock/lanes.h"
 #include "fuse/shared/lock/writer.h"
+#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -97,6 +98,16 @@ static void include_values(struct mount *m, int tid)
             h->pending.unlocked = true;
 }
 
+/* The lock may guard the holder's other files, which the next holder then changes. */
+static void outdate_guarded_writes(const struct holder *holder)
+{
+    for (struct handle *h = holder->locked->m->shared->dirty, *next; h; h = next) {
+        next = h->dirty.next;
+        if (h->node != holder->locked->node && is_holder(holder, h->users.writer_process) && !writer_locks_are_held(h))
+            outdate_writes(h);
+    }
+}
+
 void lock_flush_note_holder(struct handle *locked, int tid)
 {
     struct mount *m = locked->m;
@@ -104,6 +115,7 @@ void lock_flush_note_holder(struct handle *locked, int tid)
         return;
     include_values(m, tid);
     const struct holder holder = {locked, task_process(tid)};
+    outdate_guarded_writes(&holder);
     for (struct handle *h = m->shared->dirty; h; h = h->dirty.next)
         note_guard(&holder, h);
     for (struct handle *h = m->shared->mapped; h; h = h->mapped_next)

@@ -150,6 +150,12 @@ void commit_discard(struct handle *h)
     dirty_update_lists(h);
 }
 
+void commit_discard_outdated(struct handle *h)
+{
+    if (h->pending.outdated && handle_has_pending(h) && !write_buffer_is_value(&h->pending.buffer))
+        commit_discard(h);
+}
+
 /* The writes of the failed batch return to the pending one, and its deferred changes with them. */
 static void restore_deferred(struct handle *h)
 {
@@ -189,8 +195,11 @@ static void commit_failed(struct handle *h, enum rgkv_err err)
     h->pending.since_us = handle_has_pending(h) ? h->commit.batch.since_us : 0;
     h->commit.failed = merged ? merged : err;
     h->commit.reported = !writer_is_absent(h);
+    h->pending.outdated |= h->commit.batch.outdated;
     if (err == RGKV_FENCED)
         commit_discard(h);
+    else
+        commit_discard_outdated(h);
 }
 
 static void commit_start(struct handle *h);
@@ -412,6 +421,8 @@ void commit_resume(struct handle *h)
         return; /* The end of that commit serves the queue. */
     if (handle_has_pending(h) && (h->commit.queued || h->released))
         commit_start(h);
+    else if (h->commit.writes_discarded)
+        wait_end_all(h, false, h->commit.failed, "");
     else if (h->commit.queued) /* The orphan has taken the writes, or had no room for them. */
         wait_end_all(h, false, commit_take_failure(h), "");
 }
@@ -546,6 +557,13 @@ bool commit_lacks_space(const struct handle *h)
         h->commit.writes_discarded || h->commit.value_discarded || h->node->orphan || h->node->refused;
     return (h->commit.failed == RGKV_NO_SPACE || h->commit.failed == RGKV_QUOTA) && !has_dropped_writes &&
            !write_buffer_is_value(&h->pending.buffer);
+}
+
+bool commit_postpones_failure(struct handle *h, enum rgkv_err err)
+{
+    bool postpones = err == h->commit.failed && commit_lacks_space(h);
+    h->commit.reported &= !postpones;
+    return postpones;
 }
 
 enum rgkv_err commit_take_failure(struct handle *h)

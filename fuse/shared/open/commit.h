@@ -37,6 +37,7 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then);
 void commit_soon(struct handle *h);
 /* Drops the pending batch after a failure, so that it is never sent again. */
 void commit_discard(struct handle *h);
+void commit_discard_outdated(struct handle *h); /* The same, if the batch has outdated changes in place. */
 /* Write-back is unblocked: starts the commit that a call or a release waits for. */
 void commit_resume(struct handle *h);
 /* For the kernel's release and the end of the mount: commits what is pending, then frees the handle. */
@@ -54,6 +55,9 @@ void commit_set_failure(struct handle *h, enum rgkv_err err);
  * program may go on: fsync may retry, and reads show the pending writes. False if the buffer replaces the whole
  * value, because that value would lack the refused write. */
 bool commit_lacks_space(const struct handle *h);
+/* For a call that needs no space, after commit_own. True if `err` is such a refusal: the call goes on, and leaves the
+ * report to a later write. */
+bool commit_postpones_failure(struct handle *h, enum rgkv_err err);
 /* Returns a failure that was not reported yet, once; else OK. A discarded value fails every time. */
 enum rgkv_err commit_take_failure(struct handle *h);
 

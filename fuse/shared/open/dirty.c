@@ -75,7 +75,7 @@ static void stamp(struct handle *h)
     if (handle_has_pending(h))
         return;
     h->pending.stamp = locker_stamp(h->m->locker);
-    h->pending.unlocked = false;
+    h->pending.unlocked = h->pending.outdated = false;
     h->writer_locks.have_changed &= handle_committing(h);
     h->pending.deferred = (struct deferred){0};
 }
@@ -95,10 +95,11 @@ void dirty_truncate(struct handle *h, const struct kv_attr *a)
     write_buffer_truncate(&h->pending.buffer, &old);
 }
 
-void dirty_begin_value(struct handle *h)
+void dirty_begin_value(struct handle *h, uint64_t offset)
 {
+    bool is_empty = h->dirty.empty && !h->node->last.size; /* Others may have filled it since the open. */
     stamp(h);
-    if (h->dirty.empty && !handle_is_dirty(h) && !h->node->last.size) /* Others may have filled it since the open. */
+    if (is_empty && !handle_is_dirty(h) && (!offset || h->is_creator || h->flags & O_TRUNC))
         write_buffer_create(&h->pending.buffer, false);
     h->dirty.empty = false;
 }

@@ -15,6 +15,7 @@ struct batch {
     uint64_t since_us;             /* The time of the first change, or 0. */
     uint64_t stamp;                /* locker_stamp() at the first change. */
     bool unlocked;                 /* Its writer has given up a lock since, so the next holder must see it. */
+    bool outdated;                 /* It is not sent again after a failure (outdated_writes.h). */
     struct deferred deferred;      /* With -o commit=close. Not valid if the buffer is empty. */
     bool only_pages;               /* It has only write-backs of mappings, so a failure undoes all of it. */
     bool marked;                   /* A failure undoes the last write, back to `mark`. */
@@ -46,8 +47,9 @@ MUST_USE enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint6
 MUST_USE enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t length);
 /* Attributes that go with the pending batch, if dirty_takes_attrs. No commit_schedule follows. */
 void dirty_defer_attrs(struct handle *h, const struct call *c, const struct deferred_attrs *attrs);
-/* Before a write: if the file is still empty, the write begins a whole value, whose commit is atomic at any size. */
-void dirty_begin_value(struct handle *h);
+/* Before a write: if the file is still empty, the write begins a whole value, whose commit is atomic at any size.
+ * A write into the middle of an existing file does not, because others may fill the other parts. */
+void dirty_begin_value(struct handle *h, uint64_t offset);
 /* Undoes the marked write if it is still pending. With `c`, only a write of that call. */
 void dirty_undo(struct handle *h, const struct call *c);
 void dirty_drop_upload(struct handle *h);  /* After the buffer was cleared. */

@@ -225,7 +225,7 @@ uint64_t write_buffer_size(const struct write_buffer *b, uint64_t base)
     return MAX(base, log_end(b));
 }
 
-bool write_buffer_touches(const struct write_buffer *b, uint64_t offset, size_t len)
+bool write_buffer_touches(const struct write_buffer *b, uint64_t offset, uint64_t len)
 {
     for (unsigned i = 0; i < b->n; i++)
         if (b->ranges[i].offset < offset + len && offset < b->ranges[i].offset + b->ranges[i].len)

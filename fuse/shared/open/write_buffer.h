@@ -82,7 +82,7 @@ void write_buffer_undo(struct write_buffer *b, const struct write_buffer_mark *m
 /* The size of the value after the buffer is committed on a value of `base` bytes. */
 uint64_t write_buffer_size(const struct write_buffer *b, uint64_t base);
 /* True if a commit of the buffer may change any of these bytes. */
-bool write_buffer_touches(const struct write_buffer *b, uint64_t offset, size_t len);
+bool write_buffer_touches(const struct write_buffer *b, uint64_t offset, uint64_t len);
 /* The number of bytes that others have appended to the file `a` since it was truncated here. */
 uint64_t write_buffer_appended(const struct write_buffer *b, const struct kv_attr *a);
 /* Sets the op, flags, data, ranges and size of `q`, which borrows from the buffer until that changes. */

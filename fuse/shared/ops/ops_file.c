@@ -8,6 +8,7 @@
 #include "fuse/shared/open/kept_pages.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/later.h"
 #include "fuse/shared/open/replaced.h"
@@ -37,8 +38,10 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = h->fh;
     retry_cancel(RETRY_FILE_GONE, call_thread(&c->call));
-    if (c->fi.flags & O_TRUNC)
+    if (c->fi.flags & O_TRUNC) {
         refused_pages_zeroed(n, 0, UINT64_MAX);
+        outdate_writes_of_others(n, h, 0, UINT64_MAX);
+    }
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
@@ -512,8 +515,8 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 /* True if fsync is retried after EINTR. */
 static bool is_fsync_retry(const struct handle *h) { return h->commit.failed == RGKV_CANCELLED && handle_is_dirty(h); }
 
-/* A retry would undo what others have written since. So it is made only for a program that has the file to itself: by
- * its locks, or as a disk (Proxmox's QEMU takes no locks). */
+/* A retry would undo what other mounts have written since. So it is made only for a program that has the file to itself:
+ * by its locks, or as a disk (Proxmox's QEMU takes no locks). */
 static bool retries_for_space(const struct handle *h)
 {
     return commit_lacks_space(h) && (!handle_has_pending(h) || writer_locks_are_held(h) || h->flags & O_DIRECT);

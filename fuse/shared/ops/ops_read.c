@@ -291,7 +291,8 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
 static void own_writes_sent(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
-    bool reads_on = err == c->h->commit.failed && commit_lacks_space(c->h) && !c->of_page && !c->seek.whence;
+    bool reads_on = commit_postpones_failure(c->h, err);
+    write_buffer_release(&c->unstored);
     if (reads_on)
         c->unstored = write_buffer_slice(&c->h->pending.buffer, c->offset, c->size);
     read_settled(call, reads_on ? RGKV_OK : err, why);
@@ -347,6 +348,10 @@ static void seek_in_version(struct read_call *c)
                            .offset = c->offset};
     c->seek.size = p->set ? p->size : orphan_size(n);
     bool has_holes = p->set && p->hole_bytes && c->offset < p->size && !handles_may_be_mapped(n);
+    if (commit_lacks_space(c->h) && handle_has_pending(c->h)) { /* Refused writes may lie in a hole, too. */
+        c->seek.size = dirty_size(c->h, c->seek.size);
+        has_holes = false;
+    }
     if ((c->h->flags & O_ACCMODE) == O_WRONLY)
         pin_drop(p);
     if (has_holes)

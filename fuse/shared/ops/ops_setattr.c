@@ -10,6 +10,7 @@
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/siblings.h"
 
@@ -399,6 +400,7 @@ static void resize_path(struct call *call, enum rgkv_err err, const char *why)
 static void resize(struct setattr_call *c)
 {
     struct inode *n = c->call.node;
+    outdate_writes_of_others(n, c->h, c->size, UINT64_MAX);
     if (c->size > call_size_max(&c->call))
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
     else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))

@@ -7,6 +7,7 @@
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/park.h"
 #include "fuse/shared/open/siblings.h"
@@ -211,7 +212,7 @@ static void write_to_buffer(struct call *call, enum rgkv_err err, const char *wh
         call_reply_err(call, err, why);
         return;
     }
-    dirty_begin_value(h);
+    dirty_begin_value(h, c->offset);
     bool only_pages = c->of_map && (h->pending.only_pages || !handle_has_pending(h));
     uint64_t offset = write_offset(c);
     err = offset + c->data.len > call_size_max(call) ? RGKV_TOO_LARGE : dirty_write(h, call, offset, data_of(c));
@@ -280,6 +281,10 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;
     c->h->users.writer_files = fi->lock_owner;
+    if (appends(c))
+        outdate_writes_of_others(c->h->node, c->h, c->h->node->last.size, UINT64_MAX);
+    else
+        outdate_writes_of_others(c->h->node, c->h, c->offset, c->offset + size);
     if (commit_lacks_space(c->h) && !c->h->commit.reported) /* There may be space again. */
         commit_own(c->h, &c->call, write_after_retry);
     else

@@ -1,5 +1,7 @@
 """The cases of space-comes-back.sh. The further argument is the node's process."""
+import ctypes
 import fcntl
+import mmap
 import os
 import random
 import signal
@@ -100,6 +102,7 @@ def reads_show_the_writes_that_wait_for_space(a: str, b: str) -> None:
         for near in places * 3:
             offset, size = near + generator.randrange(-4 * PAGE, 5 * PAGE), generator.randrange(1, 5 * PAGE)
             assert os.pread(image.fd, size, offset) == image.expected[offset:offset + size], f"{size} at {offset}"
+        equal(outcome(image.write, 0, PAGE), "EDQUOT")  # No read has reported the refusal.
     equal(outcome(os.close, image.fd), "EDQUOT")
 
 
@@ -202,3 +205,103 @@ def a_descriptor_that_found_the_file_empty_writes_into_its_later_contents(a: str
     os.pwrite(second, b"x" * PAGE, MIB)
     os.fsync(second)
     assert read(f"{b}/new") == (bytes(MIB) + b"x" * PAGE).ljust(2 * MIB, b"\0"), "the write is missing"
+
+
+@case
+def two_mounts_fill_the_parts_of_an_empty_file(a: str, b: str) -> None:
+    put(f"{a}/new", b"")
+    first, second = (os.open(f"{top}/new", os.O_WRONLY) for top in (a, b))
+    for fd, offset in (first, MIB), (second, 2 * MIB):
+        os.pwrite(fd, b"x" * MIB, offset)
+    os.close(first)
+    os.close(second)
+    assert read(f"{a}/new") == bytes(MIB) + b"x" * 2 * MIB, "a part is missing"
+
+
+def punch(fd: int, offset: int, size: int) -> None:
+    equal(ctypes.CDLL(None).fallocate(fd, 3, ctypes.c_long(offset), ctypes.c_long(size)), 0)
+
+
+def change_file(path: str, how: str) -> None:
+    """Each change concerns the page at 1 MiB, or the end of the file."""
+    if how == "truncate":
+        os.truncate(path, PAGE)
+        return
+    fd = os.open(path, os.O_WRONLY | {"replace": os.O_TRUNC, "append": os.O_APPEND}.get(how, 0))
+    if how == "punch":
+        punch(fd, MIB, PAGE)
+    else:
+        os.pwrite(fd, b"newer", MIB if how == "write" else 0)
+    os.close(fd)
+
+
+def nothing_is_sent_again(image: Image) -> None:
+    newer = read(f"{image.directory}/image")
+    os.pread(image.fd, PAGE, MIB)
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    equal(outcome(os.close, image.fd), "EDQUOT")
+    assert read(f"{image.directory}/image") == newer, "the refused writes have undone a later change"
+
+
+@case
+def refused_writes_do_not_undo_a_later_change_of_this_mount(a: str, b: str) -> None:
+    for how in "write", "append", "punch", "truncate", "replace":
+        image = refused_under_lock(a, b)
+        image.write(4 * MIB, PAGE)
+        equal(outcome(os.fsync, image.fd), "EDQUOT")
+        image.make_room()
+        change_file(f"{a}/image", how)
+        nothing_is_sent_again(image)
+
+
+@case
+def refused_writes_stay_beside_a_change_of_other_bytes(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    image.make_room()
+    change_file(f"{a}/image", "append")
+    image.expected += b"newer"
+    image.sync_and_compare()
+
+
+@case
+def refused_writes_do_not_undo_the_next_holder_of_a_lock_file(a: str, b: str) -> None:
+    put(f"{a}/lock", b"")
+    for is_refused_before_unlock in True, False:
+        image = Image(a, b)
+        fcntl.flock(image.fd, fcntl.LOCK_UN)
+        with open(f"{a}/lock", "rb") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            image.write(MIB, PAGE)
+            if is_refused_before_unlock:
+                equal(outcome(os.fsync, image.fd), "EDQUOT")
+        lock_and_unlock(f"{b}/lock", fcntl.LOCK_EX)
+        image.make_room()
+        change_file(f"{b}/image", "write")
+        nothing_is_sent_again(image)
+
+
+@case
+def a_locked_file_keeps_its_refused_writes_when_another_is_unlocked(a: str, b: str) -> None:
+    put(f"{a}/lock", b"")
+    image = refused_under_lock(a, b)
+    for top in a, b:
+        lock_and_unlock(f"{top}/lock", fcntl.LOCK_EX)
+    image.make_room()
+    image.sync_and_compare()
+
+
+@case
+def a_punch_makes_room_for_refused_writes(a: str, b: str) -> None:
+    image = Image(a, b)
+    image.write(MIB, PAGE)
+    punch(image.fd, 0, 16 * PAGE)
+    image.expected[:16 * PAGE] = bytes(16 * PAGE)
+    image.sync_and_compare()
+
+
+@case
+def seeks_and_mappings_find_refused_writes(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    equal(os.lseek(image.fd, MIB, os.SEEK_DATA), MIB)
+    with mmap.mmap(image.fd, 0, access=mmap.ACCESS_COPY) as mapping:
+        assert mapping[:] == image.expected, "the mapping lacks acknowledged writes"

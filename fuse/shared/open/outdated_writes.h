@@ -1,0 +1,13 @@
+/* Buffered changes in place that the store has refused wait for another try (commit.h). That try must not undo a later
+ * change. So writes become outdated when others may change the same bytes. Outdated writes are still sent for the first
+ * time, but are discarded after a failure, and fsync then fails. */
+#ifndef RGKV_FUSE_OUTDATED_WRITES_H
+#define RGKV_FUSE_OUTDATED_WRITES_H
+
+#include "fuse/shared/open/handle.h"
+
+void outdate_writes(struct handle *h); /* May take `h` off the lists of dirty handles. */
+/* Call this before `changer` changes the bytes [from, to) of the file. `changer` is NULL for truncate(2). */
+void outdate_writes_of_others(struct inode *n, const struct handle *changer, uint64_t from, uint64_t to);
+
+#endif
