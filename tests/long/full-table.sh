@@ -8,7 +8,8 @@ small_disk 3 200m
 nodes_start 3
 mount_start a && join_all 101 || exit 1
 "$rgkvfs" heal 30m "$work/a" >/dev/null || die "healing cannot be turned on"
-put() { head -c 1M /dev/urandom | dd of="$work/a/$1" bs=1M iflag=fullblock conv=fsync status=none; }
+# Random text gets no extents, and so goes into the table.
+put() { head -c 768K /dev/urandom | base64 -w 0 | dd of="$work/a/$1" bs=1M iflag=fullblock conv=fsync status=none; }
 put_many() { for i in $(seq "$2"); do put "$1$i" || return 1; done; }
 
 # These files stay in the write buffers, and the flush that the full disk causes finds no room for them.

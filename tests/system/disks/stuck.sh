@@ -9,6 +9,8 @@ hold_s=${full:+20}
 hold_s=${hold_s:-2}
 
 leads() { cat "$work"/node?.log | grep -c "leads in term"; }
+# A leader whose disk stays slow hands its leadership over, and nobody waits for a time-out then.
+elections() { echo $(($(leads) - $(cat "$work"/node?.log | grep -c "hands leadership .* slow"))); }
 nodes_up() { local i; for i in 1 2 3; do node_is_ready "$i" || return 1; done; }
 
 # writes_pass_a_sync I: 24 writes end during one sync of node I. Eight writers that wait for its disk make eight at most.
@@ -22,7 +24,7 @@ writes_pass_a_sync() {
 # while_slow WHO I: tests/bench/timing.sh limits the rate of the writes.
 while_slow() {
     local before from counted
-    before=$(leads)
+    before=$(elections)
     counted=$(faults_counted "$2")
     : >"$work/slow$2"
     from=$(ledger_size load)
@@ -34,7 +36,7 @@ while_slow() {
     check "$1 has a slow disk: it was" test "$(faults_counted "$2")" -gt "$counted"
     check "$1 had a slow disk: writes go on" ledger_progress load 200
     # A machine that runs all tests at once stands still for longer than an election timeout now and then.
-    check "$1 had a slow disk: no election for it (there were $(($(leads) - before)))" test $(($(leads) - before)) -le "$([ -n "$full" ] && echo 0 || echo 3)"
+    check "$1 had a slow disk: no election for it (there were $(($(elections) - before)))" test $(($(elections) - before)) -le "$([ -n "$full" ] && echo 0 || echo 3)"
     echo "$1 has a slow disk: $writes writes in $hold_s s"
 }
 
@@ -49,7 +51,7 @@ ledger_start load --workers 8
 ledger_progress load 200
 l=$(leader_number 101)
 while_slow "the leader" "$l"
-while_slow "a follower" $((l % 3 + 1))
+while_slow "a follower" $(($(leader_number 101) % 3 + 1))
 ledger_stop load
 ledger_check load
 
