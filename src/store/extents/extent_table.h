@@ -38,7 +38,7 @@ struct extent_sizes {
     uint32_t own_segment_bytes;     /* An own segment is closed after the batch that reaches this size. */
     uint32_t own_segments_reserved; /* Per flush; at least 2. A crash loses at most so many segments. */
 };
-#define EXTENT_SIZES_DEFAULT ((struct extent_sizes){16u << 10, 1u << 20, 1u << 20, 4096, 16u << 20, 4})
+#define EXTENT_SIZES_DEFAULT ((struct extent_sizes){16u << 10, 512u << 10, 1u << 20, 4096, 16u << 20, 4})
 
 /* The table copies `dir`, and borrows the other pointers until it is freed. */
 struct extent_table_options {

@@ -587,6 +587,15 @@ static void P130_the_current_segment_is_freed_without_a_compaction_of_the_log(vo
     assert_int_equal(count_links(), 0);
 }
 
+/* The kernel's largest write lacks a page of 1 MiB, and its last row is too short for an extent. */
+static void a_save_of_one_full_request_gets_extents(void **state)
+{
+    rig.sizes.batch_bytes_min = EXTENT_SIZES_DEFAULT.batch_bytes_min;
+    must(restart());
+    write_file(1, (DATA_BYTES_MAX - EXTENT_SIZES_DEFAULT.row_bytes_min) / ROW_BYTES);
+    assert_int_equal(count_links(), 1);
+}
+
 #define MEMORY(name) cmocka_unit_test_setup_teardown(name, memory_setup, memory_teardown)
 #define DISK(name) cmocka_unit_test_setup_teardown(name, disk_setup, disk_teardown)
 
@@ -594,6 +603,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         MEMORY(P114_P115_a_start_and_a_deletion_cost_the_same_in_a_large_table),
+        MEMORY(a_save_of_one_full_request_gets_extents),
         MEMORY(a_huge_file_is_measured_and_deleted_in_bounded_steps),
         MEMORY(a_scan_has_one_segment_open_and_fills_a_bounded_cache),
         MEMORY(P114_a_snapshot_keeps_no_file_that_was_written_after_it),
