@@ -530,6 +530,20 @@ static void files_with_holes_behave_like_their_model(void **state)
     mem_free(w);
 }
 
+static void the_first_punch_of_a_clone_reads_only_probed_rows(void **state)
+{
+    struct rig *r = watch(rig_new(1));
+    put(r, "f", "");
+    for (uint64_t i = 0; i < 4; i++)
+        write_at(r, "f", i * GIB, bytes_str("xy"));
+    assert_int_equal(resize(r, "f", 4 * GIB), RGKV_OK);
+    assert_int_equal(clone_of(r, 0, "f", attr_of(r, "f"), "copy"), RGKV_OK);
+    rig_reopen(r);
+    allocate(r, "copy", KV_PUNCH, 1, 3 * GIB + 1);
+    assert_int_equal(attr_of(r, "copy").hole_bytes, 4 * GIB - 2 * CHUNK);
+    rig_free(r);
+}
+
 /* ---- costs ---- */
 
 static void the_largest_file_takes_a_few_rows(void **state)
@@ -711,6 +725,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(files_with_holes_behave_like_their_model),
+        cmocka_unit_test(the_first_punch_of_a_clone_reads_only_probed_rows),
         cmocka_unit_test(the_largest_file_takes_a_few_rows),
         cmocka_unit_test(a_reservation_writes_a_few_rows_however_holes_and_data_alternate),
         cmocka_unit_test(a_hole_is_collected_unread_and_later_writes_stay),
