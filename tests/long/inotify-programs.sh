@@ -16,7 +16,7 @@ cgroup=$(mktemp -d "$work/cgroups/rgkvfs-inotify.XXXXXX") # for systemd
 # start COMMAND…: runs it in the background. It sees the directory $dir of the mount `b` as $seen. In the container
 # a shell stays the first process, because systemd would take that place for a boot.
 start() {
-    : >"$work/said" # The new process may empty the file only after `says` has read the old output.
+    : >"$work/said" # Otherwise `says` could read the output of the previous program.
     if [ "$place" = host ]; then
         "$@" >"$work/said" 2>&1 &
     else

@@ -98,12 +98,12 @@ static void include_values(struct mount *m, int tid)
             h->pending.unlocked = true;
 }
 
-/* The lock may guard the holder's other files, which the next holder then changes. */
+/* The holder's writes to other files must not be retried, because this lock may guard those files. */
 static void outdate_guarded_writes(const struct holder *holder)
 {
     for (struct handle *h = holder->locked->m->shared->dirty, *next; h; h = next) {
         next = h->dirty.next;
-        if (h->node != holder->locked->node && is_holder(holder, h->users.writer_process) && !writer_locks_are_held(h))
+        if (h->node != holder->locked->node && is_holder(holder, h->users.writer_process) && !writer_is_exclusive(h))
             outdate_writes(h);
     }
 }
@@ -223,7 +223,7 @@ static bool must_commit(const struct lock_flush *f, const struct handle *h)
 /* The next write would send a failed batch again, over the changes of the next holder. */
 static bool must_discard(const struct lock_flush *f, const struct handle *h)
 {
-    if (commit_lacks_space(h) && writer_locks_are_held(h))
+    if (commit_lacks_space(h) && writer_is_exclusive(h))
         return false;
     return is_of_file(f, h->node) && h->commit.failed && !handle_committing(h) && handle_has_pending(h);
 }

@@ -10,8 +10,10 @@ void writer_locks_change(struct handle *through, uint64_t owner)
         h->writer_locks.have_changed |= h->writer_locks.owner == owner;
 }
 
-bool writer_locks_are_held(const struct handle *h)
+bool writer_is_exclusive(const struct handle *h)
 {
+    if (!h->writer_locks.owner)
+        return h->flags & O_DIRECT;
     return !h->writer_locks.have_changed &&
            locker_has_owner(h->m->locker, lock_file_of(h->node), h->writer_locks.owner);
 }

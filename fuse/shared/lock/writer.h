@@ -7,6 +7,7 @@
 #include "fuse/shared/open/handle.h"
 
 void writer_locks_change(struct handle *through, uint64_t owner); /* Before each lock and unlock. */
-bool writer_locks_are_held(const struct handle *h);               /* For a dirty handle. */
+/* For a dirty handle. Also true for a handle with O_DIRECT that has never locked: Proxmox's QEMU takes no locks. */
+bool writer_is_exclusive(const struct handle *h);
 
 #endif

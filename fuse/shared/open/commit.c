@@ -174,6 +174,9 @@ static void drop_refused_pages(struct batch *b)
     b->only_pages = false;
 }
 
+/* ftruncate gets the error, so a retry must not change the size. */
+static void drop_truncation(struct write_buffer *b) { b->resized &= write_buffer_is_value(b); }
+
 static void commit_failed(struct handle *h, enum rgkv_err err)
 {
     h->m->stats.commit_failures++;
@@ -182,6 +185,8 @@ static void commit_failed(struct handle *h, enum rgkv_err err)
     dirty_undo(h, NULL); /* A queued write gets the same error. */
     drop_refused_pages(&h->commit.batch);
     drop_refused_pages(&h->pending);
+    drop_truncation(&h->commit.batch.buffer);
+    drop_truncation(&h->pending.buffer);
     restore_deferred(h);
     if (h->pending.buffer.whole)
         multipart_abandon(h->commit.batch.upload); /* A new value has begun. */
@@ -524,6 +529,14 @@ static void changed_in_store(struct handle *h, bool drop_pending)
 
 void commit_appended(struct handle *h) { changed_in_store(h, dirty_only_creates(h)); }
 void commit_cloned(struct handle *h) { changed_in_store(h, true); }
+
+void commit_truncated(struct handle *h, uint64_t size)
+{
+    write_buffer_cut(&h->pending.buffer, size);
+    pin_drop(&h->version.pin);
+    if (!handle_is_dirty(h) && commit_lacks_space(h))
+        changed_in_store(h, true);
+}
 
 void commit_to_orphan(struct inode *n)
 {

@@ -37,7 +37,7 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then);
 void commit_soon(struct handle *h);
 /* Drops the pending batch after a failure, so that it is never sent again. */
 void commit_discard(struct handle *h);
-void commit_discard_outdated(struct handle *h); /* The same, if the batch has outdated changes in place. */
+void commit_discard_outdated(struct handle *h); /* Only if the batch is an outdated Patch. */
 /* Write-back is unblocked: starts the commit that a call or a release waits for. */
 void commit_resume(struct handle *h);
 /* For the kernel's release and the end of the mount: commits what is pending, then frees the handle. */
@@ -46,6 +46,7 @@ void commit_and_release(struct handle *h);
 /* The store has acknowledged a change that bypassed the write buffer. A clone replaces what is pending. */
 void commit_appended(struct handle *h);
 void commit_cloned(struct handle *h);
+void commit_truncated(struct handle *h, uint64_t size); /* Cuts the refused writes, too. */
 /* The node has become an orphan (orphan.h): applies what its handles have pending. */
 void commit_to_orphan(struct inode *n);
 
@@ -55,8 +56,8 @@ void commit_set_failure(struct handle *h, enum rgkv_err err);
  * program may go on: fsync may retry, and reads show the pending writes. False if the buffer replaces the whole
  * value, because that value would lack the refused write. */
 bool commit_lacks_space(const struct handle *h);
-/* For a call that needs no space, after commit_own. True if `err` is such a refusal: the call goes on, and leaves the
- * report to a later write. */
+/* For a call that needs no space, after commit_own. True if `err` is a lack of space: the call continues, and a
+ * later write reports the error. */
 bool commit_postpones_failure(struct handle *h, enum rgkv_err err);
 /* Returns a failure that was not reported yet, once; else OK. A discarded value fails every time. */
 enum rgkv_err commit_take_failure(struct handle *h);

@@ -15,7 +15,7 @@ struct batch {
     uint64_t since_us;             /* The time of the first change, or 0. */
     uint64_t stamp;                /* locker_stamp() at the first change. */
     bool unlocked;                 /* Its writer has given up a lock since, so the next holder must see it. */
-    bool outdated;                 /* It is not sent again after a failure (outdated_writes.h). */
+    bool outdated;                 /* The batch is never retried (outdated_writes.h). */
     struct deferred deferred;      /* With -o commit=close. Not valid if the buffer is empty. */
     bool only_pages;               /* It has only write-backs of mappings, so a failure undoes all of it. */
     bool marked;                   /* A failure undoes the last write, back to `mark`. */
@@ -48,7 +48,7 @@ MUST_USE enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint
 /* Attributes that go with the pending batch, if dirty_takes_attrs. No commit_schedule follows. */
 void dirty_defer_attrs(struct handle *h, const struct call *c, const struct deferred_attrs *attrs);
 /* Before a write: if the file is still empty, the write begins a whole value, whose commit is atomic at any size.
- * A write into the middle of an existing file does not, because others may fill the other parts. */
+ * The exception is a nonzero offset in a file that existed before the open: others may be filling that file, too. */
 void dirty_begin_value(struct handle *h, uint64_t offset);
 /* Undoes the marked write if it is still pending. With `c`, only a write of that call. */
 void dirty_undo(struct handle *h, const struct call *c);

@@ -12,6 +12,7 @@
 #include "fuse/shared/open/commit.h"
 #include "fuse/shared/open/direct.h"
 #include "fuse/shared/open/dirty.h"
+#include "fuse/shared/open/failed_direct.h"
 #include "fuse/shared/open/freshness.h"
 #include "fuse/shared/open/heads.h"
 #include "fuse/shared/open/held.h"
@@ -61,7 +62,8 @@ struct handle {
     struct cloned_prefix cloned; /* What copy_file_range has cloned into it so far. */
     struct uring_file uring;     /* Reads and writes through io_uring. */
 
-    struct program_links programs; /* The programs whose locks it follows. */
+    struct failed_direct failed_direct; /* Whether the next truncation may be the kernel's own. */
+    struct program_links programs;      /* The programs whose locks it follows. */
 };
 
 struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi,

@@ -1,6 +1,6 @@
-/* Buffered changes in place that the store has refused wait for another try (commit.h). That try must not undo a later
- * change. So writes become outdated when others may change the same bytes. Outdated writes are still sent for the first
- * time, but are discarded after a failure, and fsync then fails. */
+/* Refused in-place writes stay buffered for a retry (commit.h), which must not undo a later change. So buffered writes
+ * become outdated when others may change the same bytes. Outdated writes get only their first attempt. If that attempt
+ * fails, they are discarded, and fsync fails. */
 #ifndef RGKV_FUSE_OUTDATED_WRITES_H
 #define RGKV_FUSE_OUTDATED_WRITES_H
 

@@ -131,8 +131,7 @@ enum rgkv_err write_buffer_write(struct write_buffer *b, uint64_t offset, struct
     return RGKV_OK;
 }
 
-/* Drops the ranges and bytes beyond `length`. */
-static void cut(struct write_buffer *b, uint64_t length)
+void write_buffer_cut(struct write_buffer *b, uint64_t length)
 {
     struct buf kept = {0};
     const uint8_t *data = b->data.data;
@@ -179,7 +178,7 @@ enum rgkv_err write_buffer_resize(struct write_buffer *b, uint64_t length)
         return RGKV_TOO_LARGE;
     if (b->whole && length > DATA_BYTES_MAX)
         return RGKV_BUSY;
-    cut(b, length);
+    write_buffer_cut(b, length);
     if (b->resized)
         return resize_again(b, length);
     b->resized = !b->whole;

@@ -67,6 +67,8 @@ MUST_USE enum rgkv_err write_buffer_reconcile(struct write_buffer *b, const stru
  * write_buffer_take. */
 MUST_USE enum rgkv_err write_buffer_write(struct write_buffer *b, uint64_t offset, struct bytes data);
 MUST_USE enum rgkv_err write_buffer_resize(struct write_buffer *b, uint64_t length); /* Errors as above. */
+/* Drops the buffered bytes beyond `length`, and sets no size. */
+void write_buffer_cut(struct write_buffer *b, uint64_t length);
 
 struct write_buffer_mark {
     unsigned n, packs;

@@ -515,11 +515,10 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 /* True if fsync is retried after EINTR. */
 static bool is_fsync_retry(const struct handle *h) { return h->commit.failed == RGKV_CANCELLED && handle_is_dirty(h); }
 
-/* A retry would undo what other mounts have written since. So it is made only for a program that has the file to itself:
- * by its locks, or as a disk (Proxmox's QEMU takes no locks). */
+/* A retry would undo what other mounts have written since. So only lock holders and guests' disks get one. */
 static bool retries_for_space(const struct handle *h)
 {
-    return commit_lacks_space(h) && (!handle_has_pending(h) || writer_locks_are_held(h) || h->flags & O_DIRECT);
+    return commit_lacks_space(h) && (!handle_has_pending(h) || writer_is_exclusive(h) || h->flags & O_DIRECT);
 }
 
 /* fsync(2) is about the file: what others have written to it through other descriptors counts, too. */

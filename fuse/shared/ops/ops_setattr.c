@@ -301,8 +301,11 @@ static void resized(struct call *call, enum rgkv_err err, const char *why)
 
 static void resize_done(struct call *call, const struct client_effect *e)
 {
+    struct setattr_call *c = (struct setattr_call *)call;
     if (!e->err)
-        attr_changed(call->m, call->node, e->reply, ((struct setattr_call *)call)->size ? ATTR_IN_PLACE : ATTR_REPLACED);
+        attr_changed(call->m, call->node, e->reply, c->size ? ATTR_IN_PLACE : ATTR_REPLACED);
+    if (!e->err && c->h)
+        commit_truncated(c->h, c->size);
     resized(call, e->err, e->why);
 }
 
@@ -359,6 +362,10 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     err = dirty_resize(h, call, c->size);
+    if (err == RGKV_BUSY && dirty_only_creates(h)) { /* An upload would fail if another mount sets the size, too. */
+        commit_own(h, call, resize_handle);
+        return;
+    }
     if (err == RGKV_BUSY) {
         commit_make_room(h, call, resize_handle);
         return;
@@ -397,9 +404,20 @@ static void resize_path(struct call *call, enum rgkv_err err, const char *why)
         resize_path_send(call, err, why);
 }
 
+/* A truncation needs no space, so it overtakes the writes that wait for space. */
+static void resize_after_writes(struct call *call, enum rgkv_err err, const char *why)
+{
+    if (commit_postpones_failure(((struct setattr_call *)call)->h, err))
+        resize_path_send(call, RGKV_OK, "");
+    else
+        resize_handle(call, err, why);
+}
+
 static void resize(struct setattr_call *c)
 {
     struct inode *n = c->call.node;
+    if (c->h)
+        c->h->failed_direct = (struct failed_direct){0};
     outdate_writes_of_others(n, c->h, c->size, UINT64_MAX);
     if (c->size > call_size_max(&c->call))
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
@@ -407,12 +425,38 @@ static void resize(struct setattr_call *c)
         call_reply_err(&c->call, RGKV_FENCED, NULL);
     else if (n->orphan)
         resized(&c->call, orphan_resize(n, c->size), NULL);
+    else if (c->h && c->size && !write_buffer_is_value(&c->h->pending.buffer))
+        commit_own(c->h, &c->call, resize_after_writes); /* A truncation that fails must leave them whole. */
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
     else if (!version_fits(&c->call, c->size ? O_WRONLY : O_TRUNC, &n->last))
         call_reply_errno(&c->call, ESTALE); /* others read the file: the kernel looks again, and is given another number */
     else
         refresh_before_truncate(&c->call, resize_path);
+}
+
+static bool may_come_from_kernel(const struct setattr_call *c)
+{
+    const struct call *call = &c->call;
+    return c->h && c->h->failed_direct.has_failed && !call->node->orphan &&
+           c->size >= *inode_kernel_size(call->node, c->h->node_id);
+}
+
+/* The kernel ignores the reply to its own truncation (failed_direct.h). A program gets an error, and can try again. */
+static void resize_unless_data_is_lost(struct call *call, const struct client_effect *e)
+{
+    struct setattr_call *c = (struct setattr_call *)call;
+    struct handle *h = c->h;
+    uint64_t stored_size = e->err ? 0 : e->reply->attr.size;
+    h->failed_direct.has_failed = false;
+    if (e->err && e->err != RGKV_NOT_FOUND)
+        call_reply_err(call, e->err, e->why);
+    else if (c->size == dirty_size(h, stored_size)) /* A Patch could remove an append that follows the STAT. */
+        set_begin(c);
+    else if (failed_direct_would_lose(&h->failed_direct, c->size, stored_size, &h->pending.buffer))
+        call_reply_errno(call, EBUSY);
+    else
+        resize(c);
 }
 
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
@@ -426,7 +470,9 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
     c->call.changes = true;
     c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_ref(handle_of(fi)) : NULL;
     understand(c, attr, to_set);
-    if (c->resize)
+    if (c->resize && may_come_from_kernel(c))
+        call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, resize_unless_data_is_lost);
+    else if (c->resize)
         resize(c);
     else
         set_begin(c);

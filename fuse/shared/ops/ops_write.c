@@ -28,6 +28,8 @@ static void write_release(struct call *call)
     struct write_call *c = (struct write_call *)call;
     if (c->of_map && call->number && call->number != EIO) /* After EIO the file is another mount's. */
         refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
+    if (!c->of_map)
+        failed_direct_write_ends(&c->h->failed_direct, c->offset + c->data.len, c->direct, call->number != 0);
     buf_release(&c->data);
     c->h->direct.writes--;
     if (call->number)
@@ -274,6 +276,8 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->of_map = fi->writepage;
     if (c->of_map)
         handle_note_mapped(c->h);
+    else
+        failed_direct_write_begins(&c->h->failed_direct, c->offset, size);
     if (c->of_map || c->h->fresh.buffered) /* Without direct I/O the write also fills pages. */
         refresh_note_pages(c->h);
     c->direct = fi->flags & O_DIRECT && !c->of_map;

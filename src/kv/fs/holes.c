@@ -216,7 +216,7 @@ void holes_queue_data(struct value *v, uint32_t from, uint32_t to)
 void holes_probe_data(struct overlay *o, uint32_t shard, const struct meta *m, uint32_t from, uint32_t to)
 {
     struct cut c = {o, shard, m, NULL, from, to, CUT_STEPS_MAX + LEVELS, CUT_STEPS_MAX};
-    if (from < to) /* Also for a clone without rows of its own: the edge of a punch gives it some. */
+    if (from < to) /* Even for a clone that has no rows yet: a punch creates rows at its edges. */
         cut_skip_holes(&c, root_span, root_of(m));
 }
 

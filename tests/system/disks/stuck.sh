@@ -9,7 +9,7 @@ hold_s=${full:+20}
 hold_s=${hold_s:-2}
 
 leads() { cat "$work"/node?.log | grep -c "leads in term"; }
-# A leader whose disk stays slow hands its leadership over, and nobody waits for a time-out then.
+# A hand-over by a slow leader does not count, because it involves no time-out.
 elections() { echo $(($(leads) - $(cat "$work"/node?.log | grep -c "hands leadership .* slow"))); }
 nodes_up() { local i; for i in 1 2 3; do node_is_ready "$i" || return 1; done; }
 

@@ -1,4 +1,4 @@
-"""The cases of space-comes-back.sh. The further argument is the node's process."""
+"""The cases of space-comes-back.sh. The further arguments are the node's process, and a mount with -o cache."""
 import ctypes
 import fcntl
 import mmap
@@ -12,7 +12,7 @@ from cases import case, equal, outcome, put, read, top_a, wait_until
 from timers import idle_timer_running
 
 PAGE, MIB = 4096, 1 << 20
-node = int(sys.argv[3])
+node, top_cached = int(sys.argv[3]), sys.argv[4]
 
 
 class Image:
@@ -305,3 +305,83 @@ def seeks_and_mappings_find_refused_writes(a: str, b: str) -> None:
     equal(os.lseek(image.fd, MIB, os.SEEK_DATA), MIB)
     with mmap.mmap(image.fd, 0, access=mmap.ACCESS_COPY) as mapping:
         assert mapping[:] == image.expected, "the mapping lacks acknowledged writes"
+
+
+def disk_without_locks(a: str, b: str, top: str) -> Image:
+    image = Image(a, b)
+    os.close(image.fd)
+    image.fd = os.open(f"{top}/{os.path.basename(a)}/image", os.O_RDWR | os.O_DIRECT)
+    return image
+
+
+@case
+def a_disk_without_locks_keeps_its_refused_writes_while_others_lock(a: str, b: str) -> None:
+    put(f"{a}/lock", b"")
+    image = disk_without_locks(a, b, top_a)
+    image.write(MIB, PAGE)
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    for path in f"{a}/lock", f"{b}/image":
+        lock_and_unlock(path, fcntl.LOCK_SH)
+    image.make_room()
+    image.sync_and_compare()
+
+
+@case
+def a_failed_direct_write_keeps_what_another_mount_has_appended(a: str, b: str) -> None:
+    image = disk_without_locks(a, b, top_cached)
+    image.make_room()
+    change_file(f"{b}/image", "append")
+    image.expected += b"newer"
+    os.setxattr(b, "user.rgkv.max", b"70K")
+    equal(outcome(image.write, 5 * MIB, 512), "EDQUOT")
+    image.sync_and_compare()
+
+
+@case
+def a_failed_direct_write_keeps_the_refused_writes_beyond_the_stored_end(a: str, b: str) -> None:
+    image = disk_without_locks(a, b, top_cached)
+    image.write(4 * MIB, 16 * PAGE)
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    os.fstat(image.fd)  # The kernel learns the stored size.
+    equal(outcome(image.write, 5 * MIB, 512), "EDQUOT")
+    image.make_room()
+    image.sync_and_compare()
+
+
+@case
+def a_program_can_truncate_after_its_failed_direct_write(a: str, b: str) -> None:
+    image = disk_without_locks(a, b, top_a)
+    for size in 4 * MIB, 2 * MIB:
+        equal(outcome(image.write, 5 * MIB + 15 * PAGE, 512), "EDQUOT")
+        os.ftruncate(image.fd, size)
+        del image.expected[size:]
+        image.sync_and_compare()
+
+
+@case
+def a_file_with_refused_writes_can_be_shrunk(a: str, b: str) -> None:
+    image = refused_under_lock(a, b)
+    image.write(3 * MIB, PAGE)
+    os.ftruncate(image.fd, 2 * MIB)
+    del image.expected[2 * MIB:]
+    image.make_room()
+    image.sync_and_compare()
+
+
+@case
+def a_refused_ftruncate_is_not_sent_again(a: str, b: str) -> None:
+    put(f"{a}/file", b"s" * 2 * PAGE)
+    os.setxattr(b, "user.rgkv.max", b"16K")
+    fd = os.open(f"{a}/file", os.O_RDWR | os.O_DIRECT)
+    equal(outcome(os.ftruncate, fd, MIB), "EDQUOT")  # The last block would count in full.
+    os.removexattr(b, "user.rgkv.max")
+    os.fsync(fd)
+    equal(os.stat(f"{b}/file").st_size, 2 * PAGE)
+
+
+@case
+def two_mounts_create_a_file_and_set_its_size(a: str, b: str) -> None:
+    for fd in [os.open(f"{top}/new", os.O_RDWR | os.O_CREAT) for top in (a, b)]:
+        os.ftruncate(fd, 4 * MIB)
+        os.close(fd)
+    equal(os.stat(f"{a}/new").st_size, 4 * MIB)

@@ -5,7 +5,7 @@
 #     tests/system/shared/trees.sh [WORKLOAD…]     paths tar others ls status, on 200 files
 #                                         RGKVFS_FULL=1: also venv, and 2,000 files in 121 directories
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
-limit 400
+if [ -n "${RGKVFS_FULL:-}" ]; then limit 2400; else limit 400; fi
 parts=${*:-paths tar others ls status ${RGKVFS_FULL:+venv}}
 files=200 below=1 changes=200
 [ -z "${RGKVFS_FULL:-}" ] || files=2000 below=11 changes=1500

@@ -218,7 +218,7 @@ static struct rig *replica_new(uint32_t format)
 }
 
 /* Release 0.8.0 lets `has_redirects` decide some replies, although a start may clear that flag (kv/cross/redirect.c).
- * At its formats a replica must do the same, or it would differ from the old replicas that have not restarted. */
+ * The formats of 0.8.0 keep that defect, to agree with old replicas. So the test copies the flag. */
 static void keep_flags_of_0_8_0(struct world *w)
 {
     for (uint32_t shard = 0; shard < ARBITRARY_SHARDS && kv_format(w->steady->kv) < FORMAT_RECOVERY; shard++)

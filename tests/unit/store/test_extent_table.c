@@ -587,7 +587,7 @@ static void P130_the_current_segment_is_freed_without_a_compaction_of_the_log(vo
     assert_int_equal(count_links(), 0);
 }
 
-/* The kernel's largest write lacks a page of 1 MiB, and its last row is too short for an extent. */
+/* The kernel's largest write is 1 MiB minus a page, and its last row is too short for an extent. */
 static void a_save_of_one_full_request_gets_extents(void **state)
 {
     rig.sizes.batch_bytes_min = EXTENT_SIZES_DEFAULT.batch_bytes_min;
