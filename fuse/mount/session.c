@@ -359,9 +359,6 @@ static void readable(uv_poll_t *poll, int status, int events)
 #define INIT2_DIRECT_IO_ALLOW_MMAP (1u << (36 - 32)) /* in flags2; kernel headers before 6.6 lack its name */
 #define INIT2_ALLOW_IDMAP (1u << (40 - 32))
 
-/* On root's own mount the checks would all pass, and each costs a request. */
-static bool kernel_checks_modes(const struct mount *m) { return m->options->allow_other || m->uid != 0; }
-
 static bool is_init_reply(const struct mount *m, const struct iovec *iov, int count)
 {
     bool opening = m->session && m->session->state == SESSION_OPENING;
@@ -373,7 +370,7 @@ static void init_says_more(const struct mount *m, struct fuse_init_out *o, size_
     o->flags |= FUSE_PARALLEL_DIROPS; /* kernels since 4.7 offer it: always */
     o->flags |= FUSE_HANDLE_KILLPRIV_V2;
     if (m->options->acl)
-        o->flags |= init_acls_flags(kernel_checks_modes(m) || options_choice(m->options, "default_permissions", NULL) > 0);
+        o->flags |= init_acls_flags(mount_kernel_checks_modes(m) || options_choice(m->options, "default_permissions", NULL) > 0);
     if (bytes < offsetof(struct fuse_init_out, unused))
         return;
     o->flags |= INIT_EXT;
@@ -414,7 +411,7 @@ static struct fuse_session *fuse_new(struct mount *m)
         buf_put_u8(&list, (uint8_t)*at);
     }
     buf_printf(&list, "%s%s%s%s%s", o->read_only ? ",ro" : "", o->allow_other ? ",allow_other" : "",
-               kernel_checks_modes(m) ? ",default_permissions" : "", o->debug ? ",debug" : "", o->kernel);
+               mount_kernel_checks_modes(m) ? ",default_permissions" : "", o->debug ? ",debug" : "", o->kernel);
     buf_put_u8(&list, 0);
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
     struct fuse_session *fuse = NULL;

@@ -6,7 +6,7 @@
 
 bool txn_checks_modes(const struct mount *m, const struct identity *caller)
 {
-    bool kernel_checks = m->options->allow_other || m->uid || strstr(m->options->kernel, ",default_permissions");
+    bool kernel_checks = mount_kernel_checks_modes(m) || strstr(m->options->kernel, ",default_permissions");
     return kernel_checks && !(identity_can(caller, CAP_DAC_OVERRIDE) && identity_can(caller, CAP_FOWNER));
 }
 

@@ -10,11 +10,16 @@ void moved_used(int tid, const struct inode *n, uint64_t now_us)
         r->moved.dir = 0;
 }
 
-/* True if the kernel may still have `n` above the place where it was found. */
+/* True if the kernel may still have `n` above the place where it was found. A working directory may use an
+ * ancestor's stale dentry, whose place is not known. */
 static bool may_be_cycle(const struct inode *n)
 {
-    while (inode_parent(n))
-        n = inode_parent(n);
+    while (inode_parent(n)) {
+        const struct inode *parent = inode_parent(n);
+        if (parent->stale_dentry && n->kernel_parent == parent->id)
+            return true;
+        n = parent;
+    }
     return n->parent_unknown;
 }
 

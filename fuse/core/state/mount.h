@@ -92,4 +92,7 @@ static inline uint64_t mount_generation_of(const struct mount *m, uint64_t id)
 void mount_configure_cache(struct mount *m);
 struct cache_stats mount_cache_stats(const struct mount *m);
 
+/* On root's own mount the checks would all pass, and each costs a request. */
+static inline bool mount_kernel_checks_modes(const struct mount *m) { return m->options->allow_other || m->uid != 0; }
+
 #endif

@@ -68,7 +68,7 @@ static void request(struct finder *f, enum scan_kind kind, uint64_t delay_us)
  * which a path begins. */
 static bool hides_watches(const struct mount *m)
 {
-    return m->options->cache_kernel || m->options->cache_s > 0 || (!m->uid && !m->options->allow_other);
+    return m->options->cache_kernel || m->options->cache_s > 0 || !mount_kernel_checks_modes(m);
 }
 
 /* The intervals grow while the mount is unused. */

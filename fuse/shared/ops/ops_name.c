@@ -76,6 +76,25 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     call_reply_entry(call, n, id, &st);
 }
 
+static void reply_absent(struct name_call *c)
+{
+    if (c->call.node == c->call.m->inodes.root)
+        c->absent_in_root(&c->call, c->name);
+    else
+        call_reply_errno(&c->call, ENOENT);
+}
+
+/* A creation may follow, which inherits the group of a setgid directory. Unless the kernel checks modes, it has not
+ * asked for the directory in which the path begins. The cache mostly has the answer. */
+static bool needs_parent(const struct call *c) { return !mount_kernel_checks_modes(c->m) && !inode_is_top(c->node); }
+
+static void parent_fetched(struct call *call, const struct client_effect *e)
+{
+    if (!e->err)
+        attr_seen(call->m, call->node, &e->reply->attr);
+    reply_absent((struct name_call *)call);
+}
+
 /* The store does not have the name, but a creation may be buffered here. */
 static void reply_buffered_entry(struct name_call *c)
 {
@@ -89,10 +108,10 @@ static void reply_buffered_entry(struct name_call *c)
     }
     if (n && n->ino) /* a creation that failed keeps its name: its next write tries again */
         inode_name_remove(t, c->call.node, c->name);
-    if (c->call.node == t->root)
-        c->absent_in_root(&c->call, c->name);
+    if (needs_parent(&c->call))
+        call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, parent_fetched);
     else
-        call_reply_errno(&c->call, ENOENT);
+        reply_absent(c);
 }
 
 /* The kernel asks a second time, unless the errno is EINTR. */

@@ -1,7 +1,7 @@
 """The file system as rgkvfs(8) describes it, in memory. model.py compares the mounts with it.
 
 Both mounts show one tree, and each operation takes effect at one moment. A file has at most one handle. The handle's writes are
-buffered until a short write, a read, fsync or close; until then only the size that its own mount shows includes them.
+buffered until a short write, a read, a rename, a link, fsync or close; until then only the size that its own mount shows includes them.
 A handle reads one version. Where the manual leaves room, the model keeps every version that the handle may be reading."""
 import os, stat, time
 
@@ -175,6 +175,7 @@ class Model:
         parent, name = self.walk(path2)
         if name in parent.children: raise Fails("EEXIST")
         if node.kind == "d": raise Fails("EPERM")
+        self.send_writes(mount, node)
         if self.shard_of and (parent is self.root or path.split("/")[0] != path2.split("/")[0]): raise Fails("EXDEV")
         parent.children[name] = node
         parent.mtime = None
@@ -215,8 +216,10 @@ class Model:
             raise Fails("ENOTDIR" if node.kind == "d" else "EISDIR")
         home = self.home(path2)
         crosses = self.home(path) != home
+        if crosses and flags & EXCHANGE: raise Fails("EINVAL")
+        self.send_writes(mount, node)
+        if flags & EXCHANGE: self.send_writes(mount, other)
         if crosses:
-            if flags & EXCHANGE: raise Fails("EINVAL")
             if "/" in path2 if node.kind == "d" else node.names > 1: raise Fails("EXDEV")
             if node.kind == "d" and other and home != self.shard_of(path2): raise Fails("ENOTEMPTY")
         if not flags & EXCHANGE and other and other.children: raise Fails("ENOTEMPTY")
@@ -292,6 +295,11 @@ class Model:
         """What this process has done to the file there comes before what comes now."""
         for h in node.handles:
             if h.mount == mount and h.writes(): h.commit()
+
+    def send_writes(self, mount, node):
+        """Before a rename or a link. A file that is only emptied stays buffered."""
+        for h in node.handles:
+            if h.mount == mount and h.ranges: h.commit()
 
     def put(self, mount, path, data, mode, excl):
         parent, name = self.walk(path)

@@ -164,5 +164,27 @@ os.rename("up/f", "f")
 os.rename("up", "up2")
 assert sorted(os.listdir(a + "/v/down")) == ["f", "up2"]
 PY
+check "… also if a rename on this mount has found the working directory under its new name" moved <<'PY'
+from moved import *
+a, b = sys.argv[1:]
+os.makedirs(a + "/z/up/down")
+open(a + "/z/up/f", "w").close()
+os.chdir(b + "/z/up/down")
+os.rename(a + "/z/up/down", a + "/z/down")
+os.rename(b + "/z/up", b + "/z/down/up")
+assert os.listdir("up") == ["f"]
+PY
+
+check "new files inherit the group that another mount has given the working directory" moved <<'PY'
+from moved import *
+a, b = sys.argv[1:]
+os.mkdir(a + "/g")
+os.chdir(b + "/g")
+os.chmod(a + "/g", 0o2755)
+for gid, create in enumerate((os.mkdir, os.mkfifo, lambda name: open(name, "w").close()), 1000):
+    os.chown(a + "/g", -1, gid)
+    create(str(gid))
+    assert os.stat("%s/g/%d" % (a, gid)).st_gid == gid
+PY
 check "nothing was reported" test ! -s "$work/b/.ctrl/error"
 done_testing
