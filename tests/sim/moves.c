@@ -66,7 +66,7 @@ static uint64_t rows_held(const struct node_replica_info *i, struct table *t)
 
 /* In a member of the destination the shard takes no more than its live values and SPACE_BYTES of it: sessions, intents, open
  * uploads; and SPACE_OF_NAME for each name: its row, and what is told of it. No received table is left lying about. */
-static void check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i)
+static bool check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i, bool is_final)
 {
     struct kv_shard_status now;
     struct sim_stored *st = disk_stored(m, i->replica);
@@ -76,20 +76,24 @@ static void check_space(struct sim *s, struct sim_machine *m, const struct node_
     ASSERT(err == RGKV_OK);
     kv_shard_status(i->kv, 0, &now);
     rows_of_shard(st->table, 0, &bytes);
-    if (bytes > now.bytes + now.keys * SPACE_OF_NAME + SPACE_BYTES)
+    bool fits = bytes <= now.bytes + now.keys * SPACE_OF_NAME + SPACE_BYTES;
+    if (!fits && is_final)
         sim_fail(s, "%s: the shard takes %llu bytes for %llu live ones under %llu names", m->addr, (unsigned long long)bytes,
                  (unsigned long long)now.bytes, (unsigned long long)now.keys);
     if (st->table_new)
         sim_fail(s, "%s: a received table is left", m->addr);
+    return fits;
 }
 
-static void check_destination(struct sim *s)
+static bool check_destination(struct sim *s, bool is_final)
 {
+    bool fits = true;
     struct node_replica_info i;
     for (unsigned m = 0; m < s->n_machines; m++)
         for (unsigned k = 0; s->machines[m].node && node_replica_info(s->machines[m].node, k, &i); k++)
             if (i.kv && i.gid == 102)
-                check_space(s, &s->machines[m], &i);
+                fits &= check_space(s, &s->machines[m], &i, is_final);
+    return fits;
 }
 
 static bool both_joined(struct sim *s)
@@ -122,8 +126,9 @@ static void one_move(struct sim *s)
     s->watch.on = false;
     if (sim_end(s) && sim_until(s, s->now_us + MOVE_US, moved) && source_holds(s, rows_held))
         sim_fail(s, "the source still has %llu rows of the shard", (unsigned long long)source_holds(s, rows_held));
-    if (sim_until(s, s->now_us + COLLECTED_US, NULL)) /* Until then old versions take more, the longer the clients wrote. */
-        check_destination(s);
+    /* Old versions and abandoned uploads take more, the longer the clients wrote. Few runs need the wait for the uploads. */
+    if (sim_until(s, s->now_us + COLLECTED_US, NULL) && !check_destination(s, false) && sim_until(s, s->now_us + UPLOAD_TTL_US, NULL))
+        check_destination(s, true);
 }
 
 static bool cell(uint64_t seed, unsigned step, enum sim_victim victim, bool verbose, unsigned *missed)

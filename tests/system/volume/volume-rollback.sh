@@ -91,6 +91,10 @@ if part "options and refusals"; then
     check "a snapshot without the directory is no empty one" refused "does not have" rollback web@all
 
     volume create cam snapshots=off && echo film >"$m/cam/film"
+    shard_of() { getfattr --absolute-names --only-values -n user.rgkv.shard "$1"; }
+    for other in "$m"/*; do # The long form has more volumes than shards, and a schedule leaves out only whole shards.
+        [ "$(shard_of "$other")" != "$(shard_of "$m/cam")" ] || must volume set "${other##*/}" snapshots=off
+    done
     echo "every 1d keep 1" >"$m/.ctrl/schedule"
     scheduled() (cd "$m/.snapshots" && ls -d @GMT*)
     must wait_until 30 scheduled
