@@ -423,10 +423,12 @@ static void resize(struct setattr_call *c)
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
     else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))
         call_reply_err(&c->call, RGKV_FENCED, NULL);
+    else if (c->h && c->size && c->h->commit.writes_discarded && c->h->commit.failed && !c->h->commit.reported)
+        call_reply_err(&c->call, commit_take_failure(c->h), NULL); /* The next commit would erase the error. */
     else if (n->orphan)
         resized(&c->call, orphan_resize(n, c->size), NULL);
     else if (c->h && c->size && !write_buffer_is_value(&c->h->pending.buffer))
-        commit_own(c->h, &c->call, resize_after_writes); /* A truncation that fails must leave them whole. */
+        commit_own(c->h, &c->call, resize_after_writes); /* A truncation that fails must not cut the earlier writes. */
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
     else if (!version_fits(&c->call, c->size ? O_WRONLY : O_TRUNC, &n->last))

@@ -385,3 +385,13 @@ def two_mounts_create_a_file_and_set_its_size(a: str, b: str) -> None:
         os.ftruncate(fd, 4 * MIB)
         os.close(fd)
     equal(os.stat(f"{a}/new").st_size, 4 * MIB)
+
+
+@case
+def ftruncate_does_not_hide_that_writes_were_dropped(a: str, b: str) -> None:
+    image = Image(a, b)
+    image.write(MIB, 2 * PAGE)
+    idle_until_next("commit_failures")
+    image.make_room()
+    change_file(f"{a}/image", "write")
+    equal(outcome(os.ftruncate, image.fd, 2 * MIB), "EDQUOT")
