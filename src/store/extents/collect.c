@@ -295,10 +295,19 @@ static enum rgkv_err step_dead(struct extent_table *t, struct collection *p, str
     return err;
 }
 
+/* Dead extents count as returning space once their sum reaches the minimum, and writes then wait for that space. The
+ * node flushes only if the log's part alone reaches the minimum, so a smaller part counts here. */
+static bool has_enough_for_flush(const struct extent_table *t)
+{
+    const uint64_t unflushed = t->collector.pass.unflushed_bytes, logged = wal_places_extents(t->o.places).dead;
+    const uint64_t minimum = t->o.sizes.garbage_bytes_min;
+    return unflushed + (logged < minimum ? logged : 0) >= minimum;
+}
+
 static enum rgkv_err step_ending(struct extent_table *t, enum table_pressure pressure, uint64_t now_us)
 {
     struct extent_collector *c = &t->collector;
-    bool waits = c->pass.unflushed_bytes >= t->o.sizes.garbage_bytes_min;
+    bool waits = has_enough_for_flush(t);
     c->waiting_us = !waits ? 0 : c->waiting_us ? c->waiting_us : now_us;
     if (waits)
         c->is_due = true;

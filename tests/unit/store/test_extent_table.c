@@ -340,6 +340,20 @@ static void P140_deletions_beside_overwrites_get_a_flush_at_once(void **state)
     assert_true(pass_frees(TABLE_HAS_ROOM, 1));
 }
 
+static void returning_space_returns_if_only_a_part_is_in_the_log(void **state)
+{
+    rig.sizes.garbage_bytes_min = 6 * ROW_BYTES;
+    must(restart());
+    write_file(1, 4);
+    empty_log();
+    write_file(2, 4);
+    delete_file(1);
+    delete_file(2);
+    assert_int_equal(extents_shared_returning_bytes(rig.shared), 8 * ROW_BYTES);
+    collect();
+    assert_int_equal(extents_shared_returning_bytes(rig.shared), 0);
+}
+
 /* ---- faults ---- */
 
 /* A power cut could bring the link back, and the repeated sweep would empty a segment of the log. */
@@ -610,6 +624,7 @@ int main(void)
         MEMORY(P140_holes_need_no_sync_where_the_file_system_orders_them),
         MEMORY(P140_overwrites_get_a_flush_only_late_or_in_bulk_or_on_a_short_disk),
         MEMORY(P140_deletions_beside_overwrites_get_a_flush_at_once),
+        MEMORY(returning_space_returns_if_only_a_part_is_in_the_log),
         MEMORY(P113_a_segment_that_could_not_be_emptied_is_not_reused),
         MEMORY(a_damaged_index_takes_writes_and_frees_no_live_extent),
         MEMORY(P115_a_start_with_a_damaged_index_fails_and_removes_no_link),
