@@ -76,8 +76,11 @@ static void becomes(struct sim *s, unsigned voters, unsigned learners, const cha
 
 static void rests(struct sim *s)
 {
-    for (unsigned at = 0; at < WAIT_MS && (says(s, "why=") || says(s, "unknown")); at += 500)
+    /* A new leader's first report can show a non-voter as copying again. */
+    for (unsigned at = 0, quiet_ms = 0; at < WAIT_MS && quiet_ms < 1500; at += 500) {
+        quiet_ms = says(s, "why=") || says(s, "unknown") ? 0 : quiet_ms + 500;
         pass(s, 500);
+    }
     expect(s, !says(s, "why=") && !says(s, "blocked="), "all changes end");
 }
 

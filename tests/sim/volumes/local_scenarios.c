@@ -238,6 +238,7 @@ static void replica_is_faulty(struct sim *s)
         check(s, is_served(s, i, &o) == (i != follower), "only the faulty replica refuses");
     for (unsigned i = 0; i < FIRST_MACHINE; i++)
         machine_down(s, i);
+    s->damaged_member = 0; /* A start may repeat the checks, and a node reports damage that it has seen itself. */
     machine_down(s, follower);
     machine_up(s, follower);
     pass(s, 2000);
