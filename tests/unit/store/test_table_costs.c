@@ -253,12 +253,12 @@ static uint64_t flush_often(struct table *t, unsigned flushes)
     return bytes_written() - before;
 }
 
-static bool has_files_on_level_0(struct table *t)
+static unsigned long files_on_level_0(struct table *t)
 {
     char *files = rocksdb_property_value(table_rocks_of(t)->db, "rocksdb.num-files-at-level0");
-    bool has_files = strcmp(files, "0") != 0;
+    unsigned long count = strtoul(files, NULL, 10);
     rocksdb_free(files);
-    return has_files;
+    return count;
 }
 
 static void write_small_files(struct table *t, unsigned directory, unsigned files)
@@ -276,7 +276,8 @@ static void P140_tiny_flushes_do_not_rewrite_the_rows_that_nobody_changes(void *
     const unsigned usual = halvings_of(t);
     write_small_files(t, 0, 4000);
     flush_often(t, usual ? 24 : 1); /* On a short disk the rows are rewritten once as they move down. */
-    while (has_files_on_level_0(t))
+    /* Until level 0 is compacted. RocksDB 9 merges tiny files within that level, which then never becomes empty. */
+    for (unsigned long before = 0, files; (files = files_on_level_0(t)) > before; before = files)
         flush_often(t, 1);
     assert_in_range(flush_often(t, 36), 1, 36u << 20); /* A flush frees at least 1 MiB. */
     write_small_files(t, 1, 600);
