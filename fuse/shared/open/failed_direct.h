@@ -1,6 +1,7 @@
 /* After a failed O_DIRECT write beyond the end, the kernel may truncate the file to the size that it saw last
  * (fuse_direct_IO). That would remove what other mounts have appended, and refused writes that wait for space. The
- * request looks like a program's ftruncate, so the mount refuses it only where it would remove such bytes. Pure. */
+ * request looks like a program's ftruncate, so the mount refuses it only where it would remove such bytes. Pure.
+ * io_uring causes the same truncation without O_DIRECT: see ops_uring_refuses_truncate. */
 #ifndef RGKV_FUSE_FAILED_DIRECT_H
 #define RGKV_FUSE_FAILED_DIRECT_H
 

@@ -5,6 +5,7 @@ import mmap
 import os
 import random
 import signal
+import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 
@@ -326,13 +327,38 @@ def a_disk_without_locks_keeps_its_refused_writes_while_others_lock(a: str, b: s
     image.sync_and_compare()
 
 
-@case
-def a_failed_direct_write_keeps_what_another_mount_has_appended(a: str, b: str) -> None:
-    image = disk_without_locks(a, b, top_cached)
+def pwrite_with_aio(fd: int, size: int, offset: int) -> None:
+    """Writes zeros with io_submit(2), as QEMU does with aio=native."""
+    setup, submit, getevents = {"x86_64": (206, 209, 208), "aarch64": (0, 2, 4)}[os.uname().machine]
+    syscall, one, write_command = ctypes.CDLL(None).syscall, ctypes.c_long(1), 1
+    context, data, event = ctypes.c_ulong(), ctypes.create_string_buffer(size), (ctypes.c_int64 * 4)()
+    iocb = struct.pack("16xH2xIQQq16x", write_command, fd, ctypes.addressof(data), size, offset)
+    equal(syscall(setup, one, ctypes.byref(context)), 0)
+    equal(syscall(submit, context, one, ctypes.byref(ctypes.c_char_p(iocb))), 1)
+    equal(syscall(getevents, context, one, one, event, None), 1)
+    if event[2] < 0:
+        raise OSError(-event[2], "the write has failed")
+
+
+def full_disk_with_foreign_append(a: str, b: str, top: str) -> Image:
+    image = disk_without_locks(a, b, top)
     image.make_room()
     change_file(f"{b}/image", "append")
     image.expected += b"newer"
     os.setxattr(b, "user.rgkv.max", b"70K")
+    return image
+
+
+@case
+def a_failed_asynchronous_write_keeps_what_another_mount_has_appended(a: str, b: str) -> None:
+    image = full_disk_with_foreign_append(a, b, top_a)
+    equal(outcome(pwrite_with_aio, image.fd, 512, 5 * MIB), "EDQUOT")
+    image.sync_and_compare()
+
+
+@case
+def a_failed_direct_write_keeps_what_another_mount_has_appended(a: str, b: str) -> None:
+    image = full_disk_with_foreign_append(a, b, top_cached)
     equal(outcome(image.write, 5 * MIB, 512), "EDQUOT")
     image.sync_and_compare()
 
