@@ -16,12 +16,16 @@ says() {
     on "$3" timeout 180 rgkvfs "${@:4}" /mnt/kv <<<"${token:-}" >"$work/said" 2>&1 || status=$?
     [ $status = "$1" ] && grep -qE -- "$2" "$work/said" || { cat "$work/said"; false; }
 }
-files_of() { sh_on "$1" 'find /etc/rgkv* /etc/default /etc/fstab /srv /var/lib/private -type f -exec cksum {} + || :'; }
-# The same for a refusal. Only a refusal of the data may name --fresh.
+# A running mount rewrites key.controllers-* whenever the controllers change.
+files_of() {
+    sh_on "$1" 'find /etc/rgkv* /etc/default /etc/fstab /srv /var/lib/private -type f ! -name "key.controllers-*" \
+        -exec cksum {} + | sort'
+}
+# Like `says`, and no file changes. Only a refusal of the data may name --fresh.
 refuses() {
     local before
     before=$(files_of "$3" 2>/dev/null)
-    says "$@" && [ "$(files_of "$3" 2>/dev/null)" = "$before" ] && ! on "$3" systemctl -q is-active rgkvd &&
+    says "$@" && files_of "$3" 2>/dev/null | diff <(echo "$before") - && ! on "$3" systemctl -q is-active rgkvd &&
         { [[ $2 = *--fresh* ]] || ! grep -e --fresh "$work/said"; }
 }
 be_small() { sh_on "$1" 'echo "RGKVD_OPTIONS=\"--memory-bytes 64M --shards 16\"" >/etc/default/rgkvd'; }
