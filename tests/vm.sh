@@ -139,9 +139,11 @@ boot() {
         shares+=(-virtfs "local,mount_tag=${share%%=*},path=${share#*=},$share_options")
     done
     : >"$work/console"
+    # With random addresses, qemu would translate a program's code again for each process.
     qemu-system-x86_64 -accel tcg "${clock[@]}" -cpu Nehalem -smp 1 -m 4096 -nodefaults -display none \
         -serial "file:$work/console" -no-reboot -kernel "$1/vmlinuz" -initrd "$work/initrd.cpio" \
-        -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off" "${shares[@]}" "${disks[@]}" </dev/null &
+        -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off norandmaps" \
+        "${shares[@]}" "${disks[@]}" </dev/null &
     qemu=$!
     tail -n +1 -f --pid="$qemu" "$work/console" | sed -u 's/\r$//' &
     wait
