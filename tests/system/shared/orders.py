@@ -75,6 +75,8 @@ SHORT_TRIPLES = [
     ("update", "link", "replace-link"),
     ("patch", "stat", "rotate-replace"),
     ("append", "replace", "rotate"),
+    ("read-part", "create", "remove"),
+    ("create", "stat", "remove"),
     ("read-part", "remove", "append"),
     ("read-part", "move-far", "patch-far"),
     ("read-part", "link", "patch-link"),

@@ -85,11 +85,16 @@ class State:
     def links(self, number):
         return list(self.names.values()).count(number)
 
+    def creator(self, mount: str, name: str) -> Descriptor | None:
+        """The descriptor of the new, unstored file that the mount shows under the name."""
+        found = [fd for fd in self.open.values() if (fd.mount, fd.hidden_name) == (mount, name)]
+        return found[0] if found and name not in self.names else None
+
 
 # ---- sending what a descriptor has buffered ----
 
 def publish(state, process):
-    """The states after a new file got its name. The manual does not say which file wins if the name was taken meanwhile."""
+    """The states after a new file got its name. If the name was taken meanwhile, the descriptor refers to that file."""
     state = state.clone()
     fd = state.open[process]
     name, fd.hidden_name = fd.hidden_name, None
@@ -98,9 +103,9 @@ def publish(state, process):
     if name not in state.names:
         state.names[name] = fd.file
         return [state]
-    joins, loses = state, state.clone()
-    fd.file, fd.truncated = joins.names[name], 0
-    return [joins, loses]
+    fd.file = state.names[name]
+    fd.truncated = 0 if fd.buffer else None  # A bare truncation is older than all contents of that file.
+    return [state]
 
 
 def contents_after(file, fd):
@@ -142,6 +147,16 @@ def send_early(state, process):
     return [new for _, new in send(state, process)]
 
 
+def store_new_file(state: State, process: int) -> list[State]:
+    """The states after another process has opened a new file. If it is empty, buffered writes will replace it as a whole."""
+    states = send_early(state, process)
+    if not state.short_writes and not state.open[process].buffer:
+        for new in states:
+            fd = new.open[process]
+            fd.truncated = new.files[fd.file].newest()
+    return states
+
+
 def before_lock(state: State, call: Call) -> list[State]:
     """The last holder's changes are sent. Its own mount may wait with those in place until somebody reads them."""
     states = [state]
@@ -165,8 +180,11 @@ def before(state, call):
     for process, fd in state.open.items():
         if process == call.process or fd.mount != call.mount or not fd.has_unsent():
             continue
+        if call.verb == "open" and call.args[0] == fd.hidden_name:
+            states = [new for old in states for new in store_new_file(old, process)]
+            continue
         if fd.truncated is not None and only_looks and not fd.unlocked:
-            continue  # The file "stays hidden from other processes".
+            continue  # The new contents "stay hidden from other processes".
         must = fd.truncated is None and fd.file == number and (by_name or only_looks)
         states = [new for old in states for new in send_early(old, process)] + ([] if must else states)
     return states
@@ -280,6 +298,8 @@ def do_close(state, call):
 
 
 def do_stat(state, call, name):
+    if creator := state.creator(call.mount, name):
+        return [(f"size {creator.offset}, 1 links", state)]
     if name not in state.names:
         return [("ENOENT", state)]
     number = state.names[name]
@@ -301,6 +321,8 @@ def do_unlink(state, call, name):
 
 
 def do_link(state, call, name, new_name):
+    if state.creator(call.mount, name):  # The link succeeds only in the states in which the file was sent.
+        return [("EEXIST", state)] if new_name in state.names else []
     if name not in state.names:
         return [("ENOENT", state)]
     if new_name in state.names:
