@@ -4,8 +4,8 @@
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 if [ -n "${RGKVFS_FULL:-}" ]; then names=1000000; limit 3600; else names=20000; limit 180; fi
 cluster_start 1
-mount_start a || exit 1
-mount_start b || exit 1
+mount_start a cache_size=16M || exit 1
+mount_start b cache_size=16M || exit 1
 for i in 1 2 3 4 5 6; do mount_start "m$i" || exit 1; done # the kernel makes one name at a time in a directory of one mount
 join_all 101 || exit 1
 
@@ -62,6 +62,6 @@ check "the root with $names names" python3 "$work/names.py" "$work/a" "$work/b" 
 check_same "ls counts them" "$(ls -f "$work/b/dir" | grep -c '^name-')" "$names"
 for name in a b; do
     kb=$(awk '/VmHWM/ { print $2 }' "/proc/$(mount_pid $name)/status")
-    check "memory of mount $name is bounded ($kb kB)" test "$kb" -lt 150000
+    check "memory of mount $name is bounded ($kb kB)" test "$kb" -lt 90000
 done
 done_testing
