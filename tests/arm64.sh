@@ -7,7 +7,7 @@
 #   build    rgkvd, rgkvfs, the simulator and the unit tests, with ARM64_CFLAGS (default -O1)
 #   sim      the seeds in SEEDS (default 1..8)
 #   data     data directories go from one processor to the other (tests/tools/other-processor.sh)
-#   unit     the unit tests
+#   unit     the unit tests, in their short form
 #
 # All files stay in arm64/ in the build directory. The emulator has the memory order of this machine, so it finds no
 # missing barriers. Exit 77: skipped, with a reason.
@@ -76,9 +76,9 @@ step_data() {
 # test_rgkvd_process executes itself again, which the emulator cannot do without binfmt_misc.
 # test_fuse_parts reads /proc, which shows the system calls of the emulator.
 step_unit() {
-    # shellcheck disable=SC2016 # make expands it.
-    cross_make check-unit LOG_COMPILER=qemu-aarch64 \
-        'unit_tests=$(filter-out test_rgkvd_process test_fuse_parts,$(filter test_%,$(check_PROGRAMS)))'
+    local names
+    names=$(basename -s .c "$source"/tests/unit/*/test_*.c | grep -vxE 'test_rgkvd_process|test_fuse_parts' | xargs)
+    RGKVFS_FULL='' cross_make check-unit LOG_COMPILER=qemu-aarch64 unit_tests="$names"
 }
 
 [ $# != 0 ] || set -- sysroot build sim data unit
