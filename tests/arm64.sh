@@ -78,7 +78,8 @@ step_data() {
 step_unit() {
     local names
     names=$(basename -s .c "$source"/tests/unit/*/test_*.c | grep -vxE 'test_rgkvd_process|test_fuse_parts' | xargs)
-    RGKVFS_FULL='' cross_make check-unit LOG_COMPILER=qemu-aarch64 unit_tests="$names"
+    unset RGKVFS_FULL
+    cross_make check-unit LOG_COMPILER=qemu-aarch64 unit_tests="$names"
 }
 
 [ $# != 0 ] || set -- sysroot build sim data unit
