@@ -283,7 +283,7 @@ static void reconcile_done(struct call *c, const struct client_effect *e)
             "while the file was written anew here, others appended more than 1 MiB to it: it was not replaced";
         commit_finish(h, err, err == RGKV_CONFLICT ? too_much : e->why, NULL);
     } else if (done) { /* The stored value is newer than the truncation, and stays. */
-        attr_seen(h->m, h->node, &e->reply->attr);
+        attr_changed(h->m, h->node, e->reply, ATTR_REPLACED);
         commit_finish(h, RGKV_OK, "", NULL);
     } else
         send_request(c, RGKV_OK, "");

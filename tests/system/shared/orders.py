@@ -77,6 +77,7 @@ SHORT_TRIPLES = [
     ("append", "replace", "rotate"),
     ("read-part", "create", "remove"),
     ("create", "stat", "remove"),
+    ("update-part", "empty", "patch"),
     ("read-part", "remove", "append"),
     ("read-part", "move-far", "patch-far"),
     ("read-part", "link", "patch-link"),
