@@ -32,7 +32,8 @@ fuse/core/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/mount/handover/open_file.c
     fuse/shared/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead cloned programs held
-        direct failed_direct heads
+        direct heads
+    fuse/shared/open/failed_direct.h failed_direct
     fuse/shared/open/dirty.h writer_locks
     fuse/shared/open/dirty.h batch marker only_pages
     fuse/shared/open/dirty.h dirty charge listed prev node_prev node_next

@@ -226,6 +226,9 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 2, h->writer_locks.owner);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 3, h->writer_locks.have_changed);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 5, h->failed_direct.latest_end);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 6, h->failed_direct.own_end);
     if (!archive_is_loading(a))
         return;
     commit_when_idle(h);

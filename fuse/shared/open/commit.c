@@ -142,6 +142,7 @@ void commit_discard(struct handle *h)
 {
     const struct write_buffer *b = &h->pending.buffer;
     h->commit.writes_discarded = true;
+    h->failed_direct.own_end = 0;
     h->commit.value_discarded |= write_buffer_is_value(b) && !handle_updates(h);
     dirty_drop_upload(h);
     write_buffer_release(&h->pending.buffer);

@@ -1,6 +1,6 @@
 /* After a failed O_DIRECT write beyond the end, the kernel may truncate the file to the size that it saw last
  * (fuse_direct_IO). That would remove what other mounts have appended, and refused writes that wait for space. The
- * request looks like a program's ftruncate, so the mount refuses it only where it would remove such bytes. Pure.
+ * request looks like a program's ftruncate, so the mount refuses either one unless it is harmless. Pure.
  * io_uring causes the same truncation without O_DIRECT: see ops_uring_refuses_truncate. */
 #ifndef RGKV_FUSE_FAILED_DIRECT_H
 #define RGKV_FUSE_FAILED_DIRECT_H
@@ -8,9 +8,9 @@
 #include "fuse/shared/open/write_buffer.h"
 
 struct failed_direct {
-    bool has_failed;      /* The latest write call has O_DIRECT and has failed, and no truncation has followed. */
-    uint64_t latest_end;  /* Of the latest write. A write that begins there may be a part of the same call. */
-    uint64_t written_end; /* The highest end of the successful writes since the last truncation. */
+    bool has_failed;     /* The latest write call has O_DIRECT and has failed, and no truncation has followed. */
+    uint64_t latest_end; /* Of the latest write. A write that begins there may be a part of the same call. */
+    uint64_t own_end;    /* The size that the descriptor's truncation and writes have made; 0 after lost writes. */
 };
 
 static inline void failed_direct_write_begins(struct failed_direct *d, uint64_t offset, size_t len)
@@ -22,15 +22,20 @@ static inline void failed_direct_write_begins(struct failed_direct *d, uint64_t 
 static inline void failed_direct_write_ends(struct failed_direct *d, uint64_t end, bool is_direct, bool has_failed)
 {
     d->has_failed |= is_direct && has_failed;
-    d->written_end = MAX(d->written_end, has_failed ? 0 : end);
+    d->own_end = MAX(d->own_end, has_failed ? 0 : end);
 }
 
-/* True if a truncation to `size` would remove bytes that the kernel may not know of. */
-static inline bool failed_direct_would_lose(const struct failed_direct *d, uint64_t size, uint64_t stored_size,
-                                            const struct write_buffer *pending)
+/* True if a truncation to `size` may be the kernel's own. */
+static inline bool failed_direct_suspects(const struct failed_direct *d, uint64_t size)
 {
-    bool replaces_stored = write_buffer_is_value(pending) && !pending->fresh;
-    return write_buffer_size(pending, 0) > size || (!replaces_stored && stored_size > MAX(size, d->written_end));
+    return d->has_failed && size < d->latest_end;
+}
+
+/* True if the truncation only shortens a stored file whose end this descriptor has made. */
+static inline bool failed_direct_allows(const struct failed_direct *d, uint64_t size, uint64_t stored_size,
+                                        const struct write_buffer *pending)
+{
+    return size < stored_size && stored_size == d->own_end && write_buffer_size(pending, 0) <= size;
 }
 
 #endif

@@ -417,7 +417,7 @@ static void resize(struct setattr_call *c)
 {
     struct inode *n = c->call.node;
     if (c->h)
-        c->h->failed_direct = (struct failed_direct){0};
+        c->h->failed_direct = (struct failed_direct){.own_end = c->size};
     outdate_writes_of_others(n, c->h, c->size, UINT64_MAX);
     if (c->size > call_size_max(&c->call))
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
@@ -439,9 +439,7 @@ static void resize(struct setattr_call *c)
 
 static bool may_come_from_kernel(const struct setattr_call *c)
 {
-    const struct call *call = &c->call;
-    return c->h && c->h->failed_direct.has_failed && !call->node->orphan &&
-           c->size >= *inode_kernel_size(call->node, c->h->node_id);
+    return c->h && !c->call.node->orphan && failed_direct_suspects(&c->h->failed_direct, c->size);
 }
 
 /* The kernel ignores the reply to its own truncation (failed_direct.h). A program gets an error, and can try again. */
@@ -451,14 +449,16 @@ static void resize_unless_data_is_lost(struct call *call, const struct client_ef
     struct handle *h = c->h;
     uint64_t stored_size = e->err ? 0 : e->reply->attr.size;
     h->failed_direct.has_failed = false;
-    if (e->err && e->err != RGKV_NOT_FOUND)
+    if (e->err && e->err != RGKV_NOT_FOUND) {
         call_reply_err(call, e->err, e->why);
-    else if (c->size == dirty_size(h, stored_size)) /* A Patch could remove an append that follows the STAT. */
+    } else if (c->size == dirty_size(h, stored_size)) { /* A Patch could remove an append that follows the STAT. */
+        h->failed_direct.own_end = c->size;
         set_begin(c);
-    else if (failed_direct_would_lose(&h->failed_direct, c->size, stored_size, &h->pending.buffer))
-        call_reply_errno(call, EBUSY);
-    else
+    } else if (failed_direct_allows(&h->failed_direct, c->size, stored_size, &h->pending.buffer)) {
         resize(c);
+    } else {
+        call_reply_errno(call, EBUSY);
+    }
 }
 
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)

@@ -364,6 +364,22 @@ def a_failed_direct_write_keeps_what_another_mount_has_appended(a: str, b: str) 
 
 
 @case
+def a_failed_direct_write_after_dropped_writes_keeps_what_another_mount_has_appended(a: str, b: str) -> None:
+    image = disk_without_locks(a, b, top_a)
+    os.pwrite(image.fd, b"x" * 16 * PAGE, 8 * MIB)
+    equal(outcome(os.fsync, image.fd), "EDQUOT")
+    other = os.open(f"{a}/image", os.O_RDWR)
+    equal(outcome(os.pwrite, other, b"y", 8 * MIB + 15 * PAGE), "EDQUOT")  # This drops the refused write.
+    outcome(os.close, other)
+    equal(os.fstat(image.fd).st_size, 4 * MIB)
+    image.make_room()
+    change_file(f"{b}/image", "append")
+    os.setxattr(b, "user.rgkv.max", b"70K")
+    equal(outcome(pwrite_with_aio, image.fd, 512, 16 * MIB + 15 * PAGE), "EDQUOT")
+    assert read(f"{b}/image") == image.expected + b"newer", "the file lacks the append"
+
+
+@case
 def a_failed_direct_write_keeps_the_refused_writes_beyond_the_stored_end(a: str, b: str) -> None:
     image = disk_without_locks(a, b, top_cached)
     image.write(4 * MIB, 16 * PAGE)
