@@ -73,11 +73,11 @@ step_data() {
     OTHER_RGKVD=$cross/rgkvd top_srcdir=$source top_builddir=$native bash "$source/tests/tools/other-processor.sh"
 }
 
-# test_rgkvd_process executes itself again, which the emulator cannot do without binfmt_misc.
-# test_fuse_parts reads /proc, which shows the system calls of the emulator.
+# test_rgkvd_process, test_table and test_table_files execute themselves again, which needs binfmt_misc.
+# test_fuse_parts and test_server_memory_limit read /proc, which does not describe an emulated process.
 step_unit() {
-    local names
-    names=$(basename -s .c "$source"/tests/unit/*/test_*.c | grep -vxE 'test_rgkvd_process|test_fuse_parts' | xargs)
+    local names unfit='rgkvd_process|table|table_files|fuse_parts|server_memory_limit'
+    names=$(basename -s .c "$source"/tests/unit/*/test_*.c | grep -vxE "test_($unfit)" | xargs)
     unset RGKVFS_FULL
     cross_make check-unit LOG_COMPILER=qemu-aarch64 unit_tests="$names"
 }

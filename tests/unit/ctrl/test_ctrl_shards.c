@@ -384,7 +384,8 @@ static void random_group_command(const struct world *w, struct prng *p, struct c
         *k = (struct ctrl_command){.op = CTRL_BURIED, .gid = t->gid, .incarnation = t->incarnation, .member = t->member};
     } else if (v->n_groups) {
         const struct ctrl_group *g = &v->groups[prng_below(p, v->n_groups)];
-        *k = bind(w, g->gid, (unsigned)prng_below(p, g->n), prng_between(p, 1, 30));
+        uint64_t node = prng_between(p, 1, 30); /* Compilers evaluate arguments in different orders. */
+        *k = bind(w, g->gid, (unsigned)prng_below(p, g->n), node);
         static const enum ctrl_op ops[] = {CTRL_BIND, CTRL_BIND, CTRL_RETIRE, CTRL_ADDR};
         k->op = ops[prng_below(p, ARRAY_LEN(ops))];
         if (k->op == CTRL_ADDR)
