@@ -122,13 +122,14 @@ static void A3(struct sim *s)
         within(s, 5000, all_led_willingly, "a big machine leads");
         unsigned leader = leader_machine(s, GROUP);
         uint64_t term = term_of(s, GROUP);
-        if (!s->failed)
-            machine_stop(s, &s->machines[leader]);
+        if (s->failed)
+            return;
+        s->machines[leader].stays_off = true; /* A quick restart would hide the stop. */
+        machine_stop(s, &s->machines[leader]);
         within(s, 5000, leader_stopped, "the leader stops");
         keys_check_append(s);
         check(s, led_willingly(s, GROUP) && term_of(s, GROUP) == term + 1, "the other big machine took over directly");
-        if (!s->machines[leader].node)
-            machine_up(s, leader);
+        machine_up(s, leader);
         pass(s, 3000);
     }
 }
