@@ -25,12 +25,6 @@ static inline void failed_direct_write_ends(struct failed_direct *d, uint64_t en
     d->own_end = MAX(d->own_end, has_failed ? 0 : end);
 }
 
-/* True if a truncation to `size` may be the kernel's own. */
-static inline bool failed_direct_suspects(const struct failed_direct *d, uint64_t size)
-{
-    return d->has_failed && size < d->latest_end;
-}
-
 /* True if the truncation only shortens a stored file whose end this descriptor has made. */
 static inline bool failed_direct_allows(const struct failed_direct *d, uint64_t size, uint64_t stored_size,
                                         const struct write_buffer *pending)

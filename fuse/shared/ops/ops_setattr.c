@@ -439,7 +439,7 @@ static void resize(struct setattr_call *c)
 
 static bool may_come_from_kernel(const struct setattr_call *c)
 {
-    return c->h && !c->call.node->orphan && failed_direct_suspects(&c->h->failed_direct, c->size);
+    return c->h && !c->call.node->orphan && c->h->failed_direct.has_failed;
 }
 
 /* The kernel ignores the reply to its own truncation (failed_direct.h). A program gets an error, and can try again. */
