@@ -75,8 +75,9 @@ step_data() {
 
 # test_rgkvd_process, test_table and test_table_files execute themselves again, which needs binfmt_misc.
 # test_fuse_parts and test_server_memory_limit read /proc, which does not describe an emulated process.
+# test_net_handshake needs NETLINK_SOCK_DIAG, which the emulator lacks.
 step_unit() {
-    local names unfit='rgkvd_process|table|table_files|fuse_parts|server_memory_limit'
+    local names unfit='rgkvd_process|table|table_files|fuse_parts|server_memory_limit|net_handshake'
     names=$(basename -s .c "$source"/tests/unit/*/test_*.c | grep -vxE "test_($unfit)" | xargs)
     unset RGKVFS_FULL
     cross_make check-unit LOG_COMPILER=qemu-aarch64 unit_tests="$names"
