@@ -96,8 +96,9 @@ for kind in ${4:-kill eio enospc}; do
         enospc) point RGKV_FAULT_ERROR=28 RGKV_FAULT_CALLS=wct RGKV_FAULT_FROM="$n" ;;
         esac
         ! hit "$n" || n_hit=$((n_hit + 1))
-        # Without its key a new node has nothing to go on with, and nothing to lose.
-        [ ! -e "$work/restarted" ] || { [ "$kind" = enospc ] && grep -q "/key cannot be written" "$work/last-words"; } || n_ended=$((n_ended + 1))
+        # Without its lock, key and directory of replicas, a new node has nothing to go on with, and nothing to lose.
+        [ ! -e "$work/restarted" ] || { [ "$kind" = enospc ] && grep -qE "/(lock|key cannot be written|replicas): " "$work/last-words"; } ||
+            n_ended=$((n_ended + 1))
         [ "$kind" = kill ] || [ ! -e "$work/restarted" ]
         [ "$kind" = kill ] || [ ! -e "$work/restarted" ] || check "it ended with a sentence" grep -qE "rgkvd: .*(Input/output error|No space left on device)" "$work/last-words"
     done
