@@ -2,7 +2,8 @@
  *
  * A mount that waits only reads the owner's entry, so it adds next to nothing to the log. A silent reader can hold each
  * reply to a read for two seconds (P44), but not the reply to a take. So the mount polls with KV_VOLUME_TAKE while the
- * lease of a silent owner runs out. It also sends one now and then, because a full disk logs no silence. */
+ * lease of a silent owner runs out. The mount also sends a take now and then, because a node of 0.14.0 or older
+ * reports no silence while its disk is full. */
 #include "client/volume/lease.h"
 
 #include <stdio.h>

@@ -18,6 +18,11 @@ static uint64_t overdue_us(const struct lease *lease)
     return lease->heard_us + lease_interval_us(lease) + OVERDUE_US;
 }
 
+uint32_t silences_measure_us(const struct leases *l, const struct lease *lease)
+{
+    return l->clock_us < overdue_us(lease) ? 0 : (uint32_t)MIN(l->clock_us - lease->heard_us, LEASE_EXPIRY_US);
+}
+
 /* The time at which the logged silence is out of date. */
 static uint64_t due_us_of(const struct leases *l, const struct lease *lease, const struct lock_session *s)
 {
@@ -39,7 +44,7 @@ static void plan_session(struct plan *p, const struct leases *l, const struct le
     p->due_us = MIN(p->due_us, is_full && !has_ended ? l->clock_us + LOG_STEP_US : due_us);
     if (p->count == SILENCES_MAX || (!has_ended && !has_grown))
         return;
-    uint32_t logged_us = has_ended ? 0 : (uint32_t)MIN(silence_us, LEASE_EXPIRY_US);
+    uint32_t logged_us = has_ended ? 0 : silences_measure_us(l, lease);
     session_silence_put(&p->entry, &(struct session_silence){s->shard, s->token, logged_us});
     p->count++;
 }

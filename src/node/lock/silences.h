@@ -11,8 +11,11 @@
 #define RGKV_NODE_SILENCES_H
 
 #include "kv/lock/state.h"
+#include "node/lock/leases.h"
 #include "node/node.h"
 
+/* The silence by the leader's clock: 0 until a renewal is overdue, and at most LEASE_EXPIRY_US. */
+uint32_t silences_measure_us(const struct leases *l, const struct lease *lease);
 void silences_tick(struct node *n, struct replica *r); /* After leases_update(). */
 uint64_t silences_deadline_us(const struct replica *r);
 /* A renewal of this live session has passed its read round. False: it must not be confirmed yet, and the caller calls

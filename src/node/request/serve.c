@@ -8,6 +8,7 @@
 #include "node/ctrl/account.h"
 #include "node/internal.h"
 #include "node/lock/lock_list.h"
+#include "node/lock/owner_silence.h"
 #include "node/lock/renew.h"
 #include "node/lock/volume_renew.h"
 #include "node/request/local_reads.h"
@@ -273,13 +274,15 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
     if (m.kv_reply.err == RGKV_ELSEWHERE && kv_redirect_dangles(r->kv, q))
         release_redirect(n, r, q);
     metrics_count_read(n, q, &m.kv_reply);
-    struct buf names = {0};
+    struct buf names = {0}, volumes = {0};
     list_guard_filter(q, kv_nshards(r->kv), &m.kv_reply, &names);
+    owner_silence_report(n, r, q, &m.kv_reply, &volumes);
     if (q->op == KV_TIME)
         node_reply(n, p->conn, p->request_id, &m);
     else
         holdback_send(n, r, shard_read_by(q), HELD_READ, p->conn, p->request_id, &m);
     buf_release(&names);
+    buf_release(&volumes);
     return true;
 }
 

@@ -124,6 +124,39 @@ static void a_renewal_that_overtakes_the_expiry_keeps_the_volume(void **state)
     assert_int_equal(take(s, BOB), RGKV_OWNED);
 }
 
+/* `op` is KV_VOLUME_STAT or KV_VOLUME_LIST. */
+static uint32_t reported_silence_us(struct site *s, struct volume v, enum kv_op op)
+{
+    struct kv_request q = {.op = op, .shard = v.shard, .key = op == KV_VOLUME_STAT ? bytes_str("v") : BYTES_EMPTY};
+    struct volume_part part;
+    struct volume_entry e;
+    assert_int_equal(mount_request(s, BOB, q), RGKV_OK);
+    struct reader in = reader_of(buf_bytes(&s->mounts[BOB].data));
+    if (op == KV_VOLUME_LIST) {
+        assert_true(volume_part_next(&in, &part));
+        in = reader_of(part.entries);
+    }
+    assert_true(volume_entry_next(&in, &e));
+    assert_int_equal(e.token, v.token);
+    return e.silence_us;
+}
+
+static void a_full_disk_does_not_hide_a_silent_owner(void **state)
+{
+    struct site *s = *state;
+    struct volume v = alice_takes(s);
+    step(&s->w, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = 1, .disk_total = 1ull << 40});
+    for (enum kv_op op = KV_VOLUME_STAT; op <= KV_VOLUME_LIST; op++) {
+        assert_int_equal(renew(s, ALICE, v), RGKV_OK);
+        site_wait(s, LEASE_RENEW_US);
+        assert_int_equal(reported_silence_us(s, v, op), 0);
+        site_wait(s, 5 * SECOND - LEASE_RENEW_US);
+        assert_in_range(reported_silence_us(s, v, op), 5 * SECOND - PROMPTLY_US, 5 * SECOND + PROMPTLY_US);
+        site_wait(s, 60 * SECOND);
+        assert_int_equal(reported_silence_us(s, v, op), LEASE_EXPIRY_US);
+    }
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, site_setup, site_teardown)
 
 int main(void)
@@ -137,6 +170,7 @@ int main(void)
         TEST(a_wanted_volume_passes_on_after_the_silence),
         TEST(a_new_leader_goes_on_counting_the_silence),
         TEST(a_renewal_that_overtakes_the_expiry_keeps_the_volume),
+        TEST(a_full_disk_does_not_hide_a_silent_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
