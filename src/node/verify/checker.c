@@ -23,7 +23,7 @@ void checker_begin(struct node *n, struct checker *c, const struct ctrl_view *v,
     memcpy(next.readings.members, members->ids, sizeof(members->ids));
     if (c->check.id && c->check.first == check.first && c->gid == g->gid &&
         verify_cursor_cmp(&c->check.from, &check.from) == 0) {
-        next.attempts = c->attempts + 1;
+        next.attempts = c->attempts + checker_is_current(c, v); /* A void attempt is no member's fault. */
         next.patient_until_us = c->patient_until_us;
         keep_bad_rows(&c->readings, &next.readings);
         pace_note_repeat(&next.pace);

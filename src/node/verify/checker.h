@@ -23,8 +23,8 @@ struct checker {
 
 enum checker_outcome { CHECKER_WAITS, CHECKER_REPEATS, CHECKER_ENDED };
 
-/* Begins an attempt with a new id, in which `members` of `g` read. For the same start as before, `attempts` grows.
- * The budget is chosen here. */
+/* Begins an attempt with a new id, in which `members` of `g` read. For the same start as before, `attempts` grows,
+ * unless a move or a change of members has made the last attempt void. The budget is chosen here. */
 void checker_begin(struct node *n, struct checker *c, const struct ctrl_view *v, const struct ctrl_group *g,
                    struct verify_check check, const struct member_set *members);
 /* False if there is no check, or if a shard or a member has left the group. The next two functions need true. */

@@ -4,3 +4,5 @@ set -eu
 seeds=2 # ../all-seeds.sh runs seed 3.
 [ -z "${RGKVFS_FULL:-}" ] || seeds=1..200
 "${top_builddir:-.}/rgkv-sim" --scenario all --seeds $seeds
+# With this seed, a move, an election and a restart all disturb one check of a verification.
+"${top_builddir:-.}/rgkv-sim" --scenario V1 --seeds 27
