@@ -263,7 +263,7 @@ static void full_disks_make_room(struct sim *s)
 
 static void nodes_share_a_machine(struct sim *s)
 {
-    cluster_begin(s, 800);
+    cluster_begin(s, 700); /* The first disks have room for a move. */
     s->machines[4].host = s->machines[3].host;
     s->machines[5].host = s->machines[draw(s, 3)].host;
     grow_to(s, 6);
