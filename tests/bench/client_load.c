@@ -30,7 +30,7 @@ struct step {
 };
 static const struct step steps[LOAD_OPS][STEPS_MAX] = {
     [LOAD_CREATE] = {{KV_STAT, 0, false}, {KV_PUT, KV_CREATE_ONLY, true}, {KV_PUT, 0, false}},
-    [LOAD_OVERWRITE] = {{KV_STAT, 0, false}, {KV_PUT, 0, false}},
+    [LOAD_OVERWRITE] = {{KV_STAT, 0, false}, {KV_STAT, 0, false}, {KV_PUT, 0, false}},
     [LOAD_READ] = {{KV_STAT, 0, false}, {KV_GET, 0, false}},
     [LOAD_STAT] = {{KV_STAT, 0, false}},
     [LOAD_APPEND] = {{KV_STAT, 0, false}, {KV_APPEND, 0, false}},

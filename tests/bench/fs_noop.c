@@ -133,12 +133,14 @@ static void noop_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *
     fuse_reply_attr(req, &st, 0);
 }
 
-/* Who only writes has asked by the lookup already. */
+/* A truncation needs the current version, to keep what others append meanwhile. An appender needs nothing. */
 static void noop_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct waiting w = {.req = req, .reply = reply_open, .file = file_of(ino), .fi = direct(fi)};
     if ((fi->flags & O_ACCMODE) == O_RDONLY)
         answer(&w, &(struct kv_request){.op = KV_GET, .length = LOAD_HEAD_BYTES});
+    else if (fi->flags & O_TRUNC)
+        answer(&w, &(struct kv_request){.op = KV_STAT});
     else
         fuse_reply_open(req, &w.fi);
 }

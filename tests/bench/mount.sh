@@ -30,8 +30,10 @@ for part in $parts; do
     small) table small 12 "$bench" "$work/a" "$([ -n "$full" ] && echo 2 || echo 0.1)" ;;
     added)
         mkdir -p "$work/scratch"
-        table added 10 "$bench" --added "$work/a" "$work/scratch" "$controllers" "$([ -n "$full" ] && echo 3 || echo 0.1)"
+        mount_start plain || exit 1 # Like the two other mounts, this one leaves no checks of modes to the kernel.
+        table added 10 "$bench" --added "$work/plain" "$work/scratch" "$controllers" "$([ -n "$full" ] && echo 3 || echo 0.1)"
         [ -z "$full" ] || at_most of_bare 1.6 "$work/added"
+        mount_stop plain
         ;;
     large)
         table large 3 "$bench" --large "$work/a" "$work" "$([ -n "$full" ] && echo 1024 || echo 16)"
