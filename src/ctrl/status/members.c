@@ -1,5 +1,6 @@
 #include "ctrl/status/members.h"
 
+#include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_progress.h"
 
 const char *member_word(const struct ctrl_group *g, const struct ctrl_member *m, const struct ctrl_plan *p,
@@ -55,7 +56,7 @@ void member_print_wait(const struct ctrl_member *m, const struct plan_leader *l,
         buf_printf(out, "waits until the group's leader adds it");
     else if (!reported->recent && !gains(l, m->id))
         buf_printf(out, "waits for the node at %s, which is silent", m->addr);
-    else if (!reported->voter && m->shares_machine && !reported->behind)
+    else if (!reported->voter && m->shares_machine && fleet_member_caught_up(l, m->id))
         buf_printf(out, "gets its vote when the group can do without member %lu on the same machine", m->replaces);
     else if (!reported->voter)
         print_catching_up(l, reported, out);

@@ -6,3 +6,5 @@ seeds=2 # ../all-seeds.sh runs seed 3.
 "${top_builddir:-.}/rgkv-sim" --scenario all --seeds $seeds
 # With this seed, a move, an election and a restart all disturb one check of a verification.
 "${top_builddir:-.}/rgkv-sim" --scenario V1 --seeds 27
+# With this seed, the status is read while a write is on its way to a waiting successor.
+"${top_builddir:-.}/rgkv-sim" --scenario F18 --seeds 36
