@@ -53,16 +53,28 @@ static void request_done(struct bed *b, const struct client_effect *e)
     buf_set(&b->request_data, e->err ? BYTES_EMPTY : e->reply->data);
 }
 
-enum rgkv_err bed_request(struct sim *s, unsigned caller, const struct kv_request *q)
+void bed_request_begin(struct sim *s, unsigned caller, const struct kv_request *q)
 {
     struct bed *b = s->bed;
     if (s->failed)
-        return RGKV_UNKNOWN;
+        return;
     b->request_op.busy = true;
     client_submit(s->callers[caller].client, &(struct client_request){.kind = CLIENT_KV, .tag = &b->request_op, .kv = q}, s->now_us);
     caller_drain(s, &s->callers[caller]);
-    bed_await(s, &b->request_op, "a request");
-    return b->request_err;
+}
+
+enum rgkv_err bed_request_end(struct sim *s)
+{
+    if (s->failed)
+        return RGKV_UNKNOWN;
+    bed_await(s, &s->bed->request_op, "a request");
+    return s->bed->request_err;
+}
+
+enum rgkv_err bed_request(struct sim *s, unsigned caller, const struct kv_request *q)
+{
+    bed_request_begin(s, caller, q);
+    return bed_request_end(s);
 }
 
 /* ---- the administrator ---- */

@@ -53,6 +53,9 @@ struct bed {
 };
 void bed_await(struct sim *s, const struct sim_op *o, const char *what);
 enum rgkv_err bed_request(struct sim *s, unsigned caller, const struct kv_request *q); /* Waits for the outcome, which the history omits. */
+/* The two halves of bed_request(), for a scenario that acts while the request waits. */
+void bed_request_begin(struct sim *s, unsigned caller, const struct kv_request *q);
+enum rgkv_err bed_request_end(struct sim *s);
 void bed_keys_done(struct sim *s, struct sim_op *o, const struct client_effect *e);
 void bed_keys_free(struct bed *b);
 

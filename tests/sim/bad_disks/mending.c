@@ -27,11 +27,17 @@ struct file {
 
 /* ---- files ---- */
 
-static enum rgkv_err request(struct sim *s, const struct file *f, struct kv_request q)
+static void request_begin(struct sim *s, const struct file *f, struct kv_request q)
 {
     q.key = bytes_str(f->key);
     q.mode = 0644;
-    return bed_request(s, CALLER, &q);
+    bed_request_begin(s, CALLER, &q);
+}
+
+static enum rgkv_err request(struct sim *s, const struct file *f, struct kv_request q)
+{
+    request_begin(s, f, q);
+    return bed_request_end(s);
 }
 
 static void fill(struct sim *s, struct file *f, uint32_t from)
@@ -47,7 +53,7 @@ static void put(struct sim *s, struct file *f)
 }
 
 /* Unless `from` is 0, the write makes each member read the file's row, in order to write the chunk anew. */
-static enum rgkv_err overwrite(struct sim *s, struct file *f, uint32_t from)
+static void overwrite_begin(struct sim *s, struct file *f, uint32_t from)
 {
     const struct kv_range ranges[] = {{from, 1}, {from + 2, FILE_BYTES - from - 2}}, whole = {0, FILE_BYTES};
     struct kv_request q = {.op = KV_PATCH, .n_ranges = from ? 2 : 1, .ranges = from ? ranges : &whole};
@@ -56,9 +62,14 @@ static enum rgkv_err overwrite(struct sim *s, struct file *f, uint32_t from)
     for (unsigned i = 0; i < q.n_ranges; i++)
         buf_put(&data, bytes_of(f->bytes + q.ranges[i].offset, q.ranges[i].len));
     q.data = buf_bytes(&data);
-    enum rgkv_err err = request(s, f, q);
+    request_begin(s, f, q);
     buf_release(&data);
-    return err;
+}
+
+static enum rgkv_err overwrite(struct sim *s, struct file *f, uint32_t from)
+{
+    overwrite_begin(s, f, from);
+    return bed_request_end(s);
 }
 
 static enum rgkv_err read_file(struct sim *s, const struct file *f)
@@ -177,12 +188,17 @@ static enum verify_result verify(struct sim *s)
     return s->failed ? RESULT_NONE : verification_record(s)->result;
 }
 
-static void expect_all_whole(struct sim *s, const struct file *files, unsigned n)
+static void expect_whole_after_damages(struct sim *s, const struct file *files, unsigned n, unsigned damages_max)
 {
     expect_status(s, "sound: ");
     check(s, verify(s) == RESULT_AGREE, "all copies are whole");
-    check(s, s->failed || !ctrl_damages(verification_controller(s))->n, "no copy was called damaged");
+    check(s, s->failed || ctrl_damages(verification_controller(s))->n <= damages_max, "no needless repair");
     read_files(s, files, n);
+}
+
+static void expect_all_whole(struct sim *s, const struct file *files, unsigned n)
+{
+    expect_whole_after_damages(s, files, n, 0);
 }
 
 static uint64_t term_of_group(struct sim *s)
@@ -261,7 +277,18 @@ static void crashes_meanwhile(struct sim *s)
     expect_all_whole(s, files, FILES);
 }
 
-/* The write is logged before anybody knows of the bad row, and the only good copy is away. */
+static bool some_member_runs(struct sim *s)
+{
+    struct node_replica_info info;
+    ARRAY_FOR_EACH(const struct sim_machine, m, &s->machines[FIRST_MACHINE], MEMBERS)
+        for (unsigned k = 0; m->node && node_replica_info(m->node, k, &info); k++)
+            if (info.gid == GROUP && info.raft)
+                return true;
+    return false;
+}
+
+/* The write is logged before anybody knows of the bad row, and the only good copy is away. Rarely the follower misses
+ * the commit and keeps running. The halted leader may then get a new copy (P131). */
 static void halted_members_mend(struct sim *s)
 {
     struct file files[FILES];
@@ -269,10 +296,12 @@ static void halted_members_mend(struct sim *s)
     const unsigned away = FIRST_MACHINE + draw(s, MEMBERS);
     strike_all_but(s, files, away);
     machine_down(s, away);
-    sim_at(s, 10000000 + draw(s, 30000000),
-           (struct sim_event){.kind = SIM_RESTART, .who = away, .boot = s->machines[away].boot});
-    check(s, !overwrite(s, files, 10), "the write ends when the good copy is back");
-    expect_all_whole(s, files, FILES);
+    overwrite_begin(s, files, 10);
+    pass(s, 10000 + draw(s, 30000));
+    const bool follower_runs = some_member_runs(s);
+    machine_up(s, away);
+    check(s, !bed_request_end(s), "the write ends when the good copy is back");
+    expect_whole_after_damages(s, files, FILES, follower_runs ? 1 : 0);
 }
 
 static void read_awaits_good_copy(struct sim *s)

@@ -402,8 +402,10 @@ static void takeover_beside_dead_reader(struct sim *s)
         neighbour_make(s, name, round);
         fault_kill(m);
         uint64_t killed_us = s->now_us;
+        s->volumes->paused = true; /* The reader can delay a transaction, for which a take waits (V3). */
         replies_are_held(s, name, killed_us + 7400000 + 400000 * (uint64_t)round + draw(s, 400000));
         volumes_await_owner(m = next, killed_us + TAKEOVER_US);
+        s->volumes->paused = false;
         pass(s, 2500);
     }
     volumes_end(s);
