@@ -2,6 +2,7 @@
  * process. Group 100 has the machines 3, 4 and 5. --verbose prints the figures. */
 #include <limits.h>
 
+#include "store/table_mem.h"
 #include "tests/sim/bed.h"
 
 #define GROUP 100u
@@ -141,6 +142,8 @@ static void small_third(struct sim *s)
     one_group(s);
     avoid_leading(s, SMALL);
     within(s, 5000, all_led_willingly, "a big machine leads");
+    for (unsigned big = 3; big < SMALL && !s->failed; big++) /* Random cache misses can exceed REQUEST_US_MAX. */
+        table_mem_cold(s->machines[big].stored[0].table, 0);
     keys_check(s);
 }
 
