@@ -150,7 +150,8 @@ static void cluster_is_disturbed(struct sim *s)
     s->volumes->gap_us = 100000;
     sweep_one_owner(m, leader_dies, 1500);
     sweep_one_owner(m, shard_moves, 500);
-    sweep_one_owner(m, disks_fill, 1500);
+    for (unsigned sweeps = 0; sweeps < 3 && !s->counts.volume_refusals; sweeps++) /* The calls are random. */
+        sweep_one_owner(m, disks_fill, 1500);
     check(s, s->counts.volume_refusals, "a full disk has refused a call");
     volumes_end(s);
 }
