@@ -155,6 +155,12 @@ static bool is_near(const struct raft *r, const struct raft_peer *relay, const s
     return relay->sent >= target->match && raft_log_bytes(&r->log, target->sent, relay->match) <= TARGET_WINDOW_BYTES;
 }
 
+/* The time for the entries in flight to the relay. They have the link alone, so half the measured time counts. */
+static uint64_t queue_us(const struct raft *r, const struct raft_peer *relay)
+{
+    return direct_us(relay, MIN(raft_peer_inflight_bytes(r, relay), INFLIGHT_BYTES_MAX)) / 2;
+}
+
 /* A follower refuses entries that have overtaken others. So a route begins only when no direct entries are in flight,
  * and the few bytes that are in flight when it ends are sent again. */
 bool chain_choose_route(struct raft *r, struct raft_peer *p)
@@ -170,7 +176,8 @@ bool chain_choose_route(struct raft *r, struct raft_peer *p)
         return true;
     if (p->inflight_n && !MUTANT(relay_overtakes))
         return false;
-    p->chain.route = (struct chain_route){.relay = relay->id, .arrived = p->match, .counted_us = r->now_us};
+    p->chain.route = (struct chain_route){
+        .relay = relay->id, .arrived = p->match, .counted_us = r->now_us, .startup_us = queue_us(r, relay)};
     return true;
 }
 
@@ -197,18 +204,20 @@ static void delay_count(const struct raft *r, struct raft_peer *p, uint64_t arri
     arrived = MIN(arrived, p->sent);
     uint64_t explained_us = tolerated_us(direct_us(p, raft_log_bytes(&r->log, route->arrived, arrived)));
     p->chain.delay_us -= MIN(p->chain.delay_us, explained_us);
+    if (arrived > route->arrived)
+        route->startup_us = 0;
     route->arrived = MAX(route->arrived, arrived);
 }
 
 /* True if the target's delay has reached the time after which a direct message counts as lost: LOST_HEARTBEATS, or the
  * time to send the bytes ahead of a heartbeat if that is longer. Here those bytes are one relayed message and the
- * entries in flight to the relay. The latter have the leader's link to themselves, so half their time counts. */
+ * entries in flight to the relay. */
 static bool is_late(struct raft *r, const struct raft_peer *p)
 {
     const struct raft_peer *relay = raft_peer(r, p->chain.route.relay);
     uint64_t ahead_us = direct_us(p, MIN(raft_log_bytes(&r->log, p->chain.route.arrived, p->sent), ENTRY_BYTES_MAX));
     if (relay)
-        ahead_us += direct_us(relay, MIN(raft_peer_inflight_bytes(r, relay), INFLIGHT_BYTES_MAX)) / 2;
+        ahead_us += MAX(queue_us(r, relay), p->chain.route.startup_us);
     return p->chain.delay_us >= MAX(LOST_HEARTBEATS * r->options.heartbeat_us, ahead_us) && !MUTANT(relay_never_late);
 }
 

@@ -17,6 +17,7 @@ struct chain_route {     /* How a target's unacknowledged entries travel. {0}: d
     uint64_t relay;      /* Member id. */
     uint64_t arrived;    /* The last index that the target has reported, durable or not. */
     uint64_t counted_us; /* The time up to which `delay_us` is counted. */
+    uint64_t startup_us; /* How long the first order queues behind other entries. 0 once an entry has arrived. */
     uint64_t late_round; /* The round of the first heartbeat sent after the target became late. 0: it is not late. */
 };
 

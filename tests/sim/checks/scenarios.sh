@@ -8,3 +8,5 @@ seeds=2 # ../all-seeds.sh runs seed 3.
 "${top_builddir:-.}/rgkv-sim" --scenario V1 --seeds 27
 # With this seed, the status is read while a write is on its way to a waiting successor.
 "${top_builddir:-.}/rgkv-sim" --scenario F18 --seeds 36
+# With this seed, the first order to a relay queues behind entries that are acknowledged meanwhile.
+"${top_builddir:-.}/rgkv-sim" --scenario MS2 --seeds 150
