@@ -70,7 +70,7 @@ static bool is_full(struct cluster *c, uint32_t shard, struct buf *why)
     return store_change(c, (struct kv_request){.op = KV_MKDIR, .key = bytes_str(key.text)}, why) == RGKV_NO_SPACE;
 }
 
-/* With full disks, nodes of 0.14.0 or older report no owner's silence, so only a take detects a dead owner.
+/* With full disks, nodes of 0.14.0 or older hide an owner's silence, so only a take detects a dead owner.
  * Otherwise no take is tried, because it could disturb the final rename. Returns the new token, or 0. */
 static uint64_t take_if_full(struct cluster *c, const char *dir, struct buf *why)
 {

@@ -155,7 +155,8 @@ static bool is_near(const struct raft *r, const struct raft_peer *relay, const s
     return relay->sent >= target->match && raft_log_bytes(&r->log, target->sent, relay->match) <= TARGET_WINDOW_BYTES;
 }
 
-/* The time for the entries in flight to the relay. They have the link alone, so half the measured time counts. */
+/* The time for the entries in flight to the relay. Two followers shared the leader's link when it was measured,
+ * and the relay now has that link alone. So half the measured time counts. */
 static uint64_t queue_us(const struct raft *r, const struct raft_peer *relay)
 {
     return direct_us(relay, MIN(raft_peer_inflight_bytes(r, relay), INFLIGHT_BYTES_MAX)) / 2;

@@ -30,7 +30,7 @@ for part in $parts; do
     small) table small 12 "$bench" "$work/a" "$([ -n "$full" ] && echo 2 || echo 0.1)" ;;
     added)
         mkdir -p "$work/scratch"
-        mount_start plain || exit 1 # Like the two other mounts, this one leaves no checks of modes to the kernel.
+        mount_start plain || exit 1 # Like the two other mounts, this one skips the kernel's permission checks.
         table added 10 "$bench" --added "$work/plain" "$work/scratch" "$controllers" "$([ -n "$full" ] && echo 3 || echo 0.1)"
         [ -z "$full" ] || at_most of_bare 1.6 "$work/added"
         mount_stop plain

@@ -356,7 +356,7 @@ const struct scenario scenarios_bad_disks[] = {
      .reuses_segments = true, .has_extents = true},
     {"BD2", "A busy log is sealed within a second", 6, -1, busy_log_is_sealed_in_time},
     {"BD3", "A member that has lost a write waits for one that has it", 6, -1, lost_write_is_awaited,
-     .as_daemons = true}, /* Otherwise the table may have saved the write. */
+     .as_daemons = true}, /* Otherwise the write may survive in the table. */
     {"BD4", "A member that takes no entries does not count", 6, -1, member_without_entries_does_not_count},
     {"BD5", "A loss of entries outlasts restarts", 6, -1, loss_outlasts_restarts},
     {"BD6", "A data directory from a moment ago catches up", 6, -1, recent_copy_catches_up},
