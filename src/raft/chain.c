@@ -177,8 +177,10 @@ bool chain_choose_route(struct raft *r, struct raft_peer *p)
         return true;
     if (p->inflight_n && !MUTANT(relay_overtakes))
         return false;
-    p->chain.route = (struct chain_route){
-        .relay = relay->id, .arrived = p->match, .counted_us = r->now_us, .startup_us = queue_us(r, relay)};
+    p->chain.route = (struct chain_route){.relay = relay->id,
+                                          .arrived = p->match,
+                                          .counted_us = r->now_us,
+                                          .startup_us = queue_us(r, relay)};
     return true;
 }
 
