@@ -73,7 +73,9 @@ def hold_back_no_lock_of_another_group(a, b):
     logger, mapper = Program(f"{top_a}{far}/log", os.O_RDWR | os.O_APPEND), Program(f"{top_a}{far}/mapped")
     maker = Program(top_a + far, os.O_RDONLY)
     here, there = Program(f"{top_a}{near}/lock"), Program(f"{top_b}{near}/lock")
-    here.must(flock, EX), here.must(flock, UN), mapper.must(change_mapping)
+    here.must(flock, EX), here.must(flock, UN)
+    has_shared_mappings = top_a.endswith("_cached") or tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6)
+    if has_shared_mappings: mapper.must(change_mapping)
     os.kill(int(sys.argv[3]), signal.SIGSTOP)
     try:
         logger.start(os.write, b"line"), maker.pipe.send((os.mkdir, (f"{top_a}{far}/new",)))
@@ -85,6 +87,7 @@ def hold_back_no_lock_of_another_group(a, b):
             here.must(flock, UN)
     finally: os.kill(int(sys.argv[3]), signal.SIGCONT)
     equal((logger.result(), maker.result()), (4, None))
+    if not has_shared_mappings: return
     wait_until(20, lambda: read(f"{top_b}{far}/mapped")[:1] == b"n", "the changed page is stored")
 PY
 for name in hard hard_cached; do

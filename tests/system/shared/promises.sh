@@ -100,7 +100,9 @@ def by_copy(fd):
     while os.copy_file_range(fd, copy, 1 << 20): pass
     os.close(copy)
     with open(b + "/copy", "rb") as f: return f.read()
-def by_map(fd): return mmap.mmap(fd, os.fstat(fd).st_size, mmap.MAP_SHARED, mmap.PROT_READ)[:]
+has_shared_mappings = tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6)
+sharing = mmap.MAP_SHARED if has_shared_mappings else mmap.MAP_PRIVATE
+def by_map(fd): return mmap.mmap(fd, os.fstat(fd).st_size, sharing, mmap.PROT_READ)[:]
 for how in by_sendfile, by_copy, by_map:
     for writer in a, b:
         put(writer, b"1")
