@@ -104,6 +104,11 @@ cat "$work/waiting.py" - >"$work/waits.py" <<'PY'
 @case
 def a_program_that_maps_a_file_while_it_reads_a_mapping(a, b):
     put(f"{b}/large", bytes(4 << 20))
+    # On Linux 6.1 the waiting mmap blocks each page fault of this process, which then cannot continue the mount.
+    # mlockall avoids most faults, and a child continues the mount if one occurs.
+    rescuer = os.fork()
+    if not rescuer: time.sleep(10), os.kill(mount_pid, signal.SIGCONT), os._exit(0)
+    libc.mlockall(1)  # MCL_CURRENT
     fd = os.open(f"{a}/large", os.O_RDONLY)
     libc.mmap.restype = ctypes.c_void_p
     size = ctypes.c_size_t(4 << 20)
@@ -120,6 +125,7 @@ def a_program_that_maps_a_file_while_it_reads_a_mapping(a, b):
             event.set()
             wait_until(20, lambda: b"futex" not in read(f"/proc/self/task/{thread.native_id}/wchan"), "it begins")
             thread.join(0.1)
+    os.kill(rescuer, signal.SIGKILL), os.waitpid(rescuer, 0)
     all_end(*(thread for _, thread in calls))
 
 # Many groups make a read of `status` long enough for the program to end during it.
