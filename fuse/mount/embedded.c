@@ -20,6 +20,7 @@
 
 #define STOP_WAIT_MS 10000
 #define LOCK_WAIT_MS 5000
+#define NODE_LOCK_FD 3
 #define PATH_BYTES (OPTION_BYTES_MAX + 64u)
 
 /* ---- the data directory ---- */
@@ -151,7 +152,10 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     dup2(null, 0);
     dup2(out, 1);
     dup2(out, 2);
-    closefrom(3); /* A mount that was upgraded has descriptors without FD_CLOEXEC. */
+    /* The node shares the lock. A killed mount's node needs time to end, and the next mount must wait for that. */
+    if (dup2(e->lock, NODE_LOCK_FD) < 0 || fcntl(NODE_LOCK_FD, F_SETFD, 0))
+        _exit(127);
+    closefrom(NODE_LOCK_FD + 1); /* A mount that was upgraded has descriptors without FD_CLOEXEC. */
     execlp(program, "rgkvd", "--listen", e->addr, "--data", node_dir, "--controllers", e->addr, "--shards", shards, "--key", e->key, die,
            (char *)NULL);
     dprintf(2, "%s cannot be run (%s): install the package rgkvd, or name the controllers of a cluster\n", program, strerror(errno));

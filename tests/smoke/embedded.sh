@@ -35,6 +35,14 @@ umount -l "$work/m"
 ( flock 9; : >"$work/taken"; sleep 1 ) 9<"$work/home/rgkvfs" &
 check "somebody has the directory" wait_until 5 test -e "$work/taken"
 check "who ends is waited for" start
+
+node_pid[1]=$(node "$work/home/rgkvfs")
+kill -STOP "${node_pid[1]}"
+kill -KILL "$pid"
+umount -l "$work/m"
+(sleep 1 && kill -CONT "${node_pid[1]}") &
+check "a new mount waits until a killed mount's node has ended" start
+check_same "and finds the files" "$(head -n 1 "$work/m/f")" kept
 umount "$work/m"; unset "mounted[m]"
 check "it ends" wait_until 20 process_gone "$pid"
 
