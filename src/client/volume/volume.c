@@ -274,7 +274,7 @@ bool volume_next(struct volume *v, uint64_t now_us, struct volume_effect *ret_e)
     run_chores(v); /* The last call may have held a removed file. */
     if (v->stopping && volume_lease_state(v->lease) <= VOLUME_LEASE_OWNED)
         drain(v);
-    if (is_sending(v) && !queue_is_idle(v->queue))
+    if (is_sending(v) && (v->loads || !queue_is_idle(v->queue)))
         volume_lease_hurry(v->lease);
     return next_of_lease(v, ret_e) || next_state(v, ret_e) || next_of_store(v, ret_e) || next_eviction(v, ret_e);
 }
