@@ -229,15 +229,18 @@ bool embedded_borrow(struct options *o)
 void embedded_last_words(const struct embedded *e, struct buf *out)
 {
     char line[1024], last[1024] = "";
-    FILE *f = fopen(e->log, "re");
+    int fd = openat(e->lock, "log", O_RDONLY | O_CLOEXEC); /* `e->log` may be relative, and an upgrade empties it. */
+    FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
     while (f && fgets(line, sizeof line, f))
         memcpy(last, line, sizeof last);
     if (f)
         fclose(f);
+    else if (fd >= 0)
+        close(fd);
     if (last[0])
         buf_printf(out, "%.*s", (int)strcspn(last, "\n"), last);
     else
-        buf_printf(out, "it has written nothing to %s", e->log);
+        buf_printf(out, "it has written nothing to %s", e->log[0] ? e->log : "its log");
 }
 
 bool embedded_ended(struct embedded *e)
