@@ -51,6 +51,7 @@
 #include "fuse/volume/driver.h"
 #include "loop/clock.h"
 #include "loop/io_flusher.h"
+#include "loop/standard_streams.h"
 #include "net/remembered.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
@@ -635,6 +636,7 @@ int main(int argc, char **argv)
 {
     struct program *p = mem_zalloc(sizeof *p);
     int code = 0;
+    standard_streams_reserve();
     clock_seed_hash_tables();
     p->argv = argv;
     p->daemon.pipe = -1;

@@ -5,7 +5,6 @@
  *     server    the loop, and the table of services          call       what a handler sees
  *
  * The other files are handlers. */
-#include <fcntl.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -16,6 +15,7 @@
 #include "fuse/host/local.h"
 #include "fuse/plugin/attach/settings.h"
 #include "loop/clock.h"
+#include "loop/standard_streams.h"
 
 #define SEE_HELP "; see rgkvfs-csi --help"
 
@@ -119,21 +119,11 @@ static enum rgkv_err serve(struct command_line *line, struct buf *why)
     return err ? err : csi_serve(line->endpoint, line->sidecars, why);
 }
 
-/* A socket would otherwise get the number of a closed stream, and stay open in each call's process. */
-static void fill_standard_streams(void)
-{
-    int fd = 0;
-    while (fd >= 0 && fd <= STDERR_FILENO)
-        fd = open("/dev/null", O_RDWR);
-    if (fd >= 0)
-        close(fd);
-}
-
 int main(int argc, char **argv)
 {
     struct command_line line = {0};
     struct buf why = {0};
-    fill_standard_streams();
+    standard_streams_reserve();
     clock_seed_hash_tables();
     enum rgkv_err err = parse(argc, argv, &line, &why);
     if (!err && line.text)

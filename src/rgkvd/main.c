@@ -23,6 +23,7 @@
 #include "http/site.h"
 #include "loop/clock.h"
 #include "loop/notify.h"
+#include "loop/standard_streams.h"
 #include "net/own_addr.h"
 #include "server/server.h"
 #include "rgkvd/address_watch.h"
@@ -463,6 +464,7 @@ int main(int argc, char **argv)
 {
     static struct daemon d;
     struct buf why = {0};
+    standard_streams_reserve();
     clock_seed_hash_tables();
     if (config_parse_options(&d.config, argc, argv, &d.options, &why)) {
         sentence(&why);
