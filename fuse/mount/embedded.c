@@ -152,7 +152,7 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     dup2(null, 0);
     dup2(out, 1);
     dup2(out, 2);
-    /* The node shares the lock. A killed mount's node needs time to end, and the next mount must wait for that. */
+    /* The node inherits the lock. If this mount is killed, the next mount then waits until the node has exited. */
     if (dup2(e->lock, NODE_LOCK_FD) < 0 || fcntl(NODE_LOCK_FD, F_SETFD, 0))
         _exit(127);
     closefrom(NODE_LOCK_FD + 1); /* A mount that was upgraded has descriptors without FD_CLOEXEC. */
@@ -229,7 +229,8 @@ bool embedded_borrow(struct options *o)
 void embedded_last_words(const struct embedded *e, struct buf *out)
 {
     char line[1024], last[1024] = "";
-    int fd = openat(e->lock, "log", O_RDONLY | O_CLOEXEC); /* `e->log` may be relative, and an upgrade empties it. */
+    /* The path in `e->log` may be relative, and is unset after an upgrade. So use the directory's descriptor. */
+    int fd = openat(e->lock, "log", O_RDONLY | O_CLOEXEC);
     FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
     while (f && fgets(line, sizeof line, f))
         memcpy(last, line, sizeof last);

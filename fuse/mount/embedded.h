@@ -12,7 +12,7 @@
 
 struct embedded {
     pid_t child;                   /* 0: none */
-    int lock;                      /* on its directory, for as long as this process or the child lives */
+    int lock;                      /* locks the data directory until this process and the node have exited */
     char addr[ADDR_BYTES_MAX];     /* where it listens */
     char log[OPTION_BYTES_MAX + 80u]; /* what it says */
     char key[OPTION_BYTES_MAX + 80u]; /* its key file, which it makes; not there for a store that has none */

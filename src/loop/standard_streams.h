@@ -6,8 +6,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Opens /dev/null for each closed stream. Call this before any other file is opened. The access mode is the opposite of
- * the stream's, so that using the stream still fails with EBADF. Does nothing if /dev/null cannot be opened. */
+/* Opens /dev/null for each closed stream. Call this before any other file is opened. stdin is opened write-only and the
+ * others read-only, so that using them still fails with EBADF. Does nothing if /dev/null cannot be opened. */
 static inline void standard_streams_reserve(void)
 {
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)

@@ -18,7 +18,7 @@ check_fails "and its node with it" node "$work/home/rgkvfs"
 
 check "again" start
 check_same "what was written is there" "$(cat "$work/m/f")" kept
-check "an upgrade in place" "$rgkvfs" upgrade "$work/m"
+check "the running mount can be upgraded" "$rgkvfs" upgrade "$work/m"
 exec 8>>"$work/m/f"
 for round in first second; do
     node_pid[1]=$(node "$work/home/rgkvfs")
@@ -27,8 +27,8 @@ for round in first second; do
     check "an open file goes on with a new node" eval 'echo more >&8'
 done
 exec 8>&-
-check "the error log reports the deaths" grep -q "its last log line" "$work/m/.ctrl/error"
-check_fails "and has found the node's log each time" grep "has written nothing" "$work/m/.ctrl/error"
+check "the error log reports that the node died" grep -q "its last log line" "$work/m/.ctrl/error"
+check_fails "each report quotes the node's log" grep "has written nothing" "$work/m/.ctrl/error"
 node_pid[1]=$(node "$work/home/rgkvfs")
 kill -KILL "$pid"
 check "a killed mount takes its node along" wait_until 10 node_gone 1

@@ -56,8 +56,8 @@ struct volume_grant volume_lease_grant(const struct volume_lease *l); /* All 0 u
 
 /* Notes a batch that the store has confirmed. If a renewal then reports a lower number, the store has lost data. */
 void volume_lease_note_stored(struct volume_lease *l, uint64_t batch);
-/* Sends the next renewal early, while changes or reads are in flight. A reader that ignores a recall can delay their
- * replies (P44), and without any reply the client engine would turn away from a leader that works. */
+/* Sends the next renewal early, while the owner's changes or reads are in flight. Another mount that ignores a recall
+ * can delay the replies (P44), and without any reply the client engine would turn away from a leader that works. */
 void volume_lease_hurry(struct volume_lease *l);
 /* Marks the volume as lost, because the caller has learnt so or cannot go on. It copies `why`; the first one stays. */
 void volume_lease_lose(struct volume_lease *l, const char *why);

@@ -10,5 +10,5 @@ seeds=2 # ../all-seeds.sh runs seed 3.
 "${top_builddir:-.}/rgkv-sim" --scenario F18 --seeds 36
 # With this seed, the first order to a relay queues behind entries that are acknowledged meanwhile.
 "${top_builddir:-.}/rgkv-sim" --scenario MS2 --seeds 150
-# With this seed, the dead reader delays the owner's reads while no change is in flight.
+# With this seed, the owner's reads wait for a dead reader to answer a recall, while no change is in flight.
 "${top_builddir:-.}/rgkv-sim" --scenario W17 --seeds 196

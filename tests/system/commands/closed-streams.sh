@@ -3,7 +3,7 @@
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 120
 
-# with REDIRECTIONS COMMAND…
+# with REDIRECTIONS COMMAND…: runs the command with the redirections.
 with() { eval '"${@:2}"' "$1"; }
 
 one_group
@@ -15,8 +15,8 @@ node_kill 1
 node_pid[1]=$!
 echo $! >>"$work/pids"
 disown
-check "a node works without streams" touch "$m/g"
-check_same "no file of the node receives its log" "$(readlink "/proc/${node_pid[1]}"/fd/[012] | uniq)" /dev/null
+check "a node works with all three streams closed" touch "$m/g"
+check_same "its descriptors 0 to 2 are /dev/null" "$(readlink "/proc/${node_pid[1]}"/fd/[012] | uniq)" /dev/null
 
 for closed in '<&-' '>&-' '2>&-' '<&- >&- 2>&-'; do
     mount_by b timeout=10 with "$closed"
@@ -26,5 +26,5 @@ done
 
 controllers=none
 mount_by private "data=$work/data" with '<&-'
-check_fails "a private store stays locked" flock -n "$work/data" true
+check_fails "a mount without stdin keeps its private store locked" flock -n "$work/data" true
 done_testing
