@@ -28,9 +28,12 @@ def a_removed_file_is_written_cut_and_mapped(a, b):
         fd = removed(f"{a}/f", f"{remover}/f")
         os.write(fd, b"x" * 300000), os.ftruncate(fd, 200000), os.posix_fallocate(fd, 0, 250000)
         os.fchmod(fd, 0o640), os.setxattr(fd, "user.a", b"value")
-        with mmap.mmap(fd, 250000) as pages:
-            pages[:3] = b"map"
-            pages.flush()
+        if tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6):
+            with mmap.mmap(fd, 250000) as pages:
+                pages[:3] = b"map"
+                pages.flush()
+        else:  # Older kernels have no shared mappings on this mount.
+            os.pwrite(fd, b"map", 0)
         st = os.fstat(fd)
         equal((st.st_size, st.st_nlink, st.st_mode & 0o777, os.getxattr(fd, "user.a")), (250000, 0, 0o640, b"value"))
         assert os.pread(fd, 300000, 0) == b"map" + b"x" * 199997 + bytes(50000)
