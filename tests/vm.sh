@@ -115,7 +115,8 @@ for test in "${tests[@]}"; do
     *) result=FAIL failed=$((failed + 1)) ;;
     esac
     echo "$result: $test on $(uname -r), $((SECONDS - from)) s"
-    if [ $result = PASS ] && [ -z "$VERBOSE" ]; then grep '^not tried' /run/log; else cat /run/log; fi | sed 's/^/    /'
+    if [ $result = PASS ] && [ -z "$VERBOSE" ]; then grep -a '^not tried' /run/log; else cat /run/log; fi |
+        sed 's/^/    /'
 done
 echo "$failed of ${#tests[@]} tests failed on $(uname -r)"
 stty sane # returns when the serial line has sent everything

@@ -36,6 +36,3 @@ mount_by() {
     mount_pids+=("$(mount_pid "$1")")
     echo "${mount_pids[-1]}" >>"$work/pids"
 }
-
-# kernel_is_at_least SERIES
-kernel_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -C -V; }

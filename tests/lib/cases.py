@@ -14,6 +14,7 @@ import strict_threads
 libc = ctypes.CDLL(None, use_errno=True)
 TIME_FACTOR = int(os.environ.get("RGKVFS_TIME_FACTOR", 1))
 FULL = bool(os.environ.get("RGKVFS_FULL"))
+KERNEL = tuple(map(int, os.uname().release.split(".")[:2]))
 top_a, top_b = sys.argv[1:3]
 matched, failed = [], []
 

@@ -155,6 +155,9 @@ PY
 # Was it built with AddressSanitizer, which has a memory of its own?
 sanitized() { grep -qa __asan_init "$rgkvfs"; }
 
+# kernel_is_at_least SERIES
+kernel_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -C -V; }
+
 node_is_ready() { grep -q "ready on" "$work/node$1.log"; }
 
 # node_start I [options…]: starts (or starts again) node I, whose address is known; waits for `ready`.

@@ -272,7 +272,7 @@ PY
 visibility=$(
     cat <<'PY'
 from lock_help import *
-import mmap, subprocess, threading
+import subprocess, threading
 
 @case
 def the_next_holder_sees_the_locked_file(a, b):
@@ -347,6 +347,22 @@ def a_recall_does_not_publish_the_value_of_another_program(a, b):
     Program(f"{b}/lock").must(flock, EX, True)
     equal(read(f"{b}/value"), b"old")
 
+@case
+def shared_memory_of_sqlite_is_locked_as_a_whole(a, b):
+    one, two = Program(f"{a}/db-shm"), Program(f"{b}/db-shm")
+    one.must(posix, SH, False, 128, 1)
+    equal(two.do(posix, SH, False, 0, 1), "EAGAIN")
+    one.must(posix, UN), two.must(posix, SH, False, 0, 1)
+PY
+)
+check "visibility" cases "$work/a" "$work/b" <<<"$visibility"
+check "visibility on a mount that caches" cases "$work/a" "$work/cached" <<<"$visibility"
+check "visibility from a mount that caches" cases "$work/cached" "$work/a" <<<"$visibility"
+
+cat >"$work/mappings.py" <<'PY'
+from lock_help import *
+import mmap
+
 pages = None
 def map_file(fd):
     global pages
@@ -374,18 +390,14 @@ def the_next_holder_sees_a_change_through_the_mapping_of_a_neighbour(a, b):
     holder.call(map_file, holder.call(os.open, f"{a}/data", os.O_RDWR)), holder.must(store, 7)
     holder.must(flock, UN), Program(f"{b}/lock").must(flock, EX, True)
     equal(read(f"{b}/data")[5000], 7)
-
-@case
-def shared_memory_of_sqlite_is_locked_as_a_whole(a, b):
-    one, two = Program(f"{a}/db-shm"), Program(f"{b}/db-shm")
-    one.must(posix, SH, False, 128, 1)
-    equal(two.do(posix, SH, False, 0, 1), "EAGAIN")
-    one.must(posix, UN), two.must(posix, SH, False, 0, 1)
 PY
-)
-check "visibility" cases "$work/a" "$work/b" <<<"$visibility"
-check "visibility on a mount that caches" cases "$work/a" "$work/cached" <<<"$visibility"
-check "visibility from a mount that caches" cases "$work/cached" "$work/a" <<<"$visibility"
+mount_start cached2 cache=600 || exit 1
+pairs=(cached:cached2)
+# Before Linux 6.6, only a mount with cache=SECONDS has shared mappings.
+if kernel_is_at_least 6.6; then pairs+=(a:b a:cached cached:a); fi
+for pair in "${pairs[@]}"; do
+    check "mappings on the mounts $pair" cases "$work/${pair%:*}" "$work/${pair#*:}" <"$work/mappings.py"
+done
 
 check "readers and databases" cases "$work/a" "$work/b" "$work/cached" <<'PY'
 from lock_help import *
@@ -412,11 +424,26 @@ def sqlite_loses_no_commit_beside_a_mount_that_caches(a, b):
     for p in writers: p.start(insert_rows, os.path.dirname(p.path) + "/db")
     equal([p.result(90) for p in writers], [None] * 3)
     equal(sqlite3.connect(f"{b}/db").execute("select count(*), count(distinct i) from t").fetchone(), (60, 60))
+
+def select_mapped(fd, path, begin):
+    db = sqlite3.connect(path, timeout=20, isolation_level=None)
+    db.executescript(f"pragma mmap_size=1000000; {begin}")
+    rows = db.execute("select * from t").fetchall()
+    db.close()
+    return rows
+
+@case
+def sqlite_with_mmap_size_works_beside_a_reader(a, b):
+    for i, begin in enumerate(("begin", "begin immediate")):
+        other = Program(f"{b}/unused")
+        db = sqlite3.connect(f"{a}/db{i}", isolation_level=None)
+        db.executescript("create table t (i int); insert into t values (1); begin; select * from t")
+        equal(other.do(select_mapped, f"{b}/db{i}", begin), [(1,)])
 PY
 
-check "a mapping of a file that another mount has locked" cases "$work/a" "$work/b" <<'PY'
+cat >"$work/locked-mappings.py" <<'PY'
 from lock_help import *
-import mmap, sqlite3
+import mmap
 
 def touch_page(fd):
     """The kernel reads the page for the write to the pipe, so that a failure is EFAULT and no signal."""
@@ -471,22 +498,12 @@ def is_used_by_one_mount_at_a_time_and_its_changes_pass_on(a, b):
         two.kill(), one.must(lock, SH, True)
         equal(one.do(count), 4)
         one.kill()
-
-def select_mapped(fd, path, begin):
-    db = sqlite3.connect(path, timeout=20, isolation_level=None)
-    db.executescript(f"pragma mmap_size=1000000; {begin}")
-    rows = db.execute("select * from t").fetchall()
-    db.close()
-    return rows
-
-@case
-def serves_sqlite_beside_a_reader(a, b):
-    for i, begin in enumerate(("begin", "begin immediate")):
-        other = Program(f"{b}/unused")
-        db = sqlite3.connect(f"{a}/db{i}", isolation_level=None)
-        db.executescript("create table t (i int); insert into t values (1); begin; select * from t")
-        equal(other.do(select_mapped, f"{b}/db{i}", begin), [(1,)])
 PY
+if kernel_is_at_least 6.6; then
+    check "a mapping of a file that another mount has locked" cases "$work/a" "$work/b" <"$work/locked-mappings.py"
+else
+    echo "not tried: shared mappings without cache=SECONDS"
+fi
 
 check "-o commit=close" cases "$work/late" "$work/a" <<'PY'
 from lock_help import *

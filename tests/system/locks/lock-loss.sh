@@ -74,7 +74,7 @@ def hold_back_no_lock_of_another_group(a, b):
     maker = Program(top_a + far, os.O_RDONLY)
     here, there = Program(f"{top_a}{near}/lock"), Program(f"{top_b}{near}/lock")
     here.must(flock, EX), here.must(flock, UN)
-    has_shared_mappings = top_a.endswith("_cached") or tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6)
+    has_shared_mappings = top_a.endswith("_cached") or KERNEL >= (6, 6)
     if has_shared_mappings: mapper.must(change_mapping)
     os.kill(int(sys.argv[3]), signal.SIGSTOP)
     try:

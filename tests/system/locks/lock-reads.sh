@@ -317,7 +317,7 @@ def a_mapping_without_a_descriptor_keeps_its_version(a, b):
     program.must(flock, EX)
     equal(set(program.call(at, address, 1 << 20)), set(b"o"))
 
-HAS_SHARED_MAPPINGS = tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6)
+HAS_SHARED_MAPPINGS = KERNEL >= (6, 6)
 
 def map_shared(fd):
     libc.mmap.restype = ctypes.c_void_p

@@ -9,6 +9,7 @@
 if [ -n "${RGKVFS_FULL:-}" ]; then limit 1800; else limit 300; fi
 ip link set lo up
 options=timeout=120${LOCKS:+,locks=$LOCKS}
+kernel_is_at_least 6.6 || options+=,cache=1 # WAL mode needs shared mappings.
 
 cluster_start 1
 mount_start second "$options" || exit 1

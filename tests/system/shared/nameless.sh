@@ -28,7 +28,7 @@ def a_removed_file_is_written_cut_and_mapped(a, b):
         fd = removed(f"{a}/f", f"{remover}/f")
         os.write(fd, b"x" * 300000), os.ftruncate(fd, 200000), os.posix_fallocate(fd, 0, 250000)
         os.fchmod(fd, 0o640), os.setxattr(fd, "user.a", b"value")
-        if tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6):
+        if KERNEL >= (6, 6):
             with mmap.mmap(fd, 250000) as pages:
                 pages[:3] = b"map"
                 pages.flush()
@@ -71,7 +71,7 @@ def fstat_of_a_removed_file_shows_buffered_writes_and_no_link(a, b):
 def temporary(directory):
     """Ends the case if the kernel has no O_TMPFILE for FUSE."""
     fd = outcome(os.open, directory, os.O_RDWR | os.O_TMPFILE, 0o640)
-    if fd == "EOPNOTSUPP" and tuple(map(int, os.uname().release.split(".")[:2])) < (6, 1):
+    if fd == "EOPNOTSUPP" and KERNEL < (6, 1):
         os._exit(0)
     return fd
 

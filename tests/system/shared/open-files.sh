@@ -201,7 +201,7 @@ print("acknowledged short writes that another mount does not see:", stale, "of",
 sys.exit(stale > 0)
 PY
 
-if python3 -c 'import os, sys; v = os.uname().release.split("."); sys.exit((int(v[0]), int(v[1])) < (6, 6))'; then
+if kernel_is_at_least 6.6; then
 check "a page of a map is there after msync, though a write before it was interrupted" held <<'PY'
 from held import *
 import mmap

@@ -143,7 +143,7 @@ chmod 755 "$work" # else other users do not get there
 mkdir "$work/local" "$work/a/a" "$work/a/cached"
 for m in a cached; do
     maps=yes
-    if [ $m = a ] && ! printf '%s\n' 6.6 "$(uname -r)" | sort -C -V; then
+    if [ $m = a ] && ! kernel_is_at_least 6.6; then
         maps=no
         not_tried "shared mappings without -o cache: they need Linux 6.6"
     fi

@@ -167,7 +167,7 @@ os.close(one)
 PY
 
 maps=0
-python3 -c 'import os, sys; v = os.uname().release.split("."); sys.exit((int(v[0]), int(v[1])) < (6, 6))' && maps=1
+kernel_is_at_least 6.6 && maps=1
 for seed in $(seq "$rounds"); do
     check "random operations, seed $seed" python3 "$top_srcdir/tests/lib/fsx.py" "$a/fsx" "$seed" "$steps"
     check "with a cache and maps, seed $seed" python3 "$top_srcdir/tests/lib/fsx.py" "$c/fsx.c" "$seed" "$steps" map

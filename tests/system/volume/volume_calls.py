@@ -244,13 +244,17 @@ def a_refused_write_leaves_nothing_in_the_pages(a: str, b: str) -> None:
 
 
 @case
-def small_memory_makes_the_kernel_forget_files(a: str, b: str) -> None:
+def small_memory_makes_a_recent_kernel_forget_files(a: str, b: str) -> None:
     put(f"{top_a}/.ctrl/mount/options", b"cache_size=256K")
     try:
         for i in range(3000): os.mknod(f"{a}/{i}")
         sync(a)
         oldest = iter(range(1000))
-        wait_until(20, lambda: cost(lambda: os.stat(f"{a}/{next(oldest)}"))["lookup"], "an old file is looked up again")
+        def lookups() -> int: return cost(lambda: os.stat(f"{a}/{next(oldest)}"))["lookup"]
+        if KERNEL >= (6, 18):
+            wait_until(20, lookups, "an old file is looked up again")
+        else:  # Removing a name would detach the mounts on that name. volume-memory.sh checks what the names cost.
+            equal(lookups(), 0)
         equal(len(os.listdir(a)), 3000)
     finally:
         put(f"{top_a}/.ctrl/mount/options", b"cache_size=128M")
