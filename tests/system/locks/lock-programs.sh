@@ -10,8 +10,11 @@ if [ -n "${RGKVFS_FULL:-}" ]; then rounds=200; else rounds=10; fi
 limit $((100 + 4 * rounds))
 ip link set lo up
 
+options=timeout=60${LOCKS:+,locks=$LOCKS}
+kernel_is_at_least 6.6 || options+=,cache=1 # LMDB needs shared mappings.
+
 cluster_start 1
-for name in a b; do mount_start $name "timeout=60${LOCKS:+,locks=$LOCKS}" || exit 1; done
+for name in a b; do mount_start $name "$options" || exit 1; done
 join_all 101 || exit 1
 
 # on_both FUNCTION: runs it with each mount's name, at the same time.
@@ -66,6 +69,20 @@ check "LMDB commits on both mounts" on_both lmdb_commits
 for name in a b; do
     check_same "mount $name has all commits" "$(lmdb_totals $name)" "$((10 * rounds)) $((10 * rounds))"
 done
+
+# A process that has begun to open the environment on mount b: it has LMDB's first lock, but no mapping yet.
+python3 -c 'import fcntl, os, signal, sys
+fcntl.lockf(os.open(sys.argv[1], os.O_RDWR), fcntl.LOCK_SH, 1)
+print("locked", flush=True)
+signal.pause()' "$work/b/lmdb/lock.mdb" >"$work/locked" &
+opener=$!
+check "mount b has the first lock" wait_until 20 test -s "$work/locked"
+lmdb_totals a >"$work/totals" &
+reader=$!
+check "LMDB on mount a waits" wait_until 20 grep -q state=waiting "$work/a/.ctrl/locks"
+kill "$opener"
+wait "$reader"
+check_same "and then reads all commits" "$(<"$work/totals")" "$((10 * rounds)) $((10 * rounds))"
 
 # ---- Certbot ----
 
