@@ -1,10 +1,6 @@
 #include "fuse/shared/lock/file.h"
 
-#include <fnmatch.h>
-
-/* SQLite and LMDB lock these files before they map them. If two mounts got that first lock, the program's next lock
- * would fail, and LMDB does not retry. So these files count as mapped from the first lock on. */
-static const char *const shared_memory_names[] = {"*-shm", "lock.mdb", "*mdb-lock"};
+#define SHARED_MEMORY_SUFFIX "-shm" /* SQLite locks this file before it maps it. */
 
 bool lock_cluster_is_used(const struct mount *m)
 {
@@ -36,10 +32,9 @@ bool lock_file_is_shared(const struct mount *m, const struct inode *n)
 
 static bool is_shared_memory(const struct inode *n)
 {
-    for (size_t i = 0; i < ARRAY_LEN(shared_memory_names); i++)
-        if (!fnmatch(shared_memory_names[i], inode_name(n), 0))
-            return true;
-    return false;
+    const char *name = inode_name(n);
+    size_t len = strlen(name), suffix_len = strlen(SHARED_MEMORY_SUFFIX);
+    return len >= suffix_len && !strcmp(name + len - suffix_len, SHARED_MEMORY_SUFFIX);
 }
 
 bool lock_file_is_mapped(const struct inode *n)

@@ -3,6 +3,7 @@
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/flush.h"
+#include "fuse/shared/lock/lmdb.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/lock/report.h"
 #include "fuse/shared/lock/writer.h"
@@ -19,6 +20,7 @@ struct request {
     struct handle *h;
     enum lock_call_kind kind;
     struct lock want;
+    bool opens_lmdb; /* See lock/lmdb.h. */
 };
 
 struct request_call {
@@ -55,6 +57,14 @@ static bool lets_others_in(const struct request *r)
 
 /* ---- replies ---- */
 
+/* EAGAIN tells LMDB that it is not the first process, and must not initialize the lock file. */
+static int errno_of_success(const struct request *r)
+{
+    struct lock_range range = r->want.range;
+    struct lock_file file = lock_file_of(r->h->node);
+    return r->opens_lmdb && !locker_holds_exclusive(r->h->m->locker, file, range.first, range.last) ? EAGAIN : 0;
+}
+
 /* The program must not work on old data, so it does not keep the lock if the kernel's cache could not be dropped. */
 static void refreshed(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -65,8 +75,10 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
         undo.want.range.type = LOCK_NONE;
         struct lock_wait *w = lock_driver_call(c->m, &undo, &result);
         ASSERT(!w);
+        call_reply_err(c, err, why);
+    } else {
+        call_reply_errno(c, errno_of_success(r));
     }
-    call_reply_err(c, err, why);
 }
 
 /* `c` is NULL if the request has no call yet. */
@@ -82,7 +94,7 @@ static void reply_success(const struct request *r, struct call *c, const struct 
     if (r->kind == LOCK_CALL_TEST)
         lock_reply_conflict(r->req, &result->conflict);
     else
-        fuse_reply_err(r->req, 0);
+        fuse_reply_err(r->req, errno_of_success(r));
     if (c)
         call_end(c);
 }
@@ -143,6 +155,8 @@ static enum rgkv_err address(const struct request *r, struct key *room, struct l
     if (unlocks(r))
         return RGKV_OK;
     enum rgkv_err err = lock_file_address(r->h->m, r->h->node, room, ret_q);
+    if (r->opens_lmdb)
+        ret_q->mapped = ret_q->or_shared = true;
     if (ret_q->file.local)
         lock_driver_note_local(r->h->m, r->h->node);
     return err;
@@ -250,7 +264,12 @@ static void serve(const struct request *r)
 
 void fs_lock(fuse_req_t req, const struct fuse_file_info *fi, enum lock_call_kind kind, struct lock want)
 {
-    serve(&(struct request){.req = req, .h = handle_of(fi), .kind = kind, .want = want});
+    struct request r = {.req = req, .h = handle_of(fi), .kind = kind, .want = want};
+    if (kind == LOCK_CALL_TRY && lmdb_is_opening(r.h->node, want.range) && lock_file_is_shared(r.h->m, r.h->node)) {
+        r.kind = LOCK_CALL_WAIT;
+        r.opens_lmdb = true;
+    }
+    serve(&r);
 }
 
 /* The close may also end a flock or an OFD lock, but the kernel's release of the file names no thread. */

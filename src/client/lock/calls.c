@@ -188,6 +188,15 @@ static bool meets_lost_locks(const struct locker *l, const struct own_file *f)
            (f->claim.session && own_session_follows_lost_locks(l, f->claim.session));
 }
 
+/* The type is chosen anew at each decision, because the other programs may leave while the call waits. */
+static void choose_type(struct waiter *w)
+{
+    struct lock *want = &w->call.want;
+    want->range.type = LOCK_EXCLUSIVE;
+    if (lock_table_conflict(w->file->table, want))
+        want->range.type = LOCK_SHARED;
+}
+
 static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
 {
     struct own_file *f = w->file;
@@ -201,6 +210,8 @@ static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
         return ESTALE;
     if (!file_is_local(f) && meets_lost_locks(l, f))
         return EIO;
+    if (c->or_shared)
+        choose_type(w);
     const struct lock *other = maps ? NULL : lock_table_conflict(f->table, &c->want);
     if (other) {
         w->waits_for = WAITS_FOR_PROGRAM;

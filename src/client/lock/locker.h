@@ -58,6 +58,9 @@ struct lock_call {
     bool removed_here;
     bool temporary;  /* The file is of O_TMPFILE and may yet get a name, so it is locked in the cluster. */
     uint32_t format; /* LOCK_CALL_MAP_BESIDE: the cluster's. */
+    /* For an exclusive LOCK_CALL_WAIT: if other programs of this mount hold shared locks on the range, the call gets a
+     * shared lock instead of waiting for those programs. */
+    bool or_shared;
 };
 
 struct lock_result {

@@ -348,12 +348,11 @@ def a_recall_does_not_publish_the_value_of_another_program(a, b):
     equal(read(f"{b}/value"), b"old")
 
 @case
-def shared_memory_of_databases_is_locked_as_a_whole(a, b):
-    for name in "db-shm", "lock.mdb", "db.lmdb-lock":
-        one, two = Program(f"{a}/{name}"), Program(f"{b}/{name}")
-        one.must(posix, SH, False, 128, 1)
-        equal(two.do(posix, SH, False, 0, 1), "EAGAIN")
-        one.must(posix, UN), two.must(posix, SH, False, 0, 1)
+def shared_memory_of_sqlite_is_locked_as_a_whole(a, b):
+    one, two = Program(f"{a}/db-shm"), Program(f"{b}/db-shm")
+    one.must(posix, SH, False, 128, 1)
+    equal(two.do(posix, SH, False, 0, 1), "EAGAIN")
+    one.must(posix, UN), two.must(posix, SH, False, 0, 1)
 PY
 )
 check "visibility" cases "$work/a" "$work/b" <<<"$visibility"

@@ -70,20 +70,6 @@ for name in a b; do
     check_same "mount $name has all commits" "$(lmdb_totals $name)" "$((10 * rounds)) $((10 * rounds))"
 done
 
-# A process that has begun to open the environment on mount b: it has LMDB's first lock, but no mapping yet.
-python3 -c 'import fcntl, os, signal, sys
-fcntl.lockf(os.open(sys.argv[1], os.O_RDWR), fcntl.LOCK_SH, 1)
-print("locked", flush=True)
-signal.pause()' "$work/b/lmdb/lock.mdb" >"$work/locked" &
-opener=$!
-check "mount b has the first lock" wait_until 20 test -s "$work/locked"
-lmdb_totals a >"$work/totals" &
-reader=$!
-check "LMDB on mount a waits" wait_until 20 grep -q state=waiting "$work/a/.ctrl/locks"
-kill "$opener"
-wait "$reader"
-check_same "and then reads all commits" "$(<"$work/totals")" "$((10 * rounds)) $((10 * rounds))"
-
 # ---- Certbot ----
 
 # Each holder of Certbot's lock makes a local directory, which fails while another holder has it.

@@ -41,6 +41,29 @@ static void a_downgrade_admits_readers_in_order_and_no_writer(void **state)
     assert_int_equal(later.err, WAITING);
 }
 
+static void of_the_calls_that_accept_a_shared_lock_the_first_gets_an_exclusive_one(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct lock_call call = call_of(a->w, "d/f", 0, exclusive(0, 0));
+    struct outcome o[3];
+    call.mapped = call.or_shared = true;
+    assert_int_equal(try_lock(b, "d/f", 1, shared(0, 0)), 0);
+    for (unsigned i = 0; i < ARRAY_LEN(o); i++) {
+        call.want.owner = call.want.handle = i + 1;
+        assert_int_equal(begin(a, LOCK_CALL_WAIT, call, &o[i]), WAITING);
+    }
+    release(b, "d/f", 1);
+    pass(a->w, LOCK_TRY_US);
+    assert_int_equal(o[0].err, 0);
+    assert_int_equal(o[1].err, WAITING);
+    release(a, "d/f", 1);
+    assert_int_equal(o[1].err, 0);
+    assert_true(locker_holds_exclusive(a->locker, call.file, 0, 0));
+    assert_int_equal(try_lock(a, "d/f", 2, shared(0, 0)), 0);
+    assert_int_equal(o[2].err, 0);
+    assert_false(locker_holds_exclusive(a->locker, call.file, 0, 0));
+}
+
 static void a_cycle_over_two_files_is_refused(void **state)
 {
     struct mount *a = mount_at(state, 0);
@@ -563,6 +586,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_downgrade_admits_readers_in_order_and_no_writer),
+        TEST(of_the_calls_that_accept_a_shared_lock_the_first_gets_an_exclusive_one),
         TEST(a_cycle_over_two_files_is_refused),
         TEST(a_cycle_with_two_owners_in_one_process_is_no_deadlock),
         TEST(a_failed_upgrade_keeps_a_range_but_not_a_flock),

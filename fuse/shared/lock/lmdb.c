@@ -1,0 +1,22 @@
+#include "fuse/shared/lock/lmdb.h"
+
+#include <fnmatch.h>
+
+/* A lock file has a header of at least two cache lines, and one line for each reader. */
+#define LINE_BYTES 64u
+#define LINES_MIN 3u
+
+/* With MDB_NOSUBDIR the lock file is DATABASE-lock. Other programs use such names, too, and their F_SETLK must not
+ * wait. So the size must fit as well, unless the name is LMDB's own. */
+static bool is_lock_file(const struct inode *n)
+{
+    const char *name = inode_name(n);
+    if (!strcmp(name, "lock.mdb") || !fnmatch("*mdb-lock", name, 0))
+        return true;
+    return !fnmatch("*-lock", name, 0) && n->last.size / LINE_BYTES >= LINES_MIN && n->last.size % LINE_BYTES == 0;
+}
+
+bool lmdb_is_opening(const struct inode *n, struct lock_range range)
+{
+    return range.type == LOCK_EXCLUSIVE && range.first == 0 && range.last == 0 && is_lock_file(n);
+}

@@ -1,0 +1,85 @@
+"""Cases for lmdb.sh (see cases.py). The third argument is the pid of the mount `b`, which the last case kills."""
+import os
+import re
+import signal
+import sys
+
+import lmdb
+from cases import case, equal, put, wait_until
+from lock_help import EX, SH, UN, Program, control, posix
+
+opened: list[lmdb.Environment] = []
+
+
+def open_environment(_: int, path: str) -> None:
+    """A name with a dot is a file, and any other name is a directory."""
+    opened.append(lmdb.open(path, subdir="." not in os.path.basename(path)))
+
+
+def commit(_: int, count: int) -> int:
+    """Commits `count` new keys, one by one. Returns the number of all keys."""
+    for _ in range(count):
+        with opened[0].begin(write=True) as txn:
+            txn.put(os.urandom(16), b"value")
+    with opened[0].begin() as txn:
+        return len(list(txn.cursor()))
+
+
+def user_of(path: str) -> Program:
+    user = Program(os.devnull)
+    user.must(open_environment, path)
+    return user
+
+
+def waiter_for(path: str) -> Program:
+    waiter = Program(os.devnull)
+    waiter.start(open_environment, path)
+    wait_until(20, lambda: re.search(f"state=waiting .*pid={waiter.pid} ", control(path, "locks")), "the open waits")
+    return waiter
+
+
+@case
+def an_open_waits_for_a_mount_that_has_the_lock_but_no_mapping_yet(a: str, b: str) -> None:
+    user_of(f"{b}/db").kill()
+    early = Program(f"{b}/db/lock.mdb")
+    early.must(posix, SH, True, 0, 1)
+    waiter = waiter_for(f"{a}/db")
+    early.kill()
+    equal((waiter.result(), waiter.do(commit, 1)), (None, 1))
+
+
+@case
+def no_other_mount_comes_between_the_two_locks_of_an_open(a: str, b: str) -> None:
+    first, second = Program(f"{a}/lock.mdb"), Program(f"{a}/lock.mdb")
+    first.must(posix, EX, False, 0, 1)
+    first.must(posix, SH, False, 0, 1)
+    equal(second.do(posix, EX, False, 0, 1), "EAGAIN")
+    first.must(posix, UN)
+    equal(Program(f"{b}/lock.mdb").do(posix, SH), "EAGAIN")
+
+
+@case
+def other_programs_do_not_wait(a: str, b: str) -> None:
+    for name, size, length in ("job-lock", 0, 1), ("pid-lock", 200, 1), ("clock.mdb", 8192, 1), ("lock.mdb", 8192, 0):
+        put(f"{a}/{name}", bytes(size))
+        holder = Program(f"{a}/{name}")
+        holder.must(posix, EX, False, 0, length)
+        equal(Program(f"{b}/{name}").do(posix, EX, False, 0, length), "EAGAIN")
+
+
+@case
+def the_commits_of_a_dead_mount_survive(a: str, b: str) -> None:
+    names = "old", "old.lmdb", "old.db", "new", "new.lmdb", "new.db"
+    for name in names[:3]:
+        user_of(f"{a}/{name}").kill()
+    holders = [user_of(f"{b}/{name}") for name in names]
+    waiters = {name: [waiter_for(f"{a}/{name}") for _ in range(2)] for name in names}
+    for holder in holders:
+        equal(holder.do(commit, 3), 3)
+    os.kill(int(sys.argv[3]), signal.SIGKILL)
+    for name, pair in waiters.items():
+        for total, waiter in enumerate(pair, 4):
+            equal((name, waiter.result(), waiter.do(commit, 1)), (name, None, total))
+        for waiter in pair:
+            waiter.kill()
+        equal(user_of(f"{a}/{name}").do(commit, 0), 5)
