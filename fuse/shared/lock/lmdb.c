@@ -7,7 +7,7 @@
 #define LINES_MIN 3u
 
 /* With MDB_NOSUBDIR the lock file is DATABASE-lock. Other programs use such names, too, and their F_SETLK must not
- * wait. So the size must fit as well, unless the name is LMDB's own. */
+ * wait. So the size is checked as well, unless the name contains "mdb". */
 static bool is_lock_file(const struct inode *n)
 {
     const char *name = inode_name(n);
@@ -16,7 +16,7 @@ static bool is_lock_file(const struct inode *n)
     return !fnmatch("*-lock", name, 0) && n->last.size / LINE_BYTES >= LINES_MIN && n->last.size % LINE_BYTES == 0;
 }
 
-bool lmdb_is_opening(const struct inode *n, struct lock_range range)
+bool lmdb_is_init_lock(const struct inode *n, struct lock_range range)
 {
     return range.type == LOCK_EXCLUSIVE && range.first == 0 && range.last == 0 && is_lock_file(n);
 }

@@ -1,17 +1,17 @@
 /* LMDB keeps the number of its newest transaction in a mapped lock file, which it never syncs. A process that opens the
  * environment tries an exclusive lock on byte 0, and on success initializes the lock file. Otherwise the process waits
- * for a shared lock, and trusts the lock file. If the previous holder's mount has died meanwhile, the number is old,
+ * for a shared lock, and trusts the lock file. If the previous holder's mount has died meanwhile, the number is stale,
  * and LMDB overwrites acknowledged commits.
  *
  * So the attempt at the exclusive lock waits for other mounts, and the first process on each mount initializes the lock
- * file. The attempt fails only beside a process of the same mount. The caller then gets its shared lock at once, so
- * that no other mount can use the environment between the caller's two calls. */
+ * file. The attempt fails only if another process on this mount has the environment open. The mount then returns EAGAIN
+ * but already grants the shared lock, so that no other mount can take over before LMDB requests that lock. */
 #ifndef RGKV_FUSE_LOCK_LMDB_H
 #define RGKV_FUSE_LOCK_LMDB_H
 
 #include "fuse/shared/open/handle.h"
 
 /* True if an F_SETLK of `range` is LMDB's attempt at the exclusive lock. */
-bool lmdb_is_opening(const struct inode *n, struct lock_range range);
+bool lmdb_is_init_lock(const struct inode *n, struct lock_range range);
 
 #endif

@@ -57,8 +57,8 @@ static bool lets_others_in(const struct request *r)
 
 /* ---- replies ---- */
 
-/* EAGAIN tells LMDB that it is not the first process, and must not initialize the lock file. */
-static int errno_of_success(const struct request *r)
+/* Returns EAGAIN if LMDB was granted only a shared lock, so that LMDB does not initialize the lock file. */
+static int errno_after_grant(const struct request *r)
 {
     struct lock_range range = r->want.range;
     struct lock_file file = lock_file_of(r->h->node);
@@ -77,7 +77,7 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
         ASSERT(!w);
         call_reply_err(c, err, why);
     } else {
-        call_reply_errno(c, errno_of_success(r));
+        call_reply_errno(c, errno_after_grant(r));
     }
 }
 
@@ -94,7 +94,7 @@ static void reply_success(const struct request *r, struct call *c, const struct 
     if (r->kind == LOCK_CALL_TEST)
         lock_reply_conflict(r->req, &result->conflict);
     else
-        fuse_reply_err(r->req, errno_of_success(r));
+        fuse_reply_err(r->req, errno_after_grant(r));
     if (c)
         call_end(c);
 }
@@ -156,7 +156,7 @@ static enum rgkv_err address(const struct request *r, struct key *room, struct l
         return RGKV_OK;
     enum rgkv_err err = lock_file_address(r->h->m, r->h->node, room, ret_q);
     if (r->opens_lmdb)
-        ret_q->mapped = ret_q->or_shared = true;
+        ret_q->mapped = ret_q->shared_fallback = true;
     if (ret_q->file.local)
         lock_driver_note_local(r->h->m, r->h->node);
     return err;
@@ -265,7 +265,7 @@ static void serve(const struct request *r)
 void fs_lock(fuse_req_t req, const struct fuse_file_info *fi, enum lock_call_kind kind, struct lock want)
 {
     struct request r = {.req = req, .h = handle_of(fi), .kind = kind, .want = want};
-    if (kind == LOCK_CALL_TRY && lmdb_is_opening(r.h->node, want.range) && lock_file_is_shared(r.h->m, r.h->node)) {
+    if (kind == LOCK_CALL_TRY && lmdb_is_init_lock(r.h->node, want.range) && lock_file_is_shared(r.h->m, r.h->node)) {
         r.kind = LOCK_CALL_WAIT;
         r.opens_lmdb = true;
     }

@@ -188,7 +188,7 @@ static bool meets_lost_locks(const struct locker *l, const struct own_file *f)
            (f->claim.session && own_session_follows_lost_locks(l, f->claim.session));
 }
 
-/* The type is chosen anew at each decision, because the other programs may leave while the call waits. */
+/* Runs at each decision, because the other programs may unlock while the call waits. */
 static void choose_type(struct waiter *w)
 {
     struct lock *want = &w->call.want;
@@ -210,7 +210,7 @@ static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
         return ESTALE;
     if (!file_is_local(f) && meets_lost_locks(l, f))
         return EIO;
-    if (c->or_shared)
+    if (c->shared_fallback)
         choose_type(w);
     const struct lock *other = maps ? NULL : lock_table_conflict(f->table, &c->want);
     if (other) {

@@ -60,7 +60,7 @@ struct lock_call {
     uint32_t format; /* LOCK_CALL_MAP_BESIDE: the cluster's. */
     /* For an exclusive LOCK_CALL_WAIT: if other programs of this mount hold shared locks on the range, the call gets a
      * shared lock instead of waiting for those programs. */
-    bool or_shared;
+    bool shared_fallback;
 };
 
 struct lock_result {

@@ -12,12 +12,12 @@ opened: list[lmdb.Environment] = []
 
 
 def open_environment(_: int, path: str) -> None:
-    """A name with a dot is a file, and any other name is a directory."""
+    """Uses MDB_NOSUBDIR if the name contains a dot."""
     opened.append(lmdb.open(path, subdir="." not in os.path.basename(path)))
 
 
 def commit(_: int, count: int) -> int:
-    """Commits `count` new keys, one by one. Returns the number of all keys."""
+    """Commits `count` new keys, one by one. Returns the total number of keys."""
     for _ in range(count):
         with opened[0].begin(write=True) as txn:
             txn.put(os.urandom(16), b"value")
@@ -25,10 +25,10 @@ def commit(_: int, count: int) -> int:
         return len(list(txn.cursor()))
 
 
-def user_of(path: str) -> Program:
-    user = Program(os.devnull)
-    user.must(open_environment, path)
-    return user
+def start_holder(path: str) -> Program:
+    holder = Program(os.devnull)
+    holder.must(open_environment, path)
+    return holder
 
 
 def waiter_for(path: str) -> Program:
@@ -40,7 +40,7 @@ def waiter_for(path: str) -> Program:
 
 @case
 def an_open_waits_for_a_mount_that_has_the_lock_but_no_mapping_yet(a: str, b: str) -> None:
-    user_of(f"{b}/db").kill()
+    start_holder(f"{b}/db").kill()
     early = Program(f"{b}/db/lock.mdb")
     early.must(posix, SH, True, 0, 1)
     waiter = waiter_for(f"{a}/db")
@@ -59,7 +59,7 @@ def no_other_mount_comes_between_the_two_locks_of_an_open(a: str, b: str) -> Non
 
 
 @case
-def other_programs_do_not_wait(a: str, b: str) -> None:
+def locks_of_other_programs_do_not_wait(a: str, b: str) -> None:
     for name, size, length in ("job-lock", 0, 1), ("pid-lock", 200, 1), ("clock.mdb", 8192, 1), ("lock.mdb", 8192, 0):
         put(f"{a}/{name}", bytes(size))
         holder = Program(f"{a}/{name}")
@@ -71,8 +71,8 @@ def other_programs_do_not_wait(a: str, b: str) -> None:
 def the_commits_of_a_dead_mount_survive(a: str, b: str) -> None:
     names = "old", "old.lmdb", "old.db", "new", "new.lmdb", "new.db"
     for name in names[:3]:
-        user_of(f"{a}/{name}").kill()
-    holders = [user_of(f"{b}/{name}") for name in names]
+        start_holder(f"{a}/{name}").kill()
+    holders = [start_holder(f"{b}/{name}") for name in names]
     waiters = {name: [waiter_for(f"{a}/{name}") for _ in range(2)] for name in names}
     for holder in holders:
         equal(holder.do(commit, 3), 3)
@@ -82,4 +82,4 @@ def the_commits_of_a_dead_mount_survive(a: str, b: str) -> None:
             equal((name, waiter.result(), waiter.do(commit, 1)), (name, None, total))
         for waiter in pair:
             waiter.kill()
-        equal(user_of(f"{a}/{name}").do(commit, 0), 5)
+        equal(start_holder(f"{a}/{name}").do(commit, 0), 5)

@@ -253,7 +253,7 @@ def small_memory_makes_a_recent_kernel_forget_files(a: str, b: str) -> None:
         def lookups() -> int: return cost(lambda: os.stat(f"{a}/{next(oldest)}"))["lookup"]
         if KERNEL >= (6, 18):
             wait_until(20, lookups, "an old file is looked up again")
-        else:  # Removing a name would detach the mounts on that name. volume-memory.sh checks what the names cost.
+        else:  # Invalidating a dentry would detach its mounts. volume-memory.sh checks the memory use.
             equal(lookups(), 0)
         equal(len(os.listdir(a)), 3000)
     finally:

@@ -41,12 +41,12 @@ static void a_downgrade_admits_readers_in_order_and_no_writer(void **state)
     assert_int_equal(later.err, WAITING);
 }
 
-static void of_the_calls_that_accept_a_shared_lock_the_first_gets_an_exclusive_one(void **state)
+static void shared_fallback_grants_the_first_waiter_an_exclusive_lock(void **state)
 {
     struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
     struct lock_call call = call_of(a->w, "d/f", 0, exclusive(0, 0));
     struct outcome o[3];
-    call.mapped = call.or_shared = true;
+    call.mapped = call.shared_fallback = true;
     assert_int_equal(try_lock(b, "d/f", 1, shared(0, 0)), 0);
     for (unsigned i = 0; i < ARRAY_LEN(o); i++) {
         call.want.owner = call.want.handle = i + 1;
@@ -586,7 +586,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_downgrade_admits_readers_in_order_and_no_writer),
-        TEST(of_the_calls_that_accept_a_shared_lock_the_first_gets_an_exclusive_one),
+        TEST(shared_fallback_grants_the_first_waiter_an_exclusive_lock),
         TEST(a_cycle_over_two_files_is_refused),
         TEST(a_cycle_with_two_owners_in_one_process_is_no_deadlock),
         TEST(a_failed_upgrade_keeps_a_range_but_not_a_flock),
