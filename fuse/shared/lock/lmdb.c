@@ -1,6 +1,7 @@
 #include "fuse/shared/lock/lmdb.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 
 /* A lock file has a header of at least two cache lines, and one line for each reader. */
 #define LINE_BYTES 64u
@@ -19,4 +20,17 @@ static bool is_lock_file(const struct inode *n)
 bool lmdb_is_init_lock(const struct inode *n, struct lock_range range)
 {
     return range.type == LOCK_EXCLUSIVE && range.first == 0 && range.last == 0 && is_lock_file(n);
+}
+
+static bool is_open_lock_file(const struct inode *n) { return n && n->handles && is_lock_file(n); }
+
+bool lmdb_is_in_use(struct inodes *t, const struct inode *n)
+{
+    const struct name *name = n->names;
+    char lock_name[KEY_COMPONENT_BYTES_MAX + sizeof "-lock"];
+    if (!name || !name->parent)
+        return false;
+    (void)snprintf(lock_name, sizeof lock_name, "%s-lock", name->text);
+    return is_open_lock_file(inode_child(t, name->parent, lock_name)) ||
+           (!strcmp(name->text, "data.mdb") && is_open_lock_file(inode_child(t, name->parent, "lock.mdb")));
 }

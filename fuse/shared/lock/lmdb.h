@@ -14,4 +14,9 @@
 /* True if an F_SETLK of `range` is LMDB's attempt at the exclusive lock. */
 bool lmdb_is_init_lock(const struct inode *n, struct lock_range range);
 
+/* True if `n` is the data file of an environment whose lock file is open on this mount. A read-only process opens the
+ * data file before it waits for the lock, and later sees commits only through its mapping. So all processes must get
+ * the same node id, even if another mount changes the file between their opens (open/version.h). */
+bool lmdb_is_in_use(struct inodes *t, const struct inode *n);
+
 #endif

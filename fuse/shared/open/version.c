@@ -1,6 +1,7 @@
 #include "fuse/shared/open/version.h"
 
 #include "fuse/core/caller/record.h"
+#include "fuse/shared/lock/lmdb.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/handle.h"
 
@@ -116,14 +117,33 @@ static bool is_retry(const struct call *c)
     return may_be_retry(c, c->node) && (call_thread(c) || is_unused_alias(c));
 }
 
+/* The reader whose node id a further LMDB process must share, or NULL. With a writer, the rule for live files chooses
+ * the id. A reader with pages of an old version is no LMDB process, and must keep that version. */
+static const struct handle *lmdb_reader(const struct call *c, const struct inode *n, const struct kv_attr *a)
+{
+    if (!n->handles || !lmdb_is_in_use(&c->m->inodes, n))
+        return NULL;
+    const struct handle *newest = NULL;
+    for (const struct handle *h = n->handles; h; h = h->node_next) {
+        if (h->released)
+            continue;
+        if (handle_may_write(h) || (h->version.paged && reads_old(h, a)))
+            return NULL;
+        newest = h;
+    }
+    return newest;
+}
+
 static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 {
     int tid = call_thread(c);
-    const struct handle *own = own_value(n, tid), *live = live_handle(n);
+    const struct handle *own = own_value(n, tid), *live = live_handle(n), *reader = lmdb_reader(c, n, a);
     if (may_be_retry(c, n))
         return inode_alias_new(&c->m->inodes, n);
     if (own)
         return own->node_id;
+    if (reader)
+        return reader->node_id;
     if (live && suits(n, live->node_id, a, tid))
         return live->node_id;
     if (suits(n, n->id, a, tid))
@@ -150,6 +170,9 @@ static bool fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (flags & O_TRUNC)
         return !reader_through(c->node, c->node_id);
+    const struct handle *reader = lmdb_reader(c, c->node, a);
+    if (reader && reader->node_id == c->node_id)
+        return true;
     return suits(c->node, c->node_id, a, call_thread(c)) && (a->size == *inode_kernel_size(c->node, c->node_id) ||
                                                              (flags & O_ACCMODE) != O_RDONLY || live_handle(c->node));
 }

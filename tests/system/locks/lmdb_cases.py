@@ -11,9 +11,9 @@ from lock_help import EX, SH, UN, Program, control, posix
 opened: list[lmdb.Environment] = []
 
 
-def open_environment(_: int, path: str) -> None:
+def open_environment(_: int, path: str, readonly: bool = False) -> None:
     """Uses MDB_NOSUBDIR if the name contains a dot."""
-    opened.append(lmdb.open(path, subdir="." not in os.path.basename(path)))
+    opened.append(lmdb.open(path, subdir="." not in os.path.basename(path), readonly=readonly))
 
 
 def commit(_: int, count: int) -> int:
@@ -31,9 +31,9 @@ def start_holder(path: str) -> Program:
     return holder
 
 
-def waiter_for(path: str) -> Program:
+def waiter_for(path: str, readonly: bool = False) -> Program:
     waiter = Program(os.devnull)
-    waiter.start(open_environment, path)
+    waiter.start(open_environment, path, readonly)
     wait_until(20, lambda: re.search(f"state=waiting .*pid={waiter.pid} ", control(path, "locks")), "the open waits")
     return waiter
 
@@ -56,6 +56,20 @@ def no_other_mount_comes_between_the_two_locks_of_an_open(a: str, b: str) -> Non
     equal(second.do(posix, EX, False, 0, 1), "EAGAIN")
     first.must(posix, UN)
     equal(Program(f"{b}/lock.mdb").do(posix, SH), "EAGAIN")
+
+
+@case
+def readers_that_have_waited_see_the_commits_of_their_mount(a: str, b: str) -> None:
+    for name in "db", "x.db":
+        holder, writer = start_holder(f"{b}/{name}"), waiter_for(f"{a}/{name}")
+        readers = []
+        for _ in range(2):
+            readers.append(waiter_for(f"{a}/{name}", readonly=True))
+            holder.must(commit, 3)
+        holder.kill()
+        equal([waiter.result() for waiter in [writer, *readers]], [None] * 3)
+        for total in range(7, 11):
+            equal([writer.do(commit, 1)] + [reader.do(commit, 0) for reader in readers], [total] * 3)
 
 
 @case
