@@ -30,7 +30,7 @@ bool lock_file_is_shared(const struct mount *m, const struct inode *n)
     return !n->locks.local || lock_file_health(m, n) == LOCK_UNLOCKED;
 }
 
-static bool is_shared_memory(const struct inode *n)
+bool lock_file_is_sqlite_shm(const struct inode *n)
 {
     const char *name = inode_name(n);
     size_t len = strlen(name), suffix_len = strlen(SHARED_MEMORY_SUFFIX);
@@ -70,7 +70,7 @@ enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struct key *ro
     ret_c->key = q.key;
     ret_c->removed_here = inode_removed_here(n);
     ret_c->temporary = n->removed_here && !n->names;
-    ret_c->mapped = is_shared_memory(n) || lock_file_is_mapped(n);
+    ret_c->mapped = lock_file_is_sqlite_shm(n) || lock_file_is_mapped(n);
     return err;
 }
 

@@ -16,6 +16,7 @@ MUST_USE enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struc
 
 enum lock_health lock_file_health(const struct mount *m, const struct inode *n);
 void lock_file_print_state(const struct mount *m, const struct inode *n, struct buf *out); /* state.h */
+bool lock_file_is_sqlite_shm(const struct inode *n);                                       /* By its name. */
 /* True if a program may write to the file through a mapping. */
 bool lock_file_is_mapped(const struct inode *n);
 enum lock_delegation lock_file_delegation(const struct mount *m, const struct inode *n);

@@ -7,6 +7,7 @@
 #include "fuse/core/call/fh.h"
 #include "fuse/core/caller/uring.h"
 #include "fuse/core/caller/users.h"
+#include "fuse/shared/lock/sqlite.h"
 #include "fuse/shared/open/ahead.h"
 #include "fuse/shared/open/close_notice.h"
 #include "fuse/shared/open/commit.h"
@@ -64,6 +65,7 @@ struct handle {
 
     struct failed_direct failed_direct; /* Whether the next truncation may be the kernel's own. */
     struct program_links programs;      /* The programs whose locks it follows. */
+    struct sqlite_open sqlite;          /* SQLite's last lock test. */
 };
 
 struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi,

@@ -91,10 +91,12 @@ static void reply_success(const struct request *r, struct call *c, const struct 
         kernel_checks_await(checks, c ? c : request_begin(r), refreshed);
         return;
     }
-    if (r->kind == LOCK_CALL_TEST)
+    if (r->kind == LOCK_CALL_TEST) {
+        sqlite_note_test(r->h, r->want.range, result->conflict.range);
         lock_reply_conflict(r->req, &result->conflict);
-    else
+    } else {
         fuse_reply_err(r->req, errno_after_grant(r));
+    }
     if (c)
         call_end(c);
 }
@@ -265,6 +267,10 @@ static void serve(const struct request *r)
 void fs_lock(fuse_req_t req, const struct fuse_file_info *fi, enum lock_call_kind kind, struct lock want)
 {
     struct request r = {.req = req, .h = handle_of(fi), .kind = kind, .want = want};
+    if (kind == LOCK_CALL_TRY && sqlite_must_retry(r.h, want.range)) {
+        fuse_reply_err(req, EAGAIN);
+        return;
+    }
     if (kind == LOCK_CALL_TRY && lmdb_is_init_lock(r.h->node, want.range) && lock_file_is_shared(r.h->m, r.h->node)) {
         r.kind = LOCK_CALL_WAIT;
         r.opens_lmdb = true;

@@ -425,6 +425,15 @@ def sqlite_loses_no_commit_beside_a_mount_that_caches(a, b):
     equal([p.result(90) for p in writers], [None] * 3)
     equal(sqlite3.connect(f"{b}/db").execute("select count(*), count(distinct i) from t").fetchone(), (60, 60))
 
+@case
+def sqlite_repeats_its_open_if_the_holder_that_it_saw_has_left(a, b):
+    holder, prompt, late = (Program(f"{a}/db-shm") for _ in range(3))
+    holder.must(posix, SH, False, 128, 1)
+    for opener in prompt, late: equal(opener.do(conflict, EX, 128, 1)[0], SH)
+    prompt.must(posix, SH, False, 128, 1)
+    holder.must(posix, UN), prompt.must(posix, UN)
+    equal([late.do(posix, SH, False, 128, 1) for _ in range(2)], ["EAGAIN", None])
+
 def select_mapped(fd, path, begin):
     db = sqlite3.connect(path, timeout=20, isolation_level=None)
     db.executescript(f"pragma mmap_size=1000000; {begin}")
