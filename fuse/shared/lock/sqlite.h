@@ -7,13 +7,7 @@
 #ifndef RGKV_FUSE_LOCK_SQLITE_H
 #define RGKV_FUSE_LOCK_SQLITE_H
 
-#include "client/lock/locker.h"
-
-struct handle;
-
-struct sqlite_open {
-    bool saw_holder; /* The handle's last test of that byte found a shared lock. */
-};
+#include "fuse/shared/open/handle.h"
 
 /* An F_GETLK of `range` has found `conflict`. */
 void sqlite_note_test(struct handle *h, struct lock_range range, struct lock_range conflict);

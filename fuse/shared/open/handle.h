@@ -7,7 +7,6 @@
 #include "fuse/core/call/fh.h"
 #include "fuse/core/caller/uring.h"
 #include "fuse/core/caller/users.h"
-#include "fuse/shared/lock/sqlite.h"
 #include "fuse/shared/open/ahead.h"
 #include "fuse/shared/open/close_notice.h"
 #include "fuse/shared/open/commit.h"
@@ -19,6 +18,7 @@
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/program_files.h"
 #include "fuse/shared/open/retain.h"
+#include "fuse/shared/open/sqlite_open.h"
 #include "fuse/shared/open/state.h"
 #include "fuse/shared/open/version.h"
 

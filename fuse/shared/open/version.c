@@ -1,9 +1,9 @@
 #include "fuse/shared/open/version.h"
 
 #include "fuse/core/caller/record.h"
-#include "fuse/shared/lock/lmdb.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/handle.h"
+#include "fuse/shared/open/lmdb.h"
 
 /* ---- the version that an open file shows ---- */
 

@@ -13,7 +13,7 @@
  * A value that only grew, or that this mount changed in place, counts as the same: its readers continue in the new
  * version, and the kernel drops the pages that a write changes. A file that is open with O_RDWR is "live": its open
  * files share one id, and its pages show the newest version, as on a local disk. With `cache` the kernel answers
- * lookups itself, and there is only one id. The processes of an LMDB environment also share one id (lock/lmdb.h).
+ * lookups itself, and there is only one id. The processes of an LMDB environment also share one id (open/lmdb.h).
  *
  * With `-o nfs` there is only one id, too, because an alias would give clients a file handle that becomes stale. An NFS
  * server retries no call after ESTALE, and uses one open file for many clients. So its open files keep no version: they

@@ -3,11 +3,12 @@
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/flush.h"
-#include "fuse/shared/lock/lmdb.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/lock/report.h"
+#include "fuse/shared/lock/sqlite.h"
 #include "fuse/shared/lock/writer.h"
 #include "fuse/shared/open/attr.h"
+#include "fuse/shared/open/lmdb.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/shared/ops/ops.h"
 
@@ -20,7 +21,7 @@ struct request {
     struct handle *h;
     enum lock_call_kind kind;
     struct lock want;
-    bool opens_lmdb; /* See lock/lmdb.h. */
+    bool opens_lmdb; /* See open/lmdb.h. */
 };
 
 struct request_call {

@@ -1,4 +1,4 @@
-#include "fuse/shared/lock/lmdb.h"
+#include "fuse/shared/open/lmdb.h"
 
 #include <fnmatch.h>
 #include <stdio.h>

@@ -6,8 +6,8 @@
  * So the attempt at the exclusive lock waits for other mounts, and the first process on each mount initializes the lock
  * file. The attempt fails only if another process on this mount has the environment open. The mount then returns EAGAIN
  * but already grants the shared lock, so that no other mount can take over before LMDB requests that lock. */
-#ifndef RGKV_FUSE_LOCK_LMDB_H
-#define RGKV_FUSE_LOCK_LMDB_H
+#ifndef RGKV_FUSE_LMDB_H
+#define RGKV_FUSE_LMDB_H
 
 #include "fuse/shared/open/handle.h"
 
