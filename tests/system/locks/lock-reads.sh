@@ -128,6 +128,7 @@ def a_descriptor_from_a_socket_follows(a, b):
 def the_pages_of_a_parent_follow_the_lock_of_its_shell(a, b):
     put(f"{a}/lock"), put(f"{a}/data", b"old")
     fd = os.open(f"{b}/data", os.O_RDONLY)
+    if KERNEL < (6, 5): at(map_once(fd), 1)  # On such a kernel, sendfile is a plain read and brings no pages.
     for script, value in ('exec 9<"$0"; flock 9', b"longer"), ('flock "$0" true', b"yet longer"), ("flock 0", b"last"):
         by_sendfile(fd), write_under_lock(a, "data" if script == "flock 0" else "lock", value)
         subprocess.run(["sh", "-c", script, f"{b}/lock"], stdin=fd, check=True)
