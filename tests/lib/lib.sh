@@ -158,6 +158,19 @@ sanitized() { grep -qa __asan_init "$rgkvfs"; }
 # kernel_is_at_least SERIES
 kernel_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -C -V; }
 
+# Sets $ext4 to a new directory on ext4, for comparisons. $work may be on a tmpfs, which behaves differently: before
+# Linux 6.6 it has no `user` attributes, for example.
+ext4_start() {
+    mkdir "$work/disk"
+    if [ "$(findmnt -n -o FSTYPE -T "$work" | tail -n 1)" != ext4 ]; then
+        truncate -s 1G "$work/disk.img" && mkfs.ext4 -q -b 4096 "$work/disk.img" &&
+            mount -o loop "$work/disk.img" "$work/disk" || skip "there is no ext4 to compare with"
+        mounted[disk]=1
+    fi
+    ext4=$work/disk/local
+    mkdir -m 755 "$ext4"
+}
+
 node_is_ready() { grep -q "ready on" "$work/node$1.log"; }
 
 # node_start I [options…]: starts (or starts again) node I, whose address is known; waits for `ready`.

@@ -4,6 +4,7 @@
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 400
 ip link set lo up
+ext4_start
 nodes_as_another_user
 cluster_start 2 1
 mount_start a allow_other && mount_start b || exit 1
@@ -57,7 +58,7 @@ sys.exit(ctypes.CDLL(None).renameat2(-100, os.fsencode(sys.argv[1]), -100, os.fs
         "$m/links/$i.4" "$m/exchanged$i" || exit 1
 done
 describe "$m" >"$work/then"
-rsync -aHX "$m/" "$work/copy/"
+rsync -aHX "$m/" "$ext4/copy/"
 
 check "mkdir takes a snapshot" mkdir "$s/one"
 check_errno EEXIST "its name is taken" mkdir "$work/b/.snapshots/one"
@@ -81,17 +82,17 @@ check "another mount sees the same, also below .ctrl" diff "$work/then" <(descri
 check_same "the snapshots are listed" "$(ls -m "$s")" "one, two"
 check "their directory is not" prints_nothing find "$m" "$m/.ctrl" -maxdepth 1 -name '*snapshots'
 check_errno ENOENT "a snapshot has no control files" stat "$s/one/.ctrl"
-check "diff -r finds no change" diff -r --no-dereference -x pipe "$work/copy" "$s/one"
+check "diff -r finds no change" diff -r --no-dereference -x pipe "$ext4/copy" "$s/one"
 check_same "diff -r finds the changes between snapshots" \
     "$(diff -rq --no-dereference -x pipe "$s/one/app" "$s/two/app" | wc -l)" 5
-check "rsync finds nothing to do" prints_nothing rsync -aHXni --omit-dir-times "$s/one/" "$work/copy/"
-mkdir "$work/untarred"
+check "rsync finds nothing to do" prints_nothing rsync -aHXni --omit-dir-times "$s/one/" "$ext4/copy/"
+mkdir "$ext4/untarred"
 check "tar reads it without a warning" tar -C "$s/one" --xattrs -cf "$work/one.tar" .
-tar -C "$work/untarred" --xattrs -xf "$work/one.tar"
-check "its archive is complete" diff -r --no-dereference -x pipe "$work/copy" "$work/untarred"
-check "with the hard link" test "$work/untarred/app/hard" -ef "$work/untarred/app/conf/a"
+tar -C "$ext4/untarred" --xattrs -xf "$work/one.tar"
+check "its archive is complete" diff -r --no-dereference -x pipe "$ext4/copy" "$ext4/untarred"
+check "with the hard link" test "$ext4/untarred/app/hard" -ef "$ext4/untarred/app/conf/a"
 check_same "du counts each file once" "$(du -sb "$s/one" | cut -f 1)" \
-    "$(find "$work/copy" ! -type d ! -name hard -printf '%s\n' | awk '{ n += $1 } END { print n }')"
+    "$(find "$ext4/copy" ! -type d ! -name hard -printf '%s\n' | awk '{ n += $1 } END { print n }')"
 check_same "a program runs from it" "$("$s/one/app/echo" runs)" runs
 check "a file can be mapped" py 'import mmap
 f = open(sys.argv[1], "rb")
@@ -132,7 +133,7 @@ read_before=$(stat_of a read_bytes) written_before=$(stat_of a write_bytes)
 check "cp -a restores a directory" cp -a "$s/one/app" "$m/"
 check "only the patched file is copied" test $(($(stat_of a write_bytes) - written_before)) -lt 3001000
 check "and read" test $(($(stat_of a read_bytes) - read_before)) -lt 3001000
-check "all is as it was" prints_nothing rsync -aHXnic "$work/copy/app/" "$work/b/app/"
+check "all is as it was" prints_nothing rsync -aHXnic "$ext4/copy/app/" "$work/b/app/"
 written_before=$(stat_of a write_bytes)
 check "cp -a restores over a file" cp -a "$s/one/app/large" "$m/app/large"
 check_same "by a clone" "$(stat_of a write_bytes)" "$written_before"
