@@ -2,8 +2,8 @@
  * If another process has a shared lock there, the new process takes a shared lock, too, and trusts the file.
  *
  * Between those two calls the other process may close the database, and another mount may commit and die. The file is
- * then stale, and SQLite would overwrite acknowledged commits. So the shared lock fails once with EAGAIN if the other
- * process has left. SQLite then repeats its test, and initializes the file. */
+ * then stale, and SQLite would overwrite acknowledged commits. So the shared lock fails once with EAGAIN if this mount
+ * no longer has a lock on the file. SQLite then repeats its test, and initializes the file. */
 #ifndef RGKV_FUSE_LOCK_SQLITE_H
 #define RGKV_FUSE_LOCK_SQLITE_H
 

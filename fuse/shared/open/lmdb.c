@@ -8,7 +8,7 @@
 #define LINES_MIN 3u
 
 /* With MDB_NOSUBDIR the lock file is DATABASE-lock. Other programs use such names, too, and their F_SETLK must not
- * wait. So the size is checked as well, unless the name contains "mdb". */
+ * wait. So the size is checked as well, unless DATABASE ends in "mdb". */
 static bool is_lock_file(const struct inode *n)
 {
     const char *name = inode_name(n);

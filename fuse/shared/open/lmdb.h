@@ -3,9 +3,9 @@
  * for a shared lock, and trusts the lock file. If the previous holder's mount has died meanwhile, the number is stale,
  * and LMDB overwrites acknowledged commits.
  *
- * So the attempt at the exclusive lock waits for other mounts, and the first process on each mount initializes the lock
- * file. The attempt fails only if another process on this mount has the environment open. The mount then returns EAGAIN
- * but already grants the shared lock, so that no other mount can take over before LMDB requests that lock. */
+ * So the mount makes that F_SETLK wait until other mounts unlock, and the first process on each mount initializes the
+ * lock file. If another process on this mount has the environment open, the F_SETLK returns EAGAIN. The mount grants
+ * the shared lock anyway, so that no other mount can take over before LMDB requests that lock. */
 #ifndef RGKV_FUSE_LMDB_H
 #define RGKV_FUSE_LMDB_H
 

@@ -117,8 +117,8 @@ static bool is_retry(const struct call *c)
     return may_be_retry(c, c->node) && (call_thread(c) || is_unused_alias(c));
 }
 
-/* The reader whose node id a further LMDB process must share, or NULL. With a writer, the rule for live files chooses
- * the id. A reader with pages of an old version is no LMDB process, and must keep that version. */
+/* The reader whose node id a further LMDB process must share. NULL if the file has a writer (see "live" in version.h),
+ * or if any reader has pages of an old version: that reader is no LMDB process, and must keep its version. */
 static const struct handle *lmdb_reader(const struct call *c, const struct inode *n, const struct kv_attr *a)
 {
     if (!n->handles || !lmdb_is_in_use(&c->m->inodes, n))
