@@ -565,13 +565,14 @@ void commit_set_failure(struct handle *h, enum rgkv_err err)
     h->commit.reported = true;
 }
 
-bool commit_lacks_space(const struct handle *h)
+bool commit_keeps_refused_writes(const struct handle *h)
 {
-    bool has_dropped_writes =
-        h->commit.writes_discarded || h->commit.value_discarded || h->node->orphan || h->node->refused;
+    bool has_dropped_writes = h->commit.writes_discarded || h->commit.value_discarded || h->node->orphan;
     return (h->commit.failed == RGKV_NO_SPACE || h->commit.failed == RGKV_QUOTA) && !has_dropped_writes &&
            !write_buffer_is_value(&h->pending.buffer);
 }
+
+bool commit_lacks_space(const struct handle *h) { return commit_keeps_refused_writes(h) && !h->node->refused; }
 
 bool commit_postpones_failure(struct handle *h, enum rgkv_err err)
 {

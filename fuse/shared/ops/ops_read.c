@@ -53,23 +53,21 @@ static enum answer copies(const struct read_call *c)
 
 static void seek_in_version(struct read_call *c);
 
-static void reply_with_refused_pages(struct read_call *c, struct bytes stored)
+static bool shows_refused_pages(const struct read_call *c)
 {
-    struct buf data = {0};
-    buf_put(&data, stored);
-    if (refused_pages_read(&c->call, c->h->version.pin.version, c->offset, &data))
-        call_reply_data(&c->call, buf_bytes(&data));
-    else
-        call_refuse_errno(&c->call, EIO, "a change through a mapping is lost: more than 64 MiB of pages were refused");
-    buf_release(&data);
+    return c->of_page && c->h->node->refused && version_is_shared(c->h);
 }
 
-static void reply_with_unstored_writes(struct read_call *c, struct bytes stored)
+/* The refused pages come last, because each write also updates them. */
+static void reply_with_refused_changes(struct read_call *c, struct bytes stored)
 {
     struct buf data = {0};
     buf_put(&data, stored);
     write_buffer_apply(&c->unstored, &data);
-    call_reply_data(&c->call, buf_bytes(&data));
+    if (!shows_refused_pages(c) || refused_pages_read(&c->call, c->h->version.pin.version, c->offset, &data))
+        call_reply_data(&c->call, buf_bytes(&data));
+    else
+        call_refuse_errno(&c->call, EIO, "a change through a mapping is lost: more than 64 MiB of pages were refused");
     buf_release(&data);
 }
 
@@ -88,10 +86,8 @@ static void reply(struct read_call *c, struct bytes data)
     if (c->first_page && p->set)
         c->h->fresh.seen = (struct file_state){p->version, p->size, p->ctime_ns};
     c->call.m->stats.read_bytes += data.len;
-    if (c->of_page && c->h->node->refused && version_is_shared(c->h))
-        reply_with_refused_pages(c, data);
-    else if (!write_buffer_empty(&c->unstored))
-        reply_with_unstored_writes(c, data);
+    if (shows_refused_pages(c) || !write_buffer_empty(&c->unstored))
+        reply_with_refused_changes(c, data);
     else
         call_reply_data(&c->call, data);
 }
@@ -287,11 +283,13 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         read_newest(c);
 }
 
-/* No program expects ENOSPC from a read: QEMU would pass it to its guest as a failure of the disk. */
+/* No program expects ENOSPC from a read: QEMU would pass it to its guest as a failure of the disk, and a mapping would
+ * get SIGBUS. With refused pages the failure is not postponed, or the next write would fail although space is back. */
 static void own_writes_sent(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
-    bool reads_on = commit_postpones_failure(c->h, err);
+    bool reads_on =
+        commit_postpones_failure(c->h, err) || (err == c->h->commit.failed && commit_keeps_refused_writes(c->h));
     write_buffer_release(&c->unstored);
     if (reads_on)
         c->unstored = write_buffer_slice(&c->h->pending.buffer, c->offset, c->size);
@@ -348,7 +346,7 @@ static void seek_in_version(struct read_call *c)
                            .offset = c->offset};
     c->seek.size = p->set ? p->size : orphan_size(n);
     bool has_holes = p->set && p->hole_bytes && c->offset < p->size && !handles_may_be_mapped(n);
-    if (commit_lacks_space(c->h) && handle_has_pending(c->h)) { /* Refused writes may lie in a hole, too. */
+    if (commit_keeps_refused_writes(c->h) && handle_has_pending(c->h)) { /* Refused writes may lie in a hole, too. */
         c->seek.size = dirty_size(c->h, c->seek.size);
         has_holes = false;
     }

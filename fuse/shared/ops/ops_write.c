@@ -3,6 +3,7 @@
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/refresh.h"
+#include "fuse/shared/lock/sqlite.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
@@ -164,6 +165,8 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
 static bool commits_at_once(const struct write_call *c, bool is_short)
 {
     enum commit_mode mode = c->call.m->options->commit;
+    if (sqlite_ends_region(c->h, c->offset, c->data.len))
+        return true;
     return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) || (is_short && mode == COMMIT_AUTO);
 }
 

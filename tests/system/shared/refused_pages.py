@@ -120,6 +120,21 @@ def a_refused_page_never_overwrites_a_newer_one(a: str, b: str) -> None:
 
 
 @case
+def a_mapping_outlasts_refused_writes_beside_its_pages(a: str, b: str) -> None:
+    file = Mapped(a)
+    with limit(b):
+        os.pwrite(file.fd, b"w" * PAGE, STRIDE)  # A whole block is buffered, and refused later.
+        file.change(b"a")
+        equal(outcome(file.memory.flush), "EDQUOT")
+        equal(file.marks(), b"aw" + bytes(6))
+        equal(os.pread(file.fd, 1, STRIDE), b"w")
+        equal(outcome(os.fsync, file.fd), "EDQUOT")
+    file.change(b"A")
+    file.memory.flush()
+    equal(read(f"{b}/f")[::STRIDE], b"Aw" + bytes(6))
+
+
+@case
 def writes_holes_and_truncations_change_refused_pages(a: str, b: str) -> None:
     file = refused(a, b)
     os.pwrite(file.fd, b"A", 0)
@@ -169,6 +184,36 @@ def sqlite_keeps_its_commits_on_a_full_disk(a: str, b: str) -> None:
     db.execute("insert into t values (0)")
     db.close()
     equal(subprocess.check_output(reader), b"21\n")
+
+
+@case
+def sqlite_gets_an_error_and_no_signal_at_a_limit(a: str, b: str) -> None:
+    command = ("sqlite3", "-init", os.devnull, f"{a}/db")
+    query = "select count(*) from t"
+    subprocess.run((*command, "pragma journal_mode = wal; create table t (x); insert into t values (1)",
+                    ".shell kill -9 $PPID"), capture_output=True)
+    second_reader = f".shell {' '.join(command)} '{query}'"
+    with limit(b):
+        first = subprocess.run((*command, query, second_reader, query), capture_output=True, text=True)
+    assert first.returncode > 0 and "disk I/O error" in first.stderr, first
+    equal(subprocess.check_output((*command, query)), b"1\n")
+
+
+@case
+def sqlite_goes_on_after_a_refused_open(a: str, b: str) -> None:
+    for name, other_writers in (("alone", 0), ("beside", 1)):
+        command = ("sqlite3", "-init", os.devnull, f"{a}/{name}")
+        subprocess.run((*command, "pragma journal_mode = wal; create table t (x)", ".shell kill -9 $PPID"),
+                       capture_output=True)
+        db = sqlite3.connect(f"{a}/{name}", isolation_level=None)
+        with limit(b), contextlib.suppress(sqlite3.OperationalError):
+            db.execute("select * from t")
+            raise AssertionError("the -shm file has grown beyond the limit")
+        for _ in range(other_writers):
+            subprocess.run((*command, "insert into t values (1)"), check=True)
+        db.execute("insert into t values (2)")
+        db.close()
+        equal(int(subprocess.check_output((*command, "select count(*) from t"))), other_writers + 1)
 
 
 @case
