@@ -51,9 +51,6 @@ costs() {
     check "$name: at most $most round trips" [ "$trips" -le "$most" ]
 }
 
-# With allow_other the kernel also checks the permissions of each directory in a path.
-others_start() { [ -n "${mounted[others]:-}" ] || mount_start others allow_other; }
-
 # Each stat has an absolute path.
 stat_each() {
     env -C /usr/lib python3 -c \
@@ -65,11 +62,12 @@ tar -C "$work" -cf "$work/tree.tar" tree
 for part in $parts; do
     case $part in
     paths)
-        mount_start b
-        others_start
+        # This part has its own mounts. After many recalls a mount caches nothing in that shard for ten seconds, which
+        # would raise the round trips of the next part.
+        mount_start b && mount_start seen1 && mount_start seen0 allow_other || exit 1
         for seed in 1 2 ${RGKVFS_FULL:+3 4 5 6 7 8}; do
-            mkdir "$m/$seed"
-            seen=$([ $((seed % 2)) = 0 ] && echo others || echo a)
+            seen=seen$((seed % 2))
+            mkdir "$work/$seen/$seed"
             check "what another mount changes is seen at once (seed $seed)" \
                 python3 "$top_srcdir/tests/system/shared/paths.py" \
                 "$work/b/$seed" "$work/$seen/$seed" "$seed" "$changes"
@@ -77,7 +75,8 @@ for part in $parts; do
         ;;
     tar) costs "tar x" "$(most 14000 1400)" tar -C "$m" -xf "$work/tree.tar" ;;
     others)
-        others_start
+        # With allow_other the kernel also checks the permissions of each directory in a path.
+        mount_start others allow_other || exit 1
         mkdir "$work/others/b"
         m=$work/others costs "tar x with allow_other" "$(most 14000 1400)" tar -C "$work/others/b" -xf "$work/tree.tar"
         tar -tf "$work/tree.tar" >"$work/names"
