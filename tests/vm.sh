@@ -46,9 +46,11 @@ for name; do
     [ -f "$source/$path" ] || { echo "there is no $name"; sed -n '5s/^# */usage: /p' "$0"; exit 2; } >&2
     tests+=("$path")
 done
-# The scripts that need no more than one plain cluster test the mount itself.
+# The scripts that need no more than one plain cluster test the mount itself. Two of them mount nothing, and need a
+# configured build tree or the package database, which the guest lacks.
 [ $# != 0 ] || mapfile -t tests < <(cd "$source" &&
-    grep -lE 'tests/lib/(lib|cases-lib|volume-cases-lib|volume-twin-lib)\.sh' tests/smoke/*.sh tests/system/*/*.sh)
+    grep -lE 'tests/lib/(lib|cases-lib|volume-cases-lib|volume-twin-lib)\.sh' tests/smoke/*.sh tests/system/*/*.sh |
+    grep -vE '/(make-install|same-build)\.sh$')
 
 [ -x "$rgkvd" ] && [ -x "$rgkvfs" ] || die "rgkvd and rgkvfs are not built in $build"
 [ "$(uname -m)" = x86_64 ] || skip "the guest runs the programs of this machine, which is no x86-64"

@@ -1,51 +1,11 @@
 #!/bin/bash
-# What administrators expect: make install puts things where they belong, mount(8), fstab and umount work, units verify, a directory of the
-# cluster can be mounted by itself, ownership is stored. In a mount namespace of the test's own, where /usr/sbin has a layer for the helper.
+# What administrators expect: mount(8), fstab and umount work, a directory of the cluster can be mounted by itself,
+# ownership is stored. In a mount namespace of the test's own, where /usr/sbin has a layer for the helper.
 if [ -z "${RGKV_OWN_MOUNTS:-}" ] && [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
     RGKV_OWN_MOUNTS=1 exec unshare -m --propagation private -- bash "$0" "$@"
 fi
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 100
-
-# ---- make install ----
-dest=$work/dest
-check "make install" make -s --no-print-directory -C "$builddir" install DESTDIR="$dest" >"$work/install.log" 2>&1
-variable() { make -s --no-print-directory -C "$builddir" -f Makefile -f - print <<<"print: ; @echo \$($1)" 2>/dev/null; }
-sbindir=$(variable sbindir) helperdir=$(variable mounthelperdir) units=$(variable systemdsystemunitdir) comp=$(variable bashcompdir) mandir=$(variable mandir)
-for file in "$sbindir/rgkvd" "$sbindir/rgkvfs" "$helperdir/mount.rgkvfs" "$helperdir/mount.fuse.rgkvfs" "$units/rgkvd.service" \
-    "$units"/rgkvfs-{backup,notify}.{service,timer} "$units"/rgkvfs-plugin.{service,socket} "$units/rgkvfs-volume@.service" \
-    "$units/rgkvfs@.service" "$comp/rgkvd" "$comp/rgkvfs" "$mandir/man8/rgkvfs.8" "$mandir/man8/rgkvd.8" "$mandir/man5/rgkvfs-ctrl.5" \
-    "$mandir/man7/rgkv.7"; do
-    check "$file is installed" test -e "$dest$file" -o -L "$dest$file"
-done
-check_same "umount(8) has a helper" "$(readlink "$dest$helperdir/umount.fuse.rgkvfs")" "$sbindir/rgkvfs"
-check_same "the helper is the program" "$(readlink "$dest$helperdir/mount.rgkvfs")" "$sbindir/rgkvfs"
-
-# ---- units ----
-mkdir "$work/units"
-for unit in "$dest$units"/rgkv*; do sed "s|\([=+-]\)$sbindir/|\1$dest$sbindir/|" "$unit" >"$work/units/${unit##*/}"; done
-if has systemd-analyze "the units"; then
-    for unit in $(cd "$work/units" && printf '%s\n' * | sed 's/@\./@mnt-kv./'); do
-        check_same "systemd-analyze verify $unit" \
-            "$(SYSTEMD_UNIT_PATH="$work/units:" systemd-analyze --man=no verify "$work/units/$unit" 2>&1 | grep -F "$work/units")" ""
-    done
-    echo 'Nonsense=1' >>"$work/units/rgkvd.service"
-    # All of it is read: it leaves a directory behind when its reader ends first.
-    check "and it would find a mistake" test "$(systemd-analyze --man=no verify "$work/units/rgkvd.service" 2>&1 | grep -c Nonsense)" -gt 0
-fi
-
-# ---- completion ----
-complete_words() { # FILE FUNCTION WORD…: what is offered for the last word
-    local file=$1 function=$2
-    shift 2
-    bash -c '. "$1"; f=$2; shift 2; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $f; printf "%s\n" "${COMPREPLY[@]}"' _ "$file" "$function" "$@" 2>/dev/null
-}
-check_same "rgkvfs -o" "$(complete_words "$dest$comp/rgkvfs" _rgkvfs "$rgkvfs" h:1 /mnt -o ti)" timeout=
-check_same "rgkvfs -o a,b" "$(complete_words "$dest$comp/rgkvfs" _rgkvfs "$rgkvfs" h:1 /mnt -o hard,allow_)" hard,allow_other
-check_same "rgkvd --" "$(complete_words "$dest$comp/rgkvd" _rgkvd "$rgkvd" --list)" --listen
-for option in $("$rgkvd" --help | grep -oE -- '--[a-z-]+' | sort -u); do
-    check "rgkvd $option is offered" grep -qx -- "$option" <(complete_words "$dest$comp/rgkvd" _rgkvd "$rgkvd" --)
-done
 
 # ---- mount(8), fstab, umount ----
 cluster_start 1
