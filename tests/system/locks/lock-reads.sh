@@ -23,6 +23,13 @@ def by_sendfile(fd):
         while os.sendfile(out.fileno(), fd, 1 + out.tell(), 1 << 20): pass
         return os.pread(out.fileno(), 1 << 20, 0)
 
+def sendfile_brings_pages(fd):
+    """On Debian's 6.1 and 6.12 it does not: each sendfile reaches the mount as a plain read."""
+    def reads_after_sendfile():
+        by_sendfile(fd)
+        return next(line for line in open(f"{top_b}/.ctrl/mount/stats") if line.startswith("reads "))
+    return reads_after_sendfile() == reads_after_sendfile()
+
 def by_new_mapping(fd):
     with mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages: return pages[1:]
 
@@ -128,7 +135,7 @@ def a_descriptor_from_a_socket_follows(a, b):
 def the_pages_of_a_parent_follow_the_lock_of_its_shell(a, b):
     put(f"{a}/lock"), put(f"{a}/data", b"old")
     fd = os.open(f"{b}/data", os.O_RDONLY)
-    if KERNEL < (6, 5): at(map_once(fd), 1)  # On such a kernel, sendfile is a plain read and brings no pages.
+    if not sendfile_brings_pages(fd): at(map_once(fd), 1)
     for script, value in ('exec 9<"$0"; flock 9', b"longer"), ('flock "$0" true', b"yet longer"), ("flock 0", b"last"):
         by_sendfile(fd), write_under_lock(a, "data" if script == "flock 0" else "lock", value)
         subprocess.run(["sh", "-c", script, f"{b}/lock"], stdin=fd, check=True)
