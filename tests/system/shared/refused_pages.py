@@ -186,17 +186,26 @@ def sqlite_keeps_its_commits_on_a_full_disk(a: str, b: str) -> None:
     equal(subprocess.check_output(reader), b"21\n")
 
 
-@case
-def sqlite_gets_an_error_and_no_signal_at_a_limit(a: str, b: str) -> None:
+def sqlite_gets_an_error(a: str, b: str, trouble: Callable) -> None:
     command = ("sqlite3", "-init", os.devnull, f"{a}/db")
     query = "select count(*) from t"
     subprocess.run((*command, "pragma journal_mode = wal; create table t (x); insert into t values (1)",
                     ".shell kill -9 $PPID"), capture_output=True)
     second_reader = f".shell {' '.join(command)} '{query}'"
-    with limit(b):
+    with trouble(b):
         first = subprocess.run((*command, query, second_reader, query), capture_output=True, text=True)
     assert first.returncode > 0 and "disk I/O error" in first.stderr, first
     equal(subprocess.check_output((*command, query)), b"1\n")
+
+
+@case
+def sqlite_gets_no_signal_at_a_limit(a: str, b: str) -> None:
+    sqlite_gets_an_error(a, b, limit)
+
+
+@case
+def sqlite_gets_no_signal_on_a_full_disk(a: str, b: str) -> None:
+    sqlite_gets_an_error(a, b, full_disk)
 
 
 @case
@@ -222,6 +231,8 @@ def a_page_beyond_the_bound_fails_and_is_not_set_back(a: str, b: str) -> None:
     with limit(b):
         file.memory[::PAGE] = b"x" * (size // PAGE)
         equal(outcome(file.memory.flush), "EDQUOT")
+        # Before Linux 6.16 msync may return while pages are in flight. A close waits for them, and then gives EIO.
+        assert outcome(os.close, os.dup(file.fd)) in ("EDQUOT", "EIO")
     file.evict()
     out, into = os.pipe()
 
