@@ -16,6 +16,7 @@
 #include "fuse/shared/open/freshness.h"
 #include "fuse/shared/open/heads.h"
 #include "fuse/shared/open/held.h"
+#include "fuse/shared/open/lmdb_open.h"
 #include "fuse/shared/open/program_files.h"
 #include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/sqlite_open.h"
@@ -66,6 +67,7 @@ struct handle {
     struct failed_direct failed_direct; /* Whether the next truncation may be the kernel's own. */
     struct program_links programs;      /* The programs whose locks it follows. */
     struct sqlite_open sqlite;          /* SQLite's last lock test. */
+    struct lmdb_open lmdb;              /* Whether LMDB may trust this lock file. */
 };
 
 struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi,

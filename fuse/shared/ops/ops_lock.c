@@ -66,17 +66,45 @@ static int errno_after_grant(const struct request *r)
     return r->opens_lmdb && !locker_holds_exclusive(r->h->m->locker, file, range.first, range.last) ? EAGAIN : 0;
 }
 
+static void undo_grant(struct call *c)
+{
+    struct lock_call undo = {.kind = LOCK_CALL_TRY, .file = lock_file_of(c->node), .want = request_of(c)->want};
+    struct lock_result result;
+    undo.want.range.type = LOCK_NONE;
+    struct lock_wait *w = lock_driver_call(c->m, &undo, &result);
+    ASSERT(!w);
+}
+
+static bool needs_lmdb_check(const struct request *r)
+{
+    return r->kind == LOCK_CALL_WAIT && lmdb_may_be_stale(r->h, r->want.range);
+}
+
+static void lmdb_size_found(struct call *c, const struct client_effect *e)
+{
+    if (!e->err)
+        attr_seen(c->m, c->node, &e->reply->attr);
+    if (e->err && e->err != RGKV_NOT_FOUND) {
+        undo_grant(c);
+        call_reply_err(c, e->err, e->why);
+    } else if (lmdb_is_lock_file(c->node)) {
+        undo_grant(c);
+        call_record(c, EAGAIN, "another process was creating this LMDB environment; open it again");
+        call_reply_errno(c, EAGAIN);
+    } else {
+        call_reply_errno(c, 0);
+    }
+}
+
 /* The program must not work on old data, so it does not keep the lock if the kernel's cache could not be dropped. */
 static void refreshed(struct call *c, enum rgkv_err err, const char *why)
 {
     const struct request *r = request_of(c);
     if (err) {
-        struct lock_call undo = {.kind = LOCK_CALL_TRY, .file = lock_file_of(c->node), .want = r->want};
-        struct lock_result result;
-        undo.want.range.type = LOCK_NONE;
-        struct lock_wait *w = lock_driver_call(c->m, &undo, &result);
-        ASSERT(!w);
+        undo_grant(c);
         call_reply_err(c, err, why);
+    } else if (needs_lmdb_check(r)) {
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, lmdb_size_found);
     } else {
         call_reply_errno(c, errno_after_grant(r));
     }
@@ -86,10 +114,19 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
 static void reply_success(const struct request *r, struct call *c, const struct lock_result *result)
 {
     struct kernel_checks *checks = NULL;
-    if (acquires(r))
+    if (acquires(r)) {
+        struct lock_range granted = r->want.range;
+        if (errno_after_grant(r))
+            granted.type = LOCK_SHARED;
+        lmdb_note_grant(r->h, granted);
         checks = refresh_after_lock(r->h, fuse_req_ctx(r->req)->pid, result->from_cluster);
+    }
     if (checks) {
         kernel_checks_await(checks, c ? c : request_begin(r), refreshed);
+        return;
+    }
+    if (needs_lmdb_check(r)) {
+        refreshed(c ? c : request_begin(r), RGKV_OK, "");
         return;
     }
     if (r->kind == LOCK_CALL_TEST) {
@@ -272,9 +309,10 @@ void fs_lock(fuse_req_t req, const struct fuse_file_info *fi, enum lock_call_kin
         fuse_reply_err(req, EAGAIN);
         return;
     }
-    if (kind == LOCK_CALL_TRY && lmdb_is_init_lock(r.h->node, want.range) && lock_file_is_shared(r.h->m, r.h->node)) {
-        r.kind = LOCK_CALL_WAIT;
-        r.opens_lmdb = true;
+    if (kind == LOCK_CALL_TRY && lock_file_is_shared(r.h->m, r.h->node)) {
+        lmdb_note_try(r.h, want.range);
+        r.opens_lmdb = lmdb_is_init_lock(r.h->node, want.range);
+        r.kind = r.opens_lmdb ? LOCK_CALL_WAIT : kind;
     }
     serve(&r);
 }

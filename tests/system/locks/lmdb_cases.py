@@ -1,4 +1,5 @@
 """Cases for lmdb.sh (see cases.py). The third argument is the pid of the mount `b`, which the last case kills."""
+import errno
 import os
 import re
 import signal
@@ -13,7 +14,10 @@ opened: list[lmdb.Environment] = []
 
 def open_environment(_: int, path: str, readonly: bool = False) -> None:
     """Uses MDB_NOSUBDIR if the name contains a dot."""
-    opened.append(lmdb.open(path, subdir="." not in os.path.basename(path), readonly=readonly))
+    try:
+        opened.append(lmdb.open(path, subdir="." not in os.path.basename(path), readonly=readonly))
+    except lmdb.LockError as error:  # The binding's name for EAGAIN.
+        raise OSError(errno.EAGAIN, str(error)) from error
 
 
 def commit(_: int, count: int) -> int:
@@ -70,6 +74,30 @@ def readers_that_have_waited_see_the_commits_of_their_mount(a: str, b: str) -> N
         equal([waiter.result() for waiter in [writer, *readers]], [None] * 3)
         for total in range(7, 11):
             equal([writer.do(commit, 1)] + [reader.do(commit, 0) for reader in readers], [total] * 3)
+
+
+@case
+def an_open_during_the_creation_by_another_mount_must_be_repeated(a: str, b: str) -> None:
+    creator = Program(f"{b}/x.db-lock")
+    creator.must(posix, EX, False, 0, 1)
+    waiter = waiter_for(f"{a}/x.db")
+    creator.must(open_environment, f"{b}/x.db")
+    creator.must(commit, 3)
+    creator.kill()
+    equal(waiter.result(), "EAGAIN")
+    equal((waiter.do(open_environment, f"{a}/x.db"), waiter.do(commit, 1)), (None, 4))
+
+
+@case
+def a_shared_lock_follows_a_creation_on_the_same_mount_or_another_program(a: str, b: str) -> None:
+    for mount, name, size in (a, "x.db-lock", 8192), (b, "job-lock", 0), (b, "pid-lock", 6):
+        creator = Program(f"{mount}/{name}")
+        creator.must(posix, EX, False, 0, 1)
+        second = Program(f"{a}/{name}")
+        equal(second.do(posix, EX, False, 0, 1), "EAGAIN")
+        creator.must(os.ftruncate, size)
+        creator.must(posix, SH, False, 0, 1)
+        equal((name, second.do(posix, SH, True, 0, 1)), (name, None))
 
 
 @case
