@@ -231,7 +231,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 6, h->failed_direct.own_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 7, h->sqlite.saw_holder);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 8, h->lmdb.tried_early);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 9, h->lmdb.is_current);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 9, h->lmdb.initialized_here);
     if (!archive_is_loading(a))
         return;
     commit_when_idle(h);

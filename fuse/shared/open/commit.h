@@ -55,8 +55,8 @@ void commit_set_failure(struct handle *h, enum rgkv_err err);
 /* True if a full disk or a limit has refused changes in place, and all acknowledged writes are still pending, so
  * reads can show them. False if the buffer replaces the whole value, which would lack the refused write. */
 bool commit_keeps_refused_writes(const struct handle *h);
-/* The same, and no page of a mapping was refused (refused_pages.h). A retry then stores all changes, so fsync may
- * retry. */
+/* True if commit_keeps_refused_writes(), and no page of a mapping was refused (refused_pages.h). fsync may then retry,
+ * because all changes are still pending. */
 bool commit_lacks_space(const struct handle *h);
 /* For a call that needs no space, after commit_own. True if `err` is a lack of space: the call continues, and a
  * later write reports the error. */

@@ -12,7 +12,7 @@ static bool has_lock_suffix(const struct inode *n) { return !fnmatch("*-lock", i
 
 /* With MDB_NOSUBDIR the lock file is DATABASE-lock. Other programs use such names, too, and their F_SETLK must not
  * wait. So the size is checked as well, unless DATABASE ends in "mdb". */
-bool lmdb_is_lock_file(const struct inode *n)
+static bool is_lock_file(const struct inode *n)
 {
     const char *name = inode_name(n);
     if (!strcmp(name, "lock.mdb") || !fnmatch("*mdb-lock", name, 0))
@@ -22,40 +22,47 @@ bool lmdb_is_lock_file(const struct inode *n)
 
 bool lmdb_is_init_lock(const struct inode *n, struct lock_range range)
 {
-    return range.type == LOCK_EXCLUSIVE && is_first_byte(range) && lmdb_is_lock_file(n);
+    return range.type == LOCK_EXCLUSIVE && is_first_byte(range) && is_lock_file(n);
 }
 
-static bool is_in_doubt(const struct handle *h) { return h->lmdb.tried_early && !h->lmdb.is_current; }
-static bool is_current(const struct handle *h) { return h->lmdb.is_current; }
+static bool awaits_check(const struct handle *h) { return h->lmdb.tried_early && !h->lmdb.initialized_here; }
 
-static bool any_handle(const struct inode *n, bool (*matches)(const struct handle *h))
-{
-    for (const struct handle *h = n->handles; h; h = h->node_next)
-        if (!h->released && matches(h))
-            return true;
-    return false;
-}
-
-/* A process in doubt holds its shared lock for a moment, and a later process may be granted a shared lock beside it. */
+/* A process holds its shared lock during its check. A process that opens meanwhile skips the initialization, too, so it
+ * needs the same check. */
 void lmdb_note_try(struct handle *h, struct lock_range range)
 {
     const struct inode *n = h->node;
-    if (range.type == LOCK_EXCLUSIVE && is_first_byte(range) && has_lock_suffix(n))
-        h->lmdb.tried_early = lmdb_is_lock_file(n) ? any_handle(n, is_in_doubt) : n->last.size == 0;
+    if (range.type != LOCK_EXCLUSIVE || !is_first_byte(range) || !has_lock_suffix(n))
+        return;
+    h->lmdb.tried_early = !is_lock_file(n) && n->last.size == 0;
+    for (const struct handle *other = n->handles; other; other = other->node_next) {
+        h->lmdb.tried_early |= !other->released && awaits_check(other);
+        h->lmdb.initialized_here |= other->lmdb.initialized_here;
+    }
 }
 
-void lmdb_note_grant(struct handle *h, struct lock_range range)
+void lmdb_note_grant(struct handle *h, struct lock_range range, bool from_cluster)
 {
-    if (is_first_byte(range) && has_lock_suffix(h->node))
-        h->lmdb.is_current = range.type == LOCK_EXCLUSIVE || any_handle(h->node, is_current);
+    bool initializes = range.type == LOCK_EXCLUSIVE && is_first_byte(range);
+    if ((initializes || from_cluster) && has_lock_suffix(h->node))
+        for (struct handle *other = h->node->handles; other; other = other->node_next)
+            other->lmdb.initialized_here = initializes;
+    if (is_first_byte(range) && h->lmdb.initialized_here)
+        h->lmdb.tried_early = false;
 }
 
-bool lmdb_may_be_stale(const struct handle *h, struct lock_range range)
+bool lmdb_needs_check(const struct handle *h, struct lock_range range)
 {
-    return range.type == LOCK_SHARED && is_first_byte(range) && is_in_doubt(h);
+    return range.type == LOCK_SHARED && is_first_byte(range) && awaits_check(h);
 }
 
-static bool is_open_lock_file(const struct inode *n) { return n && n->handles && lmdb_is_lock_file(n); }
+bool lmdb_check_fails(struct handle *h)
+{
+    h->lmdb.tried_early = false;
+    return is_lock_file(h->node);
+}
+
+static bool is_open_lock_file(const struct inode *n) { return n && n->handles && is_lock_file(n); }
 
 bool lmdb_is_in_use(struct inodes *t, const struct inode *n)
 {

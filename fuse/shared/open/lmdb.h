@@ -7,25 +7,25 @@
  * lock file. If another process on this mount has the environment open, the F_SETLK returns EAGAIN. The mount grants
  * the shared lock anyway, so that no other mount can take over before LMDB requests that lock.
  *
- * An empty file named *-lock may be a new lock file of MDB_NOSUBDIR, or belong to another program, so its F_SETLK cannot
- * wait. Instead, the shared lock that follows fails with EAGAIN if the file has become an LMDB lock file, and no process
- * on this mount has initialized the file. mdb_env_open() then fails, and a second call works. */
+ * An empty file named *-lock may be a new lock file of MDB_NOSUBDIR, or belong to another program, so an F_SETLK on
+ * that file must not wait. Instead the mount checks the shared lock that follows: it fails with EAGAIN if the file has
+ * become an LMDB lock file, and no process on this mount has initialized the file. The program must open again. */
 #ifndef RGKV_FUSE_LMDB_H
 #define RGKV_FUSE_LMDB_H
 
 #include "fuse/shared/open/handle.h"
 
-/* Judges by the name, and by the size that the mount has last seen. */
-bool lmdb_is_lock_file(const struct inode *n);
-
 /* True if an F_SETLK of `range` is LMDB's attempt at the exclusive lock. */
 bool lmdb_is_init_lock(const struct inode *n, struct lock_range range);
 
-/* Call these for each F_SETLK, and for each granted lock with the type that was granted. */
+/* Call before each F_SETLK. */
 void lmdb_note_try(struct handle *h, struct lock_range range);
-void lmdb_note_grant(struct handle *h, struct lock_range range);
-/* True if the granted F_SETLKW of `range` must fail in case the file now is an LMDB lock file. */
-bool lmdb_may_be_stale(const struct handle *h, struct lock_range range);
+/* Call after each grant, with the granted type and lock_result.from_cluster. */
+void lmdb_note_grant(struct handle *h, struct lock_range range, bool from_cluster);
+/* True if the caller must fetch the file's size after this F_SETLKW is granted, and then call lmdb_check_fails(). */
+bool lmdb_needs_check(const struct handle *h, struct lock_range range);
+/* Ends the check. True if the file is LMDB's, so that the F_SETLKW must fail. */
+bool lmdb_check_fails(struct handle *h);
 
 /* True if `n` is the data file of an environment whose lock file is open on this mount. A read-only process opens the
  * data file before it waits for the lock, and later sees commits only through its mapping. So all processes must get

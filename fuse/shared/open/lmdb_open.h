@@ -5,8 +5,8 @@
 #include <stdbool.h>
 
 struct lmdb_open {
-    bool tried_early; /* It tried the exclusive lock while the environment was being created. */
-    bool is_current;  /* It was granted byte 0 of a lock file that a process on this mount initializes. */
+    bool tried_early;      /* At its exclusive F_SETLK the file was empty, or another handle awaited its check. */
+    bool initialized_here; /* This mount got the exclusive lock, and no other mount has taken the lock since. */
 };
 
 #endif

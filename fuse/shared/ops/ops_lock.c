@@ -77,7 +77,7 @@ static void undo_grant(struct call *c)
 
 static bool needs_lmdb_check(const struct request *r)
 {
-    return r->kind == LOCK_CALL_WAIT && lmdb_may_be_stale(r->h, r->want.range);
+    return r->kind == LOCK_CALL_WAIT && lmdb_needs_check(r->h, r->want.range);
 }
 
 static void lmdb_size_found(struct call *c, const struct client_effect *e)
@@ -87,9 +87,9 @@ static void lmdb_size_found(struct call *c, const struct client_effect *e)
     if (e->err && e->err != RGKV_NOT_FOUND) {
         undo_grant(c);
         call_reply_err(c, e->err, e->why);
-    } else if (lmdb_is_lock_file(c->node)) {
+    } else if (lmdb_check_fails(request_of(c)->h)) {
         undo_grant(c);
-        call_record(c, EAGAIN, "another process was creating this LMDB environment; open it again");
+        call_record(c, EAGAIN, "another mount was creating this LMDB environment; open it again");
         call_reply_errno(c, EAGAIN);
     } else {
         call_reply_errno(c, 0);
@@ -118,7 +118,7 @@ static void reply_success(const struct request *r, struct call *c, const struct 
         struct lock_range granted = r->want.range;
         if (errno_after_grant(r))
             granted.type = LOCK_SHARED;
-        lmdb_note_grant(r->h, granted);
+        lmdb_note_grant(r->h, granted, result->from_cluster);
         checks = refresh_after_lock(r->h, fuse_req_ctx(r->req)->pid, result->from_cluster);
     }
     if (checks) {

@@ -58,7 +58,7 @@ static bool shows_refused_pages(const struct read_call *c)
     return c->of_page && c->h->node->refused && version_is_shared(c->h);
 }
 
-/* The refused pages come last, because each write also updates them. */
+/* The refused pages are applied last: they already include the buffered writes. */
 static void reply_with_refused_changes(struct read_call *c, struct bytes stored)
 {
     struct buf data = {0};
@@ -284,7 +284,7 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
 }
 
 /* No program expects ENOSPC from a read: QEMU would pass it to its guest as a failure of the disk, and a mapping would
- * get SIGBUS. With refused pages the failure is not postponed, or the next write would fail although space is back. */
+ * get SIGBUS. If pages were refused, too, the error is not saved for the next write: space may be free by then. */
 static void own_writes_sent(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;

@@ -89,15 +89,25 @@ def an_open_during_the_creation_by_another_mount_must_be_repeated(a: str, b: str
 
 
 @case
-def a_shared_lock_follows_a_creation_on_the_same_mount_or_another_program(a: str, b: str) -> None:
+def a_shared_lock_succeeds_if_the_creator_is_local_or_not_lmdb(a: str, b: str) -> None:
     for mount, name, size in (a, "x.db-lock", 8192), (b, "job-lock", 0), (b, "pid-lock", 6):
         creator = Program(f"{mount}/{name}")
         creator.must(posix, EX, False, 0, 1)
         second = Program(f"{a}/{name}")
         equal(second.do(posix, EX, False, 0, 1), "EAGAIN")
         creator.must(os.ftruncate, size)
-        creator.must(posix, SH, False, 0, 1)
+        creator.kill()
         equal((name, second.do(posix, SH, True, 0, 1)), (name, None))
+
+
+@case
+def a_shared_lock_fails_once_if_another_mount_came_after_the_local_creator(a: str, b: str) -> None:
+    creator, second = Program(f"{a}/x.db-lock"), Program(f"{a}/x.db-lock")
+    creator.must(posix, EX, False, 0, 1)
+    equal(second.do(posix, EX, False, 0, 1), "EAGAIN")
+    creator.must(posix, UN)
+    start_holder(f"{b}/x.db").kill()
+    equal([second.do(posix, SH, True, 0, 1) for _ in range(2)], ["EAGAIN", None])
 
 
 @case
