@@ -41,6 +41,11 @@ void lmdb_note_try(struct handle *h, struct lock_range range)
     }
 }
 
+bool lmdb_may_be_in_creation(const struct handle *h, struct lock_range range)
+{
+    return range.type == LOCK_EXCLUSIVE && is_first_byte(range) && awaits_check(h);
+}
+
 void lmdb_note_grant(struct handle *h, struct lock_range range, bool from_cluster)
 {
     bool initializes = range.type == LOCK_EXCLUSIVE && is_first_byte(range);

@@ -7,9 +7,10 @@
  * lock file. If another process on this mount has the environment open, the F_SETLK returns EAGAIN. The mount grants
  * the shared lock anyway, so that no other mount can take over before LMDB requests that lock.
  *
- * An empty file named *-lock may be a new lock file of MDB_NOSUBDIR, or belong to another program, so an F_SETLK on
- * that file must not wait. Instead the mount checks the shared lock that follows: it fails with EAGAIN if the file has
- * become an LMDB lock file, and no process on this mount has initialized the file. The program must open again. */
+ * An empty file named *-lock may be a new lock file of MDB_NOSUBDIR, or belong to another program, whose F_SETLK must
+ * not block. So after a conflict with another mount, the mount polls the size for up to a second. If the file stays
+ * empty, the F_SETLK fails, and the mount checks the shared lock that follows. That lock fails with EAGAIN if the file
+ * has become LMDB's, and no process on this mount has initialized the file. The program must then open again. */
 #ifndef RGKV_FUSE_LMDB_H
 #define RGKV_FUSE_LMDB_H
 
@@ -20,6 +21,8 @@ bool lmdb_is_init_lock(const struct inode *n, struct lock_range range);
 
 /* Call before each F_SETLK. */
 void lmdb_note_try(struct handle *h, struct lock_range range);
+/* True if the caller must poll the file's size before this F_SETLK fails with EAGAIN. */
+bool lmdb_may_be_in_creation(const struct handle *h, struct lock_range range);
 /* Call after each grant, with the granted type and lock_result.from_cluster. */
 void lmdb_note_grant(struct handle *h, struct lock_range range, bool from_cluster);
 /* True if the caller must fetch the file's size after this F_SETLKW is granted, and then call lmdb_check_fails(). */

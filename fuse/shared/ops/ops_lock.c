@@ -1,5 +1,6 @@
 /* fcntl(2) and flock(2) locks. All node ids of a file share its locks. Most results are immediate, and need no call. */
 #include "fuse/core/call/park.h"
+#include "fuse/core/call/sleep.h"
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/flush.h"
@@ -15,6 +16,8 @@
 /* QEMU announces its use of an image by shared locks on single bytes, and tests the bytes of conflicting uses. */
 #define QEMU_BYTE_READS 100
 #define QEMU_BYTE_BARS_READERS 200
+
+#define LMDB_POLL_MS 20
 
 struct request {
     fuse_req_t req;
@@ -104,6 +107,7 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
         undo_grant(c);
         call_reply_err(c, err, why);
     } else if (needs_lmdb_check(r)) {
+        c->since_us = mount_now_us(c->m); /* The wait for the lock may have outlasted the time-out. */
         call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, lmdb_size_found);
     } else {
         call_reply_errno(c, errno_after_grant(r));
@@ -173,6 +177,44 @@ static bool excludes_no_writer(const struct request *r)
     return range.first == (r->kind == LOCK_CALL_TEST ? QEMU_BYTE_BARS_READERS : QEMU_BYTE_READS);
 }
 
+/* Makes an F_SETLK wait if it is LMDB's. */
+static bool becomes_lmdb_open(struct request *r)
+{
+    r->opens_lmdb = lmdb_is_init_lock(r->h->node, r->want.range);
+    if (r->opens_lmdb)
+        r->kind = LOCK_CALL_WAIT;
+    return r->opens_lmdb;
+}
+
+static bool polls_for_lmdb(const struct request *r, int err)
+{
+    return err == EAGAIN && r->kind == LOCK_CALL_TRY && lmdb_may_be_in_creation(r->h, r->want.range);
+}
+
+static void poll_for_lmdb(struct call *c, enum rgkv_err err, const char *why);
+
+static void polled_for_lmdb(struct call *c, const struct client_effect *e)
+{
+    struct request *r = &((struct request_call *)c)->r;
+    if (!e->err)
+        attr_seen(c->m, c->node, &e->reply->attr);
+    if (!e->err && becomes_lmdb_open(r)) {
+        decide(r, c);
+    } else if (e->err || c->node->last.size || mount_now_us(c->m) - c->started_us >= LOCK_TRY_US) {
+        call_reply_errno(c, EAGAIN);
+    } else {
+        call_sleep(c, LMDB_POLL_MS, poll_for_lmdb);
+    }
+}
+
+static void poll_for_lmdb(struct call *c, enum rgkv_err err, const char *why)
+{
+    if (err)
+        call_reply_errno(c, EAGAIN);
+    else
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, polled_for_lmdb);
+}
+
 /* After EINTR the kernel restarts the call if the signal's handler has SA_RESTART. */
 static void decided(struct call *c, const struct lock_result *result)
 {
@@ -181,6 +223,8 @@ static void decided(struct call *c, const struct lock_result *result)
         return;
     if (result->err == EROFS && excludes_no_writer(r))
         reply_success(r, c, &(struct lock_result){.conflict.range.type = LOCK_NONE});
+    else if (polls_for_lmdb(r, result->err))
+        poll_for_lmdb(c, RGKV_OK, "");
     else if (result->err)
         lock_reply_outcome(c, result);
     else
@@ -223,7 +267,7 @@ static void decide(const struct request *r, struct call *c)
         c = c ? c : request_begin(r);
         c->by_design = r->kind == LOCK_CALL_WAIT;
         lock_driver_wait(w, c, decided);
-    } else if (c || (result.err && result.err != EAGAIN))
+    } else if (c || (result.err && result.err != EAGAIN) || polls_for_lmdb(r, result.err))
         decided(c ? c : request_begin(r), &result);
     else if (result.err)
         fuse_reply_err(r->req, result.err);
@@ -311,8 +355,7 @@ void fs_lock(fuse_req_t req, const struct fuse_file_info *fi, enum lock_call_kin
     }
     if (kind == LOCK_CALL_TRY && lock_file_is_shared(r.h->m, r.h->node)) {
         lmdb_note_try(r.h, want.range);
-        r.opens_lmdb = lmdb_is_init_lock(r.h->node, want.range);
-        r.kind = r.opens_lmdb ? LOCK_CALL_WAIT : kind;
+        (void)becomes_lmdb_open(&r);
     }
     serve(&r);
 }

@@ -77,10 +77,23 @@ def readers_that_have_waited_see_the_commits_of_their_mount(a: str, b: str) -> N
 
 
 @case
-def an_open_during_the_creation_by_another_mount_must_be_repeated(a: str, b: str) -> None:
+def an_open_waits_if_the_empty_lock_file_has_become_lmdbs(a: str, b: str) -> None:
+    creator = Program(f"{b}/x.db-lock")
+    creator.must(posix, EX, False, 0, 1)
+    second = Program(f"{a}/x.db-lock")
+    creator.must(open_environment, f"{b}/x.db")
+    second.start(posix, EX, False, 0, 1)
+    equal(second.pipe.poll(1.5), False)
+    creator.kill()
+    equal(second.result(), None)
+
+
+@case
+def an_open_must_be_repeated_if_the_creator_on_another_mount_stalls(a: str, b: str) -> None:
     creator = Program(f"{b}/x.db-lock")
     creator.must(posix, EX, False, 0, 1)
     waiter = waiter_for(f"{a}/x.db")
+    wait_until(20, lambda: re.search(f"shared .*state=waiting .*pid={waiter.pid} ", control(a, "locks")), "F_SETLKW")
     creator.must(open_environment, f"{b}/x.db")
     creator.must(commit, 3)
     creator.kill()
