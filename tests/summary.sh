@@ -26,11 +26,11 @@ for result in $(results "$bad"); do
     echo "----"
     tail -n 60 "$log"
 done
-# A reader of only the end still sees which checks failed, and with which values.
+# A reader of only the end still sees which checks failed, with their values or the message before them.
 [ -z "$(results "$bad")" ] || echo "The failed checks:"
 for result in $(results "$bad"); do
-    grep -aE -m 8 '^(FAIL|FATAL|  is: |  wanted: )|FAILED|Error|, line [0-9]' "${result%.trs}.log" | cut -c -300 |
-        sed "s|^|${result%.trs}: |"
+    grep -aE -m 8 -B 1 --no-group-separator '^(FAIL|FATAL|  is: |  wanted: )|FAILED|Error|, line [0-9]' \
+        "${result%.trs}.log" | cut -c -300 | sed "s|^|${result%.trs}: |"
 done
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" = 0 ] && [ "$passed" != 0 ]

@@ -30,6 +30,9 @@ expect true 0 "2 passed, 1 failed, 0 skipped" 1
 result below/fourth FAIL
 expect false 2 "2 passed, 1 failed, 1 skipped" 1
 grep -q "the log of below/fourth" "$work/out"
+printf 'the cause\nFAIL: a check\n' >>"$work/below/fourth.log"
+expect false 2 "2 passed, 1 failed, 1 skipped" 1
+grep -qx "./below/fourth: the cause" "$work/out"
 
 status=0
 "${top_srcdir:-.}/tests/timed.sh" sh -c 'printf unfinished; exit 77' >"$work/third.log" || status=$?
