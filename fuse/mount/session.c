@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
@@ -71,19 +72,31 @@ static void detach_own(const struct session *s)
         mountpoint_detach(mountpoint);
 }
 
-/* A grandchild asks, for this process answers. Until it has ended it would keep an umount away: that the mount is ready is told then. */
+/* A lookup below the mount point makes umount(2) fail with EBUSY, but a lookup in a detached copy of the mount does
+ * not. Only root may make a copy. */
+static int open_root(const char *mountpoint)
+{
+    int copy = open_tree(AT_FDCWD, mountpoint, OPEN_TREE_CLONE | AT_NO_AUTOMOUNT);
+    return copy >= 0 ? copy : open(mountpoint, O_PATH);
+}
+
+/* Runs in a grandchild, because the mount's own process must answer the lookups. */
 static void look_up_names(const struct options *o)
 {
     static const char *const names[] = {"error", "events", "health", "metrics", "version", "mount/options", "mount/stats", "mount/inflight", "mount/abort"};
-    char path[OPTION_BYTES_MAX + 64];
+    char path[64];
     struct stat st;
+    int root = open_root(o->mountpoint);
+    if (root < 0)
+        return;
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        snprintf(path, sizeof path, "%s/.ctrl/%s", o->mountpoint, names[i]);
-        if (stat(path, &st))
+        snprintf(path, sizeof path, ".ctrl/%s", names[i]);
+        if (fstatat(root, path, &st, 0))
             break;
     }
     if (o->volume[0]) /* The volume keeps the result, so the stat(2) of umount(8) does not hang in an outage. */
-        (void)stat(o->mountpoint, &st);
+        (void)fstat(root, &st);
+    close(root); /* The exit might first close the pipe that reports the end of the lookups. */
 }
 
 struct learning {
@@ -165,9 +178,12 @@ static void learned_again(struct mount *m)
         learn_again(m->session);
 }
 
+bool kernel_is_learning_again(const struct mount *m) { return uv_is_active((uv_handle_t *)&m->session->names); }
+
+/* A lost volume needs no lookups, because none of its calls waits for the cluster. */
 static void learn_again(struct session *s)
 {
-    if (!s->m->control_forgotten || uv_is_active((uv_handle_t *)&s->names))
+    if (!s->m->control_forgotten || s->m->volume_loss || kernel_is_learning_again(s->m))
         return;
     s->m->control_forgotten = false;
     uv_timer_start(&s->names, make_way, NAMES_PATIENCE_MS, NAMES_PATIENCE_MS);

@@ -6,19 +6,20 @@
 #include <utlist.h>
 
 #include "fuse/mount/handover/socket.h"
+#include "fuse/mount/session.h"
 #include "fuse/core/state/mount.h"
 #include "fuse/host/utab.h"
 #include "fuse/volume/driver.h"
 
 #define ACCEPT_AGAIN_MS 100u
-#define CHECK_STORED_MS 5u
+#define CHECK_AGAIN_MS 5u
 
 struct waiter { /* The connection of one command. */
     struct unmount_listener *listener;
     int fd;
     uv_poll_t poll;
-    bool awaits_stored;
-    uint64_t position; /* In the volume's queue, if it does. */
+    bool (*try_answer)(struct waiter *); /* NULL: no request is open. False: try again later. May free the waiter. */
+    uint64_t position;                   /* In the volume's queue, for UNMOUNT_AWAIT_STORED. */
     struct waiter *prev, *next;
 };
 
@@ -27,7 +28,7 @@ struct unmount_listener {
     int dir, fd;
     uv_poll_t poll;
     uv_timer_t pause; /* It runs while the process has no free descriptor. */
-    uv_timer_t check; /* It runs while a waiter awaits the store. */
+    uv_timer_t check; /* It runs while a request is open. */
     unsigned open_handles;
     struct waiter *waiters;
 };
@@ -61,20 +62,44 @@ static bool is_in_use(const struct mount *m)
     return !m->stopping && poll(&kernel, 1, 0) >= 0 && !(kernel.revents & POLLERR);
 }
 
-static void check_stored(uv_timer_t *timer)
+/* The mount's own lookups must not count as a use. If nobody uses the file system, unmount_finish() replies. */
+static bool try_answer_in_use(struct waiter *w)
+{
+    const struct mount *m = w->listener->m;
+    if (!is_in_use(m))
+        w->try_answer = NULL;
+    else if (!kernel_is_learning_again(m))
+        reply(w, UNMOUNT_IN_USE, "");
+    else
+        return false;
+    return true;
+}
+
+static bool try_answer_stored(struct waiter *w)
+{
+    const struct mount *m = w->listener->m;
+    if (w->position <= volume_driver_stored(m))
+        reply(w, UNMOUNT_DONE, "");
+    else if (m->volume_loss)
+        reply(w, UNMOUNT_FAILED, m->volume_loss);
+    else
+        return false;
+    return true;
+}
+
+static void check_waiters(uv_timer_t *timer)
 {
     struct unmount_listener *l = timer->data;
     struct waiter *w, *next;
-    DL_FOREACH_SAFE(l->waiters, w, next) {
-        if (!w->awaits_stored)
-            continue;
-        if (w->position <= volume_driver_stored(l->m))
-            reply(w, UNMOUNT_DONE, "");
-        else if (l->m->volume_loss)
-            reply(w, UNMOUNT_FAILED, l->m->volume_loss);
-        else
-            uv_timer_start(timer, check_stored, CHECK_STORED_MS, 0);
-    }
+    DL_FOREACH_SAFE(l->waiters, w, next)
+        if (w->try_answer && !w->try_answer(w))
+            uv_timer_start(timer, check_waiters, CHECK_AGAIN_MS, 0);
+}
+
+static void await_end(struct waiter *w)
+{
+    w->try_answer = try_answer_in_use;
+    check_waiters(&w->listener->check);
 }
 
 /* Later changes do not count, because programs may go on writing through a bind. */
@@ -85,9 +110,9 @@ static void await_stored(struct waiter *w)
         reply(w, UNMOUNT_LOST, l->m->volume_loss);
         return;
     }
-    w->awaits_stored = true;
+    w->try_answer = try_answer_stored;
     w->position = volume_driver_queued(l->m);
-    check_stored(&l->check);
+    check_waiters(&l->check);
 }
 
 static void on_packet(uv_poll_t *poll, int status, int events)
@@ -101,8 +126,8 @@ static void on_packet(uv_poll_t *poll, int status, int events)
         waiter_end(w);
     else if (byte == UNMOUNT_AWAIT_STORED)
         await_stored(w);
-    else if (is_in_use(w->listener->m))
-        reply(w, UNMOUNT_IN_USE, "");
+    else
+        await_end(w);
 }
 
 /* Returns the errno that has ended the accepting: EAGAIN if no connection is left. */

@@ -1,7 +1,7 @@
 /* Reports to `rgkvfs umount` and to the helper of umount(8). umount(2) does not wait for the mount's process, and the
  * control files are gone after it. So a command connects to a socket (socket.h) first, and sends a packet of one byte:
  *
- *     UNMOUNT_AWAIT_END      UNMOUNT_IN_USE comes at once if the kernel still has the file system.
+ *     UNMOUNT_AWAIT_END      UNMOUNT_IN_USE comes if the file system is still mounted elsewhere.
  *     UNMOUNT_AWAIT_STORED   UNMOUNT_DONE comes when the changes so far are stored, and UNMOUNT_FAILED if the ownership
  *                            ends meanwhile. UNMOUNT_LOST: it ended before. Release 0.12.0 takes this for AWAIT_END.
  *
