@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "ctrl/snapshot/schedule.h"
+#include "fuse/core/call/sleep.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/control/events.h"
 #include "fuse/virtual/control/join_check.h"
@@ -39,8 +40,7 @@ struct file_call {
     uint64_t off;
     size_t written;                /* write: what to answer */
     uint64_t looks;                /* settled: how often it was not */
-    uv_timer_t *again;             /* settled, and a command that waits for nodes' names: looks again; or NULL */
-    struct control_written *command; /* it; or NULL */
+    struct control_written *command; /* a command that waits for nodes' names, or NULL */
 };
 
 static struct control_file *file_of(const struct fuse_file_info *fi) { return fh_object(fi->fh); }
@@ -66,13 +66,9 @@ static void file_collect(struct control_file *f)
     mem_free(f);
 }
 
-static void timer_closed(uv_handle_t *h) { mem_free(h); }
-
 static void file_call_release(struct call *call)
 {
     struct file_call *c = (struct file_call *)call;
-    if (c->again)
-        uv_close((uv_handle_t *)c->again, timer_closed);
     if (c->command)
         control_written_release(c->command);
     mem_free(c->command);
@@ -236,30 +232,20 @@ static void reply_written(struct file_call *c)
 
 static void ask_text(struct file_call *c);
 
-static void look_again(uv_timer_t *timer)
+static void look_again(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct file_call *c = timer->data;
-    c->call.cancel = NULL;
-    c->call.since_us = mount_now_us(c->call.m); /* it may last: only a look must not */
-    ask_text(c);
+    if (err) {
+        call_reply_err(call, err, why);
+        return;
+    }
+    call->since_us = mount_now_us(call->m); /* it may last: only a look must not */
+    ask_text((struct file_call *)call);
 }
 
-static void stop_looking(struct call *call)
-{
-    uv_timer_stop(((struct file_call *)call)->again);
-    call_reply_err(call, RGKV_CANCELLED, NULL);
-}
-
-static void look_later(struct file_call *c, uv_timer_cb look, uint64_t ms)
+static void look_later(struct file_call *c, call_then *look, uint64_t ms)
 {
     c->call.by_design = true;
-    if (!c->again) {
-        c->again = mem_zalloc(sizeof *c->again);
-        uv_timer_init(c->call.m->loop, c->again);
-        c->again->data = c;
-    }
-    c->call.cancel = stop_looking;
-    uv_timer_start(c->again, look, ms, 0);
+    call_sleep(&c->call, ms, look);
 }
 
 static void metrics_done(struct call *call, const struct client_effect *e)
@@ -436,7 +422,7 @@ static void send_command(struct file_call *c)
     call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_ADMIN, .admin = &c->command->command}, admin_done);
 }
 
-static void name_and_send(uv_timer_t *timer);
+static void name_and_send(struct call *call, enum rgkv_err err, const char *why);
 
 /* Nodes that are not there yet keep the names that they were given. */
 static void name_nodes(struct file_call *c)
@@ -452,11 +438,12 @@ static void name_nodes(struct file_call *c)
     buf_release(&why);
 }
 
-static void name_and_send(uv_timer_t *timer)
+static void name_and_send(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct file_call *c = timer->data;
-    c->call.cancel = NULL;
-    name_nodes(c);
+    if (err)
+        call_reply_err(call, err, why);
+    else
+        name_nodes((struct file_call *)call);
 }
 
 static void send_written(struct file_call *c, struct bytes text)

@@ -5,6 +5,7 @@
  * mount has changed it meanwhile. */
 #include <stdio.h>
 
+#include "fuse/core/call/sleep.h"
 #include "fuse/virtual/control/control.h"
 #include "auth/addr_text.h"
 #include "auth/key_dir.h"
@@ -29,18 +30,9 @@ struct keys_call {
     uint64_t now_s;           /* of the list's shard */
     unsigned again, polls;
     struct key_dir dir; /* of the invited key */
-    uv_timer_t *pause;  /* between two polls; NULL: there was none */
 };
 
-static void timer_closed(uv_handle_t *timer) { mem_free(timer); }
-
-static void forget(struct call *call)
-{
-    struct keys_call *c = (struct keys_call *)call;
-    key_forget(&c->secret);
-    if (c->pause)
-        uv_close((uv_handle_t *)c->pause, timer_closed);
-}
+static void forget(struct call *call) { key_forget(&((struct keys_call *)call)->secret); }
 
 static struct keys_call *begin(struct mount *m, fuse_req_t req, const char *op, uint64_t id)
 {
@@ -289,22 +281,12 @@ static void revoked(struct keys_call *c)
     reply_written(&c->call, NULL);
 }
 
-static void pause_cancelled(struct call *call)
+static void pause_over(struct call *call, enum rgkv_err err, const char *why)
 {
-    call_refuse(call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
-}
-
-static void pause_over(uv_timer_t *timer) { await_revocation(timer->data); }
-
-static void poll_later(struct keys_call *c)
-{
-    if (!c->pause) {
-        c->pause = mem_zalloc(sizeof *c->pause);
-        uv_timer_init(c->call.m->loop, c->pause);
-        c->pause->data = c;
-    }
-    c->call.cancel = pause_cancelled;
-    uv_timer_start(c->pause, pause_over, POLL_MS, 0);
+    if (err)
+        call_refuse(call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
+    else
+        await_revocation((struct keys_call *)call);
 }
 
 static void revocation_polled(struct call *call, const struct client_effect *e)
@@ -316,7 +298,7 @@ static void revocation_polled(struct call *call, const struct client_effect *e)
     else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_NEW_KEY)
         revoked(c);
     else if (c->polls++ < REVOKE_POLLS_MAX)
-        poll_later(c);
+        call_sleep(call, POLL_MS, pause_over);
     else
         refuse_for_node(c, addr, "still accepts the old key: see its log");
 }
