@@ -6,7 +6,6 @@
 #include <utlist.h>
 
 #include "fuse/mount/handover/socket.h"
-#include "fuse/mount/session.h"
 #include "fuse/core/state/mount.h"
 #include "fuse/host/utab.h"
 #include "fuse/volume/driver.h"
@@ -25,6 +24,7 @@ struct waiter { /* The connection of one command. */
 
 struct unmount_listener {
     struct mount *m;
+    bool (*uses_itself)(const struct mount *);
     int dir, fd;
     uv_poll_t poll;
     uv_timer_t pause; /* It runs while the process has no free descriptor. */
@@ -68,7 +68,7 @@ static bool try_answer_in_use(struct waiter *w)
     const struct mount *m = w->listener->m;
     if (!is_in_use(m))
         w->try_answer = NULL;
-    else if (!kernel_is_learning_again(m))
+    else if (!w->listener->uses_itself(m))
         reply(w, UNMOUNT_IN_USE, "");
     else
         return false;
@@ -160,7 +160,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
     uv_timer_start(&l->pause, accept_again, ACCEPT_AGAIN_MS, 0);
 }
 
-struct unmount_listener *unmount_listen(struct mount *m)
+struct unmount_listener *unmount_listen(struct mount *m, bool (*uses_itself)(const struct mount *))
 {
     int dir = upgrade_socket_dir(m->uid, true), fd = dir >= 0 ? unmount_socket_listen(dir, m->device) : -1;
     if (fd < 0) {
@@ -173,7 +173,7 @@ struct unmount_listener *unmount_listen(struct mount *m)
         mount_record(m, "mount", errno,
                      "/run/mount/utab cannot be written, so umount(8) may not wait; use rgkvfs umount");
     struct unmount_listener *l = mem_alloc(sizeof *l);
-    *l = (struct unmount_listener){.m = m, .dir = dir, .fd = fd, .open_handles = 3};
+    *l = (struct unmount_listener){.m = m, .uses_itself = uses_itself, .dir = dir, .fd = fd, .open_handles = 3};
     l->poll.data = l->pause.data = l->check.data = l;
     uv_timer_init(m->loop, &l->check);
     uv_timer_init(m->loop, &l->pause);

@@ -12,14 +12,17 @@
 #ifndef RGKV_FUSE_HANDOVER_UNMOUNT_H
 #define RGKV_FUSE_HANDOVER_UNMOUNT_H
 
+#include <stdbool.h>
+
 enum unmount_request { UNMOUNT_AWAIT_END = '?', UNMOUNT_AWAIT_STORED = 's' };
 enum unmount_outcome { UNMOUNT_DONE = '0', UNMOUNT_FAILED = '1', UNMOUNT_IN_USE = '2', UNMOUNT_LOST = '3' };
 
 struct mount;
 struct unmount_listener;
 
-/* For a mount that serves. NULL: the socket cannot be made, and `.ctrl/error` says so. */
-struct unmount_listener *unmount_listen(struct mount *m);
+/* For a mount that serves. While `uses_itself` returns true, a child of the mount keeps the file system alive, so the
+ * reply UNMOUNT_IN_USE is delayed. NULL: the socket cannot be made, and `.ctrl/error` says so. */
+struct unmount_listener *unmount_listen(struct mount *m, bool (*uses_itself)(const struct mount *));
 /* Replies to all commands. `failure` is a sentence, or NULL if the volume is stored and released. The loop frees `l`,
  * which may be NULL. */
 void unmount_finish(struct unmount_listener *l, const char *failure);
