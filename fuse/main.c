@@ -323,7 +323,7 @@ static void print_notes(const struct mount *m)
 static void listen_for_unmount(struct program *p)
 {
     if (p->mount.volume && !p->mount.stopping)
-        p->unmount = unmount_listen(&p->mount, kernel_is_learning_again);
+        p->unmount = unmount_listen(&p->mount, kernel_lookups_running);
 }
 
 static void tell_ready(struct mount *m)

@@ -26,7 +26,7 @@ for result in $(results "$bad"); do
     echo "----"
     tail -n 60 "$log"
 done
-# A reader of only the end still sees which checks failed, with their values or the message before them.
+# A reader of only the end still sees which checks failed, with their values and the preceding line.
 [ -z "$(results "$bad")" ] || echo "The failed checks:"
 for result in $(results "$bad"); do
     grep -aE -m 8 -B 1 --no-group-separator '^(FAIL|FATAL|  is: |  wanted: )|FAILED|Error|, line [0-9]' \

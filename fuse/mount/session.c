@@ -73,7 +73,7 @@ static void detach_own(const struct session *s)
 }
 
 /* A lookup below the mount point makes umount(2) fail with EBUSY, but a lookup in a detached copy of the mount does
- * not. Only root may make a copy. */
+ * not. Copying needs CAP_SYS_ADMIN; without it the mount point itself is used. */
 static int open_root(const char *mountpoint)
 {
     int copy = open_tree(AT_FDCWD, mountpoint, OPEN_TREE_CLONE | AT_NO_AUTOMOUNT);
@@ -96,7 +96,7 @@ static void look_up_names(const struct options *o)
     }
     if (o->volume[0]) /* The volume keeps the result, so the stat(2) of umount(8) does not hang in an outage. */
         (void)fstat(root, &st);
-    close(root); /* The exit might first close the pipe that reports the end of the lookups. */
+    close(root); /* The file system must be released before the exit reports the end of the lookups. */
 }
 
 struct learning {
@@ -178,12 +178,12 @@ static void learned_again(struct mount *m)
         learn_again(m->session);
 }
 
-bool kernel_is_learning_again(const struct mount *m) { return uv_is_active((uv_handle_t *)&m->session->names); }
+bool kernel_lookups_running(const struct mount *m) { return uv_is_active((uv_handle_t *)&m->session->names); }
 
-/* A lost volume needs no lookups, because none of its calls waits for the cluster. */
+/* The lookups keep the control files reachable while calls hang. No call of a lost volume hangs, so it needs none. */
 static void learn_again(struct session *s)
 {
-    if (!s->m->control_forgotten || s->m->volume_loss || kernel_is_learning_again(s->m))
+    if (!s->m->control_forgotten || s->m->volume_loss || kernel_lookups_running(s->m))
         return;
     s->m->control_forgotten = false;
     uv_timer_start(&s->names, make_way, NAMES_PATIENCE_MS, NAMES_PATIENCE_MS);

@@ -17,7 +17,7 @@ MUST_USE enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount 
 void kernel_learn_names(struct mount *m, void (*done)(struct mount *m));
 /* True while a child process looks up control files that the kernel forgot. The child keeps the file system alive, even
  * after its last unmount. */
-bool kernel_is_learning_again(const struct mount *m);
+bool kernel_lookups_running(const struct mount *m);
 void kernel_stop(struct session *s);  /* a signal; a second one does not wait for the cluster */
 void kernel_free(struct session *s);  /* after `ended` */
 

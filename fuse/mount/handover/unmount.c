@@ -17,18 +17,18 @@ struct waiter { /* The connection of one command. */
     struct unmount_listener *listener;
     int fd;
     uv_poll_t poll;
-    bool (*try_answer)(struct waiter *); /* NULL: no request is open. False: try again later. May free the waiter. */
+    bool (*try_answer)(struct waiter *); /* Or NULL. Returns false to be called again. May free the waiter. */
     uint64_t position;                   /* In the volume's queue, for UNMOUNT_AWAIT_STORED. */
     struct waiter *prev, *next;
 };
 
 struct unmount_listener {
     struct mount *m;
-    bool (*uses_itself)(const struct mount *);
+    bool (*lookups_running)(const struct mount *);
     int dir, fd;
     uv_poll_t poll;
     uv_timer_t pause; /* It runs while the process has no free descriptor. */
-    uv_timer_t check; /* It runs while a request is open. */
+    uv_timer_t check; /* It runs while a waiter has a try_answer. */
     unsigned open_handles;
     struct waiter *waiters;
 };
@@ -62,13 +62,14 @@ static bool is_in_use(const struct mount *m)
     return !m->stopping && poll(&kernel, 1, 0) >= 0 && !(kernel.revents & POLLERR);
 }
 
-/* The mount's own lookups must not count as a use. If nobody uses the file system, unmount_finish() replies. */
+/* The reply waits for the mount's own lookups, because they may be the only use of the file system. If nothing uses
+ * the file system, unmount_finish() replies. */
 static bool try_answer_in_use(struct waiter *w)
 {
     const struct mount *m = w->listener->m;
     if (!is_in_use(m))
         w->try_answer = NULL;
-    else if (!w->listener->uses_itself(m))
+    else if (!w->listener->lookups_running(m))
         reply(w, UNMOUNT_IN_USE, "");
     else
         return false;
@@ -160,7 +161,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
     uv_timer_start(&l->pause, accept_again, ACCEPT_AGAIN_MS, 0);
 }
 
-struct unmount_listener *unmount_listen(struct mount *m, bool (*uses_itself)(const struct mount *))
+struct unmount_listener *unmount_listen(struct mount *m, bool (*lookups_running)(const struct mount *))
 {
     int dir = upgrade_socket_dir(m->uid, true), fd = dir >= 0 ? unmount_socket_listen(dir, m->device) : -1;
     if (fd < 0) {
@@ -173,7 +174,7 @@ struct unmount_listener *unmount_listen(struct mount *m, bool (*uses_itself)(con
         mount_record(m, "mount", errno,
                      "/run/mount/utab cannot be written, so umount(8) may not wait; use rgkvfs umount");
     struct unmount_listener *l = mem_alloc(sizeof *l);
-    *l = (struct unmount_listener){.m = m, .uses_itself = uses_itself, .dir = dir, .fd = fd, .open_handles = 3};
+    *l = (struct unmount_listener){.m = m, .lookups_running = lookups_running, .dir = dir, .fd = fd, .open_handles = 3};
     l->poll.data = l->pause.data = l->check.data = l;
     uv_timer_init(m->loop, &l->check);
     uv_timer_init(m->loop, &l->pause);

@@ -1,7 +1,7 @@
 /* Reports to `rgkvfs umount` and to the helper of umount(8). umount(2) does not wait for the mount's process, and the
  * control files are gone after it. So a command connects to a socket (socket.h) first, and sends a packet of one byte:
  *
- *     UNMOUNT_AWAIT_END      UNMOUNT_IN_USE comes if the file system is still mounted elsewhere.
+ *     UNMOUNT_AWAIT_END      UNMOUNT_IN_USE comes if the file system is still in use, for example through a bind.
  *     UNMOUNT_AWAIT_STORED   UNMOUNT_DONE comes when the changes so far are stored, and UNMOUNT_FAILED if the ownership
  *                            ends meanwhile. UNMOUNT_LOST: it ended before. Release 0.12.0 takes this for AWAIT_END.
  *
@@ -20,9 +20,9 @@ enum unmount_outcome { UNMOUNT_DONE = '0', UNMOUNT_FAILED = '1', UNMOUNT_IN_USE 
 struct mount;
 struct unmount_listener;
 
-/* For a mount that serves. While `uses_itself` returns true, a child of the mount keeps the file system alive, so the
+/* For a mount that serves. While `lookups_running` returns true, a child process keeps the file system alive, so the
  * reply UNMOUNT_IN_USE is delayed. NULL: the socket cannot be made, and `.ctrl/error` says so. */
-struct unmount_listener *unmount_listen(struct mount *m, bool (*uses_itself)(const struct mount *));
+struct unmount_listener *unmount_listen(struct mount *m, bool (*lookups_running)(const struct mount *));
 /* Replies to all commands. `failure` is a sentence, or NULL if the volume is stored and released. The loop frees `l`,
  * which may be NULL. */
 void unmount_finish(struct unmount_listener *l, const char *failure);

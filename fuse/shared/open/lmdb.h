@@ -8,9 +8,10 @@
  * the shared lock anyway, so that no other mount can take over before LMDB requests that lock.
  *
  * An empty file named *-lock may be a new lock file of MDB_NOSUBDIR, or belong to another program, whose F_SETLK must
- * not block. So after a conflict with another mount, the mount polls the size for up to a second. If the file stays
- * empty, the F_SETLK fails, and the mount checks the shared lock that follows. That lock fails with EAGAIN if the file
- * has become LMDB's, and no process on this mount has initialized the file. The program must then open again. */
+ * not wait indefinitely. So after a conflict the mount polls the size for up to a second. If the file gets the size of
+ * an LMDB lock file, the F_SETLK waits as above. If the file stays empty, the F_SETLK fails, and the mount checks the
+ * shared lock that follows. That lock fails with EAGAIN if the file has become LMDB's, and no process on this mount has
+ * initialized the file. The program must then open again. */
 #ifndef RGKV_FUSE_LMDB_H
 #define RGKV_FUSE_LMDB_H
 

@@ -107,7 +107,7 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
         undo_grant(c);
         call_reply_err(c, err, why);
     } else if (needs_lmdb_check(r)) {
-        c->since_us = mount_now_us(c->m); /* The wait for the lock may have outlasted the time-out. */
+        c->since_us = mount_now_us(c->m); /* Restart the time-out: the wait may have used it up. */
         call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, lmdb_size_found);
     } else {
         call_reply_errno(c, errno_after_grant(r));
@@ -186,14 +186,14 @@ static bool becomes_lmdb_open(struct request *r)
     return r->opens_lmdb;
 }
 
-static bool polls_for_lmdb(const struct request *r, int err)
+static bool needs_size_poll(const struct request *r, int err)
 {
     return err == EAGAIN && r->kind == LOCK_CALL_TRY && lmdb_may_be_in_creation(r->h, r->want.range);
 }
 
-static void poll_for_lmdb(struct call *c, enum rgkv_err err, const char *why);
+static void poll_size(struct call *c, enum rgkv_err err, const char *why);
 
-static void polled_for_lmdb(struct call *c, const struct client_effect *e)
+static void size_polled(struct call *c, const struct client_effect *e)
 {
     struct request *r = &((struct request_call *)c)->r;
     if (!e->err)
@@ -203,16 +203,16 @@ static void polled_for_lmdb(struct call *c, const struct client_effect *e)
     } else if (e->err || c->node->last.size || mount_now_us(c->m) - c->started_us >= LOCK_TRY_US) {
         call_reply_errno(c, EAGAIN);
     } else {
-        call_sleep(c, LMDB_POLL_MS, poll_for_lmdb);
+        call_sleep(c, LMDB_POLL_MS, poll_size);
     }
 }
 
-static void poll_for_lmdb(struct call *c, enum rgkv_err err, const char *why)
+static void poll_size(struct call *c, enum rgkv_err err, const char *why)
 {
     if (err)
         call_reply_errno(c, EAGAIN);
     else
-        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, polled_for_lmdb);
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, size_polled);
 }
 
 /* After EINTR the kernel restarts the call if the signal's handler has SA_RESTART. */
@@ -223,8 +223,8 @@ static void decided(struct call *c, const struct lock_result *result)
         return;
     if (result->err == EROFS && excludes_no_writer(r))
         reply_success(r, c, &(struct lock_result){.conflict.range.type = LOCK_NONE});
-    else if (polls_for_lmdb(r, result->err))
-        poll_for_lmdb(c, RGKV_OK, "");
+    else if (needs_size_poll(r, result->err))
+        poll_size(c, RGKV_OK, "");
     else if (result->err)
         lock_reply_outcome(c, result);
     else
@@ -267,7 +267,7 @@ static void decide(const struct request *r, struct call *c)
         c = c ? c : request_begin(r);
         c->by_design = r->kind == LOCK_CALL_WAIT;
         lock_driver_wait(w, c, decided);
-    } else if (c || (result.err && result.err != EAGAIN) || polls_for_lmdb(r, result.err))
+    } else if (c || (result.err && result.err != EAGAIN) || needs_size_poll(r, result.err))
         decided(c ? c : request_begin(r), &result);
     else if (result.err)
         fuse_reply_err(r->req, result.err);

@@ -1,5 +1,5 @@
 #!/bin/bash
-# When the kernel forgets the names of the control files, a child of the mount looks them up again.
+# When the kernel forgets the names of the control files, a child process of the mount looks them up again.
 # An unmount during these lookups succeeds.
 . "${top_srcdir:-.}/tests/lib/volume-cases-lib.sh" || exit 1
 has strace "slow lookups" || exit 77
@@ -37,7 +37,7 @@ volume_start bound bound
 mount --mkdir --bind bound bind && mounted[bind]=1
 start_lookups bound
 check "rgkvfs umount still reports a bind" says 1 "still mounted at" volume_stop bound
-check "the mount ends with the bind" unmounts bind
+check "the mount's process ends when the bind is unmounted" unmounts bind
 
 # The kernel refuses open_tree(2) to an ordinary user in this way.
 unprivileged=(-e inject=open_tree:error=EPERM)
