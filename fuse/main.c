@@ -367,12 +367,16 @@ static void client_gone(void *loop) { uv_stop(loop); }
 static void report_end_of_volume(struct program *p)
 {
     struct buf why = {0};
-    const char *failure = volume_driver_ended_well(&p->mount, &why) ? NULL : buf_string(&why);
-    if (failure) {
-        fprintf(stderr, "rgkvfs: %s\n", failure);
+    enum unmount_outcome outcome = UNMOUNT_DONE;
+    if (!volume_driver_ended_well(&p->mount, &why)) {
+        outcome = UNMOUNT_FAILED;
         p->exit_status = EXIT_MOUNT;
+    } else if (!volume_driver_has_released(&p->mount, &why)) {
+        outcome = UNMOUNT_UNRELEASED; /* The exit status stays 0: this is normal when all machines shut down. */
     }
-    unmount_finish(p->unmount, failure);
+    if (outcome != UNMOUNT_DONE)
+        fprintf(stderr, "rgkvfs: %s\n", buf_string(&why));
+    unmount_finish(p->unmount, outcome, buf_string(&why));
     buf_release(&why);
 }
 

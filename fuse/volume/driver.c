@@ -189,6 +189,7 @@ bool volume_driver_take(struct mount *m, struct buf *why)
 /* ---- the end ---- */
 
 void volume_driver_stop(struct mount *m) { volume_stop(m->volume->volume); }
+void volume_driver_retry_release(struct mount *m, bool retries) { volume_retry_release(m->volume->volume, retries); }
 
 bool volume_driver_has_stopped(const struct mount *m)
 {
@@ -216,6 +217,17 @@ bool volume_driver_ended_well(const struct mount *m, struct buf *why)
         buf_printf(why, " has ended before the cluster confirmed all changes");
     if (queued)
         buf_printf(why, "; the newest changes, which no program had synced, may be missing");
+    return false;
+}
+
+bool volume_driver_has_released(const struct mount *m, struct buf *why)
+{
+    struct volume_status status = status_of(m);
+    if (status.state == VOLUME_RELEASED && !*status.why)
+        return true;
+    put_name(m, why);
+    buf_printf(why, " is stored, but %s; shared mounts may find it read-only until its next mount, or rgkvfs evict",
+               status.state == VOLUME_RELEASED ? status.why : "the release is not confirmed");
     return false;
 }
 

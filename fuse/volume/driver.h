@@ -25,6 +25,7 @@ MUST_USE bool volume_driver_take(struct mount *m, struct buf *why);
 void volume_driver_give_back(struct mount *m);
 /* Drains the queue, and then releases the volume. */
 void volume_driver_stop(struct mount *m);
+void volume_driver_retry_release(struct mount *m, bool retries); /* See volume_lease_retry_release(). */
 bool volume_driver_has_stopped(const struct mount *m);
 uint64_t volume_driver_token(const struct mount *m); /* The fencing token, also after a loss. 0: not taken yet. */
 /* The positions of the newest change, and of the newest stored one. They only grow. */
@@ -32,6 +33,8 @@ uint64_t volume_driver_queued(const struct mount *m);
 uint64_t volume_driver_stored(const struct mount *m);
 /* For the end of the mount. False: changes may be lost, and `why` has a sentence. */
 MUST_USE bool volume_driver_ended_well(const struct mount *m, struct buf *why);
+/* For a mount that has ended well. False: the cluster has not confirmed the release, and `why` has a sentence. */
+MUST_USE bool volume_driver_has_released(const struct mount *m, struct buf *why);
 void volume_driver_close(struct mount *m); /* After net_client_close(). */
 void volume_driver_free(struct mount *m);  /* After the loop has ended. */
 

@@ -99,7 +99,7 @@ static enum unmount_outcome await_stored(const struct unmounting *u, int fd)
     if (TEMP_FAILURE_RETRY(poll(&reply, 1, remaining_ms(u))) > 0)
         (void)recv(fd, &outcome, 1, 0);
     close(fd);
-    return (enum unmount_outcome)outcome;
+    return outcome == UNMOUNT_UNRELEASED ? UNMOUNT_DONE : (enum unmount_outcome)outcome;
 }
 
 /* Waits again after the unmount, because a program may have made changes since the first wait. */

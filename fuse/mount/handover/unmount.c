@@ -38,6 +38,8 @@ static void waiter_closed(uv_handle_t *handle) { mem_free(handle->data); }
 static void waiter_end(struct waiter *w)
 {
     DL_DELETE(w->listener->waiters, w);
+    if (!w->listener->waiters)
+        volume_driver_retry_release(w->listener->m, false);
     uv_close((uv_handle_t *)&w->poll, waiter_closed);
     close(w->fd);
 }
@@ -97,8 +99,10 @@ static void check_waiters(uv_timer_t *timer)
             uv_timer_start(timer, check_waiters, CHECK_AGAIN_MS, 0);
 }
 
+/* The release is retried only while a command waits, so that a shutdown does not wait for a cluster that is down. */
 static void await_end(struct waiter *w)
 {
+    volume_driver_retry_release(w->listener->m, true);
     w->try_answer = try_answer_in_use;
     check_waiters(&w->listener->check);
 }
@@ -190,7 +194,7 @@ static void listener_closed(uv_handle_t *handle)
         mem_free(l);
 }
 
-void unmount_finish(struct unmount_listener *l, const char *failure)
+void unmount_finish(struct unmount_listener *l, enum unmount_outcome outcome, const char *sentence)
 {
     struct waiter *w, *next;
     if (!l)
@@ -198,7 +202,7 @@ void unmount_finish(struct unmount_listener *l, const char *failure)
     utab_remove(l->m->options->mountpoint);
     (void)accept_all(l);
     DL_FOREACH_SAFE(l->waiters, w, next)
-        reply(w, failure ? UNMOUNT_FAILED : UNMOUNT_DONE, failure ? failure : "");
+        reply(w, outcome, sentence);
     uv_close((uv_handle_t *)&l->check, listener_closed);
     uv_close((uv_handle_t *)&l->pause, listener_closed);
     uv_close((uv_handle_t *)&l->poll, listener_closed);

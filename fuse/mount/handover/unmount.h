@@ -5,7 +5,8 @@
  *     UNMOUNT_AWAIT_STORED   UNMOUNT_DONE comes when the changes so far are stored, and UNMOUNT_FAILED if the ownership
  *                            ends meanwhile. UNMOUNT_LOST: it ended before. Release 0.12.0 takes this for AWAIT_END.
  *
- * At its end the mount replies UNMOUNT_DONE or UNMOUNT_FAILED on all connections, also on those without a packet.
+ * At its end the mount replies on all connections, also on those without a packet: UNMOUNT_DONE if the volume is stored
+ * and released, UNMOUNT_UNRELEASED if the volume is only stored, and otherwise UNMOUNT_FAILED.
  *
  * The reply is one packet: a byte of enum unmount_outcome, then a sentence. All releases must understand each other
  * here. The listener has no saved state: the program after an upgrade makes a new one. */
@@ -15,7 +16,13 @@
 #include <stdbool.h>
 
 enum unmount_request { UNMOUNT_AWAIT_END = '?', UNMOUNT_AWAIT_STORED = 's' };
-enum unmount_outcome { UNMOUNT_DONE = '0', UNMOUNT_FAILED = '1', UNMOUNT_IN_USE = '2', UNMOUNT_LOST = '3' };
+enum unmount_outcome {
+    UNMOUNT_DONE = '0',
+    UNMOUNT_FAILED = '1',
+    UNMOUNT_IN_USE = '2',
+    UNMOUNT_LOST = '3',
+    UNMOUNT_UNRELEASED = '4',
+};
 
 struct mount;
 struct unmount_listener;
@@ -23,8 +30,7 @@ struct unmount_listener;
 /* For a mount that serves. While `lookups_running` returns true, a child process keeps the file system alive, so the
  * reply UNMOUNT_IN_USE is delayed. NULL: the socket cannot be made, and `.ctrl/error` says so. */
 struct unmount_listener *unmount_listen(struct mount *m, bool (*lookups_running)(const struct mount *));
-/* Replies to all commands. `failure` is a sentence, or NULL if the volume is stored and released. The loop frees `l`,
- * which may be NULL. */
-void unmount_finish(struct unmount_listener *l, const char *failure);
+/* Replies to all commands. `sentence` is "" for UNMOUNT_DONE. The loop frees `l`, which may be NULL. */
+void unmount_finish(struct unmount_listener *l, enum unmount_outcome outcome, const char *sentence);
 
 #endif

@@ -62,6 +62,7 @@ struct volume_lease {
     enum rgkv_err obstacle; /* The newest reason why the volume was not taken. */
     bool take_refused;      /* The newest take was OWNED. */
     bool may_own;           /* A take has no known outcome. */
+    bool retries_release;
 };
 
 struct volume_lease *volume_lease_new(const struct client *engine, const struct volume_lease_options *o)
@@ -162,6 +163,8 @@ void volume_lease_release(struct volume_lease *l)
     enter(l, may_own ? VOLUME_LEASE_RELEASING : VOLUME_LEASE_RELEASED, may_own ? STEP_RELEASE : STEP_IDLE);
     l->call.id = take_id; /* The release must not overtake it. */
 }
+
+void volume_lease_retry_release(struct volume_lease *l, bool retries) { l->retries_release = retries; }
 
 /* Otherwise a late take would leave the directory read-only for all other mounts. */
 static void give_up(struct volume_lease *l)
@@ -376,9 +379,16 @@ static void renewed(struct volume_lease *l, const struct client_effect *done, ui
         l->trusted_until_us = l->call.sent_us + LEASE_TRUST_US;
 }
 
+static bool must_retry_release(const struct volume_lease *l)
+{
+    if (l->state == VOLUME_LEASE_LOST) /* Its disks may be full to the last byte. */
+        return true;
+    return l->state == VOLUME_LEASE_RELEASING && l->retries_release && !client_is_locked_out(l->engine);
+}
+
 static void released(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
 {
-    if (l->state == VOLUME_LEASE_LOST && is_unanswered(done->err)) { /* Its disks may be full to the last byte. */
+    if (is_unanswered(done->err) && must_retry_release(l)) {
         schedule(l, STEP_RELEASE, now_us + LEASE_RENEW_US);
         return;
     }

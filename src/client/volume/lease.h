@@ -65,6 +65,8 @@ void volume_lease_lose(struct volume_lease *l, const char *why);
 void volume_lease_abandon(struct volume_lease *l, const char *why);
 /* Releases the volume, or stops taking it. It tries for LEASE_EXPIRY_US, and does nothing after REFUSED or LOST. */
 void volume_lease_release(struct volume_lease *l);
+/* While `retries` is set, that release has no time limit, unless the cluster refuses the mount's key. */
+void volume_lease_retry_release(struct volume_lease *l, bool retries);
 
 struct volume_lease_request { /* Its bytes are valid until the next call on the lease. */
     uint64_t id;

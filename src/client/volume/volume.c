@@ -68,6 +68,7 @@ struct volume_status volume_status(const struct volume *v, uint64_t now_us)
 }
 
 void volume_stop(struct volume *v) { v->stopping = v->woken = true; }
+void volume_retry_release(struct volume *v, bool retries) { volume_lease_retry_release(v->lease, retries); }
 
 static bool is_sending(const struct volume *v)
 {

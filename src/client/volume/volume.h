@@ -50,7 +50,7 @@ enum volume_state {
     VOLUME_UNCONFIRMED, /* No renewal was confirmed lately, so another mount may own it. Calls wait. */
     VOLUME_REFUSED,     /* The take has failed. This state and the next two are final; all calls are FENCED. */
     VOLUME_LOST,
-    VOLUME_RELEASED, /* After volume_stop: the store has all changes. */
+    VOLUME_RELEASED, /* After volume_stop: the store has all changes. `why` is "" if the release is confirmed. */
 };
 
 struct volume_status {
@@ -70,6 +70,7 @@ uint64_t volume_root(const struct volume *v);
 
 /* Drains the queue, and then releases the volume. Calls that have changed nothing yet, and later ones, are STOPPED. */
 void volume_stop(struct volume *v);
+void volume_retry_release(struct volume *v, bool retries); /* See volume_lease_retry_release(). */
 
 /* ---- calls ---- */
 

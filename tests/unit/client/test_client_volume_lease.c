@@ -291,6 +291,19 @@ static void a_release_without_a_reply_says_so(void **state)
     assert_ended(f, VOLUME_LEASE_RELEASED, "not confirmed");
 }
 
+static void a_release_is_retried_until_the_key_is_refused(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    volume_lease_release(f->lease);
+    volume_lease_retry_release(f->lease, true);
+    for (unsigned i = 0; i < 3; i++)
+        serve(f, KV_VOLUME_RELEASE, RGKV_UNREACHABLE);
+    assert_int_equal(volume_lease_state(f->lease), VOLUME_LEASE_RELEASING);
+    client_lock_out(f->fake->c, true);
+    serve(f, KV_VOLUME_RELEASE, RGKV_UNREACHABLE);
+    assert_ended(f, VOLUME_LEASE_RELEASED, "not confirmed");
+}
+
 static void an_upgrade_keeps_the_token_and_the_trust(void **state)
 {
     struct fixture *f = begin_owned(state);
@@ -334,6 +347,7 @@ int main(void)
         TEST(a_store_that_lacks_a_confirmed_batch_was_set_back),
         TEST(a_key_that_stays_refused_loses_the_volume),
         TEST(a_release_without_a_reply_says_so),
+        TEST(a_release_is_retried_until_the_key_is_refused),
         TEST(an_upgrade_keeps_the_token_and_the_trust),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
