@@ -372,7 +372,7 @@ static void report_end_of_volume(struct program *p)
         outcome = UNMOUNT_FAILED;
         p->exit_status = EXIT_MOUNT;
     } else if (!volume_driver_has_released(&p->mount, &why)) {
-        outcome = UNMOUNT_UNRELEASED; /* The exit status stays 0: this is normal when all machines shut down. */
+        outcome = UNMOUNT_UNRELEASED; /* Exit with 0: a release often fails when all machines shut down. */
     }
     if (outcome != UNMOUNT_DONE)
         fprintf(stderr, "rgkvfs: %s\n", buf_string(&why));

@@ -96,7 +96,7 @@ static void look_up_names(const struct options *o)
     }
     if (o->volume[0]) /* The volume keeps the result, so the stat(2) of umount(8) does not hang in an outage. */
         (void)fstat(root, &st);
-    close(root); /* The file system must be released before the exit reports the end of the lookups. */
+    close(root); /* Before the exit closes the pipe, or the file system would still seem in use. */
 }
 
 struct learning {
@@ -180,7 +180,7 @@ static void learned_again(struct mount *m)
 
 bool kernel_lookups_running(const struct mount *m) { return uv_is_active((uv_handle_t *)&m->session->names); }
 
-/* The lookups keep the control files reachable while calls hang. No call of a lost volume hangs, so it needs none. */
+/* The lookups keep the control files reachable while calls hang. A lost volume skips them: its calls never hang. */
 static void learn_again(struct session *s)
 {
     if (!s->m->control_forgotten || s->m->volume_loss || kernel_lookups_running(s->m))

@@ -226,7 +226,7 @@ bool volume_driver_has_released(const struct mount *m, struct buf *why)
     if (status.state == VOLUME_RELEASED && !*status.why)
         return true;
     put_name(m, why);
-    buf_printf(why, " is stored, but %s; shared mounts may find it read-only until its next mount, or rgkvfs evict",
+    buf_printf(why, " is stored, but %s; shared mounts may be unable to write until you mount or evict the volume",
                status.state == VOLUME_RELEASED ? status.why : "the release is not confirmed");
     return false;
 }

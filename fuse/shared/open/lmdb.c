@@ -27,8 +27,8 @@ bool lmdb_is_init_lock(const struct inode *n, struct lock_range range)
 
 static bool awaits_check(const struct handle *h) { return h->lmdb.tried_early && !h->lmdb.initialized_here; }
 
-/* A process holds its shared lock during its check. A process that opens meanwhile skips the initialization, too, so it
- * needs the same check. */
+/* A shared lock that awaits its size check (lmdb.h) makes later openers skip the initialization, so their locks need
+ * the check, too. */
 void lmdb_note_try(struct handle *h, struct lock_range range)
 {
     const struct inode *n = h->node;

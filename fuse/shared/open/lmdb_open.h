@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 struct lmdb_open {
-    bool tried_early;      /* At its exclusive F_SETLK the file was empty, or another handle awaited its check. */
+    bool tried_early;      /* A size check is due: at F_SETLK the file was empty, or another handle's was due. */
     bool initialized_here; /* This mount got the exclusive lock, and no other mount has taken the lock since. */
 };
 
