@@ -78,19 +78,15 @@ static uint64_t stage_age_us(const struct handover *h) { return mount_now_us(h->
 /* Ends the upgrade with the sentence, which it releases. The mount serves again. */
 static void finish(struct handover *h, enum upgrade_outcome outcome, struct buf *sentence)
 {
-    struct buf reply = {0};
     if (h->stage == STAGE_PAUSE) {
         h->hooks.pause(h->m, false);
         block_signals(false);
     }
     timeouts_suspend(h->m, false);
     inotify_resume(h->m);
-    buf_put_u8(&reply, (uint8_t)outcome);
-    buf_put(&reply, buf_bytes(sentence));
-    (void)send(h->connection, reply.data, reply.len, MSG_DONTWAIT | MSG_NOSIGNAL);
+    upgrade_socket_reply(h->connection, (char)outcome, buf_string(sentence));
     close(h->connection);
     h->connection = -1;
-    buf_release(&reply);
     buf_release(sentence);
     enter(h, STAGE_IDLE);
     uv_timer_stop(&h->timer);

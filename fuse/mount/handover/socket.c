@@ -93,6 +93,18 @@ int unmount_socket_listen(int dir, dev_t device) { return listen_at(unmount_addr
 int unmount_socket_connect(int dir, dev_t device) { return connect_to(unmount_address(dir, device)); }
 void unmount_socket_remove(int dir, dev_t device) { remove_if_dead(unmount_address(dir, device)); }
 
+/* Closing a connection with an unread packet would give the command ECONNRESET instead of the reply. */
+void upgrade_socket_reply(int connection, char outcome, const char *sentence)
+{
+    struct buf packet = {0};
+    char unread;
+    (void)shutdown(connection, SHUT_RD);
+    (void)recv(connection, &unread, 1, MSG_DONTWAIT);
+    buf_printf(&packet, "%c%s", outcome, sentence);
+    (void)send(connection, packet.data, packet.len, MSG_DONTWAIT | MSG_NOSIGNAL);
+    buf_release(&packet);
+}
+
 bool upgrade_socket_is_of(int connection, uid_t user) { return listener_peer(connection).uid == user; }
 
 pid_t upgrade_socket_peer(int connection) { return listener_peer(connection).pid; }

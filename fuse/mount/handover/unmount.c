@@ -44,16 +44,9 @@ static void waiter_end(struct waiter *w)
     close(w->fd);
 }
 
-/* The command could not read the reply if the connection were closed with an unread packet. */
 static void reply(struct waiter *w, enum unmount_outcome outcome, const char *sentence)
 {
-    struct buf packet = {0};
-    char unread;
-    (void)shutdown(w->fd, SHUT_RD);
-    (void)recv(w->fd, &unread, 1, MSG_DONTWAIT);
-    buf_printf(&packet, "%c%s", outcome, sentence);
-    (void)send(w->fd, packet.data, packet.len, MSG_DONTWAIT | MSG_NOSIGNAL);
-    buf_release(&packet);
+    upgrade_socket_reply(w->fd, (char)outcome, sentence);
     waiter_end(w);
 }
 

@@ -32,6 +32,8 @@ check "timeout= ends the wait with a failure" says 1 "the release is not confirm
 check "a mount ends if its command was interrupted" wait_until 40 process_gone "${pid[interrupted]}"
 check "a mount ends after umount(8)" wait_until 40 process_gone "${pid[plain]}"
 check "the first command still waits" kill -0 "$awaited"
+check "its mount says why it refuses an upgrade" \
+    says 1 "the mount is ending" "$rgkvfs" upgrade --same-path --program /bin/true
 
 kill -STOP "${pid[replaced]}"
 node_start 1
