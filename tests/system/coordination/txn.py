@@ -224,12 +224,13 @@ def writers_do_not_wait_for_each_other(a, b):
 
 @case
 def an_ended_wait_is_unknown_and_is_not_repeated(a, b):
-    d, fd = in_group(102, a), open_txn()
+    d, other, fd = in_group(102, a), in_group(101, a), open_txn()
     text = text_of(f"append {d}/f = x")
     os.write(fd, text)
     with Stopped(NODES[1]):
         wait = start(outcome, os.write, fd, text)
         wait_until(8, waiting, "the write reaches the mount")
+        equal(txn(f"put {other}/f = 1"), "ok")  # After this round trip the mount has sent the write, too.
         put(f"{top_a}/.ctrl/mount/abort", b"all\n")
         equal(wait(), "ETIMEDOUT")
     equal(outcome(os.write, fd, text), "ETIMEDOUT")
