@@ -26,7 +26,7 @@ void upgrade_socket_remove(int dir, dev_t device);
 int unmount_socket_listen(int dir, dev_t device);
 int unmount_socket_connect(int dir, dev_t device);
 void unmount_socket_remove(int dir, dev_t device);
-/* Sends the reply on a connection of either socket, and discards an unread request. The caller then closes it. */
+/* Discards an unread request, and sends the reply, on either socket. The caller closes the connection. */
 void upgrade_socket_reply(int connection, char outcome, const char *sentence);
 bool upgrade_socket_is_of(int connection, uid_t user); /* The peer is that user. */
 pid_t upgrade_socket_peer(int connection);             /* 0: the peer is in another pid namespace. */
