@@ -31,8 +31,8 @@ tar -C "$source" -c fuse/build.sh tests/packages.sh | tar -C "$root/clone" -x
 echo nothing: >"$root/clone/Makefile"
 rm -rf "$root"/etc/apt/{sources.list,apt.conf}.d/* "$root"/var/lib/apt/lists/*
 echo 'deb [trusted=yes] file:/mirror ./' >"$root/etc/apt/sources.list"
-# No other package may depend on the one that is missing.
-sed -i -E '/^Depends:/{/ fuse3?\b/d}' "$root/var/lib/dpkg/status"
+# The machine inherits the host's packages. Drop their relations, so that none needs fuse3 or conflicts with our fuse.
+sed -i -E '/^(Pre-Depends|Depends|Conflicts|Breaks|Provides):/d' "$root/var/lib/dpkg/status"
 make_package fuse
 make_package fuse3 'Conflicts: fuse'
 step "fuse is in the place of fuse3" runs sh -ec 'dpkg --purge fuse3; dpkg -i /mirror/fuse_1_all.deb'
