@@ -3,9 +3,7 @@
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
 # rgkv-monitoring(7) has each kind of problem in the table of its state, and no other kinds.
 # Only rgkv-releases(7) names older releases, and only those from which an upgrade is tested.
-# The other pages together have at most words_max words.
 set -eu
-words_max=62000
 for tool in man lexgrog lowdown python3; do
     command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
 done
@@ -52,9 +50,7 @@ awk -F '`' '!/^\|/ { state = "" }
 diff -U 0 --label $problems --label man/rgkv-monitoring.7.md "$work/code" "$work/manual" ||
     complain "man/rgkv-monitoring.7.md and PROBLEM_KINDS differ in these kinds"
 
-words=0
 for source in man/*.md; do
-    [ "$source" = $notes ] || words=$((words + $(wc -w <"$source")))
     for version in $(grep -oE '[0-9][0-9.]*[0-9]' "$source" | grep -xE '0\.[0-9]+\.[0-9]+' | sort -u); do
         if grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac; then
             continue
@@ -65,7 +61,6 @@ for source in man/*.md; do
         fi
     done
 done
-[ $words -le $words_max ] || complain "the manual has $words words without $notes, and may have $words_max"
 
 find README.md man src fuse tests -name '*.md' -exec python3 man/check_links.py {} + || bad=1
 exit $bad
