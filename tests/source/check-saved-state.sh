@@ -34,8 +34,7 @@ fuse/mount/handover/open_file.c
     fuse/shared/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead cloned programs held
         direct heads
     fuse/shared/open/failed_direct.h failed_direct
-    fuse/shared/open/dirty.h writer_locks
-    fuse/shared/open/dirty.h batch marker only_pages
+    fuse/shared/open/dirty.h batch
     fuse/shared/open/dirty.h dirty charge listed prev node_prev node_next
     fuse/shared/open/commit.h commit batch waking
     fuse/shared/open/close_notice.h close_notice

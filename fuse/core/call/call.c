@@ -136,7 +136,7 @@ void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_do
         return;
     }
     c->fenced = copy.fence.len > 0;
-    call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy, .waits_for_space = true}, done);
+    call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy, .waits_for_space = !c->skips_space_wait}, done);
 }
 
 uint32_t call_format(const struct call *c)

@@ -54,6 +54,7 @@ struct call {
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */
     void (*release)(struct call *c); /* or NULL */
     bool bypasses_buffer;          /* its request in flight changes file data without the write buffer */
+    bool skips_space_wait;         /* a full disk refuses its request at once, even if deleted data is about to free space */
     void *waits;                   /* what it waits for: of whoever set `cancel` */
     int number;                    /* errno of the answer */
     bool aborted;                  /* by mount/abort: ECANCELED, for EINTR without a signal makes programs ask again */

@@ -23,7 +23,7 @@ struct alias {
     uint64_t id;
     struct inode *n;           /* a reference */
     uint64_t lookups;
-    uint64_t kernel_size;      /* the size in the last reply for this id */
+    uint64_t kernel_size;      /* the size in the last reply for this id, or the end of a later write beyond it */
     bool stale;                /* a directory: the kernel has this id under a name that the directory has lost */
     struct alias *next;         /* of the same file */
     UT_hash_handle hh;
@@ -66,7 +66,7 @@ struct inode {                 /* small: the kernel may know millions */
     uint64_t ino;              /* the store's; 0: the creation is still buffered */
     uint64_t st_ino;           /* the number that stat shows */
     uint64_t lookups;          /* counted by the kernel */
-    uint64_t kernel_size;      /* the size in the last reply for `id` */
+    uint64_t kernel_size;      /* the same as in struct alias, for `id` */
     int64_t cached_ctime_ns;   /* with `locks.cached`: of the oldest attributes that the kernel may have; 0: not known */
     uint64_t kernel_parent;    /* a directory: the id of the parent under which the kernel saw it last (moved.h) */
     struct name *names;        /* a directory has at most one; NULL: the root, or no name is known */
@@ -76,6 +76,7 @@ struct inode {                 /* small: the kernel may know millions */
     bool numbered;             /* the store finds it by `ino` alone */
     bool nameless : 1;         /* the file is open, and has no name left in the store (open/held.h) */
     bool removed_here : 1;     /* the same, by a call of this mount: the kernel has no name for it either */
+    bool writes_lost : 1;      /* acknowledged writes are lost, and a writer still has the file open (open/commit.h) */
     struct inode_locks locks;
     uint32_t refs;
     unsigned writeback_blocks; /* removals and renames of its names under way (open/writeback.h) */

@@ -40,6 +40,7 @@ static void fields_archive(struct archive *a, struct inode *n)
     ARCHIVE_NUMBER(a, 21, n->kept_pages.dropped_older);
     ARCHIVE_NUMBER(a, 30, n->nameless);
     ARCHIVE_NUMBER(a, 31, n->removed_here);
+    ARCHIVE_NUMBER(a, 32, n->writes_lost);
 }
 
 static void alias_archive(struct archive *a, struct alias *s)

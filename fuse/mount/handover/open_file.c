@@ -66,9 +66,8 @@ static void pending_archive(struct archive *a, struct handle *h)
     ARCHIVE_NUMBER(a, 4, b->stamp);
     ARCHIVE_NUMBER(a, 5, b->unlocked);
     ARCHIVE_PART(a, 6, deferred_archive, &b->deferred);
-    ARCHIVE_NUMBER(a, 7, b->marked);
-    ARCHIVE_PART(a, 8, mark_archive, &b->mark);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, b->outdated);
+    ARCHIVE_NUMBER(a, 7, b->unanswered);
+    ARCHIVE_PART(a, 8, mark_archive, &b->mark); /* Release 0.15.0 has also used ARCHIVE_OPTIONAL. */
 }
 
 static void dirty_archive(struct archive *a, struct dirty *d)
@@ -83,14 +82,29 @@ static void dirty_archive(struct archive *a, struct dirty *d)
     ARCHIVE_NUMBER(a, 8, d->touched_us);
 }
 
-static void commit_archive(struct archive *a, struct commit *c)
+/* Up to release 0.15.0, writes in place could set `failed`, too. Those that are still pending are now sent like any
+ * acknowledged writes. If the old program has dropped some, as it did after a time-out, they count as lost. */
+static void convert_old_failure(struct handle *h, bool has_dropped_writes)
 {
+    struct commit *c = &h->commit;
+    if (!c->failed || c->value_discarded || write_buffer_is_value(&h->pending.buffer))
+        return;
+    bool may_have_dropped = (c->failed == RGKV_UNKNOWN || c->failed == RGKV_FENCED) && !(h->flags & O_APPEND);
+    if (has_dropped_writes || may_have_dropped || (!c->reported && !handle_has_pending(h) && !is_lack_of_space(c->failed)))
+        commit_note_loss(h->node);
+    c->failed = RGKV_OK;
+}
+
+static void commit_archive(struct archive *a, struct handle *h)
+{
+    struct commit *c = &h->commit;
     ASSERT(!c->call && !c->waiting && !c->queued);
     ARCHIVE_NUMBER(a, 1, c->failed);
     ARCHIVE_NUMBER(a, 2, c->reported);
     ARCHIVE_NUMBER(a, 3, c->value_discarded);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, c->writes_discarded);
     archive_check(a, c->failed < RGKV_ERR_COUNT, "a saved error is unknown");
+    if (archive_is_loading(a))
+        convert_old_failure(h, archive_number(a, ARCHIVE_OPTIONAL, 0));
 }
 
 static void close_notice_archive(struct archive *a, struct close_notice *n)
@@ -214,7 +228,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_PART(a, 8, users_archive, &h->users);
     ARCHIVE_PART(a, 9, pending_archive, h);
     ARCHIVE_PART(a, 10, dirty_archive, &h->dirty);
-    ARCHIVE_PART(a, 11, commit_archive, &h->commit);
+    ARCHIVE_PART(a, 11, commit_archive, h);
     ARCHIVE_PART(a, 12, version_archive, h);
     ARCHIVE_PART(a, 13, uring_archive, &h->uring);
     if (h->notice.due || archive_has(a, 14))
@@ -224,8 +238,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 2, h->writer_locks.owner);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 3, h->writer_locks.have_changed);
+    /* Release 0.15.0 has used the next two tags. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 5, h->failed_direct.latest_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 6, h->failed_direct.own_end);

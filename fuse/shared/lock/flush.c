@@ -5,8 +5,6 @@
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/kernel_check.h"
 #include "fuse/shared/lock/lanes.h"
-#include "fuse/shared/lock/writer.h"
-#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -98,16 +96,6 @@ static void include_values(struct mount *m, int tid)
             h->pending.unlocked = true;
 }
 
-/* The holder's writes to other files must not be retried, because this lock may guard those files. */
-static void outdate_guarded_writes(const struct holder *holder)
-{
-    for (struct handle *h = holder->locked->m->shared->dirty, *next; h; h = next) {
-        next = h->dirty.next;
-        if (h->node != holder->locked->node && is_holder(holder, h->users.writer_process) && !writer_is_exclusive(h))
-            outdate_writes(h);
-    }
-}
-
 void lock_flush_note_holder(struct handle *locked, int tid)
 {
     struct mount *m = locked->m;
@@ -115,7 +103,6 @@ void lock_flush_note_holder(struct handle *locked, int tid)
         return;
     include_values(m, tid);
     const struct holder holder = {locked, task_process(tid)};
-    outdate_guarded_writes(&holder);
     for (struct handle *h = m->shared->dirty; h; h = h->dirty.next)
         note_guard(&holder, h);
     for (struct handle *h = m->shared->mapped; h; h = h->mapped_next)
@@ -220,11 +207,9 @@ static bool must_commit(const struct lock_flush *f, const struct handle *h)
     return is_of_file(f, h->node) || handle_is_visible(h);
 }
 
-/* The next write would send a failed batch again, over the changes of the next holder. */
+/* The next write would send a failed value again, over the changes of the next holder. */
 static bool must_discard(const struct lock_flush *f, const struct handle *h)
 {
-    if (commit_lacks_space(h) && writer_is_exclusive(h))
-        return false;
     return is_of_file(f, h->node) && h->commit.failed && !handle_committing(h) && handle_has_pending(h);
 }
 
@@ -237,7 +222,7 @@ static bool commit_buffers(const struct lock_flush *f)
         if (!awaits_handle(f, h))
             continue;
         if (must_discard(f, h)) {
-            commit_discard(h);
+            commit_discard_value(h);
         } else if (must_commit(f, h)) {
             over = false;
             commit_soon(h);

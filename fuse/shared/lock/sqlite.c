@@ -3,7 +3,6 @@
 #include "fuse/shared/lock/file.h"
 
 #define IN_USE_BYTE 128
-#define REGION_BYTES 32768u
 
 static bool is_in_use_byte(struct lock_range range) { return range.first == IN_USE_BYTE && range.last == IN_USE_BYTE; }
 
@@ -19,9 +18,4 @@ bool sqlite_must_retry(struct handle *h, struct lock_range range)
         return false;
     h->sqlite.saw_holder = false;
     return lock_file_is_shared(h->m, h->node) && lock_file_health(h->m, h->node) == LOCK_UNLOCKED;
-}
-
-bool sqlite_ends_region(const struct handle *h, uint64_t offset, size_t len)
-{
-    return len == 1 && (offset + len) % REGION_BYTES == 0 && lock_file_is_sqlite_shm(h->node);
 }

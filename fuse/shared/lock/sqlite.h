@@ -14,9 +14,4 @@ void sqlite_note_test(struct handle *h, struct lock_range range, struct lock_ran
 /* True if an F_SETLK of `range` relies on an outdated test, and must fail with EAGAIN. Forgets that test. */
 bool sqlite_must_retry(struct handle *h, struct lock_range range);
 
-/* Before SQLite maps a new region of the -shm file, it writes one byte to each page, to learn of a full disk. True for
- * the last of those writes, which must not stay in the buffer: a later refusal would shrink the file, and the mapping
- * would get SIGBUS. */
-bool sqlite_ends_region(const struct handle *h, uint64_t offset, size_t len);
-
 #endif

@@ -10,13 +10,16 @@
 #define IDLE_US 1000000u
 #define IDLE_CHECK_MS 200u
 #define FILE_GONE "the file was removed or replaced elsewhere"
+#define WRITES_LOST "buffered writes are lost; write, fsync and close fail until all writers have closed the file"
+
+enum wait_kind { WAIT_OTHER, WAIT_OWN, WAIT_CHANGE }; /* commit_await, commit_own, commit_change */
 
 struct commit_wait {
     struct handle *h;
     struct call *call;
     call_then *then;
     bool in_flight; /* In commit.waiting; else in commit.queued. */
-    bool owns;      /* The call came through `h`, and so reports a failure. */
+    enum wait_kind kind;
     void (*cancel_before)(struct call *c);
     struct commit_wait *prev, *next;
 };
@@ -45,24 +48,25 @@ static void wait_end(struct commit_wait *w, enum rgkv_err err, const char *why)
     then(c, err, why);
 }
 
-/* The commit continues, since it may carry writes that were acknowledged. A write whose data is in flight must not be
- * repeated, so it does not get EINTR. */
+/* Ends the wait of an interrupted call. The commit continues, since it may carry acknowledged writes. A change that
+ * cannot be undone must not be repeated, so it does not get EINTR. */
 static void wait_cancel(struct call *c)
 {
     struct commit_wait *w = c->waits;
-    bool sent = w->in_flight && w->h->commit.batch.marked && w->h->commit.batch.marker == c;
-    if (sent) {
-        w->h->commit.batch.marker = NULL;
+    if (w->kind == WAIT_CHANGE && (w->in_flight || w->h->pending.unanswered != 1)) {
         wait_end(w, RGKV_UNKNOWN, "interrupted; the change may or may not be applied");
-    } else
-        wait_end(w, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
+        return;
+    }
+    if (w->kind == WAIT_CHANGE)
+        batch_undo(&w->h->pending);
+    wait_end(w, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
 }
 
-static void wait_add(struct handle *h, struct call *c, call_then *then, bool in_flight, bool owns)
+static void wait_add(struct handle *h, struct call *c, call_then *then, bool in_flight, enum wait_kind kind)
 {
     struct commit_wait *w = mem_zalloc(sizeof *w);
     *w = (struct commit_wait){
-        .h = h, .call = c, .then = then, .in_flight = in_flight, .owns = owns, .cancel_before = c->cancel};
+        .h = h, .call = c, .then = then, .in_flight = in_flight, .kind = kind, .cancel_before = c->cancel};
     if (!c->node)
         call_node(c, h->node);
     c->cancel = wait_cancel;
@@ -76,6 +80,20 @@ static void wait_end_all(struct handle *h, bool in_flight, enum rgkv_err err, co
     while (*list)
         wait_end(*list, err, why);
 }
+
+/* Ends the waits that `matches` selects. A woken call may change the list, so the search restarts after each. */
+static void wait_end_each(struct commit_wait **list, bool (*matches)(const struct commit_wait *w), enum rgkv_err err,
+                          const char *why)
+{
+    for (struct commit_wait *w = *list; w;) {
+        bool ends = matches(w);
+        if (ends)
+            wait_end(w, err, why);
+        w = ends ? *list : w->next;
+    }
+}
+
+static bool has_change(const struct commit_wait *w) { return w->kind == WAIT_CHANGE; }
 
 /* ---- committing ---- */
 
@@ -122,7 +140,7 @@ static void commit_succeeded(struct handle *h, const struct kv_reply *r)
 
 static bool owned(const struct commit_wait *list)
 {
-    while (list && !list->owns)
+    while (list && list->kind == WAIT_OTHER)
         list = list->next;
     return list != NULL;
 }
@@ -130,20 +148,9 @@ static bool owned(const struct commit_wait *list)
 /* True if no waiter would report a failure to the writer. */
 static bool writer_is_absent(const struct handle *h) { return !owned(h->commit.waiting) && !owned(h->commit.queued); }
 
-/* Ranges that may have been written are not sent again, since another writer may have changed them meanwhile. A whole
- * value is sent again: it replaces whatever is there. */
-static bool may_be_done(const struct handle *h, enum rgkv_err err)
+static void drop_pending(struct handle *h)
 {
-    return err == RGKV_UNKNOWN && !h->commit.batch.buffer.whole && !h->commit.batch.upload;
-}
-
-/* Further writes of a new value would go into the old one. */
-void commit_discard(struct handle *h)
-{
-    const struct write_buffer *b = &h->pending.buffer;
-    h->commit.writes_discarded = true;
     h->failed_direct.own_end = 0;
-    h->commit.value_discarded |= write_buffer_is_value(b) && !handle_updates(h);
     dirty_drop_upload(h);
     write_buffer_release(&h->pending.buffer);
     h->pending = (struct batch){0};
@@ -151,61 +158,48 @@ void commit_discard(struct handle *h)
     dirty_update_lists(h);
 }
 
-void commit_discard_outdated(struct handle *h)
+void commit_discard_value(struct handle *h)
 {
-    if (h->pending.outdated && handle_has_pending(h) && !write_buffer_is_value(&h->pending.buffer))
-        commit_discard(h);
+    h->commit.value_discarded = true; /* Later writes would go into the old value. */
+    drop_pending(h);
 }
 
-/* The writes of the failed batch return to the pending one, and its deferred changes with them. */
-static void restore_deferred(struct handle *h)
+void commit_note_loss(struct inode *n) { n->writes_lost = handles_include_writer(n); }
+
+/* Returns the failed value to the pending batch, which is empty: no change is buffered behind a value in flight. */
+static void value_failed(struct handle *h, enum rgkv_err err)
 {
-    struct deferred earlier = h->commit.batch.deferred;
-    earlier.any |= dirty_defers(h);
-    if (handle_has_pending(h))
-        deferred_written(&earlier);
-    h->pending.deferred = earlier;
+    ASSERT(!handle_has_pending(h));
+    write_buffer_release(&h->pending.buffer);
+    h->pending = h->commit.batch;
+    h->commit.batch = (struct batch){0};
+    h->commit.failed = err;
+    h->commit.reported = !writer_is_absent(h);
+    if (err != RGKV_FENCED)
+        return;
+    if (h->pending.buffer.written || handle_updates(h))
+        commit_note_loss(h->node);
+    commit_discard_value(h);
 }
 
-/* The kernel may send newer contents of a refused page through another handle, and a retry would overwrite them. */
-static void drop_refused_pages(struct batch *b)
+/* Drops both batches. A later attempt could overwrite what another writer has stored meanwhile. */
+static void patch_failed(struct handle *h)
 {
-    if (b->only_pages && !write_buffer_is_value(&b->buffer))
-        write_buffer_release(&b->buffer);
-    b->only_pages = false;
+    if (!write_buffer_empty(&h->commit.batch.buffer) || handle_has_pending(h))
+        commit_note_loss(h->node);
+    write_buffer_release(&h->commit.batch.buffer);
+    drop_pending(h);
 }
-
-/* ftruncate gets the error, so a retry must not change the size. */
-static void drop_truncation(struct write_buffer *b) { b->resized &= write_buffer_is_value(b); }
 
 static void commit_failed(struct handle *h, enum rgkv_err err)
 {
     h->m->stats.commit_failures++;
-    if (h->commit.batch.marked)
-        write_buffer_undo(&h->commit.batch.buffer, &h->commit.batch.mark);
-    dirty_undo(h, NULL); /* A queued write gets the same error. */
-    drop_refused_pages(&h->commit.batch);
-    drop_refused_pages(&h->pending);
-    drop_truncation(&h->commit.batch.buffer);
-    drop_truncation(&h->pending.buffer);
-    restore_deferred(h);
-    if (h->pending.buffer.whole)
-        multipart_abandon(h->commit.batch.upload); /* A new value has begun. */
+    batch_undo(&h->commit.batch);
+    batch_undo(&h->pending); /* The queued calls get the same error. */
+    if (write_buffer_is_value(&h->commit.batch.buffer))
+        value_failed(h, err);
     else
-        h->pending.upload = h->commit.batch.upload;
-    h->commit.batch.upload = NULL;
-    h->pending.stamp = handle_has_pending(h) ? MIN(h->pending.stamp, h->commit.batch.stamp) : h->commit.batch.stamp;
-    enum rgkv_err merged =
-        may_be_done(h, err) ? RGKV_OK : write_buffer_prepend(&h->pending.buffer, &h->commit.batch.buffer);
-    write_buffer_release(&h->commit.batch.buffer);
-    h->pending.since_us = handle_has_pending(h) ? h->commit.batch.since_us : 0;
-    h->commit.failed = merged ? merged : err;
-    h->commit.reported = !writer_is_absent(h);
-    h->pending.outdated |= h->commit.batch.outdated;
-    if (err == RGKV_FENCED)
-        commit_discard(h);
-    else
-        commit_discard_outdated(h);
+        patch_failed(h);
 }
 
 static void commit_start(struct handle *h);
@@ -259,6 +253,8 @@ static void commit_finish(struct handle *h, enum rgkv_err err, const char *why, 
     h->commit.call = NULL;
     h->m->shared->background -= 1;
     commit_ended(h, err, why, r);
+    if (err && c->node->writes_lost)
+        call_record(c, EIO, WRITES_LOST);
     call_end(c);
 }
 
@@ -301,6 +297,26 @@ static void reconcile(struct call *c)
                   reconcile_done);
 }
 
+/* True if the acknowledged part of the batch in flight is stored even if the unanswered changes are refused. Besides
+ * writes in place, that holds for an ftruncate to 0 with O_RDWR, which all programs of this mount may have seen. */
+static bool survives_refusal(const struct handle *h)
+{
+    const struct batch *b = &h->commit.batch;
+    return b->unanswered && (!write_buffer_is_value(&b->buffer) || (handle_updates(h) && !b->mark.written && !b->upload));
+}
+
+/* Passes a lack of space to the calls whose changes are in flight, and commits the rest of the batch without them. */
+static void refuse_changes(struct handle *h, enum rgkv_err err, const char *why)
+{
+    h->m->stats.commit_failures++;
+    batch_undo(&h->commit.batch);
+    wait_end_each(&h->commit.waiting, has_change, err, why);
+    if (write_buffer_empty(&h->commit.batch.buffer))
+        commit_finish(h, RGKV_OK, "", NULL);
+    else
+        send_request(h->commit.call, RGKV_OK, "");
+}
+
 static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
@@ -328,7 +344,10 @@ static void commit_done(struct call *c, const struct client_effect *e)
     /* A creation without writes loses nothing if another mount has created the file and removed it again. */
     bool needless = again || (gone && write_buffer_only_creates(&h->commit.batch.buffer));
     char *why = mem_strdup(gone ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
-    commit_finish(h, needless ? RGKV_OK : err, why, needless ? NULL : e->reply);
+    if (is_lack_of_space(err) && survives_refusal(h))
+        refuse_changes(h, err, why);
+    else
+        commit_finish(h, needless ? RGKV_OK : err, why, needless ? NULL : e->reply);
     mem_free(why);
 }
 
@@ -352,6 +371,7 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why)
         return;
     }
     commit_request(h, &q);
+    c->skips_space_wait = q.n_ranges > 0; /* A refused write waits by itself, so that it delays no other call. */
     c->since_us = mount_now_us(h->m);               /* The pieces had timeouts of their own. */
     if (q.op == KV_PATCH && q.set & KV_SET_ATIME) { /* A Put has lost its race, and a Patch has no room for an atime. */
         q = (struct kv_request){.op = KV_SETATTR, .set = KV_SET_ATIME, .atime_ns = q.atime_ns};
@@ -401,19 +421,20 @@ static void commit_start(struct handle *h)
     }
 }
 
-static void commit_for(struct handle *h, struct call *c, call_then *then, bool owns)
+static void commit_for(struct handle *h, struct call *c, call_then *then, enum wait_kind kind)
 {
     if (!handle_is_dirty(h)) {
         then(c, RGKV_OK, "");
         return;
     }
-    wait_add(h, c, then, handle_committing(h) && !handle_has_pending(h), owns);
+    wait_add(h, c, then, handle_committing(h) && !handle_has_pending(h), kind);
     if (!handle_committing(h))
         commit_start(h);
 }
 
-void commit_own(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, true); }
-void commit_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, false); }
+void commit_own(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_OWN); }
+void commit_change(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_CHANGE); }
+void commit_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_OTHER); }
 
 void commit_soon(struct handle *h)
 {
@@ -427,9 +448,7 @@ void commit_resume(struct handle *h)
         return; /* The end of that commit serves the queue. */
     if (handle_has_pending(h) && (h->commit.queued || h->released))
         commit_start(h);
-    else if (h->commit.writes_discarded)
-        wait_end_all(h, false, h->commit.failed, "");
-    else if (h->commit.queued) /* The orphan has taken the writes, or had no room for them. */
+    else if (h->commit.queued) /* An orphan has taken the writes, or they were discarded. */
         wait_end_all(h, false, commit_take_failure(h), "");
 }
 
@@ -437,6 +456,7 @@ void commit_and_release(struct handle *h)
 {
     handle_ref(h);
     h->released = true;
+    h->node->writes_lost &= handles_include_writer(h->node);
     if (h->commit.failed)
         write_buffer_release(&h->pending.buffer); /* The program or the error log has the error. */
     if (!handle_committing(h) && handle_has_pending(h))
@@ -465,7 +485,7 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then)
     if (!write_buffer_is_value(&h->pending.buffer))
         commit_own(h, c, then);
     else if (handle_committing(h))
-        wait_add(h, c, then, true, true); /* Only one value is in flight at a time. */
+        wait_add(h, c, then, true, WAIT_OWN); /* Only one value is in flight at a time. */
     else if (h->pending.upload && !multipart_failed(h->pending.upload) && !multipart_has_room(h->pending.upload))
         multipart_wait(h->pending.upload, false, c, then);
     else
@@ -507,20 +527,18 @@ void commit_schedule(struct handle *h, const struct call *c)
     h->dirty.clear_suid |= c->clears_suid;
     h->dirty.mode = dirty_mode(h, c);
     deferred_written(&h->pending.deferred);
-    h->pending.only_pages = false;
     h->pending.stamp = MIN(h->pending.stamp, c->stamp);
     if (!h->pending.since_us)
         h->pending.since_us = h->dirty.touched_us;
     h->commit.failed = RGKV_OK;
-    h->commit.writes_discarded = false;
     commit_when_idle(h);
 }
 
 /* ---- outcomes without a commit ---- */
 
-static void changed_in_store(struct handle *h, bool drop_pending)
+static void changed_in_store(struct handle *h, bool drops_pending)
 {
-    if (drop_pending)
+    if (drops_pending)
         write_buffer_release(&h->pending.buffer);
     h->dirty.empty = h->dirty.created = false;
     h->commit.failed = RGKV_OK;
@@ -530,14 +548,6 @@ static void changed_in_store(struct handle *h, bool drop_pending)
 
 void commit_appended(struct handle *h) { changed_in_store(h, dirty_only_creates(h)); }
 void commit_cloned(struct handle *h) { changed_in_store(h, true); }
-
-void commit_truncated(struct handle *h, uint64_t size)
-{
-    write_buffer_cut(&h->pending.buffer, size);
-    pin_drop(&h->version.pin);
-    if (!handle_is_dirty(h) && commit_lacks_space(h))
-        changed_in_store(h, true);
-}
 
 void commit_to_orphan(struct inode *n)
 {
@@ -551,39 +561,27 @@ void commit_to_orphan(struct inode *n)
             continue;
         if (b->whole && b->fresh && orphan_size(n))
             write_buffer_lost_race(b); /* Another mount has begun the value. */
-        h->commit.failed = h->pending.upload ? RGKV_TOO_LARGE : orphan_apply(n, b);
-        h->commit.reported = h->dirty.created = false;
+        if (h->pending.upload || orphan_apply(n, b))
+            commit_note_loss(n);
+        h->commit.failed = RGKV_OK;
+        h->dirty.created = false;
         dirty_apply_attrs(h, &n->last);
         dirty_drop_upload(h);
         write_buffer_release(b);
     }
 }
 
-void commit_set_failure(struct handle *h, enum rgkv_err err)
+void commit_fail_value(struct handle *h, enum rgkv_err err)
 {
+    if (!write_buffer_is_value(&h->pending.buffer))
+        return;
     h->commit.failed = err;
     h->commit.reported = true;
-}
-
-bool commit_keeps_refused_writes(const struct handle *h)
-{
-    bool has_dropped_writes = h->commit.writes_discarded || h->commit.value_discarded || h->node->orphan;
-    return (h->commit.failed == RGKV_NO_SPACE || h->commit.failed == RGKV_QUOTA) && !has_dropped_writes &&
-           !write_buffer_is_value(&h->pending.buffer);
-}
-
-bool commit_lacks_space(const struct handle *h) { return commit_keeps_refused_writes(h) && !h->node->refused; }
-
-bool commit_postpones_failure(struct handle *h, enum rgkv_err err)
-{
-    bool postpones = err == h->commit.failed && commit_lacks_space(h);
-    h->commit.reported &= !postpones;
-    return postpones;
 }
 
 enum rgkv_err commit_take_failure(struct handle *h)
 {
     enum rgkv_err err = h->commit.reported && !h->commit.value_discarded ? RGKV_OK : h->commit.failed;
     h->commit.reported = true;
-    return err;
+    return h->node->writes_lost ? RGKV_IO : err;
 }

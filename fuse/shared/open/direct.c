@@ -11,7 +11,7 @@
 /* True if the range lies inside a stored file that the handle changes only in place. */
 static bool is_in_place(const struct handle *h, uint64_t offset, size_t len)
 {
-    return offset + len <= h->node->last.size && !h->node->orphan && !h->dirty.empty && !h->commit.failed &&
+    return offset + len <= h->node->last.size && !h->node->orphan && !h->dirty.empty &&
            !write_buffer_is_value(&h->pending.buffer) && !write_buffer_is_value(dirty_oldest_buffer(h));
 }
 

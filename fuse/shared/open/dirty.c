@@ -75,8 +75,8 @@ static void stamp(struct handle *h)
     if (handle_has_pending(h))
         return;
     h->pending.stamp = locker_stamp(h->m->locker);
-    h->pending.unlocked = h->pending.outdated = false;
-    h->writer_locks.have_changed &= handle_committing(h);
+    h->pending.unlocked = false;
+    h->pending.unanswered = 0;
     h->pending.deferred = (struct deferred){0};
 }
 
@@ -104,42 +104,37 @@ void dirty_begin_value(struct handle *h, uint64_t offset)
     h->dirty.empty = false;
 }
 
-static void mark(struct batch *b, const struct call *c)
+/* A write waits (BUSY) for a new value in flight, because that value returns to the pending batch if it fails. */
+enum rgkv_err dirty_write(struct handle *h, uint64_t offset, struct bytes data, bool waits)
 {
-    b->marker = c;
-    b->mark = write_buffer_mark(&b->buffer);
-    b->marked = true;
-}
-
-/* If the commit in flight fails, its writes return to the pending batch. That batch must keep room for them, or
- * acknowledged writes would be lost although a later fsync succeeds. */
-static bool fits_behind_commit(const struct handle *h, uint64_t end, size_t len)
-{
-    return !handle_committing(h) || write_buffer_fits_behind(&h->pending.buffer, &h->commit.batch.buffer, end, len);
-}
-
-enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint64_t offset, struct bytes data)
-{
-    if (!fits_behind_commit(h, offset + data.len, data.len))
+    struct batch *b = &h->pending;
+    if (handle_committing(h) && write_buffer_is_value(&h->commit.batch.buffer))
         return RGKV_BUSY;
     stamp(h);
-    mark(&h->pending, c);
-    return write_buffer_write(&h->pending.buffer, offset, data);
+    ASSERT(waits || !b->unanswered);
+    if (!b->unanswered)
+        b->mark = write_buffer_mark(&b->buffer);
+    enum rgkv_err err = write_buffer_write(&b->buffer, offset, data);
+    b->unanswered += waits && !err;
+    return err;
 }
 
-enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t length)
+/* A resize in place waits (BUSY) until all earlier writes are stored, because it must not cut them if it fails. */
+enum rgkv_err dirty_resize(struct handle *h, uint64_t length)
 {
-    if (length && !fits_behind_commit(h, length, 1))
+    struct batch *b = &h->pending;
+    bool is_in_place = length && !write_buffer_is_value(&b->buffer);
+    if (handle_committing(h) || (is_in_place && handle_has_pending(h)))
         return RGKV_BUSY;
     stamp(h);
-    mark(&h->pending, c);
     h->dirty.empty = false;
-    enum rgkv_err err = write_buffer_resize(&h->pending.buffer, length);
+    enum rgkv_err err = write_buffer_resize(&b->buffer, length);
     if (err)
         return err;
     if (!length)
         dirty_drop_upload(h);
-    h->pending.marked = false;
+    b->mark = write_buffer_mark(&b->buffer);
+    b->unanswered = is_in_place;
     return RGKV_OK;
 }
 
@@ -151,16 +146,14 @@ void dirty_defer_attrs(struct handle *h, const struct call *c, const struct defe
     h->dirty.touched_us = mount_now_us(h->m);
 }
 
-void dirty_undo(struct handle *h, const struct call *c)
+void batch_undo(struct batch *b)
 {
-    struct batch *b = &h->pending;
-    if (!b->marked || (c && c != b->marker))
-        return; /* The write was sent, and its failed commit has undone it. */
-    write_buffer_undo(&b->buffer, &b->mark);
-    b->marked = false;
+    if (b->unanswered && !write_buffer_empty(&b->buffer))
+        write_buffer_undo(&b->buffer, &b->mark);
+    b->unanswered = 0;
+    b->buffer.resized &= write_buffer_is_value(&b->buffer); /* A resize in place is never acknowledged early. */
     if (write_buffer_empty(&b->buffer))
         b->since_us = 0;
-    dirty_update_lists(h);
 }
 
 static uint64_t batch_size(const struct batch *b, uint64_t base)
@@ -200,7 +193,7 @@ const struct write_buffer *dirty_oldest_buffer(const struct handle *h)
 bool dirty_takes_attrs(const struct handle *h)
 {
     const struct write_buffer *b = &h->pending.buffer;
-    bool may_be_undone = h->pending.marked || h->commit.failed;
+    bool may_be_undone = h->pending.unanswered || h->commit.failed;
     return write_buffer_is_value(b) && b->written && !may_be_undone && !handle_committing(h) && !h->released;
 }
 

@@ -15,18 +15,13 @@ struct batch {
     uint64_t since_us;             /* The time of the first change, or 0. */
     uint64_t stamp;                /* locker_stamp() at the first change. */
     bool unlocked;                 /* Its writer has given up a lock since, so the next holder must see it. */
-    bool outdated;                 /* The batch is never retried (outdated_writes.h). */
     struct deferred deferred;      /* With -o commit=close. Not valid if the buffer is empty. */
-    bool only_pages;               /* It has only write-backs of mappings, so a failure undoes all of it. */
-    bool marked;                   /* A failure undoes the last write, back to `mark`. */
-    struct write_buffer_mark mark; /* The state before that write. */
-    const struct call *marker;     /* The call of that write; only compared. */
+    unsigned unanswered; /* The number of last changes whose calls wait for the commit. A failure undoes them. */
+    struct write_buffer_mark mark; /* The state before those changes. All earlier writes are acknowledged. */
 };
 
-struct writer_locks {  /* lock/writer.h */
-    uint64_t owner;    /* Of the last lock or unlock through the handle. 0: there was none. */
-    bool have_changed; /* That owner has locked or unlocked the file since the handle became dirty. */
-};
+/* Removes the unanswered changes, so that only acknowledged ones remain. */
+void batch_undo(struct batch *b);
 
 struct dirty {
     uint32_t mode, uid, gid; /* The attributes of the file if a commit creates it. */
@@ -43,15 +38,14 @@ struct dirty {
 /* Changes of the pending batch; commit_schedule follows each. The errors are those of write_buffer_write. */
 void dirty_create(struct handle *h);                            /* O_CREAT */
 void dirty_truncate(struct handle *h, const struct kv_attr *a); /* O_TRUNC of the file `a` */
-MUST_USE enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint64_t offset, struct bytes data);
-MUST_USE enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t length);
+MUST_USE enum rgkv_err dirty_resize(struct handle *h, uint64_t length);
+/* `waits`: the call will wait for the commit. It must do so if the pending batch has an unanswered change. */
+MUST_USE enum rgkv_err dirty_write(struct handle *h, uint64_t offset, struct bytes data, bool waits);
 /* Attributes that go with the pending batch, if dirty_takes_attrs. No commit_schedule follows. */
 void dirty_defer_attrs(struct handle *h, const struct call *c, const struct deferred_attrs *attrs);
 /* Before a write: if the file is still empty, the write begins a whole value, whose commit is atomic at any size.
  * The exception is a nonzero offset in a file that existed before the open: others may be filling that file, too. */
 void dirty_begin_value(struct handle *h, uint64_t offset);
-/* Undoes the marked write if it is still pending. With `c`, only a write of that call. */
-void dirty_undo(struct handle *h, const struct call *c);
 void dirty_drop_upload(struct handle *h);  /* After the buffer was cleared. */
 void dirty_update_lists(struct handle *h); /* After handle_is_dirty may have changed. */
 void dirty_release(struct handle *h);

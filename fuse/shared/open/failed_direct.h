@@ -1,11 +1,11 @@
 /* After a failed O_DIRECT write beyond the end, the kernel may truncate the file to the size that it saw last
- * (fuse_direct_IO). That would remove what other mounts have appended, and refused writes that wait for space. The
- * request looks like a program's ftruncate, so the mount refuses either one unless it is harmless. Pure.
+ * (fuse_direct_IO). That would remove what other mounts have appended. The request looks like a program's ftruncate,
+ * so the mount refuses either one unless it is harmless. Pure.
  * io_uring causes the same truncation without O_DIRECT: see ops_uring_refuses_truncate. */
 #ifndef RGKV_FUSE_FAILED_DIRECT_H
 #define RGKV_FUSE_FAILED_DIRECT_H
 
-#include "fuse/shared/open/write_buffer.h"
+#include "base/base.h"
 
 struct failed_direct {
     bool has_failed;     /* The latest write call has O_DIRECT and has failed, and no truncation has followed. */
@@ -25,11 +25,11 @@ static inline void failed_direct_write_ends(struct failed_direct *d, uint64_t en
     d->own_end = MAX(d->own_end, has_failed ? 0 : end);
 }
 
-/* True if the truncation only shortens a stored file whose end this descriptor has made. */
-static inline bool failed_direct_allows(const struct failed_direct *d, uint64_t size, uint64_t stored_size,
-                                        const struct write_buffer *pending)
+/* True if the file may be truncated: this descriptor has made its end, and the kernel knows that end. The kernel's own
+ * truncation then cuts off only parts of the failed write. */
+static inline bool failed_direct_allows(const struct failed_direct *d, uint64_t size, uint64_t kernel_size)
 {
-    return size < stored_size && stored_size == d->own_end && write_buffer_size(pending, 0) <= size;
+    return size == d->own_end && size == kernel_size;
 }
 
 #endif

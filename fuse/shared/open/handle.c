@@ -133,6 +133,14 @@ bool handles_include_creator(const struct inode *n)
     return false;
 }
 
+bool handles_include_writer(const struct inode *n)
+{
+    for (const struct handle *h = n->handles; h && handle_may_write(h); h = h->node_next)
+        if (!h->released)
+            return true;
+    return false;
+}
+
 static struct users_file file_of(const struct handle *h)
 {
     return (struct users_file){h->m->device, h->node->st_ino, h->node_id, h->flags & O_ACCMODE};

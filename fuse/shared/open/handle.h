@@ -47,8 +47,7 @@ struct handle {
      * UINT64_MAX: there are several. */
     uint64_t guard_ino;
 
-    struct users users;               /* The programs that opened and wrote the file. */
-    struct writer_locks writer_locks; /* The locks under which it has buffered writes. */
+    struct users users; /* The programs that opened and wrote the file. */
 
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
@@ -91,6 +90,7 @@ bool handle_updates(const struct handle *h);
 
 struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */
 bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */
+bool handles_include_writer(const struct inode *n);    /* A program has the file open for writing. */
 bool handles_may_be_mapped(const struct inode *n);     /* The kernel may have changed pages that the mount lacks. */
 
 /* users_has_descriptor, users_is_writer, users_include and users_still_open for this file. */

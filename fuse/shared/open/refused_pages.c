@@ -147,10 +147,10 @@ bool refused_pages_read(struct call *c, uint64_t version, uint64_t offset, struc
     return true;
 }
 
-int refused_pages_errno(const struct handle *h)
+int refused_pages_errno(const struct inode *n)
 {
-    const struct refused_pages *r = h->node->refused;
-    return r && handle_is_rdwr(h) && (r->pages || r->lost_from < r->lost_to || r->superseded) ? r->number : 0;
+    const struct refused_pages *r = n->refused;
+    return r && (r->pages || r->lost_from < r->lost_to || r->superseded) ? r->number : 0;
 }
 
 void refused_pages_release(struct inode *n)

@@ -23,8 +23,8 @@ void refused_pages_follow_lock(struct inode *n);
 /* Puts the copies into `data`, which the call has read at `offset` from `version` of its node. False: a page there had
  * no room for its copy, so the read must fail. */
 MUST_USE bool refused_pages_read(struct call *c, uint64_t version, uint64_t offset, struct buf *data);
-/* The errno for a close of the handle while a changed page is not stored; else 0. */
-int refused_pages_errno(const struct handle *h);
+/* The errno for fsync and close while a changed page is not stored; else 0. */
+int refused_pages_errno(const struct inode *n);
 /* Call it after a handle is closed. Frees the copies if no handle with O_RDWR remains. */
 void refused_pages_release(struct inode *n);
 void refused_pages_archive(struct archive *a, struct mount *m, struct inode *n);

@@ -120,7 +120,15 @@ enum rgkv_err handles_naming_error(const struct inode *n, const struct call *c)
     for (const struct handle *h = n->dirty; h; h = h->dirty.node_next)
         if (h->commit.failed && !h->released && handle_has_pending(h) && handle_written_by(h, call_thread(c)))
             return h->commit.failed;
-    return RGKV_OK;
+    return n->writes_lost ? RGKV_IO : RGKV_OK;
+}
+
+enum rgkv_err handles_sync_error(const struct inode *n, const struct call *c)
+{
+    for (const struct handle *h = n->dirty; h; h = h->dirty.node_next)
+        if (h->commit.failed && h->pending.buffer.written && !handle_is_private(h, c))
+            return h->commit.failed;
+    return n->writes_lost ? RGKV_IO : RGKV_OK;
 }
 
 struct handle *handle_emptied(const struct inode *n, const struct call *c)

@@ -36,6 +36,8 @@ struct handle *handle_unpublished(const struct inode *n, const struct call *c);
 struct handle *handle_before_naming(const struct inode *n, const struct call *c);
 /* Returns the error that keeps writes of the caller out of the store. The new name would show the file without them. */
 enum rgkv_err handles_naming_error(const struct inode *n, const struct call *c);
+/* Returns the error that keeps acknowledged writes out of the store, among those that an fsync by the caller covers. */
+enum rgkv_err handles_sync_error(const struct inode *n, const struct call *c);
 /* For an open to change the file in place, too: one that was emptied by ftruncate. Else that would come last, and wipe what is written meanwhile. */
 struct handle *handle_emptied(const struct inode *n, const struct call *c);
 /* For a listing of that directory: a closed handle of a file there, or one that has made its file and written nothing yet. */

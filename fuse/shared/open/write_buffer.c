@@ -131,7 +131,8 @@ enum rgkv_err write_buffer_write(struct write_buffer *b, uint64_t offset, struct
     return RGKV_OK;
 }
 
-void write_buffer_cut(struct write_buffer *b, uint64_t length)
+/* Drops the buffered bytes beyond `length`. */
+static void cut(struct write_buffer *b, uint64_t length)
 {
     struct buf kept = {0};
     const uint8_t *data = b->data.data;
@@ -178,7 +179,7 @@ enum rgkv_err write_buffer_resize(struct write_buffer *b, uint64_t length)
         return RGKV_TOO_LARGE;
     if (b->whole && length > DATA_BYTES_MAX)
         return RGKV_BUSY;
-    write_buffer_cut(b, length);
+    cut(b, length);
     if (b->resized)
         return resize_again(b, length);
     b->resized = !b->whole;
@@ -302,17 +303,6 @@ void write_buffer_take(struct write_buffer *b, struct kv_request *q, struct kv_r
     b->multipart = b->written = true;
 }
 
-static enum rgkv_err write_all(struct write_buffer *to, const struct write_buffer *from)
-{
-    const uint8_t *data = from->data.data;
-    enum rgkv_err err = RGKV_OK;
-    for (unsigned i = 0; i < from->n && !err; i++) {
-        err = write_buffer_write(to, from->ranges[i].offset, bytes_of(data, from->ranges[i].len));
-        data += from->ranges[i].len;
-    }
-    return err;
-}
-
 static bool grew(const struct write_buffer *b, const struct kv_attr *a)
 {
     const struct truncated_file *t = &b->truncated;
@@ -342,55 +332,6 @@ enum rgkv_err write_buffer_reconcile(struct write_buffer *b, const struct kv_att
     return RGKV_OK;
 }
 
-enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write_buffer *earlier)
-{
-    if (b->whole) {
-        write_buffer_release(earlier);
-        return RGKV_OK;
-    }
-    struct write_buffer later = *b;
-    *b = *earlier;
-    memset(earlier, 0, sizeof *earlier);
-    enum rgkv_err err = later.resized ? write_buffer_resize(b, later.length) : RGKV_OK;
-    if (!err)
-        err = write_all(b, &later);
-    write_buffer_release(&later);
-    return err;
-}
-
-bool write_buffer_fits_behind(const struct write_buffer *b, const struct write_buffer *earlier, uint64_t end,
-                              size_t len)
-{
-    if (b->whole)
-        return true;
-    if (earlier->whole)
-        return end <= DATA_BYTES_MAX;
-    unsigned resizes = b->resized; /* resize_again may write one byte. */
-    return earlier->data.len + resizes + b->data.len + len <= DATA_BYTES_MAX &&
-           earlier->n + resizes + b->n < PATCH_RANGES_MAX;
-}
-
-static uint32_t clip(uint64_t position, uint64_t offset, uint32_t size)
-{
-    return (uint32_t)MIN(position - MIN(position, offset), size);
-}
-
-/* A write beyond the slice becomes an empty range at its end, so that the hole before that write reads as zeros. */
-struct write_buffer write_buffer_slice(const struct write_buffer *b, uint64_t offset, uint32_t size)
-{
-    struct write_buffer slice = {.resized = b->resized, .length = clip(b->length, offset, size)};
-    const uint8_t *data = b->data.data;
-    for (unsigned i = 0; i < b->n; i++) {
-        struct kv_range r = b->ranges[i];
-        uint32_t from = clip(r.offset, offset, size), to = clip(r.offset + r.len, offset, size);
-        add_range(&slice, from, to - from);
-        if (from < to)
-            buf_put(&slice.data, bytes_of(data + (offset + from - r.offset), to - from));
-        data += r.len;
-    }
-    return slice;
-}
-
 void write_buffer_apply(const struct write_buffer *b, struct buf *value)
 {
     if (b->whole || b->resized)
@@ -400,8 +341,6 @@ void write_buffer_apply(const struct write_buffer *b, struct buf *value)
         resize_value(value, size);
     const uint8_t *data = b->data.data;
     for (unsigned i = 0; i < b->n; i++) {
-        if (!b->ranges[i].len)
-            continue;
         write_range(value->data, &b->ranges[i], data);
         data += b->ranges[i].len;
     }

@@ -12,7 +12,7 @@
  * A value that begins on an empty or absent file without O_TRUNC is `whole` and `fresh`, and is sent as Put-if-empty.
  * If that loses the race, write_buffer_lost_race turns it into a Patch of the winner's value (unless it is multipart).
  *
- * A log makes it cheap to undo a failed write and to prepend a failed commit, and copies nothing until it is sent. */
+ * A log makes it cheap to undo a failed write, and copies nothing until it is sent. */
 #ifndef RGKV_FUSE_WRITE_BUFFER_H
 #define RGKV_FUSE_WRITE_BUFFER_H
 
@@ -67,8 +67,6 @@ MUST_USE enum rgkv_err write_buffer_reconcile(struct write_buffer *b, const stru
  * write_buffer_take. */
 MUST_USE enum rgkv_err write_buffer_write(struct write_buffer *b, uint64_t offset, struct bytes data);
 MUST_USE enum rgkv_err write_buffer_resize(struct write_buffer *b, uint64_t length); /* Errors as above. */
-/* Drops the buffered bytes beyond `length`, and sets no size. */
-void write_buffer_cut(struct write_buffer *b, uint64_t length);
 
 struct write_buffer_mark {
     unsigned n, packs;
@@ -96,14 +94,6 @@ void write_buffer_lost_race(struct write_buffer *b);
  * *ret_ranges and *ret_data, which the caller owns. */
 void write_buffer_take(struct write_buffer *b, struct kv_request *q, struct kv_range **ret_ranges,
                        struct buf *ret_data);
-/* Puts the writes of `earlier`, whose commit has failed, before those of `b`. Releases `earlier`. */
-MUST_USE enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write_buffer *earlier);
-/* True if write_buffer_prepend would still succeed after `b` has got a write of `len` bytes that ends at `end`. */
-bool write_buffer_fits_behind(const struct write_buffer *b, const struct write_buffer *earlier, uint64_t end,
-                              size_t len);
-/* Copies the buffered changes to the `size` bytes at `offset`, so that write_buffer_apply can apply them to a read of
- * that range. The caller releases the copy. */
-struct write_buffer write_buffer_slice(const struct write_buffer *b, uint64_t offset, uint32_t size);
 /* Applies the buffer to a value in memory. */
 void write_buffer_apply(const struct write_buffer *b, struct buf *value);
 

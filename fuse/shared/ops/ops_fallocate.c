@@ -10,7 +10,6 @@
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/orphan.h"
-#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/shared/ops/ops.h"
@@ -148,21 +147,13 @@ static bool punches_behind_new_value(const struct fallocate_call *c)
            c->from >= dirty_size(h, 0);
 }
 
-/* A punch may free the space that the refused writes wait for. */
-static bool punches_beside_refused_writes(const struct fallocate_call *c)
-{
-    return !c->size_min && commit_lacks_space(c->h) &&
-           !write_buffer_touches(&c->h->pending.buffer, c->from, c->to - c->from);
-}
-
 /* All earlier writes of this mount that the caller can see come first. */
 static void step(struct call *call, enum rgkv_err err, const char *why)
 {
     struct fallocate_call *c = (struct fallocate_call *)call;
     struct handle *h = c->h, *other = handle_shared(h, call);
-    bool overtakes = punches_beside_refused_writes(c);
     c->left_unsent = punches_behind_new_value(c);
-    if (err && !(overtakes && commit_postpones_failure(h, err))) {
+    if (err) {
         call_reply_err(call, err, why);
     } else if (inode_writeback_blocked(call->node)) {
         park(call, call->node, is_unblocked, step);
@@ -170,7 +161,7 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
         commit_await(other, call, step);
     } else if (c->left_unsent && !h->pending.buffer.fresh) { /* The value replaces all that is stored. */
         call_reply_errno(call, 0);
-    } else if (!c->left_unsent && !overtakes && handle_is_dirty(h)) {
+    } else if (!c->left_unsent && handle_is_dirty(h)) {
         commit_own(h, call, step);
     } else if (call->node->orphan) {
         change_orphan(c);
@@ -186,8 +177,7 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
 static void fallocate_begin(struct fallocate_call *c)
 {
     struct call *call = &c->call;
-    enum rgkv_err err = commit_lacks_space(c->h) ? RGKV_OK : commit_take_failure(c->h); /* step() tries again. */
-    outdate_writes_of_others(call->node, c->h, c->from, c->to);
+    enum rgkv_err err = commit_take_failure(c->h);
     if (err)
         call_reply_errno(call, rgkv_err_errno(err)); /* The commit has recorded it. */
     else if (lock_file_health(call->m, call->node) == LOCK_LOST)

@@ -1,14 +1,12 @@
 #include <fcntl.h>
 
 #include "fuse/shared/kernel/timeouts.h"
-#include "fuse/shared/lock/writer.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/kept_pages.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/open/orphan.h"
-#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/later.h"
 #include "fuse/shared/open/replaced.h"
@@ -38,10 +36,8 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = h->fh;
     retry_cancel(RETRY_FILE_GONE, call_thread(&c->call));
-    if (c->fi.flags & O_TRUNC) {
+    if (c->fi.flags & O_TRUNC)
         refused_pages_zeroed(n, 0, UINT64_MAX);
-        outdate_writes_of_others(n, h, 0, UINT64_MAX);
-    }
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
@@ -356,6 +352,14 @@ static void flush_release(struct call *call)
     handle_unref(c->h);
 }
 
+/* Returns the errno for a close that has nothing left to send. */
+static int close_errno(const struct handle *h)
+{
+    if (h->node->writes_lost)
+        return EIO;
+    return handle_is_rdwr(h) ? refused_pages_errno(h->node) : 0;
+}
+
 /* Nobody closes twice, and programs take EINTR for a close that succeeded: what was written is not there yet, and may fail. */
 static void flushed(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -364,7 +368,7 @@ static void flushed(struct call *c, enum rgkv_err err, const char *why)
     else if (err)
         call_reply_err(c, err, why);
     else
-        call_reply_errno(c, refused_pages_errno(((struct flush_call *)c)->h));
+        call_reply_errno(c, close_errno(((struct flush_call *)c)->h));
 }
 
 static void *begin_flush(fuse_req_t req, const char *op, struct handle *h, uint64_t closer, size_t bytes)
@@ -423,7 +427,7 @@ static void flush_exiting(fuse_req_t req, struct handle *h, uint64_t closer)
 static void flush_done(fuse_req_t req, struct handle *h, const struct fuse_file_info *fi)
 {
     lock_closed(h, fi->lock_owner, fuse_req_ctx(req)->pid);
-    fuse_reply_err(req, refused_pages_errno(h));
+    fuse_reply_err(req, close_errno(h));
 }
 
 /* The mount cannot tell the close of a process that it does not see from its exit. So the wait ends once the group has been silent for long. */
@@ -466,13 +470,13 @@ static void search_step(struct call *call)
         h->commit.reported = true;
         call_reply_errno(call, flush_errno(h));
     } else if (!handle_is_dirty(h)) {
-        call_reply_errno(call, refused_pages_errno(h));
+        call_reply_errno(call, close_errno(h));
     } else if (!handle_still_open(h, c->flush.tid, c->why, c->flush.closer, &c->position)) {
         commit_own(h, call, flushed);
     } else if (c->position) {
         later(call, 1, search_step);
     } else {
-        call_reply_errno(call, 0);
+        call_reply_errno(call, close_errno(h));
     }
 }
 
@@ -515,26 +519,23 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 /* True if fsync is retried after EINTR. */
 static bool is_fsync_retry(const struct handle *h) { return h->commit.failed == RGKV_CANCELLED && handle_is_dirty(h); }
 
-/* A retry would undo what other mounts have written since. So only lock holders and guests' disks get one. */
-static bool retries_for_space(const struct handle *h)
-{
-    return commit_lacks_space(h) && (!handle_has_pending(h) || writer_is_exclusive(h) || h->flags & O_DIRECT);
-}
-
 /* fsync(2) is about the file: what others have written to it through other descriptors counts, too. */
 static void synced(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = handle_unsynced(c->node, c);
-    if (err || !h)
+    enum rgkv_err earlier = handles_sync_error(c->node, c);
+    if (err)
         call_reply_err(c, err, why);
-    else
+    else if (h)
         commit_await(h, c, synced);
+    else
+        call_reply_errno(c, earlier ? rgkv_err_errno(earlier) : refused_pages_errno(c->node));
 }
 
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
-    if (h->commit.failed && !is_fsync_retry(h) && !retries_for_space(h)) {
+    if (h->commit.failed && !is_fsync_retry(h)) {
         h->commit.reported = true;
         fuse_reply_err(req, flush_errno(h));
     } else

@@ -7,7 +7,6 @@
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/lock/report.h"
 #include "fuse/shared/lock/sqlite.h"
-#include "fuse/shared/lock/writer.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/lmdb.h"
 #include "fuse/shared/open/siblings.h"
@@ -258,8 +257,6 @@ static void decide(const struct request *r, struct call *c)
         call_reply_err(c ? c : request_begin(r), err, NULL);
         return;
     }
-    if (r->kind != LOCK_CALL_TEST)
-        writer_locks_change(r->h, r->want.owner);
     if (lets_others_in(r))
         lock_flush_note_holder(r->h, fuse_req_ctx(r->req)->pid);
     struct lock_wait *w = lock_driver_call(m, &q, &result);

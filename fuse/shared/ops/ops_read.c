@@ -31,15 +31,12 @@ struct read_call {
     uint64_t last_lock;  /* the mount's, if the read follows a lock; else 0 */
     struct buf retained; /* bytes from retain.h */
     struct seek seek;    /* `whence` is 0 unless the call is an lseek */
-    /* The part of the handle's pending writes that the read must show, if the store has had no space for them. */
-    struct write_buffer unstored;
 };
 
 static void read_release(struct call *call)
 {
     struct read_call *c = (struct read_call *)call;
     buf_release(&c->retained);
-    write_buffer_release(&c->unstored);
     held_update(c->h);
     if (!c->of_page && !c->seek.whence)
         ops_uring_read_ended(c->h);
@@ -58,13 +55,11 @@ static bool shows_refused_pages(const struct read_call *c)
     return c->of_page && c->h->node->refused && version_is_shared(c->h);
 }
 
-/* The refused pages are applied last: they already include the buffered writes. */
-static void reply_with_refused_changes(struct read_call *c, struct bytes stored)
+static void reply_with_refused_pages(struct read_call *c, struct bytes stored)
 {
     struct buf data = {0};
     buf_put(&data, stored);
-    write_buffer_apply(&c->unstored, &data);
-    if (!shows_refused_pages(c) || refused_pages_read(&c->call, c->h->version.pin.version, c->offset, &data))
+    if (refused_pages_read(&c->call, c->h->version.pin.version, c->offset, &data))
         call_reply_data(&c->call, buf_bytes(&data));
     else
         call_refuse_errno(&c->call, EIO, "a change through a mapping is lost: more than 64 MiB of pages were refused");
@@ -86,8 +81,8 @@ static void reply(struct read_call *c, struct bytes data)
     if (c->first_page && p->set)
         c->h->fresh.seen = (struct file_state){p->version, p->size, p->ctime_ns};
     c->call.m->stats.read_bytes += data.len;
-    if (shows_refused_pages(c) || !write_buffer_empty(&c->unstored))
-        reply_with_refused_changes(c, data);
+    if (shows_refused_pages(c))
+        reply_with_refused_pages(c, data);
     else
         call_reply_data(&c->call, data);
 }
@@ -283,19 +278,6 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         read_newest(c);
 }
 
-/* No program expects ENOSPC from a read: QEMU would pass it to its guest as a failure of the disk, and a mapping would
- * get SIGBUS. If pages were refused, too, the error is not saved for the next write: space may be free by then. */
-static void own_writes_sent(struct call *call, enum rgkv_err err, const char *why)
-{
-    struct read_call *c = (struct read_call *)call;
-    bool reads_on =
-        commit_postpones_failure(c->h, err) || (err == c->h->commit.failed && commit_keeps_refused_writes(c->h));
-    write_buffer_release(&c->unstored);
-    if (reads_on)
-        c->unstored = write_buffer_slice(&c->h->pending.buffer, c->offset, c->size);
-    read_settled(call, reads_on ? RGKV_OK : err, why);
-}
-
 /* A descriptor that has written reads the newest version, as it does after a commit. */
 static void read_beside_writes(struct read_call *c)
 {
@@ -315,7 +297,7 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
     else if (c->direct && direct_read_passes(c->h, c->offset, c->size))
         read_beside_writes(c);
     else
-        commit_own(c->h, call, own_writes_sent);
+        commit_own(c->h, call, read_settled);
 }
 
 /* ---- lseek: only SEEK_DATA and SEEK_HOLE come here ---- */
@@ -346,10 +328,6 @@ static void seek_in_version(struct read_call *c)
                            .offset = c->offset};
     c->seek.size = p->set ? p->size : orphan_size(n);
     bool has_holes = p->set && p->hole_bytes && c->offset < p->size && !handles_may_be_mapped(n);
-    if (commit_keeps_refused_writes(c->h) && handle_has_pending(c->h)) { /* Refused writes may lie in a hole, too. */
-        c->seek.size = dirty_size(c->h, c->seek.size);
-        has_holes = false;
-    }
     if ((c->h->flags & O_ACCMODE) == O_WRONLY)
         pin_drop(p);
     if (has_holes)

@@ -10,7 +10,6 @@
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
-#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/siblings.h"
 
@@ -293,6 +292,8 @@ static void resized(struct call *call, enum rgkv_err err, const char *why)
     c->clears &= call->node->orphan != NULL; /* else they went with the bytes */
     if (!err && c->resize)
         refused_pages_zeroed(call->node, c->size, UINT64_MAX);
+    if (!err && c->h)
+        c->h->failed_direct.own_end = c->size;
     if (err)
         call_reply_err(call, err, why);
     else
@@ -304,8 +305,6 @@ static void resize_done(struct call *call, const struct client_effect *e)
     struct setattr_call *c = (struct setattr_call *)call;
     if (!e->err)
         attr_changed(call->m, call->node, e->reply, c->size ? ATTR_IN_PLACE : ATTR_REPLACED);
-    if (!e->err && c->h)
-        commit_truncated(c->h, c->size);
     resized(call, e->err, e->why);
 }
 
@@ -329,8 +328,7 @@ static void truncated_fetched(struct call *call, const struct client_effect *e)
 /* Only what is there now goes: others may append until it is committed. */
 static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
 {
-    const struct handle *h = ((struct setattr_call *)call)->h;
-    if (err && !(err == h->commit.failed && commit_lacks_space(h))) /* The truncation drops the refused writes. */
+    if (err)
         resize_handle(call, err, why);
     else if (!direct_is_idle(call->m, call->node)) /* A Patch stored after the STAT would survive the truncation. */
         park(call, call->node, direct_is_idle, truncated_ask);
@@ -361,7 +359,7 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         commit_own(h, call, truncated_ask);
         return;
     }
-    err = dirty_resize(h, call, c->size);
+    err = dirty_resize(h, c->size);
     if (err == RGKV_BUSY && dirty_only_creates(h)) { /* An upload would fail if another mount sets the size, too. */
         commit_own(h, call, resize_handle);
         return;
@@ -376,7 +374,7 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
     }
     commit_schedule(h, &c->call);
     if (c->size || c->call.m->options->commit == COMMIT_WRITE || handle_contends(h))
-        commit_own(h, &c->call, resized);
+        commit_change(h, &c->call, resized);
     else
         resized(&c->call, RGKV_OK, "");
 }
@@ -404,31 +402,19 @@ static void resize_path(struct call *call, enum rgkv_err err, const char *why)
         resize_path_send(call, err, why);
 }
 
-/* A truncation needs no space, so it overtakes the writes that wait for space. */
-static void resize_after_writes(struct call *call, enum rgkv_err err, const char *why)
-{
-    if (commit_postpones_failure(((struct setattr_call *)call)->h, err))
-        resize_path_send(call, RGKV_OK, "");
-    else
-        resize_handle(call, err, why);
-}
-
 static void resize(struct setattr_call *c)
 {
     struct inode *n = c->call.node;
     if (c->h)
-        c->h->failed_direct = (struct failed_direct){.own_end = c->size};
-    outdate_writes_of_others(n, c->h, c->size, UINT64_MAX);
+        c->h->failed_direct = (struct failed_direct){0};
     if (c->size > call_size_max(&c->call))
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
     else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))
         call_reply_err(&c->call, RGKV_FENCED, NULL);
-    else if (c->h && c->size && c->h->commit.writes_discarded && c->h->commit.failed && !c->h->commit.reported)
-        call_reply_err(&c->call, commit_take_failure(c->h), NULL); /* The next commit would erase the error. */
+    else if (n->writes_lost)
+        call_reply_errno(&c->call, EIO);
     else if (n->orphan)
         resized(&c->call, orphan_resize(n, c->size), NULL);
-    else if (c->h && c->size && !write_buffer_is_value(&c->h->pending.buffer))
-        commit_own(c->h, &c->call, resize_after_writes); /* A truncation that fails must not cut the earlier writes. */
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
     else if (!version_fits(&c->call, c->size ? O_WRONLY : O_TRUNC, &n->last))
@@ -447,14 +433,14 @@ static void resize_unless_data_is_lost(struct call *call, const struct client_ef
 {
     struct setattr_call *c = (struct setattr_call *)call;
     struct handle *h = c->h;
-    uint64_t stored_size = e->err ? 0 : e->reply->attr.size;
+    uint64_t size = dirty_size(h, e->err ? 0 : e->reply->attr.size);
     h->failed_direct.has_failed = false;
     if (e->err && e->err != RGKV_NOT_FOUND) {
         call_reply_err(call, e->err, e->why);
-    } else if (c->size == dirty_size(h, stored_size)) { /* A Patch could remove an append that follows the STAT. */
+    } else if (c->size == size) { /* A Patch could remove an append that follows the STAT. */
         h->failed_direct.own_end = c->size;
         set_begin(c);
-    } else if (failed_direct_allows(&h->failed_direct, c->size, stored_size, &h->pending.buffer)) {
+    } else if (failed_direct_allows(&h->failed_direct, size, *inode_kernel_size(call->node, call->node_id))) {
         resize(c);
     } else {
         call_reply_errno(call, EBUSY);

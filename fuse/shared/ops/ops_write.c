@@ -3,12 +3,10 @@
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/refresh.h"
-#include "fuse/shared/lock/sqlite.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
-#include "fuse/shared/open/outdated_writes.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/park.h"
 #include "fuse/shared/open/siblings.h"
@@ -22,15 +20,18 @@ struct write_call {
     bool at_end;                   /* O_APPEND as it is by now, for fcntl(2) sets and clears it */
     bool synchronous;              /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
     bool direct;                   /* O_DIRECT */
+    bool alone;                    /* its commit was refused, so it gets a request of its own */
 };
 
 static void write_release(struct call *call)
 {
     struct write_call *c = (struct write_call *)call;
-    if (c->of_map && call->number && call->number != EIO) /* After EIO the file is another mount's. */
-        refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
     if (!c->of_map)
         failed_direct_write_ends(&c->h->failed_direct, c->offset + c->data.len, c->direct, call->number != 0);
+    else if (call->number == EIO) /* The file may be another mount's by now, so no copy is kept. */
+        commit_note_loss(c->h->node);
+    else if (call->number)
+        refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
     buf_release(&c->data);
     c->h->direct.writes--;
     if (call->number)
@@ -57,19 +58,28 @@ static struct bytes data_of(const struct write_call *c) { return buf_bytes(&c->d
 
 static void write_reply(struct write_call *c)
 {
+    uint64_t *kernel_size = inode_kernel_size(c->h->node, c->h->node_id);
+    *kernel_size = MAX(*kernel_size, c->offset + c->data.len);
     c->call.m->stats.write_bytes += c->data.len;
     if (!appends(c))
         refused_pages_written(c->h->node, c->offset, data_of(c));
     call_reply_write(&c->call, c->data.len);
 }
 
-static void write_committed(struct call *call, enum rgkv_err err, const char *why)
+static void write_begin(struct call *call, enum rgkv_err err, const char *why);
+
+/* Answers a write that has waited for the store. A commit may be refused because of other writes in it, so a write in
+ * place then tries again by itself. */
+static void write_ended(struct call *call, enum rgkv_err err, const char *why)
 {
-    if (err) {
-        dirty_undo(((struct write_call *)call)->h, call);
+    struct write_call *c = (struct write_call *)call;
+    if (is_lack_of_space(err) && !c->alone && !c->h->commit.failed) {
+        c->alone = true;
+        write_begin(call, RGKV_OK, "");
+    } else if (err)
         call_reply_err(call, err, why);
-    } else
-        write_reply((struct write_call *)call);
+    else
+        write_reply(c);
 }
 
 static void append_answer(struct write_call *c, const struct client_effect *e)
@@ -77,7 +87,7 @@ static void append_answer(struct write_call *c, const struct client_effect *e)
     struct call *call = &c->call;
     if (e->err) {
         bool removed = e->err == RGKV_NOT_FOUND && call->about;
-        commit_set_failure(c->h, removed ? RGKV_STALE : e->err); /* a buffered creation must not be sent by the close then */
+        commit_fail_value(c->h, removed ? RGKV_STALE : e->err); /* a buffered creation must not be sent by the close then */
         call_reply_err(call, removed ? RGKV_STALE : e->err, removed ? "the file was removed or replaced elsewhere" : e->why);
         return;
     }
@@ -161,13 +171,14 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
         direct_send(c->h, call, c->offset, data_of(c), write_through_done);
 }
 
-/* Pages of a map come through whichever file the kernel likes: who syncs the map, or reads the file, may have another one. */
+/* True if the write must wait for its commit. The pages of a mapping do, because the program may sync or read them
+ * through another descriptor than the kernel has chosen. */
 static bool commits_at_once(const struct write_call *c, bool is_short)
 {
     enum commit_mode mode = c->call.m->options->commit;
-    if (sqlite_ends_region(c->h, c->offset, c->data.len))
-        return true;
-    return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) || (is_short && mode == COMMIT_AUTO);
+    bool is_behind_unanswered = handle_has_pending(c->h) && c->h->pending.unanswered;
+    return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) ||
+           (is_short && mode == COMMIT_AUTO) || is_behind_unanswered;
 }
 
 /* Frees the buffer of a new value by a multipart upload, because a commit would publish half a file. The write is in
@@ -186,18 +197,15 @@ static void write_upload(struct call *call, enum rgkv_err err, const char *why)
         write_reply(c);
 }
 
-static void write_buffered(struct write_call *c, uint64_t offset, bool only_pages)
+static void write_buffered(struct write_call *c, bool is_short, bool commits)
 {
     struct handle *h = c->h;
-    bool is_short = write_buffer_is_short_write(offset, c->data.len), must_send = dirty_exceeds_budget(h);
-    bool commits = commits_at_once(c, is_short) || (must_send && !write_buffer_is_value(&h->pending.buffer));
+    bool uploads = write_buffer_is_value(&h->pending.buffer) && dirty_exceeds_budget(h);
     h->pending.deferred.any |= is_short && !commits;
-    h->pending.marked = commits; /* only a write that is answered by the outcome can be taken back */
     commit_schedule(h, &c->call);
-    h->pending.only_pages = only_pages;
     if (commits)
-        commit_own(h, &c->call, write_committed);
-    else if (must_send)
+        commit_change(h, &c->call, write_ended);
+    else if (uploads)
         write_upload(&c->call, RGKV_OK, "");
     else
         write_reply(c);
@@ -209,26 +217,45 @@ static uint64_t write_offset(const struct write_call *c)
     return appends(c) ? dirty_size(c->h, 0) : c->offset;
 }
 
-static void write_to_buffer(struct call *call, enum rgkv_err err, const char *why)
+/* True if a write may become a part of a new value, whose refusal comes late. A program that has locked or mapped the
+ * file relies on each write, unless it is writing a replacement that nobody sees yet. */
+static bool may_write_value(const struct handle *h)
 {
-    struct write_call *c = (struct write_call *)call;
+    const struct write_buffer *b = &h->pending.buffer;
+    bool is_replacement = write_buffer_is_value(b) && !b->fresh && !handle_updates(h);
+    bool is_mapped = h->may_be_mapped && !h->fresh.buffered; /* With -o cache=S the flag is only an assumption. */
+    return is_replacement || (!is_mapped && lock_file_health(h->m, h->node) == LOCK_UNLOCKED);
+}
+
+/* True if a pending value must be stored before this write in place. A mere truncation goes with the write instead, so
+ * that other mounts do not see an empty file in between. */
+static bool follows_value(const struct write_call *c)
+{
+    const struct write_buffer *b = &c->h->pending.buffer;
+    return write_buffer_is_value(b) && !may_write_value(c->h) &&
+           (b->written || b->fresh || c->offset + c->data.len > DATA_BYTES_MAX);
+}
+
+/* Adds the write to the pending batch, and decides whether it is acknowledged before its commit. */
+static void write_to_buffer(struct write_call *c)
+{
+    struct call *call = &c->call;
     struct handle *h = c->h;
-    if (err) {
-        call_reply_err(call, err, why);
-        return;
-    }
+    h->dirty.empty &= may_write_value(h);
     dirty_begin_value(h, c->offset);
-    bool only_pages = c->of_map && (h->pending.only_pages || !handle_has_pending(h));
+    bool is_new = write_buffer_is_value(&h->pending.buffer) && may_write_value(h);
     uint64_t offset = write_offset(c);
-    err = offset + c->data.len > call_size_max(call) ? RGKV_TOO_LARGE : dirty_write(h, call, offset, data_of(c));
+    bool is_short = write_buffer_is_short_write(offset, c->data.len);
+    bool commits = commits_at_once(c, is_short) || !is_new;
+    enum rgkv_err err = offset + c->data.len > call_size_max(call) ? RGKV_TOO_LARGE : dirty_write(h, offset, data_of(c), commits);
     if (err == RGKV_BUSY)
-        commit_make_room(h, call, write_to_buffer);
+        commit_make_room(h, call, write_begin);
     else if (err) {
-        commit_set_failure(h, handle_has_pending(h) ? err : RGKV_OK); /* a value that is not whole must not be published by the close */
+        commit_fail_value(h, err);
         call_reply_err(call, err, call_has_holes(call) ? "a file holds at most 16 TiB"
                                                        : "a file holds at most 4 GiB until all nodes are upgraded");
     } else
-        write_buffered(c, offset, only_pages);
+        write_buffered(c, is_short, commits);
 }
 
 static void write_orphan(struct write_call *c)
@@ -240,34 +267,32 @@ static void write_orphan(struct write_call *c)
         write_reply(c);
 }
 
-static void write_begin(struct write_call *c)
+/* Chooses the path of a write. A write that has waited for another commit begins here again. */
+static void write_begin(struct call *call, enum rgkv_err err, const char *why)
 {
+    struct write_call *c = (struct write_call *)call;
     struct handle *h = c->h;
-    enum rgkv_err err = commit_take_failure(h);
+    enum rgkv_err earlier = err ? RGKV_OK : commit_take_failure(h);
     if (err)
-        call_reply_errno(&c->call, rgkv_err_errno(err)); /* of a commit that ran when nobody waited: recorded then */
+        call_reply_err(call, err, why);
+    else if (earlier)
+        call_reply_errno(call, rgkv_err_errno(earlier)); /* The commit has recorded it. */
     else if (lock_file_health(h->m, h->node) == LOCK_LOST)
         call_reply_err(&c->call, RGKV_FENCED, NULL);
     else if (c->of_map && lock_file_delegation(h->m, h->node) == DELEGATION_REFUSED)
         call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount has locked the file, too");
     else if (h->node->orphan)
         write_orphan(c);
-    else if (c->direct && !appends(c) && direct_writes_through(h, c->offset, c->data.len))
+    else if (!appends(c) && (c->alone || (c->direct && direct_writes_through(h, c->offset, c->data.len))))
         commit_own(h, &c->call, write_through);
+    else if (follows_value(c))
+        commit_own(h, call, write_begin);
     else if (!appends(c) || (write_buffer_is_value(&h->pending.buffer) && !h->pending.buffer.fresh))
-        write_to_buffer(&c->call, RGKV_OK, "");
+        write_to_buffer(c);
     else if (handle_is_dirty(h) && !dirty_only_creates(h))
         commit_own(h, &c->call, write_append);
     else
         write_append(&c->call, RGKV_OK, "");
-}
-
-static void write_after_retry(struct call *call, enum rgkv_err err, const char *why)
-{
-    if (err)
-        call_reply_err(call, err, why);
-    else
-        write_begin((struct write_call *)call);
 }
 
 void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
@@ -288,12 +313,5 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;
     c->h->users.writer_files = fi->lock_owner;
-    if (appends(c))
-        outdate_writes_of_others(c->h->node, c->h, c->h->node->last.size, UINT64_MAX);
-    else
-        outdate_writes_of_others(c->h->node, c->h, c->offset, c->offset + size);
-    if (commit_lacks_space(c->h) && !c->h->commit.reported) /* There may be space again. */
-        commit_own(c->h, &c->call, write_after_retry);
-    else
-        write_begin(c);
+    write_begin(&c->call, RGKV_OK, "");
 }

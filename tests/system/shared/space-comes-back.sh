@@ -7,6 +7,6 @@ hold_timers
 cluster_start 1
 mount_start a hard && join_all 101 && mount_start b hard && mount_start cached hard,cache=60 || exit 1
 
-check "refused writes" cases "$work/a" "$work/b" "${node_pid[1]}" "$work/cached" \
+check "refused writes" cases "$work/a" "$work/b" "$work/cached" \
     <"$top_srcdir/tests/system/shared/space_comes_back.py"
 done_testing

@@ -231,31 +231,6 @@ static void an_undone_first_write_leaves_a_truncation_without_data(void **state)
     write_buffer_release(&s);
 }
 
-static void what_could_not_be_sent_goes_under_what_was_written_since(void **state)
-{
-    struct write_buffer earlier = {0}, s = {0};
-    write_buffer_clear(&earlier);
-    put(&earlier, 0, "aaaa");
-    put(&s, 2, "bb");
-    assert_int_equal(write_buffer_prepend(&s, &earlier), RGKV_OK);
-    assert_true(s.whole);
-    assert_true(bytes_eq(request(&s).data, text("aabb")));
-    assert_true(write_buffer_empty(&earlier));
-    write_buffer_release(&s);
-}
-
-static void a_later_truncation_buries_what_could_not_be_sent(void **state)
-{
-    struct write_buffer earlier = {0}, s = {0};
-    put(&earlier, 0, "aaaa");
-    write_buffer_clear(&s);
-    put(&s, 0, "b");
-    assert_int_equal(write_buffer_prepend(&s, &earlier), RGKV_OK);
-    assert_true(bytes_eq(request(&s).data, text("b")));
-    write_buffer_release(&s);
-    write_buffer_release(&earlier);
-}
-
 /* ---- against a model ---- */
 
 #define MODEL_BYTES 300u
@@ -443,8 +418,6 @@ int main(void)
         cmocka_unit_test(a_failed_write_is_taken_back),
         cmocka_unit_test(an_undone_write_keeps_no_memory),
         cmocka_unit_test(an_undone_first_write_leaves_a_truncation_without_data),
-        cmocka_unit_test(what_could_not_be_sent_goes_under_what_was_written_since),
-        cmocka_unit_test(a_later_truncation_buries_what_could_not_be_sent),
         cmocka_unit_test(a_file_that_is_only_emptied_keeps_what_others_append),
         cmocka_unit_test(a_changed_mode_is_no_other_value),
         cmocka_unit_test(a_newer_value_stays_if_nothing_was_written_here),
