@@ -52,6 +52,23 @@ listing = os.scandir("d")
 next(listing)
 PY
 
+# Open files at a size limit. Release 0.15.0 keeps the refused write to `kept`, and drops the one whose lock passes on.
+save refused cache=0 <<'PY'
+from contextlib import suppress
+os.mkdir("full")
+dropped, kept, value = (create("full/" + name, b"stored") for name in ("dropped", "kept", "value"))
+for fd in dropped, kept, value: os.fsync(fd)
+for fd in dropped, kept: fcntl.flock(fd, fcntl.LOCK_EX)
+os.setxattr("full", "user.rgkv.max", b"1")
+value = os.open("full/value", os.O_WRONLY | os.O_TRUNC)
+for fd, word in (dropped, b"DROP"), (kept, b"KEPT"), (value, b"VALUE"):
+    with suppress(OSError):
+        os.write(fd, word * 1024)
+        os.fsync(fd)
+fcntl.flock(dropped, fcntl.LOCK_UN)
+fcntl.flock(os.open(other + "/full/dropped", os.O_RDONLY), fcntl.LOCK_EX)
+PY
+
 save locks cache=1 <<'PY'
 ranges = create("d/ranges", b"0123456789")
 fcntl.lockf(ranges, fcntl.LOCK_EX, 2, 4)

@@ -3,6 +3,7 @@
 #     open_release VERSION     starts a node on release-VERSION.tar.gz, mounts it at $m, and makes the tree $want
 #     check_release            checks the contents and keys, changes them, and kills the node
 #     check_later_release      the same since 0.8.0, with snapshots, inode numbers, lifetimes and locks
+#     check_extent_volume A B  compares the volume db with $twin, changes its files A and B, and deletes it
 m=$work/a want=$work/want
 
 format() { od -An -tu1 -j29 -N1 "$work/node1/manifest"; }
@@ -84,6 +85,26 @@ check_release() {
     node_kill 1
     node_start 1
     check_contents "after a kill"
+}
+
+# Needs extents-lib.sh. The write at 128 KiB crosses the edge of a hole, if the file has been punched.
+check_extent_volume() {
+    local directory
+    check "the files are whole" diff -r "$twin" "$m/db"
+    check "the directory gets the new format" wait_until 20 has_new_format
+    check "a verification finds each extent" copies_agree
+
+    mount_start v volume=db,wait=60 || exit 1
+    check "a new owner reads the files" diff -r "$twin" "$v"
+    check "old extents are punched" punch "$1"
+    for directory in "$twin" "$v"; do patch_at "$directory/$2" $(((128 << 10) - 3)) "across two rows"; done
+    check "a large file is written" store random 2M
+    check "the volume is released" "$rgkvfs" umount "$v"
+    node_kill 1
+    node_start 1
+    check "old and new data outlast a kill" diff -r "$twin" "$m/db"
+    check "a verification still finds each extent" wait_until 30 copies_agree
+    check "the volume can be deleted" rm -r "$m/db"
 }
 
 check_later_release() {

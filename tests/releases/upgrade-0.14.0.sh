@@ -14,6 +14,7 @@ old_format=31
 . "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/busy-volumes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
+. "$top_srcdir/tests/lib/upgrade-volumes-lib.sh"
 . "$top_srcdir/tests/lib/slow-link-lib.sh"
 must ip link set lo up
 links_start
@@ -80,21 +81,8 @@ for i in 1 2 3 4; do check "node $i has the new format" wait_until 60 has_new_fo
 check "the last move ends" settled b
 check "old files are punched and removed" churn
 
-for name in db v; do
-    check "the mount of $name is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/$name"
-    check_same "it runs the new release" "$(cat "$work/$name/.ctrl/version")" "$(cat "$work/b/.ctrl/version")"
-done
-check_work all-upgraded
-: >"$work/stop"
-check "no call on db has failed" wait "${busy_pid[db]}"
-check "db is released" "$rgkvfs" umount "$work/db"
+upgrade_volume_mounts
 order grow on
 check "the balance settles again" wait_until 120 lists "^balance settled"
-check "the owner reads the large files" diff -r -x filler "$twin" "$v"
-for mount in a b; do
-    check "the mount $mount reads all changes of db" diff -r "$work/twin-db" "$work/$mount/db"
-    check "the mount $mount reads the large files" diff -r -x filler "$twin" "$work/$mount/v"
-    check "the mount $mount calls the cluster sound" wait_until 60 "$rgkvfs" check "$work/$mount"
-done
-check "the replicas agree" copies_agree
+check_upgraded_volumes
 done_testing

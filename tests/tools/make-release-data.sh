@@ -2,9 +2,9 @@
 # Makes tests/data/release-VERSION.tar.gz: the data directory of one node, written by that release's own programs.
 # release-VERSION.sh checks the contents. Run it as root, after build-release.sh.
 #
-#     make-release-data.sh 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0|0.14.0 DIRECTORY_OF_THAT_RELEASE
+#     make-release-data.sh VERSION DIRECTORY_OF_THAT_RELEASE      tests/releases/commits lists the versions
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
-[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1|0.8.0|0.12.0|0.13.0|0.14.0 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
+[ $# = 2 ] || { echo "usage: $0 VERSION DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
 version=$1 RGKVD=$2/rgkvd RGKVFS=$2/rgkvfs
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 300
@@ -149,13 +149,19 @@ write_0.13.0() {
     umount -l "$work/db"
 }
 
-# All that 0.8.0 has, and a volume with extents. The node dies while the volume has an owner.
-write_0.14.0() {
+write_pattern() { extents pattern "$1" | tee "$twin/$1" | copy_synced /dev/stdin "$v/$1" && copies_agree; }
+
+# Mounts the volume db at $v. Its owner is killed when all files are written.
+own_extent_volume() {
     . "$top_srcdir/tests/lib/extents-lib.sh"
-    write_pattern() { extents pattern "$1" | copy_synced /dev/stdin "$v/$1" && copies_agree; }
     mkdir "$v"
     "$rgkvfs" "$controllers" "$v" -o volume=db
     trap 'kill -KILL "$(mount_pid v)"; umount -l "$v"' EXIT
+}
+
+# All that 0.8.0 has, and a volume with extents. The node dies while the volume has an owner.
+write_0.14.0() {
+    own_extent_volume
     write_pattern punched
     for kib in 128 1152; do fallocate -p -o ${kib}K -l 640K "$v/punched"; done
     write_0.4.1
@@ -168,17 +174,46 @@ write_0.14.0() {
     write_later_rows
 }
 
+member_on() { sed -n "s/ addr=${node_addr[$1]} .*//p" .ctrl/groups/101/members; }
+change_members() {
+    echo "$*" >.ctrl/groups/101/members
+    wait_until 60 no_match change= .ctrl/groups/101/members
+}
+
+# All that 0.8.0 has, and a volume on a rebuilt member (P130) with a repaired block (P131). Node 2 supplies the copy and
+# the block, and then leaves the group. Node 1 dies while the volume has an owner.
+write_0.15.0() {
+    own_extent_volume
+    write_0.4.1
+    for name in copied repaired; do write_pattern $name; done
+    for _ in 1 2 3; do push_log; done # A new member must not find the files in the log.
+    rm "$v/filler"
+    sync "$v"
+    change_members replace "$(member_on 1)" "${node_addr[2]}"
+    wait_until 60 has_no_extents 1
+    change_members add "${node_addr[1]}"
+    extents flip "$twin/repaired" "$work"/node1/replicas/101-* | grep '/8[^/]*\.ext$'
+    if copies_agree; then die "the verification misses the bad block"; fi
+    wait_until 30 status_says "${node_addr[1]} has mended 1 bad block"
+    copies_agree
+    change_members remove "$(member_on 2)"
+    write_later_rows
+}
+
 ip link set lo up
 nodes_as_another_user # A node would let its own user in without a key.
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
 log_bytes=20000 # A small log, so that most of the data is in the tables.
-[ "$version" != 0.14.0 ] || log_bytes=3M # Smaller saves make no extents.
+[[ $version != 0.1[45].0 ]] || log_bytes=3M # Smaller saves make no extents.
 node_start 1 --snapshot-bytes $log_bytes
 mount_start a || exit 1
 join_all 101 || exit 1
 if [ "$version" = 0.13.0 ]; then
     . "$top_srcdir/tests/lib/claim-lib.sh"
     driver_start "$2/rgkvfs-csi"
+elif [ "$version" = 0.15.0 ]; then
+    node_addr[2]=127.0.0.1:7462
+    node_start 2 --snapshot-bytes $log_bytes
 fi
 (set -e; cd "$work/a"; "write_$version")
 [ $? = 0 ] || die "the files were not written" # Within a condition, set -e would have no effect.

@@ -15,21 +15,6 @@ check "the archive has an extent file that is also a segment" \
 
 open_release 0.14.0
 check "extent files have holes" extents holes "$work"/node1/replicas/101-*
-check "the files are whole" diff -r "$twin" "$m/db"
-check "the directory gets the new format" wait_until 20 has_new_format
-check "a verification finds each extent" copies_agree
-
-mount_start v volume=db,wait=60 || exit 1
-check "a new owner reads the files" diff -r "$twin" "$v"
-check "old extents are punched" punch logged
-for directory in "$twin" "$v"; do patch_at "$directory/punched" $(((128 << 10) - 3)) "over the hole's edge"; done
-check "a large file is written" store random 2M
-check "the volume is released" "$rgkvfs" umount "$v"
-node_kill 1
-node_start 1
-check "old and new data outlast a kill" diff -r "$twin" "$m/db"
-check "a verification still finds each extent" wait_until 30 copies_agree
-check "the volume can be deleted" rm -r "$m/db"
-
+check_extent_volume logged punched
 check_later_release
 done_testing
