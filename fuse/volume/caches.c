@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "fuse/core/call/later.h"
+#include "fuse/core/call/failed_write.h"
 #include "fuse/core/call/notifier.h"
 
 /* NULL: the kernel is not there, or no longer. */
@@ -28,59 +28,10 @@ static void drop_file(struct volume_mount *vm, uint64_t ino)
     notifier_drop_pages(notifier_of(vm), id_of_ino(vm, ino));
 }
 
-/* ---- the pages of a failed write ---- */
-
-/* The kernel keeps the last page of a write locked until the reply, if it lacks the rest of that page. Nobody reads
- * such a page, but the notification waits for it. So the reply waits only briefly for the notification. */
-#define DROP_WAIT_MS 50u
-
-struct range_drop {
-    struct call call;
-    struct call *write; /* NULL once it has gone on. */
-    void (*then)(struct call *);
-    struct later *timeout;
-};
-
-static void let_write_go(struct range_drop *d)
-{
-    struct call *write = d->write;
-    d->write = NULL;
-    if (write)
-        d->then(write);
-}
-
-static void drop_is_late(struct call *call)
-{
-    struct range_drop *d = (struct range_drop *)call;
-    d->timeout = NULL;
-    let_write_go(d);
-}
-
-static void range_dropped(struct call *call, enum rgkv_err err, const char *why)
-{
-    struct range_drop *d = (struct range_drop *)call;
-    if (d->timeout)
-        later_forget(d->timeout);
-    let_write_go(d);
-    call_end(call);
-}
-
 void caches_drop_range(struct call *write, uint64_t ino, uint64_t offset, uint64_t length, void (*then)(struct call *))
 {
-    struct notifier *notifier = notifier_of(write->m->volume);
-    if (!notifier) {
-        then(write);
-        return;
-    }
-    struct range_drop *d = call_begin(write->m, NULL, "invalidate", sizeof *d);
-    d->write = write;
-    d->then = then;
-    d->timeout = later(&d->call, DROP_WAIT_MS, drop_is_late);
-    notifier_drop_range(notifier, ino, offset, length);
-    notifier_send(notifier, &d->call, range_dropped);
+    failed_write_drop_pages(notifier_of(write->m->volume), write, ino, offset, length, then);
 }
-
-/* ---- other causes ---- */
 
 /* Only for a name that has changed: Linux before 6.2 detaches what is mounted on it. */
 static void drop_name(struct volume_mount *vm, uint64_t dir, struct bytes name)

@@ -416,6 +416,8 @@ static enum quota_verdict decide(struct quota *q, uint64_t max, const struct kv_
 enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_leader *w)
 {
     uint64_t length;
+    if (r->acknowledged)
+        max += MIN(OVERDRAFT_BYTES, UINT64_MAX - max);
     if (!length_of(q, r, w, &length))
         return QUOTA_STALE;
     if (r->op == KV_UPLOAD_WRITE && !uploads_fit(q, max, r, w->now_us))
@@ -432,4 +434,9 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
     if (verdict == QUOTA_FITS || verdict == QUOTA_SEEMS_TO_FIT)
         admit(q, r, &c, bytes, w);
     return verdict;
+}
+
+bool quota_has_margin(const struct quota *q, uint64_t max)
+{
+    return q->known && margin_of(max - MIN(quota_used(q), max)) == MARGIN_BYTES_MAX;
 }

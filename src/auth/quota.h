@@ -11,11 +11,13 @@
  *
  * A file counts once with its size, holes included, and each name counts USAGE_NAME_BYTES. Extended attributes do not
  * count. An upload is charged when it is committed. Until then it must fit in place of the file that it names, and all
- * uploads together must fit the limit. A transaction is charged what its lines add, less what they free. */
+ * uploads together must fit the limit. A transaction is charged what its lines add, less what they free. An
+ * acknowledged write may take the directory up to OVERDRAFT_BYTES beyond the limit. */
 #ifndef RGKV_AUTH_QUOTA_H
 #define RGKV_AUTH_QUOTA_H
 
 #include "kv/kv.h"
+#include "kv/usage/margin.h"
 #include "kv/usage/names.h"
 
 struct quota_upload {
@@ -81,5 +83,7 @@ void quota_forget(struct quota *q);
 /* True if a count could give a new result, and the pause after the last one is over. */
 bool quota_stale(const struct quota *q, uint64_t now_us);
 uint64_t quota_used(const struct quota *q);
+/* True if the free space allows the largest margin. The shard does not know this limit, so it reports no smaller one. */
+bool quota_has_margin(const struct quota *q, uint64_t max);
 
 #endif

@@ -22,7 +22,7 @@
  *           512    1024    1024   REBUILD         a rebuild stops writing, to leave room for compactions (P67)
  *            64     512    1024   COMEBACK        a member in a shortage does not ask for a rebuild yet (P95) [2]
  *     |      32     228     452     + RECORD      records and redirects for other groups are refused (P105)
- *     |      28     224     448   RESERVE         overwrites and allowances of volumes are refused (V12)
+ *     |      28     224     448   RESERVE         overwrites and allowances of volumes are refused (V12) [3]
  *     |      12      96     192   ACCEPTED        promised changes and write-back wait; only deletions go on (V12)
  *     |      12      96     192   SHORTAGE        the leader withholds its entries from this member (P95)
  *            64      64      64   SHORT_LOGS      the logs have shrunk to LOGS_ON_FULL_DISK_BYTES
@@ -31,6 +31,7 @@
  * + BATCH, + MOVE and + IMPORT are LOW_WATER plus their DISK_…_MARGIN_BYTES. + RECORD is RESERVE plus its margin.
  * [1] The spares, or the logs, are kept only while the free space stays above the mark with them on the disk.
  * [2] This mark applies to the space that the rebuild would leave free.
+ * [3] The acknowledged writes of shared mounts wait below this mark (P144).
  *
  * On every disk, ABSENT_LOG >= STEP >= SNAPSHOT, LOW_WATER >= COMEBACK >= SHORTAGE, and LOW_WATER >= SHORT_LOGS >=
  * LAST_REBUILD. A disk of up to 128 MiB is always nearly full.

@@ -64,7 +64,8 @@
     X(BAD_DISKS, "0.15.0", "members that notice a shortened log; deleting damaged files; spares for failing disks")    \
     X(MENDING, "0.15.0", "mending single blocks; verifying in short steps; comparing copies by their checksums")       \
     X(UPKEEP, "0.15.0", "fast moves that outlive reboots; deletions that free space during a move")                    \
-    X(SURVEY, "0.15.0", "finding closed ports; counting all bytes that volumes read; waiting for slower disks")
+    X(SURVEY, "0.15.0", "finding closed ports; counting all bytes that volumes read; waiting for slower disks")        \
+    X(MARGINS, "0.16.0", "fast writes in place that a limit or a full disk does not take back")
 
 enum format {
     FORMAT_NONE, /* not known yet */

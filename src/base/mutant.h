@@ -298,6 +298,7 @@
     X(count_loses_writes,    "a count of a directory forgets what was admitted while it ran")                    \
     X(account_kept,          "a member that leads again uses its old account of a directory")                    \
     X(pass_skips_subdirs,    "P69: a usage pass leaves the subdirectories with their old owner")                 \
+    X(acknowledged_refused,  "P144: a limit refuses an acknowledged write within the overdraft")                 \
     X(limit_unenforced,      "P70: a change that exceeds a limit is not undone")                                 \
     X(positions_unshared,    "P61: a follower keeps no log for an absent voter")                                 \
     X(kept_log_fills_disk,   "P61: the log for an absent voter is kept whatever space is left")                  \

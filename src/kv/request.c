@@ -88,6 +88,11 @@ static bool acl_fields_fit(const struct kv_request *q)
     return q->acls ? q->umask <= 0777 : !q->umask && !(q->flags & KV_CLEAR_SGID);
 }
 
+static bool margin_fields_fit(const struct kv_request *q)
+{
+    return q->op == KV_PATCH || (!q->acknowledged && (!q->asks_margin || q->op == KV_PUT));
+}
+
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
 /* Leases, fences and the list of keys need the leader. */
@@ -109,7 +114,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_CLOSED && (!q->key.len || q->set || q->flags & KV_CHOWN))
         return RGKV_INVALID;
-    if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q) || !acl_fields_fit(q))
+    if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q) || !acl_fields_fit(q) || !margin_fields_fit(q))
         return RGKV_INVALID;
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
         return RGKV_INVALID;
@@ -317,6 +322,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->asks_margin || q->acknowledged)
+        return FORMAT_MARGINS;
     if (kv_is_local_read(q))
         return q->flags & KV_MAP ? FORMAT_EXTENTS : FORMAT_PAGES;
     if (q->acls)

@@ -125,6 +125,9 @@ struct kv_request {
     bool large;    /* The sender knows holes, and sizes beyond OLD_VALUE_BYTES_MAX (FORMAT_LARGE). */
     bool acls;     /* The sender knows `security` in attributes (rights.h; FORMAT_APPLICATIONS). */
     bool reserves; /* PATCH: `span` counts as allocated (V11). Only a batch makes such a request; it is never sent. */
+    /* For the buffered writes of a shared mount (usage/margin.h; FORMAT_MARGINS). */
+    bool asks_margin;  /* PUT, PATCH: the reply has `margin_bytes`. */
+    bool acknowledged; /* PATCH: the program cannot get an error any more, so the overdraft and the reserve apply. */
     struct bytes key;
     union { /* The operation selects one. */
         struct bytes key2, xattr_name, list_after;

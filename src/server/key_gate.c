@@ -193,6 +193,7 @@ static bool fits_quota(struct admission *p, struct kv_request *q, char room[stat
         return reply_with_quota(p);
     uint32_t txn_line = 0;
     enum rgkv_err err = quotas_charge(p->gate->quotas, &p->target, q, &txn_line);
+    q->asks_margin = q->asks_margin && quotas_have_margin(p->gate->quotas, &p->target);
     return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err, txn_line));
 }
 

@@ -279,6 +279,11 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
     return RGKV_BUSY;
 }
 
+bool quotas_have_margin(struct quotas *s, const struct quotas_target *p)
+{
+    return quota_has_margin(&directory_of(s, p)->quota, p->max_bytes);
+}
+
 enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes)
 {
     struct directory *d = directory_of(s, p);

@@ -24,6 +24,7 @@ struct quotas_target {
 MUST_USE enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r,
                                      uint32_t *ret_line);
 void quotas_bypass(struct quotas *s, struct bytes dir); /* A request is not charged, so the account is out of date. */
+bool quotas_have_margin(struct quotas *s, const struct quotas_target *p); /* quota_has_margin */
 /* BUSY: not known yet. */
 MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes);
 

@@ -75,12 +75,13 @@ static void kv_reply_encode(const struct msg *m, struct body_out *o)
     put_attr(o, &r->attr);
     put_pair(o, r->has_attr,
              r->more | (r->unwatched ? IS_UNWATCHED : 0) | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0) |
-                 (r->attr.hole_bytes ? IS_LARGE : 0));
+                 (r->attr.hole_bytes ? IS_LARGE : 0) | (r->margin_bytes ? HAS_MARGIN : 0));
     put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
     put_bytes(o, r->data);
     put_text(o, r->leader_addr);
     put_tail(o, &r->base_before, 1);
     put_tail(o, &r->attr.hole_bytes, 1);
+    put_tail(o, &r->margin_bytes, 1);
     ASSERT(r->facts.len <= FACTS_BYTES_MAX);
     put_trailer(o, r->facts);
 }
@@ -94,7 +95,7 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_attr(in, &r->attr);
     take_pair(in, &has_attr, &more);
     r->has_attr = in_bool(in, has_attr);
-    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE | IS_LARGE));
+    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE | IS_LARGE | HAS_MARGIN));
     r->unwatched = more & IS_UNWATCHED;
     uint64_t number = take_number(in);
     r->leader_member = r->err ? number : 0;
@@ -104,6 +105,7 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
     take_tail(in, more & HAS_TAIL, &r->base_before, 1);
     take_tail(in, more & IS_LARGE, &r->attr.hole_bytes, 1);
+    take_tail(in, more & HAS_MARGIN, &r->margin_bytes, 1);
     r->facts = take_trailer(in, more & HAS_LEASE, FACTS_BYTES_MAX);
     /* A watch page of release 0.8.0 can be longer. A refused frame would only make the client ask for it again. */
     if (r->data.len > DATA_BYTES_MAX)
@@ -114,7 +116,7 @@ const struct codec codec_kv_reply = {
     .name = "KV_REPLY",
     .struct_bytes = sizeof(struct kv_reply),
     .shape = {.numbers = 15},
-    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + 2 * sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
+    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + 3 * sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
     .encode = kv_reply_encode,
     .decode = kv_reply_decode,
 };

@@ -29,6 +29,8 @@ static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_
 #define ABOVE_MODE_SHIFT 16u   /* A request's umask and a reply's `security` share a number with the mode. */
 #define HAS_LIMIT 0x01000000u    /* le64 max_bytes follows that id. */
 #define IS_LOCAL 0x02000000u     /* le64 token and batch of a local read follow that limit. */
+#define HAS_MARGIN 0x00800000u   /* A request has `asks_margin`. In a reply le64 margin follows the hole bytes. */
+#define IS_ACKNOWLEDGED 0x00400000u /* A request has `acknowledged`. */
 void put_trailer(struct body_out *o, struct bytes trailer); /* nothing if it is empty */
 struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max);
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}

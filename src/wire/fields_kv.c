@@ -174,7 +174,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.born);
     put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0) |
                               (q->fs_snapshot ? HAS_SNAPSHOT : 0) | (q->large ? IS_LARGE : 0) | (q->max_bytes ? HAS_LIMIT : 0) |
-                              (q->acls ? KNOWS_ACLS : 0) | (kv_is_local_read(q) ? IS_LOCAL : 0));
+                              (q->acls ? KNOWS_ACLS : 0) | (kv_is_local_read(q) ? IS_LOCAL : 0) |
+                              (q->asks_margin ? HAS_MARGIN : 0) | (q->acknowledged ? IS_ACKNOWLEDGED : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode | q->umask << ABOVE_MODE_SHIFT);
@@ -233,9 +234,11 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT | KNOWS_ACLS |
-                             IS_LOCAL));
+                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED));
     q->large = op & IS_LARGE;
     q->acls = op & KNOWS_ACLS;
+    q->asks_margin = op & HAS_MARGIN;
+    q->acknowledged = op & IS_ACKNOWLEDGED;
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);

@@ -1,5 +1,6 @@
-"""Dictates the free space that nodes see. The script must start the nodes as free-space-lib.sh describes."""
+"""Takes free space away. For dictated_free, the script must start the nodes as free-space-lib.sh describes."""
 import contextlib
+import mmap
 import os
 from collections.abc import Iterator
 
@@ -17,3 +18,14 @@ def dictated_free(free_bytes: int, *directories: str) -> Iterator[None]:
     finally:
         for file in files:
             os.unlink(file)
+
+
+def use_up_overdraft(directory: str) -> None:
+    """Adds 64 MiB to a directory that is at its limit, through a mapping of its empty file `overdraft`. Each changed
+    byte counts as a block of 64 KiB."""
+    with open(f"{directory}/overdraft", "r+b") as file:
+        file.truncate(64 << 20)
+        with mmap.mmap(file.fileno(), 0) as memory:
+            memory.madvise(mmap.MADV_RANDOM)
+            memory[::64 << 10] = b"x" * 1024
+            memory.flush()

@@ -140,6 +140,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"tenant_changes", c->tenant_changes}, {"tenant_refusals", c->tenant_refusals}, {"quota_refusals", c->quota_refusals},
         {"tenant_dir_renames", c->tenant_dir_renames}, {"invites_exchanged", c->invites_exchanged}, {"keys_removed", c->keys_removed},
         {"usage_recounts", c->usage_recounts}, {"usage_renames", c->usage_renames}, {"limit_refusals", c->limit_refusals},
+        {"acknowledged_writes", c->acknowledged_writes},
         {"quota_leaders_back", c->quota_leaders_back},
         {"model_commits", c->model_commits}, {"model_failures", c->model_failures},
         {"volume_changes", c->volume_changes}, {"volume_batches", c->volume_batches}, {"volume_syncs", c->volume_syncs},

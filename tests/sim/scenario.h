@@ -29,7 +29,7 @@ struct scenario {
     bool grows;                /* Only the controllers boot, and all disks are small (growth/growth.h). */
     bool reuses_segments;      /* The logs have spare segments (reuse.h). */
     bool has_extents;          /* The shard groups have extent tables (extents/tables.h). */
-    bool old_release;          /* The release before this one founds the cluster. */
+    bool release_0_14;         /* The last release without FORMAT_BAD_DISKS founds the cluster. */
     bool release_0_13;         /* Likewise the last release without FORMAT_DATA_PATH. */
     bool oldest_release;       /* Likewise the first release. */
 };

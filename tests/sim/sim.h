@@ -52,8 +52,9 @@
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_BUSY_CHUNK_BYTES_MIN 1000u /* Smaller pieces make the moves of a busy run too slow. */
-#define SIM_RELEASES 7u
+#define SIM_RELEASES 8u
 #define SIM_RELEASE_0_13 4u /* Its index in upgrades.c. */
+#define SIM_RELEASE_0_14 5u
 #define SIM_COUNT_NAME_BYTES 32u
 #define SIM_WALL_START_US (1800000000ull * 1000000) /* in 2027 */
 #define SIM_RING 64u
@@ -594,7 +595,7 @@ struct sim_counts {
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
     uint64_t expired_files, ephemeral_files;
     uint64_t watch_events, watch_resumes, watch_upgrades;
-    uint64_t usage_recounts, usage_renames, limit_refusals;
+    uint64_t usage_recounts, usage_renames, limit_refusals, acknowledged_writes;
     uint64_t tenant_changes, tenant_refusals, quota_refusals, tenant_dir_renames, invites_exchanged, keys_removed;
     uint64_t quota_leaders_back; /* A leader came back after another one had filled the directory. */
     uint64_t model_commits, model_failures;

@@ -18,7 +18,8 @@ struct sim_mover {
     struct sim_caller *caller;
     struct call call;
     uint32_t shard;
-    unsigned tops[TOPS]; /* The numbers in their names. */
+    bool is_acknowledged; /* The request in flight. */
+    unsigned tops[TOPS];  /* The numbers in their names. */
 };
 
 void usage_check(struct sim *s, struct kv *k, uint32_t shard)
@@ -66,13 +67,24 @@ static void draw_setting(struct sim_mover *m, struct kv_request *q)
     q->data = q->op == KV_XATTR_SET ? bytes_str(limit ? "6K" : "1") : BYTES_EMPTY;
 }
 
+static void draw_patch(struct sim_mover *m, struct kv_request *q, struct kv_range *range)
+{
+    *range = (struct kv_range){draw(m, 8000), 1};
+    q->data = bytes_str("p");
+    q->ranges = range;
+    q->n_ranges = 1;
+    q->asks_margin = call_has_format(m->caller, FORMAT_MARGINS);
+    q->acknowledged = q->asks_margin && draw(m, 4);
+}
+
 /* A directory is never renamed to a deeper place than below a top-level one, so the trees stay shallow. */
 static void request_begin(struct sim *s, struct sim_mover *m)
 {
-    static const enum kv_op ops[] = {KV_MKDIR,    KV_MKDIR,     KV_MKDIR,  KV_PUT,      KV_PUT,
-                                     KV_APPEND,   KV_DELETE,    KV_RENAME, KV_RENAME,   KV_RENAME,
-                                     KV_EXCHANGE, KV_HARD_LINK, KV_RMDIR,  KV_XATTR_SET};
+    static const enum kv_op ops[] = {KV_MKDIR,  KV_MKDIR,     KV_MKDIR,  KV_PUT,    KV_PUT,      KV_APPEND,
+                                     KV_DELETE, KV_RENAME,    KV_RENAME, KV_RENAME, KV_EXCHANGE, KV_HARD_LINK,
+                                     KV_RMDIR,  KV_XATTR_SET, KV_PATCH,  KV_PATCH};
     char key[PATH_BYTES], key2[PATH_BYTES];
+    struct kv_range range;
     struct kv_request q = {.op = ops[draw(m, ARRAY_LEN(ops))], .mode = 0755};
     bool renames_dir = kv_op_renames(q.op) && draw(m, 3), file = !renames_dir && q.op != KV_MKDIR && q.op != KV_RMDIR;
     unsigned dirs = renames_dir ? 1 + !draw(m, 4) : draw(m, 3);
@@ -81,10 +93,13 @@ static void request_begin(struct sim *s, struct sim_mover *m)
         q.key2 = draw_path(m, renames_dir ? q.op == KV_EXCHANGE ? dirs : draw(m, 4) > 0 : draw(m, 3), file, key2);
     if (q.op == KV_PUT || q.op == KV_APPEND)
         q.data = bytes_first(bytes_str("0123456789"), draw(m, 10));
+    if (q.op == KV_PATCH)
+        draw_patch(m, &q, &range);
     if (q.op == KV_XATTR_SET && call_has_format(m->caller, FORMAT_LARGE))
         draw_setting(m, &q);
     else if (q.op == KV_XATTR_SET || !call_has_format(m->caller, kv_request_format(&q)))
         q = (struct kv_request){.op = KV_MKDIR, .key = key_top(q.key), .mode = 0755};
+    m->is_acknowledged = q.acknowledged;
     call_begin(s, m->caller, &m->call, &q, TIMEOUT_US);
 }
 
@@ -98,6 +113,9 @@ static void request_ended(struct sim *s, struct call *call, const struct client_
 {
     s->counts.usage_renames += !e->err && kv_op_renames(e->op);
     s->counts.limit_refusals += e->err == RGKV_QUOTA;
+    s->counts.acknowledged_writes += !e->err && s->mover->is_acknowledged;
+    if (e->err == RGKV_QUOTA && s->mover->is_acknowledged)
+        sim_fail(s, "a limit has refused an acknowledged write");
     step_later(s);
 }
 

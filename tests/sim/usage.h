@@ -1,7 +1,8 @@
 /* The usage counters (kv/usage/usage.h) must equal a recount whenever no pass is running.
  *
  * A *mover* gives the passes work while the faults last. It makes, fills, links, renames and removes names in three
- * top-level directories of one shard, sets their limits, and has them counted anew. Its requests may fail. */
+ * top-level directories of one shard, sets their limits, and has them counted again. Its requests may fail, but no
+ * limit may refuse its acknowledged writes, which are far smaller than the overdraft (P144). */
 #ifndef RGKV_TESTS_SIM_USAGE_H
 #define RGKV_TESTS_SIM_USAGE_H
 

@@ -422,6 +422,8 @@ static void fill_numbers(struct arbitrary *a, uint32_t format, const struct know
     q->large = !one_in(a, 3);
     q->acls = format >= FORMAT_APPLICATIONS ? !one_in(a, 3) : one_in(a, 50);
     q->umask = q->acls && one_in(a, 4) ? (uint32_t)below(a, 01000) : 0;
+    q->asks_margin = format >= FORMAT_MARGINS && one_in(a, q->op == KV_PUT || q->op == KV_PATCH ? 2 : 100);
+    q->acknowledged = format >= FORMAT_MARGINS && one_in(a, q->op == KV_PATCH ? 2 : 100);
     q->span = (struct kv_span){mostly(a, 0), any_number(a)};
     q->n_numbers = mostly(a, 1);
     q->offset = mostly(a, 0);

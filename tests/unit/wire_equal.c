@@ -73,6 +73,7 @@ static bool room_eq(const struct msg_room *a, const struct msg_room *b)
 static bool request_eq(const struct kv_request *a, const struct kv_request *b)
 {
     bool eq = EQ(client) && EQ(seq) && EQ(floor) && EQ(born_us) && EQ(shard) && EQ(op) && EQ(flags) && EQ(set) &&
+              EQ(asks_margin) && EQ(acknowledged) &&
               EQ_BYTES(key) && EQ_BYTES(key2) && EQ_BYTES(data) && EQ(version) && EQ(offset) && EQ(length) && EQ(mode) &&
               EQ(uid) && EQ(gid) && EQ(atime_ns) && EQ(mtime_ns) && EQ(now_ns) && EQ(n_ranges) && EQ(within) &&
               EQ(local.token) && EQ(local.batch) && EQ(target.version) &&
@@ -95,7 +96,7 @@ static bool attr_eq(const struct kv_attr *a, const struct kv_attr *b)
 static bool kv_reply_eq(const struct kv_reply *a, const struct kv_reply *b)
 {
     return EQ(err) && EQ(shard_time_us) && attr_eq(&a->attr, &b->attr) && EQ(has_attr) && EQ(more) && EQ_BYTES(data) &&
-           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before) && EQ_BYTES(facts) && EQ(unwatched);
+           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before) && EQ_BYTES(facts) && EQ(unwatched) && EQ(margin_bytes);
 }
 
 static bool pull_eq(const struct msg_pull *a, const struct msg_pull *b)

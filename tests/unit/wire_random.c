@@ -204,6 +204,8 @@ static void random_op_fields(struct prng *p, struct kv_request *q)
     q->large = random_bool(p);
     q->acls = random_bool(p);
     if (q->acls) {
+        q->asks_margin = q->seq & 1;
+        q->acknowledged = q->seq & 2;
         q->mode = (uint16_t)q->mode;
         q->umask = (uint16_t)random_u32(p);
     }
@@ -281,6 +283,7 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
     RANDOM_TEXT(p, r->leader_addr);
     if (random_bool(p))
         r->facts = random_bytes(p, a, FACTS_BYTES_MAX);
+    r->margin_bytes = r->has_attr ? r->attr.size : 0;
     r->base_before = r->more ? r->shard_time_us : 0;
     r->unwatched = r->shard_time_us & 1;
 }

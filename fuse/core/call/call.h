@@ -81,6 +81,7 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
 void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done);
 uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
 static inline bool call_has_holes(const struct call *c) { return call_format(c) >= FORMAT_LARGE; }
+static inline bool call_has_margins(const struct call *c) { return call_format(c) >= FORMAT_MARGINS; }
 static inline uint64_t call_size_max(const struct call *c) /* of a file */
 {
     return call_has_holes(c) ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX;

@@ -44,6 +44,7 @@ struct name {
 struct lineage {
     uint64_t from, to;
     uint64_t earlier_from, earlier_to; /* the previous such range; late replies may close the gap between the two */
+    uint64_t size;             /* the size of the version `to` */
     uint64_t replaced;         /* the version in which this mount last replaced the whole value; 0: none */
 };
 

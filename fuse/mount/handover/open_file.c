@@ -68,6 +68,9 @@ static void pending_archive(struct archive *a, struct handle *h)
     ARCHIVE_PART(a, 6, deferred_archive, &b->deferred);
     ARCHIVE_NUMBER(a, 7, b->unanswered);
     ARCHIVE_PART(a, 8, mark_archive, &b->mark); /* Release 0.15.0 has also used ARCHIVE_OPTIONAL. */
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, b->growth_bytes);
+    if (!b->growth_bytes && !write_buffer_is_value(&b->buffer)) /* Older releases do not save it. */
+        b->growth_bytes = b->buffer.data.len;
 }
 
 static void dirty_archive(struct archive *a, struct dirty *d)
@@ -90,7 +93,8 @@ static void convert_old_failure(struct handle *h, bool has_dropped_writes)
     if (!c->failed || c->value_discarded || write_buffer_is_value(&h->pending.buffer))
         return;
     bool may_have_dropped = (c->failed == RGKV_UNKNOWN || c->failed == RGKV_FENCED) && !(h->flags & O_APPEND);
-    if (has_dropped_writes || may_have_dropped || (!c->reported && !handle_has_pending(h) && !is_lack_of_space(c->failed)))
+    if (has_dropped_writes || may_have_dropped ||
+        (!c->reported && !handle_has_pending(h) && !is_lack_of_space(c->failed)))
         commit_note_loss(h->node);
     c->failed = RGKV_OK;
 }

@@ -63,6 +63,8 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
         lineage_add(&n->lineage, r->base_before ? r->base_before : n->last.base, r->attr.version);
     else if (attr_whole(&r->attr)) /* an append keeps the base */
         lineage_add(&n->lineage, r->attr.base, r->attr.version);
+    if (r->attr.version == n->lineage.to)
+        n->lineage.size = r->attr.size;
     attr_seen(m, n, &r->attr);
 }
 
@@ -73,6 +75,19 @@ static const struct handle *writer_of(const struct inode *n, int tid)
         if (handle_is_dirty(h) && !h->commit.failed && handle_used_by(h, tid))
             return h;
     return NULL;
+}
+
+/* Returns the size of the stored file `a` with all acknowledged changes in place, whichever process has made them. The
+ * kernel keeps one size for all processes, and ends asynchronous reads and mappings there. */
+static uint64_t size_in_place(const struct inode *n, const struct kv_attr *a)
+{
+    /* The reply to a commit may have overtaken the one that brought `a`. */
+    bool is_overtaken = handles_include_writer(n) && lineage_outdates(&n->lineage, a->version);
+    uint64_t size = is_overtaken ? MAX(a->size, n->lineage.size) : a->size;
+    for (const struct handle *h = n->dirty; h; h = h->dirty.node_next)
+        if (!h->commit.failed && !handle_hides_value(h))
+            size = dirty_size(h, size);
+    return size;
 }
 
 /* Another mount has created the file first. The node is that file then, and is gone when the store lacks it. */
@@ -112,7 +127,9 @@ bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *
         return false;
     struct kv_attr shown = a ? *a : created_attr(h);
     uint64_t allocated = a ? kv_attr_allocated(a) : 0;
-    if (!allocated && shown.size && handles_may_be_mapped(n))
+    if (a)
+        shown.size = size_in_place(n, a);
+    if (!allocated && shown.size && (handles_may_be_mapped(n) || (!h && n->dirty)))
         allocated = 1; /* tar(1) does not read a file without blocks. */
     if (h) {
         allocated = dirty_allocated(h, allocated) + (a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);

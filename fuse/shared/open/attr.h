@@ -15,7 +15,7 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
 uint32_t attr_in_place_flag(const struct call *c);  /* KV_BASE_BEFORE, or 0 */
 bool attr_whole(const struct kv_attr *a);          /* not such a short answer */
 /* What thread `tid` sees of the node: the store's attributes `a` (NULL: the store has no such key), with what is buffered here on top:
- * a buffered creation for everybody on this mount, a buffered size for the process that writes. false: there is no such file. */
+ * a creation and changes in place for everybody on this mount, a replacement for its writer. false: there is no such file. */
 bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st);
 /* Of a file that is gone: as last seen, with no links. false: nothing is known of it. */
 bool attr_detached(const struct mount *m, const struct inode *n, struct stat *ret_st);

@@ -3,6 +3,7 @@
 #include <utlist.h>
 
 #include "fuse/core/call/park.h"
+#include "fuse/core/call/sleep.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/orphan.h"
@@ -12,7 +13,7 @@
 #define FILE_GONE "the file was removed or replaced elsewhere"
 #define WRITES_LOST "buffered writes are lost; write, fsync and close fail until all writers have closed the file"
 
-enum wait_kind { WAIT_OTHER, WAIT_OWN, WAIT_CHANGE }; /* commit_await, commit_own, commit_change */
+enum wait_kind { WAIT_OWN, WAIT_CHANGE, WAIT_OTHER, WAIT_BRIEF }; /* In the order of the functions in commit.h. */
 
 struct commit_wait {
     struct handle *h;
@@ -94,6 +95,10 @@ static void wait_end_each(struct commit_wait **list, bool (*matches)(const struc
 }
 
 static bool has_change(const struct commit_wait *w) { return w->kind == WAIT_CHANGE; }
+static bool avoids_stall(const struct commit_wait *w)
+{
+    return w->kind == WAIT_BRIEF || w->call->changes || w->call->renames;
+}
 
 /* ---- committing ---- */
 
@@ -119,6 +124,8 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
         write_buffer_request(&h->commit.batch.buffer, ret_q);
     if (write_buffer_has_gaps(&h->commit.batch.buffer) && call_has_holes(h->commit.call))
         ret_q->flags |= KV_PUNCH;
+    ret_q->asks_margin = call_has_margins(h->commit.call);
+    ret_q->acknowledged = ret_q->asks_margin && ret_q->op == KV_PATCH && !h->commit.batch.unanswered;
     deferred_request(&h->commit.batch.deferred, ret_q);
     ret_q->flags |= close_notice_commit_flag(&h->notice, h->commit.call, !handle_has_pending(h));
 }
@@ -140,7 +147,7 @@ static void commit_succeeded(struct handle *h, const struct kv_reply *r)
 
 static bool owned(const struct commit_wait *list)
 {
-    while (list && list->kind == WAIT_OTHER)
+    while (list && list->kind != WAIT_OWN && list->kind != WAIT_CHANGE)
         list = list->next;
     return list != NULL;
 }
@@ -251,6 +258,7 @@ static void commit_finish(struct handle *h, enum rgkv_err err, const char *why, 
     if (err && writer_is_absent(h))
         call_record(c, rgkv_err_errno(err), why);
     h->commit.call = NULL;
+    h->commit.stall = RGKV_OK;
     h->m->shared->background -= 1;
     commit_ended(h, err, why, r);
     if (err && c->node->writes_lost)
@@ -302,7 +310,9 @@ static void reconcile(struct call *c)
 static bool survives_refusal(const struct handle *h)
 {
     const struct batch *b = &h->commit.batch;
-    return b->unanswered && (!write_buffer_is_value(&b->buffer) || (handle_updates(h) && !b->mark.written && !b->upload));
+    if (!write_buffer_is_value(&b->buffer))
+        return b->unanswered || b->buffer.resized;
+    return b->unanswered && handle_updates(h) && !b->mark.written && !b->upload;
 }
 
 /* Passes a lack of space to the calls whose changes are in flight, and commits the rest of the batch without them. */
@@ -317,6 +327,30 @@ static void refuse_changes(struct handle *h, enum rgkv_err err, const char *why)
         send_request(h->commit.call, RGKV_OK, "");
 }
 
+/* Sends a stalled commit again. A file that is removed and closed needs its writes no longer, and they keep its space. */
+static void stall_retry(struct call *c, enum rgkv_err err, const char *why)
+{
+    struct handle *h = ((struct commit_call *)c)->h;
+    if (h->node->nameless && h->released && h->node->handles == h && !h->node_next)
+        commit_finish(h, RGKV_OK, "", NULL);
+    else
+        send_request(c, err, why);
+}
+
+/* Makes acknowledged writes wait for space, and wakes the calls that must not wait with them. */
+static void stall(struct handle *h, enum rgkv_err err, const char *why)
+{
+    if (!h->commit.stall)
+        call_record(h->commit.call, rgkv_err_errno(err), "buffered writes wait until there is free space");
+    h->commit.stall = err;
+    h->dirty.created = false; /* A Patch is for a file that the store has. */
+    call_sleep(h->commit.call, SPACE_RETRY_MS, stall_retry);
+    batch_undo(&h->pending);
+    wait_end_each(&h->commit.waiting, avoids_stall, err, why);
+    wait_end_each(&h->commit.queued, avoids_stall, err, why);
+    park_check(h->m);
+}
+
 static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
@@ -329,6 +363,7 @@ static void commit_done(struct call *c, const struct client_effect *e)
         reconcile(c);
         return;
     }
+    h->margin = (struct margin){e->err ? 0 : e->reply->margin_bytes, mount_now_us(h->m)};
     if (!e->err)
         close_notice_stored(&h->notice, c, h->node, e->reply);
     bool again = retry_as_patch(h, e->err);
@@ -346,6 +381,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
     char *why = mem_strdup(gone ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
     if (is_lack_of_space(err) && survives_refusal(h))
         refuse_changes(h, err, why);
+    else if (is_lack_of_space(err) && !write_buffer_is_value(&h->commit.batch.buffer))
+        stall(h, err, why);
     else
         commit_finish(h, needless ? RGKV_OK : err, why, needless ? NULL : e->reply);
     mem_free(why);
@@ -372,7 +409,7 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why)
     }
     commit_request(h, &q);
     c->skips_space_wait = q.n_ranges > 0; /* A refused write waits by itself, so that it delays no other call. */
-    c->since_us = mount_now_us(h->m);               /* The pieces had timeouts of their own. */
+    c->since_us = mount_now_us(h->m);     /* The pieces had timeouts of their own. */
     if (q.op == KV_PATCH && q.set & KV_SET_ATIME) { /* A Put has lost its race, and a Patch has no room for an atime. */
         q = (struct kv_request){.op = KV_SETATTR, .set = KV_SET_ATIME, .atime_ns = q.atime_ns};
         call_ask_node(c, h->node, &q, atime_done);
@@ -428,13 +465,16 @@ static void commit_for(struct handle *h, struct call *c, call_then *then, enum w
         return;
     }
     wait_add(h, c, then, handle_committing(h) && !handle_has_pending(h), kind);
-    if (!handle_committing(h))
+    if (h->commit.stall && avoids_stall(c->waits))
+        wait_end(c->waits, h->commit.stall, "");
+    else if (!handle_committing(h))
         commit_start(h);
 }
 
 void commit_own(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_OWN); }
 void commit_change(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_CHANGE); }
 void commit_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_OTHER); }
+void commit_await_briefly(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_BRIEF); }
 
 void commit_soon(struct handle *h)
 {
@@ -484,8 +524,6 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then)
 {
     if (!write_buffer_is_value(&h->pending.buffer))
         commit_own(h, c, then);
-    else if (handle_committing(h))
-        wait_add(h, c, then, true, WAIT_OWN); /* Only one value is in flight at a time. */
     else if (h->pending.upload && !multipart_failed(h->pending.upload) && !multipart_has_room(h->pending.upload))
         multipart_wait(h->pending.upload, false, c, then);
     else

@@ -7,11 +7,15 @@
  *
  *   - A new value returns to `pending`, with `failed` set. The next write tries again, but close and the idle timer do
  *     not, because the value may lack a part. After a lost lock the value is discarded.
- *   - Writes in place are lost. Each write, fsync and close of the file then fails until its writers have closed it. */
+ *   - Writes in place never fail for lack of space. If even the overdraft or the reserve is used up, the commit
+ *     *stalls*: it stays in flight until there is space. After any other error the writes are lost, and each write,
+ *     fsync and close of the file fails until its writers have closed it. */
 #ifndef RGKV_FUSE_COMMIT_H
 #define RGKV_FUSE_COMMIT_H
 
 #include "fuse/shared/open/dirty.h"
+
+#define SPACE_RETRY_MS 250u /* The pause of a write that waits for space. */
 
 struct commit {
     struct call *call;           /* The call that sends `batch`; NULL if no commit is in flight. */
@@ -19,6 +23,7 @@ struct commit {
     struct commit_wait *waiting; /* Calls that wait for `batch`. */
     struct commit_wait *queued;  /* Calls that wait for the pending batch. */
     bool waking;                 /* Waiters are being woken; the next commit is delayed. */
+    enum rgkv_err stall;         /* NO_SPACE or QUOTA while the commit in flight waits for space; else OK. */
     enum rgkv_err failed;        /* The error of the pending new value. Writes in place never set it. */
     bool reported;               /* The writer has seen that error. */
     bool value_discarded;        /* A part of a new value is lost, so all further writes fail. */
@@ -29,13 +34,16 @@ void commit_schedule(struct handle *h, const struct call *c);
 /* Starts the timer for that, if the handle has writes. */
 void commit_when_idle(struct handle *h);
 /* For a call through this handle: commits all that is dirty now. `then` is called exactly once, perhaps at once. An
- * interrupt ends the wait but not the commit, with CANCELLED. */
+ * interrupt ends the wait but not the commit, with CANCELLED. A call that changes files does not wait for a stalled
+ * commit, and gets its error: the kernel holds locks for that call, which would block the deletions that free space. */
 void commit_own(struct handle *h, struct call *c, call_then *then);
 /* The same for a call whose own change is in the pending batch. An interrupt undoes that change if it can, and
  * otherwise gives UNKNOWN. */
 void commit_change(struct handle *h, struct call *c, call_then *then);
 /* Like commit_own, for a call through another handle or a path. A failure remains to be reported to the writer. */
 void commit_await(struct handle *h, struct call *c, call_then *then);
+/* Like commit_await, but a stall ends the wait for any call. For stat and listings, which rm(1) needs. */
+void commit_await_briefly(struct handle *h, struct call *c, call_then *then);
 /* The write buffer is full: commits a Patch, or uploads a piece of a value. `then` may try again if it gets OK. */
 void commit_make_room(struct handle *h, struct call *c, call_then *then);
 /* Starts to commit the pending batch, unless a commit is in flight or write-back is blocked. Nothing waits for it. */

@@ -46,10 +46,13 @@ bool direct_may_send(const struct mount *m, const struct inode *n)
 
 bool direct_is_idle(const struct mount *m, const struct inode *n) { return !bytes_in_flight(n); }
 
-void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, call_done *done)
+void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, bool acknowledged,
+                 call_done *done)
 {
     struct kv_request q = {.op = KV_PATCH,
                            .flags = close_notice_flag(c) | attr_in_place_flag(c) | (c->clears_suid ? KV_CLEAR_SUID : 0),
+                           .asks_margin = call_has_margins(c),
+                           .acknowledged = acknowledged && call_has_margins(c),
                            .n_ranges = 1,
                            .ranges = &(struct kv_range){offset, (uint32_t)data.len},
                            .data = data};
@@ -64,6 +67,7 @@ void direct_replied(struct handle *h, struct call *c, size_t len, const struct c
 {
     c->bypasses_buffer = false;
     h->direct.bytes -= len;
+    h->margin = (struct margin){e->err ? 0 : e->reply->margin_bytes, mount_now_us(h->m)};
     if (e->err)
         return;
     h->direct.progress_us = mount_now_us(h->m);

@@ -45,11 +45,31 @@ bool dirty_exceeds_budget(const struct handle *h)
            (h->pending.upload && s->multipart_bytes > MULTIPART_BYTES_MAX);
 }
 
+static uint64_t growth_of_write(const struct handle *h, uint64_t offset, size_t len)
+{
+    return margin_growth(&h->pending.buffer, dirty_size(h, h->node->last.size), offset, len);
+}
+
+bool dirty_may_buffer(const struct handle *h, uint64_t offset, size_t len)
+{
+    return !write_buffer_is_value(&h->pending.buffer) && !dirty_exceeds_budget(h) &&
+           margin_covers(&h->margin, h->m->shared->growth_bytes + growth_of_write(h, offset, len), mount_now_us(h->m));
+}
+
+static void set_growth(struct handle *h, uint64_t bytes)
+{
+    h->m->shared->growth_bytes += bytes - h->dirty.growth_bytes;
+    h->dirty.growth_bytes = bytes;
+}
+
+static uint64_t batch_growth(const struct batch *b) { return b->buffer.n ? b->growth_bytes : 0; }
+
 void dirty_update_lists(struct handle *h)
 {
     uv_timer_t *timer = &h->m->shared->renew_timer;
     size_t bytes = buffer_bytes(&h->pending.buffer) + buffer_bytes(&h->commit.batch.buffer);
     budget_charge(&h->m->shared->write_buffers, &h->dirty.charge, h, bytes);
+    set_growth(h, batch_growth(&h->pending) + batch_growth(&h->commit.batch));
     set_listed(h, handle_is_dirty(h));
     if (h->pending.upload && !uv_is_active((uv_handle_t *)timer))
         uv_timer_start(timer, renew_uploads, MULTIPART_RENEW_MS, MULTIPART_RENEW_MS);
@@ -63,6 +83,7 @@ void dirty_drop_upload(struct handle *h)
 
 void dirty_release(struct handle *h)
 {
+    set_growth(h, 0);
     set_listed(h, false);
     charge_release(&h->dirty.charge);
     dirty_drop_upload(h);
@@ -76,7 +97,7 @@ static void stamp(struct handle *h)
         return;
     h->pending.stamp = locker_stamp(h->m->locker);
     h->pending.unlocked = false;
-    h->pending.unanswered = 0;
+    h->pending.growth_bytes = h->pending.unanswered = 0;
     h->pending.deferred = (struct deferred){0};
 }
 
@@ -104,17 +125,19 @@ void dirty_begin_value(struct handle *h, uint64_t offset)
     h->dirty.empty = false;
 }
 
-/* A write waits (BUSY) for a new value in flight, because that value returns to the pending batch if it fails. */
+/* The result is BUSY behind a stalled commit, and behind a new value, which returns to the pending batch if it fails. */
 enum rgkv_err dirty_write(struct handle *h, uint64_t offset, struct bytes data, bool waits)
 {
     struct batch *b = &h->pending;
-    if (handle_committing(h) && write_buffer_is_value(&h->commit.batch.buffer))
+    if (h->commit.stall || (handle_committing(h) && write_buffer_is_value(&h->commit.batch.buffer)))
         return RGKV_BUSY;
     stamp(h);
     ASSERT(waits || !b->unanswered);
     if (!b->unanswered)
         b->mark = write_buffer_mark(&b->buffer);
+    uint64_t growth_bytes = waits || write_buffer_is_value(&b->buffer) ? 0 : growth_of_write(h, offset, data.len);
     enum rgkv_err err = write_buffer_write(&b->buffer, offset, data);
+    b->growth_bytes += err ? 0 : growth_bytes;
     b->unanswered += waits && !err;
     return err;
 }
@@ -135,6 +158,7 @@ enum rgkv_err dirty_resize(struct handle *h, uint64_t length)
         dirty_drop_upload(h);
     b->mark = write_buffer_mark(&b->buffer);
     b->unanswered = is_in_place;
+    b->growth_bytes = 0;
     return RGKV_OK;
 }
 
@@ -158,6 +182,8 @@ void batch_undo(struct batch *b)
 
 static uint64_t batch_size(const struct batch *b, uint64_t base)
 {
+    if (b->unanswered && !write_buffer_is_value(&b->buffer))
+        return MAX(base, write_buffer_end_at(&b->buffer, &b->mark));
     return write_buffer_size(&b->buffer, b->upload ? multipart_size(b->upload) : base);
 }
 

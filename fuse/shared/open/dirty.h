@@ -11,12 +11,13 @@
 /* The writes that one commit carries. A handle fills one batch while the one before may be in flight. */
 struct batch {
     struct write_buffer buffer;
-    struct multipart *upload;      /* The pieces that were uploaded before the buffer, or NULL. */
-    uint64_t since_us;             /* The time of the first change, or 0. */
-    uint64_t stamp;                /* locker_stamp() at the first change. */
-    bool unlocked;                 /* Its writer has given up a lock since, so the next holder must see it. */
-    struct deferred deferred;      /* With -o commit=close. Not valid if the buffer is empty. */
-    unsigned unanswered; /* The number of last changes whose calls wait for the commit. A failure undoes them. */
+    struct multipart *upload; /* The pieces that were uploaded before the buffer, or NULL. */
+    uint64_t since_us;        /* The time of the first change, or 0. */
+    uint64_t stamp;           /* locker_stamp() at the first change. */
+    bool unlocked;            /* Its writer has given up a lock since, so the next holder must see it. */
+    struct deferred deferred; /* With -o commit=close. Not valid if the buffer is empty. */
+    uint64_t growth_bytes;    /* The most that its acknowledged writes in place add to the store (margin.h). */
+    unsigned unanswered;      /* The number of last changes whose calls wait for the commit. A failure undoes them. */
     struct write_buffer_mark mark; /* The state before those changes. All earlier writes are acknowledged. */
 };
 
@@ -31,6 +32,7 @@ struct dirty {
     int64_t mtime_ns;        /* The time of the last change by the wall clock, */
     uint64_t touched_us;     /* and by the monotonic clock. */
     struct charge charge;    /* The memory of both batches, in m->shared->write_buffers. */
+    uint64_t growth_bytes;   /* Of both batches, in m->shared->growth_bytes. */
     bool listed;             /* The handle is in the lists m->shared->dirty and node->dirty. */
     struct handle *prev, *next, *node_prev, *node_next;
 };
@@ -52,8 +54,11 @@ void dirty_release(struct handle *h);
 /* True if the mount holds too many unsent bytes. A write then returns only when its own handle's bytes are sent, so no
  * writer waits for another file, whose shard may be down. */
 bool dirty_exceeds_budget(const struct handle *h);
+/* True if memory and margin allow this write in place to be acknowledged before its commit. */
+bool dirty_may_buffer(const struct handle *h, uint64_t offset, size_t len);
 
-/* The size of the file once all is committed, if the stored value has `base` bytes. */
+/* The size of the file once all is committed, if the stored value has `base` bytes. Unanswered changes in place do not
+ * count, because they may still be refused. */
 uint64_t dirty_size(const struct handle *h, uint64_t base);
 /* An estimate of the bytes that are no holes then, if the stored value has `base` of them. It may exceed the size. */
 uint64_t dirty_allocated(const struct handle *h, uint64_t base);

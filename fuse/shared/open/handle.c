@@ -117,6 +117,12 @@ void handle_unref(struct handle *h)
 
 bool handle_updates(const struct handle *h) { return handle_is_rdwr(h) && !h->dirty.created && !(h->flags & O_TRUNC); }
 
+bool handle_hides_value(const struct handle *h)
+{
+    const struct write_buffer *s = dirty_oldest_buffer(h);
+    return !h->commit.failed && write_buffer_is_value(s) && !handle_updates(h) && !(s->fresh && handle_is_rdwr(h));
+}
+
 struct handle *handle_creating(const struct inode *n)
 {
     for (struct handle *h = n->dirty; h; h = h->dirty.node_next)

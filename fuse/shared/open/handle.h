@@ -17,6 +17,7 @@
 #include "fuse/shared/open/heads.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/lmdb_open.h"
+#include "fuse/shared/open/margin.h"
 #include "fuse/shared/open/program_files.h"
 #include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/sqlite_open.h"
@@ -52,6 +53,7 @@ struct handle {
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
+    struct margin margin;        /* The free space for buffered writes in place. */
     struct direct direct;        /* The writes that bypass the write buffer. */
     struct close_notice notice;  /* The report of its close to other mounts. */
     struct read_version version; /* The version being read. */
@@ -87,6 +89,8 @@ static inline bool handle_is_dirty(const struct handle *h) { return handle_commi
 /* True if the file was opened to read and change its contents. An ftruncate to 0 is then a change in place, not the
  * start of a new value that others see only when it is complete. */
 bool handle_updates(const struct handle *h);
+/* True if the handle writes a new value, which other processes see only when it is complete. */
+bool handle_hides_value(const struct handle *h);
 
 struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */
 bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */

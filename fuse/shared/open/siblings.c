@@ -37,7 +37,7 @@ static bool older(const struct handle *h, const struct call *c)
 
 static bool awaited(const struct handle *h, const struct call *c)
 {
-    return older(h, c) && (closing(h) || (shared(h, c) && !same_process(h, c)));
+    return !h->commit.stall && older(h, c) && (closing(h) || (shared(h, c) && !same_process(h, c)));
 }
 
 struct handle *handle_to_await(const struct inode *n, const struct call *c)
@@ -75,6 +75,14 @@ struct handle *handle_deferring(const struct inode *n, const struct call *c)
         if (defers && !h->commit.failed && older(h, c))
             return h;
     }
+    return NULL;
+}
+
+struct handle *handle_buffering(const struct handle *self)
+{
+    for (struct handle *h = self->node->dirty; h; h = h->dirty.node_next)
+        if (h != self && h->dirty.growth_bytes && handle_is_dirty(h))
+            return h;
     return NULL;
 }
 
@@ -164,7 +172,7 @@ static bool lists(const struct handle *h, const struct call *c)
 struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, const struct call *c)
 {
     for (struct handle *h = m->shared->dirty; h; h = h->dirty.next)
-        if (inode_parent(h->node) == dir && older(h, c) && (closing(h) || lists(h, c)))
+        if (inode_parent(h->node) == dir && !h->commit.stall && older(h, c) && (closing(h) || lists(h, c)))
             return h;
     return NULL;
 }

@@ -54,6 +54,8 @@ bool handle_is_visible(const struct handle *h);
 struct handle *handle_uncommitted(const struct inode *n, const struct call *c);
 /* A handle with deferred changes (deferred.h) that are older than the call, or NULL. */
 struct handle *handle_deferring(const struct inode *n, const struct call *c);
+/* Returns another handle with acknowledged writes in place, or NULL. A change through `self` must not overtake them. */
+struct handle *handle_buffering(const struct handle *self);
 /* It and another one work on the file in place: then the order of their writes counts, and each is committed at once. */
 bool handle_contends(const struct handle *h);
 

@@ -7,13 +7,6 @@
 
 /* ---- the version that an open file shows ---- */
 
-/* True if the handle writes a new value, which others see only when it is complete. */
-static bool makes_value(const struct handle *h)
-{
-    const struct write_buffer *s = dirty_oldest_buffer(h);
-    return !h->commit.failed && write_buffer_is_value(s) && !handle_updates(h) && !(s->fresh && handle_is_rdwr(h));
-}
-
 static bool reads_old(const struct handle *h, const struct kv_attr *a)
 {
     return !handle_may_write(h) && version_of_pages(&h->version)->set &&
@@ -36,7 +29,7 @@ void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head
 
 static bool changes_in_place(const struct handle *h)
 {
-    return handle_may_write(h) && !makes_value(h) && (handle_is_rdwr(h) || !(h->flags & O_TRUNC));
+    return handle_may_write(h) && !handle_hides_value(h) && (handle_is_rdwr(h) || !(h->flags & O_TRUNC));
 }
 
 /* ---- node ids ---- */
@@ -74,7 +67,7 @@ static bool suits(const struct inode *n, uint64_t id, const struct kv_attr *a, i
 {
     const struct handle *h;
     for (h = n->dirty; h; h = h->dirty.node_next)
-        if (is_open(h, id) && makes_value(h) && !handle_used_by(h, tid))
+        if (is_open(h, id) && handle_hides_value(h) && !handle_used_by(h, tid))
             return false;
     for (h = version_has_old_readers(n, a) && !is_live(n, id) ? n->handles : NULL; h; h = h->node_next)
         if (is_open(h, id) && reads_old(h, a))
@@ -85,7 +78,7 @@ static bool suits(const struct inode *n, uint64_t id, const struct kv_attr *a, i
 static const struct handle *own_value(const struct inode *n, int tid)
 {
     const struct handle *h;
-    for (h = n->dirty; h && !(!h->released && makes_value(h) && handle_used_by(h, tid)); h = h->dirty.node_next)
+    for (h = n->dirty; h && !(!h->released && handle_hides_value(h) && handle_used_by(h, tid)); h = h->dirty.node_next)
         ;
     return h;
 }

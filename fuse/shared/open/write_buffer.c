@@ -199,6 +199,14 @@ struct write_buffer_mark write_buffer_mark(const struct write_buffer *b)
                                       .written = b->written};
 }
 
+uint64_t write_buffer_end_at(const struct write_buffer *b, const struct write_buffer_mark *m)
+{
+    uint64_t end = 0;
+    for (unsigned i = 0; i < MIN(m->n, b->n); i++)
+        end = MAX(end, b->ranges[i].offset + (i + 1 == m->n ? m->last_len : b->ranges[i].len));
+    return end;
+}
+
 void write_buffer_undo(struct write_buffer *b, const struct write_buffer_mark *m)
 {
     if (b->packs != m->packs)

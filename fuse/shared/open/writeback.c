@@ -13,7 +13,7 @@ void writeback_block(struct mount *m, struct inode *n)
 static bool is_drained(const struct mount *m, const struct inode *top)
 {
     for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
-        if (handle_committing(h) && inode_below(h->node, top))
+        if (handle_committing(h) && !h->commit.stall && inode_below(h->node, top)) /* A Patch creates no name. */
             return false;
     for (const struct call *c = m->calls; c; c = c->next)
         if (c->bypasses_buffer && inode_below(c->node, top))

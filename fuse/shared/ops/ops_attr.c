@@ -86,7 +86,7 @@ static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(c, err, why);
     else if (h)
-        commit_await(h, c, getattr_closed);
+        commit_await_briefly(h, c, getattr_closed);
     else if (!c->node->orphan && version_caller_writes(c))
         call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, writer_getattr_done);
     else
@@ -108,7 +108,7 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (h && h->fresh.buffered && lock_file_health(c->m, c->node) == LOCK_LOST)
         lock_report_refused_read(c);
     else if (h && handle_is_dirty(h) && !h->commit.failed && !handle_used_by(h, call_user(c)))
-        commit_await(h, c, getattr_closed);
+        commit_await_briefly(h, c, getattr_closed);
     else
         getattr_closed(c, RGKV_OK, "");
 }

@@ -87,7 +87,7 @@ static void list(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (unlisted)
-        commit_await(unlisted, call, list); /* the listing includes newly created files */
+        commit_await_briefly(unlisted, call, list); /* the listing includes newly created files */
     else
         dirhandle_more(c->dir.d, &c->dir, serve);
 }

@@ -171,7 +171,7 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (h)
-        commit_await(h, call, lookup_closed);
+        commit_await_briefly(h, call, lookup_closed);
     else if (replaced_expected(call->m, call->node) || replaced_retry(call, call->node, c->name))
         lookup_ask(c, KV_GET, lookup_fetched);
     else

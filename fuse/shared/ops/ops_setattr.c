@@ -351,6 +351,10 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
+    if (handle_buffering(h)) {
+        commit_await(handle_buffering(h), call, resize_handle);
+        return;
+    }
     if (!c->size && handle_deferring(call->node, call) == h) { /* An empty value may not be sent, but the attributes must. */
         commit_own(h, call, resize_handle);
         return;

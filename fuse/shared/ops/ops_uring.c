@@ -101,6 +101,7 @@ bool ops_uring_refuses_truncate(fuse_req_t req, off_t size, struct fuse_file_inf
     if (!w->failed || w->tid != fuse_req_ctx(req)->pid || (uint64_t)size >= w->end)
         return false;
     *w = (struct uring_write){0};
+    handle_of(fi)->failed_direct.has_failed = false; /* The kernel truncates only once for each write. */
     fuse_reply_err(req, EBUSY);
     return true;
 }

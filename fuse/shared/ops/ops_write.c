@@ -2,13 +2,16 @@
 
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/file.h"
+#include "fuse/shared/lock/lanes.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/refused_pages.h"
+#include "fuse/core/call/failed_write.h"
 #include "fuse/core/call/park.h"
+#include "fuse/core/call/sleep.h"
 #include "fuse/shared/open/siblings.h"
 
 struct write_call {
@@ -20,7 +23,8 @@ struct write_call {
     bool at_end;                   /* O_APPEND as it is by now, for fcntl(2) sets and clears it */
     bool synchronous;              /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
     bool direct;                   /* O_DIRECT */
-    bool alone;                    /* its commit was refused, so it gets a request of its own */
+    bool alone;                    /* it gets a request of its own, and bypasses the write buffer */
+    enum rgkv_err refusal;         /* its error, while the kernel drops its pages */
 };
 
 static void write_release(struct call *call)
@@ -66,18 +70,42 @@ static void write_reply(struct write_call *c)
     call_reply_write(&c->call, c->data.len);
 }
 
+static void pages_dropped(struct call *call) { call_reply_errno(call, rgkv_err_errno(((struct write_call *)call)->refusal)); }
+
+/* Answers with an error. With -o cache=S the kernel must first drop the refused bytes from its pages. */
+static void write_fail(struct write_call *c, enum rgkv_err err, const char *why)
+{
+    if (!is_lack_of_space(err) || !c->h->fresh.buffered || c->direct || c->of_map) {
+        call_reply_err(&c->call, err, why);
+        return;
+    }
+    c->refusal = err;
+    call_record(&c->call, rgkv_err_errno(err), *why ? why : rgkv_err_sentence(err));
+    failed_write_drop_pages(lane_notifier(c->call.m, c->h->node), &c->call, c->h->node_id, c->offset, c->data.len, pages_dropped);
+}
+
 static void write_begin(struct call *call, enum rgkv_err err, const char *why);
+
+/* True if the write-back of a mapping goes on waiting for disk space. The wait has a limit, because its program cannot
+ * be killed meanwhile. Once a page is refused, the file's other pages do not wait. */
+static bool page_waits(const struct write_call *c)
+{
+    return c->of_map && !refused_pages_errno(c->h->node) && mount_now_us(c->call.m) - c->call.started_us < SPACE_WAIT_US;
+}
 
 /* Answers a write that has waited for the store. A commit may be refused because of other writes in it, so a write in
  * place then tries again by itself. */
 static void write_ended(struct call *call, enum rgkv_err err, const char *why)
 {
     struct write_call *c = (struct write_call *)call;
-    if (is_lack_of_space(err) && !c->alone && !c->h->commit.failed) {
+    if (is_lack_of_space(err) && !c->alone && !write_buffer_is_value(&c->h->pending.buffer)) {
         c->alone = true;
         write_begin(call, RGKV_OK, "");
+    } else if (err == RGKV_NO_SPACE && page_waits(c)) {
+        call->since_us = mount_now_us(call->m); /* The cluster has answered, so the time-out restarts. */
+        call_sleep(call, SPACE_RETRY_MS, write_begin);
     } else if (err)
-        call_reply_err(call, err, why);
+        write_fail(c, err, why);
     else
         write_reply(c);
 }
@@ -88,7 +116,7 @@ static void append_answer(struct write_call *c, const struct client_effect *e)
     if (e->err) {
         bool removed = e->err == RGKV_NOT_FOUND && call->about;
         commit_fail_value(c->h, removed ? RGKV_STALE : e->err); /* a buffered creation must not be sent by the close then */
-        call_reply_err(call, removed ? RGKV_STALE : e->err, removed ? "the file was removed or replaced elsewhere" : e->why);
+        write_fail(c, removed ? RGKV_STALE : e->err, removed ? "the file was removed or replaced elsewhere" : e->why);
         return;
     }
     commit_appended(c->h);
@@ -129,7 +157,7 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     if (err) {
-        call_reply_err(call, err, why);
+        write_fail(c, err, why);
         return;
     }
     struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = dirty_mode(c->h, call),
@@ -150,10 +178,8 @@ static void write_through_done(struct call *call, const struct client_effect *e)
     direct_replied(c->h, call, c->data.len, e);
     if (held_retries(call, c->h->node, e))
         write_through(call, RGKV_OK, "");
-    else if (e->err)
-        call_reply_err(call, e->err, e->why);
     else
-        write_reply(c);
+        write_ended(call, e->err, e->why);
     park_check(m);
 }
 
@@ -161,14 +187,15 @@ static void write_through_done(struct call *call, const struct client_effect *e)
 static void write_through(struct call *call, enum rgkv_err err, const char *why)
 {
     struct write_call *c = (struct write_call *)call;
+    c->alone = true;
     if (err)
-        call_reply_err(call, err, why);
+        write_ended(call, err, why);
     else if (!direct_may_send(call->m, call->node))
         park(call, call->node, direct_may_send, write_through);
     else if (call->node->orphan)
         write_orphan(c);
     else
-        direct_send(c->h, call, c->offset, data_of(c), write_through_done);
+        direct_send(c->h, call, c->offset, data_of(c), c->of_map, write_through_done);
 }
 
 /* True if the write must wait for its commit. The pages of a mapping do, because the program may sync or read them
@@ -246,7 +273,7 @@ static void write_to_buffer(struct write_call *c)
     bool is_new = write_buffer_is_value(&h->pending.buffer) && may_write_value(h);
     uint64_t offset = write_offset(c);
     bool is_short = write_buffer_is_short_write(offset, c->data.len);
-    bool commits = commits_at_once(c, is_short) || !is_new;
+    bool commits = commits_at_once(c, is_short) || !(is_new || dirty_may_buffer(h, offset, c->data.len));
     enum rgkv_err err = offset + c->data.len > call_size_max(call) ? RGKV_TOO_LARGE : dirty_write(h, offset, data_of(c), commits);
     if (err == RGKV_BUSY)
         commit_make_room(h, call, write_begin);
@@ -274,7 +301,7 @@ static void write_begin(struct call *call, enum rgkv_err err, const char *why)
     struct handle *h = c->h;
     enum rgkv_err earlier = err ? RGKV_OK : commit_take_failure(h);
     if (err)
-        call_reply_err(call, err, why);
+        write_ended(call, err, why);
     else if (earlier)
         call_reply_errno(call, rgkv_err_errno(earlier)); /* The commit has recorded it. */
     else if (lock_file_health(h->m, h->node) == LOCK_LOST)
@@ -283,6 +310,8 @@ static void write_begin(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount has locked the file, too");
     else if (h->node->orphan)
         write_orphan(c);
+    else if (handle_buffering(h))
+        commit_await(handle_buffering(h), call, write_begin);
     else if (!appends(c) && (c->alone || (c->direct && direct_writes_through(h, c->offset, c->data.len))))
         commit_own(h, &c->call, write_through);
     else if (follows_value(c))

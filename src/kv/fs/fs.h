@@ -42,6 +42,7 @@ struct op {
     uint64_t revision;      /* The shard's next revision, if the request changes anything. */
     struct kv_attr attr;    /* For the reply; type 0 if there are none. */
     uint64_t base_before;   /* For the reply, with KV_BASE_BEFORE. */
+    uint64_t margin_bytes;  /* For the reply, with `asks_margin`. */
     struct bytes path_dirs; /* KV_PATH_LOOKUP: the end of q->key whose directories are added to `path_reply`. */
     struct buf *path_reply;
     struct kv_shard_hint moved; /* The shard that the requested file has moved to. */

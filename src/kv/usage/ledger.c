@@ -78,9 +78,13 @@ void counter_add_uploading(struct ledger l, uint64_t top, uint64_t bytes)
     counter_change(l, top, (struct usage_counter){.uploading = bytes});
 }
 
-void counter_add_overdrawn(struct ledger l, uint64_t top, uint64_t bytes)
+uint64_t counter_overdraw(struct ledger l, uint64_t top, uint64_t limit, uint64_t added_bytes)
 {
-    counter_change(l, top, (struct usage_counter){.overdrawn = bytes});
+    struct usage_counter c = counter_read(l, top);
+    uint64_t used = amount_charge(c.amount);
+    uint64_t overdrawn = MIN(c.overdrawn + added_bytes, limit && used > limit ? used - limit : 0);
+    counter_change(l, top, (struct usage_counter){.overdrawn = overdrawn - c.overdrawn});
+    return overdrawn;
 }
 
 /* ---- tags ---- */
@@ -166,6 +170,12 @@ uint64_t limit_read(struct ledger l, uint64_t top)
     struct reader r = reader_of(buf_bytes(&l.k->row));
     uint64_t bytes = read_le64(&r);
     return decoded(l.k, reader_done(&r)) ? bytes : 0;
+}
+
+uint64_t limit_with_credential(struct ledger l, uint64_t top, uint64_t max_bytes)
+{
+    uint64_t own = limit_read(l, top);
+    return own && max_bytes ? MIN(own, max_bytes) : own + max_bytes;
 }
 
 void limit_store(struct ledger l, uint64_t top, uint64_t bytes)

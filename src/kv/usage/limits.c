@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "kv/txn/undo.h"
+#include "kv/usage/margin.h"
 
 static bool has_limits(const struct kv *k, const struct kv_request *q)
 {
@@ -38,6 +39,8 @@ static enum rgkv_err judge(const struct limit_check *c, const struct growth *g, 
         return RGKV_MOVING;
     uint64_t used = amount_charge(now.amount) + (uint64_t)MAX(elsewhere, 0) + g->upload_excess;
     bool files_fit = used <= limit || (g->charge <= 0 && !g->upload_excess);
+    if (!files_fit && c->q->acknowledged && !MUTANT(acknowledged_refused))
+        files_fit = MIN(now.overdrawn + (uint64_t)g->charge, used - limit) <= OVERDRAFT_BYTES;
     return files_fit && (!g->uploaded || now.uploading <= limit) ? RGKV_OK : refusal(c);
 }
 
@@ -61,6 +64,23 @@ enum rgkv_err limit_check_result(struct limit_check *c)
     return judge(c, &own, c->q->max_bytes, elsewhere);
 }
 
+/* For a write that has passed: records its use of the overdraft, and lowers the reply's margin to fit the limits. A
+ * write within its own limit leaves the overdraft alone, or it would renew that of a credential with a lower limit. */
+static void settle_margin(struct op *o, const struct limit_check *c)
+{
+    const struct ledger l = ledger_of(o);
+    for (size_t i = 0; i < c->growth.len / sizeof(struct growth); i++) {
+        const struct growth g = ((const struct growth *)c->growth.data)[i];
+        uint64_t limit = limit_with_credential(l, g.top, o->q->max_bytes);
+        struct usage_counter now = counter_read(l, g.top);
+        uint64_t used = amount_charge(now.amount);
+        if (limit) /* The counter is not exact while a pass is running. */
+            o->margin_bytes = MIN(o->margin_bytes, now.passes ? 0 : margin_of(limit - MIN(used, limit)));
+        if (limit && used > limit && o->q->acknowledged && g.charge > 0)
+            counter_overdraw(l, g.top, limit, (uint64_t)g.charge);
+    }
+}
+
 static bool may_grow(enum kv_op op)
 {
     enum kv_quota rule = kv_op_info(op)->quota;
@@ -71,12 +91,15 @@ enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), en
 {
     struct txn_undo undo;
     struct limit_check check;
+    o->margin_bytes = o->q->asks_margin ? MARGIN_BYTES_MAX : 0;
     if (o->prepaid || !has_limits(o->k, o->q) || !may_grow(o->q->op))
         return work(o);
     txn_undo_begin(&undo, o->k, o->q);
     txn_undo_note_line(&undo, o);
     limit_check_begin(&check, o->k, o->q, reply);
     enum rgkv_err err = work(o), refused = err ? RGKV_OK : limit_check_result(&check);
+    if (!err && !refused && (o->q->asks_margin || o->q->acknowledged))
+        settle_margin(o, &check);
     limit_check_end(&check);
     if (!refused) {
         txn_undo_release(&undo, o->k);

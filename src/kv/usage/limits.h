@@ -1,7 +1,8 @@
 /* Limits: that of a top-level directory (names.h), and that of the request's credential (`max_bytes`).
  *
  * A change is executed, and undone if it has taken a directory beyond a limit or further beyond it. So the check is
- * exact whatever the change allocates, and a change that adds nothing always passes (P70). */
+ * exact whatever the change allocates, and a change that adds nothing always passes (P70). An acknowledged
+ * write also passes while the overdraft lasts (margin.h). */
 #ifndef RGKV_KV_USAGE_LIMITS_H
 #define RGKV_KV_USAGE_LIMITS_H
 

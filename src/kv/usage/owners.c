@@ -145,7 +145,8 @@ void usage_note(struct op *o, struct bytes dentry, const struct meta *m)
         change = amount_of(dentry, m);
     if (existed)
         change = amount_less(change, amount_of(dentry, &old));
-    if (same && !change.bytes)
+    bool needs_owner = o->q->asks_margin && o->k->usage_growth; /* The margin depends on the limit of the owner. */
+    if (same && !change.bytes && !needs_owner)
         return;
 
     uint64_t owner = owner_of(l, dentry);

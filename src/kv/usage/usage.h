@@ -41,7 +41,9 @@ struct growth *growth_of(struct kv *k, uint64_t top); /* NULL: no limit is being
 struct usage_counter counter_read(struct ledger l, uint64_t top);
 void counter_add(struct ledger l, uint64_t top, struct amount a);
 void counter_add_uploading(struct ledger l, uint64_t top, uint64_t bytes);
-void counter_add_overdrawn(struct ledger l, uint64_t top, uint64_t bytes);
+/* Adds to the used part of the overdraft, and returns that part. It never exceeds the bytes beyond `limit`, so it
+ * falls after deletions or with a higher limit. */
+uint64_t counter_overdraw(struct ledger l, uint64_t top, uint64_t limit, uint64_t added_bytes);
 bool tag_read(struct ledger l, struct bytes prefix, struct usage_tag *ret_t);    /* False: no row, and all is 0. */
 void tag_store(struct ledger l, struct bytes prefix, const struct usage_tag *t); /* Keeps the counters' `passes`. */
 void tag_create(struct ledger l, struct bytes prefix, uint64_t owner); /* For a new prefix: it reads nothing. */
@@ -50,6 +52,8 @@ uint64_t owner_of(struct ledger l, struct bytes dentry);
 bool upload_charge_read(struct ledger l, uint64_t id, struct usage_upload *ret_u); /* False: no row, and all is 0. */
 void upload_charge_store(struct ledger l, uint64_t id, const struct usage_upload *u);
 uint64_t limit_read(struct ledger l, uint64_t top); /* 0: none. */
+/* The lower one of the directory's limit and a credential's. 0 stands for none. */
+uint64_t limit_with_credential(struct ledger l, uint64_t top, uint64_t max_bytes);
 void limit_store(struct ledger l, uint64_t top, uint64_t bytes);
 bool snapshots_off_read(struct ledger l, uint64_t top);
 void snapshots_off_store(struct ledger l, uint64_t top, bool off);

@@ -44,7 +44,7 @@ struct usage_counter {
     uint64_t uploading; /* Bytes of open uploads. */
     uint64_t passes;    /* How often running tags name this directory. */
     uint64_t since_us;  /* The shard's time when `passes` left 0. */
-    uint64_t overdrawn; /* Bytes that a volume's write-back has added beyond a limit (V10). */
+    uint64_t overdrawn; /* Bytes that write-back and acknowledged writes have added beyond a limit (margin.h). */
 };
 
 /* The owner of the meta rows with one prefix. A missing row means that they have none. */

@@ -43,13 +43,15 @@ static enum rgkv_err snapshots_change(struct op *o, uint64_t top)
 
 static enum rgkv_err limit_change(struct op *o, uint64_t top)
 {
-    uint64_t bytes = 0;
-    enum rgkv_err err = check_presence(o, limit_read(ledger_of(o), top) != 0);
+    uint64_t bytes = 0, before = limit_read(ledger_of(o), top);
+    enum rgkv_err err = check_presence(o, before != 0);
     if (err)
         return err;
     if (o->q->op == KV_XATTR_SET && (size_parse(o->q->data, &bytes) || !bytes))
         return RGKV_INVALID;
     limit_store(ledger_of(o), top, bytes);
+    if (o->k->format >= FORMAT_MARGINS && before && (!bytes || bytes > before)) /* This may repay the overdraft. */
+        counter_overdraw(ledger_of(o), top, bytes, 0);
     volume_note_new_limit(o, top);
     return RGKV_OK;
 }

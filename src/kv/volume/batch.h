@@ -21,11 +21,11 @@
 #define RGKV_KV_VOLUME_BATCH_H
 
 #include "kv/kv.h"
+#include "kv/usage/margin.h"
 
 #define BATCH_CHANGES_MAX 1024u            /* Bounds the time for which one batch holds a node's loop. */
 #define CHANGE_DATA_BYTES_MAX (512u << 10) /* A longer write needs several changes. */
 #define BATCH_ROOM_BYTES_MAX (256u << 20)  /* The largest promise. */
-#define OVERDRAFT_BYTES (64u << 20)        /* Write-back may add so much beyond a limit. */
 #define BATCH_NUMBERS 2048u
 #define BATCH_HELD_FILES_MAX 131072u /* The most removed files that an owner may hold. A further one is FULL. */
 

@@ -37,11 +37,9 @@ static const struct lock_session *run_begin(struct op *o, struct run *ret_r)
     return owner;
 }
 
-/* The lower one of the directory's and the credential's. 0: there is none. */
 static uint64_t limit_of(const struct run *r)
 {
-    uint64_t own = limit_read(ledger_of(r->o), r->volume), key = r->o->q->max_bytes;
-    return own && key ? MIN(own, key) : own + key;
+    return limit_with_credential(ledger_of(r->o), r->volume, r->o->q->max_bytes);
 }
 
 static struct usage_counter counter_of(const struct run *r) { return counter_read(ledger_of(r->o), r->volume); }
@@ -67,14 +65,9 @@ static uint64_t room_left(const struct run *r)
     return counter.passes ? 0 : MIN(limit - MIN(amount_charge(counter.amount), limit), BATCH_ROOM_BYTES_MAX);
 }
 
-/* Returns the overdrawn bytes. They fall with the excess, after deletions or a higher limit. */
 static uint64_t overdraft_update(const struct run *r, uint64_t added_bytes)
 {
-    struct usage_counter counter = counter_of(r);
-    uint64_t limit = limit_of(r), used = amount_charge(counter.amount);
-    uint64_t overdrawn = MIN(counter.overdrawn + added_bytes, limit && used > limit ? used - limit : 0);
-    counter_add_overdrawn(ledger_of(r->o), r->volume, overdrawn - counter.overdrawn);
-    return overdrawn;
+    return counter_overdraw(ledger_of(r->o), r->volume, limit_of(r), added_bytes);
 }
 
 static enum rgkv_err run_write_back(struct run *r, const struct change *c)

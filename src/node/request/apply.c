@@ -7,6 +7,7 @@
 #include "kv/txn/steps.h"
 #include "node/cache/lease_holders.h"
 #include "node/internal.h"
+#include "node/request/space.h"
 
 /* ---- the row `applied` ---- */
 
@@ -123,6 +124,8 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
     m.kv_reply.err = a->kv.err;
     m.kv_reply.data = BYTES_EMPTY;
     m.kv_reply.facts = grants_facts(&r->grants, a->facts);
+    if (m.kv_reply.margin_bytes)
+        m.kv_reply.margin_bytes = MIN(m.kv_reply.margin_bytes, space_margin(n, r));
     uint8_t space[sizeof(uint64_t)];
     if (a->tells_space && m.kv_reply.has_attr) {
         le_write(space, member_disks_promise(n, r), sizeof space);

@@ -2,6 +2,7 @@
 
 #include "base/records_dir.h"
 #include "kv/txn/steps.h"
+#include "kv/usage/margin.h"
 #include "node/core/list_guard.h"
 #include "node/internal.h"
 
@@ -96,7 +97,15 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
     if (err == RGKV_NO_SPACE && n->view.n_groups > 1 && serves_other_group(q) &&
         member_disks_room(n, r, MARK_RESERVE) > DISK_RECORD_MARGIN_BYTES)
         return RGKV_OK;
+    /* The space below MARK_RESERVE is promised to volumes, and needed for deletions. */
+    if (err == RGKV_NO_SPACE && q->acknowledged && member_disks_room(n, r, MARK_RESERVE) > q->data.len)
+        return RGKV_OK;
     return !err || may_use_reserve(r, q) ? RGKV_OK : err;
+}
+
+uint64_t space_margin(const struct node *n, const struct replica *r)
+{
+    return replica_disk_full(n, r) ? 0 : margin_of(member_disks_room(n, r, MARK_LOW_WATER));
 }
 
 enum rgkv_err space_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,

@@ -382,7 +382,7 @@ static void silence_outlives_elections(struct sim *s)
 const struct scenario scenarios_progress[] = {
     {"KP1", "a step outlives reboots of all leaders", 6, 20000, leaders_reboot, GROWS},
     {"KP2", "a step outlives a power failure", 6, 20000, power_fails, GROWS},
-    {"KP3", "a step outlives a rolling upgrade", 6, 20000, rolling_upgrade, GROWS, .old_release = true},
+    {"KP3", "a step outlives a rolling upgrade", 6, 20000, rolling_upgrade, GROWS, .release_0_14 = true},
     {"KP4", "any machine heals beside a move", 8, 20000, move_outlives_a_night, GROWS},
     {"KP5", "any machine heals beside a new member", 5, 20000, copy_outlives_a_night, GROWS},
     {"KP6", "a step waits for its receiver, and says so", 6, 20000, step_waits_for_its_receiver, GROWS},
@@ -392,7 +392,7 @@ const struct scenario scenarios_progress[] = {
     {"KP10", "a command cancels a waiting step", 6, 20000, command_cancels, GROWS},
     {"KP11", "a stuck healing gives way only to another machine", 5, 20000, stuck_healing_gives_way, GROWS},
     {"KP12", "in an older format a step gives way to healing", 4, 20000, old_format_has_one_slot, GROWS,
-     .old_release = true},
+     .release_0_14 = true},
     {"KP13", "the length of a silence outlives elections", 4, 20000, silence_outlives_elections, GROWS},
     {"KP14", "a move that stalls without a cause is a problem", 6, 20000, unexplained_stall_is_a_problem, GROWS},
     {0},

@@ -540,7 +540,7 @@ const struct scenario scenarios_rebuild[] = {
     {"P129", "a pass of more ranges than its window survives lost messages", 6, SNAPSHOT_BYTES, lists_survive_losses,
      .extra_s = 300},
     {"P129-upgrade", "a pass outlasts the switch to fingerprints", 6, SNAPSHOT_BYTES, format_switches, .extra_s = 300,
-     .old_release = true},
+     .release_0_14 = true},
     {"P129-mend", "a pass continues after the mend of a bad row", 6, SNAPSHOT_BYTES, continues_after_mends,
      .extra_s = 300, .has_extents = true},
     {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, waits_for_lost_rows, .extra_s = 600,

@@ -300,6 +300,7 @@ const struct scenario scenarios_verify[] = {
     {"V7", "A run ends although a member has died meanwhile", 6, -1, run_outlasts_a_death, .extra_s = 800},
     {"V8", "An audit outlasts reboots", 6, -1, audit_outlasts_reboots, .extra_s = 400},
     {"V9", "A short disk makes the checks short", 6, -1, disk_becomes_short, .extra_s = 400},
-    {"V10", "A run outlasts the switch to bounded checks", 6, -1, format_switches, .extra_s = 200, .old_release = true},
+    {"V10", "A run outlasts the switch to bounded checks", 6, -1, format_switches, .extra_s = 200,
+     .release_0_14 = true},
     {0},
 };

@@ -480,7 +480,11 @@ def can_be_read_but_not_written_beside_an_exclusive_lock(a, b):
     equal(two.do(touch_page), 4096)
     equal((two.do(change_page), read(f"{a}/f")[0]), ("EIO", 0))
     one.must(ofd, UN), two.must(ofd, UN), two.must(ofd, EX, True)
-    equal((two.do(change_page), read(f"{a}/f")[0]), (None, 1))
+    equal(two.do(os.fsync), "EIO") # A change is lost, so the file fails until its writer has closed it.
+    two.kill()
+    three = Program(f"{b}/f")
+    three.must(ofd, EX, True)
+    equal((three.do(change_page), read(f"{a}/f")[0]), (None, 1))
 
 counter = None
 def count(fd):

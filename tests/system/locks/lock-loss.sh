@@ -39,6 +39,7 @@ def holds_back_only_the_locks_of_programs_that_wrote_to_it(a, b):
     own = owner.call(os.open, f"{top_a}{far}/own", os.O_RDWR)
     rival = Program(f"{top_b}{near}/guard")
     owner.must(flock, EX)
+    writer.must(os.pwrite, b"o", 0), owner.call(os.pwrite, own, b"o", 0) # The replies allow buffered writes.
     os.kill(int(sys.argv[3]), signal.SIGSTOP)
     try:
         equal((writer.do(pwrite_block), owner.call(pwrite_block, own)), (4096, 4096))
@@ -151,6 +152,7 @@ def check_directory(holder, d, same, far):
     Program(f"{same}/other").must(flock, EX)
     holder.must(posix, UN)
     os.mkdir(f"{d}/new")
+    equal([holder.do(os.pwrite, LATE, 0), holder.do(os.fsync)], ["EIO"] * 2) # A write in place is lost.
     equal(holder.call(os.write, holder.value, LATE), "EIO") # The beginning of this value is lost.
 
 def check_root(holder, far):
@@ -177,7 +179,8 @@ def silent_mounts_lose_their_locks_and_are_fenced(a, b):
         if name in values:
             holder.value = holder.call(os.open, on(name, values[name]), os.O_WRONLY | os.O_TRUNC)
             holder.call(os.write, holder.value, LATE)
-        if name != "cached": holder.must(os.pwrite, LATE, 0)
+        if name != "cached": # The reply to the first write allows the second one to be buffered.
+            holder.must(os.pwrite, OLD[:1], 0), holder.must(os.pwrite, LATE, 0)
         if name == "idle": holder.must(posix, UN)
         os.kill(daemon[name], {"killed": signal.SIGKILL, "stopped": signal.SIGTERM}.get(name, signal.SIGSTOP))
     try:

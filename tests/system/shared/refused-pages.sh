@@ -2,7 +2,7 @@
 # A shared mount reports a refused write-back and goes on, and the program's mapping keeps its bytes (refused_pages.py).
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
-limit 300
+limit 500
 mkdir "$work/node1"
 mount -t tmpfs -o size=400m tmpfs "$work/node1" || skip "no tmpfs"
 with_dictated_space one_group

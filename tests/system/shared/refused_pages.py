@@ -6,8 +6,9 @@ import signal
 import sqlite3
 import subprocess
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 
-from free_space import dictated_free
+from free_space import dictated_free, use_up_overdraft
 
 PAGE = mmap.PAGESIZE
 STRIDE = 1 << 17  # Pages at this distance go in requests of their own.
@@ -16,14 +17,16 @@ STRIDE = 1 << 17  # Pages at this distance go in requests of their own.
 @contextlib.contextmanager
 def limit(directory: str) -> Iterator[set[str]]:
     """Each trouble yields the errors that it may cause."""
+    put(f"{directory}/overdraft")
     os.setxattr(directory, "user.rgkv.max", b"1")
+    use_up_overdraft(f"{top_a}/{os.path.basename(directory)}")
     yield {"EDQUOT"}
     os.removexattr(directory, "user.rgkv.max")
 
 
 @contextlib.contextmanager
-def full_disk(directory: str) -> Iterator[set[str]]:
-    with dictated_free(40 << 20, os.environ["NODE_DISK"]):
+def full_disk(directory: str, free_mib: int = 40) -> Iterator[set[str]]:
+    with dictated_free(free_mib << 20, os.environ["NODE_DISK"]):
         wait_until(30, lambda: outcome(put, f"{directory}/probe", b"x") == "ENOSPC", "the disk is full")
         yield {"ENOSPC"}
     wait_until(30, lambda: outcome(put, f"{directory}/probe", b"x") is None, "the disk has room")
@@ -91,8 +94,25 @@ def a_mapping_outlasts_a_limit(a: str, b: str) -> None:
 
 
 @case
-def a_mapping_outlasts_a_full_disk(a: str, b: str) -> None:
-    reports_and_goes_on(a, b, full_disk)
+def pages_use_the_reserve_and_then_wait(a: str, b: str) -> None:
+    file = Mapped(a)
+    with full_disk(b):
+        file.change(b"abcdefgh")
+        file.memory.flush()
+    with ThreadPoolExecutor() as threads, full_disk(b, 20):
+        file.change(b"ABCDEFGH")
+        sync = threads.submit(outcome, os.fsync, file.fd)
+        assert not wait([sync], timeout=1).done, f"fsync gives {sync.result()}"
+        equal(read(f"{b}/f")[::STRIDE], b"abcdefgh")
+    equal((sync.result(), read(f"{b}/f")[::STRIDE]), (None, b"ABCDEFGH"))
+
+
+def a_mapping_outlasts_a_minute_without_disk_space(a: str, b: str) -> None:
+    reports_and_goes_on(a, b, lambda directory: full_disk(directory, 20))
+
+
+if FULL:
+    case(a_mapping_outlasts_a_minute_without_disk_space)
 
 
 @case
@@ -101,10 +121,10 @@ def a_mapping_outlasts_an_outage(a: str, b: str) -> None:
 
 
 @case
-def close_fails_although_a_later_page_is_stored(a: str, b: str) -> None:
+def msync_and_close_fail_although_a_later_page_is_stored(a: str, b: str) -> None:
     file = refused(a, b)
     file.change(b"A")
-    file.memory.flush()
+    equal(outcome(file.memory.flush), "EDQUOT")
     file.memory.close()
     equal(outcome(os.close, file.fd), "EDQUOT")
     wait_until(10, lambda: read(file.path)[::STRIDE] == b"A" + bytes(7), "the file shows what is stored")
@@ -117,21 +137,6 @@ def a_refused_page_never_overwrites_a_newer_one(a: str, b: str) -> None:
     second.memory.flush()
     os.pwrite(first.fd, b"x", 1)
     equal(read(f"{b}/f")[::STRIDE], b"ABCDEFGH")
-
-
-@case
-def a_mapping_outlasts_refused_writes_beside_its_pages(a: str, b: str) -> None:
-    file = Mapped(a)
-    with limit(b):
-        os.pwrite(file.fd, b"w" * PAGE, STRIDE)  # A whole block is buffered, and refused later.
-        file.change(b"a")
-        equal(outcome(file.memory.flush), "EDQUOT")
-        equal(file.marks(), b"aw" + bytes(6))
-        equal(os.pread(file.fd, 1, STRIDE), b"w")
-        equal(outcome(os.fsync, file.fd), "EDQUOT")
-    file.change(b"A")
-    file.memory.flush()
-    equal(read(f"{b}/f")[::STRIDE], b"Aw" + bytes(6))
 
 
 @case

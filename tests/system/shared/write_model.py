@@ -59,7 +59,8 @@ class Run:
         self.fds: list[int] = []  # One for each mount: a second writer on a mount would end the buffering.
         self.lock_fds: list[int] = []  # Empty if the file itself is locked.
         self.mapping: ctypes.Array | None = None
-        self.may_be_busy: set[int] = set()  # The descriptors with a failed O_DIRECT write since their last ftruncate.
+        self.may_be_busy: set[int] = set()  # The descriptors whose next ftruncate may be taken for the kernel's.
+        self.uses_uring: set[int] = set()
         self.writes = 0
 
     @property
@@ -121,6 +122,7 @@ class Run:
             return aio.call(aio_help.WRITE if writes else aio_help.READ, self.fd, parts)
         (offset, buffer), = parts
         if "uring" in way:
+            self.uses_uring.add(self.fd)
             return [ring.call(uring_help.WRITE if writes else uring_help.READ, self.fd, buffer, offset, 0)]
         return [outcome(os.pwritev if writes else os.preadv, self.fd, [buffer], offset)]
 
@@ -152,7 +154,7 @@ class Run:
                 self.check_refusal(f"{way} write", result, adds_data=len(old) < len(data) or 0 in old)
             if result == len(data):
                 continue
-            if "direct" in way:
+            if "direct" in way or self.fd in self.uses_uring:
                 self.may_be_busy.add(self.fd)
             uring_is_direct = isinstance(self.target, Shared) and not self.target.uses_page_cache
             if "direct" in way or way == "uring" and uring_is_direct:
@@ -298,6 +300,7 @@ class Run:
         self.check_observers()
         self.unmap()
         self.may_be_busy.discard(self.fd)
+        self.uses_uring.discard(self.fd)
         self.succeeds("close", outcome(os.close, self.fds.pop(self.mount)))
         if isinstance(self.target, Shared):
             self.check_stored("close")

@@ -293,6 +293,20 @@ static void a_count_from_before_a_change_of_leaders_is_dropped(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void acknowledged_writes_exceed_the_limit_by_the_overdraft_at_most(void **state)
+{
+    struct world *w = *state;
+    struct kv_range range = {w->old.size + LIMIT - quota_used(&w->quota) + OVERDRAFT_BYTES, 1};
+    struct kv_request q = {.op = KV_PATCH, .key = bytes_str("old"), .data = bytes_of(zeros, 1), .acknowledged = true};
+    q.ranges = &range;
+    q.n_ranges = 1;
+    assert_false(quota_has_margin(&w->quota, LIMIT));
+    assert_true(quota_has_margin(&w->quota, LIMIT + MARGIN_SHARES * MARGIN_BYTES_MAX));
+    assert_int_equal(send(w, &q), QUOTA_OVER);
+    range.offset--;
+    assert_int_equal(send(w, &q), QUOTA_FITS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -313,6 +327,7 @@ int main(void)
         TEST(linking_a_nameless_file_costs_its_size),
         TEST(after_a_long_wait_the_estimate_decides),
         TEST(only_the_request_that_has_waited_gets_the_estimate),
+        TEST(acknowledged_writes_exceed_the_limit_by_the_overdraft_at_most),
         TEST(a_directory_beyond_its_limit_gets_no_credit),
         TEST(a_new_leader_with_a_slow_count_admits_the_limit_once),
         TEST(a_count_from_before_a_change_of_leaders_is_dropped),

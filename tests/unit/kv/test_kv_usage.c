@@ -3,6 +3,7 @@
 
 #include "kv/pin/protocol.h"
 #include "kv/usage/audit.h"
+#include "kv/usage/margin.h"
 #include "kv/usage/usage.h"
 #include "tests/unit/kv_snapshot_help.h"
 #include "tests/unit/kv_txn_help.h"
@@ -444,6 +445,74 @@ static void a_nameless_file_counts_for_its_former_directory_until_it_goes(void *
     assert_usage("a", 0, 0);
 }
 
+/* Writes the last byte of a chunk of a/f, as a shared mount does. `max_bytes` is the limit of its credential, or 0. */
+static enum rgkv_err write_chunk(uint64_t chunk, bool acknowledged, uint64_t max_bytes)
+{
+    const struct kv_range range = {(chunk + 1) * VALUE_CHUNK_BYTES - 1, 1};
+    struct kv_request q = ask(KV_PATCH, "a/f");
+    stat_of(r, "a");
+    q.within = max_bytes ? r->reply.attr.ino : 0;
+    q.max_bytes = max_bytes;
+    q.flags = KV_FOLLOWS_REDIRECTS;
+    q.large = q.asks_margin = true;
+    q.acknowledged = acknowledged;
+    q.data = bytes_str("x");
+    q.ranges = &range;
+    q.n_ranges = 1;
+    return rig_do(r, q);
+}
+
+/* Extends a/f by acknowledged writes until one is refused, and returns the bytes that were added. */
+static uint64_t overdraw(uint64_t max_bytes)
+{
+    uint64_t before = number("a", USAGE_BYTES_XATTR), added = 0;
+    while (added <= OVERDRAFT_BYTES && !write_chunk((before + added) / VALUE_CHUNK_BYTES, true, max_bytes))
+        added += VALUE_CHUNK_BYTES;
+    return added;
+}
+
+static void the_margin_is_a_share_of_the_space_below_the_lower_limit(void **state)
+{
+    const uint64_t used = NAME + VALUE_CHUNK_BYTES;
+    assert_int_equal(write_bytes("a/f", 0), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, 0); /* An old mount could not decode it. */
+    assert_int_equal(write_chunk(0, false, 0), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, MARGIN_BYTES_MAX);
+    limit("a", used + 4000);
+    assert_int_equal(write_chunk(0, false, 0), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, 1000);
+    assert_int_equal(write_chunk(0, false, used + 400), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, 100);
+    assert_int_equal(write_chunk(1, false, 0), RGKV_QUOTA);
+    assert_int_equal(write_chunk(1, true, 0), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, 0);
+}
+
+static void only_a_higher_limit_or_a_deletion_renews_the_overdraft(void **state)
+{
+    assert_int_equal(write_bytes("a/f", sizeof(filler)), RGKV_OK);
+    limit("a", 2);
+    assert_int_equal(overdraw(0), OVERDRAFT_BYTES);
+    limit("a", 1);
+    assert_int_equal(overdraw(0), 0);
+    assert_int_equal(write_chunk(0, true, 0), RGKV_OK);
+    limit("a", 2ull * OVERDRAFT_BYTES);
+    limit("a", NAME);
+    assert_int_equal(overdraw(0), OVERDRAFT_BYTES);
+    assert_int_equal(write_bytes("a/f", 0), RGKV_OK);
+    assert_int_equal(overdraw(0), OVERDRAFT_BYTES);
+    assert_true(audit_passes());
+}
+
+static void a_credential_gets_one_overdraft_whatever_others_write(void **state)
+{
+    assert_int_equal(write_bytes("a/f", 0), RGKV_OK);
+    assert_int_equal(overdraw(NAME), OVERDRAFT_BYTES);
+    limit("a", 4ull * OVERDRAFT_BYTES);
+    assert_int_equal(write_chunk(OVERDRAFT_BYTES / VALUE_CHUNK_BYTES, true, 0), RGKV_OK);
+    assert_int_equal(overdraw(NAME), 0);
+}
+
 static void a_credential_has_the_lower_of_the_two_limits(void **state)
 {
     struct kv_request q = ask(KV_PUT, "a/f"), df = ask(KV_XATTR_GET, "a");
@@ -584,6 +653,9 @@ int main(void)
         TEST(a_hole_costs_nothing_until_it_is_filled),
         TEST(a_hole_can_be_shortened_in_a_full_directory),
         TEST(a_nameless_file_counts_for_its_former_directory_until_it_goes),
+        TEST(the_margin_is_a_share_of_the_space_below_the_lower_limit),
+        TEST(only_a_higher_limit_or_a_deletion_renews_the_overdraft),
+        TEST(a_credential_gets_one_overdraft_whatever_others_write),
         TEST(a_credential_has_the_lower_of_the_two_limits),
         TEST(a_write_waits_for_a_count_but_not_for_long),
         TEST(an_upload_must_fit_in_place_of_its_file_and_all_must_fit_the_limit),

@@ -1,4 +1,4 @@
-/* What a leader tells a volume's owner about its disk, and which batches a full disk admits. */
+/* What a leader tells a volume's owner or a shared mount about its disk, and which writes a full disk admits. */
 #include <stdio.h>
 
 #include "kv/volume/batch.h"
@@ -96,6 +96,24 @@ static void a_full_disk_refuses_a_checked_write_and_admits_a_removal(void **stat
     assert_int_equal(send_batch(&(struct change){.kind = CHANGE_UNLINK, .dir = dir, .name = bytes_str("f")}, true),
                      RGKV_OK);
     assert_int_equal(room.disk_bytes, 0);
+}
+
+static void a_shared_mount_gets_a_margin_and_its_acknowledged_writes_get_the_reserve(void **state)
+{
+    struct kv_request q = {.op = KV_PUT, .key = bytes_str("shared"), .data = bytes_str("x"), .asks_margin = true};
+    disk_has(DISK_LOW_WATER_BYTES + 8 * MIB);
+    assert_int_equal(request(q), RGKV_OK);
+    assert_in_range(reply.margin_bytes, MIB, 2 * MIB);
+    q.op = KV_PATCH;
+    q.ranges = &(struct kv_range){0, 1};
+    q.n_ranges = 1;
+    disk_has(DISK_LOW_WATER_BYTES - 1);
+    assert_int_equal(request(q), RGKV_NO_SPACE);
+    q.acknowledged = true;
+    assert_int_equal(request(q), RGKV_OK);
+    assert_int_equal(reply.margin_bytes, 0);
+    disk_has(disk_mark_bytes(1024 * MIB, MARK_RESERVE));
+    assert_int_equal(request(q), RGKV_NO_SPACE);
 }
 
 static enum rgkv_err change_range(enum change_kind kind, uint32_t flags, uint64_t offset, uint64_t length)
@@ -276,6 +294,7 @@ int main(void)
         TEST(growth_ends_first_then_overwrites_then_accepted_changes),
         TEST(accepted_changes_leave_the_table_room_for_the_log),
         TEST(a_full_disk_admits_a_few_small_files),
+        TEST(a_shared_mount_gets_a_margin_and_its_acknowledged_writes_get_the_reserve),
         TEST(fallocate_needs_room_or_what_the_volume_has_freed),
         TEST(all_volumes_together_are_promised_the_room_for_accepted_changes),
         TEST(returning_space_admits_and_promises_nothing_but_lets_a_write_wait),

@@ -52,7 +52,7 @@ static void late_format(struct sim *s)
             restart_with(s, i, SIM_RELEASES - 1);
     within(s, 20000, leader_is_upgraded, "the group gets the newest format");
     late->passes = follower_gets_no_view;
-    restart_with(s, late->follower, SIM_RELEASES - 2);
+    restart_with(s, late->follower, SIM_RELEASE_0_14);
     s->compares_all_states = true;
     within(s, 20000, follower_needs_upgrade, "the old release gives up");
     s->compares_all_states = false;
@@ -60,6 +60,6 @@ static void late_format(struct sim *s)
 }
 
 const struct scenario scenarios_late_formats[] = {
-    {"L16", "An old release gives up at the entry of a newer format", 6, -1, late_format, true, .old_release = true},
+    {"L16", "An old release gives up at the entry of a newer format", 6, -1, late_format, true, .release_0_14 = true},
     {0},
 };

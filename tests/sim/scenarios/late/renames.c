@@ -24,7 +24,7 @@ static void redirected_dir(struct sim *s, char first[NAME_BYTES], char second[NA
 }
 
 /* The request that removed a redirect must not remove a newer one of the same name. */
-static void old_release(struct sim *s)
+static void release_0_14(struct sim *s)
 {
     char first[NAME_BYTES], second[NAME_BYTES];
     redirected_dir(s, first, second);
@@ -122,7 +122,7 @@ static void write_during_rename(struct sim *s)
 }
 
 const struct scenario scenarios_late_renames[] = {
-    {"L2", "A late release leaves a newer redirect alone", 6, -1, old_release, true},
+    {"L2", "A late release leaves a newer redirect alone", 6, -1, release_0_14, true},
     {"L3", "A redirected rename is not done again by a late copy", 6, -1, old_rename_target, true},
     {"L13", "An old client's rename into a redirected directory ends", 6, -1, rename_of_old_client, true},
     {"L26", "A write by number waits for the file's cross-shard rename", 6, -1, write_during_rename, true},
