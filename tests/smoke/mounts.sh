@@ -101,7 +101,7 @@ os.write(t, b"scratch"); assert os.pread(t, 100, 0) == b"scratch"; os.close(t)
 assert not os.path.exists(a + "/tmp2") and not os.path.exists(b + "/tmp2")
 # a buffered write far behind the end stays, too
 open(a + "/far", "w").write("near\n")
-t = os.open(a + "/far", os.O_RDWR); os.pwrite(t, b"x" * 4096, 1 << 30); os.unlink(a + "/far")
+t = os.open(a + "/far", os.O_RDWR); os.pwrite(t, b"y", 1 << 30); os.pwrite(t, b"x" * 4096, 1 << 30); os.unlink(a + "/far")
 assert os.pread(t, 100, 0) == b"near\n" + bytes(95)
 assert os.pread(t, 5000, 1 << 30) == b"x" * 4096
 os.close(t)

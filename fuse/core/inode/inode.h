@@ -77,8 +77,8 @@ struct inode {                 /* small: the kernel may know millions */
     bool numbered;             /* the store finds it by `ino` alone */
     bool nameless : 1;         /* the file is open, and has no name left in the store (open/held.h) */
     bool removed_here : 1;     /* the same, by a call of this mount: the kernel has no name for it either */
-    bool writes_lost : 1;      /* acknowledged writes are lost, and a writer still has the file open (open/commit.h) */
     struct inode_locks locks;
+    uint8_t write_loss;        /* an enum rgkv_err: why acknowledged writes were lost, until the writers close (open/commit.h) */
     uint32_t refs;
     unsigned writeback_blocks; /* removals and renames of its names under way (open/writeback.h) */
     struct kv_attr last;       /* as last seen; type 0: never */

@@ -40,7 +40,8 @@ static void fields_archive(struct archive *a, struct inode *n)
     ARCHIVE_NUMBER(a, 21, n->kept_pages.dropped_older);
     ARCHIVE_NUMBER(a, 30, n->nameless);
     ARCHIVE_NUMBER(a, 31, n->removed_here);
-    ARCHIVE_NUMBER(a, 32, n->writes_lost);
+    ARCHIVE_NUMBER(a, 32, n->write_loss);
+    archive_check(a, n->write_loss < RGKV_ERR_COUNT, "a saved error is unknown");
 }
 
 static void alias_archive(struct archive *a, struct alias *s)

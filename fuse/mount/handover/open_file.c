@@ -95,7 +95,7 @@ static void convert_old_failure(struct handle *h, bool has_dropped_writes)
     bool may_have_dropped = (c->failed == RGKV_UNKNOWN || c->failed == RGKV_FENCED) && !(h->flags & O_APPEND);
     if (has_dropped_writes || may_have_dropped ||
         (!c->reported && !handle_has_pending(h) && !is_lack_of_space(c->failed)))
-        commit_note_loss(h->node);
+        commit_note_loss(h->node, c->failed);
     c->failed = RGKV_OK;
 }
 

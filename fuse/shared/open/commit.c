@@ -171,7 +171,12 @@ void commit_discard_value(struct handle *h)
     drop_pending(h);
 }
 
-void commit_note_loss(struct inode *n) { n->writes_lost = handles_include_writer(n); }
+void commit_note_loss(struct inode *n, enum rgkv_err err)
+{
+    bool invites_retry = err == RGKV_CANCELLED || err == RGKV_FULL || is_lack_of_space(err);
+    if (handles_include_writer(n))
+        n->write_loss = invites_retry ? RGKV_IO : err;
+}
 
 /* Returns the failed value to the pending batch, which is empty: no change is buffered behind a value in flight. */
 static void value_failed(struct handle *h, enum rgkv_err err)
@@ -180,20 +185,21 @@ static void value_failed(struct handle *h, enum rgkv_err err)
     write_buffer_release(&h->pending.buffer);
     h->pending = h->commit.batch;
     h->commit.batch = (struct batch){0};
+    bool was_visible = !handle_hides_value(h) && !dirty_only_creates(h);
     h->commit.failed = err;
     h->commit.reported = !writer_is_absent(h);
     if (err != RGKV_FENCED)
         return;
-    if (h->pending.buffer.written || handle_updates(h))
-        commit_note_loss(h->node);
+    if (was_visible) /* A hidden replacement concerns only its own descriptor. */
+        commit_note_loss(h->node, err);
     commit_discard_value(h);
 }
 
 /* Drops both batches. A later attempt could overwrite what another writer has stored meanwhile. */
-static void patch_failed(struct handle *h)
+static void patch_failed(struct handle *h, enum rgkv_err err)
 {
     if (!write_buffer_empty(&h->commit.batch.buffer) || handle_has_pending(h))
-        commit_note_loss(h->node);
+        commit_note_loss(h->node, err);
     write_buffer_release(&h->commit.batch.buffer);
     drop_pending(h);
 }
@@ -206,7 +212,7 @@ static void commit_failed(struct handle *h, enum rgkv_err err)
     if (write_buffer_is_value(&h->commit.batch.buffer))
         value_failed(h, err);
     else
-        patch_failed(h);
+        patch_failed(h, err);
 }
 
 static void commit_start(struct handle *h);
@@ -261,8 +267,8 @@ static void commit_finish(struct handle *h, enum rgkv_err err, const char *why, 
     h->commit.stall = RGKV_OK;
     h->m->shared->background -= 1;
     commit_ended(h, err, why, r);
-    if (err && c->node->writes_lost)
-        call_record(c, EIO, WRITES_LOST);
+    if (err && c->node->write_loss)
+        call_record(c, rgkv_err_errno(c->node->write_loss), WRITES_LOST);
     call_end(c);
 }
 
@@ -496,7 +502,8 @@ void commit_and_release(struct handle *h)
 {
     handle_ref(h);
     h->released = true;
-    h->node->writes_lost &= handles_include_writer(h->node);
+    if (!handles_include_writer(h->node))
+        h->node->write_loss = RGKV_OK;
     if (h->commit.failed)
         write_buffer_release(&h->pending.buffer); /* The program or the error log has the error. */
     if (!handle_committing(h) && handle_has_pending(h))
@@ -600,7 +607,7 @@ void commit_to_orphan(struct inode *n)
         if (b->whole && b->fresh && orphan_size(n))
             write_buffer_lost_race(b); /* Another mount has begun the value. */
         if (h->pending.upload || orphan_apply(n, b))
-            commit_note_loss(n);
+            commit_note_loss(n, RGKV_TOO_LARGE);
         h->commit.failed = RGKV_OK;
         h->dirty.created = false;
         dirty_apply_attrs(h, &n->last);
@@ -621,5 +628,5 @@ enum rgkv_err commit_take_failure(struct handle *h)
 {
     enum rgkv_err err = h->commit.reported && !h->commit.value_discarded ? RGKV_OK : h->commit.failed;
     h->commit.reported = true;
-    return h->node->writes_lost ? RGKV_IO : err;
+    return h->node->write_loss ? h->node->write_loss : err;
 }

@@ -50,8 +50,8 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then);
 void commit_soon(struct handle *h);
 /* Drops a failed new value, so that it is never sent again. */
 void commit_discard_value(struct handle *h);
-/* Records that acknowledged writes to the file are lost. */
-void commit_note_loss(struct inode *n);
+/* Records that acknowledged writes to the file are lost because of `err`. */
+void commit_note_loss(struct inode *n, enum rgkv_err err);
 /* Write-back is unblocked: starts the commit that a call or a release waits for. */
 void commit_resume(struct handle *h);
 /* For the kernel's release and the end of the mount: commits what is pending, then frees the handle. */

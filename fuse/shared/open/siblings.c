@@ -128,7 +128,7 @@ enum rgkv_err handles_naming_error(const struct inode *n, const struct call *c)
     for (const struct handle *h = n->dirty; h; h = h->dirty.node_next)
         if (h->commit.failed && !h->released && handle_has_pending(h) && handle_written_by(h, call_thread(c)))
             return h->commit.failed;
-    return n->writes_lost ? RGKV_IO : RGKV_OK;
+    return n->write_loss;
 }
 
 enum rgkv_err handles_sync_error(const struct inode *n, const struct call *c)
@@ -136,7 +136,7 @@ enum rgkv_err handles_sync_error(const struct inode *n, const struct call *c)
     for (const struct handle *h = n->dirty; h; h = h->dirty.node_next)
         if (h->commit.failed && h->pending.buffer.written && !handle_is_private(h, c))
             return h->commit.failed;
-    return n->writes_lost ? RGKV_IO : RGKV_OK;
+    return n->write_loss;
 }
 
 struct handle *handle_emptied(const struct inode *n, const struct call *c)

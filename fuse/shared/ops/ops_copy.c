@@ -57,7 +57,7 @@ static bool can_clone(const struct clone_source *from, const struct handle *to)
 {
     const struct ctrl_view *v = client_view(net_client_engine(to->m->client));
     bool itself = !from->snapshot && from->clone.ino == to->node->ino;
-    return v && v->format >= FORMAT_CLONES && !itself && has_its_name(to->node) && !to->node->writes_lost;
+    return v && v->format >= FORMAT_CLONES && !itself && has_its_name(to->node) && !to->node->write_loss;
 }
 
 /* True if the call may make the copy the source's bytes up to `end`. */

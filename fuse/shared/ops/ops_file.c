@@ -355,8 +355,8 @@ static void flush_release(struct call *call)
 /* Returns the errno for a close that has nothing left to send. */
 static int close_errno(const struct handle *h)
 {
-    if (h->node->writes_lost)
-        return EIO;
+    if (h->node->write_loss)
+        return rgkv_err_errno(h->node->write_loss);
     return handle_is_rdwr(h) ? refused_pages_errno(h->node) : 0;
 }
 

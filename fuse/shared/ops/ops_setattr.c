@@ -415,8 +415,8 @@ static void resize(struct setattr_call *c)
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
     else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))
         call_reply_err(&c->call, RGKV_FENCED, NULL);
-    else if (n->writes_lost)
-        call_reply_errno(&c->call, EIO);
+    else if (n->write_loss)
+        call_reply_errno(&c->call, rgkv_err_errno(n->write_loss));
     else if (n->orphan)
         resized(&c->call, orphan_resize(n, c->size), NULL);
     else if (c->h)

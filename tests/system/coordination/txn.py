@@ -341,7 +341,7 @@ def renamed_elsewhere(a, b, opened):
 
 @case
 def this_mount_stores_buffered_writes_of_a_file_with_a_new_path(a, b):
-    for fd, path in renamed_elsewhere(a, b, lambda fd: os.write(fd, b"z" * 4096)):
+    for fd, path in renamed_elsewhere(a, b, lambda fd: (os.pwrite(fd, b"o", 0), os.write(fd, b"z" * 4096))):
         equal((path, txn(f"if {path} = old"), txn(f"put {path} = new")), (path, "ECANCELED 1", "ok"))
         os.close(fd)
         equal(read(f"{top_b}/{path}"), b"new")

@@ -300,7 +300,8 @@ def the_next_holder_sees_the_neighbours(a, b):
     writer.must(flock, EX)
     os.unlink(f"{a}/removed"), os.rename(f"{a}/renamed", f"{a}/made"), replace(f"{a}/replaced", b"new")
     os.truncate(f"{a}/grown", 9000)
-    writer.call(os.pwrite, writer.call(os.open, f"{a}/open", os.O_RDWR), b"n" * 4096, 4096) # This stays buffered.
+    written = writer.call(os.open, f"{a}/open", os.O_RDWR)
+    for offset in 0, 4096: writer.call(os.pwrite, written, b"n" * 4096, offset) # The second write stays buffered.
     writer.must(flock, UN)
     for p, fd in zip((first, second), files):
         p.must(flock, SH, True)

@@ -197,9 +197,12 @@ def silent_mounts_lose_their_locks_and_are_fenced(a, b):
     wait_until(20, lambda: holders["cached"].do(os.pread, 1, 0) == "ENOLCK",
                "the kernel drops the pages of a lost file")
     for waiter in waiters.values(): waiter.kill()
-    for name in "frozen", "in_root", "idle": # The descriptor works again, and never sends its old writes.
-        holders[name].must(posix, EX, True), holders[name].must(os.pwrite, b"x", 8191)
-        holders[name].kill()
+    for name in "frozen", "in_root", "idle": # The file works again after the close, and its old writes are never sent.
+        holders[name].must(posix, EX, True)
+        equal([holders[name].do(os.pwrite, b"x", 8191), holders[name].do(os.close)], ["EIO"] * 2)
+        successor = Program(on(name, files[name]))
+        successor.must(posix, EX, True), successor.must(os.pwrite, b"x", 8191)
+        holders[name].kill(), successor.kill()
         Program(files[name]).must(posix, SH, True) # The exit of a killed program does not wait for its writes.
         equal((name, read(files[name])), (name, NEW + OLD[4097:] + b"x"))
     equal([read(path) for path in values.values()], [OLD, OLD])

@@ -36,6 +36,10 @@ def on_cached_mount(directory: str) -> str:
     return f"{work}/cached/{os.path.basename(directory)}"
 
 
+def upgrade() -> None:
+    subprocess.run((os.environ["RGKVFS"], "upgrade", top_a), check=True, stdout=subprocess.DEVNULL)
+
+
 def await_stall(a: str) -> None:
     def is_logged() -> bool:
         lines = read(f"{top_a}/.ctrl/error").decode().splitlines()
@@ -69,6 +73,15 @@ def an_overwrite_is_not_refused_with_the_writes_beside_it(a: str, b: str) -> Non
     offsets = [512 << 10, 0, 640 << 10, PAGE, 768 << 10, 2 * PAGE]
     equal(Aio().call(WRITE, fd, [(offset, aligned(b"x" * 512)) for offset in offsets]), ["EDQUOT", 512] * 3)
     equal(read(f"{b}/f").count(b"x"), 3 * 512)
+
+
+@case
+def acknowledged_writes_outlast_an_upgrade_and_a_limit(a: str, b: str) -> None:
+    fd = buffered(a, b)
+    set_limit(b)
+    upgrade()
+    os.close(fd)
+    equal(read(f"{b}/f"), OLD + NEW)
 
 
 @case
@@ -168,10 +181,10 @@ def after_a_loss_the_file_fails_until_its_writers_have_closed_it(a: str, b: str)
     put(f"{top_a}/.ctrl/mount/options", b"timeout=30\n")
     assert error in ("ETIMEDOUT", "EHOSTDOWN"), error
     assert b"buffered writes are lost" in read(f"{top_a}/.ctrl/error"), "the error log is silent"
-    subprocess.run((os.environ["RGKVFS"], "upgrade", top_a), check=True, stdout=subprocess.DEVNULL)
+    upgrade()
     reader, appender = os.open(f"{a}/f", os.O_RDONLY), os.open(f"{a}/f", os.O_WRONLY | os.O_APPEND)
     calls = ((os.write, fd, NEW), (os.fsync, fd), (os.ftruncate, fd, 1), (os.fsync, fd), (os.fsync, reader),
              (os.rename, f"{a}/f", f"{a}/g"), (os.close, fd), (os.write, appender, NEW), (os.close, appender))
-    equal([outcome(*call) for call in calls], ["EIO"] * len(calls))
+    equal([outcome(*call) for call in calls], [error] * len(calls))
     os.fsync(reader)
     os.close(buffered(a, b))

@@ -102,6 +102,7 @@ def four_large_writes_are_in_flight_together(a: str, b: str) -> None:
 @case
 def a_large_write_follows_the_acknowledged_ones(a: str, b: str) -> None:
     image = Image(a, b)
+    image.call(True, 0, PAGE)  # The reply allows the next write to be buffered.
     image.call(True, MIB, PAGE)
     image.call(True, 3 * MIB, PAGE)
     image.call(True, MIB, MIB)
@@ -182,6 +183,7 @@ def a_removed_file_takes_writes(a: str, b: str) -> None:
 @case
 def a_small_read_commits_only_for_its_own_bytes(a: str, b: str) -> None:
     image = Image(a, b)
+    image.call(True, 0, PAGE)  # The reply allows the next write to be buffered.
     image.call(True, MIB, PAGE)
     before = counter("commits_total")
     image.call(False, MIB - PAGE, PAGE)

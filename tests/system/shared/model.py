@@ -303,6 +303,10 @@ class Driver:
         fd, h, path = entry
         self.trace.append(f"{self.done} {'ab'[h.mount]} fd {fd} ({cut(repr(path))}, now {cut(repr(self.model.path_of(h.node)))}) {text}")
 
+    def commits(self, h):
+        with open(self.real.mounts[h.mount].removesuffix("/box") + "/.ctrl/mount/stats") as stats:
+            return re.search(r"^commits (\d+)", stats.read(), re.M)[1]
+
     def do_write(self):
         entry = self.pick(Handle.writes)
         if not entry: return
@@ -310,7 +314,9 @@ class Driver:
         data, at = self.data(self.random.choice((1, 100, 4095, 4096, 8192, 65536, 100000))), self.offset()
         self.note(entry, f"pwrite {len(data)} at {at}")
         wanted, wanted_errno = self.errno_of(lambda: self.model.write(h, data, at))
+        commits = self.commits(h)
         got, got_errno = self.errno_of(lambda: os.pwrite(fd, data, at))
+        if not h.whole and self.commits(h) != commits: h.commit()  # Without a recent margin, a write in place is sent at once.
         self.compare("write", wanted, wanted_errno, got, got_errno)
 
     def do_read(self):

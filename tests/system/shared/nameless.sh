@@ -63,7 +63,7 @@ def a_removed_file_outlives_its_directory(a, b):
 def fstat_of_a_removed_file_shows_buffered_writes_and_no_link(a, b):
     for remover in a, b:
         fd = removed(f"{a}/f", f"{remover}/f")
-        os.write(fd, b"x" * 8192)
+        os.write(fd, b"x" * 4096), os.write(fd, b"x" * 4096)
         st = os.fstat(fd)
         equal((st.st_size, st.st_nlink, os.lseek(fd, 0, os.SEEK_END)), (8192, 0, 8192))
         os.close(fd)

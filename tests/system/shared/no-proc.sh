@@ -194,6 +194,7 @@ def a_lock_waits_for_the_writes_of_an_unknown_program(a, b):
         yield
     holding = Process(holder)
     fd, next_holder = os.open(f"{top_a}/{data}", os.O_RDWR), os.open(f"{top_b}/{lock}", os.O_RDONLY)
+    os.pwrite(fd, b"o", 0)  # The reply allows the next write to be buffered.
     with stopped(nodes[1]):
         in_thread(os.pwrite, fd, b"n" * 8192, 0).result()
         os.write(holding.go, b".")

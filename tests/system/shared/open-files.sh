@@ -22,6 +22,9 @@ signal.siginterrupt(signal.SIGTERM, True)
 name = lambda r: r if isinstance(r, int) and r >= 0 else errno.errorcode.get(-r, r)
 def hang(): os.kill(node, signal.SIGSTOP)
 def go_on(): os.kill(node, signal.SIGCONT)
+def buffer(fd, data):
+    """Writes in place. The reply to the first write allows the second one to be buffered."""
+    os.pwrite(fd, b".", 0), os.pwrite(fd, data, 0)
 def inflight(): return open(mount + "/.ctrl/mount/inflight").read()
 def commit_failure(on, path):
     """A commit times out, unless a health probe has found the node silent first: then it is not even sent."""
@@ -72,7 +75,7 @@ from held import *
 c = sys.argv[3]
 open(mount + "/unknown", "wb").write(b"." * 9000)
 fd = os.open(c + "/unknown", os.O_WRONLY)
-os.pwrite(fd, b"C" * 4096, 0)                      # staged
+buffer(fd, b"C" * 4096)                            # staged
 hang()
 r = libc.fsync(fd); e = errno.errorcode.get(ctypes.get_errno()) if r else "ok"
 go_on()
@@ -81,7 +84,7 @@ end = time.monotonic() + 5
 while open(mount + "/unknown", "rb").read(4) != b"CCCC": assert time.monotonic() < end
 o = os.open(mount + "/unknown", os.O_WRONLY); os.pwrite(o, b"B" * 5, 0); os.fsync(o); os.close(o)
 print("the other mount wrote, acknowledged:", open(mount + "/unknown", "rb").read(8))
-print("write elsewhere:", os.pwrite(fd, b"tail!", 8995), "close:", libc.close(fd))
+assert (libc.pwrite(fd, b"tail!", 5, 8995), libc.close(fd)) == (-1, -1), "the loss is forgotten"
 got = open(mount + "/unknown", "rb").read(8)
 print("now:", got)
 sys.exit(got[:5] != b"BBBBB")
@@ -98,7 +101,7 @@ for who in ("looks", "ends"):
     looker = who == "looks" and subprocess.Popen([sys.executable, "-c", "import os, sys; input(); os.path.exists(sys.argv[1])", c + "/told"], stdin=subprocess.PIPE)
     fd = os.open(c + "/told", os.O_WRONLY)
     open(c + "/.ctrl/error", "w").write("\n")
-    os.pwrite(fd, b"C" * 4096, 0)                  # staged; after 1 s of silence it is sent
+    buffer(fd, b"C" * 4096)                        # staged; after 1 s of silence it is sent
     hang()
     if looker: looker.communicate(b"\n")
     end = time.monotonic() + 10
@@ -121,7 +124,7 @@ open(mount + "/asked", "wb").write(b"." * 8192)
 os.setxattr(mount + "/asked", "user.x", b"value")
 fd, rd = os.open(c + "/asked", os.O_WRONLY), os.open(c + "/asked", os.O_RDONLY)
 open(c + "/.ctrl/error", "w").write("\n")
-os.pwrite(fd, b"C" * 4096, 0)                      # staged; after 1 s of silence it is sent
+buffer(fd, b"C" * 4096)                            # staged; after 1 s of silence it is sent
 hang()
 def wait_for(f, *args):
     end = time.monotonic() + 10
@@ -188,6 +191,7 @@ stale = 0
 N = 20
 for i in range(N):
     fd = os.open(a + "/f", os.O_WRONLY)
+    os.pwrite(fd, b".", 0)                            # The reply allows buffered writes.
     os.pwrite(fd, b"F" * 524288, 1 << 20)             # staged
     os.pwrite(fd, b"F" * 524288, (1 << 20) + 524288)  # staged: the Patch is full now
     w = b"%05d" % i
@@ -232,18 +236,19 @@ from held import *
 open(mount + "/spin", "wb").write(b"." * 20000)
 fd = os.open(mount + "/spin", os.O_WRONLY)
 rd = os.open(mount + "/spin", os.O_RDONLY)
-os.pwrite(fd, b"0" * 8192, 0)                   # staged; after 1 s of silence it is sent
+buffer(fd, b"0" * 8192)                         # staged; after 1 s of silence it is sent
 hang()
 wait_ops("commit", 1)
 w2 = Call("pwrite", fd, b"2", 1, 2); wait_ops("write", 1)
 w2.kill(); r2 = w2.end(8)                       # taken back; the stage is empty, but staged_us stays
 buf = ctypes.create_string_buffer(16)
 r = Call("pread", rd, buf, 8, 0); wait_ops("read", 1)
-w3 = os.pwrite(fd, b"3" * 4096, 4096)           # staged, answered at once
+w3 = Call("pwrite", fd, b"3" * 4096, 4096, 4096) # buffered, unless the margin has expired
+w3.join(0.2)
 go_on()
 got = r.end(5)
 print("the write", r2, "the read", got, "size", os.stat(mount + "/spin").st_size)
-sys.exit(got != 8)
+sys.exit((got, w3.end()) != (8, 4096))
 PY
 
 for how in small-unlink large-unlink small-rename large-rename; do
@@ -362,11 +367,10 @@ PY
 check "who removes an empty file that it writes keeps what another mount began there" python3 - "$a" "$b" <<'PY'
 import os, sys
 a, b = sys.argv[1:]
-open(a + "/begun", "w").close()
-fd = os.open(a + "/begun", os.O_RDWR)
+fd = os.open(a + "/unfinished", os.O_RDWR | os.O_CREAT | os.O_EXCL)
 os.pwrite(fd, b"-" * 4096, 100)
-open(b + "/begun", "a").write("theirs")
-os.unlink(a + "/begun")
+open(b + "/unfinished", "a").write("theirs")
+os.unlink(a + "/unfinished")
 assert os.pread(fd, 8, 0) == b"theirs\0\0", os.pread(fd, 8, 0)
 PY
 

@@ -123,7 +123,9 @@ class Files:
 
     def write(self):
         data = self.encode(str(self.call.process) * rules.WRITE_UNITS[self.mode])
-        count = os.write(self.fd, data)
+        is_split = self.unit > 1 and self.mode in rules.IN_PLACE  # The first write in place is never buffered.
+        count = os.write(self.fd, data[:self.unit]) if is_split else 0
+        count += os.write(self.fd, data[count:])
         return None if count == len(data) else f"{count} of {len(data)} bytes"
 
     def close(self):

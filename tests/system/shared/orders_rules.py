@@ -12,7 +12,7 @@ START = {"a": "oooooooo", "b": "bbbbbbbbbb"}
 FAR_NAME = "x"  # This name is in a top-level directory of another shard. All others share one directory.
 READ_UNITS = {"some": 3, "all": 64, "again": 64}  # "again" reads at offset 0.
 WRITE_UNITS = {"append": 2, "write": 5, "update": 5, "trunc": 12, "create": 12}
-READING, TRUNCATING = ("read", "update"), ("trunc", "create")
+READING, TRUNCATING, IN_PLACE = ("read", "update"), ("trunc", "create"), ("write", "update")
 
 
 def overlay(data, offset, new):
@@ -279,6 +279,13 @@ def do_write(state, call):
     if fd.mode == "append":
         file.change(file.values[-1].data + data, fd.mount, True)
         return [("ok", state)]
+    if state.short_writes or fd.mode not in IN_PLACE:
+        return write_part(state, call, data)
+    return [outcome for _, begun in write_part(state, call, data[:1]) for outcome in write_part(begun, call, data[1:])]
+
+
+def write_part(state: State, call: Call, data: str) -> list[tuple[str, State]]:
+    fd = state.open[call.process]
     fd.buffer += ((fd.offset, data),)
     fd.offset += len(data)
     fd.wants_newest = True
@@ -287,7 +294,7 @@ def do_write(state, call):
                  for other in state.open.values())
     if state.short_writes or shared:
         return outcomes
-    return [("ok", state)]
+    return [("ok", state)] + (outcomes if fd.truncated is None else [])  # A write in place may lack a margin.
 
 
 def do_close(state, call):

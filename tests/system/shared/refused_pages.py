@@ -51,7 +51,6 @@ class Mapped:
         self.path = f"{directory}/f"
         self.fd = os.open(self.path, os.O_RDWR | os.O_CREAT)
         os.ftruncate(self.fd, size)
-        os.fsync(self.fd)
         self.memory = mmap.mmap(self.fd, size)
 
     def change(self, marks: bytes) -> None:

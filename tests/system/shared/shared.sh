@@ -102,7 +102,7 @@ for how in (os.O_TRUNC, os.O_APPEND):
 # blocks of one are there for another's read, though they are not sent by themselves
 open(a + "/g", "wb").write(b"-" * 8192)
 one = os.open(a + "/g", os.O_RDWR)
-os.pwrite(one, b"1" * 4096, 4096)
+os.pwrite(one, b"1", 4096), os.pwrite(one, b"1" * 4096, 4096) # Only a second write is buffered.
 reader = os.open(a + "/g", os.O_RDONLY)
 assert os.pread(reader, 4096, 4096) == b"1" * 4096
 os.pwrite(one, b"2" * 4096, 4096)
@@ -152,14 +152,14 @@ os.close(reader)
 
 # what was written before a truncation by path is not there after it
 one = os.open(a + "/g", os.O_RDWR)
-os.pwrite(one, b"1" * 4096, 4096)
+os.pwrite(one, b"1", 4096), os.pwrite(one, b"1" * 4096, 4096) # Only a second write is buffered.
 os.truncate(a + "/g", 10)
 os.close(one)
 assert there("g") == bytes(10)
 
 # the size that another process is told counts what is shared
 one = os.open(a + "/g", os.O_RDWR)
-os.pwrite(one, b"1" * 4096, 4096)
+os.pwrite(one, b"1", 4096), os.pwrite(one, b"1" * 4096, 4096) # Only a second write is buffered.
 pid = os.fork()
 if not pid: os._exit(os.stat(a + "/g").st_size != 8192)
 assert os.waitpid(pid, 0)[1] == 0

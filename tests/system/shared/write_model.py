@@ -4,8 +4,9 @@
 * After fsync, msync or close, another mount reads exactly the model.
 * Only a change can be refused, only for lack of space, and then it changes nothing.
 
-The file is never empty, because a new value has other rules. A seed fixes the steps and the troubles, but timing
-decides which writes are refused, and therefore the later offsets. Each write begins with the byte that its step prints.
+The file is emptied only if it is locked itself, because it would otherwise get a new value, which has other rules.
+A seed fixes the steps and the troubles, but timing decides which writes are refused, and therefore the later offsets.
+Each write begins with the byte that its step prints.
 """
 import contextlib
 import ctypes
@@ -207,6 +208,8 @@ class Run:
 
     def use_mapping(self) -> None:
         """Reads and then changes a range. The kernel copies the bytes, so that a fault gives EFAULT and not SIGBUS."""
+        if not self.contents:
+            return
         if self.mapping is None:
             address = libc.mmap(None, ctypes.c_size_t(SIZE_MAX), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED,
                                 self.fd, ctypes.c_long(0))
@@ -244,9 +247,9 @@ class Run:
 
     def truncate(self) -> None:
         size = len(self.contents)
-        size = self.random.choice([size // 8, size // 2 // PAGE * PAGE, size - self.random.randrange(3 * PAGE),
+        size = self.random.choice([0, size // 8, size // 2 // PAGE * PAGE, size - self.random.randrange(3 * PAGE),
                                    size + self.random.randrange(200_000)])
-        size = min(max(size, 1), SIZE_MAX)
+        size = min(max(size, 1 if self.lock_fds else 0), SIZE_MAX)
         error = outcome(os.ftruncate, self.fd, size)
         if error == "EBUSY" and self.fd in self.may_be_busy and isinstance(self.target, Shared):  # See rgkv-calls(7).
             error = outcome(os.ftruncate, self.fd, size)
@@ -255,7 +258,7 @@ class Run:
 
     def punch(self) -> None:
         offset, length = self.pick_range(False)
-        offset, length = offset % len(self.contents), length * self.random.choice([1, 16])
+        offset, length = offset % max(len(self.contents), 1), length * self.random.choice([1, 16])
         error = c_error(libc.fallocate(self.fd, PUNCH_HOLE | KEEP_SIZE, ctypes.c_long(offset), ctypes.c_long(length)))
         zeros = bytes(min(length, len(self.contents) - offset))
         self.end_change(f"hole of {length} at {offset}", error, patched(self.contents, offset, zeros))
