@@ -31,7 +31,7 @@
  * + BATCH, + MOVE and + IMPORT are LOW_WATER plus their DISK_…_MARGIN_BYTES. + RECORD is RESERVE plus its margin.
  * [1] The spares, or the logs, are kept only while the free space stays above the mark with them on the disk.
  * [2] This mark applies to the space that the rebuild would leave free.
- * [3] The acknowledged writes of shared mounts wait below this mark (P144).
+ * [3] Shared mounts use RESERVE and ACCEPTED in the same way, but stop DISK_SHARED_MARGIN_BYTES earlier (P144).
  *
  * On every disk, ABSENT_LOG >= STEP >= SNAPSHOT, LOW_WATER >= COMEBACK >= SHORTAGE, and LOW_WATER >= SHORT_LOGS >=
  * LAST_REBUILD. A disk of up to 128 MiB is always nearly full.
@@ -75,6 +75,7 @@ enum disk_mark {
 #define DISK_MOVE_MARGIN_BYTES (8u << 20)   /* A smaller shard needs only its own size as a margin. */
 #define DISK_IMPORT_MARGIN_BYTES (4u << 20) /* An import of at most this size never pauses. */
 #define DISK_RECORD_MARGIN_BYTES (4u << 20)
+#define DISK_SHARED_MARGIN_BYTES (4u << 20) /* Left to volumes, whose ownership ends if their write-back fails. */
 
 /* The mark grows with the disk: a database overwrites as much as it caches, and each overwrite needs new space. The
  * result is a multiple of 16. */

@@ -12,7 +12,7 @@ fuse/mount/handover/state.c
         volume volume_loss extent_reason lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         renew_timer mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
-        resident_heads cached_heads write_buffers dir_rounds open_dirs growth_bytes
+        resident_heads cached_heads write_buffers dir_rounds open_dirs growth
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
         volume wait_us idmap dirsync nfs names_source snapshot
@@ -35,7 +35,7 @@ fuse/mount/handover/open_file.c
         direct heads margin
     fuse/shared/open/failed_direct.h failed_direct
     fuse/shared/open/dirty.h batch
-    fuse/shared/open/dirty.h dirty charge listed prev node_prev node_next
+    fuse/shared/open/dirty.h dirty charge growth listed prev node_prev node_next
     fuse/shared/open/commit.h commit batch waking stall
     fuse/shared/open/close_notice.h close_notice
     fuse/shared/open/write_buffer.h write_buffer packed

@@ -67,7 +67,7 @@ static void pending_archive(struct archive *a, struct handle *h)
     ARCHIVE_NUMBER(a, 5, b->unlocked);
     ARCHIVE_PART(a, 6, deferred_archive, &b->deferred);
     ARCHIVE_NUMBER(a, 7, b->unanswered);
-    ARCHIVE_PART(a, 8, mark_archive, &b->mark); /* Release 0.15.0 has also used ARCHIVE_OPTIONAL. */
+    ARCHIVE_PART(a, 8, mark_archive, &b->mark); /* Do not reuse the tag ARCHIVE_OPTIONAL (0.15.0). */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, b->growth_bytes);
     if (!b->growth_bytes && !write_buffer_is_value(&b->buffer)) /* Older releases do not save it. */
         b->growth_bytes = b->buffer.data.len;
@@ -242,7 +242,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
-    /* Release 0.15.0 has used the next two tags. */
+    /* Do not reuse ARCHIVE_OPTIONAL + 2 and + 3 (0.15.0). */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 5, h->failed_direct.latest_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 6, h->failed_direct.own_end);

@@ -105,6 +105,11 @@ static bool has_locked_since(struct handle *h, uint64_t since)
            lock_takers_last(s->takers, reader) > since || (handle_is_rdwr(h) && reader != opener);
 }
 
+bool refresh_opener_uses_locks(struct handle *h)
+{
+    return lock_takers_last(h->m->shared->refresh.takers, opener_of(h));
+}
+
 static bool is_only_mapped(const struct handle *h)
 {
     return h->version.paged && (!h->fresh.has_descriptor || h->flags & OPENED_BY_EXECVE);

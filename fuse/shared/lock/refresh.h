@@ -39,5 +39,6 @@ void refresh_note_pages(struct handle *h);          /* The kernel reads or write
 void refresh_note_close(struct handle *h, int tid); /* The thread closes a descriptor. */
 /* Drops the kernel's pages of one file, under each id through which it is open. notifier_send must follow. */
 void refresh_pages(struct notifier *notifier, const struct inode *n);
+bool refresh_opener_uses_locks(struct handle *h); /* The program that opened the file has taken a lock. */
 
 #endif

@@ -333,7 +333,7 @@ static void refuse_changes(struct handle *h, enum rgkv_err err, const char *why)
         send_request(h->commit.call, RGKV_OK, "");
 }
 
-/* Sends a stalled commit again. A file that is removed and closed needs its writes no longer, and they keep its space. */
+/* Sends a stalled commit again. If the file is unlinked and closed, drops the writes instead, to free its space. */
 static void stall_retry(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = ((struct commit_call *)c)->h;
@@ -414,8 +414,8 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why)
         return;
     }
     commit_request(h, &q);
-    c->skips_space_wait = q.n_ranges > 0; /* A refused write waits by itself, so that it delays no other call. */
-    c->since_us = mount_now_us(h->m);     /* The pieces had timeouts of their own. */
+    c->skips_space_wait = q.n_ranges > 0;           /* A refused write is retried separately, and waits there. */
+    c->since_us = mount_now_us(h->m);               /* The pieces had timeouts of their own. */
     if (q.op == KV_PATCH && q.set & KV_SET_ATIME) { /* A Put has lost its race, and a Patch has no room for an atime. */
         q = (struct kv_request){.op = KV_SETATTR, .set = KV_SET_ATIME, .atime_ns = q.atime_ns};
         call_ask_node(c, h->node, &q, atime_done);

@@ -7,7 +7,7 @@
  *
  *   - A new value returns to `pending`, with `failed` set. The next write tries again, but close and the idle timer do
  *     not, because the value may lack a part. After a lost lock the value is discarded.
- *   - Writes in place never fail for lack of space. If even the overdraft or the reserve is used up, the commit
+ *   - Writes in place are never dropped for lack of space. If even the overdraft or the reserve is used up, the commit
  *     *stalls*: it stays in flight until there is space. After any other error the writes are lost, and each write,
  *     fsync and close of the file fails until its writers have closed it. */
 #ifndef RGKV_FUSE_COMMIT_H
@@ -34,8 +34,8 @@ void commit_schedule(struct handle *h, const struct call *c);
 /* Starts the timer for that, if the handle has writes. */
 void commit_when_idle(struct handle *h);
 /* For a call through this handle: commits all that is dirty now. `then` is called exactly once, perhaps at once. An
- * interrupt ends the wait but not the commit, with CANCELLED. A call that changes files does not wait for a stalled
- * commit, and gets its error: the kernel holds locks for that call, which would block the deletions that free space. */
+ * interrupt ends the wait but not the commit, with CANCELLED. During a stall, a call that changes files fails at once
+ * with the stall's error. If it waited, its kernel locks would block the deletions that free space. */
 void commit_own(struct handle *h, struct call *c, call_then *then);
 /* The same for a call whose own change is in the pending batch. An interrupt undoes that change if it can, and
  * otherwise gives UNKNOWN. */
@@ -63,7 +63,7 @@ void commit_cloned(struct handle *h);
 /* The node has become an orphan (orphan.h): applies what its handles have pending. */
 void commit_to_orphan(struct inode *n);
 
-/* Keeps a pending new value from being stored without a write that has failed. The caller reports `err` itself. */
+/* After a failed write, marks a pending new value as failed, so that it is not stored incomplete. */
 void commit_fail_value(struct handle *h, enum rgkv_err err);
 /* Returns the error for a new change: that of a failed value once, and that of lost writes every time. Else OK. */
 enum rgkv_err commit_take_failure(struct handle *h);

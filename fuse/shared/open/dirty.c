@@ -53,13 +53,7 @@ static uint64_t growth_of_write(const struct handle *h, uint64_t offset, size_t 
 bool dirty_may_buffer(const struct handle *h, uint64_t offset, size_t len)
 {
     return !write_buffer_is_value(&h->pending.buffer) && !dirty_exceeds_budget(h) &&
-           margin_covers(&h->margin, h->m->shared->growth_bytes + growth_of_write(h, offset, len), mount_now_us(h->m));
-}
-
-static void set_growth(struct handle *h, uint64_t bytes)
-{
-    h->m->shared->growth_bytes += bytes - h->dirty.growth_bytes;
-    h->dirty.growth_bytes = bytes;
+           margin_covers(&h->margin, h->m->shared->growth.bytes + growth_of_write(h, offset, len), mount_now_us(h->m));
 }
 
 static uint64_t batch_growth(const struct batch *b) { return b->buffer.n ? b->growth_bytes : 0; }
@@ -69,7 +63,8 @@ void dirty_update_lists(struct handle *h)
     uv_timer_t *timer = &h->m->shared->renew_timer;
     size_t bytes = buffer_bytes(&h->pending.buffer) + buffer_bytes(&h->commit.batch.buffer);
     budget_charge(&h->m->shared->write_buffers, &h->dirty.charge, h, bytes);
-    set_growth(h, batch_growth(&h->pending) + batch_growth(&h->commit.batch));
+    budget_charge(&h->m->shared->growth, &h->dirty.growth, h,
+                  batch_growth(&h->pending) + batch_growth(&h->commit.batch));
     set_listed(h, handle_is_dirty(h));
     if (h->pending.upload && !uv_is_active((uv_handle_t *)timer))
         uv_timer_start(timer, renew_uploads, MULTIPART_RENEW_MS, MULTIPART_RENEW_MS);
@@ -83,8 +78,8 @@ void dirty_drop_upload(struct handle *h)
 
 void dirty_release(struct handle *h)
 {
-    set_growth(h, 0);
     set_listed(h, false);
+    charge_release(&h->dirty.growth);
     charge_release(&h->dirty.charge);
     dirty_drop_upload(h);
     write_buffer_release(&h->pending.buffer);
@@ -125,7 +120,7 @@ void dirty_begin_value(struct handle *h, uint64_t offset)
     h->dirty.empty = false;
 }
 
-/* The result is BUSY behind a stalled commit, and behind a new value, which returns to the pending batch if it fails. */
+/* Returns BUSY behind a stalled commit, and behind a new value, which returns to the pending batch if it fails. */
 enum rgkv_err dirty_write(struct handle *h, uint64_t offset, struct bytes data, bool waits)
 {
     struct batch *b = &h->pending;
@@ -183,7 +178,7 @@ void batch_undo(struct batch *b)
 static uint64_t batch_size(const struct batch *b, uint64_t base)
 {
     if (b->unanswered && !write_buffer_is_value(&b->buffer))
-        return MAX(base, write_buffer_end_at(&b->buffer, &b->mark));
+        return MAX(base, write_buffer_end_at(&b->buffer, b->mark));
     return write_buffer_size(&b->buffer, b->upload ? multipart_size(b->upload) : base);
 }
 

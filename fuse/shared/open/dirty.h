@@ -32,7 +32,7 @@ struct dirty {
     int64_t mtime_ns;        /* The time of the last change by the wall clock, */
     uint64_t touched_us;     /* and by the monotonic clock. */
     struct charge charge;    /* The memory of both batches, in m->shared->write_buffers. */
-    uint64_t growth_bytes;   /* Of both batches, in m->shared->growth_bytes. */
+    struct charge growth;    /* Their growth_bytes, in m->shared->growth. */
     bool listed;             /* The handle is in the lists m->shared->dirty and node->dirty. */
     struct handle *prev, *next, *node_prev, *node_next;
 };

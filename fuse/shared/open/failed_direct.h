@@ -25,7 +25,7 @@ static inline void failed_direct_write_ends(struct failed_direct *d, uint64_t en
     d->own_end = MAX(d->own_end, has_failed ? 0 : end);
 }
 
-/* True if the file may be truncated: this descriptor has made its end, and the kernel knows that end. The kernel's own
+/* True if the file may be truncated: this descriptor has set the size, and the kernel knows it. The kernel's own
  * truncation then cuts off only parts of the failed write. */
 static inline bool failed_direct_allows(const struct failed_direct *d, uint64_t size, uint64_t kernel_size)
 {

@@ -17,7 +17,7 @@ static inline bool margin_covers(const struct margin *m, uint64_t growth_bytes, 
 }
 
 /* Returns the most that a write adds to a directory's usage, after the writes of `b` to a file of `size` bytes. Each
- * chunk that it touches may be a hole. A gap before it counts, too, as it does for the limits of deeper directories. */
+ * touched chunk may be a hole. A gap after the end counts, too, since limits below the top level charge for holes. */
 static inline uint64_t margin_growth(const struct write_buffer *b, uint64_t size, uint64_t offset, size_t len)
 {
     uint64_t first = offset / VALUE_CHUNK_BYTES, end = (offset + len + VALUE_CHUNK_BYTES - 1) / VALUE_CHUNK_BYTES;

@@ -81,7 +81,7 @@ struct handle *handle_deferring(const struct inode *n, const struct call *c)
 struct handle *handle_buffering(const struct handle *self)
 {
     for (struct handle *h = self->node->dirty; h; h = h->dirty.node_next)
-        if (h != self && h->dirty.growth_bytes && handle_is_dirty(h))
+        if (h != self && h->dirty.growth.budget && handle_is_dirty(h))
             return h;
     return NULL;
 }

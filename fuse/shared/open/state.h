@@ -37,11 +37,10 @@ struct shared_mount {
     uint64_t orphan_bytes;     /* Bytes in unlinked files that are open (orphan.h). */
     uint64_t refused_bytes;    /* Bytes in copies of pages that are not stored (refused_pages.h). */
     uint64_t multipart_bytes;  /* Bytes in pieces of values that are being sent (multipart.h). */
-    uint64_t growth_bytes;     /* The most that the buffered writes in place add to the store (margin.h). */
     unsigned background;       /* The work that an unmount waits for: commits, and what holds them back. */
 
     struct budget resident_heads, cached_heads; /* heads.h */
-    struct budget write_buffers;                /* dirty.h */
+    struct budget write_buffers, growth;        /* dirty.h */
     struct budget dir_rounds;                   /* ops/dirhandle.h */
     unsigned open_dirs;
 };

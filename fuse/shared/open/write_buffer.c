@@ -151,13 +151,15 @@ static void cut(struct write_buffer *b, uint64_t length)
     b->n = n;
 }
 
-static uint64_t log_end(const struct write_buffer *b)
+uint64_t write_buffer_end_at(const struct write_buffer *b, struct write_buffer_mark m)
 {
     uint64_t end = 0;
-    for (unsigned i = 0; i < b->n; i++)
-        end = MAX(end, b->ranges[i].offset + b->ranges[i].len);
+    for (unsigned i = 0; i < MIN(m.n, b->n); i++)
+        end = MAX(end, b->ranges[i].offset + (i + 1 == m.n ? m.last_len : b->ranges[i].len));
     return end;
 }
+
+static uint64_t log_end(const struct write_buffer *b) { return write_buffer_end_at(b, write_buffer_mark(b)); }
 
 /* One Patch cannot express a cut followed by growth. A zero byte at the new end has the same effect. */
 static enum rgkv_err resize_again(struct write_buffer *b, uint64_t length)
@@ -197,14 +199,6 @@ struct write_buffer_mark write_buffer_mark(const struct write_buffer *b)
                                       .data_len = b->data.len,
                                       .length = b->length,
                                       .written = b->written};
-}
-
-uint64_t write_buffer_end_at(const struct write_buffer *b, const struct write_buffer_mark *m)
-{
-    uint64_t end = 0;
-    for (unsigned i = 0; i < MIN(m->n, b->n); i++)
-        end = MAX(end, b->ranges[i].offset + (i + 1 == m->n ? m->last_len : b->ranges[i].len));
-    return end;
 }
 
 void write_buffer_undo(struct write_buffer *b, const struct write_buffer_mark *m)

@@ -77,7 +77,7 @@ struct write_buffer_mark {
 };
 struct write_buffer_mark write_buffer_mark(const struct write_buffer *b);
 /* The end of the furthest write before the mark, or 0. */
-uint64_t write_buffer_end_at(const struct write_buffer *b, const struct write_buffer_mark *m);
+uint64_t write_buffer_end_at(const struct write_buffer *b, struct write_buffer_mark m);
 /* Returns to the mark. Only writes may have followed it. */
 void write_buffer_undo(struct write_buffer *b, const struct write_buffer_mark *m);
 

@@ -10,10 +10,11 @@ void writeback_block(struct mount *m, struct inode *n)
     n->writeback_blocks++;
 }
 
+/* Skips stalled commits: they are Patches, which bring no name back. */
 static bool is_drained(const struct mount *m, const struct inode *top)
 {
     for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
-        if (handle_committing(h) && !h->commit.stall && inode_below(h->node, top)) /* A Patch creates no name. */
+        if (handle_committing(h) && !h->commit.stall && inode_below(h->node, top))
             return false;
     for (const struct call *c = m->calls; c; c = c->next)
         if (c->bypasses_buffer && inode_below(c->node, top))

@@ -50,11 +50,6 @@ static enum answer copies(const struct read_call *c)
 
 static void seek_in_version(struct read_call *c);
 
-static bool shows_refused_pages(const struct read_call *c)
-{
-    return c->of_page && c->h->node->refused && version_is_shared(c->h);
-}
-
 static void reply_with_refused_pages(struct read_call *c, struct bytes stored)
 {
     struct buf data = {0};
@@ -81,7 +76,7 @@ static void reply(struct read_call *c, struct bytes data)
     if (c->first_page && p->set)
         c->h->fresh.seen = (struct file_state){p->version, p->size, p->ctime_ns};
     c->call.m->stats.read_bytes += data.len;
-    if (shows_refused_pages(c))
+    if (c->of_page && c->h->node->refused && version_is_shared(c->h))
         reply_with_refused_pages(c, data);
     else
         call_reply_data(&c->call, data);

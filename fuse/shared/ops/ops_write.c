@@ -94,7 +94,7 @@ static bool page_waits(const struct write_call *c)
 }
 
 /* Answers a write that has waited for the store. A commit may be refused because of other writes in it, so a write in
- * place then tries again by itself. */
+ * place is then retried in its own request. */
 static void write_ended(struct call *call, enum rgkv_err err, const char *why)
 {
     struct write_call *c = (struct write_call *)call;
@@ -198,14 +198,21 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
         direct_send(c->h, call, c->offset, data_of(c), c->of_map, write_through_done);
 }
 
+/* True if a short write may be buffered. Even with -o commit=close, it ends a visible new value of a program that uses
+ * locks: that file may be the journal of a locked one, and a late refusal would prevent the rollback. */
+static bool defers_short_write(struct handle *h)
+{
+    bool is_visible_value = write_buffer_is_value(&h->pending.buffer) && !handle_hides_value(h);
+    return h->m->options->commit == COMMIT_CLOSE && !(is_visible_value && refresh_opener_uses_locks(h));
+}
+
 /* True if the write must wait for its commit. The pages of a mapping do, because the program may sync or read them
  * through another descriptor than the kernel has chosen. */
 static bool commits_at_once(const struct write_call *c, bool is_short)
 {
-    enum commit_mode mode = c->call.m->options->commit;
     bool is_behind_unanswered = handle_has_pending(c->h) && c->h->pending.unanswered;
-    return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) ||
-           (is_short && mode == COMMIT_AUTO) || is_behind_unanswered;
+    return c->synchronous || c->call.m->options->commit == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) ||
+           (is_short && !defers_short_write(c->h)) || is_behind_unanswered;
 }
 
 /* Frees the buffer of a new value by a multipart upload, because a commit would publish half a file. The write is in
@@ -244,8 +251,8 @@ static uint64_t write_offset(const struct write_call *c)
     return appends(c) ? dirty_size(c->h, 0) : c->offset;
 }
 
-/* True if a write may become a part of a new value, whose refusal comes late. A program that has locked or mapped the
- * file relies on each write, unless it is writing a replacement that nobody sees yet. */
+/* True if a write may become a part of a new value, whose errors a later call reports. False for a locked or mapped
+ * file, whose program needs each write's own result, except during a hidden replacement. */
 static bool may_write_value(const struct handle *h)
 {
     const struct write_buffer *b = &h->pending.buffer;

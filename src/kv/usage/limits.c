@@ -65,7 +65,8 @@ enum rgkv_err limit_check_result(struct limit_check *c)
 }
 
 /* For a write that has passed: records its use of the overdraft, and lowers the reply's margin to fit the limits. A
- * write within its own limit leaves the overdraft alone, or it would renew that of a credential with a lower limit. */
+ * write within its limit must not update `overdrawn`, because the update would reset the overdraft of a credential with
+ * a lower limit. */
 static void settle_margin(struct op *o, const struct limit_check *c)
 {
     const struct ledger l = ledger_of(o);

@@ -2,7 +2,7 @@
  *
  * The reply to a write reports a *margin*: the bytes that the mount's buffered writes may add. The margin is a share of
  * the free space, below the limits and on the disks. It reserves nothing, so the space may be gone when those writes
- * arrive. They are marked `acknowledged`, and may then use the disks' reserve, and exceed a limit by the *overdraft*. */
+ * arrive. They are marked `acknowledged`, and may then use the disks' reserve and exceed a limit by an *overdraft*. */
 #ifndef RGKV_KV_USAGE_MARGIN_H
 #define RGKV_KV_USAGE_MARGIN_H
 

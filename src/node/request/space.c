@@ -27,19 +27,48 @@ static bool may_grow(const struct kv_request *q)
     return kv_op_info(q->op)->disk && (q->op != KV_RENAME_TARGET || q->n_ranges) && !only_empties(q);
 }
 
-/* True if the request's file is known to be shorter than `size`. The loop must not wait for the disk, so an uncached
- * file passes, and is cached afterwards. So does a missing one: the state machine gives the error or the redirect. */
-static bool is_shorter(struct replica *r, const struct kv_request *q, uint64_t size)
+/* Reads the attributes of the request's file from memory. False: the file is missing or not cached. */
+static bool stat_cached(struct replica *r, const struct kv_request *q, struct kv_attr *ret_a)
 {
     uint32_t address = KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
     struct kv_request stat = {.op = KV_STAT, .shard = q->shard, .key = q->key, .ino = q->ino, .within = q->within};
     struct buf unused = {0}, misses = {0};
-    struct kv_reply reply;
+    struct kv_reply reply = {0};
+    stat.large = q->large;
     stat.flags = (q->flags & (address | KV_NAMELESS)) | KV_MUST_EXIST;
     enum rgkv_err err = kv_read_now(r->kv, &stat, &unused, &reply, &misses);
     buf_release(&unused);
     buf_release(&misses);
-    return !err && !reply.err && reply.attr.size < size;
+    *ret_a = reply.attr;
+    return !err && !reply.err;
+}
+
+/* True if the request's file is known to be shorter than `size`. The loop must not wait for the disk, so an uncached
+ * file passes, and is cached afterwards. So does a missing one: the state machine gives the error or the redirect. */
+static bool is_shorter(struct replica *r, const struct kv_request *q, uint64_t size)
+{
+    struct kv_attr a;
+    return stat_cached(r, q, &a) && a.size < size;
+}
+
+/* True for a Patch inside a file without holes. An uncached or missing file passes, as in is_shorter(). */
+static bool only_overwrites(struct replica *r, const struct kv_request *q)
+{
+    struct kv_attr a;
+    uint64_t end = 0;
+    if (q->op != KV_PATCH || !q->n_ranges || q->flags & KV_TRUNCATE)
+        return false;
+    for (unsigned i = 0; i < q->n_ranges; i++)
+        end = MAX(end, q->ranges[i].offset + q->ranges[i].len);
+    return !stat_cached(r, q, &a) || (end <= a.size && !a.hole_bytes);
+}
+
+/* True if a shared mount's write may use the reserve, as a volume's would (V12): it is acknowledged already, or it only
+ * overwrites. A database rolls back by overwriting, and does not expect that to fail on a full disk. */
+static bool write_fits_reserve(const struct node *n, struct replica *r, const struct kv_request *q)
+{
+    uint64_t room = member_disks_room(n, r, q->acknowledged ? MARK_ACCEPTED : MARK_RESERVE);
+    return room > DISK_SHARED_MARGIN_BYTES + q->data.len && (q->acknowledged || only_overwrites(r, q));
 }
 
 /* Only nodes and administrators reach the list of keys (auth/access.c). Its attributes have a limit, and its text may
@@ -97,8 +126,7 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
     if (err == RGKV_NO_SPACE && n->view.n_groups > 1 && serves_other_group(q) &&
         member_disks_room(n, r, MARK_RESERVE) > DISK_RECORD_MARGIN_BYTES)
         return RGKV_OK;
-    /* The space below MARK_RESERVE is promised to volumes, and needed for deletions. */
-    if (err == RGKV_NO_SPACE && q->acknowledged && member_disks_room(n, r, MARK_RESERVE) > q->data.len)
+    if (err == RGKV_NO_SPACE && write_fits_reserve(n, r, q))
         return RGKV_OK;
     return !err || may_use_reserve(r, q) ? RGKV_OK : err;
 }

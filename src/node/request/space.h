@@ -1,6 +1,6 @@
 /* Decides which changes a full disk refuses (P29). The `disk` column of kv/ops.h gives the rule. The exceptions are
  * changes that empty or shrink a file, those that revoke a credential or the cluster's old key, and those that a new
- * directory in another group needs (P105). Writes that a mount has acknowledged may use the reserve (P144). The batches
+ * directory in another group needs (P105). Overwrites and acknowledged writes may use the reserve (P144). The batches
  * of volumes have their own rules (volume_space.h). */
 #ifndef RGKV_NODE_SPACE_H
 #define RGKV_NODE_SPACE_H

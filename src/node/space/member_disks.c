@@ -1,5 +1,6 @@
 /* A *promise* of disk space to a volume (V13) is not stored. It never exceeds the volume's share of the space that is
- * kept for accepted changes. So it holds under any leader, whatever other groups and shared mounts write meanwhile. */
+ * kept for accepted changes. So it holds under any leader, whatever other groups write meanwhile. Only write-back, and
+ * the acknowledged writes of shared mounts, take from that space without a promise. */
 #include "node/space/member_disks.h"
 
 #include "kv/lock/state.h"

@@ -109,11 +109,12 @@ def credentials_with_a_limit_buffer_too(a: str, b: str) -> None:
 
 
 @case
-def acknowledged_writes_use_the_reserve(a: str, b: str) -> None:
+def acknowledged_writes_and_overwrites_use_the_reserve(a: str, b: str) -> None:
     fd = buffered(a, b)
     with full_disk(b, 40):
         os.fsync(fd)
         equal((outcome(os.write, fd, NEW), read(f"{b}/f")), ("ENOSPC", OLD + NEW))
+        equal((os.pwrite(fd, NEW * 2, 0), read(f"{b}/f")), (2 * PAGE, NEW * 3))
 
 
 @case
@@ -144,7 +145,7 @@ def a_file_whose_writes_wait_can_be_removed(a: str, b: str) -> None:
         signal.pause()
     os.close(tell)
     equal(os.read(ready, 1), b".")
-    with full_disk(b, 20):
+    with full_disk(b, 14):
         await_stall(a)
         os.unlink(f"{a}/f")
         os.kill(writer, signal.SIGKILL)
@@ -155,7 +156,8 @@ def a_file_whose_writes_wait_can_be_removed(a: str, b: str) -> None:
 def the_reply_to_another_process_has_the_buffered_size(a: str, b: str) -> None:
     put(f"{a}/f")
     script = "import os; fd = os.open('f', os.O_PATH); input('.'); os.chmod(f'/proc/self/fd/{fd}', 0o600)"
-    with subprocess.Popen([sys.executable, "-c", script], cwd=a, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+    with subprocess.Popen([sys.executable, "-c", script], cwd=a, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as other:
         assert other.stdout and other.stdout.read(1)
         fd, page = buffered(a, b, os.O_DIRECT), aligned(bytes(PAGE))
         other.communicate(b"\n")

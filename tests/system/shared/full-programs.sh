@@ -29,6 +29,12 @@ on_mount() {
     check "with $1" programs "$work/writer/top" "$m/top" "$work/node1"
 }
 
+# A sample of the short form with commit=close, which must not buffer the journal of a database.
+with_commit_close() {
+    must mount_start closing commit=close
+    CASES='limit/sqlite-[dt]*' check "with commit=close" programs "$work/closing/top" "$m/top" "$work/node1"
+}
+
 # in_parts OPTIONS: each part gets a new cluster, because a node's garbage delays each refusal on a full disk.
 in_parts() {
     for part in limit disks/{sqlite-{delete,truncate,persist,memory,wal,off}-{off,normal,full,extra},tdb,lmdb,git}; do
@@ -47,7 +53,7 @@ ext4) on_ext4 ;;
 ?*) on_mount "$1" ;;
 *)
     on_ext4
-    if [ -n "${RGKVFS_FULL:-}" ]; then with_all_options; else on_mount commit=auto; fi
+    if [ -n "${RGKVFS_FULL:-}" ]; then with_all_options; else on_mount commit=auto && with_commit_close; fi
     ;;
 esac
 done_testing

@@ -202,9 +202,9 @@ def probe() -> str | None:
 
 @contextlib.contextmanager
 def disks(program: Program, pages: int) -> Iterator[None]:
-    """Dictated space does not shrink, so no pages can be left. Mappings may use the reserve, down to 28 MiB."""
+    """Dictated space does not shrink, so no pages can be left. Mappings may use the reserve, down to 16 MiB."""
     try:
-        with dictated_free((20 if program.maps_holes else 32) * MIB, sys.argv[3]):
+        with dictated_free((14 if program.maps_holes else 40) * MIB, sys.argv[3]):
             wait_until(30, lambda: probe() == "ENOSPC", "the disk is full")
             yield
     finally:

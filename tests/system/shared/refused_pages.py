@@ -98,7 +98,7 @@ def pages_use_the_reserve_and_then_wait(a: str, b: str) -> None:
     with full_disk(b):
         file.change(b"abcdefgh")
         file.memory.flush()
-    with ThreadPoolExecutor() as threads, full_disk(b, 20):
+    with ThreadPoolExecutor() as threads, full_disk(b, 14):
         file.change(b"ABCDEFGH")
         sync = threads.submit(outcome, os.fsync, file.fd)
         assert not wait([sync], timeout=1).done, f"fsync gives {sync.result()}"
@@ -107,7 +107,7 @@ def pages_use_the_reserve_and_then_wait(a: str, b: str) -> None:
 
 
 def a_mapping_outlasts_a_minute_without_disk_space(a: str, b: str) -> None:
-    reports_and_goes_on(a, b, lambda directory: full_disk(directory, 20))
+    reports_and_goes_on(a, b, lambda directory: full_disk(directory, 14))
 
 
 if FULL:

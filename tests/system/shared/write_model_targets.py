@@ -111,8 +111,8 @@ class Cluster(Target):
 
     @contextlib.contextmanager
     def full_disks(self, random: Random) -> Iterator[str]:
-        """The reserve lies between 64 and 28 MiB. Calls may wait for space, so a timer also ends this trouble."""
-        free = random.choice([40, 40, 30, 20, 8])
+        """Growth ends at 64 MiB. Below 16 MiB calls may wait for space, so a timer also ends this trouble."""
+        free = random.choice([40, 40, 20, 14, 8])
         # Waiting writes are retried only some time after the space has returned, so ENOSPC stays possible.
         self.refusals |= {"ENOSPC"}
         with contextlib.ExitStack() as full:

@@ -107,12 +107,16 @@ static void a_shared_mount_gets_a_margin_and_its_acknowledged_writes_get_the_res
     q.op = KV_PATCH;
     q.ranges = &(struct kv_range){0, 1};
     q.n_ranges = 1;
+    disk_has(disk_mark_bytes(1024 * MIB, MARK_RESERVE) + DISK_SHARED_MARGIN_BYTES);
+    assert_int_equal(request(q), RGKV_NO_SPACE);
     disk_has(DISK_LOW_WATER_BYTES - 1);
+    assert_int_equal(request(q), RGKV_OK); /* An overwrite. */
+    q.ranges = &(struct kv_range){1, 1};
     assert_int_equal(request(q), RGKV_NO_SPACE);
     q.acknowledged = true;
     assert_int_equal(request(q), RGKV_OK);
     assert_int_equal(reply.margin_bytes, 0);
-    disk_has(disk_mark_bytes(1024 * MIB, MARK_RESERVE));
+    disk_has(disk_mark_bytes(1024 * MIB, MARK_ACCEPTED) + DISK_SHARED_MARGIN_BYTES);
     assert_int_equal(request(q), RGKV_NO_SPACE);
 }
 
