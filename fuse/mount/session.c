@@ -230,11 +230,22 @@ static bool holds_nothing(struct mount *m)
            client_cache_is_idle(net_client_engine(m->client));
 }
 
+/* .ctrl/error ends with the mount, so the writes that it gives up are reported here. */
+static void report_unsent(const struct mount *m)
+{
+    unsigned files = 0;
+    for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
+        files++;
+    if (files)
+        fprintf(stderr, "rgkvfs: the mount ends, and the buffered writes of %u %s may be lost\n", files, files == 1 ? "file" : "files");
+}
+
 static void drain_look(uv_timer_t *timer)
 {
     struct session *s = timer->data;
     if (!s->unlock_until_us && drained(s)) {
         s->unlock_until_us = mount_now_us(s->m) + UNLOCK_WAIT_US;
+        report_unsent(s->m);
         lock_driver_stop(s->m);
         owner_driver_stop(s->m);
         held_stop(s->m);

@@ -36,7 +36,7 @@ fuse/mount/handover/open_file.c
     fuse/shared/open/failed_direct.h failed_direct
     fuse/shared/open/dirty.h batch
     fuse/shared/open/dirty.h dirty charge growth listed prev node_prev node_next
-    fuse/shared/open/commit.h commit batch waking stall
+    fuse/shared/open/commit.h commit batch waking stall stalled_version
     fuse/shared/open/close_notice.h close_notice
     fuse/shared/open/write_buffer.h write_buffer packed
     fuse/shared/open/write_buffer.h truncated_file

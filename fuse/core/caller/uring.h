@@ -32,7 +32,6 @@ struct uring_write {
     int tid;
     uint64_t end; /* The end of its latest part. */
     bool refused; /* A part was refused. */
-    bool failed;  /* A part was refused, or has failed otherwise. */
 };
 
 struct uring_file {
@@ -40,8 +39,8 @@ struct uring_file {
     struct uring_stream reads, writes;
     bool written; /* io_uring has announced a write. */
     struct uring_write latest;
-    bool polled;              /* io_uring has announced a read: from then on reads take turns (ops/ops_uring.c). */
-    unsigned reads_in_flight; /* Reads that have begun and not ended, without those of pages. */
+    bool polled;                  /* io_uring has announced a read: from then on reads take turns (ops/ops_uring.c). */
+    unsigned reads_in_flight;     /* Reads that have begun and not ended, without those of pages. */
     struct waiting_read *waiting; /* Reads that wait for their turn, the oldest first. */
     uint64_t read_end;            /* The end of the range of the latest read. */
     bool resuming;                /* Waiting reads are being started. */

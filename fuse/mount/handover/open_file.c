@@ -197,8 +197,9 @@ static void uring_stream_archive(struct archive *a, struct uring_stream *s)
     ARCHIVE_NUMBER(a, 5, s->last);
 }
 
-static void uring_archive(struct archive *a, struct uring_file *u)
+static void uring_archive(struct archive *a, struct handle *h)
 {
+    struct uring_file *u = &h->uring;
     ASSERT(!u->reads_in_flight && !u->waiting);
     ARCHIVE_NUMBER(a, 1, u->loses_position);
     ARCHIVE_PART(a, 2, uring_stream_archive, &u->reads);
@@ -207,7 +208,7 @@ static void uring_archive(struct archive *a, struct uring_file *u)
     ARCHIVE_NUMBER(a, 5, u->latest.tid);
     ARCHIVE_NUMBER(a, 6, u->latest.end);
     ARCHIVE_NUMBER(a, 7, u->latest.refused);
-    ARCHIVE_NUMBER(a, 8, u->latest.failed);
+    h->failed_direct.has_failed |= archive_number(a, 8, 0); /* Up to release 0.15.0, io_uring had its own flag. */
     ARCHIVE_NUMBER(a, 9, u->polled);
     ARCHIVE_NUMBER(a, 10, u->read_end);
 }
@@ -234,7 +235,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_PART(a, 10, dirty_archive, &h->dirty);
     ARCHIVE_PART(a, 11, commit_archive, h);
     ARCHIVE_PART(a, 12, version_archive, h);
-    ARCHIVE_PART(a, 13, uring_archive, &h->uring);
+    ARCHIVE_PART(a, 13, uring_archive, h);
     if (h->notice.due || archive_has(a, 14))
         ARCHIVE_PART(a, 14, close_notice_archive, &h->notice);
     if (archive_is_loading(a) ? archive_has(a, 15) : n->refused && h == n->handles)
@@ -243,7 +244,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
     /* Do not reuse ARCHIVE_OPTIONAL + 2 and + 3 (0.15.0). */
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
+    h->failed_direct.has_failed |= archive_number(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 5, h->failed_direct.latest_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 6, h->failed_direct.own_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 7, h->sqlite.saw_holder);

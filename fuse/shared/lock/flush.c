@@ -53,7 +53,7 @@ static struct buffered_writes writes_of(const struct lock_flush *f, const struct
     uint32_t shard = shard_of_node(h->m, h->node);
     return (struct buffered_writes){.in_shard = is_of_file(f, h->node) || is_lock_shard(f, shard),
                                     .of_holder = may_be_of_holder(f, h),
-                                    .group_is_down = locker_group_is_down(h->m->locker, shard)};
+                                    .is_blocked = h->commit.stall || locker_group_is_down(h->m->locker, shard)};
 }
 
 static bool awaits_handle(const struct lock_flush *f, const struct handle *h)
@@ -64,7 +64,7 @@ static bool awaits_handle(const struct lock_flush *f, const struct handle *h)
 static bool awaits_despite_outage(const struct lock_flush *f, const struct handle *h)
 {
     struct buffered_writes w = writes_of(f, h);
-    w.group_is_down = true;
+    w.is_blocked = true;
     return flush_awaits_writes(&f->scope, w);
 }
 

@@ -11,7 +11,6 @@
 #define IDLE_US 1000000u
 #define IDLE_CHECK_MS 200u
 #define FILE_GONE "the file was removed or replaced elsewhere"
-#define WRITES_LOST "buffered writes are lost; write, fsync and close fail until all writers have closed the file"
 
 enum wait_kind { WAIT_OWN, WAIT_CHANGE, WAIT_OTHER, WAIT_BRIEF }; /* In the order of the functions in commit.h. */
 
@@ -126,6 +125,10 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
         ret_q->flags |= KV_PUNCH;
     ret_q->asks_margin = call_has_margins(h->commit.call);
     ret_q->acknowledged = ret_q->asks_margin && ret_q->op == KV_PATCH && !h->commit.batch.unanswered;
+    if (h->commit.stall && h->released) { /* The writer is gone, so its late writes must not go into newer contents. */
+        ret_q->flags |= KV_IF_VERSION;
+        ret_q->version = h->commit.stalled_version;
+    }
     deferred_request(&h->commit.batch.deferred, ret_q);
     ret_q->flags |= close_notice_commit_flag(&h->notice, h->commit.call, !handle_has_pending(h));
 }
@@ -348,6 +351,8 @@ static void stall(struct handle *h, enum rgkv_err err, const char *why)
 {
     if (!h->commit.stall)
         call_record(h->commit.call, rgkv_err_errno(err), "buffered writes wait until there is free space");
+    if (!h->commit.stall || !h->released)
+        h->commit.stalled_version = h->node->last.version;
     h->commit.stall = err;
     h->dirty.created = false; /* A Patch is for a file that the store has. */
     call_sleep(h->commit.call, SPACE_RETRY_MS, stall_retry);
@@ -365,7 +370,7 @@ static void commit_done(struct call *c, const struct client_effect *e)
         send_request(c, RGKV_OK, "");
         return;
     }
-    if (e->err == RGKV_VERSION && !h->commit.batch.buffer.fresh && !h->commit.batch.upload) {
+    if (e->err == RGKV_VERSION && h->commit.batch.buffer.whole && !h->commit.batch.buffer.fresh) {
         reconcile(c);
         return;
     }
@@ -374,7 +379,7 @@ static void commit_done(struct call *c, const struct client_effect *e)
         close_notice_stored(&h->notice, c, h->node, e->reply);
     bool again = retry_as_patch(h, e->err);
     bool gone = e->err == RGKV_NOT_FOUND && (h->node->ino || !h->commit.batch.buffer.whole);
-    bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value first. */
+    bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value, or changed the file, first. */
     enum rgkv_err err = gone || beaten ? RGKV_STALE : e->err;
     if (again && !write_buffer_empty(&h->commit.batch.buffer)) {
         h->commit.call = NULL;
@@ -384,7 +389,7 @@ static void commit_done(struct call *c, const struct client_effect *e)
     }
     /* A creation without writes loses nothing if another mount has created the file and removed it again. */
     bool needless = again || (gone && write_buffer_only_creates(&h->commit.batch.buffer));
-    char *why = mem_strdup(gone ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
+    char *why = mem_strdup(gone || beaten ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
     if (is_lack_of_space(err) && survives_refusal(h))
         refuse_changes(h, err, why);
     else if (is_lack_of_space(err) && !write_buffer_is_value(&h->commit.batch.buffer))

@@ -15,6 +15,7 @@
 
 #include "fuse/shared/open/dirty.h"
 
+#define WRITES_LOST "buffered writes are lost; write, fsync and close fail until all writers have closed the file"
 #define SPACE_RETRY_MS 250u /* The pause of a write that waits for space. */
 
 struct commit {
@@ -24,6 +25,7 @@ struct commit {
     struct commit_wait *queued;  /* Calls that wait for the pending batch. */
     bool waking;                 /* Waiters are being woken; the next commit is delayed. */
     enum rgkv_err stall;         /* NO_SPACE or QUOTA while the commit in flight waits for space; else OK. */
+    uint64_t stalled_version;    /* The file's version when the stalled writer last had it open. */
     enum rgkv_err failed;        /* The error of the pending new value. Writes in place never set it. */
     bool reported;               /* The writer has seen that error. */
     bool value_discarded;        /* A part of a new value is lost, so all further writes fail. */

@@ -1,14 +1,13 @@
 /* After a failed O_DIRECT write beyond the end, the kernel may truncate the file to the size that it saw last
  * (fuse_direct_IO). That would remove what other mounts have appended. The request looks like a program's ftruncate,
- * so the mount refuses either one unless it is harmless. Pure.
- * io_uring causes the same truncation without O_DIRECT: see ops_uring_refuses_truncate. */
+ * so the mount refuses either one unless it is harmless. io_uring causes that truncation without O_DIRECT, too. Pure. */
 #ifndef RGKV_FUSE_FAILED_DIRECT_H
 #define RGKV_FUSE_FAILED_DIRECT_H
 
 #include "base/base.h"
 
 struct failed_direct {
-    bool has_failed;     /* The latest write call has O_DIRECT and has failed, and no truncation has followed. */
+    bool has_failed;     /* The latest write call was direct and has failed, and no truncation has followed. */
     uint64_t latest_end; /* Of the latest write. A write that begins there may be a part of the same call. */
     uint64_t own_end;    /* The size that the descriptor's truncation and writes have made; 0 after lost writes. */
 };

@@ -148,6 +148,8 @@ static void open_begin(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (h)
         commit_await(h, call, open_begin);
+    else if (((struct open_call *)call)->fi.flags & O_TRUNC && call->node->write_loss) /* No write could follow. */
+        call_refuse_errno(call, rgkv_err_errno(call->node->write_loss), WRITES_LOST);
     else
         open_send(call);
 }

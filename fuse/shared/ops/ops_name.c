@@ -309,8 +309,8 @@ static void link_send(struct call *call, enum rgkv_err err, const char *why)
     struct key to;
     if (!err)
         err = tree_child_key(call->node, c->name, &to);
-    if (!err)
-        err = handles_naming_error(call->node2, call);
+    if (!err && (err = handles_naming_error(call->node2, call)))
+        why = call->node2->write_loss ? WRITES_LOST : "";
     struct handle *h = err ? NULL : handle_before_naming(call->node2, call);
     if (err)
         call_reply_err(call, err, why);

@@ -304,8 +304,8 @@ static enum rgkv_err rename_check(const struct mount *m, const struct key *from,
 static void store_moved_files(struct call *call, enum rgkv_err err, const char *why)
 {
     struct rename_call *c = (struct rename_call *)call;
-    if (c->source && !err)
-        err = handles_naming_error(c->source, call);
+    if (c->source && !err && (err = handles_naming_error(c->source, call)))
+        why = c->source->write_loss ? WRITES_LOST : "";
     struct handle *h = c->source && !err ? handle_before_naming(c->source, call) : NULL;
     if (!h && !err && c->target && c->flags & RENAME_EXCHANGE)
         h = handle_before_naming(c->target, call);

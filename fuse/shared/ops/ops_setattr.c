@@ -8,7 +8,6 @@
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
-#include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/siblings.h"
@@ -453,8 +452,6 @@ static void resize_unless_data_is_lost(struct call *call, const struct client_ef
 
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
-    if (fi && fi->fh && to_set & FUSE_SET_ATTR_SIZE && ops_uring_refuses_truncate(req, attr->st_size, fi))
-        return;
     struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c);
     if (!c)
         return;

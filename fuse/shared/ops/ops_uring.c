@@ -87,22 +87,8 @@ bool ops_uring_refuses_write(fuse_req_t req, size_t size, off_t offset, struct f
     u->latest.refused |= uring_refuses(&u->writes, tid, (uint64_t)offset) && !(fi->flags & O_APPEND);
     if (!u->latest.refused)
         return false;
-    ops_uring_write_failed(h);
+    h->failed_direct.has_failed = true;
     refuse(req, h, true);
-    return true;
-}
-
-void ops_uring_write_failed(struct handle *h) { h->uring.latest.failed = h->uring.written; }
-
-/* The kernel ignores the reply. A program's ftruncate could look the same, so it gets an error, not a false success. */
-bool ops_uring_refuses_truncate(fuse_req_t req, off_t size, struct fuse_file_info *fi)
-{
-    struct uring_write *w = &handle_of(fi)->uring.latest;
-    if (!w->failed || w->tid != fuse_req_ctx(req)->pid || (uint64_t)size >= w->end)
-        return false;
-    *w = (struct uring_write){0};
-    handle_of(fi)->failed_direct.has_failed = false; /* The kernel truncates only once for each write. */
-    fuse_reply_err(req, EBUSY);
     return true;
 }
 

@@ -10,14 +10,6 @@ MUST_USE bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi);
 /* For each WRITE, before anything else. True: it was answered with EOPNOTSUPP. */
 MUST_USE bool ops_uring_refuses_write(fuse_req_t req, size_t size, off_t offset, struct fuse_file_info *fi);
 
-/* For each other WRITE that is answered with an error. */
-void ops_uring_write_failed(struct handle *h);
-
-/* For each SETATTR of the size of an open file. After a failed write through io_uring, the kernel truncates the file to
- * the size that it saw last, which would remove what other mounts have appended since. True: this is that request, and
- * it was answered. */
-MUST_USE bool ops_uring_refuses_truncate(fuse_req_t req, off_t size, struct fuse_file_info *fi);
-
 /* For each READ. Answers with EOPNOTSUPP, or calls `begin`, now or when the read has its turn. */
 typedef void ops_uring_begin(fuse_req_t req, size_t size, off_t offset, struct fuse_file_info *fi);
 void ops_uring_read(fuse_req_t req, size_t size, off_t offset, struct fuse_file_info *fi, ops_uring_begin *begin);

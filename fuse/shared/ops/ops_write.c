@@ -31,15 +31,13 @@ static void write_release(struct call *call)
 {
     struct write_call *c = (struct write_call *)call;
     if (!c->of_map)
-        failed_direct_write_ends(&c->h->failed_direct, c->offset + c->data.len, c->direct, call->number != 0);
+        failed_direct_write_ends(&c->h->failed_direct, c->offset + c->data.len, c->direct || c->h->uring.written, call->number != 0);
     else if (call->number == EIO) /* The file may be another mount's by now, so no copy is kept. */
         commit_note_loss(c->h->node, RGKV_IO);
     else if (call->number)
         refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
     buf_release(&c->data);
     c->h->direct.writes--;
-    if (call->number)
-        ops_uring_write_failed(c->h);
     handle_unref(c->h);
 }
 
@@ -307,6 +305,8 @@ static void write_begin(struct call *call, enum rgkv_err err, const char *why)
     struct write_call *c = (struct write_call *)call;
     struct handle *h = c->h;
     enum rgkv_err earlier = err ? RGKV_OK : commit_take_failure(h);
+    if (earlier || is_lack_of_space(err))
+        commit_fail_value(h, earlier ? earlier : err);
     if (err)
         write_ended(call, err, why);
     else if (earlier)

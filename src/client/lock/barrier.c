@@ -19,7 +19,7 @@ bool flush_awaits_call(const struct flush_scope *s, uint64_t stamp, bool in_shar
 
 bool flush_awaits_writes(const struct flush_scope *s, struct buffered_writes w)
 {
-    return w.in_shard || s->shard == ANY_SHARD || w.of_holder || !w.group_is_down;
+    return w.in_shard || s->shard == ANY_SHARD || w.of_holder || !w.is_blocked;
 }
 
 bool locker_group_is_down(const struct locker *l, uint32_t shard)

@@ -112,8 +112,8 @@ bool flush_awaits_call(const struct flush_scope *s, uint64_t stamp, bool in_shar
 /* Writes that have returned, and are still in a buffer or a mapping. */
 struct buffered_writes {
     bool in_shard;
-    bool of_holder;     /* They may be from a program that has held the lock. */
-    bool group_is_down; /* locker_group_is_down() */
+    bool of_holder;  /* They may be from a program that has held the lock. */
+    bool is_blocked; /* Their group is down (locker_group_is_down), or they wait for space. */
 };
 bool flush_awaits_writes(const struct flush_scope *s, struct buffered_writes w);
 bool locker_group_is_down(const struct locker *l, uint32_t shard); /* It has not replied for some seconds. */

@@ -10,7 +10,7 @@
 
 #define OVERDRAFT_BYTES (64u << 20) /* For each top-level directory. A volume's write-back uses it, too (V10). */
 #define MARGIN_BYTES_MAX (OVERDRAFT_BYTES / 2)
-#define MARGIN_SHARES 4u /* This number of mounts can fill their margins at once without an overdraft. */
+#define MARGIN_SHARES 32u /* A margin is small, because other mounts go on using the same free space. */
 
 static inline uint64_t margin_of(uint64_t free_bytes) { return MIN(free_bytes / MARGIN_SHARES, MARGIN_BYTES_MAX); }
 

@@ -12,7 +12,7 @@ with_dictated_space cluster_start 1
 mount_start a && join_all 101 && mount_start b && mount_start cached cache=60 || exit 1
 for directory in top projects/deep; do
     must mkdir -p "$work/a/$directory"
-    invite "${directory#*/}" "$directory max=1G"
+    invite "${directory#*/}" "$directory max=2G"
     mount_start "${directory#*/}" "key=$work/keys/${directory#*/}" || exit 1
 done
 

@@ -1,5 +1,6 @@
 """The cases of buffered-writes.sh. The additional arguments are the directory of the mounts, and the node's process."""
 import contextlib
+import fcntl
 import os
 import signal
 import subprocess
@@ -135,8 +136,9 @@ def beyond_the_overdraft_writes_wait_for_a_deletion(a: str, b: str) -> None:
     equal((sync.result(), read(f"{b}/f")), (None, OLD + NEW))
 
 
-@case
-def a_file_whose_writes_wait_can_be_removed(a: str, b: str) -> None:
+@contextlib.contextmanager
+def waiting_writer(a: str, b: str) -> Iterator[int]:
+    """Yields a process whose writes wait for disk space until the block ends."""
     ready, tell = os.pipe()
     writer = os.fork()
     if not writer:
@@ -147,9 +149,49 @@ def a_file_whose_writes_wait_can_be_removed(a: str, b: str) -> None:
     equal(os.read(ready, 1), b".")
     with full_disk(b, 14):
         await_stall(a)
+        yield writer
+
+
+def kill(process: int) -> None:
+    os.kill(process, signal.SIGKILL)
+    os.waitpid(process, 0)
+
+
+def await_commits() -> None:
+    wait_until(30, lambda: b"op=commit" not in read(f"{top_a}/.ctrl/mount/inflight"), "no writes wait")
+
+
+@case
+def a_file_whose_writes_wait_can_be_removed(a: str, b: str) -> None:
+    with waiting_writer(a, b) as writer:
         os.unlink(f"{a}/f")
-        os.kill(writer, signal.SIGKILL)
-        wait_until(30, lambda: b"op=commit" not in read(f"{top_a}/.ctrl/mount/inflight"), "the writes are dropped")
+        kill(writer)
+        await_commits()
+
+
+@case
+def waiting_writes_outlast_their_program_and_delay_no_lock_of_another_shard(a: str, b: str) -> None:
+    for other in map("locked{}".format, range(99)):
+        os.mkdir(f"{top_a}/{other}")
+        if os.getxattr(f"{top_a}/{other}", "user.rgkv.shard") != os.getxattr(a, "user.rgkv.shard"):
+            break
+    put(f"{top_a}/{other}/lock")
+    with waiting_writer(a, b) as writer:
+        for top in top_a, top_b:
+            with open(f"{top}/{other}/lock", "rb") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+        kill(writer)
+    await_commits()
+    equal(read(f"{b}/f"), OLD + NEW)
+
+
+@case
+def waiting_writes_of_a_dead_program_do_not_go_into_newer_contents(a: str, b: str) -> None:
+    with waiting_writer(a, b) as writer:
+        kill(writer)
+        put(f"{b}/f")
+    await_commits()
+    equal(read(f"{b}/f"), b"")
 
 
 @case
@@ -186,7 +228,9 @@ def after_a_loss_the_file_fails_until_its_writers_have_closed_it(a: str, b: str)
     upgrade()
     reader, appender = os.open(f"{a}/f", os.O_RDONLY), os.open(f"{a}/f", os.O_WRONLY | os.O_APPEND)
     calls = ((os.write, fd, NEW), (os.fsync, fd), (os.ftruncate, fd, 1), (os.fsync, fd), (os.fsync, reader),
-             (os.rename, f"{a}/f", f"{a}/g"), (os.close, fd), (os.write, appender, NEW), (os.close, appender))
+             (os.rename, f"{a}/f", f"{a}/g"), (put, f"{a}/f", b"restored"),
+             (os.close, fd), (os.write, appender, NEW), (os.close, appender))
     equal([outcome(*call) for call in calls], [error] * len(calls))
     os.fsync(reader)
+    assert read(f"{b}/f").startswith(OLD), "a failed call has changed the file"
     os.close(buffered(a, b))

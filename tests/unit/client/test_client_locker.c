@@ -262,7 +262,7 @@ static void only_the_writes_of_others_to_a_dead_group_are_left_behind(void **sta
     assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
     pass_on(a, "d/f");
     for (unsigned bits = 0; bits < 8; bits++) {
-        struct buffered_writes w = {.in_shard = bits & 1, .of_holder = bits & 2, .group_is_down = bits & 4};
+        struct buffered_writes w = {.in_shard = bits & 1, .of_holder = bits & 2, .is_blocked = bits & 4};
         assert_int_equal(flush_awaits_writes(&a->scope, w), bits != 4);
     }
 }

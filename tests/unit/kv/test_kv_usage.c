@@ -478,10 +478,10 @@ static void the_margin_is_a_share_of_the_space_below_the_lower_limit(void **stat
     assert_int_equal(r->last.reply.margin_bytes, 0); /* An old mount could not decode it. */
     assert_int_equal(write_chunk(0, false, 0), RGKV_OK);
     assert_int_equal(r->last.reply.margin_bytes, MARGIN_BYTES_MAX);
-    limit("a", used + 4000);
+    limit("a", used + 1000ull * MARGIN_SHARES);
     assert_int_equal(write_chunk(0, false, 0), RGKV_OK);
     assert_int_equal(r->last.reply.margin_bytes, 1000);
-    assert_int_equal(write_chunk(0, false, used + 400), RGKV_OK);
+    assert_int_equal(write_chunk(0, false, used + 100ull * MARGIN_SHARES), RGKV_OK);
     assert_int_equal(r->last.reply.margin_bytes, 100);
     assert_int_equal(write_chunk(1, false, 0), RGKV_QUOTA);
     assert_int_equal(write_chunk(1, true, 0), RGKV_OK);

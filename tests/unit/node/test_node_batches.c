@@ -101,7 +101,7 @@ static void a_full_disk_refuses_a_checked_write_and_admits_a_removal(void **stat
 static void a_shared_mount_gets_a_margin_and_its_acknowledged_writes_get_the_reserve(void **state)
 {
     struct kv_request q = {.op = KV_PUT, .key = bytes_str("shared"), .data = bytes_str("x"), .asks_margin = true};
-    disk_has(DISK_LOW_WATER_BYTES + 8 * MIB);
+    disk_has(DISK_LOW_WATER_BYTES + 2 * MIB * MARGIN_SHARES);
     assert_int_equal(request(q), RGKV_OK);
     assert_in_range(reply.margin_bytes, MIB, 2 * MIB);
     q.op = KV_PATCH;
