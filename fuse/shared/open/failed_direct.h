@@ -1,6 +1,6 @@
 /* After a failed O_DIRECT write beyond the end, the kernel may truncate the file to the size that it saw last
  * (fuse_direct_IO). That would remove what other mounts have appended. The request looks like a program's ftruncate,
- * so the mount refuses either one unless it is harmless. io_uring causes that truncation without O_DIRECT, too. Pure. */
+ * so the mount refuses either one unless it is harmless. io_uring causes the same without O_DIRECT, too. Pure. */
 #ifndef RGKV_FUSE_FAILED_DIRECT_H
 #define RGKV_FUSE_FAILED_DIRECT_H
 

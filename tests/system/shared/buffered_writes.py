@@ -1,6 +1,7 @@
 """The cases of buffered-writes.sh. The additional arguments are the directory of the mounts, and the node's process."""
 import contextlib
 import fcntl
+import mmap
 import os
 import signal
 import subprocess
@@ -234,3 +235,18 @@ def after_a_loss_the_file_fails_until_its_writers_have_closed_it(a: str, b: str)
     os.fsync(reader)
     assert read(f"{b}/f").startswith(OLD), "a failed call has changed the file"
     os.close(buffered(a, b))
+
+
+@case
+def after_an_abort_a_mapping_keeps_its_refused_page(a: str, b: str) -> None:
+    fd, control = buffered(on_cached_mount(a), b), f"{work}/cached/.ctrl/mount"
+    with full_disk(b, 14), idle_timer_running():
+        wait_until(30, lambda: b"writes wait" in read(f"{control}/../error"), "the buffered writes wait")
+        put(f"{control}/abort", b"all\n")
+        wait_until(30, lambda: b"op=commit" not in read(f"{control}/inflight"), "the writes are given up")
+    memory = mmap.mmap(fd, PAGE)
+    memory[:1] = b"m"
+    assert outcome(memory.flush), "msync succeeds"
+    memory.madvise(mmap.MADV_DONTNEED)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    equal(memory[:1], b"m")
