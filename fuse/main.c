@@ -11,6 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "ctrl/status/remedy.h"
 #include "ctrl/text/text.h"
 #include "fuse/cli/command/command.h"
 #include "fuse/cli/command/umount_helper.h"
@@ -309,7 +310,7 @@ static void print_notes(const struct mount *m)
     if (v && !v->n_groups)
         problems_add_placement(&problems, v);
     if (problems.n) {
-        ctrl_print_lines("rgkvfs: no group stores files yet. Add one: ", buf_bytes(&problems.all[0].commands), &note);
+        ctrl_print_lines("rgkvfs: no group stores files yet. Add one: ", buf_bytes(&problems.all[0].remedies[0].command), &note);
         control_put_paths(m, buf_bytes(&note), &whole);
         fputs(buf_string(&whole), stderr);
     }

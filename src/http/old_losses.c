@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "ctrl/status/outage_advice.h"
+
 static bool has_line(struct bytes text, const char *start)
 {
     while (text.len)
@@ -17,11 +19,13 @@ void old_losses_judge(struct status *s, struct bytes text)
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         snprintf(line, sizeof(line), "survives %" PRIu64 " down", g->group.gid);
         if (g->shards && has_line(text, line))
-            problem_add(&s->problems, PROBLEM_GROUP_DOWN, NULL, "group %" PRIu64 " has no leader", g->group.gid);
+            remedy_add(problem_add(&s->problems, PROBLEM_GROUP_DOWN, NULL, "group %" PRIu64 " has no leader",
+                                   g->group.gid),
+                       REMEDY_INSPECT, NULL, "`rgkvfs status` says what to do.");
     }
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         snprintf(line, sizeof(line), "lost %s ", m->addr);
         if (has_line(text, line))
-            problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s is silent", m->addr);
+            advise_start(problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s is silent", m->addr), m->addr);
     }
 }

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "ctrl/status/remedy.h"
 #include "ctrl/status/status_json.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/cli/command/outcome.h"
@@ -21,7 +22,9 @@ static json_t *state_json(enum cluster_state state, const char *why)
     struct buf summary = {0};
     json_t *o = json_object();
     if (state != CLUSTER_SOUND)
-        problem_add(&list, state == CLUSTER_DOWN ? PROBLEM_OTHER_OUTAGE : PROBLEM_OTHER_FAULT, NULL, "%s", why);
+        remedy_add(problem_add(&list, state == CLUSTER_DOWN ? PROBLEM_OTHER_OUTAGE : PROBLEM_OTHER_FAULT, NULL, "%s",
+                               why),
+                   REMEDY_INSPECT, NULL, "`rgkvfs status` says more.");
     else if (strstr(why, " is full")) /* Only this warning is in the first line of a page. */
         problem_add(&list, PROBLEM_VOLUME_FULL, NULL, "%s", why);
     problems_to_json(&list, o);

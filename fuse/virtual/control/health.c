@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "ctrl/status/remedy.h"
 #include "fuse/virtual/control/losses.h"
 #include "fuse/virtual/control/verdict.h"
 #include "loop/clock.h"
@@ -89,10 +90,9 @@ bool health_advise_on_embedded(const struct health *h, struct problem *p)
 {
     if (!h->m->embedded_death.len)
         return false;
-    buf_clear(&p->commands);
-    buf_clear(&p->advice);
-    buf_printf(&p->advice, "When the embedded node last died, its log ended with: ");
-    buf_put(&p->advice, buf_bytes(&h->m->embedded_death));
+    problem_clear_advice(p);
+    struct remedy *r = remedy_add(p, REMEDY_INSPECT, NULL, "When the embedded node last died, its log ended with: ");
+    buf_put(&r->text, buf_bytes(&h->m->embedded_death));
     return true;
 }
 

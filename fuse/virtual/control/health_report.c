@@ -1,5 +1,6 @@
 #include "fuse/virtual/control/health_report.h"
 
+#include "ctrl/status/remedy.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 #include "fuse/core/call/root.h"
@@ -44,7 +45,7 @@ static void check_placement(struct report *r)
     ARRAY_FOR_EACH(const struct problem, p, list.all, list.n) {
         r->serves = false;
         if (p->kind == PROBLEM_NO_GROUP)
-            ctrl_print_lines("no group yet: ", buf_bytes(&p->commands), &r->why);
+            ctrl_print_lines("no group yet: ", buf_bytes(&p->remedies[0].command), &r->why);
         else
             add_why(r, p);
     }
@@ -239,14 +240,17 @@ void health_report_add_own(const struct mount *m, struct problems *list)
 {
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
     if (m->volume_loss)
-        problem_add(list, PROBLEM_VOLUME_LOST, NULL, "%s", m->volume_loss);
+        remedy_add(problem_add(list, PROBLEM_VOLUME_LOST, NULL, "%s", m->volume_loss), REMEDY_INSPECT, NULL,
+                   "Stop the programs that use this mount, and unmount it.");
     if (holds_lost_lock(m)) {
         struct problem *p = problem_add(list, PROBLEM_LOCK_LOST, NULL, HOLDS_LOST_LOCK);
-        buf_printf(&p->advice, "End or restart that program. This names it, and the directory in which writes fail:");
-        buf_printf(&p->commands, "grep 'is lost' .ctrl/error\n");
+        struct remedy *r =
+            remedy_add(p, REMEDY_INSPECT, NULL,
+                       "End or restart that program. This names it, and the directory in which writes fail:");
+        remedy_set_script(r, "grep 'is lost' .ctrl/error");
     }
     if (root_is_missing(m->root))
-        buf_printf(&problem_add(list, PROBLEM_DIRECTORY_MISSING, NULL, DIRECTORY_MISSING)->advice,
+        remedy_add(problem_add(list, PROBLEM_DIRECTORY_MISSING, NULL, DIRECTORY_MISSING), REMEDY_INSPECT, NULL,
                    "Create it again in a mount of the whole cluster. Its path is the prefix in .ctrl/mount/options");
     for (unsigned i = 0; v && i < v->n_groups; i++) {
         const struct ctrl_group *g = &v->groups[i];
@@ -256,11 +260,13 @@ void health_report_add_own(const struct mount *m, struct problems *list)
             problem_add(list, PROBLEM_GROUP_UNREACHABLE, NULL, "group %lu does not answer this mount", g->gid);
         if (health_advise_on_embedded(m->health, p))
             continue;
+        remedy_add(p, REMEDY_WAIT, NULL, "Wait a few seconds: the group may be electing a leader.");
         if (knows_of_full_group(m))
-            buf_printf(&p->advice, "Full disks can cause that, so make room on them first. ");
-        buf_printf(&p->advice, "If this lasts, let the firewalls pass TCP from this machine to each of");
+            remedy_add(p, REMEDY_INSPECT, NULL, "Full disks can cause that, so make room on them first.");
+        struct remedy *r = remedy_add(p, REMEDY_FIX_NETWORK, NULL,
+                                      "If this lasts, let the firewalls pass TCP from this machine to each of");
         for (unsigned k = 0; k < g->n; k++)
-            buf_printf(&p->advice, " %s", g->members[k].addr);
-        buf_printf(&p->advice, ".");
+            buf_printf(&r->text, " %s", g->members[k].addr);
+        buf_printf(&r->text, ".");
     }
 }

@@ -188,7 +188,7 @@ static bool print_if_blocked(const struct fleet *f, uint64_t node, struct buf *s
     return blocked;
 }
 
-void fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sentence, struct buf *commands)
+uint64_t fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sentence, struct buf *commands)
 {
     uint64_t successor = machines_record(f->stored, node)->successor;
     if (print_if_blocked(f, node, sentence)) {
@@ -196,8 +196,9 @@ void fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sent
     } else if (successor && print_if_blocked(f, successor, sentence)) {
         struct candidate other = fleet_best_successor(f, node);
         if (other.fitness == FIT_NOW)
-            buf_printf(commands, "rgkvfs replace %s %s\n", fleet_addr(f, node), fleet_addr(f, other.node));
+            return other.node;
     }
+    return 0;
 }
 
 static struct progress progress_of_drain(const struct fleet *f, uint64_t node)

@@ -72,7 +72,8 @@ struct healing {
     uint64_t left_us, needed_bytes;
 };
 struct healing fleet_healing(const struct fleet *f, uint64_t node);
-/* If the departure of `node` waits for an administrator, this appends why, and the commands that would help. */
-void fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sentence, struct buf *commands);
+/* If the departure of `node` waits for an administrator, this appends why, and the writes to control files that
+ * would help. Returns a spare that could take over from a blocked successor, or 0. */
+uint64_t fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sentence, struct buf *commands);
 
 #endif

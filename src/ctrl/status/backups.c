@@ -5,6 +5,7 @@
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/status/phrase.h"
+#include "ctrl/status/remedy.h"
 
 static const struct backup_record *record_of(const struct status *s)
 {
@@ -29,8 +30,9 @@ static void add_failure(struct status *s, const struct backup_failure *f)
         buf_printf(&p->text, "its snapshot was not taken, or did not last");
     else
         buf_printf(&p->text, "that machine or its run fell silent");
-    buf_printf(&p->advice, "The next success ends this problem. To see the cause and try again, type there:");
-    buf_printf(&p->commands, "journalctl -u rgkvfs-backup\nsystemctl start rgkvfs-backup\n");
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL,
+                                  "The next success ends this problem. To see the cause and try again, run there:");
+    remedy_set_script(r, "journalctl -u rgkvfs-backup\nsystemctl start rgkvfs-backup");
 }
 
 static void add_overdue(struct status *s, const struct backup_record *r)
@@ -40,10 +42,12 @@ static void add_overdue(struct status *s, const struct backup_record *r)
         buf_printf(&p->text, "the last good backup is %s old", time_since(s, r->success.snapshot_s).text);
     else
         buf_printf(&p->text, "no backup has succeeded in %s", time_since(s, r->first_run_s).text);
-    buf_printf(&p->advice, "One is due every ");
-    fs_period_print(r->period_s, &p->advice);
-    buf_printf(&p->advice, ": see whether rgkvfs-backup.timer runs. If you have stopped making backups, type:");
-    buf_printf(&p->commands, "echo off > .ctrl/backup\n");
+    buf_printf(&p->detail, "One is due every ");
+    fs_period_print(r->period_s, &p->detail);
+    buf_printf(&p->detail, ".");
+    remedy_add(p, REMEDY_INSPECT, NULL, "See whether rgkvfs-backup.timer runs.");
+    struct remedy *stop = remedy_add(p, REMEDY_RUN, NULL, "If you have stopped making backups, end this check.");
+    remedy_set_script(stop, "echo off > .ctrl/backup");
 }
 
 /* Silent machines count, too, so that the notice outlasts a reboot. */
@@ -60,8 +64,9 @@ static void note_idle_timers(struct status *s)
                                     "no backup has succeeded yet, although its timer is enabled on %s", first->addr);
     if (n > 1)
         buf_printf(&p->text, " and %u more", n - 1);
-    buf_printf(&p->advice, "To make one now, and to see why it fails if it does, type there:");
-    buf_printf(&p->commands, "systemctl start rgkvfs-backup\njournalctl -u rgkvfs-backup\n");
+    struct remedy *r =
+        remedy_add(p, REMEDY_RUN, NULL, "To make one now, and to see why it fails if it does, run there:");
+    remedy_set_script(r, "systemctl start rgkvfs-backup\njournalctl -u rgkvfs-backup");
 }
 
 void judge_backups(struct status *s)

@@ -2,6 +2,7 @@
 
 #include "base/prometheus.h"
 #include "ctrl/status/judge_growth.h"
+#include "ctrl/status/remedy.h"
 
 #define COPIES_SAFE 3u /* The smallest group that survives a failure. */
 
@@ -45,18 +46,22 @@ static void add_fewer(struct status *s, const struct status_group *g, unsigned e
     struct problem *p = problem_add(&s->problems, weakens ? PROBLEM_FEWER_COPIES : PROBLEM_SMALL_GROUP, NULL,
                                     "group %lu keeps only %u %s of %u of the %u shards, instead of %u", gid, copies,
                                     copies_word(copies), shards_below(g, expected), s->view->nshards, expected);
-    if (!g->group.in_config || g->group.n >= expected) /* Its files move away, or its new members catch up. */
-        return;
-    if (copies < COPIES_SAFE)
-        buf_printf(&p->advice, "Their files %s if one machine fails. ", copies == 1 ? "are lost" : "cannot be used");
-    if (status_growth_mode(s) == GROWTH_ON) {
-        buf_printf(&p->advice, "The files get their further copies once enough machines have room for them.");
+    if (!g->group.in_config || g->group.n >= expected) {
+        remedy_add(p, REMEDY_WAIT, NULL,
+                   g->group.in_config ? "Its new members are catching up." : "Its files are moving away.");
         return;
     }
-    buf_printf(&p->advice, "Add members to the group, as rgkv-setup(7) describes%s",
-               most > copies ? ", or move its files to the other groups:" : ".");
+    if (copies < COPIES_SAFE)
+        buf_printf(&p->detail, "Their files %s if one machine fails.", copies == 1 ? "are lost" : "cannot be used");
+    if (status_growth_mode(s) == GROWTH_ON) {
+        remedy_add(p, REMEDY_ADD_MACHINE, NULL,
+                   "The files get their further copies once enough machines have room for them.");
+        return;
+    }
+    remedy_add(p, REMEDY_ADD_MACHINE, NULL, "Add members to the group, as rgkv-setup(7) describes.");
     if (most > copies)
-        buf_printf(&p->commands, "echo %lu > .ctrl/leave\n", gid);
+        remedy_set_script(remedy_add(p, REMEDY_RUN, NULL, "Or move its files to the other groups."),
+                          "echo %lu > .ctrl/leave", gid);
 }
 
 void judge_copies(struct status *s)

@@ -3,6 +3,7 @@
 #define RGKV_CTRL_STATUS_JUDGE_H
 
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/outage_advice.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/status.h"
 

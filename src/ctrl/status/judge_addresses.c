@@ -31,9 +31,7 @@ static unsigned remove_symptoms(struct problems *list, const char *addr)
             list->all[list->n++] = p;
             continue;
         }
-        buf_release(&p.text);
-        buf_release(&p.advice);
-        buf_release(&p.commands);
+        problem_release(&p);
     }
     return before - list->n;
 }
@@ -44,9 +42,11 @@ static void add_gone(struct status *s, const struct status_machine *m)
     remove_symptoms(&s->problems, m->addr);
     struct problem *p = problem_add(&s->problems, PROBLEM_NEW_ADDRESS, m->addr,
                                     "the address of %s has changed, but its node still uses the old one", m->addr);
-    buf_printf(&p->advice, "Give the machine its old address again, or type there:");
-    address_print_command(m->addr, &p->commands);
-    buf_printf(&p->commands, "\n");
+    struct buf line = {0};
+    address_print_command(m->addr, &line);
+    struct remedy *r = remedy_add(p, REMEDY_RUN, m->addr, "Give the machine its old address again, or run this.");
+    remedy_set_script(r, "%s", buf_string(&line));
+    buf_release(&line);
 }
 
 /* A clone also announces a new address. Its original stays where it is, and goes on reporting. */
@@ -58,7 +58,7 @@ static void judge_change(struct status *s, const struct status_machine *m, const
     if (settles && remove_symptoms(&s->problems, c->from) + remove_symptoms(&s->problems, c->to)) {
         struct problem *p = problem_add(&s->problems, PROBLEM_NEW_ADDRESS, m->addr,
                                         "the address of %s has changed to %s", c->from, c->to);
-        buf_printf(&p->advice, "The other nodes follow it within seconds.");
+        remedy_add(p, REMEDY_WAIT, NULL, "The other nodes follow it within seconds.");
     } else if (arrived && age_us < SHOWN_US) {
         problem_add(&s->problems, PROBLEM_MOVED, m->addr, "a machine changed its address to %s %s ago", c->to,
                     phrase_duration(age_us).text);

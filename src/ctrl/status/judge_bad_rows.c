@@ -4,6 +4,7 @@
 #include "base/health.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/judge_repairs.h"
+#include "ctrl/status/outage_advice.h"
 
 static uint64_t reported(const struct status *s, const struct ctrl_group *g, const struct ctrl_member *m,
                          enum ctrl_metric id)
@@ -43,13 +44,18 @@ static void add_lost(struct status *s, const struct ctrl_group *g, const struct 
     struct problem *p = problem_add(&s->problems, PROBLEM_FILES_DAMAGED, "",
                                     "files of group %" PRIu64 " are damaged: %" PRIu64 " %s bad on every member%s",
                                     g->gid, rows, rows == 1 ? "block is" : "blocks are", silent ? " that answers" : "");
-    if (silent)
-        buf_printf(&p->advice, "First bring %s back, if you can: it may have good copies. ", silent->addr);
+    if (silent) {
+        remedy_add(p, REMEDY_START_NODE, silent->addr,
+                   "First bring this machine back, if you can: it may have good copies.");
+        advise_network(p, silent->addr);
+    }
     if (rows >= BAD_ROWS_MAX)
-        buf_printf(&p->advice,
-                   "No more bad blocks can be tracked, so the list is incomplete: verify again afterwards. ");
-    buf_printf(&p->advice, "Restore or remove the files that this command lists: see rgkv-verify(7).");
-    buf_printf(&p->commands, "cat .ctrl/damaged\n");
+        buf_printf(&p->detail,
+                   "No more bad blocks can be tracked, so the list is incomplete: verify again afterwards.");
+    struct remedy *r =
+        remedy_add(p, REMEDY_RESTORE_FILES, NULL, "Restore or remove the files that this command lists.");
+    remedy_set_script(r, "cat .ctrl/damaged");
+    r->loses_data = true;
 }
 
 /* A follower may also miss a row because the others have deleted it, so only the leader's lost rows count. */
@@ -63,10 +69,13 @@ static void judge_group(struct status *s, const struct ctrl_group *g)
     }
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         const uint64_t rows = reported(s, g, m, CTRL_METRIC_BAD_ROWS);
-        if (rows)
+        if (!rows)
+            continue;
+        struct problem *p =
             problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr,
                         "member %" PRIu64 " of group %" PRIu64 " on %s has yet to mend %" PRIu64 " bad block%s", m->id,
                         g->gid, m->addr, rows, rows == 1 ? "" : "s");
+        remedy_add(p, REMEDY_WAIT, NULL, "It fetches intact blocks from the other members by itself.");
     }
 }
 

@@ -56,7 +56,7 @@ static void note_renewal(struct status *s, uint64_t new_secret)
     struct problem *p =
         problem_add(&s->problems, PROBLEM_RENEWAL, NULL,
                     "all nodes that answer have the new key of the cluster. When the mounts have it, too");
-    buf_printf(&p->commands, "echo \"renew end\" > .ctrl/keys\n");
+    remedy_set_script(remedy_add(p, REMEDY_RUN, NULL, "%s", ""), "echo \"renew end\" > .ctrl/keys");
 }
 
 void judge_secrets(struct status *s)

@@ -1,5 +1,6 @@
 /* Sick disks, and the groups that take no writes because of them (P29, P84). */
 #include "base/disk_marks.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge_growth.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/judge.h"
@@ -19,16 +20,19 @@ static void judge_disk(struct status *s, const struct plan_node *n)
     struct problem *p = problem_add(&s->problems, full ? PROBLEM_DISK_FULL : PROBLEM_DISK_LOW, r->addr,
                                     "%s: the disk is %s (%s of %s free)", r->addr, full ? "full" : "nearly full",
                                     phrase_bytes(r->disk_free).text, phrase_bytes(r->disk_total).text);
-    if (full && r->disk_free >= disk_low_water_bytes(r->disk_total))
-        buf_printf(&p->advice, "It refuses writes in spite of that space: check its quota and its inodes.");
+    const bool has_space = full && r->disk_free >= disk_low_water_bytes(r->disk_total);
+    if (has_space)
+        buf_printf(&p->detail, "It refuses writes in spite of that space: check its quota and its inodes.");
     else if (r->disk_free < disk_mark_bytes(r->disk_total, MARK_ACCEPTED))
-        buf_printf(&p->advice, "Delete files, or make room there. A machine that lags catches up once the data fits.");
+        buf_printf(&p->detail, "A machine that lags catches up once the data fits.");
     else
-        buf_printf(&p->advice, "Delete files, or make room there. A node keeps the last %s for deletions.",
+        buf_printf(&p->detail, "A node keeps the last %s for deletions.",
                    phrase_bytes(disk_low_water_bytes(r->disk_total)).text);
     if (ctrl_report_metric(r, 0, CTRL_METRIC_COPIES_ON_WRITE))
-        buf_printf(&p->advice, " On ZFS and btrfs a node cannot hold its reserve against snapshots or a full pool: "
+        buf_printf(&p->detail, " On ZFS and btrfs a node cannot hold its reserve against snapshots or a full pool: "
                                "delete the snapshots of that file system, and see rgkv-planning(7).");
+    advise_free_space(p, r->addr);
+    advise_deleting(s, r->node, p);
     growth_advise_room(s, p);
 }
 
@@ -44,50 +48,44 @@ static bool is_full_voter(const struct status *s, const struct plan_leader *l, c
     return reported && reported->voter && n && plan_node_signs(n).full;
 }
 
-static bool awaits_space(const struct status *s, const struct status_group *g, const struct ctrl_member *m)
+/* Reports a group that completes no change, not even a deletion, until somebody else frees space. */
+static void judge_no_byte(struct status *s, const struct status_group *g)
 {
-    const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
-    const struct ctrl_report_replica *r = n ? plan_replica(n, g->group.gid, g->group.incarnation, m->id) : NULL;
-    return r && (plan_replica_metric(n, r, CTRL_METRIC_AWAITS_SPACE) ||
-                 (plan_replica_metric(n, r, CTRL_METRIC_ROOM_MISSING) && !health_of(s, g, m).stores));
-}
-
-/* Returns true if the group completes no change, not even a deletion, until somebody else frees space. */
-static bool judge_no_byte(struct status *s, const struct status_group *g)
-{
-    struct plan_leader l = status_leader(s, g);
     struct buf waiting = {0};
-    unsigned committing = 0;
-    bool leader_waits = false;
-    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
-        bool waits = is_full_voter(s, &l, m) && awaits_space(s, g, m);
-        if (waits)
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
+        if (member_awaits_space(s, g, m))
             buf_printf(&waiting, " %s", m->addr);
-        committing += !waits && plan_member_commits(&l, m->id);
-        leader_waits |= waits && m->id == g->leader;
-    }
-    bool stops = waiting.len && (leader_waits || 2 * committing <= g->voters);
-    if (stops) {
+    if (waiting.len && group_is_stuck(s, g)) {
         struct problem *p = problem_add(&s->problems, PROBLEM_WRITES_HANG, NULL,
                                         "the writes of group %lu wait: the disk has no room even for deletions on%s",
                                         g->group.gid, buf_string(&waiting));
-        buf_printf(&p->advice, "Reads may wait, too. Stop any other program that fills these disks, and delete its "
-                               "files or enlarge the disks. The group then goes on by itself.");
+        buf_printf(&p->detail, "Reads may wait, too.");
+        advise_outage(s, g, p);
     }
     buf_release(&waiting);
-    return stops;
+}
+
+/* Adds the remedies for a group that commits, but has too few members with free space. */
+static void advise_on_refusal(const struct status *s, const struct status_group *g, struct problem *p)
+{
+    struct plan_leader l = status_leader(s, g);
+    buf_printf(&p->detail, "Reads and deletions still work.");
+    advise_absent_members(s, &g->group, p);
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
+        if (is_full_voter(s, &l, m))
+            advise_free_space(p, m->addr);
+    remedy_add(p, REMEDY_FREE_SPACE, NULL, DELETE_FILES);
 }
 
 /* The rule is that of leadership_room() in the group's leader. */
 static void judge_room(struct status *s, const struct status_group *g)
 {
     struct plan_leader l = status_leader(s, g);
-    unsigned full = 0, with_room = 0, committing = 0;
-    bool stops = judge_no_byte(s, g);
+    unsigned full = 0, with_room = 0;
+    judge_no_byte(s, g);
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
         const struct ctrl_report_member *reported = plan_member(&l, m->id);
         full += is_full_voter(s, &l, m);
-        committing += plan_member_commits(&l, m->id);
         with_room += reported && reported->voter && health_of(s, g, m).has_room;
     }
     if (!(s->view->format < FORMAT_BOOT_EPOCHS ? plan_disk_full(&l) : health_lacks_room(g->voters, with_room, full)))
@@ -101,8 +99,10 @@ static void judge_room(struct status *s, const struct status_group *g)
             buf_printf(&p->text, "%s %s", separator, m->addr);
             separator = "";
         }
-    if (!stops && 2 * committing > g->voters)
-        buf_printf(&p->advice, "Reads and deletions still work.");
+    if (group_is_stuck(s, g))
+        advise_blocked(s, g, p);
+    else
+        advise_on_refusal(s, g, p);
 }
 
 static bool is_named(const struct status *s, enum problem_kind kind, const char *addr)
@@ -122,18 +122,19 @@ static void judge_wait(struct status *s, const struct plan_node *n)
         problem_add(&s->problems, PROBLEM_DISK_HANGS, n->report.addr, "%s: the disk has not finished a %s for %s",
                     n->report.addr, plan_metric(n, CTRL_METRIC_DISK_WAIT_READS) ? "read" : "write",
                     phrase_duration(wait_us).text);
-    buf_printf(&p->advice, "See the kernel's log there: the disk may be failing, frozen, overloaded or cut off.");
+    remedy_add(p, REMEDY_INSPECT, n->report.addr,
+               "See the kernel's log: the disk may be failing, frozen, overloaded or cut off.");
 }
 
-static void advise_healing(const struct status *s, uint64_t node, struct problem *p)
+static void explain_healing(const struct status *s, uint64_t node, struct problem *p)
 {
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     struct healing h = f.stored->policy.heal_s ? fleet_healing(&f, node) : (struct healing){HEALING_OFF};
     if (h.state == HEALING_DUE)
-        buf_printf(&p->advice, " The spare %s replaces the machine in %s.", fleet_addr(&f, h.spare),
+        buf_printf(&p->detail, " The spare %s replaces the machine in %s.", fleet_addr(&f, h.spare),
                    phrase_duration(h.left_us).text);
     else if (h.state == HEALING_DRAIN_DUE)
-        buf_printf(&p->advice, " The machine's copies go to the others in %s.", phrase_duration(h.left_us).text);
+        buf_printf(&p->detail, " The machine's copies go to the others in %s.", phrase_duration(h.left_us).text);
 }
 
 /* Healing makes such a machine a spare, which nobody should rely on. */
@@ -144,7 +145,7 @@ static void judge_spare(struct status *s, const struct ctrl_report *r)
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_DISK_UNRELIABLE, r->addr,
                                     "the disk of %s is failing, so the machine gets no copies", r->addr);
-    buf_printf(&p->advice, "Repair its file system, or give the machine a new disk: see rgkv-recovery(7).");
+    remedy_add(p, REMEDY_INSPECT, r->addr, "Repair its file system, or give the machine a new disk.");
 }
 
 static void add_failing(struct status *s, const struct plan_node *n)
@@ -154,9 +155,10 @@ static void add_failing(struct status *s, const struct plan_node *n)
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_DISK_FAILS, addr, "%s: the disk reports input/output errors", addr);
-    buf_printf(&p->advice, "The logs of rgkvd and of the kernel there have the details. The node keeps trying. If the "
-                           "errors go on, replace the disk: see rgkv-recovery(7).");
-    advise_healing(s, n->report.node, p);
+    buf_printf(&p->detail, "The node keeps trying.");
+    explain_healing(s, n->report.node, p);
+    advise_disk_check(p, addr);
+    advise_successor(s, n->report.node, p);
 }
 
 static void add_shortage(struct status *s, const char *addr)
@@ -165,8 +167,8 @@ static void add_shortage(struct status *s, const char *addr)
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_SHORTAGE, addr, "%s: the node lacks file descriptors or memory", addr);
-    buf_printf(&p->advice, "Its copies are kept, and the node keeps trying. Raise its limit of open files "
-                           "(LimitNOFILE, fs.file-max), or free memory there.");
+    buf_printf(&p->detail, "Its copies are kept, and the node keeps trying.");
+    remedy_add(p, REMEDY_INSPECT, addr, "Raise its limit of open files (LimitNOFILE, fs.file-max), or free memory.");
 }
 
 static void add_slow(struct status *s, const struct plan_node *n, enum ailment cause)
@@ -180,8 +182,10 @@ static void add_slow(struct status *s, const struct plan_node *n, enum ailment c
     else
         buf_printf(&p->text, "each write takes %lu ms or more, far longer than on the other machines",
                    plan_node_signs(n).disk.write_min_us / 1000);
-    buf_printf(&p->advice, "Other machines lead meanwhile. See the kernel's log and the disk's load there. If the "
-                           "machine is meant to be slow, give its rgkvd the option --avoid-leading.");
+    buf_printf(&p->detail, "Other machines lead meanwhile.");
+    remedy_add(p, REMEDY_INSPECT, addr,
+               "See the kernel's log and the disk's load. If the machine is meant to be slow, give its rgkvd the "
+               "option --avoid-leading.");
 }
 
 static void judge_members(struct status *s, const struct status_group *g)
@@ -211,7 +215,7 @@ void judge_damage(struct status *s)
             struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr,
                                             "member %lu of %s on %s has damaged files on its disk", m->id,
                                             ctrl_group_name(g->group.gid, name), m->addr);
-            buf_printf(&p->advice, "The log of rgkvd there names the file. See rgkv-verify(7).");
+            remedy_add(p, REMEDY_INSPECT, m->addr, "The log of rgkvd names the file. See rgkv-verify(7).");
         }
 }
 
@@ -245,6 +249,7 @@ static void judge_writes(struct status *s, const struct status_group *g)
             buf_printf(&p->text, "%s %s", separator, m->addr);
             separator = "";
         }
+    advise_outage(s, g, p);
 }
 
 void judge_disks(struct status *s)

@@ -7,12 +7,17 @@
 #include "ctrl/status/judge_repairs.h"
 
 /* The controllers are the nodes that are known to be there. */
-static void print_first_join(const struct ctrl_view *v, struct buf *out)
+static void advise_first_join(const struct ctrl_view *v, struct problem *p)
 {
-    buf_printf(out, "echo \"101");
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "%s", "");
+    struct buf addrs = {0};
     for (unsigned i = 0; i < v->n_controllers; i++)
-        buf_printf(out, " %s", v->controllers[i].addr);
-    buf_printf(out, "%s\" > .ctrl/join\n", v->n_controllers ? "" : " HOST:PORT HOST:PORT HOST:PORT");
+        buf_printf(&addrs, " %s", v->controllers[i].addr);
+    if (addrs.len)
+        remedy_set_script(r, "echo \"101%s\" > .ctrl/join", buf_string(&addrs));
+    else
+        remedy_set_template(r, "echo \"101 HOST:PORT HOST:PORT HOST:PORT\" > .ctrl/join");
+    buf_release(&addrs);
 }
 
 static const struct ctrl_member *first_unbound(const struct ctrl_group *g)
@@ -28,10 +33,13 @@ static void add_unserved(struct problems *list, const struct ctrl_view *v, unsig
     const struct ctrl_member *missing = first_unbound(wanted);
     struct problem *p = problem_add(list, PROBLEM_UNSERVED, missing ? missing->addr : NULL,
                                     "%u of %u shards are not served, because group %lu ", n, v->nshards, wanted->gid);
-    if (missing)
+    if (missing) {
         buf_printf(&p->text, "waits for a node at %s", missing->addr);
-    else
+        advise_start(p, missing->addr);
+    } else {
         buf_printf(&p->text, "has not created them yet");
+        remedy_add(p, REMEDY_WAIT, NULL, "That takes a few seconds, once the group has a leader.");
+    }
 }
 
 void problems_add_placement(struct problems *list, const struct ctrl_view *v)
@@ -46,7 +54,7 @@ void problems_add_placement(struct problems *list, const struct ctrl_view *v)
             wanted = ctrl_view_group(v, s->wanted);
     }
     if (!in_config && unserved)
-        print_first_join(v, &problem_add(list, PROBLEM_NO_GROUP, NULL, "no group stores files yet")->commands);
+        advise_first_join(v, problem_add(list, PROBLEM_NO_GROUP, NULL, "no group stores files yet"));
     else if (wanted)
         add_unserved(list, v, unserved, wanted);
 }
@@ -58,11 +66,12 @@ static void judge_founding(struct status *s, const struct ctrl_group *g)
             continue;
         struct problem *p = problem_add(&s->problems, PROBLEM_NODE_MISSING, m->addr, "group %lu waits for a node at %s",
                                         g->gid, m->addr);
-        buf_printf(&p->advice,
-                   "Start rgkvd there, and open TCP port %s in both directions. If the address is wrong, let the group "
-                   "leave, and join it again with the right one:",
-                   addr_port(m->addr));
-        buf_printf(&p->commands, "echo %lu > .ctrl/leave\n", g->gid);
+        advise_start(p, m->addr);
+        advise_network(p, m->addr);
+        struct remedy *r =
+            remedy_add(p, REMEDY_RUN, NULL,
+                       "If the address is wrong, let the group leave, and join it again with the right one.");
+        remedy_set_script(r, "echo %lu > .ctrl/leave", g->gid);
     }
 }
 
@@ -74,6 +83,22 @@ static bool has_ailment(const struct status *s, const struct status_group *g, en
     return false;
 }
 
+/* Returns a sentence on why the group elects no leader. `stopped` members run, but cannot store. */
+static const char *why_leaderless(const struct status *s, const struct status_group *g, unsigned stopped)
+{
+    if (2 * g->silent >= g->group.n)
+        return "A majority of its machines must run.";
+    if (has_ailment(s, g, AILMENT_LOST_ENTRIES))
+        return "Bring back a machine that has the lost entries, if there is one.";
+    if (group_has_bad_rows(s, &g->group))
+        return "A member halts if a change needs a bad block, until another member supplies that block.";
+    if (stopped)
+        return "A member that cannot store cannot vote.";
+    if (has_ailment(s, g, AILMENT_DAMAGED))
+        return "A member without its table cannot lead.";
+    return "A majority runs, so its members probably cannot reach each other.";
+}
+
 static void judge_leaderless(struct status *s, const struct status_group *g)
 {
     struct problem *p =
@@ -81,30 +106,17 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
                     "group %lu has no leader: %u of %u members are silent", g->group.gid, g->silent, g->group.n);
     unsigned stopped = print_stopped_members(s, g, &p->text);
     if (g->shards)
-        buf_printf(&p->advice, "The files in its %u shards cannot be used. ", g->shards);
+        buf_printf(&p->detail, "The files in its %u shards cannot be used. ", g->shards);
     if (plan_recovery_is_dissolved(s->plan, s->view, &g->group, s->now_us)) {
-        buf_printf(&p->advice, "Its nodes have no data of it: the group has left, and the controller has lost that in "
-                               "a recovery. Repeat the command:");
-        buf_printf(&p->commands, "echo %lu > .ctrl/leave\n", g->group.gid);
+        struct remedy *r =
+            remedy_add(p, REMEDY_RUN, NULL,
+                       "Its nodes have no data of it: the group has left, and the controller has lost that in "
+                       "a recovery. Repeat the command:");
+        remedy_set_script(r, "echo %lu > .ctrl/leave", g->group.gid);
         return;
     }
-    if (2 * g->silent >= g->group.n)
-        buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
-    else if (has_ailment(s, g, AILMENT_LOST_ENTRIES))
-        buf_printf(&p->advice, "Bring back a machine that has the lost entries. If there is none, continue with rgkvd "
-                               "--lost: see \"A log has lost entries\" in rgkv-recovery(7).");
-    else if (group_has_bad_rows(s, &g->group))
-        buf_printf(&p->advice, "A member halts if a change needs a bad block. %s \"Damaged files\" in rgkv-verify(7).",
-                   g->silent ? "Bring the silent machine back: it may have the only good copy. Otherwise see" : "See");
-    else if (stopped)
-        buf_printf(&p->advice,
-                   "A member that cannot store cannot vote. Mend its disk, or bring a silent machine back.");
-    else if (has_ailment(s, g, AILMENT_DAMAGED))
-        buf_printf(&p->advice, "A member without its table cannot lead: see rgkv-verify(7).");
-    else
-        buf_printf(&p->advice,
-                   "A majority runs, so its members probably cannot reach each other: open TCP port %s between them.",
-                   addr_port(g->group.members[0].addr));
+    buf_printf(&p->detail, "%s", why_leaderless(s, g, stopped));
+    advise_outage(s, g, p);
 }
 
 static void note_changes(struct status *s, const struct status_group *g)
@@ -134,7 +146,7 @@ static void note_last_group(struct status *s)
             continue;
         struct problem *p = problem_add(&s->problems, PROBLEM_LAST_GROUP_LEFT, NULL,
                                         "group %lu has left, but no other group can take its files", g->group.gid);
-        buf_printf(&p->advice, "It serves them until a group with another number joins, so keep its machines running.");
+        buf_printf(&p->detail, "It serves them until a group with another number joins, so keep its machines running.");
     }
 }
 

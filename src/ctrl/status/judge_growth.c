@@ -3,6 +3,7 @@
 #include "base/quote.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_room.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
 
@@ -22,10 +23,12 @@ bool status_balances_group(const struct status *s, uint64_t gid)
 
 void growth_advise_room(const struct status *s, struct problem *p)
 {
-    if (status_growth_mode(s) == GROWTH_ON)
-        buf_printf(&p->advice, " Balancing moves files away if other machines have room. If not, connect another one.");
-    else if (status_growth_mode(s) == GROWTH_PAUSED)
-        buf_printf(&p->advice, " No files move to other machines while the balancing is paused.");
+    if (status_growth_mode(s) == GROWTH_PAUSED)
+        buf_printf(&p->detail, " No files move to other machines while the balancing is paused.");
+    if (status_growth_mode(s) != GROWTH_ON)
+        return;
+    buf_printf(&p->detail, " Balancing moves files away if other machines have room.");
+    advise_token(s, p, "Or connect another machine.");
 }
 
 /* ---- large directories ---- */
@@ -54,8 +57,9 @@ static void note_large_shard(struct status *s, const struct plan_leader *l, uint
     const uint64_t bytes = plan_shard_table_bytes(l, shard), bytes_max = s->outlook.group_bytes_max;
     buf_printf(&p->text, " %s the most that a group can hold (its shard %u takes %s of %s)",
                bytes > bytes_max ? "exceeds" : "nears", shard, phrase_bytes(bytes).text, phrase_bytes(bytes_max).text);
-    buf_printf(&p->advice, "Each copy of a top-level directory must fit on one disk. Delete files or snapshots, move "
-                           "files to another top-level directory, or connect machines with larger disks.");
+    remedy_add(p, REMEDY_FREE_SPACE, NULL,
+               "Each copy of a top-level directory must fit on one disk. Delete files or snapshots, move "
+               "files to another top-level directory, or connect machines with larger disks.");
 }
 
 static void judge_shards(struct status *s)
@@ -87,9 +91,10 @@ static void judge_drain(struct status *s, const struct fleet *f, const struct st
         buf_printf(&p->text, "the other machines lack %s for its copies", phrase_bytes(drain.missing_bytes).text);
     else
         buf_printf(&p->text, "too few healthy machines would be left for its copies");
-    buf_printf(&p->advice, "%s, or connect another machine. To let it stay, type:",
-               drain.verdict == DRAIN_LACKS_ROOM ? "Make room" : "Start or repair the other machines");
-    buf_printf(&p->commands, "echo keep %s > .ctrl/machines\n", m->addr);
+    struct remedy *r =
+        remedy_add(p, REMEDY_RUN, NULL, "%s, or connect another machine. To let it stay, run:",
+                   drain.verdict == DRAIN_LACKS_ROOM ? "Make room" : "Start or repair the other machines");
+    remedy_set_script(r, "echo keep %s > .ctrl/machines", m->addr);
 }
 
 static void note_blockage(struct status *s, const struct fleet *f)
@@ -98,7 +103,7 @@ static void note_blockage(struct status *s, const struct fleet *f)
     struct problem *p = problem_add(&s->problems, PROBLEM_BALANCE_BLOCKED, addr,
                                     "no directory can move to the free disks: %s lacks %s during the move", addr,
                                     phrase_bytes(s->outlook.blockage.missing_bytes).text);
-    buf_printf(&p->advice,
+    remedy_add(p, REMEDY_FREE_SPACE, NULL,
                "A machine that keeps a directory stores it twice while it moves. Free that much on the full machines, "
                "or connect machines until %u have room.",
                f->stored->policy.copies);
@@ -108,9 +113,11 @@ static void note_pause(struct status *s)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_GROWTH_PAUSED, NULL,
                                     "balancing is paused, because shards, members or leaders were placed by hand");
-    buf_printf(&p->advice, "Healing continues, but a full disk gets no relief, and a new machine gets no files. To "
-                           "resume the balancing, which may undo those commands, type:");
-    buf_printf(&p->commands, "rgkvfs grow on\n");
+    struct remedy *r =
+        remedy_add(p, REMEDY_RUN, NULL,
+                   "Healing continues, but a full disk gets no relief, and a new machine gets no files. To "
+                   "resume the balancing, which may undo those commands, run:");
+    remedy_put_words(r, "rgkvfs grow on");
 }
 
 /* A machine without a voter does not count as lost, but its absence holds up all balancing. */
@@ -121,8 +128,8 @@ static void note_absent_joiner(struct status *s, const struct fleet *f, const st
     struct problem *p = problem_add(&s->problems, PROBLEM_MEMBER_CHANGE, m->addr,
                                     "%s has an unfinished copy, and has been silent for %s", m->addr,
                                     phrase_duration(m->silent_us).text);
-    buf_printf(&p->advice, "The copy waits for a day at most. If that machine is lost for ever, type:");
-    buf_printf(&p->commands, "rgkvfs remove %s\n", m->addr);
+    buf_printf(&p->detail, "The copy waits for a day at most.");
+    advise_removal(s, m->node, p, "If that machine is lost permanently, remove it.");
 }
 
 void judge_growth(struct status *s)

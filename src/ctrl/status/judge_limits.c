@@ -3,17 +3,24 @@
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
-#include "kv/volume/rollback_mark.h"
 
 static bool is_full(const struct near_limit *d) { return d->level == LIMIT_FULL; }
 
+static void put_name(struct remedy *r, struct bytes name)
+{
+    if (bytes_starts(name, bytes_str("-")))
+        remedy_put_words(r, "--");
+    remedy_put_word(r, name);
+}
+
 static void advise(const struct near_limit *d, struct problem *p)
 {
-    buf_printf(&p->advice, "Writes that need more room %s there. Delete files, or raise the limit:",
-               is_full(d) ? "fail" : "will soon fail");
-    buf_printf(&p->commands, "rgkvfs volume set %s", d->name[0] == '-' ? "-- " : "");
-    quote_shell(&p->commands, bytes_of(d->name, d->name_len));
-    buf_printf(&p->commands, " size=%luM\n", ((MAX(d->used_bytes, d->limit_bytes) >> 10) * 3 / 2 >> 10) + 1);
+    struct remedy *r =
+        remedy_add(p, REMEDY_RUN, NULL, "Writes that need more room %s there. Delete files, or raise the limit:",
+                   is_full(d) ? "fail" : "will soon fail");
+    remedy_put_words(r, "rgkvfs volume set");
+    put_name(r, bytes_of(d->name, d->name_len));
+    remedy_put_words(r, "size=%luM", ((MAX(d->used_bytes, d->limit_bytes) >> 10) * 3 / 2 >> 10) + 1);
 }
 
 static void add_notice(struct status *s, const struct near_limit *d)
@@ -23,7 +30,7 @@ static void add_notice(struct status *s, const struct near_limit *d)
         problem_add(&s->problems, is_full(d) ? PROBLEM_VOLUME_FULL : PROBLEM_VOLUME_NEARLY_FULL, NULL, "%s", "");
     if (!s->plan->inventory.shows_directories) {
         buf_printf(&p->text, "a directory with a limit is %s", how);
-        buf_printf(&p->advice, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
+        buf_printf(&p->detail, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
         return;
     }
     buf_put(&p->volume, bytes_of(d->name, d->name_len));
@@ -39,16 +46,20 @@ static void add_rollback_notice(struct status *s, const struct unfinished_rollba
     struct problem *p = problem_add(&s->problems, PROBLEM_ROLLBACK_UNFINISHED, NULL, "%s", "");
     if (!s->plan->inventory.shows_directories) {
         buf_printf(&p->text, "the rollback of a volume is unfinished");
-        buf_printf(&p->advice, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
+        buf_printf(&p->detail, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
         return;
     }
     buf_put(&p->volume, bytes_str(u->volume));
     buf_printf(&p->text, "the rollback of the volume ");
     quote_name(&p->text, buf_bytes(&p->volume));
     buf_printf(&p->text, " is unfinished");
-    buf_printf(&p->advice, "The volume does not start until a rollback has ended. This command goes on:");
-    rollback_command_put(&p->commands, buf_bytes(&p->volume), u->snapshot);
-    buf_put_u8(&p->commands, '\n');
+    struct remedy *r =
+        remedy_add(p, REMEDY_RUN, NULL, "The volume does not start until a rollback has ended. This command goes on:");
+    struct buf source = {0};
+    buf_printf(&source, "%s@%s", u->volume, u->snapshot);
+    remedy_put_words(r, "rgkvfs volume rollback");
+    put_name(r, buf_bytes(&source));
+    buf_release(&source);
 }
 
 static void add_owner_notice(struct status *s, const char *volume)
@@ -56,18 +67,20 @@ static void add_owner_notice(struct status *s, const char *volume)
     struct problem *p = problem_add(&s->problems, PROBLEM_OWNER_SILENT, NULL, "%s", "");
     if (!s->plan->inventory.shows_directories) {
         buf_printf(&p->text, "a volume is read-only, because its owner is silent");
-        buf_printf(&p->advice, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
+        buf_printf(&p->detail, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
         return;
     }
     buf_put(&p->volume, bytes_str(volume));
     buf_printf(&p->text, "the volume ");
     quote_name(&p->text, buf_bytes(&p->volume));
     buf_printf(&p->text, " is read-only, because its owner is silent");
-    buf_printf(&p->advice, "Bring the owner back, or mount the volume elsewhere. To write there through shared mounts, "
-                           "end the ownership; the owner then loses its unsynced changes:");
-    buf_printf(&p->commands, "rgkvfs evict %s", volume[0] == '-' ? "-- " : "");
-    quote_shell(&p->commands, buf_bytes(&p->volume));
-    buf_put_u8(&p->commands, '\n');
+    remedy_add(p, REMEDY_INSPECT, NULL, "Bring the owner back, or mount the volume elsewhere.");
+    struct remedy *r = remedy_add(
+        p, REMEDY_RUN, NULL,
+        "To write there through shared mounts, end the ownership; the owner then loses its unsynced changes.");
+    r->loses_data = true;
+    remedy_put_words(r, "rgkvfs evict");
+    put_name(r, buf_bytes(&p->volume));
 }
 
 /* Filters duplicates: just after a shard has moved, two groups report its directories. `seen` has NUL-ended names. */

@@ -15,7 +15,7 @@ static void add_reinstalled(struct status *s, const struct status_machine *m)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_REINSTALLED, m->addr,
                                     "%s runs with a new data directory, and has none of its old data", m->addr);
-    buf_printf(&p->advice, "If the old directory still exists, start rgkvd with it.");
+    remedy_add(p, REMEDY_START_NODE, m->addr, "If the old directory still exists, start rgkvd with it.");
     advise_replacement(s, m, p);
 }
 
@@ -23,8 +23,17 @@ static void add_lost(struct status *s, const struct status_machine *m)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s has been silent for %s", m->addr,
                                     phrase_duration(m->silent_us).text);
-    buf_printf(&p->advice, "See whether rgkvd runs there and can be reached: TCP port %s must be open both ways.",
-               addr_port(m->addr));
+    const struct status_group *stuck = stuck_for_machine(s, m->node);
+    if (stuck && !outage_is_reported(s, stuck)) {
+        char name[32];
+        buf_printf(&p->detail, "Too few members of %s can store changes.", ctrl_group_name(stuck->group.gid, name));
+        advise_outage(s, stuck, p);
+        return;
+    }
+    if (m->silent_us < REBOOT_US)
+        remedy_add(p, REMEDY_WAIT, NULL, "If it is rebooting, wait: it catches up by itself.");
+    advise_start(p, m->addr);
+    advise_network(p, m->addr);
     advise_replacement(s, m, p);
 }
 
@@ -32,7 +41,7 @@ static void add_other_secret(struct status *s, const struct status_machine *m)
 {
     struct problem *p =
         problem_add(&s->problems, PROBLEM_OTHER_SECRET, m->addr, "%s runs with another cluster secret", m->addr);
-    buf_printf(&p->advice, "Copy the key file of another node there, and restart rgkvd on that machine.");
+    remedy_add(p, REMEDY_INSPECT, m->addr, "Install the key file of another node, and restart rgkvd.");
 }
 
 /* Returns NULL until the controller's leader has reported to itself. */
@@ -58,8 +67,8 @@ static void add_cut_off(struct status *s, const struct status_machine *m)
     struct problem *p = problem_add(&s->problems, PROBLEM_CUT_OFF, m->addr,
                                     "%s runs and leads a group, but it and %s cannot reach each other", m->addr,
                                     leader ? leader->addr : "the controller's leader");
-    buf_printf(&p->advice, "Check the network between these two machines: TCP port %s must be open both ways.",
-               addr_port(m->addr));
+    remedy_add(p, REMEDY_FIX_NETWORK, NULL,
+               "Check the network between these two machines: TCP port %s must be open both ways.", addr_port(m->addr));
 }
 
 static void add_mute(struct status *s, const struct status_machine *m)
@@ -70,7 +79,8 @@ static void add_mute(struct status *s, const struct status_machine *m)
                                     "%s is reachable in one direction only: it replies, but cannot connect to TCP port "
                                     "%s of %s",
                                     m->addr, addr_port(to), leader ? to : "the controller");
-    buf_printf(&p->advice, "Let the firewalls pass its connections to all nodes. If they do, see its log.");
+    remedy_add(p, REMEDY_FIX_NETWORK, m->addr,
+               "Let the firewalls pass its connections to all nodes. If they do, see its log.");
 }
 
 static void judge_silent(struct status *s, const struct status_machine *m)
@@ -97,7 +107,7 @@ static void judge_new_leader(struct status *s)
             struct problem *p =
                 problem_add(&s->problems, PROBLEM_NEW_LEADER, addr,
                             "the controller has just got a new leader, which has not heard of %s yet", addr);
-            buf_printf(&p->advice, "Ask again in a few seconds.");
+            remedy_add(p, REMEDY_WAIT, NULL, "Ask again in a few seconds.");
             return;
         }
 }
@@ -114,6 +124,7 @@ static void judge_unsteady(struct status *s)
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_UNSTEADY, NULL, "the controller's majority is unsteady: ");
     problem_explain_stutter(p, own->addr, stutterer->addr);
+    advise_absent_members(s, g, p);
     for (unsigned i = 0, named = 0; i < c->n_silent; i++) {
         const struct ctrl_member *m = ctrl_member_find(g->members, g->n, c->silent[i]);
         if (m)
@@ -143,6 +154,11 @@ static void add_old_copy(struct status *s, const struct suspect *x)
                                     x->group_name, m->id, m->addr);
     if (next)
         buf_printf(&p->text, ", and member %lu takes its place", next->id);
+    const struct status_group *stuck = stuck_for_group(s, x->group->gid);
+    if (stuck)
+        advise_blocked(s, stuck, p);
+    else
+        remedy_add(p, REMEDY_WAIT, NULL, "The machine gets a new copy by itself.");
 }
 
 static uint64_t room_missing_bytes(const struct suspect *x)
@@ -156,7 +172,9 @@ static void add_no_room(struct status *s, const struct suspect *x)
     struct problem *p = problem_add(&s->problems, PROBLEM_NO_ROOM, x->member->addr,
                                     "%s cannot catch up with %s: its disk lacks up to %s for a copy of the data",
                                     x->member->addr, x->group_name, phrase_bytes(room_missing_bytes(x)).text);
-    buf_printf(&p->advice, "Make room there, or delete files. It then goes on by itself.");
+    advise_free_space(p, x->member->addr);
+    advise_deleting(s, x->member->node, p);
+    advise_successor(s, x->member->node, p);
 }
 
 static void judge_yields(struct status *s, const struct suspect *x)
@@ -169,7 +187,7 @@ static void judge_yields(struct status *s, const struct suspect *x)
                     "the copy of %s to %s gives way to programs: it has paused %lu time%s, so that "
                     "deleted data could free its space on the nearly full disk of %s",
                     x->group_name, x->member->addr, yields, yields == 1 ? "" : "s", x->leader.node->report.addr);
-    buf_printf(&p->advice, "The copy keeps what has arrived. If it does not end, write less or keep more space free.");
+    buf_printf(&p->detail, "The copy keeps what has arrived. If it does not end, write less or keep more space free.");
 }
 
 static void add_lost_replica(struct status *s, const struct suspect *x)
@@ -178,11 +196,17 @@ static void add_lost_replica(struct status *s, const struct suspect *x)
     struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_LOST, m->addr,
                                     "%s: member %lu at %s takes no part, because its data is missing or damaged",
                                     x->group_name, m->id, m->addr);
-    if (!x->leader.replica || ctrl_member_successor(x->group->members, x->group->n, m->id))
-        return;
-    buf_printf(&p->advice, "The log of rgkvd there has the cause. To replace the member, start rgkvd with an empty "
-                           "data directory, and type, with its HOST:PORT:");
-    member_print_replacement(x->group->gid, m->id, "HOST:PORT", &p->commands);
+    const struct status_group *stuck = stuck_for_group(s, x->group->gid);
+    if (stuck) {
+        advise_blocked(s, stuck, p);
+    } else if (!x->leader.replica) {
+        advise_election_wait(p);
+    } else if (ctrl_member_successor(x->group->members, x->group->n, m->id)) {
+        remedy_add(p, REMEDY_WAIT, NULL, "It is being replaced.");
+    } else {
+        advise_disk_check(p, m->addr);
+        advise_member_replacement(s, x->group->gid, m, p);
+    }
 }
 
 static bool hears_leader(const struct suspect *x)
@@ -199,7 +223,7 @@ static void add_one_way(struct status *s, const struct suspect *x)
     struct problem *p = problem_add(&s->problems, PROBLEM_ONE_WAY, addr,
                                     "%s is reachable in one direction only: %s cannot connect to TCP port %s of %s",
                                     addr, from, addr_port(to), to);
-    buf_printf(&p->advice,
+    remedy_add(p, REMEDY_FIX_NETWORK, NULL,
                "Open that port in the firewalls, for all nodes and mounts. If it is open, check the load of %s.", addr);
 }
 
@@ -212,7 +236,8 @@ static void add_slow(struct status *s, const struct suspect *x)
                    x->lag.missed_percent, LAG_WINDOW_SAMPLES * LAG_SAMPLE_US / 1000000);
     else
         buf_printf(&p->text, "its process stood still for %s", phrase_duration(r->stall_us).text);
-    buf_printf(&p->advice, "Check its load, swap, disk and network. If another machine fails, it sets the pace.");
+    remedy_add(p, REMEDY_INSPECT, r->addr,
+               "Check its load, swap, disk and network. If another machine fails, it sets the pace.");
 }
 
 static void add_lagging(struct status *s, const struct suspect *x)
@@ -225,7 +250,8 @@ static void add_lagging(struct status *s, const struct suspect *x)
         buf_printf(&p->text, ": ");
         progress_print(&progress, &p->text);
     }
-    buf_printf(&p->advice, "After an outage it catches up by itself. If it does not, check its disk and network.");
+    remedy_add(p, REMEDY_WAIT, NULL, "Wait: after an outage it catches up by itself.");
+    remedy_add(p, REMEDY_INSPECT, addr, "Check its disk and network.");
 }
 
 /* A machine is in several groups, and one sentence about its lag is enough. */
@@ -294,10 +320,9 @@ static void judge_duplicate(struct status *s, const struct plan_duplicate *d)
     struct problem *p = problem_add(&s->problems, PROBLEM_CLONED, d->stopped,
                                     "%s had the same identity as the node at %s, and stopped %s ago", d->stopped,
                                     d->holder, phrase_duration(s->now_us - d->stopped_us).text);
-    buf_printf(&p->advice,
-               "One data directory is a copy of the other. To use %s as a new node, start rgkvd there with an empty "
-               "data directory, as `rgkvfs connect --fresh` does.",
-               d->stopped);
+    buf_printf(&p->detail, "One data directory is a copy of the other.");
+    remedy_add(p, REMEDY_RESET_NODE, d->stopped,
+               "To get a new node, start rgkvd with an empty data directory, as `rgkvfs connect --fresh` does.");
 }
 
 void judge_machines(struct status *s)

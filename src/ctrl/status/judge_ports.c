@@ -48,8 +48,9 @@ static void judge_pair(struct status *s, const struct status_machine *from, cons
     struct problem *p =
         problem_add(&s->problems, PROBLEM_PORT_CLOSED, to->addr, "%s cannot connect to TCP port %s of %s", from->addr,
                     addr_port(to->addr), to->addr);
-    buf_printf(&p->advice, "Both machines run, and need that connection when another one fails. Open the port in the "
-                           "firewalls, for all nodes and mounts.");
+    remedy_add(p, REMEDY_FIX_NETWORK, NULL,
+               "Both machines run, and need that connection when another one fails. Open the port in the "
+               "firewalls, for all nodes and mounts.");
 }
 
 void judge_ports(struct status *s)

@@ -3,24 +3,56 @@
 #include <inttypes.h>
 
 #include "base/array.h"
-#include "base/size.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/repair/repair_text.h"
+#include "ctrl/status/fleet_advice.h"
+#include "ctrl/status/outage_advice.h"
+#include "ctrl/status/phrase.h"
 #include "ctrl/verify/verify_text.h"
 
 #define REPAIRED_NOTICE_S (UINT64_C(7) * 86400)
 #define REPAIRED_ADVICE "Check the disk and the memory of that machine. This notice ends after 7 days."
 
-static void advise_room(const struct fleet *f, const struct ctrl_group *g, struct problem *p)
+void advise_repair(const struct status *s, const struct ctrl_group *g, struct problem *p)
+{
+    const struct status_group *stuck = stuck_for_group(s, g->gid);
+    if (stuck)
+        advise_blocked(s, stuck, p);
+    else
+        remedy_put_words(remedy_add(p, REMEDY_RUN, NULL, "%s", ""), "rgkvfs repair");
+}
+
+void advise_unrepairable(const struct status *s, const struct ctrl_group *g, struct problem *p)
+{
+    const struct status_group *stuck = stuck_for_files(s);
+    const struct verify_record *record = s->plan->verification.record;
+    buf_printf(&p->detail, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
+    if (stuck) {
+        advise_blocked(s, stuck, p);
+        return;
+    }
+    advise_absent_members(s, g, p);
+    if (record && record->running)
+        remedy_add(p, REMEDY_WAIT, NULL, "Wait for the verification that is running.");
+    else
+        remedy_put_words(remedy_add(p, REMEDY_RUN, NULL, "Check all copies again."), "rgkvfs verify");
+    struct remedy *r = remedy_add(p, REMEDY_RESTORE_BACKUP, NULL,
+                                  "Copy the readable files into a new cluster, and restore the others from a backup.");
+    r->loses_data = true;
+}
+
+static void advise_room(const struct status *s, const struct fleet *f, const struct ctrl_group *g, struct problem *p)
 {
     struct rescue next = rescue_next(f, g);
-    buf_printf(&p->advice, "Free ");
-    size_print(&p->advice, next.missing_bytes);
-    buf_printf(&p->advice, " on %s, or %s. Otherwise the following command " REPAIR_RISK ".",
-               fleet_addr(f, next.damage->node),
-               ctrl_member_successor(g->members, g->n, next.damage->member) ? "replace that machine"
-                                                                            : "connect a spare");
-    buf_printf(&p->commands, "rgkvfs repair --force\n");
+    remedy_add(p, REMEDY_FREE_SPACE, fleet_addr(f, next.damage->node), "Free %s.",
+               phrase_bytes(next.missing_bytes).text);
+    if (ctrl_member_successor(g->members, g->n, next.damage->member))
+        remedy_add(p, REMEDY_ADD_MACHINE, NULL, "Or replace that machine.");
+    else
+        advise_token(s, p, "Or connect a spare.");
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "This command " REPAIR_RISK ".");
+    r->loses_data = true;
+    remedy_put_words(r, "rgkvfs repair --force");
 }
 
 static bool is_log_only(const struct status *s, const struct ctrl_group *g, const struct copy_damage *d)
@@ -37,6 +69,25 @@ static bool leads_rescue(const struct status *s, const struct ctrl_group *g, con
            repair_is_rescue(s->plan->repairs.damages, s->view, g);
 }
 
+static void advise(const struct status *s, const struct fleet *f, const struct ctrl_group *g, enum repair_stage stage,
+                   struct problem *p)
+{
+    const struct status_group *stuck = stuck_for_group(s, g->gid);
+    if (stage == REPAIR_IMPOSSIBLE || stage == REPAIR_MEMBERS_DIFFER) {
+        advise_unrepairable(s, g, p);
+    } else if (stuck) {
+        advise_blocked(s, stuck, p);
+    } else if (stage == REPAIR_NEEDS_FORCE) {
+        advise_room(s, f, g, p);
+    } else if (rescue_lacks_leader(f, g)) {
+        advise_election_wait(p);
+    } else if (stage == REPAIR_NEEDS_REQUEST) {
+        advise_repair(s, g, p);
+    } else {
+        remedy_add(p, REMEDY_WAIT, NULL, "The repair needs no command.");
+    }
+}
+
 static void add_open(struct status *s, const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
@@ -48,21 +99,10 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
     repair_print_damage(f, d, &p->text);
     if (is_log_only(s, &g, d))
         buf_printf(&p->text, "; until the repair its log grows with each write");
-    if (stage == REPAIR_NEEDS_REQUEST)
-        buf_printf(&p->commands, "rgkvfs repair\n");
-    if (stage == REPAIR_NEEDS_FORCE)
-        advise_room(f, &g, p);
-    else if (stage != REPAIR_IMPOSSIBLE && rescue_lacks_leader(f, &g))
-        buf_printf(&p->advice,
-                   "If the group stays without a leader for minutes, continue from its whole member, which may "
-                   "lack the last changes: see \"Most machines are lost for ever\" in rgkv-recovery(7).");
-    else if (stage == REPAIR_AWAITS_OTHERS && leads_rescue(s, &g, d))
-        buf_printf(&p->advice, "After a long absence no member can catch up from this copy: see \"Without a sound "
+    if (stage == REPAIR_AWAITS_OTHERS && leads_rescue(s, &g, d))
+        buf_printf(&p->detail, "After a long absence no member can catch up from this copy: see \"Without a sound "
                                "majority\" in rgkv-verify(7).");
-    if (stage == REPAIR_IMPOSSIBLE || stage == REPAIR_MEMBERS_DIFFER)
-        buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
-    if (stage == REPAIR_MEMBERS_DIFFER)
-        buf_printf(&p->commands, "rgkvfs verify\n");
+    advise(s, f, &g, stage, p);
 }
 
 static void add_failing(struct status *s, const struct fleet *f, uint64_t node, unsigned incidents)
@@ -76,7 +116,7 @@ static void add_failing(struct status *s, const struct fleet *f, uint64_t node, 
         buf_printf(&p->text, "; %s takes its place", fleet_addr(f, m->successor));
     else if (m && m->phase == MACHINE_REMOVED)
         buf_printf(&p->text, "; the machine has left the cluster");
-    buf_printf(&p->advice, "Give the machine a new disk: see rgkv-verify(7).");
+    remedy_add(p, REMEDY_INSPECT, addr, "Give the machine a new disk: see rgkv-verify(7).");
 }
 
 static void add_repaired(struct status *s, const struct fleet *f, const struct copy_damage *d)
@@ -87,7 +127,7 @@ static void add_repaired(struct status *s, const struct fleet *f, const struct c
                                     "the copy of %s on %s was damaged at ", ctrl_group_name(d->gid, name), addr);
     verify_print_time(d->wall_s, &p->text);
     buf_printf(&p->text, ", and has been replaced");
-    buf_printf(&p->advice, REPAIRED_ADVICE);
+    remedy_add(p, REMEDY_INSPECT, NULL, REPAIRED_ADVICE);
 }
 
 static void add_mended(struct status *s, const struct fleet *f, uint64_t node)
@@ -103,7 +143,7 @@ static void add_mended(struct status *s, const struct fleet *f, uint64_t node)
     struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_REPAIRED, addr,
                                     "%s has mended %" PRIu64 " bad block%s since ", addr, rows, rows == 1 ? "" : "s");
     verify_print_time(since_s, &p->text);
-    buf_printf(&p->advice, REPAIRED_ADVICE);
+    remedy_add(p, REMEDY_INSPECT, NULL, REPAIRED_ADVICE);
 }
 
 static const struct copy_damage *newest_of_disk(const struct damages *all, uint64_t node)

@@ -5,6 +5,7 @@
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/phrase.h"
+#include "ctrl/status/remedy.h"
 
 #define STALL_ALARM_US 60000000u
 #define STUCK_NAMED_MAX 5u /* `status` is one page, and thousands of moves may fail for one reason. */
@@ -227,10 +228,11 @@ static void add_stuck_move(struct status *s, uint32_t number, struct plan_shortf
         buf_printf(&p->text, "was aborted %u times, the last time because ", aborts_of(s->view, s->plan, number));
         say_abort_reason(&s->plan->tracks[number], &p->text);
     }
+    remedy_add(p, missing.node ? REMEDY_FREE_SPACE : REMEDY_WAIT, NULL, "The move %s.", next);
     if (!shard->holder || !ctrl_view_group(s->view, shard->holder)->in_config)
         return;
-    buf_printf(&p->advice, "The move %s. To leave the shard where it is:", next);
-    buf_printf(&p->commands, "echo \"%u %lu\" > .ctrl/move\n", number, shard->holder);
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "Or leave the shard where it is.");
+    remedy_set_script(r, "echo \"%u %lu\" > .ctrl/move", number, shard->holder);
 }
 
 /* A move that lacks room counts as stuck only while no move runs, because a running move may free that room. */
@@ -248,7 +250,9 @@ void judge_moves(struct status *s)
         if (is_stuck && ++stuck <= STUCK_NAMED_MAX)
             add_stuck_move(s, i, missing);
     }
-    if (stuck > STUCK_NAMED_MAX)
-        problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL,
-                    "%u moves in all were aborted repeatedly or lack room (see .ctrl/moves)", stuck);
+    if (stuck <= STUCK_NAMED_MAX)
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL,
+                                    "%u moves in all were aborted repeatedly or lack room (see .ctrl/moves)", stuck);
+    remedy_add(p, REMEDY_INSPECT, NULL, "That file has the reason for each.");
 }

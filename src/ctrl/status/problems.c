@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/near_limit.h"
+#include "ctrl/status/remedy.h"
 #include "ctrl/status/status.h"
 
 static const struct {
@@ -100,14 +101,17 @@ void problems_print_summary(const struct problems *list, struct buf *out)
         buf_printf(out, " (and %u more problem%s)", faults - 1, faults == 2 ? "" : "s");
 }
 
+void problem_release(struct problem *p)
+{
+    buf_release(&p->volume);
+    buf_release(&p->text);
+    problem_clear_advice(p);
+}
+
 void problems_release(struct problems *list)
 {
-    for (unsigned i = 0; i < list->n; i++) {
-        buf_release(&list->all[i].volume);
-        buf_release(&list->all[i].text);
-        buf_release(&list->all[i].advice);
-        buf_release(&list->all[i].commands);
-    }
+    for (unsigned i = 0; i < list->n; i++)
+        problem_release(&list->all[i]);
     mem_free(list->all);
     *list = (struct problems){0};
 }
@@ -117,5 +121,5 @@ void problem_explain_stutter(struct problem *p, const char *addr, const char *ot
 {
     buf_printf(&p->text, "%s and %s often miss each other's replies, so one of them or their network is slow", addr,
                other);
-    buf_printf(&p->advice, "Check the load, swap and network of both machines, or bring a silent machine back.");
+    remedy_add(p, REMEDY_INSPECT, NULL, "Check the load, swap and network of both machines.");
 }

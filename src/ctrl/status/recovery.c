@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "ctrl/plan/plan_recovery.h"
+#include "ctrl/status/outage_advice.h"
 
 #define SHARDS_NAMED_MAX 20u
 
@@ -36,10 +37,14 @@ static void judge_running(struct status *s)
                                  : problem_add(&s->problems, PROBLEM_RECOVERY_OPEN, NULL, "the recovery has not ended");
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         if (is_awaited(s, &g->group))
-            buf_printf(&p->advice, "%s %lu", awaited++ ? "," : "It needs a report of group", g->group.gid);
+            buf_printf(&p->detail, "%s %lu", awaited++ ? "," : "It needs a report of group", g->group.gid);
     if (awaited)
-        buf_printf(&p->advice, ", which may have newer copies. That takes a few seconds. If a group has no leader, "
-                               "start its machines, or see rgkv-recovery(7).");
+        buf_printf(&p->detail, ", which may have newer copies.");
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
+        if (!p->n_remedies && (!g->group.gid || is_awaited(s, &g->group)) && group_is_stuck(s, g))
+            advise_outage(s, g, p);
+    if (!p->n_remedies)
+        remedy_add(p, REMEDY_WAIT, NULL, "That takes a few seconds.");
 }
 
 static void print_groups(const struct status *s, struct buf *out)
@@ -76,16 +81,18 @@ static void judge_losses(struct status *s)
     struct problem *p = problem_add(&s->problems, PROBLEM_RECOVERED, NULL, "changes may have been lost in a recovery%s",
                                     buf_string(&groups));
     buf_release(&groups);
-    print_shards(s->view, SHARD_LOSS_ALL, "Shards that lost all their files", &p->advice);
-    print_shards(s->view, SHARD_LOSS_OTHER_COPY, "Shards that continue with another group's copy", &p->advice);
-    print_shards(s->view, SHARD_LOSS_RECENT, "Shards that may lack their last changes", &p->advice);
+    print_shards(s->view, SHARD_LOSS_ALL, "Shards that lost all their files", &p->detail);
+    print_shards(s->view, SHARD_LOSS_OTHER_COPY, "Shards that continue with another group's copy", &p->detail);
+    print_shards(s->view, SHARD_LOSS_RECENT, "Shards that may lack their last changes", &p->detail);
     if (is_shown(&s->groups[0].group))
-        buf_printf(&p->advice, "The last snapshots and administrative commands may be missing. ");
+        buf_printf(&p->detail, "The last snapshots and administrative commands may be missing. ");
     if (s->view->n_groups > 1)
-        buf_printf(&p->advice, "Renames and transactions between groups may be half done. ");
-    buf_printf(&p->advice, "A credential that was removed lately may be valid again: read .ctrl/keys. ");
-    buf_printf(&p->advice, "See rgkv-recovery(7). After checking the files, end this notice:");
-    buf_printf(&p->commands, "echo recovery > .ctrl/acknowledge\n");
+        buf_printf(&p->detail, "Renames and transactions between groups may be half done. ");
+    buf_printf(&p->detail, "A credential that was removed lately may be valid again: read .ctrl/keys.");
+    if (ctrl_recovery_runs(s->view) || stuck_for_group(s, 0))
+        return;
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "After checking the files, end this notice.");
+    remedy_set_script(r, "echo recovery > .ctrl/acknowledge");
 }
 
 void judge_recovery(struct status *s)

@@ -4,6 +4,7 @@
  * An account is JSON, and keys are only ever added:
  *     {"shards": their number in the cluster, or 0, "serves": [the shards that the node serves as a leader],
  *      "full": true if it refuses writes to some of them, "replicas": [the gids of its working replicas],
+ *      "intact": [the gids of those whose table is in use], "commits": [the gids that it leads, if a majority stores],
  *      "follows": true if it is a controller and knows their leader,
  *      "writes_wait": true, only if it serves a shard whose group has no majority that stores,
  *      "sick": an ailment_phrase(), only if its disk keeps a replica from storing,

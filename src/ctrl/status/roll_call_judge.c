@@ -1,5 +1,6 @@
 /* What a roll call shows: the silent machines, those that must start, and whether the files are still served. */
 #include "base/health.h"
+#include "ctrl/status/outage_advice.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/roll_call.h"
 #include "ctrl/status/roster.h"
@@ -28,15 +29,18 @@ static bool is_member(const struct roll_call *s, const struct roll_call_machine 
     return false;
 }
 
-/* A reinstalled machine answers, but has no vote. */
-static bool lacks_replica(const struct roll_call_machine *m, uint64_t gid)
+/* True if the machine's account has this list of groups, and the list lacks `gid`. */
+static bool denies(const struct roll_call_machine *m, const char *list, uint64_t gid)
 {
-    const json_t *gids = json_object_get(m->account, "replicas");
+    const json_t *gids = json_object_get(m->account, list);
     for (size_t i = 0; i < json_array_size(gids); i++)
         if ((uint64_t)json_integer_value(json_array_get(gids, i)) == gid)
             return false;
     return gids != NULL;
 }
+
+/* A reinstalled machine answers, but has no vote. */
+static bool lacks_replica(const struct roll_call_machine *m, uint64_t gid) { return denies(m, "replicas", gid); }
 
 bool roll_call_has_replies(const struct roll_call *s)
 {
@@ -65,14 +69,16 @@ bool roll_call_finds_all_served(const struct roll_call *s, uint64_t now_us)
 /* ---- the sentence ---- */
 
 /* Only a known phrase is printed, because an account may be any text. */
-static const char *sickness_of(const struct roll_call_machine *m)
+static enum ailment ailment_of(const struct roll_call_machine *m)
 {
     const char *said = json_string_value(json_object_get(m->account, "sick"));
     for (enum ailment a = AILMENT_DAMAGED; said && a <= AILMENT_LOST_ENTRIES; a++)
         if (!strcmp(said, ailment_phrase(a)))
-            return ailment_phrase(a);
-    return NULL;
+            return a;
+    return AILMENT_NONE;
 }
+
+static const char *sickness_of(const struct roll_call_machine *m) { return ailment_phrase(ailment_of(m)); }
 
 static void print_machines(const struct roll_call *s, bool answering, uint64_t now_us, struct buf *out)
 {
@@ -173,28 +179,86 @@ static bool explain_by_stutter(const struct unreached *u, struct problem *p)
     return false;
 }
 
+/* True if no member that answers has the group in this list of its account. An older release denies nothing. */
+static bool all_deny(const struct unreached *u, const struct roll_call_group *g, const char *list)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
+        if (answers(m, u->now_us) && addr_listed(g->addrs, g->n, m->addr) && !denies(m, list, g->gid))
+            return false;
+    return true;
+}
+
+/* True if the machine is a member of the controller, or of another group that cannot commit. */
+static bool is_needed(const struct unreached *u, const struct roll_call_machine *m)
+{
+    ARRAY_FOR_EACH(const struct roll_call_group, g, u->roll_call->groups, u->roll_call->n_groups)
+        if (addr_listed(g->addrs, g->n, m->addr) &&
+            (!g->gid || all_deny(u, g, "commits") || 2 * shortage_of(u->roll_call, g, u->now_us).n_silent > g->n))
+            return true;
+    return false;
+}
+
+static void advise_on_disk(const struct roll_call_machine *m, struct problem *p)
+{
+    const enum ailment a = ailment_of(m);
+    if (a == AILMENT_FULL || json_is_true(json_object_get(m->account, "full")))
+        advise_free_space(p, m->addr);
+    if (a == AILMENT_FAILING || a == AILMENT_SHORTAGE || a == AILMENT_HANGS)
+        advise_disk_check(p, m->addr);
+}
+
+/* Adds the remedies that may lose data. `recover` needs a copy of the controller on a machine that answers. */
+static void advise_last_resorts(const struct unreached *u, struct bytes lost, struct problem *p)
+{
+    const struct roll_call *s = u->roll_call;
+    bool controller_answers = false, has_data = is_founded(s);
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
+        controller_answers |= answers(m, u->now_us) && addr_listed(s->groups[0].addrs, s->groups[0].n, m->addr);
+        has_data |= json_get_count(m->account, "shards") != 0; /* A halted replica names no members. */
+    }
+    if (controller_answers && !has_data) /* A new cluster waits for its machines. */
+        return;
+    if (controller_answers)
+        advise_recover(p, lost);
+    if (all_deny(u, &s->groups[0], "intact"))
+        advise_backup(p);
+}
+
+static void add_remedies(const struct unreached *u, struct problem *p)
+{
+    const struct roll_call *s = u->roll_call;
+    struct buf lost = {0};
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
+        if (answers(m, u->now_us) || !is_needed(u, m))
+            continue;
+        if (!lost.len)
+            advise_reboot_wait(p);
+        advise_start(p, m->addr);
+        lost_list_add(&lost, m->addr);
+    }
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines)
+        if (answers(m, u->now_us) && is_needed(u, m))
+            advise_on_disk(m, p);
+    if (!p->n_remedies)
+        advise_election_wait(p);
+    advise_network(p, s->groups[0].addrs[0]);
+    advise_last_resorts(u, buf_bytes(&lost), p);
+    buf_release(&lost);
+}
+
 static void advise(const struct unreached *u, struct problem *p)
 {
-    const struct roll_call_group *controller = &u->roll_call->groups[0];
-    struct shortage x = shortage_of(u->roll_call, controller, u->now_us);
+    struct shortage x = shortage_of(u->roll_call, &u->roll_call->groups[0], u->now_us);
     buf_printf(&p->text, "; ");
     roll_call_print(u->roll_call, u->now_us, &p->text);
-    if (x.missing && x.missing <= x.n_silent)
-        return;
-    buf_clear(&p->advice);
-    buf_clear(&p->commands);
-    if (x.missing && x.n_sick)
-        buf_printf(&p->advice,
-                   "Too few machines have a disk that works. See the logs of rgkvd and of the kernel on the "
-                   "machines above, and rgkv-recovery(7).");
-    else if (x.missing)
-        buf_printf(&p->advice, "Too few machines have their data. Start rgkvd with the old data directories. If those "
-                               "are lost for ever, see rgkv-recovery(7).");
-    else if (!explain_by_stutter(u, p))
-        buf_printf(&p->advice,
-                   "Enough machines run, but have elected no leader. Open TCP port %s between them. If it is open, "
-                   "their logs say what they wait for.",
-                   addr_port(controller->addrs[0]));
+    problem_clear_advice(p);
+    if (x.missing > x.n_silent && x.n_sick)
+        buf_printf(&p->detail, "Too few machines have a disk that works.");
+    else if (x.missing > x.n_silent)
+        buf_printf(&p->detail, "Too few machines have their data: rgkvd needs its old data directory.");
+    else if (!x.missing && !explain_by_stutter(u, p))
+        buf_printf(&p->detail, "Enough machines run, but have elected no leader. Their logs say what they wait for.");
+    add_remedies(u, p);
 }
 
 static void add_machine(struct status *s, const struct roll_call_machine *from, uint64_t now_us)
@@ -237,8 +301,9 @@ static void note_service(struct status *s, const struct unreached *u)
     s->shards_served = s->view->nshards;
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
         if (answers(m, u->now_us) && is_member(u->roll_call, m) && json_is_true(json_object_get(m->account, "full")))
-            problem_add(&s->problems, PROBLEM_WRITES_REFUSED, m->addr, "%s refuses writes (ENOSPC): its disk is full",
-                        m->addr);
+            advise_free_space(problem_add(&s->problems, PROBLEM_WRITES_REFUSED, m->addr,
+                                          "%s refuses writes (ENOSPC): its disk is full", m->addr),
+                              m->addr);
 }
 
 /* Reports the nodes whose own account says that the disk is full. Such a node runs, but may be unable to open its
@@ -249,13 +314,17 @@ static void note_full_disks(struct status *s, const struct unreached *u)
         if (!answers(m, u->now_us) || !json_is_true(json_object_get(m->account, "full")))
             continue;
         struct problem *p = problem_add(&s->problems, PROBLEM_DISK_FULL, m->addr, "%s: the disk is full", m->addr);
-        buf_printf(&p->advice, "Make room there.");
+        advise_free_space(p, m->addr);
     }
 }
 
-/* A node that is no controller refers clients to the one that it tries, even if that is dead. */
+/* A node that is no controller refers clients to the one that it tries, even if that is dead. A leader that
+ * answers the roll call but cannot commit is no problem of the network. */
 static const char *confirmed_leader(const struct unreached *u)
 {
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
+        if (u->leader && !strcmp(m->addr, u->leader) && answers(m, u->now_us) && denies(m, "commits", 0))
+            return NULL;
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
         if (answers(m, u->now_us) && !json_is_false(json_object_get(m->account, "follows")))
             return u->leader;

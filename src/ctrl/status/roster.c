@@ -424,16 +424,17 @@ static const char *called_host(const struct roll_call *call, const char *addr)
 
 void roster_name_machines(struct status *s, const struct roll_call *call)
 {
-    struct buf *advice = &s->problems.all[0].advice, names = {0};
+    struct buf *detail = &s->problems.all[0].detail, names = {0};
     ARRAY_FOR_EACH(struct status_machine, m, s->machines, s->n_machines) {
         snprintf(m->called_host, sizeof(m->called_host), "%s", called_host(call, m->addr));
         if (m->called_host[0] && addr_listed(call->groups[0].addrs, call->groups[0].n, m->addr))
             buf_printf(&names, "%s%s (%s)", names.len ? ", " : "The controllers are ", m->called_host, m->addr);
     }
-    buf_printf(&names, names.len ? ". " : "");
-    buf_put(&names, buf_bytes(advice));
-    buf_release(advice);
-    *advice = names;
+    if (names.len)
+        buf_printf(&names, detail->len ? ". " : ".");
+    buf_put(&names, buf_bytes(detail));
+    buf_release(detail);
+    *detail = names;
 }
 
 /* ---- the whole ---- */

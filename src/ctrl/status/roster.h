@@ -30,7 +30,7 @@ void roster_put(const struct status *s, json_t *object); /* Sets "mounts", "moun
 /* ---- without a leader (roll_call.h) ---- */
 
 json_t *roster_hosts_json(const struct inventory *inv); /* The "hosts" of an account: {address: host name}. */
-/* Gives the machines their names from the accounts, and names the controllers in the first problem's advice. */
+/* Gives the machines their names from the accounts, and names the controllers in the first problem's detail. */
 void roster_name_machines(struct status *s, const struct roll_call *call);
 
 #endif

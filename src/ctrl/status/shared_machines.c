@@ -2,6 +2,7 @@
 #include "ctrl/status/shared_machines.h"
 
 #include "ctrl/plan/plan_machines.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/members.h"
 
 /* Returns an earlier voter of the group on the machine of `m`, or NULL. */
@@ -24,9 +25,8 @@ static void judge_group(struct status *s, const struct ctrl_group *g)
         struct problem *p =
             problem_add(&s->problems, PROBLEM_SHARED_MACHINE, m->addr, "%s has two votes on one machine, at %s and %s",
                         ctrl_group_name(g->gid, name), first->addr, m->addr);
-        buf_printf(&p->advice, "Both members fail if that machine fails. Choose or start a node on a machine without a "
-                               "member of the group, and type, with its HOST:PORT:");
-        member_print_replacement(g->gid, m->id, "HOST:PORT", &p->commands);
+        buf_printf(&p->detail, "Both members fail if that machine fails.");
+        advise_member_replacement(s, g->gid, m, p);
     }
 }
 

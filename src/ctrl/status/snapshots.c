@@ -8,6 +8,7 @@
 #include "ctrl/snapshot/list.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/status/phrase.h"
+#include "ctrl/status/remedy.h"
 
 static const struct fs_snapshots *snapshots_of(const struct status *s)
 {
@@ -37,28 +38,32 @@ static void advise_on_disks(struct status *s)
     ARRAY_FOR_EACH(struct problem, p, s->problems.all, s->problems.n) {
         if (!held_bytes || (p->kind != PROBLEM_DISK_FULL && p->kind != PROBLEM_DISK_LOW))
             continue;
-        buf_printf(&p->advice, " Snapshots hold %s, which only dropping them frees:", phrase_bytes(held_bytes).text);
-        buf_printf(&p->commands, "rgkvfs snapshots\n");
+        struct remedy *r =
+            remedy_add(p, REMEDY_INSPECT, NULL,
+                       "Snapshots hold %s, which only dropping them frees:", phrase_bytes(held_bytes).text);
+        remedy_put_words(r, "rgkvfs snapshots");
     }
 }
 
 static void advise_on_neighbour(const struct fs_shard_note *note, struct problem *p)
 {
-    buf_printf(&p->advice, "A schedule leaves out only whole shards. ");
+    buf_printf(&p->detail, "A schedule leaves out only whole shards. ");
     if (bytes_starts(note->neighbour, bytes_str(REMOVED_PREFIX)) ||
         bytes_starts(note->neighbour, bytes_str(STAGING_PREFIX))) {
-        buf_printf(&p->advice, "The other directory is a removed or unfinished volume, and counts until it is erased.");
+        buf_printf(&p->detail, "The other directory is a removed or unfinished volume, and counts until it is erased.");
         return;
     }
     struct buf path = {0};
     buf_printf(&path, "./");
     buf_put(&path, note->off);
-    buf_printf(&p->advice, "A copy gets a shard of its own, if one is empty. Stop the volume's users, type this in the "
-                           "top directory of a mount of all files with the volume's other options, and then use the "
-                           "copy. Its files have no user.rgkv.ttl:");
-    buf_printf(&p->commands, "rgkvfs volume import ");
-    quote_shell(&p->commands, buf_bytes(&path));
-    buf_printf(&p->commands, " NEW-NAME snapshots=off\n");
+    struct remedy *r =
+        remedy_add(p, REMEDY_INSPECT, NULL,
+                   "A copy gets a shard of its own, if one is empty. Stop the volume's users, type this in the "
+                   "top directory of a mount of all files with the volume's other options, and then use the "
+                   "copy. Its files have no user.rgkv.ttl:");
+    buf_printf(&r->command, "rgkvfs volume import ");
+    quote_shell(&r->command, buf_bytes(&path));
+    buf_printf(&r->command, " NEW-NAME snapshots=off");
     buf_release(&path);
 }
 
@@ -67,7 +72,7 @@ static void judge_note(struct status *s, const struct fs_shard_note *note)
     struct problem *p = problem_add(&s->problems, PROBLEM_SNAPSHOTS_NOT_OFF, NULL, "%s", "scheduled snapshots keep ");
     if (!s->plan->inventory.shows_directories) {
         buf_printf(&p->text, "a directory with snapshots=off, because it shares shard %u", note->shard);
-        buf_printf(&p->advice, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
+        buf_printf(&p->detail, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
         return;
     }
     buf_put(&p->volume, note->off);
@@ -84,7 +89,7 @@ static void judge_incomplete(struct status *s, struct census c, const char *kind
     struct problem *p = problem_add(&s->problems, PROBLEM_SNAPSHOT_INCOMPLETE, NULL,
                                     "%u of %u %s %s incomplete, because a group was abandoned since, or recovered",
                                     c.incomplete, c.n, kind, c.incomplete == 1 ? "is" : "are");
-    buf_printf(&p->commands, "%s\n", command);
+    remedy_put_words(remedy_add(p, REMEDY_INSPECT, NULL, "%s", ""), "%s", command);
 }
 
 void judge_snapshots(struct status *s)
@@ -93,9 +98,11 @@ void judge_snapshots(struct status *s)
     if (!all)
         return;
     advise_on_disks(s);
-    if (all->schedule_failure[0])
-        problem_add(&s->problems, PROBLEM_SNAPSHOT_FAILED, NULL, "the last scheduled snapshot failed: %s",
-                    all->schedule_failure);
+    if (all->schedule_failure[0]) {
+        struct problem *p = problem_add(&s->problems, PROBLEM_SNAPSHOT_FAILED, NULL,
+                                        "the last scheduled snapshot failed: %s", all->schedule_failure);
+        remedy_add(p, REMEDY_INSPECT, NULL, "Remove that cause. The next scheduled snapshot then ends this problem.");
+    }
     judge_incomplete(s, census_of(all, false), "snapshots", "rgkvfs snapshots");
     judge_incomplete(s, census_of(all, true), "snapshots of volumes", "rgkvfs volume list");
     struct reader notes = reader_of(s->plan->snapshots.shard_notes);

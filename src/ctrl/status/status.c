@@ -258,14 +258,12 @@ void problems_add_no_controller(struct problems *list, const struct ctrl_view *v
                                     "no controller answers at any of%s: a majority must run", buf_string(&all));
     if (!known && n > 1) {
         buf_printf(&p->text, ", and all of them for a new cluster");
-        buf_printf(&p->advice, "If they do, their logs say what they wait for. ");
+        buf_printf(&p->detail, "If they do, their logs say what they wait for.");
     }
-    buf_printf(&p->advice,
-               "Start rgkvd on at least %u of these machines, and let them and this machine reach each other on TCP "
-               "port %s. If a majority is lost for ever or has new addresses, see rgkv-recovery(7). To see whether a "
-               "node runs, type there:",
-               n / 2 + 1, addr_port(addr));
-    buf_printf(&p->commands, "systemctl status rgkvd\n");
+    advise_reboot_wait(p);
+    for (unsigned i = 0; i < n; i++)
+        advise_start(p, known ? v->controllers[i].addr : controllers[i]);
+    advise_network(p, addr);
     buf_release(&all);
 }
 
@@ -278,18 +276,17 @@ void problems_explain_no_controller(struct problems *list, const char *leader, c
     bool refuses = refusing && (!leader || !strcmp(leader, refusing));
     snprintf(p->machine, sizeof(p->machine), "%s", refuses ? refusing : leader);
     buf_clear(&p->text);
-    buf_clear(&p->advice);
-    buf_clear(&p->commands);
+    problem_clear_advice(p);
     if (refuses) {
         buf_printf(&p->text, "no controller answers: %s and this machine have different cluster secrets", refusing);
-        buf_printf(&p->advice, "Copy the key file of the majority to each machine that has another. Then a majority of "
-                               "the controllers must run, and for a new cluster all of them.");
+        remedy_add(p, REMEDY_INSPECT, NULL,
+                   "Copy the key file of the majority to each machine that has another. Then a majority of "
+                   "the controllers must run, and for a new cluster all of them.");
     } else {
         buf_printf(&p->text, "%s leads the controller, and this machine cannot reach it", leader);
-        buf_printf(&p->advice,
-                   "The other controllers follow it, and files may still work. Let the firewalls pass connections from "
-                   "this machine to TCP port %s there.",
-                   addr_port(leader));
+        buf_printf(&p->detail, "The other controllers follow it, and files may still work.");
+        remedy_add(p, REMEDY_FIX_NETWORK, NULL,
+                   "Let the firewalls pass connections from this machine to TCP port %s there.", addr_port(leader));
     }
 }
 

@@ -6,7 +6,7 @@
  *                     judge_*.c: problems             └─▶ ctrl_print_metrics()
  *
  * How to add a kind of problem: append a line to PROBLEM_KINDS, and call problem_add() from a function that
- * status_init() calls (judge.h). Every output then has it. */
+ * status_init() calls (judge.h), and then remedy_add(). Every output then has it. */
 #ifndef RGKV_CTRL_STATUS_H
 #define RGKV_CTRL_STATUS_H
 
@@ -52,6 +52,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(DISK_FAILS, "disk_fails", DEGRADED)                                                                              \
     X(SHORTAGE, "machine_lacks_resources", DEGRADED)                                                                   \
     X(DISK_HANGS, "disk_hangs", DEGRADED)                                                                              \
+    X(OLD_COPY_NEEDS_SPACE, "old_copy_needs_space", DEGRADED)                                                          \
     X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
     X(REPLICA_FAULTY, "replica_faulty", DEGRADED)                                                                      \
     X(OLD_COPY, "replica_old", DEGRADED)                                                                               \
@@ -93,6 +94,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(LAST_GROUP_LEFT, "last_group_left", SOUND)                                                                       \
     X(CLONED, "machine_cloned", SOUND)                                                                                 \
     X(MOVED, "machine_moved", SOUND)                                                                                   \
+    X(OLD_COPY_KEPT, "old_copy_kept", SOUND)                                                                           \
     X(RECOVERED, "recovered", SOUND)                                                                                   \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
     X(STALE_CREDENTIALS, "stale_credentials", SOUND)                                                                   \
@@ -119,9 +121,11 @@ struct problem {
     char machine[ADDR_BYTES_MAX]; /* The machine at fault, or "". */
     struct buf volume;            /* The name of the top-level directory at fault, or nothing. */
     struct buf text;              /* What is wrong: one sentence without a full stop. */
-    struct buf advice;            /* What to do: whole sentences, or nothing. */
-    struct buf commands;          /* What to type: lines, or nothing. */
+    struct buf detail;            /* Causes and consequences: whole sentences, or nothing. */
+    struct remedy *remedies;      /* What to do (remedy.h). */
+    unsigned n_remedies;
 };
+void problem_release(struct problem *p);
 
 /* Sorted by state, the worst first, and then by kind. {0} is empty. */
 struct problems {
@@ -129,7 +133,7 @@ struct problems {
     unsigned n;
 };
 #define PROBLEM_TEXT_BYTES_MAX 1024u /* problem_add() cuts a longer text. */
-/* The caller may append advice and commands to the result, until the next call. `machine` may be NULL. */
+/* The caller may add a detail and remedies to the result, until the next call. `machine` may be NULL. */
 struct problem *problem_add(struct problems *list, enum problem_kind kind, const char *machine, const char *format, ...)
     PRINTF(4, 5);
 /* Adds what the view alone shows: that there is no group, or that shards have never been served. */
@@ -146,7 +150,7 @@ bool problems_allow_service(const struct problems *list); /* True if all files c
 /* Appends the state, a colon and the worst problem, without a newline. For a sound cluster it names an
  * unfinished rollback, or else a full directory, or else a silent owner, and no other notice. */
 void problems_print_summary(const struct problems *list, struct buf *out);
-/* Appends the text and the advice for two machines whose messages keep pausing. */
+/* Appends the text and the remedy for two machines whose messages keep pausing. */
 void problem_explain_stutter(struct problem *p, const char *addr, const char *other);
 void problems_release(struct problems *list);
 

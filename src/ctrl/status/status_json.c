@@ -5,6 +5,7 @@
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
+#include "ctrl/status/remedy.h"
 #include "ctrl/status/room.h"
 #include "ctrl/status/roster.h"
 #include "ctrl/status/snapshots.h"
@@ -46,14 +47,20 @@ static json_t *progress_json(bool known, const struct progress *p)
 
 static json_t *problem_json(const struct problem *p)
 {
+    struct buf advice = {0}, commands = {0};
     json_t *o = json_object();
+    problem_print_advice(p, &advice);
+    problem_print_commands(p, &commands);
     json_put(o, "kind", json_string(problem_word(p->kind)));
     json_put(o, "state", json_string(cluster_state_word(problem_state(p->kind))));
     json_put(o, "machine", word_or_null(p->machine));
     json_put(o, "text", json_text(buf_bytes(&p->text)));
-    json_put(o, "advice", json_text(buf_bytes(&p->advice)));
-    json_put(o, "commands", json_lines(buf_bytes(&p->commands)));
+    json_put(o, "advice", take_text(&advice));
+    json_put(o, "commands", json_lines(buf_bytes(&commands)));
     json_put(o, "volume", p->volume.len ? json_text(buf_bytes(&p->volume)) : json_null());
+    json_put(o, "detail", json_text(buf_bytes(&p->detail)));
+    json_put(o, "remedies", remedies_json(p));
+    buf_release(&commands);
     return o;
 }
 
@@ -97,15 +104,12 @@ void problems_from_json(const json_t *object, struct problems *list)
 {
     const json_t *all = json_object_get(object, "problems");
     for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *from = json_array_get(all, i), *commands = json_object_get(from, "commands");
+        const json_t *from = json_array_get(all, i);
         struct problem *p =
             problem_add(list, kind_of(from), json_string_value(json_object_get(from, "machine")), "%s", "");
         buf_put(&p->volume, json_get_text(from, "volume"));
         buf_put(&p->text, json_get_text(from, "text"));
-        buf_put(&p->advice, json_get_text(from, "advice"));
-        for (size_t k = 0; k < json_array_size(commands); k++)
-            if (json_is_string(json_array_get(commands, k)))
-                buf_printf(&p->commands, "%s\n", json_string_value(json_array_get(commands, k)));
+        remedies_from_json(from, p);
     }
 }
 

@@ -4,7 +4,9 @@
  *     {"state": "sound" | "degraded" | "down", "summary": the first line of `status`, "serves": false if reads or
  *      writes fail,
  *      "problems": [{"kind", "state", "machine": address or null, "text", "advice", "commands": [text],
- *                    "volume": name or null}],
+ *                    "volume": name or null, "detail",
+ *                    "remedies": [{"action", "machine": address or null, "argv": [text], "loses_data": boolean,
+ *                                  "text", "command"}]}],
  *      "warnings": [{"kind", "subject": the volume, the machine or "", "text"}], one for each notice,
  *      "survives": {"ctl" | GID: number or "down"}, "lost": [{"addr", "silent_us", "groups"}], "do": [text]}
  *

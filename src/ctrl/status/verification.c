@@ -3,6 +3,7 @@
 #include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/judge_repairs.h"
+#include "ctrl/status/remedy.h"
 #include "ctrl/verify/verify_text.h"
 
 static const struct verify_record *record_of(const struct status *s)
@@ -18,13 +19,13 @@ static void add_finding(struct status *s, const struct verify_record *r, const s
     struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr, "%s", "");
     verify_print_finding(f, s->view, &p->text);
     if (f->repair)
-        return;
-    if (f->fault == FAULT_MISCOUNTED)
-        buf_printf(&p->advice, "Count the shard anew: see rgkv-verify(7).");
+        remedy_add(p, REMEDY_WAIT, NULL, "The repair needs no command.");
+    else if (f->fault == FAULT_MISCOUNTED)
+        remedy_add(p, REMEDY_INSPECT, NULL, "Count the shard anew: see rgkv-verify(7).");
     else if (verify_is_faulty(r, f->member) && verify_can_repair(r, ctrl_view_group(s->view, f->gid)))
-        buf_printf(&p->commands, "rgkvfs repair\n");
+        advise_repair(s, ctrl_view_group(s->view, f->gid), p);
     else
-        buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
+        advise_unrepairable(s, ctrl_view_group(s->view, f->gid), p);
 }
 
 void judge_verification(struct status *s)

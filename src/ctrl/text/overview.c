@@ -35,16 +35,37 @@ static bool is_about_addresses(enum problem_kind kind)
     return kind == PROBLEM_NEW_ADDRESS || kind == PROBLEM_MOVED || kind == PROBLEM_CLONED;
 }
 
+/* Takes sentences of the problem, and appends them with host names. */
+static void put_named(const struct status *s, const struct problem *p, struct buf *sentences, struct buf *out)
+{
+    if (is_about_addresses(p->kind))
+        buf_put(out, buf_bytes(sentences));
+    else
+        prose_name_hosts(s, buf_bytes(sentences), out);
+    buf_release(sentences);
+}
+
 static void word_problem(const struct status *s, const struct problem *p, struct buf *text, struct buf *advice)
 {
-    if (is_about_addresses(p->kind)) {
-        const char *host = roster_host_at(s, bytes_str(p->machine));
-        buf_printf(text, "%s%s", host, *host ? ": " : "");
-        buf_put(text, buf_bytes(&p->text));
-        buf_put(advice, buf_bytes(&p->advice));
-    } else {
-        prose_name_hosts(s, buf_bytes(&p->text), text);
-        prose_name_hosts(s, buf_bytes(&p->advice), advice);
+    struct buf plain = {0};
+    const char *host = is_about_addresses(p->kind) ? roster_host_at(s, bytes_str(p->machine)) : "";
+    buf_printf(text, "- %s%s", host, *host ? ": " : "");
+    buf_put(&plain, buf_bytes(&p->text));
+    put_named(s, p, &plain, text);
+    problem_print_intro(p, &plain);
+    put_named(s, p, &plain, advice);
+}
+
+static void print_steps(const struct status *s, const struct problem *p, struct buf *out)
+{
+    for (unsigned i = 0; i < p->n_remedies; i++) {
+        struct buf plain = {0}, line = {0};
+        buf_printf(&line, "  %u. ", i + 1);
+        remedy_print(&p->remedies[i], &plain);
+        put_named(s, p, &plain, &line);
+        prose_wrap(buf_bytes(&line), PROBLEM_INDENT, out);
+        remedy_print_commands(&p->remedies[i], COMMAND_INDENT, out);
+        buf_release(&line);
     }
 }
 
@@ -54,10 +75,9 @@ static void print_problem(const struct status *s, const struct problem *p, enum 
     if (depth == DEPTH_NONE)
         return;
     struct buf text = {0}, advice = {0};
-    bool has_advice = depth == DEPTH_REMEDY && p->advice.len;
-    bool text_leads_to_commands = !p->advice.len && p->commands.len;
-    buf_printf(&text, "- ");
     word_problem(s, p, &text, &advice);
+    bool has_advice = depth == DEPTH_REMEDY && advice.len;
+    bool text_leads_to_commands = !advice.len && p->n_remedies == 1 && p->remedies[0].command.len;
     buf_printf(&text, "%s", has_advice ? ". " : text_leads_to_commands ? ":" : "");
     if (has_advice && text.len + advice.len > PROSE_COLUMNS) {
         prose_wrap(buf_bytes(&text), PROBLEM_INDENT, out);
@@ -66,8 +86,10 @@ static void print_problem(const struct status *s, const struct problem *p, enum 
     if (has_advice)
         buf_put(&text, buf_bytes(&advice));
     prose_wrap(buf_bytes(&text), PROBLEM_INDENT, out);
-    if (has_advice || text_leads_to_commands)
-        ctrl_print_lines("    ", buf_bytes(&p->commands), out);
+    if (p->n_remedies == 1 && (has_advice || text_leads_to_commands))
+        remedy_print_commands(p->remedies, COMMAND_INDENT, out);
+    else if (p->n_remedies > 1 && depth == DEPTH_REMEDY)
+        print_steps(s, p, out);
     buf_release(&text);
     buf_release(&advice);
 }

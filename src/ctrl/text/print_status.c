@@ -16,15 +16,31 @@
 
 /* ---- the state ---- */
 
+static void print_steps(const struct problem *p, struct buf *out)
+{
+    for (unsigned i = 0; i < p->n_remedies; i++) {
+        buf_printf(out, "  %u. ", i + 1);
+        remedy_print(&p->remedies[i], out);
+        buf_put_u8(out, '\n');
+        remedy_print_commands(&p->remedies[i], COMMAND_INDENT, out);
+    }
+}
+
 static void print_problem(const struct problem *p, struct buf *out)
 {
-    bool is_brief = !p->advice.len && p->commands.len;
+    struct buf intro = {0};
+    problem_print_intro(p, &intro);
+    bool is_brief = !intro.len && p->n_remedies == 1 && p->remedies[0].command.len;
     buf_printf(out, "- ");
     buf_put(out, buf_bytes(&p->text));
-    buf_printf(out, is_brief ? ": " : p->advice.len ? ". " : "");
-    buf_put(out, buf_bytes(&p->advice));
+    buf_printf(out, is_brief ? ": " : intro.len ? ". " : "");
+    buf_put(out, buf_bytes(&intro));
     buf_printf(out, is_brief ? "" : "\n");
-    ctrl_print_lines(is_brief ? "" : "    ", buf_bytes(&p->commands), out);
+    if (p->n_remedies == 1)
+        remedy_print_commands(p->remedies, is_brief ? "" : COMMAND_INDENT, out);
+    else
+        print_steps(p, out);
+    buf_release(&intro);
 }
 
 void ctrl_print_problems(const struct problems *list, struct buf *out)

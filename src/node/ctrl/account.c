@@ -84,6 +84,22 @@ static const char *needed_stutterer(const struct node *n)
     return NULL;
 }
 
+/* Sets "intact" and "commits", by which the roll call chooses the remedies. */
+static void put_conditions(const struct node *n, json_t *account)
+{
+    json_t *intact = json_array(), *commits = json_array();
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct replica *r = n->replicas[i];
+        if (r->state != REPLICA_RUNNING)
+            continue;
+        json_add(intact, json_count(r->desc.gid));
+        if (replica_leads(n, r) && majority_stores(n, r))
+            json_add(commits, json_count(r->desc.gid));
+    }
+    json_put(account, "intact", intact);
+    json_put(account, "commits", commits);
+}
+
 static json_t *account_json(const struct node *n)
 {
     json_t *served = json_array(), *replicas = json_array();
@@ -106,6 +122,7 @@ static json_t *account_json(const struct node *n)
     json_t *account = json_pack("{s:o, s:o, s:b, s:o, s:o}", "shards", json_count(nshards), "serves", served, "full",
                                 full, "replicas", replicas, "groups", roll_call_groups_json(&s));
     json_put(account, "follows", json_boolean(follows));
+    put_conditions(n, account);
     if (writes_wait)
         json_put(account, "writes_wait", json_true());
     if (needed_stutterer(n))

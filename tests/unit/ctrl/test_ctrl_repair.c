@@ -5,6 +5,7 @@
 
 #include "base/health.h"
 #include "ctrl/repair/repair_text.h"
+#include "ctrl/status/remedy.h"
 #include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
 
@@ -449,8 +450,11 @@ static bool advice_has(struct fixture *f, const char *words)
 {
     struct status s;
     status_init(&s, view(f), f->plan, f->now_us);
-    const struct buf *advice = &problem_find(&s.problems, PROBLEM_REPLICA_FAULTY)->advice;
-    bool found = advice->len && memmem(advice->data, advice->len, words, strlen(words));
+    struct buf advice = {0};
+    ARRAY_FOR_EACH(const struct problem, p, s.problems.all, s.problems.n)
+        problem_print_advice(p, &advice);
+    bool found = strstr(buf_string(&advice), words);
+    buf_release(&advice);
     status_release(&s);
     return found;
 }

@@ -1,6 +1,7 @@
 /* The judgement from the nodes' own accounts. */
 #include "tests/unit/unit.h"
 
+#include "ctrl/status/remedy.h"
 #include "ctrl/status/roll_call.h"
 
 #define NOW_US 1000000u
@@ -38,7 +39,10 @@ static void assert_advises(const struct roll_call *r, const char *wanted)
 {
     struct status s;
     status_init_roll_call(&s, &(struct unreached){.roll_call = r, .is_complete = true, .now_us = NOW_US});
-    assert_non_null(strstr(buf_string(&s.problems.all[0].advice), wanted));
+    struct buf advice = {0};
+    problem_print_advice(&s.problems.all[0], &advice);
+    assert_non_null(strstr(buf_string(&advice), wanted));
+    buf_release(&advice);
     status_release(&s);
 }
 
