@@ -228,12 +228,12 @@ bool embedded_borrow(struct options *o)
 
 void embedded_last_words(const struct embedded *e, struct buf *out)
 {
-    char line[1024], last[1024] = "";
+    char line[4 * PATH_MAX], last[sizeof line] = ""; /* The line may end with a command, which must stay whole. */
     /* The path in `e->log` may be relative, and is unset after an upgrade. So use the directory's descriptor. */
     int fd = openat(e->lock, "log", O_RDONLY | O_CLOEXEC);
     FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
     while (f && fgets(line, sizeof line, f))
-        memcpy(last, line, sizeof last);
+        memcpy(last, line, strlen(line) + 1);
     if (f)
         fclose(f);
     else if (fd >= 0)

@@ -26,7 +26,8 @@ static void report_death(struct embedded_watch *w)
     buf_clear(line);
     embedded_last_words(w->node, line);
     struct buf sentence = {0};
-    buf_printf(&sentence, "the embedded node has died, and is started again; its last log line: %s", buf_string(line));
+    buf_printf(&sentence, "the embedded node has died, and is started again; its last log line: ");
+    buf_put(&sentence, buf_bytes(line));
     fprintf(stderr, "rgkvfs: %s\n", buf_string(&sentence));
     mount_record(w->m, "node", EHOSTDOWN, buf_string(&sentence));
     buf_release(&sentence);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ctrl/status/last_words.h"
 #include "server/server.h"
 #include "store/headroom.h"
 #include "store/wal/spares.h"
@@ -67,7 +68,7 @@ static enum rgkv_err check_blank(struct vfs *v, const char *dir, struct buf *why
 {
     char path[VFS_PATH_BYTES];
     vfs_path(path, dir, "replicas");
-    enum rgkv_err err = check_names(v, path, nothing, "the manifest of its node is missing" DATADIR_REMEDY, why);
+    enum rgkv_err err = check_names(v, path, nothing, "the manifest of its node is missing" LAST_WORDS_IDENTITY, why);
     if (!err || err == RGKV_NOT_FOUND)
         err = check_names(v, dir, harmless, "no data of a node: use an empty directory", why);
     return vfs_explain(v, err, why);
@@ -77,7 +78,7 @@ static enum rgkv_err load(struct vfs *v, const char *dir, struct manifest *ret_m
 {
     enum rgkv_err err = server_manifest_load(v, dir, ret_m, why);
     if (err == RGKV_DAMAGED || err == RGKV_IO)
-        buf_printf(why, DATADIR_REMEDY);
+        buf_printf(why, LAST_WORDS_IDENTITY);
     if (err != RGKV_NOT_FOUND)
         return err;
     buf_clear(why);

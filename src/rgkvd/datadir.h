@@ -17,9 +17,6 @@
 #include "store/vfs.h"
 #include "wire/msg.h"
 
-/* Ends the message about a lost file that holds the node's identity. */
-#define DATADIR_REMEDY ": put that file back, or see \"A node has lost its identity\" in rgkv-recovery(7)"
-
 /* Locks it until the process ends. A blank one gives a manifest of zeros. CONFLICT (locked, or not ours), DAMAGED, NOT_FOUND
  * (no parent), IO, NO_SPACE; always with a sentence. */
 MUST_USE enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "auth/renewal.h"
+#include "ctrl/status/last_words.h"
 #include "rgkvd/datadir.h"
 
 #define LOG_INTERVAL_US (60u * 1000000u)
@@ -140,7 +141,7 @@ static enum rgkv_err check_contradictions(const struct options *o, const struct 
                                           struct buf *why)
 {
     if (created_with_key(m) && !found)
-        buf_printf(why, "%s/key is missing, and the cluster is encrypted" DATADIR_REMEDY, o->data);
+        buf_printf(why, "%s/key is missing, and the cluster is encrypted" LAST_WORDS_IDENTITY, o->data);
     else if (created_with_key(m) && o->insecure && !o->key)
         buf_printf(why, "%s belongs to a cluster that is encrypted: start the node without --insecure", o->data);
     return why->len ? RGKV_CONFLICT : RGKV_OK;
@@ -180,7 +181,7 @@ static enum rgkv_err read_own(struct keys *k, const struct manifest *m, struct b
     if (!err && (!k->text.has_cluster || !k->text.has_node))
         err = FAILURE(why, RGKV_DAMAGED, "%s is damaged (it lacks a key)", k->own);
     if (err && err != RGKV_NOT_PERMITTED)
-        buf_printf(why, DATADIR_REMEDY);
+        buf_printf(why, LAST_WORDS_IDENTITY);
     return err;
 }
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "ctrl/status/remedy.h"
+#include "ctrl/status/last_words.h"
 #include "fuse/virtual/control/losses.h"
 #include "fuse/virtual/control/verdict.h"
 #include "loop/clock.h"
@@ -90,9 +90,7 @@ bool health_advise_on_embedded(const struct health *h, struct problem *p)
 {
     if (!h->m->embedded_death.len)
         return false;
-    problem_clear_advice(p);
-    struct remedy *r = remedy_add(p, REMEDY_INSPECT, NULL, "When the embedded node last died, its log ended with: ");
-    buf_put(&r->text, buf_bytes(&h->m->embedded_death));
+    last_words_advise(buf_bytes(&h->m->embedded_death), p);
     return true;
 }
 

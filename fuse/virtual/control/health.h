@@ -19,7 +19,7 @@ enum group_health health_of_group(const struct health *h, uint64_t gid); /* The 
 const json_t *health_verdict(const struct health *h, uint64_t *ret_age_us); /* See verdict_get(). */
 /* The judgement while no controller answers. The caller releases it before the loop runs. */
 void health_judge_unreached(const struct health *h, struct status *ret_s);
-/* If the embedded node has ever died, replaces the advice with that node's last log line and returns true. */
+/* If the embedded node has ever died, replaces the advice with that of its last log line and returns true. */
 bool health_advise_on_embedded(const struct health *h, struct problem *p);
 void health_print_losses(const struct health *h, struct buf *out);
 uint64_t health_probes(const struct health *h); /* asked so far: requests of the client that are not the user's */

@@ -187,25 +187,25 @@ static void advise_giving_up(const struct status *s, uint64_t gid, struct proble
 static bool has_intact_copy(const struct status *s, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     const struct ctrl_report_replica *r = reported(s, g, m);
-    return r && !r->lost && m->state != CTRL_MEMBER_JOINING && r->n_shards &&
+    return r && !r->lost && m->state != CTRL_MEMBER_JOINING &&
            plan_member_ailment(s->plan, g, m->id, s->now_us) != AILMENT_DAMAGED;
 }
 
 void advise_outage(const struct status *s, const struct status_group *g, struct problem *p)
 {
-    bool any_absent = false, any_runs = false, any_intact = false;
+    bool any_runs = false, any_intact = false;
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
-        any_absent |= absent_us(s, m) != 0;
         any_runs |= plan_node_fresh(s->plan, m->node, s->now_us) != NULL;
         any_intact |= has_intact_copy(s, &g->group, m);
     }
     advise_absent_members(s, &g->group, p);
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
         advise_on_disk(s, &g->group, m, p);
-    if (!p->n_remedies)
+    if (!p->n_remedies) {
         advise_election_wait(p);
-    if (!any_absent && !g->leader && g->group.n > 1)
-        advise_network(p, g->group.members[0].addr);
+        if (!g->leader && g->group.n > 1)
+            advise_network(p, g->group.members[0].addr);
+    }
     if (any_runs || stuck_for_group(s, 0))
         advise_recover_all(s, p);
     if (!any_intact && !g->leader && !stuck_for_group(s, 0))
@@ -224,4 +224,31 @@ void advise_blocked(const struct status *s, const struct status_group *g, struct
         advise_outage(s, g, p);
     else
         remedy_add(p, REMEDY_WAIT, NULL, "First get %s working again.", ctrl_group_name(g->group.gid, name));
+}
+
+static bool is_about_member(const struct problem *p, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (!strcmp(p->machine, m->addr))
+            return true;
+    return false;
+}
+
+void advise_unreported_outages(struct status *s)
+{
+    struct problem *last = NULL;
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
+        if (!group_is_stuck(s, g) || outage_is_reported(s, g))
+            continue;
+        ARRAY_FOR_EACH(struct problem, p, s->problems.all, s->problems.n) {
+            if (problem_state(p->kind) == CLUSTER_SOUND || p->kind == PROBLEM_NEW_LEADER ||
+                !is_about_member(p, &g->group))
+                continue;
+            if (p->n_remedies && p->remedies[p->n_remedies - 1].loses_data) /* It has its last resort already. */
+                return;
+            last = p;
+        }
+    }
+    if (last)
+        advise_recover_all(s, last);
 }

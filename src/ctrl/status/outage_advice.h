@@ -37,5 +37,8 @@ void advise_outage(const struct status *s, const struct status_group *g, struct 
 bool outage_is_reported(const struct status *s, const struct status_group *g);
 /* Adds the remedies for a problem that has to wait for the stuck group `g`. */
 void advise_blocked(const struct status *s, const struct status_group *g, struct problem *p);
+/* A group that has a leader may be stuck while only its members have problems. This adds `recover` to the last of
+ * those problems, after all safe remedies. Call it after all judges. */
+void advise_unreported_outages(struct status *s);
 
 #endif

@@ -241,6 +241,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_snapshots(s);
     judge_backups(s);
     judge_limits(s);
+    advise_unreported_outages(s);
 }
 
 void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,

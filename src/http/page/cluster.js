@@ -55,13 +55,24 @@ export function headline(status) {
 
 const withCode = text => text.split(/`([^`]*)`/).map((part, i) => (i % 2 ? html("kbd", {}, part) : part));
 
-function problem(status, { kind, state, machine, text, advice, commands }) {
+const commandBox = lines =>
+    lines.length > 0 && html("div", { class: "commands" }, lines.map(line => html("code", {}, line)));
+
+function remedy(status, { machine, loses_data, text, command }) {
+    return html("li", {},
+        html("p", {}, loses_data && html("strong", {}, "May lose data. "),
+            machine && ["On ", html("bdi", {}, hostAt(status, machine) || machine), ": "], withCode(text)),
+        commandBox(command ? command.split("\n") : []));
+}
+
+// The controller of an older release sends no remedies, only advice and commands.
+function problem(status, { kind, state, machine, text, advice, commands, detail = advice, remedies }) {
     const host = hostAt(status, machine);
     return html("article", { class: `card problem ${ALARMS.includes(kind) ? "degraded" : state}` },
         html("h3", {}, host && [html("bdi", {}, host), ": "], sentence(text)),
-        advice && html("p", {}, withCode(advice)),
-        commands.length > 0 && html("div", { class: "commands" }, commands.map(line => html("code", {}, line))),
-        commands.some(line => line.includes(".ctrl/")) &&
+        detail && html("p", {}, withCode(detail)),
+        remedies ? remedies.length > 0 && html("ol", {}, remedies.map(r => remedy(status, r))) : commandBox(commands),
+        (remedies?.map(r => r.command) ?? commands).some(line => line.includes(".ctrl/")) &&
             html("small", {}, ".ctrl is in the top directory of any mount."));
 }
 

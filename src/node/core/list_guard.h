@@ -13,8 +13,6 @@
 #define KEY_LIST_FILE ".rgkvfs-keys"
 #define KEY_LIST_MODE 0600u /* The `mode` of every request for the list, including reads. */
 
-#define KEY_LIST_RENEWAL_BYTES 73u /* Length of the line `cluster=HEX`, which the first renewal adds. */
-
 /* True if the request is meant for the list itself. A mount's own conditional put has the same shape, but it names a
  * version of the substitute. The list never has that version. */
 static inline bool list_guard_is_for_list(const struct kv_request *q)

@@ -21,12 +21,13 @@ static bool needs_notice(const struct replica *r, struct bytes name)
     return !bytes_starts(name, bytes_str(REMOVED_PREFIX)) && !bytes_starts(name, bytes_str(STAGING_PREFIX));
 }
 
-/* Writes the new list to n->scratch. */
+/* Writes the new list to n->scratch. Once no read is missing, it also records the sessions. */
 static enum rgkv_err read_names(struct node *n, struct replica *r, const struct kv_request *q,
                                 struct kv_reply *ret_reply, struct buf *misses)
 {
     unsigned position = 0, listed = 0;
     bool missed = false;
+    struct silent_owner sessions[SILENT_OWNERS_MAX];
     buf_clear(&n->scratch);
     const struct lock_session *s = leases_next_session(r, NULL, &position);
     for (; s && listed < SILENT_OWNERS_MAX; s = leases_next_session(r, s, &position)) {
@@ -40,16 +41,37 @@ static enum rgkv_err read_names(struct node *n, struct replica *r, const struct 
             continue;
         }
         buf_put_u8(&n->scratch, 0);
-        listed++;
+        sessions[listed++] = (struct silent_owner){s->shard, s->token};
     }
-    return missed ? RGKV_PENDING : RGKV_OK;
+    if (missed)
+        return RGKV_PENDING;
+    memcpy(r->silent_owners.sessions, sessions, listed * sizeof(*sessions));
+    r->silent_owners.n_sessions = listed;
+    return RGKV_OK;
+}
+
+/* True if a listed owner has returned or lost its volume. The advice to evict would then hit a live owner. */
+static bool is_outdated(const struct replica *r)
+{
+    ARRAY_FOR_EACH(const struct silent_owner, o, r->silent_owners.sessions, r->silent_owners.n_sessions) {
+        const struct lock_session *s = kv_lock_session(r->kv, o->shard, o->token);
+        if (!s || !is_silent_owner(&r->leases, s))
+            return true;
+    }
+    return false;
 }
 
 /* Each attempt has a fresh prefetch_wait, so the check never falls back to a read that would stall the loop. */
 void silent_owners_tick(struct node *n, struct replica *r)
 {
     struct silent_owners *o = &r->silent_owners;
-    if (n->now_us < o->next_us || !replica_serves(n, r))
+    if (!replica_serves(n, r))
+        return;
+    if (is_outdated(r)) {
+        silent_owners_step_down(n, r);
+        node_report_soon(n);
+    }
+    if (n->now_us < o->next_us)
         return;
     o->next_us = n->now_us + CHECK_GAP_US;
     if (!prefetch_read(n, r, read_names, NULL, &(struct prefetch_wait){0}, NULL))

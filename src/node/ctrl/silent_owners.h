@@ -11,6 +11,11 @@
 struct silent_owners {
     struct buf volumes; /* Their names, each ended by a NUL. */
     uint64_t next_us;   /* The earliest time of the next check. */
+    struct silent_owner {
+        uint32_t shard;
+        uint64_t token;
+    } sessions[SILENT_OWNERS_MAX]; /* The sessions of those owners. */
+    unsigned n_sessions;
 };
 
 void silent_owners_tick(struct node *n, struct replica *r);

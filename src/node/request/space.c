@@ -71,12 +71,12 @@ static bool write_fits_reserve(const struct node *n, struct replica *r, const st
     return room > DISK_SHARED_MARGIN_BYTES + q->data.len && (q->acknowledged || only_overwrites(r, q));
 }
 
-/* Only nodes and administrators reach the list of keys (auth/access.c). Its attributes have a limit, and its text may
- * grow by the line of a renewal, which is shorter than that of any invite. */
+/* Only nodes and administrators reach the list of keys (auth/access.c). Its attributes and its lines have limits, and
+ * a full cluster needs a token to connect a machine with more space. */
 static bool may_use_reserve(struct replica *r, const struct kv_request *q)
 {
     if (list_guard_is_for_list(q))
-        return q->op != KV_PUT || !is_shorter(r, q, q->data.len - MIN(q->data.len, KEY_LIST_RENEWAL_BYTES));
+        return true;
     if (kv_allocates(q)) /* A hole frees space. */
         return !(q->flags & KV_GROW) || !is_shorter(r, q, q->span.to);
     return q->op == KV_PATCH && q->flags & KV_TRUNCATE && !q->data.len && !is_shorter(r, q, q->new_size);

@@ -85,8 +85,8 @@ for cut in $cuts; do
     check_fails "$cut: no empty file is created" test -e "$m/${cut#*:}/new"
 done
 tell() { echo "$2" >"$work/$1"; }
-check_fails "the list of keys takes no invite" tell a/.ctrl/invite "x read"
-check "for lack of space" grep -q "disk of the group is full" "$m/.ctrl/error"
+check "the list of keys takes an invite" tell a/.ctrl/invite "x read"
+check "and a token, to connect another machine" env RGKVFS_CONTROLLERS="$controllers" "$rgkvfs" token
 check_fails "a credential cannot change the list" tell box/.ctrl/keys "remove box"
 check "a credential is revoked" tell a/.ctrl/keys "remove box"
 is_locked_out() { ! cat "$work/box/open" 2>/dev/null; }

@@ -35,8 +35,10 @@ check "health names the machine" wait_until 20 health_says "^lost $lost since=20
 check "and what the groups can bear now" health_says '^survives 101 0$'
 check "and the command" health_says "^do echo \"replace [0-9]+ HOST:PORT\" > $c/groups/101/members\$"
 check_same "its first line only says that all groups answer" "$(head -n 1 "$c/health")" ok
-advice="See whether rgkvd runs there .* If that machine is lost for ever"
-check "status says it for people" status_says "^- $lost has been silent for [0-9]+ s\\. $advice"
+check "status says it for people" status_says "^- $lost has been silent for [0-9]+ s"
+check "the first step is to wait" status_says "^  1\. If it is rebooting, wait"
+check "the next one names the machine" status_says "^  2\. On $lost: Start"
+check "the replacement comes last" status_says "^  4\. If it is lost permanently"
 check "alerts fire" wait_until 20 fires "RgkvfsDegraded RgkvfsMachineLost RgkvfsNoSpareMember "
 
 # The controller logs that a node is unreachable, so its next leader knows it, too (see also test_ctrl_plan).

@@ -15,7 +15,7 @@ TAMPER = """
     window.realFetch = fetch;
     window.fetch = async (path, options) => {
         const text = await (await realFetch(path, options)).text();
-        const texts = /^(addr|text|advice|version|id|name|owner|host|options|directory)$/;
+        const texts = /^(addr|text|advice|detail|command|version|id|name|owner|host|options|directory)$/;
         const hostile = (key, value) => (texts.test(key) && value?.at ? value + %s : value);
         const reply = JSON.parse(text, hostile);
         if (path === "status.json") {
@@ -144,6 +144,7 @@ def a_dead_machine_is_named_with_a_command(browser):
     os.kill(int(pid3), signal.SIGKILL)
     browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('charlie: {addr3}')")
     browser.wait_until(f"{text('.problem code')}.includes('replace') && {count('#machines .badge.down')} === 1")
+    browser.wait_until(f"{text('.problem li')}.includes('rebooting') && {text('.problem ol')}.includes('On charlie')")
     browser.wait_until(f"{text('#events')}.includes('charlie ({addr3}) was lost')")
     check_layout(browser, "degraded")
 

@@ -42,7 +42,7 @@ says "too few machines" "has 3 of the 5 copies"
 set_policy "copies 3"
 
 node_kill 3
-says "no spare" "No spare can replace it.*rgkvfs remove --force ${node_addr[3]}.*rgkvfs token"
+says "no spare" "No spare can replace it.*rgkvfs token.*rgkvfs remove --force ${node_addr[3]}"
 node_again 4
 says "a healing is due" "The spare ${node_addr[4]} replaces it in [0-9]+ minutes"
 set_policy "heal off"

@@ -163,7 +163,7 @@ timeout 15 "$rgkvfs" status --json "$m" >"$work/json" &
 json=$!
 timeout 15 "$rgkvfs" status "$m" >"$work/status"
 check_same "status does not wait for the mount's timeout" $? 2
-check "it says down, and what to do" grep -qz "^down: no controller answers.*Start rgkvd on at least 2" "$work/status"
+check "it says down, and what to do" grep -qz "^down: no controller answers.*Start the machine and rgkvd" "$work/status"
 check "check says down" wait "$down_check"
 wait "$json"
 check_same "the JSON says down" "$? $(grep -c '^{"health": "down".*"state": "down"' "$work/json")" "2 1"

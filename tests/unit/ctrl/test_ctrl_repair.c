@@ -465,10 +465,17 @@ static void a_rescue_that_cannot_go_on_names_a_way(void **state)
     f->disk_free = UINT64_C(1) << 29;
     f->has_no_leader = true;
     damage_a_and_b(f);
-    assert_true(advice_has(f, "continue from its whole member"));
+    assert_true(advice_has(f, "Wait a minute"));
+    for (unsigned i = 0; i < 20; i++) {
+        struct ctrl_command commands[64];
+        f->now_us += 500000;
+        report(f);
+        ctrl_plan_next(f->plan, f->w.c, f->now_us, commands, ARRAY_LEN(commands));
+    }
+    assert_true(advice_has(f, "continue with the best copy"));
     f->has_no_leader = false;
     report(f);
-    assert_false(advice_has(f, "continue from its whole member"));
+    assert_false(advice_has(f, "continue with the best copy"));
     assert_int_equal(order(f, A, (struct member_set){1, {C}}), RGKV_OK);
     assert_int_equal(run(f, next_command(f)), RGKV_OK);
     const struct ctrl_group *g = ctrl_view_group(view(f), GID);
@@ -484,7 +491,8 @@ static void a_rescue_that_cannot_go_on_names_a_way(void **state)
     f->disk_free = 1;
     report(f);
     assert_int_equal(stage(f, A), REPAIR_NEEDS_FORCE);
-    assert_true(advice_has(f, "on a:1, or replace that machine"));
+    assert_true(advice_has(f, "On a:1: Free "));
+    assert_true(advice_has(f, "Or replace that machine"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

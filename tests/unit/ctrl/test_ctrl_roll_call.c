@@ -41,6 +41,7 @@ static void assert_advises(const struct roll_call *r, const char *wanted)
     status_init_roll_call(&s, &(struct unreached){.roll_call = r, .is_complete = true, .now_us = NOW_US});
     struct buf advice = {0};
     problem_print_advice(&s.problems.all[0], &advice);
+    problem_print_commands(&s.problems.all[0], &advice);
     assert_non_null(strstr(buf_string(&advice), wanted));
     buf_release(&advice);
     status_release(&s);
@@ -66,14 +67,15 @@ static void a_majority_without_a_leader_is_not_told_to_start(void **state)
     reply(*state, "a:1", "{" THREE "}");
     reply(*state, "b:1", "the text of an older release");
     assert_lists(*state, NOW_US, "answering: a:1 b:1; silent: c:1");
-    assert_advises(*state, "Open TCP port 1 between them");
+    assert_advises(*state, "Enough machines run, but have elected no leader");
+    assert_advises(*state, "TCP port 1 must be open");
 }
 
 static void a_majority_that_stutters_is_not_sent_to_its_firewall(void **state)
 {
     reply(*state, "a:1", "{\"stutterer\": \"no machine\", " THREE "}");
     reply(*state, "b:1", "{}");
-    assert_advises(*state, "Open TCP port 1 between them");
+    assert_advises(*state, "Enough machines run, but have elected no leader");
     reply(*state, "b:1", "{\"stutterer\": \"a:1\"}");
     assert_advises(*state, "Check the load, swap and network of both machines");
 }
@@ -84,6 +86,23 @@ static void two_reinstalled_machines_need_a_recovery(void **state)
     reply(*state, "b:1", "{\"replicas\": []}");
     reply(*state, "c:1", "{\"replicas\": []}");
     assert_advises(*state, "Too few machines have their data");
+}
+
+static void recover_names_the_unreachable_members_of_all_groups_that_are_down(void **state)
+{
+    reply(*state, "a:1", "{\"intact\": [0], \"commits\": [], " THREE "}");
+    reply(*state, "d:1",
+          "{\"commits\": [2], \"groups\": ["
+          "{\"gid\": 1, \"rank\": 4, \"voters\": [\"c:1\", \"d:1\", \"e:1\"]}, "
+          "{\"gid\": 2, \"rank\": 4, \"voters\": [\"a:1\", \"d:1\", \"f:1\"]}]}");
+    assert_advises(*state, "rebooting, wait. On b:1: Start");
+    assert_advises(*state, "asks first:rgkvfs recover --lost b:1,c:1,e:1\n");
+}
+
+static void without_any_controller_only_a_backup_is_left(void **state)
+{
+    reply(*state, "d:1", "{" THREE "}");
+    assert_advises(*state, "both ways. MAY LOSE DATA. If no copy can ever continue, restore a backup");
 }
 
 static void each_shard_needs_a_leader_that_answers(void **state)
@@ -125,6 +144,8 @@ int main(void)
         TEST(a_majority_without_a_leader_is_not_told_to_start),
         TEST(a_majority_that_stutters_is_not_sent_to_its_firewall),
         TEST(two_reinstalled_machines_need_a_recovery),
+        TEST(recover_names_the_unreachable_members_of_all_groups_that_are_down),
+        TEST(without_any_controller_only_a_backup_is_left),
         TEST(each_shard_needs_a_leader_that_answers),
         TEST(files_whose_writes_wait_are_not_served),
     };

@@ -1,5 +1,7 @@
 /* The judgement of a cluster of three machines with one group, over simulated time. */
 #include "base/disk_marks.h"
+#include "ctrl/status/last_words.h"
+#include "ctrl/status/outage_advice.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -106,6 +108,26 @@ static void assert_begins(const char *text, const char *wanted)
         fail_msg("wanted \"%s\" at the beginning of\n%s", wanted, text);
 }
 
+/* Each fault has a remedy, a safe one comes first, and a mount that reads the JSON writes the same JSON again. */
+static void assert_remedies(const struct problems *list)
+{
+    ARRAY_FOR_EACH(const struct problem, p, list->all, list->n) {
+        if (problem_state(p->kind) != CLUSTER_SOUND && (!p->n_remedies || p->remedies[0].loses_data))
+            fail_msg("%s has no safe remedy", problem_word(p->kind));
+        for (unsigned i = 1; i < p->n_remedies; i++)
+            assert_true(p->remedies[i - 1].loses_data <= p->remedies[i].loses_data);
+    }
+    struct problems copy = {0};
+    json_t *sent = json_object(), *again = json_object();
+    problems_to_json(list, sent);
+    problems_from_json(sent, &copy);
+    problems_to_json(&copy, again);
+    assert_true(json_equal(sent, again));
+    problems_release(&copy);
+    json_decref(sent);
+    json_decref(again);
+}
+
 /* The page, the JSON and the metrics must all agree. */
 static void assert_says(struct cluster *c, const char *summary)
 {
@@ -113,6 +135,7 @@ static void assert_says(struct cluster *c, const char *summary)
     char metric[32];
     status_init(&s, ctrl_view(c->w.c), c->plan, c->now_us);
     json_t *json = status_json(&s, STATUS_JSON_ALL);
+    assert_remedies(&s.problems);
     assert_begins(printed(c, ctrl_print_status), summary);
     assert_begins(json_string_value(json_object_get(json, "summary")), summary);
     assert_begins(summary, json_string_value(json_object_get(json, "state")));
@@ -639,6 +662,146 @@ static void a_problem_of_a_newer_release_keeps_its_state_and_texts(void **state)
     json_decref(json);
 }
 
+/* ---- remedies ---- */
+
+/* Compares the JSON of the remedies, each as "ACTION[@MACHINE][!] ARGV;". The mark means that data is lost. */
+static void assert_steps_of(const struct problem *p, const char *wanted)
+{
+    struct buf text = {0};
+    json_t *all = remedies_json(p);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *r = json_array_get(all, i), *argv = json_object_get(r, "argv");
+        const char *machine = json_get_string(r, "machine");
+        buf_printf(&text, "%s%s%s%s", json_get_string(r, "action"), *machine ? "@" : "", machine,
+                   json_is_true(json_object_get(r, "loses_data")) ? "!" : "");
+        for (size_t k = 0; k < json_array_size(argv); k++)
+            buf_printf(&text, " %s", json_string_value(json_array_get(argv, k)));
+        buf_printf(&text, ";");
+    }
+    assert_string_equal(buf_string(&text), wanted);
+    buf_release(&text);
+    json_decref(all);
+}
+
+static void assert_steps(struct cluster *c, const char *wanted)
+{
+    struct status s;
+    status_init(&s, ctrl_view(c->w.c), c->plan, c->now_us);
+    assert_true(s.problems.n);
+    assert_steps_of(&s.problems.all[0], wanted);
+    status_release(&s);
+}
+
+static void turn_healing_on(struct cluster *c)
+{
+    world_do(&c->w, (struct ctrl_command){.op = CTRL_MACHINES, .machines = {MACHINES_SET_HEAL, .heal_s = 3600}});
+}
+
+static void a_dead_machine_is_first_awaited_and_last_removed(void **state)
+{
+    static const char steps[] =
+        "wait;start_node@c:7402;fix_network;add_machine rgkvfs token;run rgkvfs remove --force c:7402;";
+    struct cluster *c = *state;
+    turn_healing_on(c);
+    c->machines[2].silent = true;
+    run(c, 10);
+    assert_steps(c, steps);
+    run(c, REBOOT_US / SECOND_US);
+    assert_steps(c, steps + strlen("wait;"));
+}
+
+static void a_leader_between_a_dead_and_a_full_machine_needs_recover(void **state)
+{
+    struct cluster *c = *state;
+    turn_healing_on(c);
+    c->machines[1].silent = c->machines[2].awaits_space = true;
+    c->machines[2].disk_free = 0;
+    run(c, 10);
+    assert_steps(c, "wait;start_node@b:7401;fix_network;free_space@c:7402;run! rgkvfs recover --lost b:7401;");
+}
+
+static void a_group_without_members_is_given_up_last(void **state)
+{
+    struct cluster *c = *state;
+    for (unsigned i = 0; i < 3; i++)
+        c->machines[i].silent = true;
+    run(c, 10);
+    assert_steps(c, "wait;start_node@a:7400;start_node@b:7401;start_node@c:7402;fix_network;restore_backup!;");
+    world_join(&c->w, 102, "d:7403");
+    assert_non_null(strstr(printed(c, ctrl_print_status), "backup: `echo \"101 101\" > .ctrl/abandon`."));
+}
+
+/* A member with a trouble from TROUBLE_NO_BYTE on stores nothing. */
+enum trouble {
+    TROUBLE_NONE,
+    TROUBLE_FULL,
+    TROUBLE_NO_BYTE,
+    TROUBLE_DEAD,
+    TROUBLE_MISSED,
+    TROUBLE_HANGS,
+    TROUBLE_NO_DATA,
+    TROUBLES
+};
+
+static void afflict(struct machine *m, enum trouble t)
+{
+    m->disk_free = t == TROUBLE_FULL || t == TROUBLE_NO_BYTE ? 0 : m->disk_free;
+    m->awaits_space = t == TROUBLE_NO_BYTE;
+    m->silent = t == TROUBLE_DEAD;
+    m->missed = t >= TROUBLE_MISSED;
+    m->disk_wait_s = t == TROUBLE_HANGS ? 6 : 0;
+    m->lost_replica = t == TROUBLE_NO_DATA;
+}
+
+static void check_troubles(enum trouble second, enum trouble third, bool leaderless, bool heals)
+{
+    static const char *const need_commits[] = {"rgkvfs token", "rgkvfs remove", "rgkvfs replace", "echo \"replace",
+                                               "Delete files"};
+    void *state;
+    struct status s;
+    set_up(&state);
+    struct cluster *c = state;
+    if (heals)
+        turn_healing_on(c);
+    afflict(&c->machines[1], second);
+    afflict(&c->machines[2], third);
+    c->leaderless = leaderless;
+    run(c, 20);
+    status_init(&s, ctrl_view(c->w.c), c->plan, c->now_us);
+    assert_remedies(&s.problems);
+    status_release(&s);
+    const char *page = printed(c, ctrl_print_status);
+    const bool is_stuck = leaderless || MIN(second, third) >= TROUBLE_NO_BYTE;
+    if (is_stuck != (strstr(page, "rgkvfs recover") != NULL))
+        fail_msg("troubles %d and %d: recover is wrong or missing in\n%s", second, third, page);
+    for (size_t i = 0; is_stuck && i < ARRAY_LEN(need_commits); i++)
+        if (strstr(page, need_commits[i]))
+            fail_msg("%s cannot work in\n%s", need_commits[i], page);
+    tear_down(&state);
+}
+
+static void all_pairs_of_troubles_get_remedies_that_can_work(void **state)
+{
+    for (enum trouble second = 0; second < TROUBLES; second++)
+        for (enum trouble third = second; third < TROUBLES; third++)
+            for (unsigned variant = 0; variant < 4; variant++)
+                check_troubles(second, third, variant & 1, variant & 2);
+}
+
+static void the_last_line_of_a_private_store_becomes_its_remedies(void **state)
+{
+    struct problem p = {0};
+    struct buf line = {0};
+    last_words_put_recovery("/my store/node", &line);
+    last_words_advise(buf_bytes(&line), &p);
+    assert_steps_of(&p, "run! rgkvfs recover --data /my store/node;restore_backup!;");
+    assert_string_equal(buf_string(&p.remedies[0].command), "rgkvfs recover --data '/my store/node'");
+    last_words_advise(bytes_str("key is missing" LAST_WORDS_IDENTITY), &p);
+    assert_steps_of(&p, "inspect;restore_backup!;");
+    problem_release(&p);
+    buf_release(&line);
+}
+
 #define ON_SOUND(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 #define ON_EMPTY(test) cmocka_unit_test_setup_teardown(test, set_up_empty, tear_down)
 
@@ -680,6 +843,11 @@ int main(void)
         ON_SOUND(a_group_without_room_for_deletions_is_down),
         cmocka_unit_test(without_a_controller_the_state_is_down),
         ON_EMPTY(a_problem_of_a_newer_release_keeps_its_state_and_texts),
+        ON_SOUND(a_dead_machine_is_first_awaited_and_last_removed),
+        ON_SOUND(a_leader_between_a_dead_and_a_full_machine_needs_recover),
+        ON_SOUND(a_group_without_members_is_given_up_last),
+        cmocka_unit_test(all_pairs_of_troubles_get_remedies_that_can_work),
+        cmocka_unit_test(the_last_line_of_a_private_store_becomes_its_remedies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -387,7 +387,7 @@ static void the_status_page_names_what_needs_doing(void **state)
     world_join(&w, 101, "a:1 b:1");
     struct ctrl_plan *p = ctrl_plan_new(0);
     ctrl_print_status(ctrl_view(w.c), p, 0, &out);
-    assert_non_null(strstr(printed(), "- group 101 waits for a node at b:1. "));
+    assert_non_null(strstr(printed(), "- group 101 waits for a node at b:1\n  1. On b:1: Start"));
     world_bind(&w, 101, 50);
     world_give_wanted(&w);
     ctrl_print_status(ctrl_view(w.c), p, 3000000, &out);
@@ -416,7 +416,8 @@ static void the_status_page_names_what_needs_doing(void **state)
         puts(page);
     assert_non_null(strstr(page, "shards  4 of 4 served, settled\n"));
     assert_non_null(strstr(page, "101      up              0        4        1,600      4 MiB  a:1* b:1!\n"));
-    assert_non_null(strstr(page, "- b:1 has been silent for 3 s. See whether rgkvd runs there and can be reached: TCP port 1 must be open both ways. If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:\n    echo \"replace "));
+    assert_non_null(strstr(page, "- b:1 has been silent for 3 s. Too few members of group 101 can store changes.\n"));
+    assert_non_null(strstr(page, "\n    rgkvfs recover --lost b:1\n"));
     assert_non_null(strstr(page, "- a:1: the disk is full (1 B of 100 B free). "));
     assert_non_null(strstr(page, "A machine that lags catches up once the data fits."));
     ctrl_plan_free(p);

@@ -2,6 +2,7 @@
 #include "tests/unit/node_site.h"
 
 #include "kv/volume/protocol.h"
+#include "node/internal.h"
 
 #define SECOND 1000000ull
 #define PROMPTLY_US (3 * TICK_US)
@@ -157,6 +158,26 @@ static void a_full_disk_does_not_hide_a_silent_owner(void **state)
     }
 }
 
+static bool lists_silent_owner(const struct site *s)
+{
+    for (unsigned i = 0; i < s->w.n->n_replicas; i++)
+        if (s->w.n->replicas[i]->silent_owners.volumes.len)
+            return true;
+    return false;
+}
+
+static void the_notice_of_a_silent_owner_ends_with_its_ownership(void **state)
+{
+    struct site *s = *state;
+    struct volume v = alice_takes(s);
+    for (uint64_t waited_us = 0; !lists_silent_owner(s); waited_us += TICK_US) {
+        assert_true(waited_us < 2 * LEASE_EXPIRY_US);
+        site_wait(s, TICK_US);
+    }
+    assert_bob_takes_over(s, v);
+    assert_false(lists_silent_owner(s));
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, site_setup, site_teardown)
 
 int main(void)
@@ -171,6 +192,7 @@ int main(void)
         TEST(a_new_leader_goes_on_counting_the_silence),
         TEST(a_renewal_that_overtakes_the_expiry_keeps_the_volume),
         TEST(a_full_disk_does_not_hide_a_silent_owner),
+        TEST(the_notice_of_a_silent_owner_ends_with_its_ownership),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
