@@ -452,7 +452,8 @@ static bool advice_has(struct fixture *f, const char *words)
     status_init(&s, view(f), f->plan, f->now_us);
     struct buf advice = {0};
     ARRAY_FOR_EACH(const struct problem, p, s.problems.all, s.problems.n)
-        problem_print_advice(p, &advice);
+        if (p->kind == PROBLEM_REPLICA_FAULTY || p->kind == PROBLEM_GROUP_DOWN)
+            problem_print_advice(p, &advice);
     bool found = strstr(buf_string(&advice), words);
     buf_release(&advice);
     status_release(&s);
