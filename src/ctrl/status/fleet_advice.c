@@ -89,12 +89,12 @@ void advise_successor(const struct status *s, uint64_t node, struct problem *p)
 {
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     uint64_t spare = fleet_spare_for(&f, node);
-    if (fleet_role(&f, node) != ROLE_VOTER)
+    if (fleet_role(&f, node) == ROLE_LEAVING)
         return;
-    if (spare)
-        advise_departure(s, (struct departure){node, spare}, p, "If that does not help, replace the machine.");
-    else
+    if (!spare)
         advise_token(s, p, "If that does not help, connect a machine to replace it.");
+    else if (!advise_departure(s, (struct departure){node, spare}, p, "If that does not help, replace the machine."))
+        advise_removal(s, node, p, "If that does not help, remove the machine.");
 }
 
 void advise_member_replacement(const struct status *s, uint64_t gid, const struct ctrl_member *m, struct problem *p)
