@@ -185,13 +185,11 @@ static bool batch_valid(const struct wal_scan *s, struct wal_found *ret_found)
  * there (its hash holds the place); only a higher sequence makes it a later one. */
 static bool later_batch_exists(const struct wal_scan *s)
 {
-    for (uint64_t at = s->next.offset + 8; at + WAL_BATCH_HEADER_BYTES <= s->file.len; at += 8) {
-        if (header_valid(s, at) && get_le64(s->file.data + at + 8) > s->next.sequence)
+    for (uint64_t at = s->next.offset + 8; MUTANT(wal_old_batch_counts) && at + WAL_BATCH_HEADER_BYTES <= s->file.len; at += 8)
+        if (s->is_reused && get_le64(s->file.data + at) == BATCH_MAGIC)
             return true;
-        if (MUTANT(wal_old_batch_counts) && s->is_reused && get_le64(s->file.data + at) == BATCH_MAGIC)
-            return true;
-    }
-    return false;
+    struct wal_scan later = *s;
+    return wal_scan_skip_damage(&later);
 }
 
 void wal_scan_init(struct wal_scan *s, struct bytes file, uint64_t seed, const struct wal_segment_header *h)
@@ -231,4 +229,16 @@ enum wal_scanned wal_scan_next(struct wal_scan *s, struct wal_found *ret_found)
     s->next.offset += WAL_BATCH_HEADER_BYTES + ret_found->body.len;
     s->next.sequence++;
     return WAL_BATCH;
+}
+
+bool wal_scan_skip_damage(struct wal_scan *s)
+{
+    for (uint64_t at = s->next.offset + 8; at + WAL_BATCH_HEADER_BYTES <= s->file.len; at += 8) {
+        uint64_t sequence = get_le64(s->file.data + at + 8);
+        if (header_valid(s, at) && sequence > s->next.sequence) {
+            s->next = (struct wal_place){s->next.seed, at, sequence};
+            return true;
+        }
+    }
+    return false;
 }

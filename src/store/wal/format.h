@@ -115,6 +115,7 @@ enum wal_scanned {
 void wal_scan_init(struct wal_scan *s, struct bytes file, uint64_t seed, const struct wal_segment_header *h);
 /* After anything but WAL_BATCH the scan stays where it is. */
 enum wal_scanned wal_scan_next(struct wal_scan *s, struct wal_found *ret_found);
+bool wal_scan_skip_damage(struct wal_scan *s); /* Moves the scan to the next valid batch header. False: there is none. */
 /* After WAL_TORN: how many bytes can be recognised as part of the unfinished write. */
 uint64_t wal_scan_torn_bytes(const struct wal_scan *s);
 

@@ -88,7 +88,8 @@ void wal_reserve_if_possible(struct wal *w);
 struct seal_record wal_seal_record(const struct wal *w, uint64_t term);
 /* Writes the segment `number` with the entries of `b`, as a log of its own. Only wal_close may follow. */
 MUST_USE enum rgkv_err wal_rewrite(struct wal *w, uint64_t number, struct raft_entry_id base, const struct wal_batch *b);
-/* `numbers` are those of the n > 0 segment files, and `applied` is the table's position. Only wal_close may follow. */
+/* `numbers` are those of the segment files, and `applied` is the table's position. Without a segment the seal must be
+ * open. Only wal_close may follow. */
 MUST_USE enum rgkv_err wal_salvage(struct wal *w, const uint64_t *numbers, size_t n, uint64_t applied, struct buf *why);
 
 #endif

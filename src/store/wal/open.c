@@ -16,8 +16,9 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "store/wal/walk.h"
 
-#define WAY_OUT "do not repair or remove any file: see FAILURES in rgkvd(8), and --salvage if no other copy is left"
+#define WAY_OUT "do not repair or remove any file: see FAILURES in rgkvd(8)"
 
 struct recovery {
     struct wal *w;
@@ -38,6 +39,7 @@ struct recovery {
     bool table_is_old;
     struct buf read_error;       /* Of a block of the newest segment that was taken for zeros. Empty: there is none. */
     bool created;
+    bool keeps_no_entries;
 };
 
 static enum rgkv_err io_failed(struct recovery *r, enum rgkv_err err)
@@ -182,7 +184,7 @@ static void truncate_entries(struct recovery *r, uint64_t last_index)
 
 static void push_entry(struct recovery *r, const struct wal_record *record)
 {
-    if (record->index <= given_after(r))
+    if (record->index <= given_after(r) || r->keeps_no_entries)
         return;
     ARRAY_RESERVE_ONE(r->entries, r->n_entries, r->cap_entries);
     r->entries[r->n_entries++] = (struct raft_entry){
@@ -517,6 +519,40 @@ static enum rgkv_err open_once(struct recovery *r, struct vfs *v, const char *di
     return err || r->w->seal.file ? err : create_seal(r);
 }
 
+/* True if a salvage can replace the log after this error. If all segments are missing, only the seal shows which numbers
+ * they had, and the table may still have extents under those numbers. */
+static bool may_salvage(struct recovery *r, enum rgkv_err err)
+{
+    if (err == RGKV_NOT_FOUND && !r->n_numbers)
+        return !read_seal(r) && r->w->seal.file;
+    return err == RGKV_DAMAGED && !r->table_is_old;
+}
+
+enum rgkv_err wal_inspect(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
+                          struct wal_walk *walk, struct wal_findings *ret_f, struct buf *why)
+{
+    struct recovery r = {.w = wal_new(v, dir, id, options), .why = why, .wanted_after = options->wanted_after,
+                         .table = options->table, .must_have_seal = options->must_have_seal, .keeps_no_entries = true};
+    enum rgkv_err err = list_segments(&r);
+    err = err ? err : r.n_numbers ? read_log(&r) : RGKV_NOT_FOUND;
+    struct wal_findings f = {.is_damaged = may_salvage(&r, err), .table_is_old = r.table_is_old};
+    const struct wal *w = r.w;
+    walk->applied = options->wanted_after;
+    walk->skips_unreadable = !f.is_damaged;
+    enum rgkv_err walked = vfs_explain(v, wal_walk(w, r.numbers, r.n_numbers, walk), why);
+    if (!err) {
+        f.reach = (struct raft_entry_id){w->terms.last_index, wal_terms_at(&w->terms, w->terms.last_index)};
+        f.promise = raft_later_entry(f.reach, w->lost);
+    } else {
+        struct raft_entry_id sealed = raft_later_entry(w->seal.newer.last, w->seal.newer.lost);
+        f.reach = walk->reach;
+        f.promise = w->seal.file ? raft_later_entry(walk->last, sealed) : WAL_PROMISE_UNKNOWN;
+    }
+    *ret_f = f;
+    recovery_release(&r);
+    return f.is_damaged ? walked : err;
+}
+
 enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
                        struct wal **ret_wal, struct wal_recovered *ret_recovered, struct buf *ret_why)
 {
@@ -524,7 +560,7 @@ enum rgkv_err wal_open(struct vfs *v, const char *dir, const struct wal_identity
     struct recovery r;
     options = options ? options : &defaults;
     enum rgkv_err err = open_once(&r, v, dir, id, options, ret_why);
-    if (err == RGKV_DAMAGED && options->salvages && !r.table_is_old) {
+    if (options->salvages && may_salvage(&r, err)) {
         buf_clear(ret_why);
         err = wal_salvage(r.w, r.numbers, r.n_numbers, r.wanted_after, ret_why);
         recovery_release(&r);
