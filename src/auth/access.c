@@ -547,6 +547,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_MEND:
     case MSG_MEND_REPLY:
     case MSG_SURVEY:
+    case MSG_RECOVER:      /* Without a quorum nobody can check whether a credential was revoked. */
     case MSG_EXTENTS_READ: /* Only a mount with the cluster secret reads extents. */
     case MSG_IDENTITY:
     case MSG_CHANNEL: /* The server handles it before the gate. */

@@ -65,7 +65,8 @@
     X(MENDING, "0.15.0", "mending single blocks; verifying in short steps; comparing copies by their checksums")       \
     X(UPKEEP, "0.15.0", "fast moves that outlive reboots; deletions that free space during a move")                    \
     X(SURVEY, "0.15.0", "finding closed ports; counting all bytes that volumes read; waiting for slower disks")        \
-    X(MARGINS, "0.16.0", "buffered writes in place that are safe from limits and full disks")
+    X(MARGINS, "0.16.0", "buffered writes in place that are safe from limits and full disks")                          \
+    X(GUIDED, "0.16.0", "comparing old copies with the survivor of a recovery")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -366,6 +366,12 @@
     X(removed_admitted,      "P80: a removed machine becomes a member again")                                    \
     X(manual_edit_undone,    "P80: the planner undoes a command for one member")                                 \
     X(hold_unconfirmed,      "a node that shuts down counts on others before they can see that it leaves")       \
+    X(recover_ignores_stamp, "P147: a copy obeys an order although it has changed since its inspection")         \
+    X(recover_trusts_promise, "P145: the copy whose log was longest before its damage continues")                \
+    X(recover_skips_aside,   "P147: a copy continues before the others have stepped aside")                      \
+    X(former_copy_deleted,   "P146: a tombstone deletes a copy from before a recovery")                          \
+    X(old_copy_never_ahead,  "P146: an old copy is deleted although it has later changes")                       \
+    X(old_copy_goes_unread,  "P146: an old copy is deleted before the survivor was read")                        \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

@@ -85,6 +85,8 @@ static void begin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_resu
     else
         begin_for_controller(c, k->recovery_id);
     *recovery = (struct ctrl_recovery){.id = k->recovery_id, .version = c->view.version + 1, .running = true};
+    if (k->fork_term)
+        recovery->fork = (struct recovery_fork){k->fork_parent, k->fork_index, k->fork_term};
     ctrl_snapshots_lose_shards(c);
     ctrl_members_store(c, &owner);
 }

@@ -167,7 +167,7 @@ enum ctrl_op {
     CTRL_VERIFY,      /* admin */
     CTRL_VERIFY_STEP, /* of the controller's leader */
     /* Since FORMAT_RECOVERY (recovery.h): */
-    CTRL_RECOVER,      /* gid (0: the controller), incarnation, recovery_id */
+    CTRL_RECOVER,      /* gid (0: the controller), incarnation, recovery_id; since FORMAT_GUIDED the three fork_ fields */
     CTRL_ADOPT,        /* gid, incarnation, member, node, addr */
     CTRL_KEEP_SHARD,   /* shard, epoch, next_epoch, gid: the group that serves it */
     CTRL_REVIVE_SHARD, /* shard, epoch, next_epoch, gid: the group with the newest copy; 0: there is none */
@@ -216,9 +216,15 @@ struct ctrl_command {
     const struct ctrl_join_group *groups;
     unsigned n_gids;
     const uint64_t *gids;
-    uint64_t gid, member, node;
+    uint64_t gid;
     union { /* The operation selects one member of each union. */
-        uint64_t cluster;
+        uint64_t member, fork_index;
+    };
+    union {
+        uint64_t node, fork_term;
+    };
+    union {
+        uint64_t cluster, fork_parent;
         uint64_t shares_machine; /* Of a replacement. 1: the successor is on the machine of the replaced member. */
     };
     union {

@@ -90,7 +90,11 @@ enum ctrl_metric_label {
     X(COPY_YIELDS,     gauge,   PEER,    "rgkv_member_catch_up_pauses", "Pauses of the running copy to free space.") \
     X(READ_BYTES,      counter, NONE,    "rgkv_node_read_bytes_total", "Bytes of files that mounts have read from the node or from its disk.") \
     X(WRITTEN_BYTES,   counter, NONE,    "rgkv_node_written_bytes_total", "Bytes of data in the writes that the node has accepted as a leader.") \
-    X(COPIES_ON_WRITE, gauge,   PRIVATE, NULL, NULL)
+    X(COPIES_ON_WRITE, gauge,   PRIVATE, NULL, NULL) \
+    X(OLD_COPY,        gauge,   PRIVATE, NULL, NULL) \
+    X(FORK_PARENT,     gauge,   PRIVATE, NULL, NULL) \
+    X(FORK_INDEX,      gauge,   PRIVATE, NULL, NULL) \
+    X(FORK_TERM,       gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

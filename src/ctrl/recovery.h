@@ -21,12 +21,19 @@
 
 #define RECOVERY_NEEDS_UPGRADE FORMAT_NEEDED("the record of a recovery needs", FORMAT_RECOVERY)
 
+/* The point at which a survivor has left its group's earlier history (FORMAT_GUIDED). {0}: unknown. */
+struct recovery_fork {
+    uint64_t parent;      /* The id of the survivor's previous recovery, or 0. */
+    uint64_t index, term; /* The survivor's last entry. */
+};
+
 /* The last recovery of a group, or of the controller. Nodes are sent only `id` and `running`. */
 struct ctrl_recovery {
     uint64_t id;      /* Its time at the survivor, in seconds since 1970. 0: there was none. */
     uint64_t version; /* A report counts only if its node had this view. */
     bool running;
     bool acknowledged;
+    struct recovery_fork fork;
 };
 
 enum shard_loss {

@@ -8,7 +8,8 @@
  *   "E"                                mended rows: repair/mends.c
  *   "e"                                damaged copies: repair/damages.c
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
- *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged
+ *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged,
+ *                                      and the fork if it is known
  *   "h" node, "k"                      machines and their policy: machines/record.h
  *   "i" kind id                        inventory: inventory/records.h
  *   "m"                                format (base/format.h), cluster, nshards, time, next member id, placement version, newest config's
@@ -277,6 +278,11 @@ void ctrl_rows_put_group(struct ctrl *c, const struct ctrl_group *g)
         buf_put_u8(&b, g->recovery.running);
         buf_put_u8(&b, g->recovery.acknowledged);
     }
+    if (g->recovery.fork.term) {
+        buf_put_le64(&b, g->recovery.fork.parent);
+        buf_put_le64(&b, g->recovery.fork.index);
+        buf_put_le64(&b, g->recovery.fork.term);
+    }
     row_put(c, key_one('g', g->gid), &b);
 }
 
@@ -323,6 +329,11 @@ static void decode_group(struct reader *r, struct ctrl_group *g)
     g->recovery.version = read_le64(r);
     g->recovery.running = read_u8(r) != 0;
     g->recovery.acknowledged = read_u8(r) != 0;
+    if (!r->rest.len)
+        return;
+    g->recovery.fork.parent = read_le64(r);
+    g->recovery.fork.index = read_le64(r);
+    g->recovery.fork.term = read_le64(r);
 }
 
 static void load_controllers(struct ctrl *c, struct reader *value)

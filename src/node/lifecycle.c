@@ -43,7 +43,7 @@ void lifecycle_log_loss(struct node *n, struct replica *r)
     if (!r->loss_unlogged || r->state != REPLICA_REFUSED)
         return;
     r->loss_unlogged = false;
-    if (halt_is_possible(n) && !r->desc.alone) { /* P121 */
+    if (halt_is_possible(n)) { /* P121 */
         halt_replica(n, r, RGKV_DAMAGED, "the log of member %lu is missing: it will not vote again", r->desc.member);
         return;
     }
@@ -130,11 +130,11 @@ static void latest_config(const struct replica *r, const struct wal_recovered *w
         }
 }
 
-/* Counts the other voters that node_give_up() has not named. */
+/* Counts the other voters that were not given up. Those of a chosen replica have all stepped aside. */
 static unsigned surviving_voters(const struct node *n, const struct replica *r, const struct raft_config *c)
 {
     unsigned left = 0;
-    for (unsigned i = 0; i < c->n; i++)
+    for (unsigned i = 0; i < c->n && !r->order.is_chosen; i++)
         left += c->members[i].voter && c->members[i].id != r->desc.member && !boot_epoch_is_lost(n, c->members[i].node);
     return left;
 }
@@ -172,19 +172,15 @@ static bool refuse_if_entries_lost(struct node *n, struct replica *r, const stru
     if (!raft_entry_is_before(last_entry(r, w), w->lost) || r->desc.alone || raft_config_voters(&c) != 1 ||
         !raft_config_has_voter(&c, r->desc.member))
         return false;
-    refuse_replica(n, r, RGKV_DAMAGED,
-                   "its log has lost entries, and the group has no other voter. To continue without those changes, "
-                   "stop the node and run rgkvd --data DIRECTORY --salvage: see rgkv-recovery(7)");
+    refuse_replica(n, r, RGKV_DAMAGED, "its log has lost entries, and the group has no other voter");
     return true;
 }
 
 void lifecycle_end_recovery(struct node *n, struct replica *r)
 {
-    if (!r->desc.alone)
-        return;
-    r->desc.alone = r->desc.salvages = false;
-    r->desc.old &= r->state == REPLICA_REFUSED;
-    replica_save_flags(n, r);
+    if (r->desc.alone)
+        r->desc.old &= r->state == REPLICA_REFUSED;
+    recovery_end(n, r);
 }
 
 /* Such a member may have committed entries that this one lacks, and would later join the group with them. */
@@ -195,7 +191,7 @@ static bool refuse_if_others_survive(struct node *n, const struct replica *r, co
             continue;
         node_event(n,
                    "group %llu does not continue, because its member at %s is not declared lost, and only one member "
-                   "can continue. Stop both nodes, and run rgkvd --lost on one of them with the other's address too",
+                   "can continue. Run rgkvfs recover",
                    (unsigned long long)r->desc.gid, m->addr);
         return true;
     }
@@ -218,11 +214,11 @@ static void recover_alone(struct node *n, struct replica *r)
     unsigned votes = surviving_voters(n, r, c);
     if (votes || !raft_lacks_entries(r->raft)) /* A member that has lost entries votes only for others. */
         votes += raft_config_has_voter(c, r->desc.member);
-    if (votes * 2 > raft_config_voters(c) || !raft_config_member(c, r->desc.member)) {
+    if ((votes * 2 > raft_config_voters(c) && !r->order.is_chosen) || !raft_config_member(c, r->desc.member)) {
         lifecycle_end_recovery(n, r);
         return;
     }
-    if (refuse_if_rebuilding(n, r) || refuse_if_others_survive(n, r, c)) {
+    if (refuse_if_rebuilding(n, r) || (!r->order.is_chosen && refuse_if_others_survive(n, r, c))) {
         lifecycle_end_recovery(n, r);
         return;
     }
@@ -254,7 +250,7 @@ static void follow_log(struct node *n, struct replica *r)
 
 static void start(struct node *n, struct replica *r, const struct wal_recovered *w)
 {
-    if (r->desc.salvages)
+    if (r->order.is_chosen ? r->desc.alone && r->order.gives_blocks_up : r->desc.salvages)
         r->mender.salvage_index = last_entry(r, w).index;
     start_raft(n, r, w);
     recover_alone(n, r);
@@ -299,6 +295,13 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
         kv_free(i->kv);
         return;
     }
+    const bool only_supplies = r->supply_table == SUPPLY_TABLE_OPENING;
+    r->supply_table = only_supplies || (!i->err && i->table) ? SUPPLY_TABLE_TRIED : SUPPLY_TABLE_CLOSED;
+    if (only_supplies || r->files != FILES_KEPT) {
+        kv_free(i->kv);
+        r->state = REPLICA_REFUSED;
+        return;
+    }
     if (i->err) {
         refuse_replica(n, r, i->err, i->why && i->why[0] ? i->why : rgkv_err_sentence(i->err));
         return;
@@ -322,6 +325,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
                                                 : "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
         return;
     }
+    recovery_follow_history(n, r);
     if (refuse_if_old(n, r, w)) {
         lifecycle_end_recovery(n, r);
         return;
@@ -352,11 +356,12 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
 
 static void open_files(struct node *n, struct replica *r)
 {
+    const bool only_supplies = r->supply_table == SUPPLY_TABLE_OPENING;
     r->state = REPLICA_OPENING;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_OPEN_REPLICA,
                                               .replica = r->id,
                                               .descriptor = &r->desc,
-                                              .use = log_only_begin_opening(n, r),
+                                              .use = only_supplies ? USE_TABLE_ONLY : log_only_begin_opening(n, r),
                                               .cluster = n->manifest.cluster});
 }
 
@@ -391,6 +396,9 @@ static void finish_halt(struct node *n, struct replica *r)
                           .faults = r->faults,
                           .log_only = r->log_only,
                           .mender = r->mender,
+                          .supply_table = r->supply_table,
+                          .inspector = r->inspector,
+                          .order = r->order,
                           .halt = {.reopen_us = r->halt.may_pass ? n->now_us + pause_us : 0,
                                    .pause_us = pause_us,
                                    .mend = r->halt.mend}};
@@ -411,16 +419,26 @@ void lifecycle_follow_halts(struct node *n)
     }
 }
 
-static bool will_reopen(const struct replica *r)
-{
-    return r->state == REPLICA_REFUSED && r->halt.reopen_us && !r->desc.old;
-}
-
+/* A survivor opens its files only after the manifest has recorded which nodes are given up. */
 uint64_t lifecycle_deadline_us(const struct node *n, const struct replica *r)
 {
-    if (r->state == REPLICA_REFUSED && !r->desc.old && mend_wait_has_ended(&r->halt.mend, &r->mender))
+    if (r->state != REPLICA_REFUSED || lifecycle_is_retiring(r) || (r->desc.alone && n->manifest_saving))
+        return UINT64_MAX;
+    if (mend_wait_has_ended(&r->halt.mend, &r->mender))
         return n->now_us;
-    return will_reopen(r) ? r->halt.reopen_us : UINT64_MAX;
+    return r->halt.reopen_us ? r->halt.reopen_us : UINT64_MAX;
+}
+
+/* The opening finds any damage again that is still there, as it does after a restart. */
+void lifecycle_continue_alone(struct node *n, struct replica *r)
+{
+    const bool has_stopped = r->state == REPLICA_REFUSED;
+    r->desc.alone = true;
+    replica_save_flags(n, r);
+    r->faults.damaged = r->faults.recheck.found_damage = r->log_only.is_needed = false;
+    r->halt = (struct halt){0};
+    halt_to_reopen(n, r);
+    r->halt.stepped_down = has_stopped;
 }
 
 /* ---- deleting ---- */
@@ -428,7 +446,7 @@ uint64_t lifecycle_deadline_us(const struct node *n, const struct replica *r)
 /* No disk job may be in flight, except one that waits for space: the deletion may be what frees that space (P29). */
 static bool may_be_deleted(const struct replica *r)
 {
-    if (r->files == FILES_DISCARDING || r->state == REPLICA_HALTING)
+    if (r->files == FILES_DISCARDING || r->state == REPLICA_HALTING || r->inspector.is_running)
         return false;
     if (!replica_votes(r))
         return r->state != REPLICA_NEW && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
@@ -462,20 +480,33 @@ void lifecycle_delete(struct node *n, struct replica *r)
 
 bool lifecycle_is_retiring(const struct replica *r) { return r->desc.old && !r->desc.alone; }
 
-/* The successor then needs no room beside the faulty copy (P68). The order proves that a sound majority is up. */
-static void discard_files(struct node *n, struct replica *r)
+/* An opening may wait for the space that the deletion frees. */
+bool lifecycle_discard_files(struct node *n, struct replica *r)
 {
-    if (r->files != FILES_KEPT || n->manifest.format < FORMAT_LARGE || n->manifest_saving || r->trim.running)
-        return;
+    bool is_idle = r->state == REPLICA_REFUSED || (r->state == REPLICA_OPENING && n->waits_for_space);
+    if (!is_idle || r->files != FILES_KEPT || n->manifest.format < FORMAT_LARGE || n->manifest_saving ||
+        r->trim.running || r->inspector.is_running)
+        return false;
     r->files = FILES_DISCARDING;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
+    return true;
 }
 
-/* The member hears nothing from its group any more, so its disk jobs come to an end. The order is repeated. */
+/* A leader halts, because an only voter would keep leading although it hears nobody. */
+void lifecycle_step_aside(struct node *n, struct replica *r)
+{
+    r->desc.old = true;
+    replica_save_flags(n, r);
+    if (replica_votes(r) && replica_is_leader(r))
+        halt_to_reopen(n, r);
+}
+
+/* The member hears nothing from its group any more, so its disk jobs come to an end. The order is repeated, and
+ * then deletes the files, so that the successor needs no space beside them (P68). */
 void lifecycle_retire(struct node *n, struct replica *r)
 {
     if (r->state == REPLICA_REFUSED && lifecycle_is_retiring(r))
-        discard_files(n, r);
+        lifecycle_discard_files(n, r);
     bool halted = r->state == REPLICA_REFUSED && r->halt.pause_us;
     if ((!replica_votes(r) && !halted) || replica_is_leader(r) || r->desc.alone || r->desc.old)
         return;
@@ -512,6 +543,11 @@ void lifecycle_tick(struct node *n, struct replica *r)
         r->halt.mend.is_active = false;
         open_files(n, r);
     }
+    if (r->supply_table == SUPPLY_TABLE_WANTED && r->state == REPLICA_REFUSED && replica_has_files(r) &&
+        lifecycle_is_retiring(r)) {
+        r->supply_table = SUPPLY_TABLE_OPENING;
+        open_files(n, r);
+    }
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)
         return;
     r->delete_retry_us = 0;
@@ -535,6 +571,7 @@ void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err)
 {
     if (r->files == FILES_DISCARDING) {
         r->files = err ? FILES_KEPT : FILES_DISCARDED;
+        node_report_soon(n);
         return;
     }
     if (err) {
@@ -570,5 +607,6 @@ void lifecycle_free(struct node *n, struct replica *r)
         raft_free(r->raft);
     mender_release(r);
     mend_supply_release(r);
+    mem_free(r->inspector.job);
     mem_free(r);
 }

@@ -14,6 +14,11 @@ void lifecycle_delete(struct node *n, struct replica *r);       /* Does nothing 
 void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err);
 /* A follower leaves its group for good, and keeps its files until the controller has replaced it (P50). */
 void lifecycle_retire(struct node *n, struct replica *r);
+void lifecycle_step_aside(struct node *n, struct replica *r); /* As lifecycle_retire(), in any role and state. */
+/* Opens the files again, and makes the replica its group's only member. It must vote, or be REFUSED. */
+void lifecycle_continue_alone(struct node *n, struct replica *r);
+/* Begins to delete the files of a retiring replica, which stays in the manifest. False: not now. */
+bool lifecycle_discard_files(struct node *n, struct replica *r);
 bool lifecycle_is_retiring(const struct replica *r);
 /* Carries out the halts that have begun. The caller must be using no replica. */
 void lifecycle_follow_halts(struct node *n);

@@ -9,7 +9,7 @@
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
  * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_MEASURE, NODE_PREFETCH, NODE_DIGEST,
- * NODE_RECHECK, NODE_MEND, NODE_SIZE_TABLE, NODE_SNAPSHOT_READ and NODE_RANGE, which may run beside the others.
+ * NODE_RECHECK, NODE_MEND, NODE_INSPECT, NODE_SIZE_TABLE, NODE_SNAPSHOT_READ and NODE_RANGE, which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's
@@ -22,6 +22,7 @@
 #include "node/catch_up/chunk.h"
 #include "node/catch_up/range.h"
 #include "node/health/mend_job.h"
+#include "node/log/inspection.h"
 #include "node/verify/digest.h"
 #include "store/wal/wal.h"
 #include "wire/msg.h"
@@ -92,6 +93,7 @@ enum node_input_kind {
     NODE_MEASURED,            /* replica, sizes (borrowed) */
     NODE_RECHECKED,           /* replica, err, why */
     NODE_MEND_DONE,           /* replica, number, err */
+    NODE_INSPECTED,           /* replica */
     NODE_TABLE_SIZED,         /* replica, sizes (borrowed) */
     NODE_VITALS,              /* memory_bytes, stall_us: now and then; only told on */
     NODE_WALL_CLOCK,          /* wall_us: as in the options, now and then */
@@ -148,6 +150,7 @@ enum node_effect_kind {
     NODE_MEASURE,             /* replica, from, to (taken): kv_prefetch of `from`, and forecast_measure of `to`. Only after a NODE_GARBAGE */
     NODE_RECHECK,             /* replica, number (the format): disk_errors_recheck of its directory. Its files may be closed */
     NODE_MEND,                /* replica, number, mend_job: mend_job_run it on the table, also after a halt */
+    NODE_INSPECT,             /* replica, inspection: probe the table's files, then inspection_read_log. It waits for no other job */
     NODE_SIZE_TABLE,          /* replica, number: table_bytes_measure of so many shards */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */
@@ -162,14 +165,15 @@ enum node_effect_kind {
     NODE_DIGEST,              /* replica, digest: digest_step, then verify the checksums of its range on the disk */
     NODE_DELETE_REPLICA,      /* replica: table, log, directory; durably gone */
     NODE_EVENT,               /* why: a line for the log of the program */
-    NODE_FAILED,              /* why: the process must end with this sentence (a disk error that no other node can make good) */
+    NODE_FAILED,              /* why, needs_recovery: the process must end with this sentence (a disk error that no other node can make good) */
     NODE_AGAIN,               /* the process must end now and begin anew: its disk was set back (boot_epoch.c). Nothing is stepped any more */
     NODE_DUPLICATE,           /* why, is_copy: the process must end, and not be restarted: another one has its node id (identity.c) */
     NODE_STOPPED,
 };
 
-/* What NODE_OPEN_REPLICA opens. Without the table, the entries after the log's commit index are recovered (health/log_only.h). */
-enum replica_files_use { USE_LOG_AND_TABLE, USE_LOG_ONLY, USE_LOG_DELETE_TABLE };
+/* What NODE_OPEN_REPLICA opens. Without the table, the entries after the log's commit index are recovered (health/log_only.h).
+ * An old copy opens only its table to supply rows; the outcome then has neither `recovered` nor `table`. */
+enum replica_files_use { USE_LOG_AND_TABLE, USE_LOG_ONLY, USE_LOG_DELETE_TABLE, USE_TABLE_ONLY };
 
 struct node_effect {
     enum node_effect_kind kind;
@@ -190,12 +194,14 @@ struct node_effect {
     struct chunk_sink sink;
     struct range_job *range_job; /* until NODE_RANGE_DONE */
     struct mend_job *mend_job; /* until NODE_MEND_DONE */
+    struct inspection *inspection; /* until NODE_INSPECTED */
     struct digest *digest;    /* until NODE_DIGESTED */
     uint64_t index, term;
     uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE, RANGE: comes back. TRIM */
     struct buf from, to;      /* TRIM, PREFETCH, MEASURE: the outside's from here on */
     const char *why;
     bool fetches;             /* PREFETCH */
+    bool needs_recovery;      /* FAILED: a copy is damaged, and each start will fail until it is recovered */
     bool is_copy;             /* DUPLICATE: the data directory came from another address. Later starts from it must be refused */
 };
 

@@ -3,6 +3,8 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 #include "node/lifecycle.h"
+#include "node/old_copy.h"
+#include "node/recover.h"
 #include "node/turn.h"
 
 #include <stdio.h>
@@ -12,7 +14,7 @@ static bool speaks_for_strangers(enum msg_kind kind)
     switch (kind) {
     case MSG_HELLO: case MSG_KV_REQUEST: case MSG_ADMIN_REQUEST: case MSG_CTRL_READ: case MSG_POLL: case MSG_VIEW:
     case MSG_FOUND_ASK: case MSG_FOUND_STATE: case MSG_FOUND: case MSG_FOUND_ACK: case MSG_REFUSED: case MSG_PRESENCE:
-    case MSG_CHANNEL:
+    case MSG_CHANNEL: case MSG_RECOVER:
         return true;
     case MSG_RAFT: case MSG_SNAPSHOT_CHUNK: case MSG_SNAPSHOT_ACK: case MSG_TRANSFER: case MSG_BOOT_EPOCHS: case MSG_KV_REPLY: case MSG_ADMIN_REPLY:
     case MSG_CTRL_TEXT: case MSG_PULL: case MSG_PULL_REPLY: case MSG_NOTICE: case MSG_RECALL: case MSG_KIND_COUNT:
@@ -237,7 +239,7 @@ void receive_message(struct node *n, const struct node_input *i)
         break;
     case MSG_RETIRE:
         if ((r = node_member(n, m->retire.gid, m->retire.incarnation, m->retire.member)))
-            lifecycle_retire(n, r);
+            old_copy_obey_retire(n, r);
         break;
     case MSG_DELETE_TABLE:
         if ((r = node_member(n, m->retire.gid, m->retire.incarnation, m->retire.member)))
@@ -256,6 +258,7 @@ void receive_message(struct node *n, const struct node_input *i)
         census_greeted(n, i);
         break;
     case MSG_PRESENCE: census_receive(n, i); break;
+    case MSG_RECOVER: recover_receive(n, i->conn, m); break;
     case MSG_SURVEY: survey_receive(n, &m->survey); break;
     case MSG_EXTENTS_READ: metrics_count_extents_read(n, m->extents_read.bytes); break;
     case MSG_ADMIN_REPLY: case MSG_CTRL_TEXT: case MSG_REFUSED: case MSG_NOTICE: case MSG_RECALL: case MSG_KIND_COUNT:

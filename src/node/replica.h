@@ -12,6 +12,7 @@
 #include "node/catch_up/rebuild.h"
 #include "node/catch_up/transfer.h"
 #include "node/core/reads.h"
+#include "node/core/recovery.h"
 #include "node/cross/intents.h"
 #include "node/cross/moves.h"
 #include "node/cross/txns.h"
@@ -27,6 +28,7 @@
 #include "node/disk/trim.h"
 #include "node/health/disk_watch.h"
 #include "node/health/halt.h"
+#include "node/health/inspector.h"
 #include "node/health/leadership.h"
 #include "node/health/log_only.h"
 #include "node/health/member_health.h"
@@ -112,7 +114,10 @@ struct replica {
     struct halt halt;
     struct mender mender;
     struct mend_supply *supplies;
+    enum supply_table supply_table;
     struct log_only log_only;
+    struct inspector inspector;
+    struct recovery_order order;
     struct member_healths healths;
     struct leadership leadership;
     struct trial trial;
@@ -192,6 +197,10 @@ static inline bool replica_uses_table(const struct replica *r)
 static inline bool replica_votes(const struct replica *r) /* True if its raft takes inputs. */
 {
     return replica_uses_table(r) || r->state == REPLICA_LOG_ONLY;
+}
+static inline bool replica_has_files(const struct replica *r) /* False once their deletion has begun. */
+{
+    return r->files == FILES_KEPT && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
 }
 bool replica_is_leader(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */

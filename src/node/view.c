@@ -1,5 +1,6 @@
 #include "node/internal.h"
 #include "node/lifecycle.h"
+#include "node/old_copy.h"
 
 /* An address from which no node has reported may be a typing error, so it is left out. The view may still have a
  * node's old address, and a single controller must reach itself to change that. */
@@ -55,6 +56,7 @@ static void create_replica(struct node *n, const struct ctrl_group *g, const str
     struct manifest_replica *m = &n->manifest.replicas[n->manifest.n_replicas++];
     *m = (struct manifest_replica){
         .gid = g->gid, .incarnation = g->incarnation, .member = me->id, .nshards = n->view.nshards, .blank = true};
+    m->history.id = g->recovery.id;
     for (unsigned i = 0; me->founding && i < g->n; i++) {
         if (!g->members[i].founding)
             continue;
@@ -112,7 +114,7 @@ static void delete_replicas(struct node *n)
             continue;
         struct replica *r = node_member(n, t->gid, t->incarnation, t->member);
         if (r)
-            lifecycle_delete(n, r);
+            old_copy_obey_tombstone(n, r);
         else
             outdate_older_views(n);
     }

@@ -1,11 +1,9 @@
 #include "rgkvd/lost.h"
 
-#include <dirent.h>
 #include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "net/addr.h"
@@ -13,10 +11,10 @@
 #include "rgkvd/datadir.h"
 #include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
+#include "rgkvd/survivor.h"
 #include "rows/bad_rows.h"
 #include "store/headroom.h"
 #include "store/smallfile.h"
-#include "store/wal/seal.h"
 
 #define ANSWER_MS 1000
 
@@ -63,69 +61,20 @@ static enum rgkv_err check_gone(const struct options *o, struct buf *why)
 
 /* ---- what may be missing ---- */
 
-/* The time of a replica's last change, which is the time of its newest log file. */
-static time_t last_written(const char *log_dir)
+static void print_heading(const struct options *o, const struct manifest *m, struct buf *out)
 {
-    struct stat st;
-    time_t newest = 0;
-    DIR *dir = opendir(log_dir);
-    for (const struct dirent *e; dir && (e = readdir(dir));)
-        if (e->d_name[0] != '.' && fstatat(dirfd(dir), e->d_name, &st, 0) == 0)
-            newest = MAX(newest, st.st_mtime);
-    if (dir)
-        closedir(dir);
-    return newest;
-}
-
-/* A start also writes to the log, so only the log's position shows which of two copies has more changes. */
-static void print_position(struct vfs *v, const char *log_dir, const struct wal_identity *id, struct buf *out)
-{
-    struct seal seal;
-    if (seal_open(&seal, v, log_dir, id))
-        return;
-    const struct seal_record *s = &seal.newer;
-    buf_printf(out, "  %-16s its log reaches term %lu, entry %lu%s\n", "", s->last.term, s->last.index,
-               raft_entry_is_before(s->last, s->lost) ? ", and has lost later entries" : "");
-    seal_close(&seal, v);
-}
-
-static void print_replica(const char *log_dir, const struct manifest_replica *r, struct buf *out)
-{
-    time_t at = last_written(log_dir);
-    char text[64] = "never";
-    struct tm parts;
-    if (at && localtime_r(&at, &parts))
-        strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &parts);
-    if (r->table_deleted)
-        buf_printf(out, "  group %-10lu was being repaired: this node has NO WHOLE COPY, and cannot continue it\n",
-                   r->gid);
-    else if (r->rebuilding)
-        buf_printf(out, "  group %-10lu was catching up: this node has NO WHOLE COPY, and cannot continue it\n",
-                   r->gid);
-    else if (r->gid)
-        buf_printf(out, "  group %-10lu last written %s%s\n", r->gid, text, r->old ? " (an older copy)" : "");
-    else
-        buf_printf(out, "  the controller   last written %s%s\n", text, r->old ? " (an older copy)" : "");
-}
-
-static void print_consequences(struct vfs *v, const struct options *o, const struct manifest *m, struct buf *out)
-{
-    buf_printf(out, "The node at %s goes on with what it has, without", m->addr);
+    buf_printf(out, "The node at %s goes on with what it has%s", m->addr, o->n_lost ? ", without" : "");
     for (unsigned i = 0; i < o->n_lost; i++)
         buf_printf(out, " %s", o->lost[i]);
     buf_printf(out, ":\n");
-    ARRAY_FOR_EACH(const struct manifest_replica, r, m->replicas, m->n_replicas) {
-        char log_dir[VFS_PATH_BYTES];
-        snprintf(log_dir, sizeof(log_dir), "%s/replicas/%lu-%lu-%lu/wal", o->data, r->gid, r->incarnation, r->member);
-        print_replica(log_dir, r, out);
-        if (!r->rebuilding && !r->table_deleted)
-            print_position(v, log_dir, &(struct wal_identity){m->cluster, r->gid, r->incarnation, r->member}, out);
-    }
+}
+
+static void print_consequences(struct buf *out)
+{
     buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "
                     "machine is left whose log\n"
-                    "reaches further, use that one. If a lost machine comes back after all, the data on its disk is "
-                    "refused.\n"
-                    "This command checks no table: do not choose a machine whose node has logged a damaged table.\n");
+                    "reaches further, and whose table is intact, use that one. rgkvfs recover makes that choice for "
+                    "each group.\nIf a lost machine comes back after all, the data on its disk is refused.\n");
 }
 
 /* ---- the groups that this node lacks ---- */
@@ -182,7 +131,7 @@ static void warn_of_old_format(const struct manifest *m, const struct machines *
         buf_printf(out, " %s", others->addrs[i]);
     buf_printf(out,
                "\nSo the recovery changes only the members. If this node has missed changes, later ones can go wrong: "
-               "see\n\"Before the upgrade to %s\" in rgkv-recovery(7). Better, install %s or later on those machines, "
+               "see\n\"Before the upgrade to %s\" in rgkv-releases(7). Better, install %s or later on those machines, "
                "and add --upgraded.\nIf they are gone too, add them to --lost.\n",
                release, release);
 }
@@ -213,7 +162,7 @@ static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct
 static void note_salvage(struct manifest *m, struct buf *out)
 {
     ARRAY_FOR_EACH(struct manifest_replica, r, m->replicas, m->n_replicas)
-        r->salvages = m->format >= FORMAT_BAD_DISKS;
+        r->salvages = r->alone && m->format >= FORMAT_BAD_DISKS;
     buf_printf(out,
                "At its next start this node cuts each damaged log off at the damage. Whole logs stay as they are.\n"
                "A group without another voter then continues, and the changes that were cut off are lost for "
@@ -300,10 +249,14 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         machines_add_known(buf_bytes(&groups), m, &others);
     if (!err)
         err = give_up(o, m, &others, why);
+    if (!err) {
+        print_heading(o, m, out);
+        err = survivor_check(v, o, m, buf_bytes(&groups), out, why);
+    }
     if (!err && o->salvage)
         note_salvage(m, out);
     if (!err && o->n_lost) {
-        print_consequences(v, o, m, out);
+        print_consequences(out);
         print_lacking(o, m, buf_bytes(&groups), out);
         choose_format(o, m, &others, out);
     }

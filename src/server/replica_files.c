@@ -239,6 +239,58 @@ enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_table
     return RGKV_OK;
 }
 
+/* A running table may delete a file while the probe opens it. So a failed probe is repeated before it counts. */
+#define PROBES_MAX 3u
+
+static void probe_table(struct replica_files *f, struct inspection *j, struct buf *why)
+{
+    char path[VFS_PATH_BYTES];
+    struct buf mark = {0};
+    buf_clear(&j->applied_row);
+    if ((j->table_err = read_number(f, why)))
+        return;
+    table_path(f, path, f->number);
+    j->check_err = table_rocks_probe_rows(path, f->shared, j->check_bytes);
+    if (j->check_err == RGKV_NOT_FOUND) {
+        j->table_err = RGKV_NOT_FOUND;
+        j->check_err = RGKV_OK;
+        return;
+    }
+    enum rgkv_err err = table_rocks_probe(path, f->shared, bytes_str(TABLE_APPLIED_KEY), &j->applied_row, why);
+    j->table_err = err == RGKV_NOT_FOUND ? RGKV_OK : err;
+    j->is_marked = j->desc.rebuilding && !table_rocks_probe(path, f->shared, bytes_str(MARK_KEY), &mark, why);
+    buf_release(&mark);
+}
+
+void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, const char *dir, struct inspection *j)
+{
+    struct replica_files f = {.vfs = v, .shared = shared};
+    struct buf why = {0};
+    char log[VFS_PATH_BYTES];
+    snprintf(f.dir, sizeof(f.dir), "%s", dir);
+    for (unsigned i = 0; !i || (i < PROBES_MAX && (j->table_err || (j->check_err && j->check_err != RGKV_PENDING))); i++)
+        probe_table(&f, j, &why);
+    vfs_path(log, dir, "wal");
+    inspection_read_log(j, v, log);
+    buf_release(&why);
+}
+
+/* An opening deletes the files that the table does not list, so a table that may have lost a part of its list stays
+ * closed (P120). */
+enum rgkv_err replica_files_open_table(struct replica_files *f, struct buf *why)
+{
+    const struct wal_identity *id = &f->identity;
+    struct inspection j = {{id->group, id->incarnation, id->member}, id->cluster};
+    char log[VFS_PATH_BYTES];
+    replica_files_inspect(f->vfs, f->shared, f->dir, &j);
+    if (j.table_err || j.found.defect == DEFECT_TABLE)
+        return FAILURE(why, RGKV_DAMAGED, "the table in %s does not open", f->dir);
+    vfs_path(log, f->dir, "wal");
+    f->places = wal_places_new(log, WAL_LARGE_ENTRY_BYTES);
+    enum rgkv_err err = read_number(f, why);
+    return err ? err : open_table(f, f->number, &f->table, why);
+}
+
 void replica_files_close(struct replica_files *f)
 {
     if (f->wal) {

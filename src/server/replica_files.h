@@ -15,6 +15,7 @@
 #ifndef RGKV_SERVER_REPLICA_FILES_H
 #define RGKV_SERVER_REPLICA_FILES_H
 
+#include "node/log/inspection.h"
 #include "store/extents/extent_table.h"
 #include "store/rocks/table_rocks.h"
 #include "store/wal/wal.h"
@@ -48,6 +49,10 @@ MUST_USE enum rgkv_err replica_files_open(struct replica_files *f, struct wal_re
 /* The same without a table (P133). No table is touched, unless `deletes_tables`: then all go first, even if the log is damaged. */
 MUST_USE enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_tables, struct wal_recovered *ret_recovered,
                                               struct buf *why);
+/* Opens only the table of an old copy, so that it can supply rows (P146). */
+MUST_USE enum rgkv_err replica_files_open_table(struct replica_files *f, struct buf *why);
+/* Runs an inspection of the replica in `dir`, whose files may be open elsewhere. It changes no file. */
+void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, const char *dir, struct inspection *j);
 void replica_files_close(struct replica_files *f);
 /* Closes, and removes all. One that is gone already is OK. */
 MUST_USE enum rgkv_err replica_files_delete(struct replica_files *f, struct buf *why);

@@ -66,6 +66,7 @@ struct job {
     struct chunk_sink sink;
     struct range_job *range_job;
     struct mend_job *mend_job;
+    struct inspection *inspection;
     bool allows_own_segments;
     struct digest *digest;
     bool took_more;
@@ -97,6 +98,8 @@ static void open_machine(struct job *j)
 static enum rgkv_err open_work(struct job *j)
 {
     replica_files_close(&j->store->files); /* After a halt. */
+    if (j->use == USE_TABLE_ONLY)
+        return replica_files_open_table(&j->store->files, &j->why) ? RGKV_DAMAGED : RGKV_OK; /* It must not wait for space. */
     if (j->use != USE_LOG_AND_TABLE)
         return replica_files_open_log(&j->store->files, j->use == USE_LOG_DELETE_TABLE, &j->recovered, &j->why);
     enum rgkv_err err = replica_files_open(&j->store->files, &j->recovered, &j->why);
@@ -244,6 +247,13 @@ static enum rgkv_err recheck_work(struct job *j)
 
 static enum rgkv_err mend_work(struct job *j) { return mend_job_run(j->mend_job, j->store->files.table); }
 
+static enum rgkv_err inspect_work(struct job *j)
+{
+    const struct replica_files *f = &j->store->files;
+    replica_files_inspect(f->vfs, f->shared, f->dir, j->inspection);
+    return RGKV_OK;
+}
+
 static enum rgkv_err unlink_work(struct job *j)
 {
     wal_retire(j->store->files.vfs, j->store->files.spares, buf_bytes(&j->names));
@@ -308,6 +318,7 @@ static const struct row {
     {NODE_DIGEST, DISK_BESIDE, NODE_DIGESTED, digest_work},
     {NODE_RECHECK, DISK_BESIDE, NODE_RECHECKED, recheck_work},
     {NODE_MEND, DISK_BESIDE, NODE_MEND_DONE, mend_work},
+    {NODE_INSPECT, DISK_BESIDE, NODE_INSPECTED, inspect_work},
     {NODE_DELETE_REPLICA, DISK_ALONE, NODE_REPLICA_DELETED, delete_work},
 };
 static const struct row retire_row = {0, DISK_ALONE, 0, retire_work};
@@ -424,7 +435,11 @@ static struct job *job_new(struct store *s, struct job with)
     return j;
 }
 
-static void job_start(struct store *s, struct job with) { disk_run(&s->lane, &job_new(s, with)->disk); }
+/* An inspection uses no open file, and must also run while the replica's lane waits for space. */
+static void job_start(struct store *s, struct job with)
+{
+    disk_run(with.inspection ? &s->set->lane : &s->lane, &job_new(s, with)->disk);
+}
 
 /* What waits for space on a full disk, in words. */
 static const char *waits(const struct job *j)
@@ -567,6 +582,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
                       .range_job = e->range_job, .mend_job = e->mend_job, .fetches = e->fetches, .offered = e->offered, .use = e->use,
                       .n_offered = s->format >= FORMAT_EXTENTS ? e->n_offered : 0};
+    job.inspection = e->inspection;
     job.allows_own_segments = s->format >= FORMAT_MENDING;
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;

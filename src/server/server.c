@@ -252,7 +252,7 @@ static void carry_out(struct server *s, struct node_effect *e)
     case NODE_DUPLICATE: duplicate(s, e); break;
     case NODE_OPEN_REPLICA: case NODE_COMMIT: case NODE_SAVE: case NODE_FLUSH: case NODE_TRIM: case NODE_PREFETCH: case NODE_COMPACT: case NODE_READ_LOG: case NODE_RESET_LOG:
     case NODE_SNAPSHOT_READ: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_INSTALL: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA:
-    case NODE_DIGEST: case NODE_RANGE: case NODE_MEASURE: case NODE_SIZE_TABLE: case NODE_RECHECK: case NODE_MEND: {
+    case NODE_DIGEST: case NODE_RANGE: case NODE_MEASURE: case NODE_SIZE_TABLE: case NODE_RECHECK: case NODE_MEND: case NODE_INSPECT: {
         bool ours = replica_stores_effect(s->stores, e);
         ASSERT(ours);
         break;

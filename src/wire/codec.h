@@ -30,6 +30,7 @@ extern const struct codec codec_admin_request, codec_admin_reply, codec_ctrl_rea
 extern const struct codec codec_poll, codec_view;                                           /* codec_view.c */
 extern const struct codec codec_found_ask, codec_found_state, codec_found, codec_found_ack; /* codec_found.c */
 extern const struct codec codec_survey, codec_extents_read;                                 /* codec_monitoring.c */
+extern const struct codec codec_recover;                                                    /* recover.c */
 extern const struct codec codec_fs_snapshot, codec_fs_snapshot_reply;                       /* codec_fs_snapshot.c */
 extern const struct codec codec_trial, codec_trial_reply, codec_mend, codec_mend_reply;     /* codec_raft.c */
 extern const struct codec codec_verify, codec_verify_reply, codec_retire;                   /* codec_verify.c */

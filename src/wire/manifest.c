@@ -4,7 +4,7 @@
  *    16  u64 XXH3 of bytes 0..15, seeding XXH3 of the rest   24  tpl image, then bulk
  *
  * A newer format than 1 stands where release 0.1.0 wants a 0: it says that the manifest is of another release (base/format.h). Since
- * FORMAT_BOOT_EPOCHS there is a table of boot epochs, and a replica has more flags.
+ * FORMAT_BOOT_EPOCHS there is a table of boot epochs, and a replica has more flags. Since FORMAT_GUIDED it also has its history.
  * One table has all members: first the controller's founding ones, then each replica's in order. */
 #include "wire/fields.h"
 
@@ -16,17 +16,21 @@ static const uint8_t magic[4] = {'R', 'G', 'K', 'M'};
 
 enum { TABLE_MEMBERS, TABLE_CONTROLLERS, TABLE_REPLICAS, TABLE_EPOCHS };
 enum { FLAG_BLANK = 1, FLAG_OLD = 2, FLAG_ALONE = 4, FLAG_REBUILDING = 8, FLAG_SEALED = 16, FLAG_SALVAGES = 32, FLAG_LOG_ONLY = 64,
-       FLAG_TABLE_DELETED = 128 };
+       FLAG_TABLE_DELETED = 128, FLAG_KEPT = 256 };
 
-#define TABLES                                                                                                    \
+#define TABLES(replica_columns)                                                                                   \
     [TABLE_MEMBERS] = {.columns = RAFT_MEMBER_COLUMNS, .rows_max = MEMBERS_MAX * (REPLICAS_MAX + 1)},             \
     [TABLE_CONTROLLERS] = {.columns = 1, .rows_max = MEMBERS_MAX},                                                \
-    [TABLE_REPLICAS] = {.columns = 5, .rows_max = REPLICAS_MAX}
-static const struct shape shape_first = {.numbers = 4 + FOUNDING_NUMBERS, .n_tables = 3, .tables = {TABLES}};
-static const struct shape shape_with_epochs = {
-    .numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES, [TABLE_EPOCHS] = {.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}}};
+    [TABLE_REPLICAS] = {.columns = (replica_columns), .rows_max = REPLICAS_MAX}
+#define EPOCHS [TABLE_EPOCHS] = {.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}
+static const struct shape shape_first = {.numbers = 4 + FOUNDING_NUMBERS, .n_tables = 3, .tables = {TABLES(5)}};
+static const struct shape shape_with_epochs = {.numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES(5), EPOCHS}};
+static const struct shape shape_with_history = {.numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES(9), EPOCHS}};
 
-static const struct shape *shape_of(uint32_t format) { return format >= FORMAT_BOOT_EPOCHS ? &shape_with_epochs : &shape_first; }
+static const struct shape *shape_of(uint32_t format)
+{
+    return format >= FORMAT_GUIDED ? &shape_with_history : format >= FORMAT_BOOT_EPOCHS ? &shape_with_epochs : &shape_first;
+}
 
 static uint64_t manifest_checksum(struct bytes file)
 {
@@ -51,9 +55,11 @@ static void put_replica(struct body_out *o, const struct manifest_replica *r)
 {
     uint32_t flags = (r->blank ? FLAG_BLANK : 0) | (r->old ? FLAG_OLD : 0) | (r->alone ? FLAG_ALONE : 0) |
                      (r->rebuilding ? FLAG_REBUILDING : 0) | (r->sealed ? FLAG_SEALED : 0) | (r->salvages ? FLAG_SALVAGES : 0) |
-                     (r->log_only ? FLAG_LOG_ONLY : 0) | (r->table_deleted ? FLAG_TABLE_DELETED : 0);
+                     (r->log_only ? FLAG_LOG_ONLY : 0) | (r->table_deleted ? FLAG_TABLE_DELETED : 0) | (r->kept ? FLAG_KEPT : 0);
+    const struct recovery_fork *fork = &r->history.fork;
     ASSERT(r->founding.n <= MEMBERS_MAX);
-    put_row(o, TABLE_REPLICAS, (uint64_t[]){r->gid, r->incarnation, r->member, pair_of(r->nshards, flags), r->founding.n});
+    put_row(o, TABLE_REPLICAS, (uint64_t[]){r->gid, r->incarnation, r->member, pair_of(r->nshards, flags), r->founding.n,
+                                            r->history.id, fork->parent, fork->index, fork->term});
     for (unsigned i = 0; i < r->founding.n; i++)
         put_raft_member(o, TABLE_MEMBERS, &r->founding.members[i]);
 }
@@ -102,7 +108,7 @@ static void take_replica(struct body_in *in, uint32_t format, struct manifest_re
     r->incarnation = row[1];
     r->member = row[2];
     r->nshards = (uint32_t)row[3];
-    uint64_t last = format >= FORMAT_MENDING ? FLAG_TABLE_DELETED : format >= FORMAT_BAD_DISKS ? FLAG_SALVAGES :
+    uint64_t last = format >= FORMAT_GUIDED ? FLAG_KEPT : format >= FORMAT_MENDING ? FLAG_TABLE_DELETED : format >= FORMAT_BAD_DISKS ? FLAG_SALVAGES :
                     format >= FORMAT_LARGE ? FLAG_REBUILDING : format >= FORMAT_BOOT_EPOCHS ? FLAG_ALONE : FLAG_BLANK;
     uint64_t flags = in_range(in, row[3] >> 32, 0, 2 * last - 1);
     r->rebuilding = flags & FLAG_REBUILDING;
@@ -113,6 +119,11 @@ static void take_replica(struct body_in *in, uint32_t format, struct manifest_re
     r->blank = flags & FLAG_BLANK;
     r->old = flags & FLAG_OLD;
     r->alone = flags & FLAG_ALONE;
+    r->kept = flags & FLAG_KEPT;
+    if (format >= FORMAT_GUIDED) {
+        r->history.id = row[5];
+        r->history.fork = (struct recovery_fork){row[6], row[7], row[8]};
+    }
     r->founding.n = (unsigned)in_range(in, row[4], 0, MEMBERS_MAX);
     for (unsigned i = 0; i < r->founding.n && in->ok; i++)
         take_raft_member(in, TABLE_MEMBERS, &r->founding.members[i]);

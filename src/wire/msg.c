@@ -44,6 +44,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_PRESENCE] = &codec_presence,
     [MSG_SURVEY] = &codec_survey,
     [MSG_EXTENTS_READ] = &codec_extents_read,
+    [MSG_RECOVER] = &codec_recover,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

@@ -78,6 +78,7 @@ enum msg_kind {
     MSG_DELETE_TABLE,   /* as MSG_RETIRE and with its fields, since FORMAT_MENDING: the member keeps its log and its vote (P133) */
     MSG_SURVEY,         /* controller's leader -> node, since FORMAT_SURVEY: probe this peer (P142); no reply */
     MSG_EXTENTS_READ,   /* mount -> node on its machine, since FORMAT_SURVEY: for the node's metrics (V17); no reply */
+    MSG_RECOVER,        /* `rgkvfs recover` or the controller's leader -> a node that knows FORMAT_GUIDED (wire/recover.h) */
     MSG_KIND_COUNT
 };
 
@@ -275,6 +276,24 @@ struct msg_survey {
     char addr[ADDR_BYTES_MAX];
 };
 
+enum recover_step { /* All but the first name a copy. */
+    RECOVER_DESCRIBE,
+    RECOVER_INSPECT,
+    RECOVER_STEP_ASIDE, /* stamp, ticket: the copy becomes old, and keeps its files */
+    RECOVER_CONTINUE,   /* stamp, ticket, history, lost: the copy becomes its group's only member */
+    RECOVER_DISCARD,    /* stamp: the files of an old copy are deleted */
+    RECOVER_STEP_COUNT,
+};
+#define RECOVER_LOST_MAX (3 * MEMBERS_MAX)
+struct msg_recover {
+    enum recover_step step;
+    uint64_t gid, incarnation, member;
+    uint64_t since_us;      /* By the node's clock. Inspections that began earlier do not count. */
+    uint64_t stamp, ticket; /* The copy's stamp at its inspection, and a random number for the sender's run. */
+    uint64_t history;       /* The newest one among the group's copies. */
+    struct bytes lost;      /* The nodes to give up, le64 each. */
+};
+
 struct msg_extents_read {
     uint64_t bytes;               /* since the mount's last such message */
 };
@@ -412,6 +431,7 @@ struct msg {
         struct msg_found_ack found_ack;
         struct msg_survey survey;
         struct msg_extents_read extents_read;
+        struct msg_recover recover;
         struct msg_refused refused;
         struct msg_transfer transfer;
         struct msg_boot_epochs epochs;
@@ -474,11 +494,16 @@ struct manifest_replica {
     bool blank;                   /* created, its first sync not yet done: may be made anew */
     bool old;                     /* since FORMAT_BOOT_EPOCHS: its data is an older copy, or has failed verification: it takes no part any more */
     bool alone;                   /* since FORMAT_BOOT_EPOCHS: at the next start it goes on without the members that are lost for ever */
-    bool rebuilding;              /* since FORMAT_LARGE: its table may be marked (P63). `rgkvd --lost` opens no table */
+    bool rebuilding;              /* since FORMAT_LARGE: its table may be marked (P63) */
     bool sealed;                  /* since FORMAT_BAD_DISKS: its log has a seal, so a missing one is damage (P117) */
     bool salvages;                /* since FORMAT_BAD_DISKS, with `alone`: a damaged log is cut off (P119) */
     bool log_only;                /* since FORMAT_MENDING: its table is not opened any more (P133) */
     bool table_deleted;           /* since FORMAT_MENDING, with `log_only`: each opening deletes what is left of its table */
+    bool kept;                    /* since FORMAT_GUIDED, with `old`: it is no member any more, but its files stay (P146) */
+    struct {                      /* stored since FORMAT_GUIDED */
+        uint64_t id;              /* of the last recovery that it has taken part in, or 0 */
+        struct recovery_fork fork; /* {0} unless it is the survivor of that recovery */
+    } history;
     struct raft_config founding;  /* n = 0: an empty learner */
 };
 struct manifest {

@@ -441,7 +441,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
     case NODE_SNAPSHOT_READ: case NODE_RANGE: read_begin(s, m, e); return true;
-    case NODE_RECHECK: case NODE_MEND: job_add(s, m, disk_stored(m, e->replica), e); return true;
+    case NODE_RECHECK: case NODE_MEND: case NODE_INSPECT: job_add(s, m, disk_stored(m, e->replica), e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);
         job_add(s, m, disk_stored(m, e->replica), e);
@@ -593,6 +593,19 @@ static enum rgkv_err commit(struct sim_stored *st, struct node_effect *e)
     return err;
 }
 
+/* As replica_files_inspect, which sees only the durable part of a table. */
+static void inspect(struct sim_machine *m, const struct sim_stored *st, struct inspection *j)
+{
+    char dir[96];
+    struct table *durable = table_mem_copy(st->table);
+    table_mem_crash(durable);
+    disk_dir(st, dir, sizeof(dir));
+    j->table_err = table_get(durable, NULL, bytes_str(TABLE_APPLIED_KEY), &j->applied_row);
+    j->is_marked = mark_read(durable, NULL) == RGKV_OK;
+    table_free(durable);
+    inspection_read_log(j, m->disk, dir);
+}
+
 /* false: nothing is to be told. in->err: NO_SPACE may be told, or be for waits_for_space only. */
 static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, struct node_effect *e, struct node_input *in, struct wal_range *range)
 {
@@ -613,6 +626,10 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
         in->kind = NODE_COMMITTED;
         in->err = commit(st, e);
         st->written_us = e->batch.must_sync ? s->now_us : st->written_us;
+        break;
+    case NODE_INSPECT:
+        in->kind = NODE_INSPECTED;
+        inspect(m, st, e->inspection);
         break;
     case NODE_RECHECK:
         in->kind = NODE_RECHECKED;

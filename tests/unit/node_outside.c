@@ -153,6 +153,7 @@ static void carry_out(struct outside *w, struct node_effect *e)
         step(w, (struct node_input){.kind = NODE_RANGE_DONE, .replica = e->replica, .number = e->number, .err = range_job_run(e->range_job)});
         break;
     case NODE_MEND: ASSERT(false); break; /* These tables have no extents. */
+    case NODE_INSPECT: step(w, (struct node_input){.kind = NODE_INSPECTED, .replica = e->replica}); break;
     case NODE_RECHECK: step(w, (struct node_input){.kind = NODE_RECHECKED, .replica = e->replica}); break;
     case NODE_SIZE_TABLE: {
         struct buf sizes = {0};

@@ -350,6 +350,9 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_VIEW: return msg_view_eq(&a->view, &b->view);
     case MSG_PULL: return pull_eq(&a->pull, &b->pull);
     case MSG_PULL_REPLY: return pull_reply_eq(&a->pull_reply, &b->pull_reply);
+    case MSG_RECOVER:
+        return EQ(recover.step) && EQ(recover.gid) && EQ(recover.incarnation) && EQ(recover.member) && EQ(recover.since_us) &&
+               EQ(recover.stamp) && EQ(recover.ticket) && EQ(recover.history) && bytes_eq(a->recover.lost, b->recover.lost);
     case MSG_SURVEY: return EQ(survey.node) && EQ_TEXT(survey.addr);
     case MSG_EXTENTS_READ: return EQ(extents_read.bytes);
     case MSG_FOUND_ASK: return EQ(found_ask.node) && EQ_TEXT(found_ask.addr) && EQ(found_ask.list_hash);

@@ -853,6 +853,11 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
         m->survey = (struct msg_survey){.node = random_number(p)};
         RANDOM_TEXT(p, m->survey.addr);
         break;
+    case MSG_RECOVER:
+        m->recover = (struct msg_recover){(enum recover_step)prng_below(p, RECOVER_STEP_COUNT), random_number(p), random_number(p),
+                                          random_number(p), random_number(p), random_number(p), random_number(p), random_number(p),
+                                          bytes_str(random_bool(p) ? "12345678" : "")};
+        break;
     case MSG_EXTENTS_READ: m->extents_read.bytes = random_number(p); break;
     case MSG_FOUND_ASK: random_found_ask(p, &m->found_ask); break;
     case MSG_FOUND_STATE: random_found_state(p, &m->found_state); break;

@@ -240,6 +240,21 @@ const struct command commands[] = {
         .run = command_repair,
     },
     {
+        .name = "recover",
+        .operands = "[--lost MACHINE,... | --discard MACHINE | --data DIR] [--yes] [--cluster=HOST | MOUNTPOINT]",
+        .summary = "continue with the best copies if a group cannot work any more",
+        .details =
+            "It needs the cluster secret, says what will be lost, and asks before it acts. Groups that work are\n"
+            "left alone. It can be interrupted and repeated. See rgkv-recovery(7).\n\n"
+            "  --lost MACHINE,...   give these unreachable machines up\n"
+            "  --discard MACHINE    delete the old copies that this machine has kept after a recovery\n"
+            "  --data DIR           recover a private store, or a stopped node without peers\n"
+            "  --yes                do not ask\n",
+        .syntax = ARG_RECOVER | ARG_DATA | ARG_CLUSTER,
+        .own_operands = true,
+        .run = command_recover,
+    },
+    {
         .name = "snapshots",
         .summary = "list the snapshots with their time and the space that they hold",
         .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-backup(7).\n\n"

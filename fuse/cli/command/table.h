@@ -37,6 +37,7 @@ int command_init(const struct invocation *in);
 int command_notify(const struct invocation *in);
 int command_page(const struct invocation *in);
 int command_plugin(const struct invocation *in);
+int command_recover(const struct invocation *in);
 int command_repair(const struct invocation *in);
 int command_settled(const struct invocation *in);
 int command_snapshots(const struct invocation *in);

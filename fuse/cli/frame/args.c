@@ -44,6 +44,9 @@ static const struct spelling {
     {ARG_SNAPSHOTS, "--snapshots"},
     {ARG_DEFAULT, "--default"},
     {ARG_REGISTRY, "--registry", required_argument},
+    {ARG_RECOVER, "--lost", required_argument},
+    {ARG_RECOVER, "--discard", required_argument},
+    {ARG_RECOVER, "--yes"},
     {ARG_LOCK, "--nonblock", no_argument, 'n'},
     {ARG_LOCK, "--nonblocking", no_argument, 'n'},
     {ARG_LOCK, "--nb", no_argument, 'n'},
@@ -91,6 +94,18 @@ static enum rgkv_err take_lock_option(char letter, const char *value, struct inv
     return RGKV_OK;
 }
 
+static enum rgkv_err take_recover_option(const char *name, const char *value, struct invocation *in, struct buf *why)
+{
+    const char **machines = !strcmp(name, "--lost") ? &in->lost : &in->discard;
+    if (!strcmp(name, "--yes"))
+        in->yes = true;
+    else if (*machines || !*value || *value == '-')
+        return FAILURE(why, RGKV_INVALID, "%s needs one list of machines, separated by commas", name);
+    else
+        *machines = value;
+    return RGKV_OK;
+}
+
 static enum rgkv_err take_option(const struct spelling *s, const char *value, struct invocation *in, struct buf *why)
 {
     in->given |= s->bit;
@@ -128,6 +143,8 @@ static enum rgkv_err take_option(const struct spelling *s, const char *value, st
         return *value ? RGKV_OK : FAILURE(why, RGKV_INVALID, "--config needs a file");
     case ARG_EVERY:
         return backup_parse_period(bytes_str(value), &in->period_s, why);
+    case ARG_RECOVER:
+        return take_recover_option(s->name, value, in, why);
     case ARG_LOCK:
         return take_lock_option(s->letter, value, in, why);
     case ARG_MOUNT_OPTIONS:

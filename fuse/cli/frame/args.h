@@ -37,12 +37,13 @@ enum {
     ARG_REGISTRY = 1 << 24,
     ARG_SPARE = 1 << 25,
     ARG_VERBOSE = 1 << 26,
+    ARG_RECOVER = 1 << 27, /* All options that only `recover` has. */
 
-    SYNTAX_PREFIXES = 1 << 27,      /* A long option may be abbreviated, and short ones may be joined. */
-    SYNTAX_DASH = 1 << 28,          /* The word "-" is an operand. */
-    SYNTAX_OPTIONS_FIRST = 1 << 29, /* The first operand ends the options, and a later "--" is an operand. */
-    SYNTAX_RAW = 1 << 30,           /* All words are operands. */
+    SYNTAX_PREFIXES = 1 << 28,      /* A long option may be abbreviated, and short ones may be joined. */
+    SYNTAX_DASH = 1 << 29,          /* The word "-" is an operand. */
+    SYNTAX_OPTIONS_FIRST = 1 << 30, /* The first operand ends the options, and a later "--" is an operand. */
 };
+#define SYNTAX_RAW (1u << 31) /* All words are operands. An enumerator cannot have this bit. */
 
 /* A parsed command line. The strings are borrowed from argv. A pointer is NULL if its option was not given. */
 struct invocation {
@@ -59,6 +60,8 @@ struct invocation {
     const char *store;            /* The DIR of --take-over=DIR. */
     const char *data;             /* The DIR of --data. */
     const char *after, *program, *config, *registry;
+    const char *lost, *discard;
+    bool yes;
     uint32_t ttl_s;
     uint32_t period_s; /* 0 without --every. */
     bool shared;

@@ -71,6 +71,17 @@ bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, 
            (l.replica || (may_have_shards(v, g) && !plan_recovery_is_dissolved(p, v, g, now_us)));
 }
 
+static void ask_to_begin(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l, uint64_t id)
+{
+    struct ctrl_command k = {.op = CTRL_RECOVER, .gid = g->gid, .incarnation = g->incarnation, .recovery_id = id};
+    if (r->v->format >= FORMAT_GUIDED) {
+        k.fork_parent = reported(l, CTRL_METRIC_FORK_PARENT);
+        k.fork_index = reported(l, CTRL_METRIC_FORK_INDEX);
+        k.fork_term = reported(l, CTRL_METRIC_FORK_TERM);
+    }
+    plan_ask(r, &k);
+}
+
 static void begin_reported(struct plan_round *r)
 {
     for (unsigned i = 0; i < r->v->n_groups; i++) {
@@ -78,8 +89,7 @@ static void begin_reported(struct plan_round *r)
         uint64_t id = reported(&r->groups[i].leader, CTRL_METRIC_RECOVERED);
         /* An older id comes from lost members that have returned, or from a survivor whose clock is behind. */
         if (id > g->recovery.id || (id && id != g->recovery.id && plan_strength(&r->groups[i].leader).voters == 1))
-            plan_ask(r, &(struct ctrl_command){
-                            .op = CTRL_RECOVER, .gid = g->gid, .incarnation = g->incarnation, .recovery_id = id});
+            ask_to_begin(r, g, &r->groups[i].leader, id);
     }
 }
 

@@ -13,6 +13,8 @@ struct repair_backoff {
     uint64_t retry_us; /* Earliest start of the next audit. */
     bool proved_whole; /* The last audit found the damaged member whole. */
     bool differed;     /* The last audit failed because members differ. */
+    bool has_passed;   /* The last audit has checked all shards, … */
+    uint64_t wall_s;   /* … for the damage of this time. */
 };
 
 struct plan_repairs {

@@ -18,7 +18,7 @@ static const struct damages *damages_of(const struct fleet *f) { return f->plan-
 
 /* ---- back-off ---- */
 
-static struct repair_backoff *backoff_of(const struct plan_repairs *all, const struct copy_damage *d)
+struct repair_backoff *repair_backoff_of(const struct plan_repairs *all, const struct copy_damage *d)
 {
     ARRAY_FOR_EACH(struct repair_backoff, b, all->backoffs, all->n_backoffs)
         if (b->member == d->member && b->cause == d->cause)
@@ -33,7 +33,7 @@ void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const 
     for (unsigned i = all->n_backoffs; i-- > 0;)
         if (now_us > all->backoffs[i].retry_us + 24 * BACKOFF_MAX_US)
             array_remove(all->backoffs, &all->n_backoffs, sizeof(*all->backoffs), i);
-    struct repair_backoff *b = backoff_of(all, d);
+    struct repair_backoff *b = repair_backoff_of(all, d);
     if (!b) {
         all->backoffs = array_insert(all->backoffs, &all->n_backoffs, sizeof(*b), 0);
         b = all->backoffs;
@@ -41,6 +41,8 @@ void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const 
     }
     b->retry_us = now_us + MIN(BACKOFF_MIN_US << MIN(b->audits, BACKOFF_DOUBLINGS_MAX), BACKOFF_MAX_US);
     b->audits++;
+    b->has_passed = complete;
+    b->wall_s = d->wall_s;
     b->proved_whole = complete && member_set_has(&a->whole, d->member);
     b->differed = a->differed && !b->proved_whole && (!complete || d->cause == DAMAGE_IO_ERRORS);
 }
@@ -255,7 +257,7 @@ static enum repair_stage witness_stage(const struct fleet *f, const struct ctrl_
 
 static enum repair_stage audit_stage(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
 {
-    const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
+    const struct repair_backoff *b = repair_backoff_of(&f->plan->repairs, d);
     if (!can_audit(f, g))
         return witness_stage(f, g);
     if (b && f->now_us < b->retry_us)
@@ -321,7 +323,7 @@ bool repair_may_drop(const struct fleet *f, const struct copy_damage *d)
 {
     struct ctrl_group g;
     const struct ctrl_member *m = damage_member(f->view, d, &g);
-    const struct repair_backoff *b = backoff_of(&f->plan->repairs, d);
+    const struct repair_backoff *b = repair_backoff_of(&f->plan->repairs, d);
     if (!m || d->state == DAMAGE_ORDERED || !runs(f, &g, m) || reported_cause(f, &g, m) != DAMAGE_CAUSE_COUNT)
         return false;
     if (b && b->proved_whole && !repair_condemns(f, d->member))

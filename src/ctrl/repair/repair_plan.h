@@ -42,6 +42,7 @@ struct ctrl_command repair_command_for(enum repair_action action, const struct c
 /* Starts the back-off for a damage that was audited. `complete`: the audit has checked all shards. */
 void repair_audit_ended(struct ctrl_plan *p, const struct copy_damage *d, const struct repair_audit *a, bool complete,
                         uint64_t now_us);
+struct repair_backoff *repair_backoff_of(const struct plan_repairs *all, const struct copy_damage *d); /* Or NULL. */
 void repair_forget_audits(struct ctrl_plan *p, uint64_t member); /* New errors of the member need a new audit. */
 
 #endif

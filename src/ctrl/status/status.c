@@ -8,6 +8,7 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/judge_addresses.h"
 #include "ctrl/status/judge_growth.h"
+#include "ctrl/status/judge_old_copies.h"
 #include "ctrl/status/judge_repairs.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
@@ -238,6 +239,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_repairs(s);
     judge_damage(s);
     judge_recovery(s);
+    judge_old_copies(s);
     judge_snapshots(s);
     judge_backups(s);
     judge_limits(s);

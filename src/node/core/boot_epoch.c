@@ -346,6 +346,24 @@ static void print_known(const struct manifest *m, struct buf *why)
         buf_printf(why, "%s%s", i ? ", " : "", m->epochs[i].addr);
 }
 
+static void mark_lost(struct boot_epoch *e)
+{
+    e->boot = 0;
+    e->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
+}
+
+/* A new epoch of this node makes it announce the list to all peers. */
+void boot_epoch_give_up(struct node *n, uint64_t node)
+{
+    unsigned at = index_of(n, node);
+    if (!node || !at || boot_epoch_is_lost(n, node))
+        return;
+    struct boot_epoch lost = at < n->manifest.n_epochs ? n->manifest.epochs[at] : (struct boot_epoch){.node = node};
+    mark_lost(&lost);
+    learn(n, &lost, true);
+    advance(n, 0);
+}
+
 enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], unsigned n, struct buf *why)
 {
     for (unsigned i = 0; i < n; i++) {
@@ -357,12 +375,10 @@ enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], uns
     }
     /* A machine that was installed anew has been several nodes at one address. */
     for (struct boot_epoch *e = m->epochs + 1; e < m->epochs + m->n_epochs; e++)
-        if (e->boot && addr_listed(addrs, n, e->addr)) {
-            e->boot = 0;
-            e->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
-        }
+        if (e->boot && addr_listed(addrs, n, e->addr))
+            mark_lost(e);
     for (unsigned i = 0; i < m->n_replicas; i++)
-        m->replicas[i].alone = true;
+        m->replicas[i].alone = !m->replicas[i].kept;
     return RGKV_OK;
 }
 

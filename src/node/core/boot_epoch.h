@@ -38,7 +38,8 @@ bool boot_epoch_has_tag(const struct node *n, uint64_t node, uint32_t tag);  /* 
 /* False if a raft message with this tag must be ignored. An unknown tag makes this node query the sender's epoch.
  * `node` is 0 if the sender is not known. */
 bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag);
-bool boot_epoch_is_lost(const struct node *n, uint64_t node);     /* True if node_give_up() has named the node. */
+void boot_epoch_give_up(struct node *n, uint64_t node);           /* If the node returns, all its copies become old. */
+bool boot_epoch_is_lost(const struct node *n, uint64_t node);     /* True if the node was given up. */
 const char *boot_epoch_addr(const struct node *n, uint64_t node); /* NULL if none was learned in this run. */
 /* The address of a member of the view: the one that its node has announced in this run, or else the view's. */
 const char *boot_epoch_present_addr(const struct node *n, const struct ctrl_member *m);

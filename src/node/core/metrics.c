@@ -211,9 +211,15 @@ static void put_recovery(const struct node *n, const struct replica *r, uint32_t
     if (!r->kv || r->role != RAFT_LEADER || r->applied.term != r->role_term ||
         r->applied.index < raft_config_index(r->raft) || kv_format(r->kv) < FORMAT_RECOVERY)
         return;
-    bool old_leases_may_hold = kv_recovery_id(r->kv) && n->now_us < n->options.now_us + OLD_LEASES_US;
+    bool old_leases_may_hold = kv_recovery_id(r->kv) && n->now_us < MAX(n->options.now_us, r->order.begun_us) + OLD_LEASES_US;
+    const struct recovery_fork *fork = &r->desc.history.fork;
     if (kv_recovery_id(r->kv))
         put(to, scope, CTRL_METRIC_RECOVERED, 0, kv_recovery_id(r->kv));
+    if (fork->term && r->desc.history.id == kv_recovery_id(r->kv)) {
+        put(to, scope, CTRL_METRIC_FORK_PARENT, 0, fork->parent);
+        put(to, scope, CTRL_METRIC_FORK_INDEX, 0, fork->index);
+        put(to, scope, CTRL_METRIC_FORK_TERM, 0, fork->term);
+    }
     if (!old_leases_may_hold && r->applied.index >= r->moves.phase_index)
         put(to, scope, CTRL_METRIC_SHARDS_EXACT, 0, 1);
 }

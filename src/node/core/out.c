@@ -201,7 +201,7 @@ static void say(struct node *n, enum node_effect_kind kind, const char *format, 
 {
     char text[512];
     vsnprintf(text, sizeof(text), format, args);
-    out_effect(&n->out, &(struct node_effect){.kind = kind, .why = text});
+    out_effect(&n->out, &(struct node_effect){.kind = kind, .why = text, .needs_recovery = n->needs_recovery});
 }
 
 void node_event(struct node *n, const char *format, ...)

@@ -16,7 +16,7 @@ bool recovery_choose_format(struct manifest *m)
 /* The survivor may have missed the entry of the format, so that comes first. */
 static unsigned encode_entries(const struct node *n, const struct replica *r, struct blob *ret_entries[static 2])
 {
-    uint64_t id = MAX(node_wall_us(n) / 1000000u, 1);
+    const uint64_t id = r->desc.history.id;
     if (n->manifest.format < FORMAT_RECOVERY)
         return 0;
     if (r->kv) {
@@ -24,7 +24,12 @@ static unsigned encode_entries(const struct node *n, const struct replica *r, st
         ret_entries[1] = kv_command_encode(&(struct kv_command){.kind = KV_RECOVER, .recovery_id = id});
     } else {
         ret_entries[0] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_RECOVERY});
-        ret_entries[1] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_RECOVER, .recovery_id = id});
+        const struct recovery_fork *f = &r->desc.history.fork;
+        ret_entries[1] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_RECOVER,
+                                                                    .recovery_id = id,
+                                                                    .fork_parent = f->parent,
+                                                                    .fork_index = f->index,
+                                                                    .fork_term = f->term});
     }
     return 2;
 }
@@ -40,9 +45,44 @@ static unsigned encode_first_command(const struct node *n, const struct replica 
     return 1;
 }
 
+/* Gives the replica a new history, which forks from the old one at the end of its log. The ids of one history rise,
+ * also if the clock is behind. */
+static void begin_history(struct node *n, struct replica *r)
+{
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    const uint64_t parent = r->desc.history.id;
+    if (n->manifest.format < FORMAT_RECOVERY)
+        return;
+    r->desc.history.id = MAX(node_wall_us(n) / 1000000u, MAX(parent, r->order.newest_history) + 1);
+    if (n->manifest.format >= FORMAT_GUIDED)
+        r->desc.history.fork = (struct recovery_fork){parent, s.last_index, raft_term_at(r->raft, s.last_index)};
+    r->order.begun_us = n->now_us;
+    replica_save_flags(n, r);
+}
+
+void recovery_follow_history(struct node *n, struct replica *r)
+{
+    uint64_t id = r->kv ? kv_recovery_id(r->kv) : r->ctrl ? ctrl_view(r->ctrl)->recovery.id : 0;
+    if (id <= r->desc.history.id)
+        return;
+    r->desc.history.id = id;
+    r->desc.history.fork = (struct recovery_fork){0};
+    replica_save_flags(n, r);
+}
+
+void recovery_end(struct node *n, struct replica *r)
+{
+    if (!r->desc.alone)
+        return;
+    r->desc.alone = r->desc.salvages = false;
+    replica_save_flags(n, r);
+}
+
 void recovery_go_on_alone(struct node *n, struct replica *r)
 {
     struct blob *entries[3];
+    begin_history(n, r);
     unsigned count = encode_first_command(n, r, entries);
     count += encode_entries(n, r, entries + count);
     replica_step(n, r, &(struct raft_input){.kind = RAFT_ALONE, .n_payloads = count, .payloads = entries});

@@ -4,6 +4,15 @@
 
 #include "node/node.h"
 
+struct recovery_order { /* The last order of `rgkvfs recover` that a replica has obeyed. Kept when it halts. */
+    uint64_t ticket;
+    uint64_t newest_history; /* Among the copies of the group. The id of the new recovery exceeds it. */
+    bool is_chosen;          /* All other members have stepped aside or are given up. It counts while `alone` is set. */
+    bool gives_blocks_up;    /* As after `rgkvd --salvage` (P135). */
+    bool has_failed;         /* The chosen replica has halted on damage. */
+    uint64_t begun_us;       /* When the replica became the only member. */
+};
+
 /* For a manifest in which node_give_up() has marked the lost nodes. Lost nodes would hold the cluster's format back, so
  * the manifest gets FORMAT_RECOVERY if it knows no other node that is left. False: the format stays older, and the
  * recovery changes only the members. */
@@ -11,6 +20,11 @@ bool recovery_choose_format(struct manifest *m);
 
 /* Makes the replica the only member of its group. The entries that begin the recovery are logged together with that. */
 void recovery_go_on_alone(struct node *n, struct replica *r);
+
+/* Clears the order to continue alone, in the manifest too. */
+void recovery_end(struct node *n, struct replica *r);
+/* Notes in the manifest the last recovery that the state machine has applied, if the replica has one open. */
+void recovery_follow_history(struct node *n, struct replica *r);
 
 uint64_t recovery_ids_sum(const struct ctrl_view *v); /* It changes whenever a group is recovered or abandoned. */
 

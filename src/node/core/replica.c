@@ -25,14 +25,8 @@ void replica_save_flags(struct node *n, const struct replica *r)
         struct manifest_replica *m = &n->manifest.replicas[k];
         if (m->member != r->desc.member || m->gid != r->desc.gid)
             continue;
-        m->blank = r->desc.blank;
-        m->old = r->desc.old;
-        m->alone = r->desc.alone;
-        m->rebuilding = r->desc.rebuilding;
-        m->sealed = r->desc.sealed;
-        m->salvages = r->desc.salvages;
-        m->log_only = r->desc.log_only;
-        m->table_deleted = r->desc.table_deleted;
+        *m = r->desc;
+        m->old |= n->epochs.set_back || n->identity.holder[0]; /* boot_epoch_mark_old() has marked only the manifest. */
     }
     node_save_manifest(n);
 }

@@ -123,6 +123,7 @@ static json_t *account_json(const struct node *n)
                                 full, "replicas", replicas, "groups", roll_call_groups_json(&s));
     json_put(account, "follows", json_boolean(follows));
     put_conditions(n, account);
+    json_put(account, "format", json_count(n->options.format));
     if (writes_wait)
         json_put(account, "writes_wait", json_true());
     if (needed_stutterer(n))

@@ -39,6 +39,7 @@ static enum node_input_kind outcome_of(enum node_effect_kind kind)
     case NODE_DIGEST: return NODE_DIGESTED;
     case NODE_RECHECK: return NODE_RECHECKED;
     case NODE_MEND: return NODE_MEND_DONE;
+    case NODE_INSPECT: return NODE_INSPECTED;
     case NODE_DELETE_REPLICA: return NODE_REPLICA_DELETED;
     case NODE_SNAPSHOT_DISCARD: case NODE_SEND: case NODE_REPLY: case NODE_EVENT: case NODE_FAILED: case NODE_AGAIN:
     case NODE_DUPLICATE: case NODE_STOPPED: break;

@@ -13,6 +13,12 @@ struct mend_supply {
     struct mend_job job;
 };
 
+static void reply(struct node *n, const struct replica *r, const struct mend_supply *s, struct bytes rows)
+{
+    const struct msg_envelope envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, s->asker};
+    node_reply(n, s->conn, 0, &(struct msg){.kind = MSG_MEND_REPLY, .mend = {envelope, s->id, rows}});
+}
+
 /* Rows that are known to be lost here are left out, so that repeated requests do not wear a bad sector. */
 void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const struct msg_mend *m)
 {
@@ -20,8 +26,14 @@ void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const
     struct mend_supply *s;
     unsigned count;
     LL_COUNT(r->supplies, s, count);
+    if (r->files == FILES_DISCARDED)
+        reply(n, r, &(struct mend_supply){NULL, conn, m->envelope.from, m->id}, BYTES_EMPTY);
     if (count == SUPPLIES_MAX || !mender_has_table(n, r))
         return;
+    if (r->desc.old && r->supply_table != SUPPLY_TABLE_TRIED) {
+        r->supply_table = MAX(r->supply_table, (enum supply_table)SUPPLY_TABLE_WANTED);
+        return;
+    }
     s = mem_alloc(sizeof(*s));
     *s = (struct mend_supply){r->supplies, conn, m->envelope.from, m->id};
     r->supplies = s;
@@ -49,8 +61,7 @@ void mend_supply_job_done(struct node *n, struct replica *r, uint64_t number)
     ARRAY_FOR_EACH(const struct mend_row, row, s->job.rows, s->job.n)
         if (row->value.len)
             snapshot_row_put(&rows, buf_bytes(&row->key), buf_bytes(&row->value));
-    const struct msg_envelope envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, s->asker};
-    node_reply(n, s->conn, 0, &(struct msg){.kind = MSG_MEND_REPLY, .mend = {envelope, s->id, buf_bytes(&rows)}});
+    reply(n, r, s, buf_bytes(&rows));
     buf_release(&rows);
     supply_free(r, s);
 }

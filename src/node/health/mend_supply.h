@@ -5,6 +5,9 @@
 
 #include "node/node.h"
 
+/* An old copy whose log is damaged or missing opens its table only when a member asks for rows. */
+enum supply_table { SUPPLY_TABLE_CLOSED, SUPPLY_TABLE_WANTED, SUPPLY_TABLE_OPENING, SUPPLY_TABLE_TRIED };
+
 struct mend_supply; /* A list of the requests whose rows are being read. */
 
 void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const struct msg_mend *m);

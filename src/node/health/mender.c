@@ -109,14 +109,15 @@ enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struc
 
 bool mender_has_table(const struct node *n, const struct replica *r)
 {
-    return n->manifest.format >= FORMAT_MENDING && r->desc.gid && r->files == FILES_KEPT && !r->desc.old &&
+    return n->manifest.format >= FORMAT_MENDING && r->desc.gid && r->files == FILES_KEPT &&
            (replica_votes(r) || r->state == REPLICA_REFUSED);
 }
 
 /* A replica that has halted for another cause must leave its files alone. */
 static bool may_write(const struct node *n, const struct replica *r)
 {
-    return mender_has_table(n, r) && (replica_uses_table(r) || r->halt.mend.is_active);
+    return mender_has_table(n, r) && (!r->desc.old || r->desc.alone) &&
+           (replica_uses_table(r) || r->halt.mend.is_active);
 }
 
 void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work)
@@ -200,6 +201,8 @@ static void end_request(struct node *n, struct replica *r)
     struct mender *m = &r->mender;
     m->request.id = 0;
     m->timeouts = m->request.awaited.n ? m->timeouts + wants_rows(&m->job) : 0;
+    ARRAY_FOR_EACH(struct mend_row, row, m->job.rows, m->job.n)
+        row->gives_up &= !m->timeouts;
     if (may_write(n, r))
         mender_start_job(n, r, &m->job, MEND_STORE);
     else
@@ -281,14 +284,15 @@ static bool is_due(const struct node *n, const struct mender *m, const struct ba
     return b && (b->state == BAD_ROW_NEW || n->now_us >= MAX(b->retry_us, m->rest_until_us));
 }
 
-/* New rows share no attempt with lost ones, which would make the attempt wait for every member. */
+/* New rows share no attempt with lost ones, which would make the attempt wait for every member. No row is
+ * given up without a view, because only the view names the members that have stepped aside in a recovery. */
 static void begin_attempt(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;
     const unsigned count = mender_is_busy(r) ? MIN(m->rows.n_in[BAD_ROW_NEW], MEND_ROWS_MAX) : MEND_ROWS_MAX;
     for (const struct bad_row *b = m->rows.queue; m->job.n < count && is_due(n, m, b); b = b->next) {
         struct mend_row *row = mend_job_add(&m->job, bad_row_key(b));
-        row->gives_up = b->may_give_up && b->state == BAD_ROW_LOST;
+        row->gives_up = b->may_give_up && b->state == BAD_ROW_LOST && (n->view.version || !halt_is_possible(n));
         row->reads = n->now_us >= b->reread_us || row->gives_up;
     }
     mender_start_job(n, r, &m->job, MEND_EXAMINE);

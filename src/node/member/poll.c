@@ -4,6 +4,7 @@
  * controller answers the old one, which we no longer know). A controller says at once that it holds a poll (RGKV_PENDING, since FORMAT_GATE): one that
  * nobody has heard of is sent again. A controller that does not answer in time is left for the next in the list (P30). */
 #include "node/internal.h"
+#include "node/member/old_copy_report.h"
 
 #define POLL_HOLD_US 1000000u
 #define POLL_TIMEOUT_US 600000u  /* beyond that */
@@ -100,6 +101,7 @@ static void make_report(struct node *n, struct arena *a, struct ctrl_report *to)
     for (unsigned i = 0; i < n->n_replicas; i++)
         signs[i] = disk_watch_signs(n, n->replicas[i]);
     metrics_report(n, is_disk_full(n), signs, a, to);
+    old_copy_report(n, a, to);
 }
 
 /* ---- asking ---- */

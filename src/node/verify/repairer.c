@@ -2,6 +2,8 @@
 
 #include "base/array.h"
 #include "base/mutant.h"
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/repair/old_copies.h"
 #include "ctrl/repair/repair_plan.h"
 #include "ctrl/verify/sizes.h"
 #include "node/internal.h"
@@ -74,6 +76,7 @@ static void begin_audit(struct node *n, struct replica *r)
             repair_audit_begin(&p->audit, f.view, g.gid, repair_candidates(&f, &g));
         repair_audit_add_subject(&p->audit, d);
     }
+    old_copies_begin_audit(&f, &p->audit);
     p->save_us = n->now_us + SAVE_GAP_US;
 }
 
@@ -102,6 +105,7 @@ static void end_audit(struct node *n, struct replica *r, bool complete)
                    d->member);
         propose(n, r, k);
     }
+    old_copies_audit_ended(r->plan, &f, &p->audit, complete);
     forget_audit(p);
 }
 
@@ -157,7 +161,7 @@ static struct member_set awaited(const struct node *n, const struct replica *r)
     return set;
 }
 
-static bool is_needed(const struct replica *r, const struct ctrl_group *g)
+static bool is_for_damage(const struct replica *r, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         if (repair_audit_is_for(&r->repairer.audit, damages_find(ctrl_damages(r->ctrl), m->id)))
@@ -172,7 +176,8 @@ static void advance_audit(struct node *n, struct replica *r)
     struct ctrl_group g;
     uint32_t shard;
     p->has_audited = true;
-    if (!ctrl_view_copy_group(v, p->audit.gid, &g) || !is_needed(r, &g)) {
+    if (!ctrl_view_copy_group(v, p->audit.gid, &g) ||
+        (!is_for_damage(r, &g) && !old_copies_need_audit(&p->audit, &g))) {
         forget_audit(p);
         return;
     }
@@ -184,7 +189,9 @@ static void advance_audit(struct node *n, struct replica *r)
     if (outcome == CHECKER_ENDED)
         end_check(n, r);
     struct fleet f = fleet(n, r);
-    if (!repair_audit_may_succeed(&f, &g, awaited(n, r).n, p->audit.differed))
+    const unsigned n_whole = awaited(n, r).n; /* An old copy has no vote to lose, so one whole member is enough. */
+    if (is_for_damage(r, &g) ? !repair_audit_may_succeed(&f, &g, n_whole, p->audit.differed)
+                             : !n_whole || p->audit.differed)
         end_audit(n, r, false);
     else if (repair_audit_next(&p->audit, v, &shard))
         begin_check(n, r, &g, shard);
@@ -229,6 +236,16 @@ static void send_orders(struct node *n, const struct replica *r)
     }
 }
 
+static void release_old_copies(struct node *n, const struct fleet *f)
+{
+    for (struct old_copy_cursor at = {0}; old_copies_next(f, &at);) {
+        const struct old_copy *c = &at.copy;
+        const struct msg_recover order = {RECOVER_DISCARD, c->gid, c->incarnation, c->member, .stamp = c->stamp};
+        if (old_copy_verdict(f, &at) == OLD_COPY_MAY_GO)
+            node_send(n, at.node->report.addr, &(struct msg){.kind = MSG_RECOVER, .recover = order});
+    }
+}
+
 static void run_round(struct node *n, struct replica *r)
 {
     struct repairer *p = &r->repairer;
@@ -236,6 +253,7 @@ static void run_round(struct node *n, struct replica *r)
     struct ctrl_command k = repair_next_command(&f);
     p->next_us = n->now_us + CHECKER_ROUND_US;
     send_orders(n, r);
+    release_old_copies(n, &f);
     if (checker_is_current(&p->checker, f.view))
         checker_send(n, &p->checker, f.view);
     measure_audit(n, r);

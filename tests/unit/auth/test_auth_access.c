@@ -436,6 +436,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_MEND] = '.',
         [MSG_MEND_REPLY] = '.',
         [MSG_SURVEY] = '.',
+        [MSG_RECOVER] = '.',
         [MSG_EXTENTS_READ] = '.',
     };
     struct access_line part = line_of("web write projects"), all = line_of("backup write /"),

@@ -1,0 +1,63 @@
+#include <stdio.h>
+#include <unistd.h>
+
+#include "fuse/cli/command/recover.h"
+#include "fuse/cli/setup/host.h"
+#include "fuse/cli/setup/take_over.h"
+#include "fuse/host/program.h"
+
+bool recover_ask(const char *question, struct buf *answer)
+{
+    if (!isatty(STDIN_FILENO))
+        return false;
+    fflush(stdout);
+    fputs(question, stderr);
+    for (int c; (c = getchar()) != EOF && c != '\n';)
+        buf_put_u8(answer, (uint8_t)c);
+    return answer->len;
+}
+
+bool recover_is_confirmed(const struct invocation *in)
+{
+    struct buf answer = {0};
+    bool yes = in->yes || (recover_ask("\nContinue? Enter yes: ", &answer) && !strcmp(buf_string(&answer), "yes"));
+    if (!yes)
+        printf("\nNothing was changed. To continue, run this command with --yes.\n");
+    buf_release(&answer);
+    return yes;
+}
+
+bool recover_find_local(bool is_private, char ret_dir[static PATH_MAX])
+{
+    if (is_private)
+        return take_over_find(NULL, ret_dir);
+    const struct host_node node = host_read_node(host_data_dir());
+    snprintf(ret_dir, PATH_MAX, "%s", host_data_dir());
+    return node.cluster && node.controllers.n == 1 && !strcmp(node.controllers.addrs[0], node.addr);
+}
+
+/* Runs `rgkvd --salvage`, first for its report. Returns false if it refuses, or if the user does. */
+static bool salvage(const struct invocation *in, const char *data)
+{
+    char rgkvd[PATH_MAX];
+    program_find("rgkvd", rgkvd);
+    fflush(stdout);
+    if (!in->yes && (!PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", data, "--salvage") || !isatty(STDIN_FILENO) ||
+                     !recover_is_confirmed(in)))
+        return false;
+    return PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", data, "--salvage", "--yes");
+}
+
+/* A service whose node exits at each start keeps locking the directory, so it is stopped meanwhile. */
+int recover_local(const struct invocation *in, const char *dir)
+{
+    struct buf data = {0};
+    buf_printf(&data, "%s%s", dir, file_exists(dir, "node/manifest") ? "/node" : "");
+    const bool is_service = !strcmp(dir, host_data_dir()) && program_has_systemd() &&
+                            PROGRAM_RUN(PROGRAM_QUIET, "systemctl", "stop", "rgkvd");
+    bool ok = salvage(in, buf_string(&data));
+    if (is_service && PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "start", "--no-block", "rgkvd") && ok)
+        printf("The service rgkvd was started.\n");
+    buf_release(&data);
+    return ok ? COMMAND_OK : COMMAND_REFUSED;
+}

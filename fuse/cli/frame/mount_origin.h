@@ -1,0 +1,16 @@
+/* Finds the cluster and the key of a mount. It names both in its file mount/options, also while the cluster is down. */
+#ifndef RGKV_FUSE_FRAME_MOUNT_ORIGIN_H
+#define RGKV_FUSE_FRAME_MOUNT_ORIGIN_H
+
+#include "fuse/host/target.h"
+
+struct mount_origin {
+    struct target target;     /* Its key is one that this process can try. */
+    char key[KEY_PATH_BYTES]; /* The mount's own. "": the mount is of an older release. */
+    uint64_t cluster;         /* 0: the mount is of an older release, or has never reached its cluster. */
+};
+
+/* INVALID or UNREACHABLE, with a sentence. */
+MUST_USE enum rgkv_err mount_origin_read(const char *mount, struct mount_origin *ret_o, struct buf *why);
+
+#endif

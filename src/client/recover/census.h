@@ -1,0 +1,53 @@
+/* What `rgkvfs recover` has learned about the machines. Each reply names more machines, so one address is enough to
+ * find all. */
+#ifndef RGKV_CLIENT_RECOVER_CENSUS_H
+#define RGKV_CLIENT_RECOVER_CENSUS_H
+
+#include "wire/recover.h"
+
+struct recover_machine {
+    char addr[ADDR_BYTES_MAX];
+    char host[HOST_BYTES_MAX]; /* "": unknown. */
+    bool has_answered;         /* At any time. Such a machine is never given up. */
+    bool knows_recover;        /* Its release understands MSG_RECOVER. */
+    bool is_named;             /* The user has named it. */
+    struct node_state state;   /* Its `node` is 0 if there is none, or if another address reaches the same node. */
+    uint64_t since_us;         /* The node's clock at its first state. */
+    uint64_t replied_us, reply_id;
+};
+
+struct leader_watch { /* A group works once a leader has applied all entries that it had at an earlier moment. */
+    uint64_t gid, incarnation, member, last;
+    bool works;
+};
+
+struct recover_census { /* {0} is empty. */
+    uint64_t cluster;
+    struct recover_machine *machines;
+    struct leader_watch *leaders;
+    unsigned n_machines, n_leaders;
+};
+
+struct copy_at { /* Valid until the census changes. {0} is before the first copy, or stands for none. */
+    const struct recover_machine *machine;
+    const struct copy_state *copy;
+};
+
+/* Returns the machine, which is added if necessary. Earlier pointers become invalid. NULL: there are too many. */
+struct recover_machine *recover_census_add(struct recover_census *c, const char *addr);
+/* Records a node's state, or its account for a roll call (ctrl/status/roll_call.h). `text` may be any bytes. */
+void recover_census_add_reply(struct recover_census *c, const char *addr, uint64_t id, struct bytes text,
+                              uint64_t now_us);
+void recover_census_watch_leaders(struct recover_census *c); /* Takes one sample of each leader's progress. */
+/* Marks the machines with this address, with or without its port, or with this host name. False: there is none. */
+bool recover_census_name(struct recover_census *c, struct bytes name);
+void recover_census_release(struct recover_census *c);
+
+bool recover_census_next_copy(const struct recover_census *c, struct copy_at *at);
+bool recover_census_group_works(const struct recover_census *c, uint64_t gid, uint64_t incarnation);
+const struct recover_machine *recover_census_at(const struct recover_census *c, const char *addr);   /* Or NULL. */
+const struct recover_machine *recover_census_of_node(const struct recover_census *c, uint64_t node); /* Or NULL. */
+/* Returns a machine whose node gets replies from the node `node` or from `addr`, or NULL. */
+const struct recover_machine *recover_census_who_hears(const struct recover_census *c, uint64_t node, const char *addr);
+
+#endif

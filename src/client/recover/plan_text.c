@@ -1,0 +1,193 @@
+/* The report that the user of `rgkvfs recover` confirms. */
+#include <inttypes.h>
+
+#include "client/recover/plan.h"
+#include "rows/bad_rows.h"
+
+void recover_print_machine(const struct recover_machine *m, struct buf *out)
+{
+    if (m->host[0])
+        buf_printf(out, "%s (%s)", m->host, m->addr);
+    else
+        buf_printf(out, "%s", m->addr);
+}
+
+static void print_around(const char *before, const struct recover_machine *m, const char *after, struct buf *out)
+{
+    buf_printf(out, "%s", before);
+    recover_print_machine(m, out);
+    buf_printf(out, "%s", after);
+}
+
+/* ---- the copies of a group ---- */
+
+static void print_condition(const struct copy_state *c, struct buf *out)
+{
+    const struct copy_findings *f = &c->found;
+    if (f->defect || c->is_removed) {
+        buf_printf(out, "cannot continue: %s", f->defect ? copy_defect_phrase(f->defect) : "it is no member any more");
+        return;
+    }
+    buf_printf(out, "%s term %" PRIu64 ", entry %" PRIu64, c->is_old ? "an old copy up to" : "reaches", f->reach.term,
+               f->reach.index);
+    if (raft_entry_is_before(f->reach, f->promise))
+        buf_printf(out, "; its log is damaged after that");
+    else if (f->log_is_damaged)
+        buf_printf(out, "; its log is damaged before that");
+    if (f->table_is_damaged)
+        buf_printf(out, "; its table is damaged");
+    if (c->needs_lost_block)
+        buf_printf(out, "; halted at a bad block");
+    if (c->lacks_space)
+        buf_printf(out, "; its disk is full");
+}
+
+static void print_copies(const struct recover_census *c, const struct group_recovery *g, struct buf *out)
+{
+    for (struct copy_at at = {0}; recover_next_copy(c, g, &at);) {
+        print_around("    ", at.machine, ": ", out);
+        print_condition(at.copy, out);
+        buf_printf(out, "\n");
+    }
+    ARRAY_FOR_EACH(const struct missing_member, m, g->missing, g->n_missing)
+        print_around("    ", m->machine, m->machine->state.node ? ": reinstalled\n" : ": unreachable\n", out);
+}
+
+/* Says which changes of a reachable copy the survivor lacks. The copy may be the survivor itself, if its log is cut. */
+static void print_lost_changes(const struct copy_at *at, const struct copy_state *survivor, struct buf *out)
+{
+    const uint64_t last = at->copy->found.change.index, reach = survivor->found.reach.index;
+    if (at->copy->history == survivor->history && last == reach + 1)
+        buf_printf(out, "  LOST: one later change");
+    else if (at->copy->history == survivor->history && last > reach)
+        buf_printf(out, "  LOST: up to %" PRIu64 " later changes", last - reach);
+    else
+        buf_printf(out, "  MAY BE LOST: later changes");
+    print_around(" on ", at->machine,
+                 at->copy == survivor ? ", whose log is cut off at the damage.\n" : ". Its copy stays on its disk.\n",
+                 out);
+}
+
+static void print_losses(const struct recover_census *c, const struct group_recovery *g, struct buf *out)
+{
+    const struct copy_state *survivor = g->survivor.copy;
+    const size_t before = out->len;
+    for (struct copy_at at = {0}; !g->has_all_changes && recover_next_copy(c, g, &at);)
+        if (at.copy->found.defect != DEFECT_GONE && recover_copy_is_ahead(at.copy, survivor))
+            print_lost_changes(&at, survivor, out);
+    if (g->has_all_changes)
+        buf_printf(out, "  That copy has all acknowledged changes.\n");
+    else if (g->n_missing || out->len == before)
+        print_around(g->gid ? "  MAY BE LOST: changes of files that " : "  MAY BE LOST: changes of settings that ",
+                     g->survivor.machine, " has missed.\n", out);
+    if (survivor->needs_lost_block)
+        buf_printf(out,
+                   "  LOST: the bad block, unless another copy has it. The text " LOST_BLOCK_TEXT " replaces it.\n");
+    if (survivor->found.table_is_damaged)
+        buf_printf(out, "  LOST: the files in the damaged parts of its table.\n");
+}
+
+/* ---- one group ---- */
+
+static void print_unusable(const struct recover_machine *m, struct buf *out)
+{
+    print_around(" is down, and ", m, "", out);
+    if (m->knows_recover && !m->state.node)
+        buf_printf(out, " has stopped answering. Run this command again.\n");
+    else if (!m->state.node)
+        buf_printf(out, " takes no orders. Install release %s or later there, and restart its node.\n",
+                   FORMAT_RELEASE(FORMAT_GUIDED));
+    else
+        buf_printf(out,
+                   " has a data format from before release %s.\n  Stop all nodes of the group, and run on each: rgkvd "
+                   "--data /var/lib/rgkv --lost OTHER_ADDRESSES\n  Add --yes on the one whose copy reaches furthest, "
+                   "and start the nodes.\n",
+                   FORMAT_RELEASE(FORMAT_MENDING));
+}
+
+static void print_no_copy(const struct recover_census *c, const struct group_recovery *g, struct buf *out)
+{
+    buf_printf(out, " is down, and no copy can continue.\n");
+    print_copies(c, g, out);
+    buf_printf(out, "  Start any other machine that has a copy. If there is none, ");
+    if (g->gid)
+        buf_printf(out,
+                   "give up ALL FILES of the group, and restore\n  them from a backup: echo %" PRIu64 " %" PRIu64
+                   " > /mnt/kv/.ctrl/abandon\n",
+                   g->gid, g->gid);
+    else
+        buf_printf(out, "restore a backup into a new cluster.\n");
+}
+
+static void print_group(const struct recover_census *c, const struct group_recovery *g, struct buf *out)
+{
+    if (g->gid)
+        buf_printf(out, "Group %" PRIu64, g->gid);
+    else
+        buf_printf(out, "The controller");
+    switch (g->verdict) {
+    case RECOVER_WORKS:
+        buf_printf(out, " works, and is left alone.\n");
+        return;
+    case RECOVER_STARTS:
+        print_around(" is still starting on ", g->blocker, ". Wait, and run this command again.\n", out);
+        return;
+    case RECOVER_UNINSPECTED:
+        print_around(" is down, and the disk of ", g->blocker, " hangs. Switch that machine off first.\n", out);
+        return;
+    case RECOVER_HAS_QUORUM:
+        buf_printf(out, " has enough healthy copies, and is left alone. If it stays down, check the network between "
+                        "its machines.\n");
+        return;
+    case RECOVER_UNUSABLE:
+        print_unusable(g->blocker, out);
+        return;
+    case RECOVER_IS_HEARD:
+        print_around(" is left alone: ", g->blocker,
+                     " is not lost, because other nodes reach it. Run this command on one of those machines.\n", out);
+        return;
+    case RECOVER_NO_COPY:
+        print_no_copy(c, g, out);
+        return;
+    case RECOVER_NEEDS_SPACE:
+    case RECOVER_NEEDS_NAMES:
+    case RECOVER_CONTINUES:
+        print_around(" is down, and can continue on ", g->survivor.machine,
+                     g->verdict == RECOVER_NEEDS_SPACE ? " after you have freed some space there.\n" : ".\n", out);
+        print_copies(c, g, out);
+        print_losses(c, g, out);
+    }
+}
+
+/* ---- all groups ---- */
+
+static bool is_given_up(const struct recover_plan *p, const struct recover_machine *machine)
+{
+    ARRAY_FOR_EACH(const struct group_recovery, g, p->groups, p->n)
+        ARRAY_FOR_EACH(const struct missing_member, m, g->missing, g->n_missing)
+            if (m->machine == machine && !machine->has_answered && g->verdict >= RECOVER_NEEDS_NAMES)
+                return true;
+    return false;
+}
+
+void recover_plan_print_lost(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
+{
+    const size_t before = out->len;
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        if (is_given_up(p, m))
+            buf_printf(out, "%s%s", out->len > before ? "," : "", m->addr);
+}
+
+void recover_plan_print(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
+{
+    unsigned lost = 0;
+    ARRAY_FOR_EACH(const struct group_recovery, g, p->groups, p->n)
+        print_group(c, g, out);
+    if (recover_plan_loses_nothing(p))
+        buf_printf(out, "\nNothing is lost.\n");
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        if (is_given_up(p, m))
+            print_around(lost++ ? ", " : "\nThese machines must stay off until the recovery has ended: ", m, "", out);
+    if (lost)
+        buf_printf(out, ".\nIf you can start them, or if only their network has failed, repair that instead.\n");
+}

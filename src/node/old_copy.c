@@ -1,0 +1,78 @@
+#include "node/old_copy.h"
+
+#include "base/mutant.h"
+#include "node/internal.h"
+#include "node/lifecycle.h"
+
+/* Copies the replica's group from the view. False: the view lacks the group. */
+static bool find_group(const struct node *n, const struct replica *r, struct ctrl_group *ret_g)
+{
+    return ctrl_view_copy_group(&n->view, r->desc.gid, ret_g) && ret_g->incarnation == r->desc.incarnation;
+}
+
+/* A returning machine may see a tombstone before it learns that it was given up, so the history decides even for a copy
+ * that is not marked as old. Older manifests store no history, and there only the mark can be trusted. */
+static bool is_former(const struct node *n, const struct replica *r)
+{
+    struct ctrl_group g;
+    if (n->options.format < FORMAT_GUIDED || !replica_has_files(r) || r->desc.blank || MUTANT(former_copy_deleted))
+        return false;
+    if (r->desc.kept || !n->view.version || !find_group(n, r, &g))
+        return r->desc.old;
+    return g.recovery.id != r->desc.history.id && (r->desc.old || n->manifest.format >= FORMAT_GUIDED);
+}
+
+bool old_copy_has_tombstone(const struct node *n, const struct replica *r)
+{
+    ARRAY_FOR_EACH(const struct ctrl_tombstone, t, n->view.tombstones, n->view.n_tombstones)
+        if (t->gid == r->desc.gid && t->incarnation == r->desc.incarnation && t->member == r->desc.member)
+            return true;
+    return false;
+}
+
+/* A kept copy leaves the node's list of replicas in the reports, so the controller forgets the tombstone, and the node
+ * can become a member of the same group again. */
+void old_copy_obey_tombstone(struct node *n, struct replica *r)
+{
+    if (!is_former(n, r)) {
+        lifecycle_delete(n, r);
+    } else if (!r->desc.old && !r->desc.alone) {
+        lifecycle_step_aside(n, r);
+    } else if (!r->desc.kept && !r->desc.alone && n->manifest.format >= FORMAT_GUIDED) {
+        r->desc.kept = n->view_state.saving = true; /* No report goes out until the manifest is durable. */
+        replica_save_flags(n, r);
+    }
+}
+
+/* A replica that has halted since its start has not read its history from its table. The order for a member that is not
+ * old shows that it belongs to the group's current history. */
+void old_copy_obey_retire(struct node *n, struct replica *r)
+{
+    struct ctrl_group g;
+    if (!r->desc.old && n->manifest.format < FORMAT_GUIDED && find_group(n, r, &g))
+        r->desc.history.id = g.recovery.id;
+    if (!r->desc.old || !is_former(n, r))
+        lifecycle_retire(n, r);
+}
+
+void old_copy_discard(struct node *n, struct replica *r)
+{
+    if (lifecycle_is_retiring(r) && lifecycle_discard_files(n, r))
+        node_event(n, "group %lu: deleting the old copy of member %lu", r->desc.gid, r->desc.member);
+}
+
+/* Follows the history of a running copy, and inspects a former one, so that the controller can judge it. */
+void old_copy_tick(struct node *n, struct replica *r)
+{
+    recovery_follow_history(n, r);
+    if (!lifecycle_is_retiring(r) || replica_votes(r) || !n->view.version)
+        return;
+    if (r->desc.kept && r->files == FILES_DISCARDED)
+        lifecycle_delete(n, r);
+    if (!is_former(n, r))
+        return;
+    inspector_request(n, r, 0, 0);
+    const struct copy_findings *found = inspector_findings(n, r, 0);
+    if (found && found->defect == DEFECT_GONE)
+        lifecycle_discard_files(n, r);
+}
