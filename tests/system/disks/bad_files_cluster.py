@@ -30,9 +30,10 @@ class Node:
         self.process: subprocess.Popen[bytes] | None = None
         self.log_offset = 0
         self.options = NODE_OPTIONS
+        self.launcher: list[str] = []
 
     def start(self) -> None:
-        command = [os.environ["RGKVD"], "--listen", self.address, "--controllers", self.controllers]
+        command = [*self.launcher, os.environ["RGKVD"], "--listen", self.address, "--controllers", self.controllers]
         with self.log.open("ab") as log:
             self.log_offset = log.tell()
             self.process = subprocess.Popen([*command, "--data", self.data, *self.options], stdout=log, stderr=log)
