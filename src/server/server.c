@@ -1,7 +1,10 @@
 #include "server/server.h"
 
+#include <limits.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "ctrl/status/last_words.h"
 #include "node/request/local_reads.h"
 #include "server/backup_timer.h"
 #include "server/data_dir.h"
@@ -35,6 +38,18 @@ static void fail(struct server *s, const char *why)
     if (!s->failed)
         s->events.failed(s->arg, why);
     s->failed = true;
+}
+
+/* Ends the process for NODE_FAILED. The remedy has the absolute path, so that it works in any directory. */
+static void fail_with_remedy(struct server *s, const struct node_effect *e)
+{
+    char dir[PATH_MAX];
+    struct buf line = {0};
+    buf_put(&line, bytes_str(e->why));
+    if (e->needs_recovery)
+        last_words_put_recovery(realpath(s->data_dir, dir) ? dir : s->data_dir, &line);
+    fail(s, buf_string(&line));
+    buf_release(&line);
 }
 
 static void received(struct server *s, struct conn *c, const struct msg *m)
@@ -246,7 +261,7 @@ static void carry_out(struct server *s, struct node_effect *e)
     case NODE_REPLY: reply(s, e); break;
     case NODE_SAVE_MANIFEST: save_manifest(s, e->manifest); break;
     case NODE_EVENT: s->events.line(s->arg, e->why); break;
-    case NODE_FAILED: fail(s, e->why); break;
+    case NODE_FAILED: fail_with_remedy(s, e); break;
     case NODE_STOPPED: s->events.stopped(s->arg); break;
     case NODE_AGAIN: again(s); break;
     case NODE_DUPLICATE: duplicate(s, e); break;
