@@ -30,7 +30,7 @@ static unsigned name_number(const struct fs_snapshot *snapshot)
 static void inspect_next(struct sim *s)
 {
     struct sim_snapshots *z = s->snapshots;
-    struct inspection *in = &z->inspection;
+    struct snapshot_inspection *in = &z->inspection;
     unsigned file = in->step - s->nshards, name = name_number(&in->snapshot);
     struct kv_request q = {.op = KV_LIST, .shard = in->step, .fs_snapshot = in->snapshot.id};
     if (in->step == s->nshards + CHAIN_FILES + MOVER_NAMES) {
@@ -54,7 +54,7 @@ static void inspect_next(struct sim *s)
 static void inspect(struct sim *s, const struct fs_snapshot *snapshot)
 {
     s->snapshots->state = ADMIN_INSPECTING;
-    s->snapshots->inspection = (struct inspection){.snapshot = *snapshot};
+    s->snapshots->inspection = (struct snapshot_inspection){.snapshot = *snapshot};
     inspect_next(s);
 }
 
@@ -66,7 +66,7 @@ static bool is_left_out(const struct sim *s, uint64_t id, uint32_t shard)
 
 static void inspected(struct sim *s, const struct client_effect *e)
 {
-    struct inspection *in = &s->snapshots->inspection;
+    struct snapshot_inspection *in = &s->snapshots->inspection;
     unsigned file = in->step - s->nshards;
     bool is_root = in->step < s->nshards;
     if (e->err == RGKV_STALE && in->snapshot.scheduled) { /* The schedule has dropped it meanwhile. */

@@ -32,7 +32,7 @@ struct writers_seen { /* What one snapshot has of their files. */
     unsigned mover_names;
 };
 
-struct inspection { /* A client reads each shard's root, and then the writers' files. */
+struct snapshot_inspection { /* A client reads each shard's root, and then the writers' files. */
     struct fs_snapshot snapshot;
     unsigned step;
     struct writers_seen seen;
@@ -81,7 +81,7 @@ struct sim_snapshots {
     struct ctrl_result result;
     struct fs_snapshot_entry listed[LISTED_MAX];
     unsigned n_listed;
-    struct inspection inspection;
+    struct snapshot_inspection inspection;
     struct script script;
 };
 
