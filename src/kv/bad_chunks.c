@@ -1,149 +1,253 @@
-/* Whether a write really rewrites its chunk depends on the entries that are not applied yet (fs/value.c). So each
- * change of a part of a chunk counts. Appends, writes of whole chunks and removals read no data (P124). */
+/* Appends, clones, writes of whole chunks and removals read no data (P124). The check reads:
+ *
+ *   - the chunks at the edges of a hole or a truncation, and the values that a transaction compares;
+ *   - the last chunk of a file, for any other change that keeps some of its bytes;
+ *   - an inner chunk, for a partial write that may have to rewrite it (fs/value.c).
+ *
+ * Only the last case depends on the unapplied entries, and only on their partial writes: an entry that changes an inner
+ * chunk in another way has either had it checked, or leaves none of its bytes. A chunk with a known bad row is read for
+ * each partial write, so that those fail consistently. */
 #include "kv/bad_chunks.h"
 
-#include "kv/fs/fs.h"
+#include "kv/probe.h"
 #include "kv/txn/commit.h"
 #include "kv/volume/batch.h"
 #include "kv/volume/batch_apply.h"
 
 #define CHUNK VALUE_CHUNK_BYTES
+#define END_OF_FILE UINT64_MAX /* In place of a chunk: its load counts the changes that may move the file's end. */
 
 struct file {
-    struct kv *k;
-    uint32_t shard;
+    struct op op;
     const struct bad_chunks *bad;
+    struct unapplied *ahead;
+    uint64_t id;         /* The number of the inode or the upload. */
+    uint64_t size;       /* 0 if there is no such file. `meta` is then invalid. */
+    uint64_t kept;       /* The bytes of `meta` that the request's truncations leave. */
+    uint64_t good_chunk; /* The last one that was read, or UINT64_MAX. */
     struct meta meta;
-    uint64_t kept; /* The bytes of `meta` that the request's truncations leave. */
 };
+
+static void file_begin(struct file *f, uint64_t id, bool found)
+{
+    f->id = id;
+    f->kept = f->size = found && f->meta.attr.type == KV_FILE ? f->meta.attr.size : 0;
+    f->good_chunk = UINT64_MAX;
+}
+
+/* ---- chunks ---- */
 
 static bool generation_has_bad_row(const struct file *f, uint64_t generation, uint64_t chunk)
 {
-    struct rowkey from = row_data(f->shard, generation, chunk, UINT64_MAX);
-    struct rowkey to = row_data(f->shard, generation, chunk + 1, UINT64_MAX);
+    struct rowkey from = row_data(f->op.q->shard, generation, chunk, UINT64_MAX);
+    struct rowkey to = row_data(f->op.q->shard, generation, chunk + 1, UINT64_MAX);
     return f->bad->has_row(f->bad->arg, rowkey_bytes(&from), rowkey_bytes(&to));
 }
 
-/* Newer rows may hide the bad row, so a read decides. */
-static bool is_unreadable(const struct file *f, uint64_t offset)
+static bool has_bad_row(const struct file *f, uint64_t chunk)
 {
-    const uint64_t chunk = offset / CHUNK;
-    if (chunk * CHUNK >= f->kept)
+    if (!f->bad->arg)
         return false;
-    bool has_bad_row = generation_has_bad_row(f, f->meta.generation, chunk);
+    bool has = generation_has_bad_row(f, f->meta.generation, chunk);
     for (uint32_t i = 0; i < f->meta.n_shared; i++)
-        has_bad_row |= generation_has_bad_row(f, f->meta.shared[i].generation, chunk);
-    if (!has_bad_row)
+        has |= generation_has_bad_row(f, f->meta.shared[i].generation, chunk);
+    return has;
+}
+
+/* Reads the chunk. Cached rows have passed their checksums, so a probe suffices. A bad row never gets into the cache,
+ * and newer rows may hide it. Therefore a real read decides when the caller has stopped prefetching. */
+static bool is_unreadable(struct file *f, uint64_t chunk)
+{
+    struct op *o = &f->op;
+    const uint64_t start = chunk * CHUNK;
+    if (start >= f->kept || start >= meta_rows_end(&f->meta) || chunk == f->good_chunk)
         return false;
-    buf_clear(&f->k->chunk);
-    value_read(&f->k->rows, f->shard, &f->meta, f->meta.attr.version, chunk * CHUNK,
-               MIN(f->kept - chunk * CHUNK, CHUNK), &f->k->chunk);
-    return kv_take_read_error(f->k) != RGKV_OK;
+    buf_clear(&o->k->chunk);
+    if (!o->rows->cold)
+        value_read(o->rows, o->q->shard, &f->meta, f->meta.attr.version, start, MIN(f->kept - start, CHUNK),
+                   &o->k->chunk);
+    else if (!chunk_is_hole(o->rows, o->q->shard, &f->meta, (uint32_t)chunk))
+        probe_whole_chunk(o, &f->meta, chunk);
+    if (kv_take_read_error(o->k))
+        return true;
+    f->good_chunk = chunk;
+    return false;
 }
 
-static bool edge_is_unreadable(const struct file *f, uint64_t offset)
+static bool edge_is_unreadable(struct file *f, uint64_t offset)
 {
-    return offset % CHUNK && is_unreadable(f, offset);
-}
-
-/* A span behind the end also touches the last chunk. */
-static bool span_hits(const struct file *f, uint64_t from, uint64_t to)
-{
-    return edge_is_unreadable(f, MIN(from, f->kept)) || (to < f->kept && edge_is_unreadable(f, to));
-}
-
-static bool allocation_hits(const struct file *f, uint64_t from, uint64_t to)
-{
-    return span_hits(f, from, to) || (to > f->kept && edge_is_unreadable(f, f->kept));
+    return offset % CHUNK && is_unreadable(f, offset / CHUNK);
 }
 
 /* A small value is read as a whole. */
-static bool is_small_and_unreadable(const struct file *f)
+static bool is_small_and_unreadable(struct file *f) { return f->kept <= VALUE_INLINE_BYTES && is_unreadable(f, 0); }
+
+/* True if chunk_patch() may rewrite the chunk for `s`, after other writes have added at most `load`. While the chunk's
+ * list is not cached the answer is false, since a guess would make each cold write read its chunk. */
+static bool may_rewrite(struct file *f, uint32_t chunk, struct chunk_span s, struct chunk_load load)
 {
-    return f->kept <= VALUE_INLINE_BYTES && is_unreadable(f, 0);
+    struct op *o = &f->op;
+    struct row_list list;
+    const bool missed_before = o->rows->missed;
+    if (o->k->format < FORMAT_PAGES || chunk >= MIN(f->kept, meta_rows_end(&f->meta)) / CHUNK)
+        return true;
+    o->rows->missed = false;
+    row_list_begin(o->k, o->q->shard, &f->meta, chunk, CHUNK, &list);
+    list.unlisted_bytes += load.bytes + load.rows * ROW_OVERHEAD_BYTES;
+    bool rewrites = tally_rows(o->k, o->q->shard, f->meta.generation, chunk) + load.rows >= CHUNK_ROWS_MAX ||
+                    row_list_would_waste(&list, s.from, s.to - s.from, CHUNK);
+    rewrites &= !o->rows->missed;
+    o->rows->missed |= missed_before;
+    return rewrites;
 }
 
-static bool find_file(struct file *f, const struct kv_request *q)
+/* Checks the part of ranges[i] in one chunk. A second range of the same command always rewrites the chunk. */
+static bool part_hits(struct file *f, const struct kv_range *ranges, unsigned i, uint64_t chunk)
 {
-    struct op o = {.k = f->k, .rows = &f->k->rows, .q = q};
-    op_lookup(&o);
-    bool found = op_find_file(&o, &f->meta) && f->meta.attr.type == KV_FILE;
-    f->kept = found ? f->meta.attr.size : 0;
-    return found;
-}
-
-static bool patch_hits(struct file *f, const struct kv_request *q)
-{
-    if (!find_file(f, q))
+    const uint64_t start = chunk * CHUNK, end = ranges[i].offset + ranges[i].len;
+    const struct chunk_span s = {(uint32_t)(MAX(ranges[i].offset, start) - start), (uint32_t)MIN(end - start, CHUNK)};
+    const uint32_t len = s.to - s.from, rows = len > SLICE_BYTES ? CHUNK / SLICE_BYTES : 1;
+    if (len == CHUNK)
         return false;
+    const struct chunk_load load = unapplied_add(f->ahead, f->id, chunk, (struct chunk_load){rows, len});
+    if (start >= f->kept || (!s.from && end >= f->kept))
+        return false;
+    bool reads = has_bad_row(f, chunk);
+    while (!reads && i--)
+        reads = range_touches_chunk(&ranges[i], chunk);
+    return (reads || may_rewrite(f, (uint32_t)chunk, s, load)) && is_unreadable(f, chunk);
+}
+
+/* A range behind the end also touches the last chunk. */
+static bool range_hits(struct file *f, const struct kv_range *ranges, unsigned i)
+{
+    const struct kv_range *r = &ranges[i];
+    if (!r->len)
+        return false;
+    const uint64_t first = r->offset / CHUNK, last = (r->offset + r->len - 1) / CHUNK;
+    return part_hits(f, ranges, i, first) || (last != first && part_hits(f, ranges, i, last)) ||
+           (r->offset > f->kept && edge_is_unreadable(f, f->kept));
+}
+
+static bool allocation_hits(struct file *f, struct kv_span s, bool punches)
+{
+    return (punches && (edge_is_unreadable(f, s.from) || edge_is_unreadable(f, s.to))) ||
+           (s.to > f->kept && edge_is_unreadable(f, f->kept));
+}
+
+/* ---- patches and uploads ---- */
+
+static void find_file(struct file *f, const struct kv_request *q)
+{
+    struct op o = {.k = f->op.k, .rows = f->op.rows, .q = q};
+    op_lookup(&o);
+    const bool found = op_find_file(&o, &f->meta);
+    file_begin(f, found ? f->meta.attr.ino : q->ino, found);
+}
+
+static void find_upload(struct file *f, const struct kv_request *q)
+{
+    struct kv *k = f->op.k;
+    struct upload_row row;
+    const bool found = row_get(k, row_upload(q->shard, q->upload.id)) && upload_row_decode(buf_bytes(&k->row), &row);
+    if (found)
+        f->meta = row.meta;
+    file_begin(f, q->upload.id, found);
+}
+
+static bool write_hits(struct file *f, const struct kv_request *q)
+{
+    (q->op == KV_PATCH ? find_file : find_upload)(f, q);
+    if (q->op == KV_PUT)
+        return q->upload.length > f->kept && edge_is_unreadable(f, f->kept);
     if (q->flags & KV_TRUNCATE)
         f->kept = MIN(f->kept, q->new_size);
     bool hits = is_small_and_unreadable(f) || (q->flags & KV_TRUNCATE && edge_is_unreadable(f, f->kept));
     if (kv_allocates(q))
-        return hits || allocation_hits(f, q->span.from, q->span.to);
+        return hits || allocation_hits(f, q->span, q->flags & KV_PUNCH);
     for (unsigned i = 0; !hits && i < q->n_ranges; i++)
-        hits = span_hits(f, q->ranges[i].offset, q->ranges[i].offset + q->ranges[i].len);
+        hits = range_hits(f, q->ranges, i);
     return hits;
 }
 
 /* ---- transactions ---- */
 
+static bool compares_value(const struct kv_request *q)
+{
+    struct txn_step step = {.txn = q->data};
+    struct txn t;
+    struct txn_line l;
+    bool valid = (q->op == KV_TXN || txn_step_parse(q->data, &step)) && txn_parse(step.txn, &t);
+    while (valid && txn_next(&t.lines, &l))
+        if (l.shard == q->shard && l.verb == TXN_IF_VALUE)
+            return true;
+    return false;
+}
+
+/* A file of another size is read too, because an unapplied entry may change its size. */
 static bool condition_hits(struct file *f, const struct kv_request *txn, const struct txn_line *l)
 {
     const struct kv_request line = txn_line_request(txn, l);
-    if (!find_file(f, &line) || f->kept != l->data.len)
-        return false;
-    for (uint64_t offset = 0; offset < f->kept; offset += CHUNK)
-        if (is_unreadable(f, offset))
+    find_file(f, &line);
+    f->kept = MIN(f->kept, l->data.len);
+    for (uint32_t chunk = 0; chunk < chunks_of(f->kept); chunk++)
+        if (is_unreadable(f, chunk))
             return true;
     return false;
 }
 
 static bool txn_hits(struct file *f, const struct kv_request *q)
 {
-    struct txn_step step;
     struct kv_request txn;
     struct txn_line l;
-    bool has_conditions = q->op == KV_TXN || (txn_step_parse(q->data, &step) && step.kind == TXN_PREPARE);
-    if (!has_conditions || !txn_probe(f->k, q, &txn))
+    if (!txn_probe(f->op.k, q, &txn))
         return false;
     for (struct txn t = txn_of(txn.data); txn_next(&t.lines, &l);)
-        if (l.shard == f->shard && l.verb == TXN_IF_VALUE && condition_hits(f, &txn, &l))
+        if (l.shard == q->shard && l.verb == TXN_IF_VALUE && condition_hits(f, &txn, &l))
             return true;
     return false;
 }
 
 /* ---- batches ---- */
 
-static bool change_hits(const struct file *f, const struct change *c)
+/* Counts a change that may move the file's end. Returns true if it is certain to become an append. */
+static bool count_resize(struct file *f, const struct change *c)
+{
+    if (c->kind == CHANGE_WRITE && c->offset + c->data.len <= f->size)
+        return false;
+    const bool is_first = !unapplied_add(f->ahead, f->id, END_OF_FILE, (struct chunk_load){.rows = 1}).rows;
+    return is_first && c->kind == CHANGE_WRITE && c->offset == f->size;
+}
+
+static bool change_hits(struct file *f, const struct change *c)
 {
     if (is_small_and_unreadable(f))
         return true;
     if (c->kind == CHANGE_TRUNCATE)
         return edge_is_unreadable(f, MIN(c->offset, f->kept));
     if (c->kind == CHANGE_ALLOCATE)
-        return allocation_hits(f, c->offset, c->offset + c->length);
-    return span_hits(f, c->offset, c->offset + c->data.len);
+        return allocation_hits(f, (struct kv_span){c->offset, c->offset + c->length}, c->flags & CHANGE_PUNCHES);
+    return range_hits(f, &(struct kv_range){c->offset, (uint32_t)c->data.len}, 0);
 }
 
 /* Counts the truncations among the batch's first `n` changes. */
 static void apply_truncations(struct file *f, struct reader changes, unsigned n)
 {
     for (struct change c; n-- && change_next(&changes, &c);)
-        if (c.kind == CHANGE_TRUNCATE && c.ino == f->meta.attr.ino)
+        if (c.kind == CHANGE_TRUNCATE && c.ino == f->id)
             f->kept = MIN(f->kept, c.offset);
 }
 
-static bool batch_hits(struct file *f, const struct op *o, struct reader changes)
+static bool batch_hits(struct file *f, const struct batch_numbers *unused, struct reader changes)
 {
     struct reader rest = changes;
     struct change c;
     for (unsigned n = 1; change_next(&rest, &c); n++) {
-        bool changes_data = c.kind == CHANGE_WRITE || c.kind == CHANGE_TRUNCATE || c.kind == CHANGE_ALLOCATE;
-        if (!changes_data || !change_find_file(o, &c, &f->meta) || f->meta.attr.type != KV_FILE)
+        if (c.kind != CHANGE_WRITE && c.kind != CHANGE_TRUNCATE && c.kind != CHANGE_ALLOCATE)
             continue;
-        f->kept = f->meta.attr.size;
-        if (!change_hits(f, &c))
+        if (c.ino != f->id)
+            file_begin(f, c.ino, !batch_numbers_have(unused, c.ino) && change_find_file(&f->op, &c, &f->meta));
+        if (count_resize(f, &c) || !change_hits(f, &c))
             continue;
         apply_truncations(f, changes, n);
         if (change_hits(f, &c))
@@ -152,28 +256,39 @@ static bool batch_hits(struct file *f, const struct op *o, struct reader changes
     return false;
 }
 
-static enum rgkv_err check_batch(struct file *f, const struct kv_request *q)
+static enum rgkv_err check_batch(struct file *f)
 {
-    struct op o = {.k = f->k, .rows = &f->k->rows, .q = q};
     struct batch_reader batch;
-    op_lookup(&o);
-    const uint64_t ahead = batch_distance(&o, &batch);
-    if (!ahead || !batch_hits(f, &o, batch.changes))
+    struct batch_numbers unused;
+    op_lookup(&f->op);
+    const uint64_t distance = batch_distance(&f->op, &batch, &unused);
+    if (!distance || !batch_hits(f, &unused, batch.changes))
         return RGKV_OK;
-    return ahead == 1 ? RGKV_DAMAGED : RGKV_BUSY;
+    return distance == 1 ? RGKV_DAMAGED : RGKV_BUSY;
 }
 
-enum rgkv_err kv_check_bad_chunks(struct kv *k, const struct kv_request *q, const struct bad_chunks *bad)
+/* ---- requests ---- */
+
+bool kv_may_read_chunks(const struct kv_request *q)
 {
-    struct rowkey from = row_kind(q->shard, ROW_DATA), to = row_kind(q->shard, ROW_DATA + 1);
-    struct file f = {k, q->shard, bad};
+    if (kv_op_is_on(q->op, KV_ON_TXN))
+        return compares_value(q);
+    return q->op == KV_PATCH || q->op == KV_VOLUME_BATCH || q->op == KV_UPLOAD_WRITE ||
+           (q->op == KV_PUT && q->flags & KV_UPLOADED);
+}
+
+enum rgkv_err kv_check_bad_chunks(struct kv *k, const struct kv_request *q, const struct bad_chunks *bad,
+                                  struct unapplied *ahead, struct buf *misses)
+{
+    struct file f = {{.k = k, .rows = &k->rows, .q = q}, bad, ahead};
     enum rgkv_err err = RGKV_OK;
-    if (!bad->has_row(bad->arg, rowkey_bytes(&from), rowkey_bytes(&to)) || kv_serving(&k->shards[q->shard]))
+    if (!kv_may_read_chunks(q) || kv_serving(&k->shards[q->shard]))
         return RGKV_OK;
+    probe_begin(k, misses);
     if (q->op == KV_VOLUME_BATCH)
-        err = check_batch(&f, q);
-    else if (q->op == KV_PATCH ? patch_hits(&f, q) : kv_op_is_on(q->op, KV_ON_TXN) && txn_hits(&f, q))
+        err = check_batch(&f);
+    else if (kv_op_is_on(q->op, KV_ON_TXN) ? txn_hits(&f, q) : write_hits(&f, q))
         err = RGKV_DAMAGED;
     kv_take_read_error(k); /* Applying the request meets any other error again. */
-    return err;
+    return probe_end(k) ? err : RGKV_PENDING;
 }

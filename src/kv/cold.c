@@ -11,6 +11,7 @@
 #include "kv/move/cached.h"
 #include "kv/move/move.h"
 #include "kv/pin/pins.h"
+#include "kv/probe.h"
 #include "kv/snapshot/off.h"
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
@@ -108,8 +109,7 @@ static void probe_live_rows(struct kv *k, uint32_t shard, uint64_t generation, u
     scan_close(&s);
 }
 
-/* For a chunk that is written anew. Its scan asks the table even if the chunk has no rows there. */
-static void probe_whole_chunk(struct op *o, const struct meta *m, uint64_t chunk)
+void probe_whole_chunk(struct op *o, const struct meta *m, uint64_t chunk)
 {
     probe_live_rows(o->k, o->q->shard, m->generation, chunk, false);
     for (uint32_t i = 0; i < m->n_shared; i++)
@@ -376,6 +376,13 @@ static void probe_expiring_name(struct op *o, struct reader *names)
     usage_probe(o, o->at.key);
 }
 
+/* Reads the parent, whose times change with its names. The lookup of a key that is only a number has not read it. */
+static void probe_parent(struct op *o, const struct dentry *p)
+{
+    if (kv_op_does(o->q->op, KV_DOES_REMOVE) || kv_op_renames(o->q->op))
+        op_find(o, p->parent, &o->k->import_scratch);
+}
+
 /* The rows that each change of a client reads before its own work. */
 static void probe_keys(struct op *o)
 {
@@ -385,6 +392,8 @@ static void probe_keys(struct op *o)
     enum rgkv_err elsewhere = redirect_check(o, q->key);
     (void)elsewhere;
     op_lookup(o);
+    probe_parent(o, &o->at);
+    probe_parent(o, &o->at2);
     probe_old_rows(o, &o->at);
     probe_old_rows(o, &o->at2);
     probe_usage(o, o->at.key);
@@ -563,16 +572,14 @@ static void probe_request(struct kv *k, const struct kv_request *q)
 #undef X
 }
 
-/* Between these nothing waits for a disk. */
-static void probe_begin(struct kv *k, struct buf *cold)
+void probe_begin(struct kv *k, struct buf *cold)
 {
     k->rows.cold = cold;
     k->rows.missed = k->rows.scanned = false;
     k->watches->levels_walked = 0;
 }
 
-/* True: nothing was missed. */
-static bool probe_end(struct kv *k)
+bool probe_end(struct kv *k)
 {
     k->rows.cold = NULL;
     k->rows.scans_cached = k->rows.uses_fetched = false;

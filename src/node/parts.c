@@ -39,6 +39,7 @@ struct part {
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
+    PART(precheck_elected, NULL, NULL, NULL, NULL, precheck_step_down, NULL),
     PART(NULL, demand_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, duty_cycle_tick, NULL, duty_cycle_deadline_us, NULL, NULL, NULL), /* After backlog. */
     PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After duty_cycle. */

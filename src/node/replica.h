@@ -48,6 +48,7 @@
 #include "node/request/apply.h"
 #include "node/request/bulk.h"
 #include "node/request/fs_barrier.h"
+#include "node/request/precheck.h"
 #include "node/request/serve.h"
 #include "node/request/trial.h"
 #include "node/request/volume_space.h"
@@ -131,6 +132,7 @@ struct replica {
     struct replica_returning returning;
     struct table_sizes table_sizes;
     struct prefetch prefetch;
+    struct precheck precheck;
     struct reads reads;
     struct members members;
     struct backlogs backlogs;

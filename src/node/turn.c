@@ -32,6 +32,7 @@ static void role_changed(struct node *n, struct replica *r)
 void turn_serve_reads(struct node *n, struct replica *r)
 {
     reads_serve(n, r);
+    precheck_resume(n, r);
     expiry_reads_served(n, r);
     fs_barrier_reads_served(n, r);
 }

@@ -20,6 +20,9 @@ struct bad_row_ops {
      * sentence about the first. The first call also gives the rows that examine() found bad before the table was
      * opened. Until that call, take_read_error() reports bad rows as errors of the table. Never waits. */
     void (*take)(struct table *t, struct buf *keys, struct buf *why);
+    /* True while the log has a segment in which examine() has found a bad extent. The next start would take that
+     * segment for a damaged log, also after a mend. Never waits. */
+    bool (*are_in_log)(struct table *t);
 
     /* The other functions block, and only one thread at a time may call them. Their errors are the table's. */
 

@@ -12,7 +12,7 @@
 #ifndef RGKV_KV_DAMAGE_PROTOCOL_H
 #define RGKV_KV_DAMAGE_PROTOCOL_H
 
-#include "base/bytes.h"
+#include "kv/kv.h"
 
 enum damage_pass {
     DAMAGE_PASS_FILES, /* Returns all records but aliases. */
@@ -48,5 +48,15 @@ void damage_record_put(struct buf *out, const struct damage_record *d);
 bool damage_record_next(struct reader *r, struct damage_record *ret_d); /* False: at the end, or r->ok is false. */
 
 enum damage_reply { DAMAGE_CLEAN, DAMAGE_MORE, DAMAGE_LAST };
+
+/* A rename or a transaction between shards may end with the logged result DAMAGED. A client would take that error for
+ * the refusal of one copy, and retry indefinitely. The reply therefore says CROSS_SHARD, which is final for clients of
+ * all releases, and marks it with `more`. */
+static inline void kv_reply_set_final_damage(struct kv_reply *r)
+{
+    r->err = RGKV_CROSS_SHARD;
+    r->more = true;
+}
+static inline bool kv_reply_is_final_damage(const struct kv_reply *r) { return r->err == RGKV_CROSS_SHARD && r->more; }
 
 #endif

@@ -8,7 +8,6 @@
 #define HEAD_BYTES (DATA_HEAD_BYTES + 12u)
 #define ENTRY_BYTES 14u
 #define SLICES_MAX (CHUNK / REWRITE_SLICE_BYTES)
-#define ROW_OVERHEAD_BYTES 64u      /* A row's key, head and entry, and its share of the list. */
 #define WASTE_BYTES_MIN (CHUNK / 4) /* Less waste is not worth a rewrite, however short the chunk is. */
 
 static_assert(SLICE_BYTES <= UINT16_MAX, "an entry has 16 bits for the length");

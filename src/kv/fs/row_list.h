@@ -18,6 +18,7 @@
 #define ROW_LIST_ROWS_MAX (QUEUE_LIST_BYTES_MAX / sizeof(uint64_t))
 #define SLICE_BYTES 16384u        /* A longer write is stored in slices, so that reading a page reads a small row. */
 #define REWRITE_SLICE_BYTES 8192u /* For the rewrite of a chunk that small writes have fragmented. */
+#define ROW_OVERHEAD_BYTES 64u    /* A row's key, head and entry, and its share of the list. */
 
 struct listed_row {
     uint64_t revision;

@@ -208,10 +208,11 @@ static void rewrite_begin(struct value *v, uint32_t chunk, uint32_t from, struct
     struct buf *all = &v->k->chunk;
     uint32_t have = chunk_bytes(v, chunk), end = MAX(have, from + (uint32_t)bytes.len);
     buf_clear(all);
-    uint32_t kept = !from && bytes.len >= have ? 0 : have; /* Bytes that are all replaced are not read (P124). */
-    value_read(&v->k->rows, v->shard, v->meta, v->revision, (uint64_t)chunk * CHUNK, kept, all);
-    if (end > kept)
-        memset(buf_grow(all, end - kept), 0, end - kept);
+    uint32_t skip = from ? 0 : MIN((uint32_t)bytes.len, have); /* A replaced beginning is not read: it may be lost. */
+    buf_grow(all, skip);
+    value_read(&v->k->rows, v->shard, v->meta, v->revision, (uint64_t)chunk * CHUNK + skip, have - skip, all);
+    if (end > have)
+        memset(buf_grow(all, end - have), 0, end - have);
     if (bytes.len)
         memcpy(all->data + from, bytes.data, bytes.len);
 }

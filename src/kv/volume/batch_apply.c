@@ -153,12 +153,13 @@ enum rgkv_err batch_execute(struct op *o)
 
 /* ---- probes ---- */
 
-uint64_t batch_distance(struct op *o, struct batch_reader *ret_batch)
+uint64_t batch_distance(struct op *o, struct batch_reader *ret_batch, struct batch_numbers *ret_unused)
 {
     struct run r;
     if (!run_begin(o, &r) || !batch_request_valid(o->q))
         return 0;
     *ret_batch = r.batch;
+    *ret_unused = r.state.numbers;
     return r.batch.head.number - MIN(r.batch.head.number, r.state.number);
 }
 

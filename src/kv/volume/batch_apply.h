@@ -4,6 +4,7 @@
 
 #include "kv/fs/fs.h"
 
+struct batch_numbers;
 struct batch_reader;
 struct change;
 
@@ -20,7 +21,8 @@ bool change_find_file(const struct op *batch, const struct change *c, struct met
 enum rgkv_err batch_execute(struct op *o); /* KV_VOLUME_BATCH, after guard_change. */
 /* Prefetches a batch's rows: it calls `probe` for each change's operation, except on files that the batch creates. */
 void batch_probe(struct op *o, void (*probe)(struct kv *, const struct kv_request *));
-/* 1 for the batch that its volume needs next, and more for later ones. 0: the batch will execute no change. */
-uint64_t batch_distance(struct op *o, struct batch_reader *ret_batch);
+/* 1 for the batch that its volume needs next, and more for later ones. 0: the batch will execute no change.
+ * *ret_unused gets the inode numbers that no file has yet. */
+uint64_t batch_distance(struct op *o, struct batch_reader *ret_batch, struct batch_numbers *ret_unused);
 
 #endif

@@ -24,7 +24,7 @@ struct cross_rename {              /* One open intent that this leader works on.
     uint64_t recall_serial;    /* The target learns nothing before the recalls up to this one have ended. */
     struct remote_call call;   /* To the target: one for each piece. */
     uint64_t settle_us;        /* Time of the next attempt to log the outcome. */
-    bool give_up;              /* The target is out of space, and must log the failure. */
+    enum rgkv_err failure;     /* The target must log it. FULL: it is out of space. DAMAGED: the file is unreadable. */
     bool over;                 /* The target has replied with `outcome`, which must be logged here. */
     enum rgkv_err outcome;
     struct kv_shard_hint elsewhere; /* The shard that an ELSEWHERE of the target named. */
@@ -86,18 +86,28 @@ static void renames_prune(struct replica *r)
 
 /* ---- asking the target ---- */
 
+/* Call it right after a failed read. True if the cause is a bad row that could not be repaired. The rename does not
+ * wait for an unreachable member that may have the row, because its lock would keep the file from being removed. */
+static bool read_failed_finally(struct node *n, struct replica *r)
+{
+    const struct bad_row *bad = mender_collect(n, r);
+    return bad ? bad->state != BAD_ROW_NEW : mender_bad_rows(r) == BAD_ROWS_MAX;
+}
+
 static void send_piece(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
     struct kv_range range;
     struct kv_request q;
-    if (kv_rename_target_request(r->kv, i, c->offset, PIECE_BYTES, &n->scratch, &range, &q)) {
-        c->call.due_us = n->now_us + PIECE_TIMEOUT_US;
+    if (kv_rename_target_request(r->kv, i, c->offset, c->failure ? 0 : PIECE_BYTES, &n->scratch, &range, &q)) {
+        const bool fails = !c->failure && read_failed_finally(n, r);
+        c->failure = fails ? RGKV_DAMAGED : c->failure;
+        c->call.due_us = n->now_us + (fails ? 0 : PIECE_TIMEOUT_US);
         return;
     }
-    if (c->give_up) {
+    if (c->failure) {
         q.n_ranges = 0;
         q.data = BYTES_EMPTY;
-        q.intent.outcome = RGKV_FULL;
+        q.intent.outcome = c->failure;
     }
     remote_send_kv(n, &c->call, &q, PIECE_TIMEOUT_US);
 }
@@ -115,6 +125,8 @@ static void settle(struct node *n, struct replica *r, struct cross_rename *c, co
                                  .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key,
                                              .intent = {.number = i->number, .outcome = outcome_of(c, i)}, .key2_hint = c->elsewhere}};
     enum rgkv_err err = replica_propose(n, r, kv_command_encode(&command), 0, 0);
+    if (!err)
+        precheck_note_step(r, &command.request);
     c->settle_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
 }
 
@@ -158,10 +170,10 @@ static void piece_replied(struct node *n, struct replica *r, struct remote_call 
 {
     struct cross_rename *c = CONTAINER_OF(call, cross_rename, call);
     const struct kv_reply *a = &m->kv_reply;
-    if (a->err == RGKV_NO_SPACE && !c->give_up) {
-        c->give_up = true; /* Only this copy was refused. The target must log that the rename fails. */
+    if (a->err == RGKV_NO_SPACE && !c->failure) {
+        c->failure = RGKV_FULL; /* Only this copy was refused. The target must log that the rename fails. */
         remote_begin(n, r, call, MSG_KV_REPLY, piece_replied);
-    } else if (a->err == RGKV_NO_SPACE || remote_is_transient(a->err)) {
+    } else if (a->err == RGKV_NO_SPACE || (remote_is_transient(a->err) && a->err != RGKV_DAMAGED)) {
         remote_retry(n, call, a->leader_addr);
     } else if (!a->err && a->more) {
         remote_begin(n, r, call, MSG_KV_REPLY, piece_replied);

@@ -205,7 +205,7 @@ static void step_replied(struct node *n, struct replica *r, struct remote_call *
         take_orphan(n, j);
     else if (a->err == RGKV_NO_SPACE && j->state == TXN_OPEN) /* A client would take NO_SPACE for a refused copy. */
         take_vote(j, c, (struct txn_result){.err = RGKV_FULL});
-    else if (!remote_is_transient(a->err) && j->state == TXN_OPEN)
+    else if ((a->err == RGKV_DAMAGED || !remote_is_transient(a->err)) && j->state == TXN_OPEN)
         take_vote(j, c, txn_result_of(a));
     else
         remote_retry(n, call, a->leader_addr);
@@ -232,6 +232,7 @@ static void log_step(struct node *n, struct replica *r, struct txn_job *j)
     j->log_again_us = n->now_us + TICK_US;
     if (replica_propose(n, r, kv_command_encode(&c), 0, 0))
         return;
+    precheck_note_step(r, &c.request);
     struct raft_status raft;
     raft_status(r->raft, &raft);
     j->log_index = raft.last_index;

@@ -14,7 +14,7 @@
  *
  *   - The cache does not keep the rows: a request misses the same rows twice, or has made ATTEMPTS_MAX attempts.
  *   - Too many entries wait to be applied (apply_must_go_on in apply.c).
- *   - The leader checks a change in a shard with bad rows (kv/bad_chunks.h).
+ *   - The leader checks a change whose chunk has a bad row (kv/bad_chunks.h).
  *   - The rows are not on a miss list (kv/cold.c). tests/sim/cache.c fails a run for any but these:
  *       - rows of the controller
  *       - rows that the entries of a move read, as when the destination takes a piece

@@ -9,8 +9,9 @@
 #define TIMEOUTS_MAX 2u        /* After so many, a silent member counts as absent. One lost message does not suffice. */
 #define ABSENT_WAIT_US 100000u /* The wait for an absent member, after another member has replied. */
 #define RETRY_US 2000000u
-#define REST_US 250000u     /* After an attempt that has resolved no row. */
-#define REREAD_US 60000000u /* Each read of a bad sector can stall a hard disk for seconds. */
+#define REST_US 250000u         /* After an attempt that has resolved no row. */
+#define REREAD_US 60000000u     /* Each read of a bad sector can stall a hard disk for seconds. */
+#define UNREPORTED_US 10000000u /* A lagging follower can delay the report of a mend for much longer. */
 #define LOG_GAP_US 1000000u
 #define REPORT_US 1000000u /* For a report to reach the controller's log. */
 
@@ -19,7 +20,8 @@ uint64_t mender_bad_rows(const struct replica *r) { return r->mender.rows.n; }
 
 bool mender_has_settled(const struct node *n, const struct replica *r)
 {
-    return !mender_is_busy(r) && n->now_us >= r->mender.changed_us + REPORT_US;
+    const uint64_t wait_us = r->mender.unlogged.mended ? UNREPORTED_US : REPORT_US;
+    return !mender_is_busy(r) && n->now_us >= r->mender.changed_us + wait_us;
 }
 
 size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows)
@@ -45,7 +47,7 @@ const struct bad_row *mender_collect(struct node *n, struct replica *r)
         return NULL;
     const bool was_busy = mender_is_busy(r);
     r->table->ops->bad_rows->take(r->table, &keys, &why);
-    for (struct reader in = reader_of(buf_bytes(&keys)); in.rest.len;)
+    for (struct reader in = reader_of(buf_bytes(&keys)); in.rest.len; r->mender.met++)
         if (!(last = bad_rows_add(&r->mender.rows, read_bytes(&in, read_u8(&in)))))
             r->mender.has_overflowed |= n->now_us >= r->faults.fails_until_us; /* An outage fails every read. */
     if (!was_busy && mender_is_busy(r))
@@ -95,14 +97,18 @@ static bool has_row(const void *mender, struct bytes from, struct bytes to)
 }
 
 /* A silent member may have the row, so the change then waits as a read does (P86). */
-enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q)
+enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q,
+                                  struct unapplied *ahead, struct buf *misses)
 {
-    if ((!r->mender.rows.n && !r->mender.has_overflowed) || MUTANT(lost_row_written))
-        return RGKV_OK;
-    enum rgkv_err err = kv_check_bad_chunks(r->kv, q, &(struct bad_chunks){has_row, &r->mender});
+    const struct bad_chunks known = {has_row, r->mender.rows.n || r->mender.has_overflowed ? &r->mender : NULL};
+    enum rgkv_err err = kv_check_bad_chunks(r->kv, q, &known, ahead, misses);
+    if (!err || err == RGKV_PENDING)
+        return err;
     const struct bad_row *met = mender_collect(n, r);
+    if (!met && !known.arg) /* The table itself has failed, and the other members can apply the change. */
+        return RGKV_OK;
     const bool is_lost = met ? met->state == BAD_ROW_LOST : r->mender.rows.n_in[BAD_ROW_LOST] == BAD_ROWS_MAX;
-    return err && (!is_lost || r->mender.timeouts) ? RGKV_BUSY : err;
+    return !is_lost || r->mender.timeouts ? RGKV_BUSY : err;
 }
 
 /* ---- jobs ---- */
@@ -142,8 +148,6 @@ static void resolve(struct node *n, struct mender *m, struct bad_row *b, bool is
     m->resolved++;
     m->rest_until_us = 0;
     m->unlogged.mended += is_mended;
-    if (is_mended)
-        metrics_count_mended_row(n);
     note_change(n, m);
 }
 
@@ -164,8 +168,6 @@ static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
     m->rest_until_us = n->now_us + REST_US;
     ARRAY_FOR_EACH(const struct mend_row, row, m->job.rows, m->job.n) {
         struct bad_row *b = bad_rows_find(&m->rows, buf_bytes(&row->key));
-        if (row->condition == ROW_IS_MENDED)
-            m->mended_index = MAX(m->mended_index, r->applied.index);
         if (row->condition == ROW_IS_GIVEN_UP)
             node_event(n, "group %" PRIu64 ": a lost block was given up: a file now has the text " LOST_BLOCK_TEXT,
                        r->desc.gid);
@@ -326,18 +328,30 @@ void mender_job_done(struct node *n, struct replica *r, enum rgkv_err err)
         work(n, r);
 }
 
+static void report_mends(struct node *n, struct replica *r)
+{
+    struct mender *m = &r->mender;
+    node_event(n, "group %" PRIu64 ": member %" PRIu64 " has mended %" PRIu64 " of its bad blocks", r->desc.gid,
+               r->desc.member, m->unlogged.mended);
+    for (; m->unlogged.mended; m->unlogged.mended--)
+        metrics_count_mended_row(n);
+    m->changed_us = n->now_us;
+    node_report_soon(n);
+}
+
+/* Reports the results of attempts. A mend is reported only once a restart can no longer meet the bad bytes. */
 static void log_results(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;
-    if (n->now_us < m->unlogged.next_us || (!m->unlogged.mended && !m->unlogged.lost))
+    const bool has_mends = m->unlogged.mended && !m->must_flush && !compact_must_drop_bad_block(n, r);
+    if (n->now_us < m->unlogged.next_us || (!has_mends && !m->unlogged.lost))
         return;
-    if (m->unlogged.mended)
-        node_event(n, "group %" PRIu64 ": member %" PRIu64 " has mended %" PRIu64 " of its bad blocks", r->desc.gid,
-                   r->desc.member, m->unlogged.mended);
+    if (has_mends)
+        report_mends(n, r);
     if (m->unlogged.lost)
         node_event(n, "group %" PRIu64 ": member %" PRIu64 " finds no good copy for %" PRIu64 " of its bad blocks",
                    r->desc.gid, r->desc.member, m->unlogged.lost);
-    m->unlogged.mended = m->unlogged.lost = 0;
+    m->unlogged.lost = 0;
     m->unlogged.next_us = n->now_us + LOG_GAP_US;
 }
 
@@ -352,7 +366,7 @@ void mender_tick(struct node *n, struct replica *r)
 
 uint64_t mender_deadline_us(const struct node *n, const struct replica *r)
 {
-    if (!r->mender.rows.n || !may_write(n, r))
+    if ((!r->mender.rows.n && !r->mender.unlogged.mended) || !may_write(n, r))
         return UINT64_MAX;
     return n->now_us + (mender_is_busy(r) ? TICK_US : REST_US);
 }

@@ -11,6 +11,7 @@
 #define RGKV_NODE_MENDER_H
 
 #include "kv/damage/search.h"
+#include "kv/unapplied.h"
 #include "node/health/bad_row_set.h"
 #include "node/node.h"
 
@@ -26,7 +27,7 @@ struct mender {
     uint64_t rest_until_us; /* Until then only new rows get an attempt. */
     uint64_t resolved;      /* Counts the rows that have left the set. */
     uint64_t changed_us;    /* When an attempt last changed the state of a row. */
-    uint64_t mended_index;  /* The applied entry at the last mend. */
+    uint64_t met;           /* Counts the reads that have failed on a bad row. */
     uint64_t salvage_index; /* The log's last entry at a start after `rgkvd --salvage`, or 0 (P135). */
     bool holds_apply;       /* The next entry waits for the end of an attempt. */
     bool has_overflowed;    /* The set was full, so the copy is damaged. */
@@ -45,8 +46,9 @@ bool mender_delays(struct node *n, struct replica *r, struct bytes misses);
 void mender_hold_apply(struct replica *r); /* After mender_delays() for the next entry. */
 /* After the next entry has failed on this row. True if the row will be given up unless a member supplies it (P135). */
 bool mender_salvages(struct replica *r, const struct bad_row *needed);
-/* Before the leader logs a change. DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
-MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q);
+/* Calls kv_check_bad_chunks(). DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
+MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q,
+                                           struct unapplied *ahead, struct buf *misses);
 
 bool mender_is_busy(const struct replica *r); /* True while a row is BAD_ROW_NEW. That ends unless the disk hangs. */
 /* True if each row has had an attempt, and the controller has had time to learn the results. */

@@ -4,6 +4,7 @@
 #include <endian.h>
 
 #include "base/mutant.h"
+#include "kv/damage/protocol.h"
 #include "kv/txn/steps.h"
 #include "node/cache/lease_holders.h"
 #include "node/internal.h"
@@ -92,6 +93,7 @@ struct answer {                /* An entry's outcome. The reply goes out when th
     bool lost;
     bool tells_space; /* KV_VOLUME_BATCH: the reply says how much disk is left. */
     bool takes;       /* KV_VOLUME_TAKE */
+    bool is_step;     /* The request comes from a node, and not from a client. */
     uint32_t shard;
     struct facts_range facts;
     struct txn_request pending_txn;
@@ -122,6 +124,8 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
     m.kind = MSG_KV_REPLY;
     m.kv_reply = a->kv.reply;
     m.kv_reply.err = a->kv.err;
+    if (a->kv.err == RGKV_DAMAGED && !a->is_step)
+        kv_reply_set_final_damage(&m.kv_reply);
     m.kv_reply.data = BYTES_EMPTY;
     m.kv_reply.facts = grants_facts(&r->grants, a->facts);
     if (m.kv_reply.margin_bytes)
@@ -167,6 +171,7 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
     a->shard = c->kind == KV_REQUEST ? c->request.shard : EVERY_SHARD;
     a->tells_space = c->kind == KV_REQUEST && c->request.op == KV_VOLUME_BATCH;
     a->takes = c->kind == KV_REQUEST && kv_op_takes_volume(c->request.op);
+    a->is_step = c->kind == KV_REQUEST && kv_op_is_step(c->request.op);
     a->claim = notices_applied(r, c);
     a->facts = grants_applied(n, r, c, &a->kv);
     a->pending_txn = txns_applied(r, c, &a->kv);
@@ -260,6 +265,19 @@ static enum rgkv_err finish(struct replica *r)
     return r->kv ? kv_finish(r->kv, buf_bytes(&r->applied.row)) : ctrl_finish(r->ctrl, buf_bytes(&r->applied.row));
 }
 
+/* Halts the replica, whose next entry has failed to read a row. */
+static void halt_at_entry(struct node *n, struct replica *r, enum rgkv_err err)
+{
+    const uint64_t met_before = r->mender.met;
+    if (halt_for_mend(n, r))
+        return;
+    if (r->mender.met != met_before)
+        halt_replica(n, r, err, "a change needs a bad block of a file, and no other copy can supply it");
+    else
+        halt_replica(n, r, err, "a change cannot be applied to the table: %s (%s)", rgkv_err_sentence(err),
+                     strerror(rgkv_err_errno(err)));
+}
+
 static const struct waiter *waiter_up_to(struct pending *p, uint64_t index)
 {
     return p && CONTAINER_OF(p, waiter, pending)->index <= index ? CONTAINER_OF(p, waiter, pending) : NULL;
@@ -295,7 +313,9 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
     }
     if (!err || err == RGKV_PENDING)
         err = finish(r);
-    if (err && !((err == RGKV_DAMAGED || err == RGKV_IO) && halt_for_mend(n, r)))
+    if (err == RGKV_DAMAGED || err == RGKV_IO)
+        halt_at_entry(n, r, err);
+    else if (err)
         save_failed(n, r, err);
     streams_send_recalls(n, r);
     bool runs = !n->failed && r->state == REPLICA_RUNNING;

@@ -29,16 +29,13 @@ struct queued_read {
 
 static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
 
-static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, const struct kv_request *q)
+static enum rgkv_err propose_checked(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
+                                     const struct kv_request *q)
 {
-    enum rgkv_err err = kv_may_propose(r->kv, q);
-    if (err)
-        return err;
     if (txns_would_stall(n, r, q))
         return RGKV_BUSY;
-    if ((err = mender_check_change(n, r, q)))
-        return err;
-    if ((err = space_check(n, r, q)))
+    enum rgkv_err err = space_check(n, r, q);
+    if (err)
         return space_refuse(n, r, conn, request_id, q, err);
     struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r), .request = *q};
     if (kv_format(r->kv) < FORMAT_DIR_PREFIXES)
@@ -49,6 +46,12 @@ static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, u
     if (!err)
         metrics_count_write(n, q);
     return err;
+}
+
+static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
+                             const struct kv_request *q)
+{
+    return precheck_propose(n, r, conn, request_id, q, propose_checked);
 }
 
 static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
@@ -324,6 +327,7 @@ void serve_prefetched(struct replica *r, uint64_t job)
         if (p->kind == &read_kind)
             prefetch_wake(&read_of(p)->prefetch, job);
     local_reads_prefetched(r, job);
+    precheck_prefetched(r, job);
     trial_prefetched(r, job);
     volume_space_prefetched(&r->volume_space, job);
     prefetch_wake(&r->fs_barrier.notes_wait, job);

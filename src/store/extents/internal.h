@@ -31,6 +31,7 @@ struct found_rows {
     struct buf keys, why;
     enum rgkv_err err; /* For take_read_error. */
     bool has_taker;
+    _Atomic uint32_t log_end; /* One more than the newest segment of the log that has had a bad extent. */
 };
 
 /* The segments of the log that this table has tried to link since it was opened. */

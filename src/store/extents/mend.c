@@ -40,6 +40,12 @@ static void take(struct table *table, struct buf *keys, struct buf *why)
     pthread_mutex_unlock(&t->readers.lock);
 }
 
+static bool are_in_log(struct table *table)
+{
+    struct extent_table *t = extent_table_of(table);
+    return t->found.log_end && t->o.places && t->found.log_end > wal_places_oldest(t->o.places);
+}
+
 /* ---- notes ---- */
 
 /* The inner table reports a failed scan as its own damage. */
@@ -143,6 +149,8 @@ static enum rgkv_err read_both_ways(struct extent_table *t, struct bytes key, co
     struct buf cached = {0}, on_disk = {0};
     bool is_cached = extents_read_cached(t, e, &cached); /* First, because the other read may evict the pages. */
     enum rgkv_err err = extents_read_from_disk(t, e, "examine-test", &on_disk, NULL);
+    if (err == RGKV_DAMAGED && !segment_is_own(e->segment) && e->segment >= t->found.log_end)
+        t->found.log_end = e->segment + 1;
     if (!err && is_cached) {
         err = RGKV_NOT_FOUND;
     } else if (!err || (err == RGKV_DAMAGED && is_cached)) {
@@ -173,4 +181,4 @@ static enum rgkv_err examine(struct table *table, struct bytes key, bool reads, 
     return set_note(t, key, *ret_condition == ROW_IS_BAD && !MUTANT(lost_row_forgotten));
 }
 
-const struct bad_row_ops extents_bad_row_ops = {take, examine, mend, give_up, extent_table_flush};
+const struct bad_row_ops extents_bad_row_ops = {take, are_in_log, examine, mend, give_up, extent_table_flush};

@@ -287,9 +287,34 @@ static bool some_member_runs(struct sim *s)
     return false;
 }
 
-/* The write is logged before anybody knows of the bad row, and the only good copy is away. Rarely the follower misses
- * the commit and keeps running. The halted leader may then get a new copy (P131). */
+/* The row goes bad before the write is replayed, and the only good copy is away. If a member has flushed the write, it
+ * keeps running, and the halted member may get a new copy (P131). */
 static void halted_members_mend(struct sim *s)
+{
+    struct file files[FILES];
+    begin(s, files, HEAL_S_DEFAULT);
+    const unsigned away = FIRST_MACHINE + draw(s, MEMBERS);
+    machine_down(s, away);
+    const struct file old = files[0];
+    check(s, !overwrite(s, files, FILE_BYTES - 10), "the write is logged");
+    strike_all_but(s, &old, away);
+    for (unsigned machine = FIRST_MACHINE; machine < FIRST_MACHINE + MEMBERS; machine++) {
+        if (machine == away)
+            continue;
+        machine_down(s, machine);
+        machine_up(s, machine);
+    }
+    pass(s, 10000 + draw(s, 30000));
+    const bool one_runs = some_member_runs(s);
+    machine_up(s, away);
+    read_files(s, files, 1);
+    expect_status(s, "sound: ");
+    verify(s);
+    expect_whole_after_damages(s, files, FILES, one_runs ? 1 : 0);
+}
+
+/* The write is the first to meet the bad row, and the only good copy is away. */
+static void write_awaits_good_copy(struct sim *s)
 {
     struct file files[FILES];
     begin(s, files, HEAL_S_DEFAULT);
@@ -298,10 +323,11 @@ static void halted_members_mend(struct sim *s)
     machine_down(s, away);
     overwrite_begin(s, files, 10);
     pass(s, 10000 + draw(s, 30000));
-    const bool follower_runs = some_member_runs(s);
+    check(s, some_member_runs(s), "the group goes on");
     machine_up(s, away);
     check(s, !bed_request_end(s), "the write ends when the good copy is back");
-    expect_whole_after_damages(s, files, FILES, follower_runs ? 1 : 0);
+    verify(s);
+    expect_all_whole(s, files, FILES);
 }
 
 static void read_awaits_good_copy(struct sim *s)
@@ -396,6 +422,32 @@ static void lost_rows(struct sim *s)
     machine_up(s, FIRST_MACHINE);
 }
 
+static void changes_find_lost_rows(struct sim *s)
+{
+    const struct kv_request hole = {.op = KV_PATCH, .flags = KV_PUNCH, .span = {10, 20}, .large = true};
+    struct kv_request rename = {.op = KV_RENAME};
+    struct file files[FILES];
+    char target[] = "a";
+    begin(s, files, HEAL_S_DEFAULT);
+    for (unsigned i = 0; i < 3; i++)
+        strike_all_but(s, &files[i], UINT_MAX);
+    const uint32_t nshards = s->nshards;
+    while (kv_key_shard(bytes_str(target), nshards) == kv_key_shard(bytes_str(files[2].key), nshards))
+        target[0]++;
+    rename.key2 = bytes_str(target);
+    check(s, overwrite(s, &files[0], 10) == RGKV_DAMAGED, "a write is refused");
+    check(s, request(s, &files[1], hole) == RGKV_DAMAGED, "a hole is refused");
+    request_begin(s, &files[2], rename);
+    pass(s, draw(s, 1500));
+    group_crash(s, GIDS(GROUP));
+    group_start(s, GIDS(GROUP));
+    check(s, bed_request_end(s) == RGKV_DAMAGED, "a rename to another shard fails, also under a new leader");
+    for (unsigned i = 0; i < 3; i++)
+        check(s, !request(s, &files[i], (struct kv_request){.op = KV_DELETE}), "a damaged file can be removed");
+    pass(s, 8000);
+    expect_all_whole(s, files + 3, FILES - 3);
+}
+
 static void lost_row_beside_damaged_tables(struct sim *s)
 {
     struct file files[FILES];
@@ -428,5 +480,7 @@ const struct scenario scenarios_mending[] = {
     {"ME9", "The rows of unreadable, cut and missing segments are mended", 6, 2000, segments_fail, WITH},
     {"ME10", "A read waits for a rebooting machine that has the good row", 6, 2000, read_awaits_good_copy, WITH},
     {"ME11", "A rescue waits until the lost row is deleted", 6, 2000, lost_row_beside_damaged_tables, WITH},
+    {"ME12", "A write waits for the machine that has the good row", 6, 2000, write_awaits_good_copy, WITH},
+    {"ME13", "A change that is the first to meet a lost row fails alone", 6, 2000, changes_find_lost_rows, WITH},
     {0},
 };

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A write is the first to find a block that is bad on all members, so all members halt. `rgkvd --salvage` gives up only
+# A block goes bad on all members before they replay an entry, so all members halt. `rgkvd --salvage` gives up only
 # that block (P135): first with three nodes, and then with a node without peers.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
@@ -7,9 +7,9 @@ limit 400
 m=$work/a
 node_options=("${extent_options[@]}")
 
-# ruin_and_write NODES: after many small writes each member must read the chunk, and write it anew.
-ruin_and_write() {
-    local i name
+# ruin_before_replay NODES: the leader has checked the block before it logged the hole, but the replay reads it again.
+ruin_before_replay() {
+    local i kib name
     nodes_start "$1" "$1" 2
     mount_start a timeout=60 && join_all 101 && mount_start v volume=v,timeout=60 && mkdir "$m/shared" || exit 1
     for name in written unread; do must store $name 4M "$m/shared"; done
@@ -18,12 +18,19 @@ ruin_and_write() {
     done
     mount_stop v
     mount_stop a
+    node_options=(--snapshot-bytes -1) # No flush, so the next start applies the holes again.
+    for i in $(seq "$1"); do node_kill "$i" TERM; done
+    for i in $(seq "$1"); do node_again "$i"; done
+    mount_start a timeout=60 || exit 1
+    for kib in $(seq 1 256 4096); do # The chunks among which `extents lose` chooses.
+        for name in {"$twin","$m/shared"}/written; do must fallocate -p -o "${kib}K" -l 100 "$name"; done
+    done
+    mount_stop a
+    for i in $(seq "$1"); do node_kill "$i"; done
     offset=$(extents lose "$twin/written" "$work"/node?/replicas/101-*) || die "no damage"
     unread_offset=$(extents lose "$twin/unread" "$work"/node?/replicas/101-*) || die "no damage"
-    mount_start impatient timeout=10 || exit 1
-    ! dd if=/dev/zero of="$work/impatient/shared/written" bs=1 count=100 seek=$((offset / 65536 * 65536)) \
-        oflag=sync conv=notrunc || die "no write needs the block"
-    mount_stop impatient
+    node_options=("${extent_options[@]}")
+    for i in $(seq "$1"); do node_again "$i"; done
     for i in $(seq "$1"); do wait_until 40 said "$i" "a change needs a bad block" || die "node $i runs"; done
 }
 
@@ -44,7 +51,7 @@ salvage() { # OPTION…
     node_kill 1
 }
 
-ruin_and_write 3
+ruin_before_replay 3
 mount_start a timeout=60 || exit 1
 check "the state names the cause" wait_until 40 status_prints "if a change needs a bad block"
 mount_stop a
@@ -52,8 +59,9 @@ for i in 1 2 3; do node_kill $i; done
 salvage --lost "${node_addr[2]},${node_addr[3]}"
 
 rm -r "$work"/node[123]
-ruin_and_write 1
+ruin_before_replay 1
 check "a node without peers exits" wait_until 20 node_gone 1
+check "it names the cause" said 1 "a change needs a bad block of a file"
 check "and names the option" said 1 "see --salvage"
 salvage
 done_testing

@@ -351,6 +351,32 @@ static void a_collection_prefetches_few_large_files(void **state)
     }
 }
 
+static unsigned waiting_reads;
+static enum rgkv_err count_waiting_reads(const struct table *t, struct bytes key, bool may_wait)
+{
+    waiting_reads += may_wait && key.len > 2 && key.data[2] == ROW_META;
+    return RGKV_OK;
+}
+
+/* The meta rows that a probe has read stay in memory, so applying the command must not ask the table for any. */
+static void a_removal_by_number_probes_the_parent(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct buf cold = {0};
+    uint8_t number[KEY_NUMBER_BYTES];
+    assert_int_equal(on(r, KV_MKDIR, "a"), RGKV_OK);
+    assert_int_equal(on(r, KV_MKDIR, "a/b"), RGKV_OK);
+    assert_int_equal(on(r, KV_MKDIR, "a/b/c"), RGKV_OK);
+    assert_int_equal(put(r, "a/b/c/f", "value"), RGKV_OK);
+    const struct kv_request q = {.op = KV_DELETE, .key = key_for_ino(r->last.reply.attr.ino, number)};
+    rig_reopen(r);
+    assert_true(kv_is_cached(r->kv, &(struct kv_command){.kind = KV_REQUEST, .request = q}, 0, &cold));
+    table_mem_before_read(r->table, count_waiting_reads);
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    assert_int_equal(waiting_reads, 0);
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -363,6 +389,7 @@ int main(void)
         cmocka_unit_test(a_take_probes_the_queue_up_to_its_own_time),
         cmocka_unit_test(a_walk_up_from_swapped_directories_ends_at_a_missed_row),
         cmocka_unit_test(a_probe_does_not_rely_on_a_row_that_is_about_to_be_swept),
+        cmocka_unit_test(a_removal_by_number_probes_the_parent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

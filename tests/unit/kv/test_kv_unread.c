@@ -7,10 +7,12 @@
 #include "base/prng.h"
 #include "kv/bad_chunks.h"
 #include "kv/lifetime.h"
+#include "kv/volume/batch.h"
 #include "rows/cold.h"
 #include "rows/extent.h"
 #include "store/extents/extent_table.h"
 #include "tests/unit/store_dir.h"
+#include "wire/msg.h"
 
 #define CHUNK ((size_t)VALUE_CHUNK_BYTES)
 #define EXTENT_BYTES_MIN 1000u
@@ -22,6 +24,7 @@ static struct {
     struct extent_table_options extents;
     bool rows_unreadable; /* The damaged member cannot read any data row. */
     bool prefetches_fail; /* Reads of extents may be tried, as long as no command needs them. */
+    bool keeps_new_rows;  /* The damaged member loses no further rows. */
     unsigned failed_reads;
     uint64_t history; /* A hash of the rows after each command. */
 } t;
@@ -91,7 +94,7 @@ static void apply(struct kv_command c)
     if (!t.prefetches_fail)
         assert_int_equal(read_has_failed(), t.failed_reads > failed_before);
     uint64_t rows = visit_rows(t.sound->table, false);
-    assert_int_equal(visit_rows(t.extents.inner, true), rows);
+    assert_int_equal(visit_rows(t.extents.inner, !t.keeps_new_rows), rows);
     t.history = t.history * 31 + rows;
 }
 
@@ -357,6 +360,7 @@ static uint64_t draw_offset(struct prng *p) { return prng_below(p, 5) * CHUNK + 
 static void patches_that_pass_the_check_need_no_lost_row(void **state)
 {
     static const uint32_t kinds[] = {0, 0, 0, KV_TRUNCATE, KV_PUNCH, KV_GROW, KV_PUNCH | KV_GROW};
+    struct unapplied *ahead = unapplied_new(0);
     unsigned passed = 0, refused = 0;
     struct prng p;
     prng_init(&p, 1);
@@ -374,7 +378,8 @@ static void patches_that_pass_the_check_need_no_lost_row(void **state)
             q.span = (struct kv_span){range.offset, range.offset + range.len};
         else
             q.ranges = &range, q.n_ranges = 1, q.data = bytes_of(noise, range.len);
-        if (kv_check_bad_chunks(t.damaged->kv, &q, &(struct bad_chunks){has_bad_row})) {
+        unapplied_begin(ahead, 0);
+        if (kv_check_bad_chunks(t.damaged->kv, &q, &(struct bad_chunks){has_bad_row, &t}, ahead, NULL)) {
             refused++;
             continue;
         }
@@ -382,7 +387,199 @@ static void patches_that_pass_the_check_need_no_lost_row(void **state)
         passed++;
     }
     assert_true(passed > 100 && refused > 100);
+    unapplied_free(ahead);
     members_free();
+}
+
+/* ---- a leader that knows none of its lost rows; apply() fails if an entry that it has logged reads one ---- */
+
+static struct {
+    struct unapplied *ahead;
+    struct blob *log[64];
+    uint64_t applied, last;
+    unsigned refused;
+} leader;
+
+static void leader_start(void)
+{
+    members_start(FORMAT_NEWEST);
+    t.prefetches_fail = true;
+    memset(&leader, 0, sizeof(leader));
+    leader.ahead = unapplied_new(0);
+}
+
+static void leader_apply(uint64_t index)
+{
+    t.keeps_new_rows = true;
+    while (leader.applied < MIN(index, leader.last)) {
+        struct blob *entry = leader.log[++leader.applied % ARRAY_LEN(leader.log)];
+        struct arena arena = {0};
+        struct kv_command c;
+        assert_int_equal(kv_command_decode(blob_bytes(entry), &arena, &c), RGKV_OK);
+        apply(c);
+        arena_release(&arena);
+        blob_unref(entry);
+    }
+    t.keeps_new_rows = false;
+}
+
+static void leader_free(void)
+{
+    leader_apply(leader.last);
+    unapplied_free(leader.ahead);
+    members_free();
+}
+
+static enum rgkv_err leader_check(const struct kv_request *q, struct buf *misses)
+{
+    unapplied_begin(leader.ahead, leader.applied);
+    return kv_check_bad_chunks(t.damaged->kv, q, &(struct bad_chunks){0}, leader.ahead, misses);
+}
+
+/* Follows node/request/precheck.c. Returns true if the request was logged. */
+static bool leader_propose(struct kv_request q)
+{
+    struct buf misses = {0};
+    q.client = t.sound->client;
+    q.seq = q.floor = ++t.sound->seq;
+    q.born_us = t.sound->time_us;
+    q.large = true;
+    leader_apply(unapplied_last_diversion(leader.ahead, &q));
+    enum rgkv_err err = leader_check(&q, &misses);
+    buf_release(&misses);
+    if (err == RGKV_PENDING)
+        err = leader_check(&q, NULL);
+    leader.refused += err != RGKV_OK;
+    if (err)
+        return false;
+    assert_true(++leader.last - leader.applied <= ARRAY_LEN(leader.log));
+    leader.log[leader.last % ARRAY_LEN(leader.log)] = kv_command_encode(&(struct kv_command){KV_REQUEST, .request = q});
+    unapplied_logged(leader.ahead, &q, leader.last);
+    return true;
+}
+
+#define FILE_BYTES (2 * CHUNK + 9000)
+
+/* Prefers the borders of chunks, and the end of a file of FILE_BYTES. */
+static struct kv_range draw_range(struct prng *p)
+{
+    static const uint32_t lens[] = {1, 4096, 9000, 9000, 12000, 20000, CHUNK};
+    const uint64_t starts[] = {0, 9000, prng_below(p, 4000), prng_below(p, CHUNK), prng_below(p, CHUNK)};
+    const uint64_t chunk = prng_below(p, 3) + prng_chance(p, 1, 20), start = starts[prng_below(p, ARRAY_LEN(starts))];
+    return (struct kv_range){chunk * CHUNK + start, lens[prng_below(p, ARRAY_LEN(lens))]};
+}
+
+static struct kv_request draw_request(struct prng *p, struct kv_range ranges[static 2])
+{
+    struct kv_request q = {.op = KV_PATCH, .key = bytes_str("a")};
+    const uint64_t kind = prng_below(p, 20);
+    ranges[0] = draw_range(p);
+    ranges[1] = draw_range(p);
+    if (kind == 0)
+        return (struct kv_request){.op = KV_EXCHANGE, .key = q.key, .key2 = bytes_str("b")};
+    if (kind <= 2)
+        return (struct kv_request){.op = KV_APPEND, .key = q.key, .data = bytes_of(noise, ranges->len)};
+    if (kind <= 4) {
+        q.flags = (uint32_t[]){KV_PUNCH, KV_GROW, KV_PUNCH | KV_GROW}[prng_below(p, 3)];
+        q.span = (struct kv_span){ranges->offset, ranges->offset + ranges->len};
+        return q;
+    }
+    if (kind == 5) {
+        q.flags = KV_TRUNCATE;
+        q.new_size = draw_range(p).offset;
+    }
+    q.ranges = ranges;
+    q.n_ranges = kind == 5 ? (unsigned)prng_below(p, 2) : 1 + (kind < 10);
+    q.data = bytes_of(noise, 0);
+    for (unsigned i = 0; i < q.n_ranges; i++)
+        q.data.len += ranges[i].len;
+    return q;
+}
+
+static void a_leader_logs_no_request_that_meets_an_unknown_lost_row(void **state)
+{
+    unsigned refused = 0, logged = 0;
+    struct prng p;
+    prng_init(&p, 1);
+    for (unsigned run = 0; run < 150; run++) {
+        leader_start();
+        change(KV_PUT, run % 2 ? "a" : "b", with_data(FILE_BYTES));
+        create(run % 2 ? "b" : "a", run % 3 ? FILE_BYTES : CHUNK);
+        for (unsigned i = 0; i < 30; i++) {
+            logged += leader_propose(draw_request(&p, (struct kv_range[2]){0}));
+            leader_apply(leader.applied + prng_chance(&p, run % 4, 4));
+        }
+        refused += leader.refused;
+        leader_free();
+    }
+    assert_true(logged > 1000 && refused > 500);
+}
+
+static struct change draw_change(struct prng *p, uint64_t ino)
+{
+    const struct kv_range r = draw_range(p);
+    const uint64_t kind = prng_below(p, 20);
+    if (kind == 0)
+        return (struct change){CHANGE_TRUNCATE, .ino = ino, .offset = r.offset};
+    if (kind <= 2)
+        return (struct change){CHANGE_ALLOCATE, kind == 1 ? CHANGE_PUNCHES : CHANGE_GROWS, .ino = ino,
+                               .offset = r.offset, .length = r.len};
+    return (struct change){CHANGE_WRITE, .ino = ino, .offset = kind <= 6 ? FILE_BYTES : r.offset,
+                           .data = bytes_of(noise, r.len)};
+}
+
+static void a_leader_logs_no_batch_that_meets_an_unknown_lost_row(void **state)
+{
+    unsigned refused = 0, logged = 0;
+    uint8_t key[KEY_NUMBER_BYTES];
+    struct buf data = {0};
+    struct prng p;
+    prng_init(&p, 1);
+    for (unsigned run = 0; run < 100; run++) {
+        leader_start();
+        change(KV_MKDIR, "v", with_data(0));
+        const uint64_t ino = change(KV_PUT, "v/a", with_data(FILE_BYTES)).ino;
+        pass_time(0);
+        const struct kv_attr volume = change(KV_VOLUME_TAKE, "v", (struct kv_request){.data = bytes_str("host")});
+        for (unsigned i = 0; i < 30; i++) {
+            buf_clear(&data);
+            batch_head_put(&data, &(struct batch_head){volume.version, leader.last + 1});
+            for (uint64_t n = 1 + prng_below(&p, 3); n--;)
+                change_put(&data, (struct change[]){draw_change(&p, ino)});
+            logged += leader_propose((struct kv_request){.op = KV_VOLUME_BATCH,
+                                                         .key = key_for_ino(volume.ino, key),
+                                                         .data = buf_bytes(&data)});
+            leader_apply(leader.applied + prng_chance(&p, run % 4, 8));
+        }
+        refused += leader.refused;
+        leader_free();
+    }
+    assert_true(logged > 500 && refused > 500);
+    buf_release(&data);
+}
+
+/* Returns how many adjacent writes into one lost chunk pass the check while none is applied. */
+static uint64_t writes_until_refusal(uint32_t len)
+{
+    struct kv_range range = {0, len};
+    const struct kv_request q = {
+        .op = KV_PATCH, .key = bytes_str("a"), .ranges = &range, .n_ranges = 1, .data = bytes_of(noise, len)};
+    leader_start();
+    change(KV_PUT, "a", with_data(FILE_BYTES));
+    while (leader_propose(q))
+        range.offset += len;
+    leader_free();
+    return leader.last;
+}
+
+static void a_leader_reads_a_chunk_only_for_the_write_that_rewrites_it(void **state)
+{
+    assert_int_equal(writes_until_refusal(4096), 7);
+}
+
+static void a_leader_counts_the_rows_of_unapplied_writes(void **state)
+{
+    assert_int_equal(writes_until_refusal(1), 31);
 }
 
 static void P141_deleting_during_a_move_reads_no_extent_and_reaches_the_destination(void **state)
@@ -409,6 +606,10 @@ int main(void)
         cmocka_unit_test(a_read_of_a_lost_extent_still_fails),
         cmocka_unit_test(lost_rows_that_only_a_snapshot_needs_fail_no_read),
         cmocka_unit_test(patches_that_pass_the_check_need_no_lost_row),
+        cmocka_unit_test(a_leader_logs_no_request_that_meets_an_unknown_lost_row),
+        cmocka_unit_test(a_leader_logs_no_batch_that_meets_an_unknown_lost_row),
+        cmocka_unit_test(a_leader_reads_a_chunk_only_for_the_write_that_rewrites_it),
+        cmocka_unit_test(a_leader_counts_the_rows_of_unapplied_writes),
         cmocka_unit_test(P141_deleting_during_a_move_reads_no_extent_and_reaches_the_destination),
     };
     for (size_t i = 0; i < sizeof(noise); i++)
