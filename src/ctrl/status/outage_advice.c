@@ -155,13 +155,13 @@ static void advise_on_disk(const struct status *s, const struct ctrl_group *g, c
         advise_disk_check(p, m->addr);
 }
 
-/* `recover` treats all stuck groups in one run, and needs the unreachable members of each. */
+/* `recover` treats all stuck groups in one run, and needs the unreachable members of each. It refuses a machine that answers. */
 static void advise_recover_all(const struct status *s, struct problem *p)
 {
     struct buf lost = {0};
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
-            if (absent_us(s, m) && group_is_stuck(s, g))
+            if (absent_us(s, m) && !plan_answers_probes(s->plan, m->node, s->now_us) && group_is_stuck(s, g))
                 lost_list_add(&lost, m->addr);
     advise_recover(p, buf_bytes(&lost));
     buf_release(&lost);
