@@ -59,7 +59,7 @@ enum ctrl_metric_label {
     X(DISK_WAIT,       gauge,   NONE,    "rgkv_node_disk_wait_seconds", "Age of the oldest read or write that the disk has not finished, in whole seconds.") \
     X(TXN_PARTS,       gauge,   NONE,    "rgkv_node_txn_open_parts", "Unfinished transactions over several shards, counted once for each of their shards that the node leads.") \
     X(TXN_TIMEOUTS,    counter, NONE,    "rgkv_node_txn_timeouts_total", "Transactions that were aborted because one of their shards did not reply in time.") \
-    X(RECOVERED,       gauge,   NONE,    "rgkv_replica_recovered_timestamp_seconds", "Time of the group's last recovery by rgkvd --lost, as its leader knows it.") \
+    X(RECOVERED,       gauge,   NONE,    "rgkv_replica_recovered_timestamp_seconds", "Time of the group's last recovery, as its leader knows it.") \
     X(SHARDS_EXACT,    gauge,   NONE,    "rgkv_replica_shards_exact", "1: the member leads, and a recovery can rely on its report of the shards.") \
     X(ROOM_MISSING,    gauge,   NONE,    "rgkv_replica_room_missing_bytes", "Disk space that the member lacks for a raft snapshot.") \
     X(NEEDS_SNAPSHOT,  gauge,   PEER,    "rgkv_member_needs_snapshot", "1: it counts for no write.") \

@@ -174,7 +174,7 @@ static enum rgkv_err check_seat(const struct fleet *f, const struct seat *s, con
     if (!s->leader.replica && !plan_stays_leaderless(f->plan, g->gid))
         return RGKV_BUSY;
     if (!s->leader.replica && !k->force)
-        return FAILURE(why, RGKV_BUSY, "%s has no majority: start its machines, or see rgkv-recovery(7)", name);
+        return FAILURE(why, RGKV_BUSY, "%s has no majority: start its machines, or run rgkvfs recover", name);
     if (drains)
         return RGKV_OK;
     if (!k->successor || (there && there->state != CTRL_MEMBER_LEAVING && there->replaces != s->member->id))

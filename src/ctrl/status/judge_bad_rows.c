@@ -22,25 +22,21 @@ bool group_has_bad_rows(const struct status *s, const struct ctrl_group *g)
     return false;
 }
 
-/* After `rgkvd --lost` the view still lists the lost members as voters. */
-static bool is_voter(const struct plan_leader *leader, uint64_t id)
+/* Returns an unreachable member, or NULL. One that a recovery has given up counts too, because its old copy can supply
+ * blocks (P146). */
+static const struct ctrl_member *silent_member(const struct status *s, const struct ctrl_group *g)
 {
-    const struct ctrl_report_member *m = plan_member(leader, id);
-    return m && m->voter;
-}
-
-static const struct ctrl_member *silent_member(const struct status *s, const struct ctrl_group *g,
-                                               const struct plan_leader *leader)
-{
+    const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
-        if (m->state != CTRL_MEMBER_JOINING && is_voter(leader, m->id) && !plan_member_commits(leader, m->id))
+        if (m->state != CTRL_MEMBER_JOINING && !plan_node_fresh(s->plan, m->node, s->now_us) &&
+            !fleet_is_superseded(&f, m->node))
             return m;
     return NULL;
 }
 
-static void add_lost(struct status *s, const struct ctrl_group *g, const struct plan_leader *leader, uint64_t rows)
+static void add_lost(struct status *s, const struct ctrl_group *g, uint64_t rows)
 {
-    const struct ctrl_member *silent = silent_member(s, g, leader);
+    const struct ctrl_member *silent = silent_member(s, g);
     struct problem *p = problem_add(&s->problems, PROBLEM_FILES_DAMAGED, "",
                                     "files of group %" PRIu64 " are damaged: %" PRIu64 " %s bad on every member%s",
                                     g->gid, rows, rows == 1 ? "block is" : "blocks are", silent ? " that answers" : "");
@@ -64,7 +60,7 @@ static void judge_group(struct status *s, const struct ctrl_group *g)
     const struct plan_leader leader = plan_leader(s->plan, g, s->now_us);
     const uint64_t lost = leader.replica ? plan_replica_metric(leader.node, leader.replica, CTRL_METRIC_LOST_ROWS) : 0;
     if (lost) {
-        add_lost(s, g, &leader, lost);
+        add_lost(s, g, lost);
         return;
     }
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {

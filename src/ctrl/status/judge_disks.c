@@ -34,6 +34,10 @@ static void judge_disk(struct status *s, const struct plan_node *n)
     advise_free_space(p, r->addr);
     advise_deleting(s, r->node, p);
     growth_advise_room(s, p);
+    if (status_growth_mode(s) != GROWTH_ON)
+        advise_successor(s, r->node, p);
+    else if (full)
+        advise_removal(s, r->node, p, "If that does not help, remove the machine.");
 }
 
 static struct member_health health_of(const struct status *s, const struct status_group *g, const struct ctrl_member *m)
@@ -105,14 +109,6 @@ static void judge_room(struct status *s, const struct status_group *g)
         advise_on_refusal(s, g, p);
 }
 
-static bool is_named(const struct status *s, enum problem_kind kind, const char *addr)
-{
-    ARRAY_FOR_EACH(const struct problem, p, s->problems.all, s->problems.n)
-        if (p->kind == kind && !strcmp(p->machine, addr))
-            return true;
-    return false;
-}
-
 static void judge_wait(struct status *s, const struct plan_node *n)
 {
     uint64_t wait_us = plan_node_signs(n).disk.wait_us;
@@ -151,7 +147,7 @@ static void judge_spare(struct status *s, const struct ctrl_report *r)
 static void add_failing(struct status *s, const struct plan_node *n)
 {
     const char *addr = n->report.addr;
-    if (is_named(s, PROBLEM_DISK_FAILS, addr))
+    if (problems_name(&s->problems, PROBLEM_DISK_FAILS, addr))
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_DISK_FAILS, addr, "%s: the disk reports input/output errors", addr);
@@ -163,7 +159,7 @@ static void add_failing(struct status *s, const struct plan_node *n)
 
 static void add_shortage(struct status *s, const char *addr)
 {
-    if (is_named(s, PROBLEM_SHORTAGE, addr))
+    if (problems_name(&s->problems, PROBLEM_SHORTAGE, addr))
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_SHORTAGE, addr, "%s: the node lacks file descriptors or memory", addr);
@@ -174,7 +170,7 @@ static void add_shortage(struct status *s, const char *addr)
 static void add_slow(struct status *s, const struct plan_node *n, enum ailment cause)
 {
     const char *addr = n->report.addr;
-    if (is_named(s, PROBLEM_DISK_SLOW, addr))
+    if (problems_name(&s->problems, PROBLEM_DISK_SLOW, addr))
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_DISK_SLOW, addr, "%s: the disk is slow: ", addr);
     if (cause == AILMENT_SLOW_READS)
@@ -210,7 +206,7 @@ void judge_damage(struct status *s)
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
             if (health_of(s, g, m).cause != AILMENT_DAMAGED || m->state == CTRL_MEMBER_LEAVING ||
-                is_named(s, PROBLEM_REPLICA_FAULTY, m->addr))
+                problems_name(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr))
                 continue;
             struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr,
                                             "member %lu of %s on %s has damaged files on its disk", m->id,

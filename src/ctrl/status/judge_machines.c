@@ -144,14 +144,23 @@ struct suspect {
     char group_name[32];
 };
 
+static bool was_recovered(const struct status *s)
+{
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
+        if (g->group.recovery.id)
+            return true;
+    return false;
+}
+
+/* Reports a member that waits for its successor. If none fits on its disk, judge_old_copies() has said so. */
 static void add_old_copy(struct status *s, const struct suspect *x)
 {
     const struct ctrl_member *m = x->member, *next = ctrl_member_successor(x->group->members, x->group->n, m->id);
-    if (verification_retired(s, m->id))
+    if (verification_retired(s, m->id) || problems_name(&s->problems, PROBLEM_OLD_COPY_NEEDS_SPACE, m->addr))
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_OLD_COPY, m->addr,
-                                    "%s: the disk of member %lu at %s was set back to an older copy, so it is ignored",
-                                    x->group_name, m->id, m->addr);
+                                    "%s: the disk of member %lu at %s %s an older copy, so it is ignored",
+                                    x->group_name, m->id, m->addr, was_recovered(s) ? "has" : "was set back to");
     if (next)
         buf_printf(&p->text, ", and member %lu takes its place", next->id);
     const struct status_group *stuck = stuck_for_group(s, x->group->gid);

@@ -56,6 +56,14 @@ const struct problem *problem_find(const struct problems *list, enum problem_kin
     return NULL;
 }
 
+bool problems_name(const struct problems *list, enum problem_kind kind, const char *machine)
+{
+    ARRAY_FOR_EACH(const struct problem, p, list->all, list->n)
+        if (p->kind == kind && !strcmp(p->machine, machine))
+            return true;
+    return false;
+}
+
 enum cluster_state problems_state(const struct problems *list)
 {
     return list->n ? problem_state(list->all[0].kind) : CLUSTER_SOUND;

@@ -5,6 +5,7 @@
  *     {"shards": their number in the cluster, or 0, "serves": [the shards that the node serves as a leader],
  *      "full": true if it refuses writes to some of them, "replicas": [the gids of its working replicas],
  *      "intact": [the gids of those whose table is in use], "commits": [the gids that it leads, if a majority stores],
+ *      "format": the newest data format that the node knows,
  *      "follows": true if it is a controller and knows their leader,
  *      "writes_wait": true, only if it serves a shard whose group has no majority that stores,
  *      "sick": an ailment_phrase(), only if its disk keeps a replica from storing,

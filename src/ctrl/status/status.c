@@ -226,6 +226,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
         return;
     }
     judge_disks(s); /* A hanging disk explains a machine's lag. */
+    judge_old_copies(s);
     judge_machines(s);
     judge_moves(s);
     judge_addresses(s);
@@ -239,7 +240,6 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_repairs(s);
     judge_damage(s);
     judge_recovery(s);
-    judge_old_copies(s);
     judge_snapshots(s);
     judge_backups(s);
     judge_limits(s);

@@ -145,6 +145,8 @@ void problems_add_no_controller(struct problems *list, const struct ctrl_view *v
  * `leader` is the one that other controllers name, and `refusing` a controller with another secret. NULL: none. */
 void problems_explain_no_controller(struct problems *list, const char *leader, const char *refusing);
 const struct problem *problem_find(const struct problems *list, enum problem_kind kind); /* The first, or NULL. */
+/* True if a problem of this kind is about this machine. */
+bool problems_name(const struct problems *list, enum problem_kind kind, const char *machine);
 enum cluster_state problems_state(const struct problems *list);
 bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
 /* Appends the state, a colon and the worst problem, without a newline. For a sound cluster it names an

@@ -30,10 +30,12 @@ check "--lost is accepted" "$rgkvd" --data "$work/node1" --lost "${node_addr[2]}
 for i in 1 2 3; do node_again $i; done
 mount_start a timeout=60 || exit 1
 
-are_replaced() { [ ! -e "${old[0]}" ] && [ ! -e "${old[1]}" ] && is_healthy 3; }
+are_replaced() { [ ! -e "${old[0]}" ] && [ ! -e "${old[1]}" ] && has_voters 3; }
 check "the group returns to three copies" wait_until 120 are_replaced
 deleted_first() { grep -m 1 -e "101: deleting the old copy" -e "101: this node becomes" "$work/node$1.log" | grep deleting; }
 for i in 2 3; do check "node $i had no space for both copies" deleted_first $i; done
+for i in 2 3; do must mount -o remount,size=400m "$work/node$i"; done # Such small disks always count as nearly full.
+check "the cluster is healthy" wait_until 30 is_healthy 3
 check "the block was repaired" said 1 "has mended 1"
 check "the files are intact" diff -r "$twin" "$m/shared"
 check "no line is lost" has_lines 10
