@@ -100,6 +100,7 @@ static void stored_deleted(struct sim_stored *st)
     table_free(st->table_new);
     durable_release(&st->durable);
     st->wal = NULL;
+    st->table_is_open = false;
     st->table = st->table_new = NULL;
     st->gid = UINT64_MAX; /* what is made in its place, if its process ends before the manifest says that it is gone, is blank */
 }
@@ -310,6 +311,35 @@ static void sizing_ends(struct sim *s, struct sim_machine *m, const struct sim_e
     buf_release(&sizes);
 }
 
+static void inspection_begins(struct sim *s, struct sim_machine *m, const struct node_effect *e)
+{
+    disk_stored(m, e->replica)->inspection = e->inspection;
+    sim_at(s, beside_time(s, m), (struct sim_event){.kind = SIM_INSPECTED, .who = m->index, .boot = m->boot, .replica = e->replica});
+}
+
+/* Probes the table as replica_files_inspect does, which sees only its durable part. An empty table counts as missing. */
+static void probe_table(const struct sim_machine *m, const struct sim_stored *st, struct inspection *j)
+{
+    j->table_err = j->check_err = sickness_open_error(m, st);
+    if (j->table_err)
+        return;
+    struct table *durable = st->table ? table_mem_copy(st->table) : table_mem_new();
+    j->table_err = table_get(durable, NULL, bytes_str(TABLE_APPLIED_KEY), &j->applied_row);
+    j->is_marked = j->desc.rebuilding && mark_read(durable, NULL) == RGKV_OK;
+    j->check_err = !j->check_bytes ? RGKV_PENDING : st->damage.rows ? RGKV_DAMAGED : RGKV_OK;
+    table_free(durable);
+}
+
+static void inspection_ends(struct sim *s, struct sim_machine *m, struct sim_stored *st)
+{
+    char dir[96];
+    disk_dir(st, dir, sizeof(dir));
+    probe_table(m, st, st->inspection);
+    inspection_read_log(st->inspection, m->disk, dir);
+    st->inspection = NULL;
+    machine_step(s, m, &(struct node_input){.kind = NODE_INSPECTED, .replica = st->replica});
+}
+
 /* A prefetch reads at its start, so its rows are as old as they can be when it ends. */
 struct sim_fetch {
     unsigned machine, boot, job;
@@ -441,7 +471,8 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
     case NODE_SNAPSHOT_READ: case NODE_RANGE: read_begin(s, m, e); return true;
-    case NODE_RECHECK: case NODE_MEND: case NODE_INSPECT: job_add(s, m, disk_stored(m, e->replica), e); return true;
+    case NODE_INSPECT: inspection_begins(s, m, e); return true;
+    case NODE_RECHECK: case NODE_MEND: job_add(s, m, disk_stored(m, e->replica), e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);
         job_add(s, m, disk_stored(m, e->replica), e);
@@ -483,6 +514,7 @@ static void files_close(struct sim_stored *st)
     }
     table_free(st->table_new);
     st->wal = NULL;
+    st->table_is_open = false;
     st->table_new = NULL;
     st->commit_seen = st->applied_seen = st->led_term = 0;
     st->seen = (struct sim_seen){0};
@@ -538,8 +570,9 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         return err;
     }
     m->hurt |= m->rot.there;
+    st->table_is_open = false;
     struct node_input in = {.kind = NODE_REPLICA_OPENED, .replica = st->replica, .err = err, .recovered = &recovered,
-                            .table = has_table ? stored_table(st) : NULL};
+                            .table = has_table && st->wal ? stored_table(st) : NULL};
     buf_put_u8(&why, 0);
     in.why = (const char *)why.data;
     machine_step(s, m, &in);
@@ -548,6 +581,16 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         wal_recovered_release(&recovered);
     buf_release(&why);
     return err;
+}
+
+/* As replica_files_open_table. */
+static enum rgkv_err open_table_only(struct sim *s, struct sim_machine *m, struct sim_stored *st)
+{
+    struct buf why = {0};
+    stored_extents_begin(s, st);
+    st->table_is_open = !st->table_is_deleted && !sickness_open_error(m, st) && !stored_wrap(m, st, &why);
+    buf_release(&why);
+    return st->table_is_open ? RGKV_OK : RGKV_DAMAGED;
 }
 
 static void table_replace(struct sim_stored *st)
@@ -593,19 +636,6 @@ static enum rgkv_err commit(struct sim_stored *st, struct node_effect *e)
     return err;
 }
 
-/* As replica_files_inspect, which sees only the durable part of a table. */
-static void inspect(struct sim_machine *m, const struct sim_stored *st, struct inspection *j)
-{
-    char dir[96];
-    struct table *durable = table_mem_copy(st->table);
-    table_mem_crash(durable);
-    disk_dir(st, dir, sizeof(dir));
-    j->table_err = table_get(durable, NULL, bytes_str(TABLE_APPLIED_KEY), &j->applied_row);
-    j->is_marked = mark_read(durable, NULL) == RGKV_OK;
-    table_free(durable);
-    inspection_read_log(j, m->disk, dir);
-}
-
 /* false: nothing is to be told. in->err: NO_SPACE may be told, or be for waits_for_space only. */
 static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, struct node_effect *e, struct node_input *in, struct wal_range *range)
 {
@@ -616,8 +646,9 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
             files_close(st);
             guard(s, m, st, st->table);
         }
-        in->err = open_replica(s, m, st, e->use);
-        return false;
+        in->kind = NODE_REPLICA_OPENED;
+        in->err = e->use == USE_TABLE_ONLY ? open_table_only(s, m, st) : open_replica(s, m, st, e->use);
+        return e->use == USE_TABLE_ONLY;
     case NODE_SNAPSHOT_DISCARD:
         table_free(st->table_new);
         st->table_new = NULL;
@@ -627,10 +658,6 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
         in->err = commit(st, e);
         st->written_us = e->batch.must_sync ? s->now_us : st->written_us;
         break;
-    case NODE_INSPECT:
-        in->kind = NODE_INSPECTED;
-        inspect(m, st, e->inspection);
-        break;
     case NODE_RECHECK:
         in->kind = NODE_RECHECKED;
         in->err = sickness_recheck(m, st);
@@ -638,7 +665,7 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
     case NODE_MEND:
         in->kind = NODE_MEND_DONE;
         in->number = e->number;
-        in->err = mend_job_run(e->mend_job, st->wal ? stored_table(st) : NULL);
+        in->err = mend_job_run(e->mend_job, st->wal || st->table_is_open ? stored_table(st) : NULL);
         break;
     case NODE_COMPACT:
         in->kind = NODE_COMPACTED;
@@ -723,6 +750,10 @@ void disk_event(struct sim *s, struct sim_machine *m, const struct sim_event *e)
     }
     if (e->kind == SIM_SIZED) {
         sizing_ends(s, m, e);
+        return;
+    }
+    if (e->kind == SIM_INSPECTED) {
+        inspection_ends(s, m, disk_stored(m, e->replica));
         return;
     }
     if (e->kind == SIM_TRIMMED) {
@@ -811,6 +842,7 @@ static void stored_closed(struct sim_stored *st)
     files_close(st);
     st->working = st->ended = false;
     st->save.under_way = false;
+    st->inspection = NULL;
     st->replica = 0;
 }
 

@@ -548,7 +548,8 @@ void machine_event(struct sim *s, const struct sim_event *e)
             machine_step(s, m, &(struct node_input){.kind = NODE_TICK});
         break;
     case SIM_COLLECT: collect(s, m); break;
-    case SIM_DISK: case SIM_SAVED: case SIM_FLUSHED: case SIM_TRIMMED: case SIM_WARMED: case SIM_CHUNK: case SIM_SIZED: pool_event(s, m, e); break;
+    case SIM_DISK: case SIM_SAVED: case SIM_FLUSHED: case SIM_TRIMMED: case SIM_WARMED: case SIM_CHUNK: case SIM_SIZED:
+    case SIM_INSPECTED: pool_event(s, m, e); break;
     case SIM_DIGESTED: verification_digested(s, m, e); break;
     case SIM_MANIFEST: manifest_saved(s, m); break;
     case SIM_CLOSED: machine_step(s, m, &(struct node_input){.kind = NODE_CONN_CLOSED, .conn = e->from + 1}); break;

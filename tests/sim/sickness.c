@@ -260,6 +260,7 @@ static uint64_t delay_of(struct sim_machine *m, const struct sim_event *e)
     case SIM_WARMED:
     case SIM_CHUNK:
     case SIM_DIGESTED:
+    case SIM_INSPECTED:
         return k->read_us;
     case SIM_FLUSHED:
     case SIM_TRIMMED:

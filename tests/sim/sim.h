@@ -68,7 +68,7 @@ struct sim;
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
-    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER, SIM_VOLUMES, SIM_SIZED,
+    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER, SIM_VOLUMES, SIM_SIZED, SIM_INSPECTED,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -147,6 +147,8 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     uint32_t replica;
     struct wal *wal;
     struct sim_extents *extents; /* NULL: the node uses `table` itself (extents/tables.h). */
+    bool table_is_open;        /* By USE_TABLE_ONLY, without `wal`. */
+    struct inspection *inspection; /* The running one, or NULL. */
     struct sim_job *jobs;
     bool working;
     bool ended;                /* it is being deleted, and something could not be done: nothing is done on top of that (replica_store.c) */
