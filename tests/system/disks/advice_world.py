@@ -1,7 +1,9 @@
 """The machines of advice.py. Each has its own network namespace, host name and disk, and the test is their router."""
+import errno
 import json
 import math
 import os
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -65,10 +67,14 @@ class Machine(Node):
             self.start()
 
     def fill_disk(self, fullness: str, free_bytes: int) -> None:
+        """Allocates in shrinking steps, because the node takes space meanwhile, too."""
         self.fullness = fullness
-        space = os.statvfs(self.disk)
         with (self.disk / "filler").open("wb") as filler:
-            os.posix_fallocate(filler.fileno(), 0, space.f_bavail * space.f_frsize - free_bytes)
+            while (excess := shutil.disk_usage(self.disk).free - free_bytes) > 0:
+                try:
+                    os.posix_fallocate(filler.fileno(), filler.seek(0, os.SEEK_END), excess // 2)
+                except OSError as error:
+                    assert error.errno == errno.ENOSPC, error
 
     def last_lines(self, count: int) -> list[str]:
         return self.log.read_text(errors="replace").splitlines()[-count:]
