@@ -50,9 +50,13 @@ static void print_copy(const char *dir, const struct inspection *j, struct buf *
         buf_printf(out, "%s: this node has NO WHOLE COPY, and cannot continue it\n", cause);
         return;
     }
-    buf_printf(out, "last written %s%s\n  %-16s its log reaches term %lu, entry %lu%s\n", text,
-               j->desc.old ? " (an older copy)" : "", "", f->reach.term, f->reach.index,
-               raft_entry_is_before(f->reach, f->promise) ? ", and has lost later entries" : "");
+    buf_printf(out, "last written %s%s\n  %-16s its log reaches term %lu, entry %lu\n", text,
+               j->desc.old ? " (an older copy)" : "", "", f->reach.term, f->reach.index);
+    if (f->change.index > f->reach.index)
+        buf_printf(out, "  %-16s it has lost later entries, with up to %lu changes\n", "",
+                   f->change.index - f->reach.index);
+    else if (raft_entry_is_before(f->reach, f->change))
+        buf_printf(out, "  %-16s it may have lost later entries\n", "");
     if (f->log_is_damaged)
         buf_printf(out, "  %-16s its log is DAMAGED: that position is what --salvage keeps\n", "");
     if (f->table_is_damaged)

@@ -14,14 +14,14 @@ reported() { grep -e "$1" "$work/report"; }
 copies_of() { echo "$work/node$1"/replicas/101-*; }
 append() { for n in $(seq "$1" "$2"); do echo "line-$n-" >>"$m/log" || die "append $n fails"; done; }
 has_lines() { seq -f 'line-%g-' "$1" | cmp - "$m/log"; }
-newest_segment() { printf '%s\n' "$(copies_of "$1")"/wal/*.wal | tail -n 1; }
-offset_of() { grep -abo "line-$2-" "$(newest_segment "$1")" | head -n 1 | cut -d : -f 1 | grep .; }
+segment_of() { grep -l "line-$2-" "$(copies_of "$1")"/wal/*.wal; } # I LINE
+offset_of() { grep -abo "line-$2-" "$(segment_of "$@")" | head -n 1 | cut -d : -f 1 | grep .; }
 # The third number of a slot is the durable length of the segment (store/wal/seal.h).
 is_sealed() { [ "$(od -An -tu8 -j 16 -N 8 "$(copies_of "$1")/wal/seal")" -gt "$(offset_of "$1" "$2")" ]; }
 # crash_after I LINE: kills the node once that line is sealed. A stop would flush the table.
 crash_after() { wait_until 20 is_sealed "$1" "$2" && node_kill "$1" || die "node $1 does not seal line $2"; }
 damage_line() {
-    printf X | dd of="$(newest_segment "$1")" bs=1 seek="$(offset_of "$1" "$2")" conv=notrunc status=none || die "no line $2"
+    printf X | dd of="$(segment_of "$@")" bs=1 seek="$(offset_of "$1" "$2")" conv=notrunc status=none || die "no line $2"
 }
 
 has_voters() { [ "$(grep -v change= "$m/.ctrl/groups/101/members" | grep -c role=voter)" = "$1" ]; }

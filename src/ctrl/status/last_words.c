@@ -4,7 +4,7 @@
 #include "ctrl/status/outage_advice.h"
 
 #define RECOVER "rgkvfs recover --data"
-#define RECOVERY ". To continue with what is intact, which may lose data, run: " RECOVER " "
+#define RECOVERY ". To continue with what is intact (rgkvd --salvage, which may lose data), run: " RECOVER " "
 
 void last_words_put_recovery(const char *data_dir, struct buf *line)
 {

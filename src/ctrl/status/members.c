@@ -2,7 +2,6 @@
 
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_progress.h"
-#include "ctrl/status/outage_advice.h"
 
 const char *member_word(const struct ctrl_group *g, const struct ctrl_member *m, const struct ctrl_plan *p,
                         uint64_t now_us)
@@ -140,16 +139,4 @@ void member_print_replacement(uint64_t gid, uint64_t member, const char *addr, s
     buf_printf(out, "echo \"replace %lu %s\" > .ctrl/groups/", member, addr);
     group_print_id(gid, out);
     buf_printf(out, "/members\n");
-}
-
-/* Only a group that commits can replace a member, and a member that is being replaced cannot be replaced again. */
-void machine_print_replacements(const struct status *s, const struct status_machine *m, struct buf *out)
-{
-    const char *addr = machine_is_reinstalled(s, m) ? m->addr : "HOST:PORT";
-    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
-        const struct ctrl_member *member = member_at(&g->group, m->node);
-        if (member && !member->non_voter && g->leader && !stuck_for_group(s, g->group.gid) &&
-            !ctrl_member_successor(g->group.members, g->group.n, member->id))
-            member_print_replacement(g->group.gid, member->id, addr, out);
-    }
 }

@@ -29,8 +29,6 @@ bool machine_is_lost(const struct status *s, const struct status_machine *m);
 /* True if a node with another data directory runs at the machine's address. */
 bool machine_is_reinstalled(const struct status *s, const struct status_machine *m);
 void machine_print_groups(const struct status *s, const struct status_machine *m, struct buf *out); /* "ctl,101" */
-/* Appends a line for each group that can replace the lost machine now. */
-void machine_print_replacements(const struct status *s, const struct status_machine *m, struct buf *out);
 void member_print_replacement(uint64_t gid, uint64_t member, const char *addr, struct buf *out);
 
 #endif

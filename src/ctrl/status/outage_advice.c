@@ -119,6 +119,18 @@ const struct status_group *stuck_for_files(const struct status *s)
     return NULL;
 }
 
+/* Only a group that commits can replace a member, and a member that is being replaced cannot be replaced again. */
+void machine_print_replacements(const struct status *s, const struct status_machine *m, struct buf *out)
+{
+    const char *addr = machine_is_reinstalled(s, m) ? m->addr : "HOST:PORT";
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
+        const struct ctrl_member *member = member_at(&g->group, m->node);
+        if (member && !member->non_voter && g->leader && !stuck_for_group(s, g->group.gid) &&
+            !ctrl_member_successor(g->group.members, g->group.n, member->id))
+            member_print_replacement(g->group.gid, member->id, addr, out);
+    }
+}
+
 /* ---- their remedies ---- */
 
 /* Returns how long no node has reported from the member's address, or 0. */

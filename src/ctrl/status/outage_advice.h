@@ -28,6 +28,8 @@ bool group_is_stuck(const struct status *s, const struct status_group *g);
 const struct status_group *stuck_for_group(const struct status *s, uint64_t gid);
 const struct status_group *stuck_for_machine(const struct status *s, uint64_t node);
 const struct status_group *stuck_for_files(const struct status *s);
+/* Appends a line for each group that can replace the lost machine now. */
+void machine_print_replacements(const struct status *s, const struct status_machine *m, struct buf *out);
 
 /* Adds the remedies that bring back the group's unreachable members, if it has any. */
 void advise_absent_members(const struct status *s, const struct ctrl_group *g, struct problem *p);

@@ -3,6 +3,7 @@
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/backups.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/outage_advice.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
 #include "ctrl/status/remedy.h"

@@ -3,6 +3,7 @@
 #include "ctrl/growth/input.h"
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/outage_advice.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 

@@ -20,12 +20,11 @@ for i in 3 1 2; do node_kill "$i"; done
 cp -a "$work/node3" "$work/node3.copy"
 # A node that is killed in a compaction can leave its disk full.
 check_errno ENOSPC "a filler takes the rest" dd if=/dev/zero of="$work/node3/filler" bs=1M
-"$rgkvd" --data "$work/node3" --lost "${node_addr[1]},${node_addr[2]}" --yes >"$work/lost" || fail "--lost"
-check "--lost warns" grep -q "group 101 .*NO WHOLE COPY" "$work/lost"
-mount -o remount,size=200m "$work/node3" || fail "the disk cannot grow"
-node_again 3
-check "the group does not continue" wait_until 30 said 3 "group 101 does not continue, because member"
-node_kill 3
+lost() { "$rgkvd" --data "$work/node3" --lost "$1" --yes >"$work/lost"; }
+check_status 1 "--lost refuses the incomplete copy as a survivor" lost "${node_addr[1]},${node_addr[2]}"
+check "it says why" grep -q "group 101 .*NO WHOLE COPY" "$work/lost"
+check "it has changed nothing" cmp "$work/node3/manifest" "$work/node3.copy/manifest"
+check "otherwise it works without a free byte" lost "${node_addr[1]}"
 rm -r "${work:?}"/node3/*
 # On this disk the rebuild writes enough for a compaction, which then fails for lack of space.
 mount -o remount,size=20m "$work/node3" && cp -a "$work/node3.copy/." "$work/node3" || fail "the disk is restored"

@@ -18,7 +18,7 @@ for i in 1 2 3; do eventually in_extents "$twin/photo" $i || die "the photo gets
 mount_stop v
 append 1 10
 mount_stop a
-for i in 1 2 3; do wait_until 20 is_sealed $i 10 || die "node $i does not seal its log"; done
+for i in 1 2 3; do wait_until 20 segment_of $i 10 || die "node $i lags"; done
 for i in 1 2 3; do node_kill $i TERM; done # The later nodes log elections that the first one lacks.
 old=("$(copies_of 2)" "$(copies_of 3)")
 for i in 2 3; do
