@@ -8,7 +8,8 @@ static struct raft_status status_of(const struct replica *r)
     return s;
 }
 
-/* A leader without a quorum keeps logging requests. Nobody has been promised those, so they leave the stamp alone. */
+/* A leader whose quorum cannot store keeps logging requests, and sends them to its followers. Nobody has been promised
+ * those, so only a commit or an entry of another leader changes the stamp. */
 uint64_t inspector_stamp(const struct node *n, const struct replica *r)
 {
     const struct raft_status s = status_of(r);
@@ -18,7 +19,7 @@ uint64_t inspector_stamp(const struct node *n, const struct replica *r)
                               r->desc.history.id,
                               r->halt.mend.is_active,
                               s.commit,
-                              s.role == RAFT_LEADER ? s.term : s.last_index};
+                              s.last_term};
     return hash64(bytes_of(state, sizeof(state)));
 }
 
