@@ -479,7 +479,7 @@ static void over(struct sim *s, const struct scenario *what)
     struct buf why = {0};
     if (s->now_us > LIMIT_US + what->extra_s * 1000000ull)
         sim_fail(s, "it took %llu s", (unsigned long long)(s->now_us / 1000000));
-    if (s->failed)
+    if (s->failed || s->bed->is_abandoned)
         return;
     faults_end(s);
     if (what->machines > s->n_controllers) {
@@ -505,7 +505,9 @@ void scenarios_bug_found(void)
 
 static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64_t *us)
 {
-    struct sim *s = sim_new_for_a_scenario(seed, what->machines, what->one_founder ? 1 : 3, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
+    const unsigned controllers = what->controllers ? what->controllers : what->one_founder ? 1 : 3;
+    struct sim *s = sim_new_for_a_scenario(seed, what->machines, controllers, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
+    s->nshards = what->nshards ? what->nshards : s->nshards;
     s->bed->has_extents = what->has_extents;
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
@@ -537,8 +539,12 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 {
     unsigned failed = 0;
     uint64_t us = 0, seed = first;
-    for (; seed <= last && !(failed && only_first); seed++)
-        failed += !run(what, seed, verbose, &us);
+    for (; seed <= last && !(failed && only_first); seed++) {
+        struct scenario varied = *what;
+        if (what->vary)
+            what->vary(&varied, seed);
+        failed += !run(&varied, seed, verbose, &us);
+    }
     printf("%s: %s %s (%llu seeds, %.0f simulated seconds)\n", failed ? "FAILED" : "ok", what->number, what->name,
            (unsigned long long)(seed - first), (double)us / 1e6);
     fflush(stdout);
@@ -556,7 +562,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair, scenarios_rescue,
                                        scenarios_holes, scenarios_pages, scenarios_scopes, scenarios_relay, scenarios_reuse,
-                                       scenarios_move_speed,
+                                       scenarios_move_speed, scenarios_guided,
                                        scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
                                        scenarios_progress,
                                        scenarios_mending, scenarios_sick, scenarios_growth, scenarios_watches, scenarios_extents};

@@ -30,6 +30,7 @@ struct bed_late {              /* A frame that a scenario delivers again: scenar
 };
 struct bed {
     bool has_extents; /* As in struct scenario. */
+    bool is_abandoned; /* The cluster rightly stays down, so the final checks are left out. */
     struct bed_admin admins[BED_ADMINS];
     struct sim_op text_op;
     enum rgkv_err text_err;

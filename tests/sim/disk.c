@@ -6,6 +6,7 @@
 #include "store/table_mem.h"
 #include "tests/sim/extents/tables.h"
 #include "tests/sim/growth/growth.h"
+#include "tests/sim/recover/recover.h"
 #include "tests/sim/reuse.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/verification.h"
@@ -336,6 +337,8 @@ static void inspection_ends(struct sim *s, struct sim_machine *m, struct sim_sto
     disk_dir(st, dir, sizeof(dir));
     probe_table(m, st, st->inspection);
     inspection_read_log(st->inspection, m->disk, dir);
+    if (s->recovery)
+        recover_sim_check_inspection(s, m, st);
     st->inspection = NULL;
     machine_step(s, m, &(struct node_input){.kind = NODE_INSPECTED, .replica = st->replica});
 }
@@ -479,7 +482,9 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
         return true;
     case NODE_SNAPSHOT_INSTALL: s->counts.installs++; /* fall through */
     case NODE_COMMIT: case NODE_COMPACT: case NODE_READ_LOG: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA:
-        if (e->kind == NODE_DELETE_REPLICA && !sickness_has_damaged(s, disk_stored(m, e->replica)->member)) /* P68 */
+        if (e->kind == NODE_DELETE_REPLICA && s->recovery)
+            recover_sim_check_deletion(s, m, disk_stored(m, e->replica));
+        else if (e->kind == NODE_DELETE_REPLICA && !sickness_has_damaged(s, disk_stored(m, e->replica)->member)) /* P68 */
             members_check_delete(s, disk_stored(m, e->replica)->gid, disk_stored(m, e->replica)->incarnation,
                                  disk_stored(m, e->replica)->member);
         job_add(s, m, disk_stored(m, e->replica), e);

@@ -4,6 +4,7 @@
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/extents/tables.h"
 #include "tests/sim/growth/growth.h"
+#include "tests/sim/recover/recover.h"
 #include "tests/sim/reuse.h"
 #include "tests/sim/verification.h"
 
@@ -332,7 +333,10 @@ static void collect(struct sim *s, struct sim_machine *m)
     if (more)
         collect_later(s, m);
     tick_at(s, m);
-    truth_check_machine(s, m);
+    if (!s->histories_fork)
+        truth_check_machine(s, m);
+    if (s->recovery)
+        recover_sim_observe(s, m);
     watch_machine(s, m);
     tell_space(s, m);
     if (prng_chance(&s->streams.machine, 1, 64))
@@ -497,7 +501,10 @@ void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const st
     struct node_input input = {.kind = NODE_RECEIVED, .conn = from + 1, .peer = c ? 0 : s->machines[from].id, .message = msg};
     if ((msg->kind == MSG_RAFT || msg->kind == MSG_KV_REQUEST) && sim_machine_of(s, from) != UINT_MAX)
         input.addr = s->machines[sim_machine_of(s, from)].addr;
-    machine_step(s, m, &input);
+    if (s->recovery && msg->kind == MSG_RECOVER)
+        recover_sim_deliver(s, m, &input);
+    else
+        machine_step(s, m, &input);
 }
 
 static void manifest_saved(struct sim *s, struct sim_machine *m)

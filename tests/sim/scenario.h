@@ -32,6 +32,8 @@ struct scenario {
     bool release_0_14;         /* The last release without FORMAT_BAD_DISKS founds the cluster. */
     bool release_0_13;         /* Likewise the last release without FORMAT_DATA_PATH. */
     bool oldest_release;       /* Likewise the first release. */
+    unsigned controllers, nshards; /* 0: three and ten. */
+    void (*vary)(struct scenario *copy, uint64_t seed); /* Changes these fields for one seed. May be NULL. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
@@ -45,7 +47,7 @@ extern const struct scenario scenarios_late_catch_up[], scenarios_late_deposed[]
 extern const struct scenario scenarios_late_formats[], scenarios_late_log[], scenarios_late_logged_time[];
 extern const struct scenario scenarios_late_members[], scenarios_late_reads[], scenarios_late_renames[];
 extern const struct scenario scenarios_late_requests[], scenarios_late_shard_copy[], scenarios_late_views[];
-extern const struct scenario scenarios_move_speed[];
+extern const struct scenario scenarios_move_speed[], scenarios_guided[];
 
 /* ---- the administrator ---- */
 

@@ -24,6 +24,7 @@
  *   members.c     members come and go, machines lose their disks
  *   sickness.c    disks that stay damaged, slow, failing or full
  *   bad_disks/    blocks and files that go bad (bad_disks.h)
+ *   recover/      administrators who run `rgkvfs recover` (recover.h)
  *   cache.c       the loop reads no row from disk
  *   upgrades.c    machines run different releases, and are upgraded
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
@@ -648,6 +649,8 @@ struct sim {
     struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
     struct sim_volumes *volumes; /* NULL: no mount owns a volume. */
     struct sim_growth *growth; /* NULL: growth stays off, and the disks are huge. */
+    struct sim_recovery *recovery; /* NULL: nobody runs `rgkvfs recover`. */
+    bool histories_fork;       /* A survivor may run beside former copies, so raft's invariants do not hold. */
     uint64_t wall_behind_us; /* Machines that boot get a date that is so much too early. */
     struct sim_health *health; /* NULL: nobody reads the state. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */

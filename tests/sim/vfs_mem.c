@@ -921,6 +921,25 @@ struct vfs *vfs_mem_copy(const struct vfs *v)
     return copy;
 }
 
+struct vfs *vfs_mem_clone(const struct vfs *v, const char *prefix)
+{
+    struct vfs *clone = vfs_mem_new();
+    for (size_t i = 0; i < mem(v)->now.n; i++) {
+        const struct entry *e = &mem(v)->now.entries[i];
+        if (!bytes_starts(bytes_str(e->path), bytes_str(prefix)))
+            continue;
+        struct inode *inode = inode_new(e->inode->directory);
+        buf_put(&inode->data, buf_bytes(&e->inode->data));
+        buf_put(&inode->durable, buf_bytes(&e->inode->data));
+        inode->bad_from = e->inode->bad_from;
+        inode->bad_to = e->inode->bad_to;
+        map_set(&mem(clone)->now, e->path, inode);
+        map_set(&mem(clone)->durable, e->path, inode);
+        inode_unref(inode);
+    }
+    return clone;
+}
+
 void vfs_mem_free(struct vfs *v)
 {
     if (!v)

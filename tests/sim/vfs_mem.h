@@ -17,6 +17,8 @@
 
 struct vfs *vfs_mem_new(void);
 struct vfs *vfs_mem_copy(const struct vfs *v); /* Another disk with what is durable here. Hard links are split. */
+/* Another disk, without a bound, with the paths that begin with `prefix` as a process would read them now. */
+struct vfs *vfs_mem_clone(const struct vfs *v, const char *prefix);
 void vfs_mem_free(struct vfs *v); /* all files closed */
 
 /* The power goes: files go back to what is durable plus, by chance, parts of what is not. Locks are gone; a file that
