@@ -17,6 +17,7 @@ class Troubles:
     def __init__(self, world: World, ledger: Ledger, draws: random.Random) -> None:
         self.world, self.ledger, self.draws = world, ledger, draws
         self.directory = draws.choice(sorted(ledger.directories))
+        self.laggards: list[Machine] = []
 
     @property
     def group(self) -> int:
@@ -31,6 +32,12 @@ class Troubles:
         among = self.members if self.draws.random() < 0.75 else self.world.machines
         return self.draws.sample(among, self.draws.choice([1, len(self.members) // 2 or 1, *[len(among) // 2 + 1] * 2]))
 
+    def absentees(self) -> list[Machine]:
+        """Like victims(), but often all members that have the late files. A grown cluster can lose a whole group."""
+        if (self.laggards or self.world.size == 6) and self.draws.random() < 0.4:
+            return [m for m in self.members if m not in self.laggards]
+        return self.victims()
+
     def fill_disks(self) -> None:
         for machine in (m for m in self.victims() if not m.fullness):
             may_last = self.world.size > 1 and not any(m.fullness == "for good" for m in self.world.machines)
@@ -40,7 +47,7 @@ class Troubles:
             self.world.tell(f"{machine.name} is full {fullness}, with {free_mib} MiB free")
 
     def kill_machines(self) -> None:
-        for machine in (m for m in self.victims() if not m.death):
+        for machine in (m for m in self.absentees() if not m.death):
             is_last = self.world.reachable() == [machine]
             machine.power_off(self.draws.choice(["rebooting"] + ["until given up", "for good"] * 2 * (not is_last)))
             if machine.death == "rebooting":
@@ -49,7 +56,7 @@ class Troubles:
 
     def split_network(self) -> None:
         self.world.partition = self.world.partition or self.draws.choice(["until fixed", "until given up"])
-        for machine in self.victims():
+        for machine in self.absentees():
             if machine in self.world.reachable() and len(self.world.reachable()) > 1:
                 machine.is_cut_off = True
                 self.world.tell(f"{machine.name} is cut off {self.world.partition}")
@@ -95,7 +102,8 @@ class Troubles:
         """Writes files that a minority of the machines misses."""
         healthy = [m for m in self.members if not m.fullness]
         to_spare = max(len(healthy) - (len(self.members) // 2 + 1), 0)
-        for machine in self.draws.sample(healthy, min(to_spare, self.draws.choice([0, 1, 2, 2]))):
+        self.laggards = self.draws.sample(healthy, min(to_spare, self.draws.choice([0, 1, 2, 2])))
+        for machine in self.laggards:
             machine.kill()
             self.world.tell(f"{machine.name} misses the late files")
         try:
