@@ -242,24 +242,16 @@ enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_table
 /* A running table may delete a file while the probe opens it. So a failed probe is repeated before it counts. */
 #define PROBES_MAX 3u
 
+static void read_table(void *inspection, struct table *t) { inspection_read_table(inspection, t); }
+
 static void probe_table(struct replica_files *f, struct inspection *j, struct buf *why)
 {
     char path[VFS_PATH_BYTES];
-    struct buf mark = {0};
-    buf_clear(&j->applied_row);
-    if ((j->table_err = read_number(f, why)))
-        return;
+    enum rgkv_err err = read_number(f, why);
     table_path(f, path, f->number);
-    j->check_err = table_rocks_probe_rows(path, f->shared, j->check_bytes);
-    if (j->check_err == RGKV_NOT_FOUND) {
-        j->table_err = RGKV_NOT_FOUND;
-        j->check_err = RGKV_OK;
-        return;
-    }
-    enum rgkv_err err = table_rocks_probe(path, f->shared, bytes_str(TABLE_APPLIED_KEY), &j->applied_row, why);
-    j->table_err = err == RGKV_NOT_FOUND ? RGKV_OK : err;
-    j->is_marked = j->desc.rebuilding && !table_rocks_probe(path, f->shared, bytes_str(MARK_KEY), &mark, why);
-    buf_release(&mark);
+    err = err ? err : table_rocks_read_closed(path, f->shared, read_table, j);
+    if (err)
+        j->table_err = err;
 }
 
 void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, const char *dir, struct inspection *j)

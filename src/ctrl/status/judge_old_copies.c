@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "ctrl/repair/old_copies.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
 
 /* Returns the reason for which the copy stays, or NULL if the cluster is about to delete it or has not judged it. */
@@ -26,15 +27,20 @@ static const char *reason_for(enum old_copy_verdict verdict)
     return NULL;
 }
 
-static void advise(struct problem *p, enum old_copy_verdict verdict, uint64_t missing_bytes)
+static void advise(const struct status *s, const struct old_copy_cursor *c, enum old_copy_verdict verdict,
+                   struct problem *p)
 {
+    const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    const uint64_t missing_bytes = old_copy_missing_bytes(&f, c);
     if (verdict == OLD_COPY_NEEDS_AUDIT) {
         remedy_add(p, REMEDY_WAIT, NULL, "After that the old copy is replaced automatically.");
         return;
     }
-    if (missing_bytes)
+    if (missing_bytes) {
         remedy_add(p, REMEDY_FREE_SPACE, p->machine,
                    "Free %" PRIu64 " MiB, so that a new copy fits beside the old one.", (missing_bytes >> 20) + 1);
+        advise_successor(s, c->node->report.node, p);
+    }
     struct remedy *r =
         remedy_add(p, REMEDY_RUN, NULL, "If you need nothing from the old copy, delete it to free its space.");
     r->loses_data = true;
@@ -56,6 +62,6 @@ void judge_old_copies(struct status *s)
             problem_add(&s->problems, missing_bytes ? PROBLEM_OLD_COPY_NEEDS_SPACE : PROBLEM_OLD_COPY_KEPT, addr,
                         "%s keeps an old copy of %s, because %s%s", addr, ctrl_group_name(c.copy.gid, name),
                         reason_for(verdict), missing_bytes ? "; a new copy does not fit beside it" : "");
-        advise(p, verdict, missing_bytes);
+        advise(s, &c, verdict, p);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/repair/old_copies.h"
 #include "ctrl/repair/repair_text.h"
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/outage_advice.h"
@@ -92,7 +93,8 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
 {
     struct ctrl_group g;
     enum repair_stage stage = repair_stage(f, d);
-    if (stage == REPAIR_CLOSED)
+    if (stage == REPAIR_CLOSED || (old_copy_blocks_successor(f, d->member) &&
+                                   problems_name(&s->problems, PROBLEM_OLD_COPY_NEEDS_SPACE, fleet_addr(f, d->node))))
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, damage_member(s->view, d, &g)->addr, "%s", "");

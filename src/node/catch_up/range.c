@@ -9,6 +9,9 @@
 #include "wire/msg.h"
 #include "wire/snapshot_rows.h"
 
+#define MARK_KEY                                                                                                       \
+    "\xff\xff"                                                                                                         \
+    "R"
 #define SINGLE_DELETIONS_MAX 64u /* In a row. Deleted ranges slow all reads down, so they are for longer runs. */
 #define LIST_CHUNKS 4u           /* A job on fingerprints ends when it has read so many chunks of stored rows. */
 

@@ -36,7 +36,6 @@ struct mark {
 };
 /* NOT_FOUND: the table is whole. `m` may be NULL; the caller releases its cursor. */
 MUST_USE enum rgkv_err mark_read(struct table *t, struct mark *m);
-#define MARK_KEY "\xff\xffR"
 
 /* RANGE_LIST and RANGE_COMPARE_LIST read no extent (P129). Both may end before the batch does, and then shorten it. */
 enum range_work {

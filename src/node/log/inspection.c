@@ -3,8 +3,48 @@
 #include "node/request/apply.h"
 #include "store/wal/walk.h"
 
-static bool request_changes_files(enum kv_op op)
+/* ---- the table ---- */
+
+static enum rgkv_err check_rows(struct table *t, uint64_t bytes_max)
 {
+    struct table_iter *rows = t->ops->iter(t, NULL, BYTES_EMPTY, BYTES_EMPTY);
+    uint64_t bytes = 0;
+    while (bytes < bytes_max && t->ops->iter_next(rows))
+        bytes += t->ops->iter_key(rows).len + t->ops->iter_value(rows).len;
+    enum rgkv_err err = bytes < bytes_max ? t->ops->iter_error(rows) : RGKV_PENDING;
+    t->ops->iter_free(rows);
+    return err;
+}
+
+/* Reads the rows that a start reads. */
+static enum rgkv_err try_machine(const struct manifest_replica *d, struct table *t)
+{
+    struct kv *kv = NULL;
+    struct ctrl *ctrl = NULL;
+    enum rgkv_err err = d->gid ? kv_open(t, d->gid, d->nshards, &kv) : ctrl_open(t, &ctrl);
+    kv_free(kv);
+    ctrl_free(ctrl);
+    return err;
+}
+
+void inspection_read_table(struct inspection *j, struct table *t)
+{
+    buf_clear(&j->applied_row);
+    enum rgkv_err err = table_get(t, NULL, bytes_str(TABLE_APPLIED_KEY), &j->applied_row);
+    j->table_err = err == RGKV_NOT_FOUND ? RGKV_OK : err;
+    j->is_marked = mark_read(t, NULL) == RGKV_OK;
+    j->check_err = check_rows(t, j->check_bytes);
+    if (!j->table_err && !j->is_marked && j->check_bytes && j->check_err && try_machine(&j->desc, t))
+        j->table_err = RGKV_DAMAGED;
+}
+
+/* ---- the log ---- */
+
+static bool request_changes_files(const struct kv_request *q)
+{
+    const enum kv_op op = q->op;
+    if (op == KV_SETATTR && q->flags & KV_CLOSED && !q->set) /* It only tells watchers that a writer has closed. */
+        return false;
     return !kv_op_known(op) || kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_CROSS) ||
            kv_op_is_on(op, KV_ON_TXN) || op == KV_VOLUME_BATCH;
 }
@@ -12,7 +52,7 @@ static bool request_changes_files(enum kv_op op)
 static bool kv_command_changes_files(const struct kv_command *c)
 {
     if (c->kind == KV_REQUEST)
-        return request_changes_files(c->request.op);
+        return request_changes_files(&c->request);
     return c->kind == KV_IMPORT_END || c->kind == KV_BARRIER || c->kind == KV_DROP_SNAPSHOT;
 }
 
@@ -21,7 +61,9 @@ static bool ctrl_command_changes_settings(enum ctrl_op op)
     return ctrl_op_admin(op) && op != CTRL_VERIFY && op != CTRL_ACKNOWLEDGE && op != CTRL_BACKUP;
 }
 
-bool inspection_counts_as_change(uint64_t gid, struct bytes command)
+/* True if applying the command may change a file or a setting. Locks, leases and the clock end with a recovery anyway,
+ * and the controller's own steps follow from the reports of the nodes. */
+static bool counts_as_change(uint64_t gid, struct bytes command)
 {
     struct arena a = {0};
     struct kv_command kv;
@@ -62,7 +104,7 @@ static void visit(void *arg, const struct wal_sighting *s)
     struct log_reading *l = arg;
     struct copy_findings *f = &l->job->found;
     const struct wal_record *r = &s->record;
-    if (s->is_gap || (r->kind == RAFT_COMMAND && inspection_counts_as_change(l->job->desc.gid, r->payload)))
+    if (s->is_gap || (r->kind == RAFT_COMMAND && counts_as_change(l->job->desc.gid, r->payload)))
         f->change = raft_later_entry(f->change, (struct raft_entry_id){r->index, r->term});
     if (!s->is_gap && r->index > l->applied.index)
         follow_config(l, s);

@@ -1,5 +1,5 @@
 /* An *inspection* finds out what a copy could continue with, and changes no file (P145). It reads the disk even if the
- * replica runs, because a recovery opens the files again. The outer layer probes the table; this file reads the log. */
+ * replica runs, because a recovery opens the files again. */
 #ifndef RGKV_NODE_INSPECTION_H
 #define RGKV_NODE_INSPECTION_H
 
@@ -14,7 +14,7 @@ struct inspection {
     struct manifest_replica desc;
     uint64_t cluster;
     uint64_t check_bytes; /* Check this many bytes of the table's rows. */
-    /* Set by the outer layer's probe of the table: */
+    /* Set by inspection_read_table(). If the table does not open, the outer layer sets only the first. */
     enum rgkv_err table_err; /* NOT_FOUND: there is no table. */
     struct buf applied_row;  /* Empty: the table has applied no entry. */
     bool is_marked;          /* The table is being replaced range by range (P63). */
@@ -23,10 +23,9 @@ struct inspection {
     struct copy_findings found;
 };
 
-/* Completes an inspection whose table has been probed, and releases `applied_row`. Blocks. */
+/* Reads the durable state of the table, without its extents. It may be repeated. Blocks. */
+void inspection_read_table(struct inspection *j, struct table *t);
+/* Completes an inspection whose table has been read, and releases `applied_row`. Blocks. */
 void inspection_read_log(struct inspection *j, struct vfs *v, const char *log_dir);
-/* True if applying the command may change a file or a setting. Locks, leases and the clock end with a recovery anyway,
- * and the controller's own steps follow from the reports of the nodes. */
-bool inspection_counts_as_change(uint64_t gid, struct bytes command);
 
 #endif

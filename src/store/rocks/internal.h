@@ -130,6 +130,7 @@ MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);
 
 /* DAMAGED: a new open would not find all changes that were flushed. */
 MUST_USE enum rgkv_err table_rocks_probe_flushed(struct table_rocks *t);
+MUST_USE enum rgkv_err table_rocks_open_read_only(const struct table_rocks *t, rocksdb_t **ret_db, struct buf *why);
 
 /* ---- levels.c ---- */
 

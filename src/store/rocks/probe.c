@@ -46,7 +46,7 @@ static rocksdb_t *open_with(const struct table_rocks *t, const char *settings, c
 }
 
 /* Finds the state that table_rocks_open_database() would find. It uses only the table's directory and options. */
-static enum rgkv_err open_read_only(const struct table_rocks *t, rocksdb_t **ret_db, struct buf *why)
+enum rgkv_err table_rocks_open_read_only(const struct table_rocks *t, rocksdb_t **ret_db, struct buf *why)
 {
     char *text = NULL;
     enum rgkv_err err = find_current(t->dir, why);
@@ -84,7 +84,7 @@ enum rgkv_err table_rocks_probe(const char *dir, struct table_rocks_shared *shar
     const struct table_rocks closed = {.dir = mem_strdup(dir), .options = table_rocks_options_new(shared, dir)};
     struct buf cause = {0};
     rocksdb_t *db = NULL;
-    enum rgkv_err err = open_read_only(&closed, &db, &cause);
+    enum rgkv_err err = table_rocks_open_read_only(&closed, &db, &cause);
     if (!err) {
         err = read_row(db, key, out, &cause);
         rocksdb_close(db);
@@ -97,51 +97,12 @@ enum rgkv_err table_rocks_probe(const char *dir, struct table_rocks_shared *shar
     return err;
 }
 
-/* Range deletions are ignored, because RocksDB can lose a read error while it skips a deleted range (P97). */
-static enum rgkv_err read_rows(rocksdb_t *db, uint64_t bytes_max, struct buf *why)
-{
-    char *text = NULL;
-    uint64_t bytes = 0;
-    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_fill_cache(read, 0);
-    rocksdb_readoptions_set_total_order_seek(read, 1);
-    rocksdb_readoptions_set_ignore_range_deletions(read, 1);
-    rocksdb_iterator_t *rows = rocksdb_create_iterator(db, read);
-    for (rocksdb_iter_seek_to_first(rows); rocksdb_iter_valid(rows) && bytes < bytes_max; rocksdb_iter_next(rows)) {
-        size_t key_bytes, value_bytes;
-        rocksdb_iter_key(rows, &key_bytes);
-        rocksdb_iter_value(rows, &value_bytes);
-        bytes += key_bytes + value_bytes;
-    }
-    rocksdb_iter_get_error(rows, &text);
-    enum rgkv_err err = rocksdb_iter_valid(rows) && !text ? RGKV_PENDING : table_rocks_failed(text, why);
-    rocksdb_iter_destroy(rows);
-    rocksdb_readoptions_destroy(read);
-    return err;
-}
-
-enum rgkv_err table_rocks_probe_rows(const char *dir, struct table_rocks_shared *shared, uint64_t bytes_max)
-{
-    const struct table_rocks closed = {.dir = mem_strdup(dir), .options = table_rocks_options_new(shared, dir)};
-    struct buf ignored = {0};
-    rocksdb_t *db = NULL;
-    enum rgkv_err err = open_read_only(&closed, &db, &ignored);
-    if (!err) {
-        err = read_rows(db, bytes_max, &ignored);
-        rocksdb_close(db);
-    }
-    buf_release(&ignored);
-    rocksdb_options_destroy(closed.options);
-    mem_free(closed.dir);
-    return err;
-}
-
 /* Each change takes one sequence number, and the MANIFEST records the highest number in its files. */
 enum rgkv_err table_rocks_probe_flushed(struct table_rocks *t)
 {
     struct buf ignored = {0};
     rocksdb_t *db = NULL;
-    enum rgkv_err err = open_read_only(t, &db, &ignored);
+    enum rgkv_err err = table_rocks_open_read_only(t, &db, &ignored);
     buf_release(&ignored);
     if (err)
         return err == RGKV_NOT_FOUND ? RGKV_DAMAGED : err;

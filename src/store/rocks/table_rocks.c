@@ -327,10 +327,9 @@ static enum rgkv_err raise_first_sequence_number(struct table_rocks *t)
     return rocksdb_get_latest_sequence_number(t->db) ? RGKV_OK : table_rocks_write_buffered(t, &nothing, 1);
 }
 
-enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
+static struct table_rocks *closed_table_new(const char *dir, struct table_rocks_shared *shared)
 {
     struct table_rocks *t = mem_zalloc(sizeof(*t));
-    struct buf words = {0};
     pthread_rwlock_init(&t->in_use, NULL);
     pthread_mutex_init(&t->snapshots_lock, NULL);
     pthread_mutex_init(&t->writing, NULL);
@@ -343,6 +342,28 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
     t->write = write_options_new();
     t->batch = rocksdb_writebatch_create();
     t->dir = mem_strdup(dir);
+    return t;
+}
+
+enum rgkv_err table_rocks_read_closed(const char *dir, struct table_rocks_shared *shared, void (*read)(void *arg, struct table *t), void *arg)
+{
+    struct table_rocks *t = closed_table_new(dir, shared);
+    struct buf ignored = {0};
+    enum rgkv_err err = table_rocks_open_read_only(t, &t->db, &ignored);
+    if (!err) {
+        read(arg, &t->table);
+        rocksdb_close(t->db);
+        t->db = NULL;
+    }
+    buf_release(&ignored);
+    rocks_free(&t->table);
+    return err;
+}
+
+enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
+{
+    struct table_rocks *t = closed_table_new(dir, shared);
+    struct buf words = {0};
     enum rgkv_err err = table_rocks_open_database(t, "", &words);
     if (err && why) {
         buf_printf(why, "the table in %s cannot be opened: ", dir);

@@ -26,6 +26,7 @@ static void sight(struct walker *k, const struct wal_record *r, bool is_gap)
     walk->visit(walk->arg, &s);
 }
 
+/* A leader logs its RAFT_NOOP before any change of its term, so the changes in a gap before it have lower terms. */
 static void walk_batch(struct walker *k, struct wal_found *found)
 {
     struct wal_record r;
@@ -33,7 +34,8 @@ static void walk_batch(struct walker *k, struct wal_found *found)
     k->walk->term = MAX(k->walk->term, found->hard_state.term);
     while (wal_record_next(&found->body, &r, &ok)) {
         if (k->is_after_damage)
-            k->walk->visit(k->walk->arg, &(struct wal_sighting){{r.index - 1, r.term}, .is_gap = true});
+            k->walk->visit(k->walk->arg,
+                           &(struct wal_sighting){{r.index - 1, r.term - (r.kind == RAFT_NOOP)}, .is_gap = true});
         sight(k, &r, false);
     }
 }

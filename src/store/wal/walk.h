@@ -7,7 +7,7 @@
 
 struct wal_sighting {
     struct wal_record record;
-    bool is_gap;   /* The entries up to record.index are unreadable or gone. They have at most record.term. */
+    bool is_gap;   /* The entries up to record.index are unreadable or gone. Their changes have at most its term. */
     bool survives; /* A salvage keeps the log up to here: the table or the log has every earlier entry. */
 };
 
