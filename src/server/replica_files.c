@@ -1,6 +1,7 @@
 #include "server/replica_files.h"
 
 #include <libgen.h>
+#include <pthread.h>
 #include <stdio.h>
 
 #include "node/request/apply.h"
@@ -242,16 +243,21 @@ enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_table
 /* A running table may delete a file while the probe opens it. So a failed probe is repeated before it counts. */
 #define PROBES_MAX 3u
 
-static void read_table(void *inspection, struct table *t) { inspection_read_table(inspection, t); }
+/* Opens the current table without its extents, and changes no file. `path` gets the table's directory. */
+static enum rgkv_err open_to_read(struct replica_files *f, char path[static VFS_PATH_BYTES], struct table **ret_t, struct buf *why)
+{
+    enum rgkv_err err = read_number(f, why);
+    table_path(f, path, f->number);
+    return err ? err : table_rocks_open_to_read(path, f->shared, ret_t, why);
+}
 
 static void probe_table(struct replica_files *f, struct inspection *j, struct buf *why)
 {
     char path[VFS_PATH_BYTES];
-    enum rgkv_err err = read_number(f, why);
-    table_path(f, path, f->number);
-    err = err ? err : table_rocks_read_closed(path, f->shared, read_table, j);
-    if (err)
-        j->table_err = err;
+    struct table *t = NULL;
+    if (!(j->table_err = open_to_read(f, path, &t, why)))
+        inspection_read_table(j, t);
+    table_free(t);
 }
 
 void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, const char *dir, struct inspection *j)
@@ -267,20 +273,24 @@ void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, con
     buf_release(&why);
 }
 
-/* An opening deletes the files that the table does not list, so a table that may have lost a part of its list stays
- * closed (P120). */
-enum rgkv_err replica_files_open_table(struct replica_files *f, struct buf *why)
+struct table *replica_files_supplier(struct replica_files *f)
 {
-    const struct wal_identity *id = &f->identity;
-    struct inspection j = {{id->group, id->incarnation, id->member}, id->cluster};
-    char log[VFS_PATH_BYTES];
-    replica_files_inspect(f->vfs, f->shared, f->dir, &j);
-    if (j.table_err || j.found.defect == DEFECT_TABLE)
-        return FAILURE(why, RGKV_DAMAGED, "the table in %s does not open", f->dir);
-    vfs_path(log, f->dir, "wal");
-    f->places = wal_places_new(log, WAL_LARGE_ENTRY_BYTES);
-    enum rgkv_err err = read_number(f, why);
-    return err ? err : open_table(f, f->number, &f->table, why);
+    static pthread_mutex_t opening = PTHREAD_MUTEX_INITIALIZER;
+    char path[VFS_PATH_BYTES], links[VFS_PATH_BYTES];
+    struct extent_table_options o = {.free = table_free, .vfs = f->vfs, .dir = links, .sizes = EXTENT_SIZES_DEFAULT, .is_read_only = true};
+    struct buf why = {0};
+    if (f->table)
+        return f->table;
+    pthread_mutex_lock(&opening);
+    if (!f->supplier && !open_to_read(f, path, &o.inner, &why)) {
+        vfs_path(links, path, "extents");
+        if (extent_table_open(&o, &f->supplier, &why))
+            table_free(o.inner);
+    }
+    struct table *supplier = f->supplier;
+    pthread_mutex_unlock(&opening);
+    buf_release(&why);
+    return supplier;
 }
 
 void replica_files_close(struct replica_files *f)
@@ -293,10 +303,11 @@ void replica_files_close(struct replica_files *f)
     table_free(f->table);
     table_free(f->incoming);
     table_free(f->old);
+    table_free(f->supplier);
     wal_places_free(f->places);
     f->places = NULL;
     f->wal = NULL;
-    f->table = f->incoming = f->old = NULL;
+    f->table = f->incoming = f->old = f->supplier = NULL;
     f->switched = false;
 }
 

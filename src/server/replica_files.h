@@ -37,6 +37,7 @@ struct replica_files {
     struct table *table;            /* Each table is an extent table around one of RocksDB. */
     struct table *incoming;         /* a snapshot's, at number + 1 */
     struct table *old;              /* the one before, at number - 1, until it is retired */
+    struct table *supplier;         /* See replica_files_supplier(). */
     bool switched;                  /* the table is a snapshot's, and the log does not begin after it yet */
     uint64_t number;                /* table.N */
 };
@@ -49,8 +50,9 @@ MUST_USE enum rgkv_err replica_files_open(struct replica_files *f, struct wal_re
 /* The same without a table (P133). No table is touched, unless `deletes_tables`: then all go first, even if the log is damaged. */
 MUST_USE enum rgkv_err replica_files_open_log(struct replica_files *f, bool deletes_tables, struct wal_recovered *ret_recovered,
                                               struct buf *why);
-/* Opens only the table of an old copy, so that it can supply rows (P146). */
-MUST_USE enum rgkv_err replica_files_open_table(struct replica_files *f, struct buf *why);
+/* Returns the table from which to supply rows to other members (P131), or NULL. A copy whose log is damaged has no open
+ * table, and opens it here only for reading. Several threads may call this at once. */
+struct table *replica_files_supplier(struct replica_files *f);
 /* Runs an inspection of the replica in `dir`, whose files may be open elsewhere. It changes no file. */
 void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, const char *dir, struct inspection *j);
 void replica_files_close(struct replica_files *f);

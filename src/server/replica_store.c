@@ -99,7 +99,7 @@ static enum rgkv_err open_work(struct job *j)
 {
     replica_files_close(&j->store->files); /* After a halt. */
     if (j->use == USE_TABLE_ONLY)
-        return replica_files_open_table(&j->store->files, &j->why) ? RGKV_DAMAGED : RGKV_OK; /* It must not wait for space. */
+        return RGKV_OK;
     if (j->use != USE_LOG_AND_TABLE)
         return replica_files_open_log(&j->store->files, j->use == USE_LOG_DELETE_TABLE, &j->recovered, &j->why);
     enum rgkv_err err = replica_files_open(&j->store->files, &j->recovered, &j->why);
@@ -245,7 +245,11 @@ static enum rgkv_err recheck_work(struct job *j)
     return disk_errors_recheck(j->store->files.vfs, j->store->files.dir, manifest, mended, &j->why);
 }
 
-static enum rgkv_err mend_work(struct job *j) { return mend_job_run(j->mend_job, j->store->files.table); }
+static enum rgkv_err mend_work(struct job *j)
+{
+    struct replica_files *f = &j->store->files;
+    return mend_job_run(j->mend_job, j->mend_job->work == MEND_SUPPLY ? replica_files_supplier(f) : f->table);
+}
 
 static enum rgkv_err inspect_work(struct job *j)
 {

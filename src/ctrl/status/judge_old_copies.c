@@ -11,9 +11,9 @@ static const char *reason_for(enum old_copy_verdict verdict)
 {
     switch (verdict) {
     case OLD_COPY_IS_AHEAD:
-        return "it has changes that were lost in the recovery";
+        return "it has changes that the current copy lacks";
     case OLD_COPY_MAY_BE_AHEAD:
-        return "it may have changes that were lost in a recovery";
+        return "it may have changes that the current copy lacks";
     case OLD_COPY_IS_SECOND:
         return "only one other copy exists";
     case OLD_COPY_HAS_BLOCKS:

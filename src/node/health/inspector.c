@@ -13,13 +13,8 @@ static struct raft_status status_of(const struct replica *r)
 uint64_t inspector_stamp(const struct node *n, const struct replica *r)
 {
     const struct raft_status s = status_of(r);
-    const uint64_t state[] = {n->options.boot,
-                              r->order.ticket,
-                              r->desc.alone,
-                              r->desc.history.id,
-                              r->halt.mend.is_active,
-                              s.commit,
-                              s.last_term};
+    const uint64_t state[] = {n->options.boot,        r->order.ticket, r->desc.alone, r->desc.history.id,
+                              r->halt.mend.is_active, s.commit,        s.last_term};
     return hash64(bytes_of(state, sizeof(state)));
 }
 

@@ -123,6 +123,10 @@ enum rgkv_err extent_table_open(const struct extent_table_options *o, struct tab
     t->id = extents_shared_next_id(o->shared);
     pthread_mutex_init(&t->writing, NULL);
     pthread_mutex_init(&t->readers.lock, NULL);
+    if (o->is_read_only) { /* A reference names its extent, so a get needs no index. */
+        *ret_t = &t->table;
+        return RGKV_OK;
+    }
     enum rgkv_err err = load(t, why);
     if (err) {
         free_own(t);

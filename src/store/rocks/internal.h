@@ -56,6 +56,7 @@ struct table_rocks {
     struct table_rocks_shared *shared;
     struct table_rocks *prev, *next;
     rocksdb_t *db;               /* NULL: it could not be opened again, and every call fails with IO. */
+    bool is_read_only;
     pthread_rwlock_t in_use;     /* Shared by readers. A thread may take it repeatedly, so a waiting writer must not have priority. */
     pthread_mutex_t snapshots_lock;
     struct table_snapshot *snapshots;

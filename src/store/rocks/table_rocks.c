@@ -269,7 +269,7 @@ static void rocks_free(struct table *table)
     struct table_rocks *t = table_rocks_of(table);
     if (t->db && t->stopped)
         (void)!table_rocks_recover(t); /* Only a working database flushes when it is closed. */
-    if (t->db)
+    if (t->db && !t->is_read_only)
         table_rocks_shared_remove(t);
     table_rocks_garbage_close(t);
     if (t->db)
@@ -345,18 +345,15 @@ static struct table_rocks *closed_table_new(const char *dir, struct table_rocks_
     return t;
 }
 
-enum rgkv_err table_rocks_read_closed(const char *dir, struct table_rocks_shared *shared, void (*read)(void *arg, struct table *t), void *arg)
+enum rgkv_err table_rocks_open_to_read(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
 {
     struct table_rocks *t = closed_table_new(dir, shared);
-    struct buf ignored = {0};
-    enum rgkv_err err = table_rocks_open_read_only(t, &t->db, &ignored);
-    if (!err) {
-        read(arg, &t->table);
-        rocksdb_close(t->db);
-        t->db = NULL;
-    }
-    buf_release(&ignored);
-    rocks_free(&t->table);
+    t->is_read_only = true;
+    enum rgkv_err err = table_rocks_open_read_only(t, &t->db, why);
+    if (err)
+        rocks_free(&t->table);
+    else
+        *ret_t = &t->table;
     return err;
 }
 

@@ -24,10 +24,10 @@ void table_rocks_shared_free(struct table_rocks_shared *s);
  * or no database yet. DAMAGED: a file is missing or wrong, and an open might delete the others. Blocks. */
 MUST_USE enum rgkv_err table_rocks_probe(const char *dir, struct table_rocks_shared *shared, struct bytes key,
                                          struct buf *out, struct buf *why);
-/* Calls `read` with the table that table_rocks_open() would find, and changes no file. That table serves only gets and
- * iterators. NOT_FOUND: there is no database. Blocks. */
-MUST_USE enum rgkv_err table_rocks_read_closed(const char *dir, struct table_rocks_shared *shared,
-                                               void (*read)(void *arg, struct table *t), void *arg);
+/* Opens the table that table_rocks_open() would find, but changes no file. The result serves only gets and iterators.
+ * NOT_FOUND: there is no database. Blocks. */
+MUST_USE enum rgkv_err table_rocks_open_to_read(const char *dir, struct table_rocks_shared *shared, struct table **ret_t,
+                                                struct buf *why);
 /* Opens or creates; whoever names `dir` syncs the directory that it is in. `why` gets RocksDB's own words on failure (DAMAGED, IO, CONFLICT, NO_SPACE). */
 MUST_USE enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why);
 /* Makes everything written before the call durable; OK only if the write buffers are seen to hold none of it.

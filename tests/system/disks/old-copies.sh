@@ -23,7 +23,7 @@ for i in 1 2 3; do node_kill $i TERM; done # The later nodes log elections that 
 old=("$(copies_of 2)" "$(copies_of 3)")
 for i in 2 3; do
     damage_line $i 9
-    must mount -o remount,size=$(($(df -m --output=used "$work/node$i" | tail -n 1) + 110))m "$work/node$i"
+    must mount -o remount,size=185m "$work/node$i"
 done
 must extents flip "$twin/photo" "$(copies_of 1)"
 check "--lost is accepted" "$rgkvd" --data "$work/node1" --lost "${node_addr[2]},${node_addr[3]}" --yes
