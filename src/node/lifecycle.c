@@ -543,8 +543,7 @@ void lifecycle_tick(struct node *n, struct replica *r)
         r->halt.mend.is_active = false;
         open_files(n, r);
     }
-    if (r->supply_table == SUPPLY_TABLE_WANTED && r->state == REPLICA_REFUSED && replica_has_files(r) &&
-        lifecycle_is_retiring(r)) {
+    if (r->supply_table == SUPPLY_TABLE_WANTED && mend_supply_may_open_table(r)) {
         r->supply_table = SUPPLY_TABLE_OPENING;
         open_files(n, r);
     }
