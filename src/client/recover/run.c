@@ -168,6 +168,16 @@ static enum recover_phase outcome_of(const struct recover_run *r, const struct r
     return discards ? RECOVER_DONE : RECOVER_OVERTAKEN;
 }
 
+/* True if a copy that still awaits its order has changed. A halted copy keeps its stamp even if its group works again,
+ * so the stamps of the group's other copies must protect it. */
+static bool group_has_changed(const struct recover_run *r, uint64_t gid)
+{
+    for (const struct recover_order *o = r->orders + r->n_obeyed; o < r->orders + r->n_orders; o++)
+        if (o->message.gid == gid && outcome_of(r, o) == RECOVER_OVERTAKEN)
+            return true;
+    return false;
+}
+
 static void send_order(struct recover_run *r, const struct recover_order *o)
 {
     struct msg_recover m = o->message;
@@ -187,7 +197,7 @@ static enum recover_phase give_orders(struct recover_run *r, uint64_t now_us)
     if (r->n_obeyed == r->n_orders)
         return RECOVER_DONE;
     const struct recover_order *o = &r->orders[r->n_obeyed];
-    if (outcome_of(r, o) == RECOVER_OVERTAKEN || missing_machine_is_back(r))
+    if (group_has_changed(r, o->message.gid) || missing_machine_is_back(r))
         return RECOVER_OVERTAKEN;
     const uint64_t heard_us = MAX(r->begun_us, r->census.machines[o->machine].replied_us);
     if (now_us > heard_us + ORDER_US ||
