@@ -100,7 +100,7 @@ void changes_switch_healing_on(struct sim *s)
 static void write_fillers(struct sim *s, uint32_t shard)
 {
     struct sim_recovery *r = s->recovery;
-    char name[] = "filler-a";
+    char name[] = FILLER_PREFIX "a";
     struct kv_request q = {.op = KV_PUT, .key = bytes_str(name), .mode = 0644};
     q.data = bytes_from(bytes_of(r->large, sizeof(r->large)), 1);
     while (kv_key_shard(q.key, s->nshards) != shard)
@@ -153,7 +153,7 @@ static bool some_member_has(struct sim *s, unsigned change)
 void changes_remove_damaged(struct sim *s)
 {
     for (unsigned i = 0; i < LARGE_FILES; i++) {
-        if (request(s, i, KV_GET, WRITE_TIMEOUT_US) != RGKV_DAMAGED || some_member_has(s, i))
+        if (some_member_has(s, i) || !request(s, i, KV_GET, WRITE_TIMEOUT_US))
             continue;
         s->recovery->removed |= CHANGE(i);
         sim_trace(s, "file %u is removed: %s", i, rgkv_err_name(request(s, i, KV_DELETE, WRITE_TIMEOUT_US)));

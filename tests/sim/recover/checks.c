@@ -125,7 +125,8 @@ static void check_alternative(struct sim *s, struct stored_at chosen, struct sto
     const struct holdings t = trial_open(s, other.machine, other.stored);
     const uint64_t more = t.changes & known_group(s, a->gid)->acknowledged & ~a->when_chosen.changes;
     const bool is_older = b->left_at && (!a->left_at || b->left_at < a->left_at);
-    if (!t.can_continue || other.stored->damage.rows > chosen.stored->damage.rows)
+    const bool has_failed = b->was_chosen && other.stored->damage.rows;
+    if (!t.can_continue || has_failed || other.stored->damage.rows > chosen.stored->damage.rows)
         return;
     if (other.stored->damage.rows < chosen.stored->damage.rows)
         sim_fail(s, "member %lu continues with a damaged table, although member %lu could", a->member, b->member);
@@ -152,7 +153,7 @@ static void check_choice(struct sim *s, struct stored_at chosen, const struct co
             sim_fail(s, "member %lu continues, but member %lu has not stepped aside", c->member, desc.member);
         check_alternative(s, chosen, at);
     }
-    c->is_chosen = s->histories_fork = true;
+    c->is_chosen = c->was_chosen = s->histories_fork = true;
     g->choices++;
 }
 
@@ -188,7 +189,9 @@ static void note_recovery(struct sim *s, const struct sim_machine *m, const stru
     g->recoveries++;
     for (struct stored_at at = {0}; next_stored(s, st->gid, &at);) {
         struct known_copy *c = known_copy(s, at.machine, at.stored);
-        c->left_at = c == survivor ? 0 : c->left_at ? c->left_at : g->recoveries;
+        const struct holdings t = trial_open(s, at.machine, at.stored);
+        const bool is_empty_learner = !t.reach.index && !t.can_continue && !at.stored->is_struck;
+        c->left_at = c == survivor || is_empty_learner ? 0 : c->left_at ? c->left_at : g->recoveries;
     }
     survivor->is_chosen = false;
     sim_trace(s, "group %lu has continued on %s without the changes %#lx", g->gid, m->addr, g->forfeited);

@@ -15,6 +15,7 @@
 #define LARGE_FILE_BYTES 6000u
 #define FIRST_HEAL_S 3000u /* Plus the number of the change. No run lasts that long. */
 #define FILE_PREFIX "k-file-"
+#define FILLER_PREFIX "filler-" /* Such files only make the logs longer. */
 #define CHANGE(number) (UINT64_C(1) << (number))
 
 #define RECOVERY_GROUPS_MAX 3u /* With the controller. */
@@ -22,7 +23,7 @@
 #define ORDERS_KNOWN_MAX 128u
 
 struct holdings { /* The result of opening a clone of a copy, and salvaging its log. */
-    bool opens, can_continue;
+    bool can_continue;
     struct raft_entry_id reach;
     struct raft_entry_id last_change; /* No later entry holds a change, or has left the log. */
     uint64_t changes;
@@ -35,7 +36,7 @@ struct known_copy {
     uint64_t gid, member;
     unsigned left_at; /* The number of the group's recovery that has made the copy former. 0: it is current. */
     bool is_chosen;   /* It has obeyed RECOVER_CONTINUE, and does not lead alone yet. */
-    bool is_discarded, log_is_struck;
+    bool was_chosen, is_discarded, log_is_struck;
     struct holdings when_chosen;
 };
 
@@ -103,6 +104,7 @@ struct manifest_replica trial_manifest_entry(const struct sim_machine *m, const 
 /* Finds the block of a large file on the disk. False: the table has no extent for it. */
 bool trial_find_block(const struct sim_stored *st, struct table *t, struct bytes block, char ret_path[VFS_PATH_BYTES],
                       uint64_t *ret_offset);
+bool trial_block_is_bad(struct vfs *disk, const struct sim_stored *st, struct table *table, struct bytes block);
 
 /* ---- checks.c ---- */
 

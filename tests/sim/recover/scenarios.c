@@ -46,14 +46,18 @@ static void join_groups(struct sim *s)
 
 /* ---- until all groups work ---- */
 
-/* A backup is needed if a group has no copy with an intact table, or has continued without one. */
+/* A backup is needed if no copy with an intact table can continue the group. While the group works, it is not recovered,
+ * so former copies and those that have halted on their logs do not count. */
 static bool needs_backup(struct sim *s, uint64_t gid)
 {
-    const bool is_down = !known_group(s, gid)->works_since_us;
-    for (struct stored_at at = {0}; next_stored(s, gid, &at);)
-        if (!at.stored->damage.rows && (is_down || !known_copy(s, at.machine, at.stored)->left_at) &&
+    const bool works = known_group(s, gid)->works_since_us;
+    for (struct stored_at at = {0}; next_stored(s, gid, &at);) {
+        const struct known_copy *c = known_copy(s, at.machine, at.stored);
+        const bool has_halted = c->log_is_struck && at.machine->node && !at.stored->wal;
+        if (!at.stored->damage.rows && !(works && (c->left_at || has_halted)) &&
             !trial_manifest_entry(at.machine, at.stored).kept && trial_open(s, at.machine, at.stored).can_continue)
             return false;
+    }
     sim_trace(s, "group %lu needs a backup", gid);
     return true;
 }
@@ -98,9 +102,13 @@ static bool read_status(struct sim *s, struct status *ret_status)
     return false;
 }
 
-/* True if each of the group's machines runs one copy, which is current and counts all of them as voters. */
+/* True if each of the group's machines runs one copy, which is current and counts all of them as voters. A
+ * controller that has lost even its first setting may have lost the join, too. It then knows only the members that were
+ * up during its recovery, and `status` asks for more. */
 static bool has_all_copies(struct sim *s, const struct known_group *g)
 {
+    const struct ctrl_group *known = ctrl_view_group(caller_newest_view(s), g->gid);
+    const unsigned wanted = known && s->recovery->groups[0].forfeited & CHANGE(LARGE_FILES) ? known->n : g->n;
     unsigned n = 0;
     for (struct stored_at at = {0}; next_stored(s, g->gid, &at);) {
         struct node *node = at.machine->node;
@@ -108,11 +116,11 @@ static bool has_all_copies(struct sim *s, const struct known_group *g)
         if (!r || !replica_votes(r))
             continue;
         if (r->state != REPLICA_RUNNING || known_copy(s, at.machine, at.stored)->left_at ||
-            raft_config_voters(raft_config(r->raft)) != g->n)
+            raft_config_voters(raft_config(r->raft)) != wanted)
             return false;
         n++;
     }
-    return n == g->n;
+    return n == wanted;
 }
 
 static void follow_remedies(struct sim *s, const struct problems *problems)

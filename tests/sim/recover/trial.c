@@ -7,6 +7,7 @@
 #include "tests/sim/extents/rig.h"
 #include "tests/sim/recover/model.h"
 #include "tests/sim/reuse.h"
+#include "tests/unit/kv_save.h"
 
 static const struct manifest *manifest_of(const struct sim_machine *m)
 {
@@ -43,7 +44,7 @@ bool trial_find_block(const struct sim_stored *st, struct table *t, struct bytes
     return found;
 }
 
-static bool block_is_bad(struct vfs *disk, const struct sim_stored *st, struct table *table, struct bytes block)
+bool trial_block_is_bad(struct vfs *disk, const struct sim_stored *st, struct table *table, struct bytes block)
 {
     char path[VFS_PATH_BYTES];
     uint64_t offset;
@@ -96,25 +97,42 @@ static uint64_t changes_in_entry(uint64_t gid, const struct raft_entry *e)
     return sets ? changes_up_to(k.machines.heal_s) : 0;
 }
 
-/* Adds the entries that follow the table's last one, which is `t->reach`. A log that contradicts the table is void. */
-static void replay(uint64_t gid, const struct wal_recovered *w, struct holdings *t, struct raft_config *config)
+static void apply(struct kv *kv, const struct raft_entry *e)
+{
+    struct arena a = {0};
+    struct kv_command command;
+    struct kv_result result;
+    enum rgkv_err err = kv_command_decode(blob_bytes(e->payload), &a, &command);
+    err = err ? err : kv_apply(kv, &command, &result);
+    err = err ? err : kv_finish(kv, bytes_str("unused"));
+    err = err ? err : kv_save(kv);
+    ASSERT(!err);
+    arena_release(&a);
+}
+
+/* Applies the entries that follow the table's last one, which is `t->reach`. A log that contradicts the table is void. */
+static void replay(uint64_t gid, struct kv *kv, const struct wal_recovered *w, struct holdings *t,
+                   struct raft_config *config)
 {
     t->last_change = (struct raft_entry_id){w->compacted_index, w->compacted_term};
     ARRAY_FOR_EACH(const struct raft_entry, e, w->entries, w->n_entries) {
         const struct raft_entry_id id = {e->index, e->term};
         const uint64_t changes = changes_in_entry(gid, e);
-        t->last_change = changes ? id : t->last_change;
+        const struct bytes payload = blob_bytes(e->payload);
+        if (changes || (payload.len && memmem(payload.data, payload.len, FILLER_PREFIX, strlen(FILLER_PREFIX))))
+            t->last_change = id;
         if (e->index != t->reach.index + 1 || e->term < t->reach.term)
             continue;
         t->reach = id;
-        t->intact |= changes & ~t->changes;
-        t->changes |= changes;
+        t->changes |= gid ? 0 : changes;
+        if (kv && e->kind == RAFT_COMMAND)
+            apply(kv, e);
         enum rgkv_err err = e->kind == RAFT_CONFIG ? raft_config_decode(blob_bytes(e->payload), config) : RGKV_OK;
         ASSERT(!err);
     }
 }
 
-static bool salvage_log(const struct sim_machine *m, const struct sim_stored *st, struct holdings *t,
+static bool salvage_log(const struct sim_machine *m, const struct sim_stored *st, struct kv *kv, struct holdings *t,
                         struct raft_config *config)
 {
     const struct wal_identity id = {manifest_of(m)->cluster, st->gid, st->incarnation, st->member};
@@ -132,7 +150,7 @@ static bool salvage_log(const struct sim_machine *m, const struct sim_stored *st
     struct vfs *clone = vfs_mem_clone(m->disk, dir);
     enum rgkv_err err = wal_open(clone, dir, &id, &options, &wal, &recovered, &why);
     if (!err) {
-        replay(st->gid, &recovered, t, config);
+        replay(st->gid, kv, &recovered, t, config);
         wal_recovered_release(&recovered);
         wal_close(wal);
     }
@@ -149,15 +167,22 @@ struct holdings trial_open(const struct sim *s, const struct sim_machine *m, con
         return t;
     struct table *table = table_mem_copy(st->table);
     read_position(table, &t.reach, &desc.founding);
-    t.changes = changes_in_table(st->gid, table);
-    t.intact = st->damage.rows ? 0 : t.changes;
+    const bool is_marked = mark_read(table, NULL) == RGKV_OK;
+    const uint64_t in_table = changes_in_table(st->gid, table);
+    t.blocks = st->damage.rows ? 0 : in_table;
     for (unsigned i = 0; i < LARGE_FILES; i++)
-        if (t.intact & CHANGE(i) && block_is_bad(m->disk, st, table, bytes_of(s->recovery->large[i], LARGE_FILE_BYTES)))
-            t.intact &= ~CHANGE(i);
-    t.blocks = t.intact;
-    t.opens = salvage_log(m, st, &t, &desc.founding);
-    t.can_continue = t.opens && mark_read(table, NULL) != RGKV_OK && raft_config_member(&desc.founding, st->member) &&
-                     !desc.table_deleted;
+        if (t.blocks & CHANGE(i) &&
+            trial_block_is_bad(m->disk, st, table, bytes_of(s->recovery->large[i], LARGE_FILE_BYTES)))
+            t.blocks &= ~CHANGE(i);
+
+    struct kv *kv = NULL;
+    enum rgkv_err err = st->gid && !is_marked ? kv_open(table, st->gid, s->nshards, &kv) : RGKV_OK;
+    ASSERT(!err);
+    t.can_continue = salvage_log(m, st, kv, &t, &desc.founding) && !is_marked && !desc.table_deleted &&
+                     raft_config_member(&desc.founding, st->member);
+    t.changes |= changes_in_table(st->gid, table);
+    t.intact = t.changes & (t.blocks | ~in_table);
+    kv_free(kv);
     table_free(table);
     return t;
 }

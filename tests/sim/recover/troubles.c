@@ -93,7 +93,7 @@ static void strike_block(struct sim *s, struct sim_machine *m, struct sim_stored
     const struct bytes block = bytes_of(s->recovery->large[draw(s, LARGE_FILES)], LARGE_FILE_BYTES);
     char path[VFS_PATH_BYTES];
     uint64_t offset;
-    if (!trial_find_block(st, st->table, block, path, &offset))
+    if (!trial_find_block(st, st->table, block, path, &offset) || trial_block_is_bad(m->disk, st, st->table, block))
         return;
     sim_trace(s, "%s: the block at %lu of %s goes bad", m->addr, offset, path);
     known_copy(s, m, st)->log_is_struck = true;
