@@ -70,6 +70,19 @@ static void begin_for_controller(struct ctrl *c, uint64_t id)
         doubt(c, i);
 }
 
+/* Drops the renewals that have no node yet. An old copy may have become the survivor; its successor would then never get
+ * a node, and would block all changes of members. The planner renews the other old copies again. */
+static void drop_unbound_renewals(const struct ctrl_members *all)
+{
+    for (unsigned i = *all->n; i-- > 0;) {
+        const struct ctrl_member *m = &all->all[i], *old = ctrl_members_find(all, m->replaces);
+        if (m->node || !old || strcmp(m->addr, old->addr))
+            continue;
+        array_remove(all->all, all->n, sizeof(*all->all), i);
+        all->all[*all->n] = (struct ctrl_member){0};
+    }
+}
+
 static void begin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct ctrl_members owner;
@@ -85,8 +98,10 @@ static void begin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_resu
     else
         begin_for_controller(c, k->recovery_id);
     *recovery = (struct ctrl_recovery){.id = k->recovery_id, .version = c->view.version + 1, .running = true};
-    if (k->fork_term)
+    if (k->fork_term) { /* Since FORMAT_GUIDED. */
         recovery->fork = (struct recovery_fork){k->fork_parent, k->fork_index, k->fork_term};
+        drop_unbound_renewals(&owner);
+    }
     ctrl_snapshots_lose_shards(c);
     ctrl_members_store(c, &owner);
 }
