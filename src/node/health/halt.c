@@ -34,7 +34,7 @@ void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const ch
         return;
     if (n->now_us >= MAX(r->faults.fails_until_us, r->faults.shortage_until_us))
         r->halt.pause_us = 0;
-    r->order.has_failed |= r->order.is_chosen && err == RGKV_DAMAGED;
+    r->order.has_failed |= r->order.is_chosen && (err == RGKV_DAMAGED || err == RGKV_IO);
     recovery_end(n, r);
     disk_watch_refused(n, r, err);
     node_event(n, "group %lu: %s; member %lu halts%s", r->desc.gid, why, r->desc.member,
