@@ -295,9 +295,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
         kv_free(i->kv);
         return;
     }
-    const bool only_supplies = r->supply_table == SUPPLY_TABLE_OPENING;
-    r->supply_table = only_supplies || (!i->err && i->table) ? SUPPLY_TABLE_TRIED : SUPPLY_TABLE_CLOSED;
-    if (only_supplies || r->files != FILES_KEPT) {
+    if (r->files != FILES_KEPT) {
         kv_free(i->kv);
         r->state = REPLICA_REFUSED;
         return;
@@ -356,12 +354,11 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
 
 static void open_files(struct node *n, struct replica *r)
 {
-    const bool only_supplies = r->supply_table == SUPPLY_TABLE_OPENING;
     r->state = REPLICA_OPENING;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_OPEN_REPLICA,
                                               .replica = r->id,
                                               .descriptor = &r->desc,
-                                              .use = only_supplies ? USE_TABLE_ONLY : log_only_begin_opening(n, r),
+                                              .use = log_only_begin_opening(n, r),
                                               .cluster = n->manifest.cluster});
 }
 
@@ -396,7 +393,6 @@ static void finish_halt(struct node *n, struct replica *r)
                           .faults = r->faults,
                           .log_only = r->log_only,
                           .mender = r->mender,
-                          .supply_table = r->supply_table,
                           .inspector = r->inspector,
                           .order = r->order,
                           .halt = {.reopen_us = r->halt.may_pass ? n->now_us + pause_us : 0,
@@ -541,10 +537,6 @@ void lifecycle_tick(struct node *n, struct replica *r)
     if (n->now_us >= lifecycle_deadline_us(n, r) || log_only_must_reopen(n, r)) {
         r->halt.reopen_us = 0;
         r->halt.mend.is_active = false;
-        open_files(n, r);
-    }
-    if (r->supply_table == SUPPLY_TABLE_WANTED && mend_supply_may_open_table(r)) {
-        r->supply_table = SUPPLY_TABLE_OPENING;
         open_files(n, r);
     }
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)

@@ -171,9 +171,8 @@ enum node_effect_kind {
     NODE_STOPPED,
 };
 
-/* What NODE_OPEN_REPLICA opens. Without the table, the entries after the log's commit index are recovered (health/log_only.h).
- * An old copy opens only its table to supply rows; the outcome then has neither `recovered` nor `table`. */
-enum replica_files_use { USE_LOG_AND_TABLE, USE_LOG_ONLY, USE_LOG_DELETE_TABLE, USE_TABLE_ONLY };
+/* What NODE_OPEN_REPLICA opens. Without the table, the entries after the log's commit index are recovered (health/log_only.h). */
+enum replica_files_use { USE_LOG_AND_TABLE, USE_LOG_ONLY, USE_LOG_DELETE_TABLE };
 
 struct node_effect {
     enum node_effect_kind kind;

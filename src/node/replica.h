@@ -115,7 +115,6 @@ struct replica {
     struct halt halt;
     struct mender mender;
     struct mend_supply *supplies;
-    enum supply_table supply_table;
     struct log_only log_only;
     struct inspector inspector;
     struct recovery_order order;

@@ -98,8 +98,6 @@ static void open_machine(struct job *j)
 static enum rgkv_err open_work(struct job *j)
 {
     replica_files_close(&j->store->files); /* After a halt. */
-    if (j->use == USE_TABLE_ONLY)
-        return RGKV_OK;
     if (j->use != USE_LOG_AND_TABLE)
         return replica_files_open_log(&j->store->files, j->use == USE_LOG_DELETE_TABLE, &j->recovered, &j->why);
     enum rgkv_err err = replica_files_open(&j->store->files, &j->recovered, &j->why);

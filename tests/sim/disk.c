@@ -4,6 +4,7 @@
 
 #include "kv/move/table_bytes.h"
 #include "store/table_mem.h"
+#include "tests/sim/extents/rig.h"
 #include "tests/sim/extents/tables.h"
 #include "tests/sim/growth/growth.h"
 #include "tests/sim/recover/recover.h"
@@ -101,7 +102,6 @@ static void stored_deleted(struct sim_stored *st)
     table_free(st->table_new);
     durable_release(&st->durable);
     st->wal = NULL;
-    st->table_is_open = false;
     st->table = st->table_new = NULL;
     st->gid = UINT64_MAX; /* what is made in its place, if its process ends before the manifest says that it is gone, is blank */
 }
@@ -325,9 +325,9 @@ static void probe_table(const struct sim_machine *m, const struct sim_stored *st
     if (j->table_err)
         return;
     struct table *durable = st->table ? table_mem_copy(st->table) : table_mem_new();
-    j->table_err = table_get(durable, NULL, bytes_str(TABLE_APPLIED_KEY), &j->applied_row);
-    j->is_marked = j->desc.rebuilding && mark_read(durable, NULL) == RGKV_OK;
-    j->check_err = !j->check_bytes ? RGKV_PENDING : st->damage.rows ? RGKV_DAMAGED : RGKV_OK;
+    inspection_read_table(j, durable);
+    j->table_err = j->applied_row.len ? j->table_err : RGKV_NOT_FOUND;
+    j->check_err = j->check_bytes && st->damage.rows ? RGKV_DAMAGED : j->check_err;
     table_free(durable);
 }
 
@@ -519,7 +519,6 @@ static void files_close(struct sim_stored *st)
     }
     table_free(st->table_new);
     st->wal = NULL;
-    st->table_is_open = false;
     st->table_new = NULL;
     st->commit_seen = st->applied_seen = st->led_term = 0;
     st->seen = (struct sim_seen){0};
@@ -550,6 +549,7 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
                                   .must_have_seal = st->sealed, .salvages = st->salvages,
                                   .wanted_after = node_applied_in(st->table), .places = stored_extents_begin(s, st)};
     bool has_table = use == USE_LOG_AND_TABLE;
+    st->is_log_only = !has_table;
     if (has_table && st->table_is_deleted)
         sim_fail(s, "%s opens the deleted table in %s", m->addr, dir);
     enum rgkv_err err = has_table ? sickness_open_error(m, st) : leave_table(s, m, st, use);
@@ -575,7 +575,6 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         return err;
     }
     m->hurt |= m->rot.there;
-    st->table_is_open = false;
     struct node_input in = {.kind = NODE_REPLICA_OPENED, .replica = st->replica, .err = err, .recovered = &recovered,
                             .table = has_table && st->wal ? stored_table(st) : NULL};
     buf_put_u8(&why, 0);
@@ -586,16 +585,6 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
         wal_recovered_release(&recovered);
     buf_release(&why);
     return err;
-}
-
-/* As replica_files_open_table. */
-static enum rgkv_err open_table_only(struct sim *s, struct sim_machine *m, struct sim_stored *st)
-{
-    struct buf why = {0};
-    stored_extents_begin(s, st);
-    st->table_is_open = !st->table_is_deleted && !sickness_open_error(m, st) && !stored_wrap(m, st, &why);
-    buf_release(&why);
-    return st->table_is_open ? RGKV_OK : RGKV_DAMAGED;
 }
 
 static void table_replace(struct sim_stored *st)
@@ -641,6 +630,24 @@ static enum rgkv_err commit(struct sim_stored *st, struct node_effect *e)
     return err;
 }
 
+/* Runs a mend job. A closed table is opened read-only to supply rows, as replica_files_supplier does. */
+static enum rgkv_err mend(const struct sim_machine *m, const struct sim_stored *st, struct mend_job *j)
+{
+    char dir[96], links[112];
+    struct table *supplier = NULL;
+    struct buf why = {0};
+    if (st->wal && !st->is_log_only)
+        return mend_job_run(j, stored_table(st));
+    disk_dir(st, dir, sizeof(dir));
+    snprintf(links, sizeof(links), "%s.links", dir);
+    const struct extent_table_options o = {.inner = st->table, .vfs = m->disk, .dir = links, .sizes = RIG_SMALL_SIZES, .is_read_only = true};
+    bool opens = j->work == MEND_SUPPLY && st->table && !sickness_open_error(m, st) && !extent_table_open(&o, &supplier, &why);
+    enum rgkv_err err = mend_job_run(j, opens ? supplier : NULL);
+    table_free(supplier);
+    buf_release(&why);
+    return err;
+}
+
 /* false: nothing is to be told. in->err: NO_SPACE may be told, or be for waits_for_space only. */
 static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, struct node_effect *e, struct node_input *in, struct wal_range *range)
 {
@@ -651,9 +658,8 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
             files_close(st);
             guard(s, m, st, st->table);
         }
-        in->kind = NODE_REPLICA_OPENED;
-        in->err = e->use == USE_TABLE_ONLY ? open_table_only(s, m, st) : open_replica(s, m, st, e->use);
-        return e->use == USE_TABLE_ONLY;
+        in->err = open_replica(s, m, st, e->use);
+        return false;
     case NODE_SNAPSHOT_DISCARD:
         table_free(st->table_new);
         st->table_new = NULL;
@@ -670,7 +676,7 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
     case NODE_MEND:
         in->kind = NODE_MEND_DONE;
         in->number = e->number;
-        in->err = mend_job_run(e->mend_job, st->wal || st->table_is_open ? stored_table(st) : NULL);
+        in->err = mend(m, st, e->mend_job);
         break;
     case NODE_COMPACT:
         in->kind = NODE_COMPACTED;

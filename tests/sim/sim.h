@@ -148,7 +148,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     uint32_t replica;
     struct wal *wal;
     struct sim_extents *extents; /* NULL: the node uses `table` itself (extents/tables.h). */
-    bool table_is_open;        /* By USE_TABLE_ONLY, without `wal`. */
+    bool is_log_only;          /* `wal` was opened without the table. */
     struct inspection *inspection; /* The running one, or NULL. */
     struct sim_job *jobs;
     bool working;

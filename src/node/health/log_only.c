@@ -23,7 +23,7 @@ static void give_up_table(struct node *n, struct replica *r)
 {
     if (r->desc.log_only)
         return;
-    node_event(n, "group %lu: member %lu gives its table up: only rgkvd --lost tries the table again", r->desc.gid,
+    node_event(n, "group %lu: member %lu gives its table up: only a recovery tries the table again", r->desc.gid,
                r->desc.member);
     r->desc.log_only = true;
     replica_save_flags(n, r);

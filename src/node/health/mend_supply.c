@@ -19,12 +19,6 @@ static void reply(struct node *n, const struct replica *r, const struct mend_sup
     node_reply(n, s->conn, 0, &(struct msg){.kind = MSG_MEND_REPLY, .mend = {envelope, s->id, rows}});
 }
 
-bool mend_supply_may_open_table(const struct replica *r)
-{
-    const bool waits_for_repair = r->faults.damaged && !r->halt.reopen_us && !r->desc.log_only;
-    return r->state == REPLICA_REFUSED && replica_has_files(r) && !r->desc.alone && (r->desc.old || waits_for_repair);
-}
-
 /* Rows that are known to be lost here are left out, so that repeated requests do not wear a bad sector. */
 void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const struct msg_mend *m)
 {
@@ -36,10 +30,6 @@ void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const
         reply(n, r, &(struct mend_supply){NULL, conn, m->envelope.from, m->id}, BYTES_EMPTY);
     if (count == SUPPLIES_MAX || !mender_has_table(n, r))
         return;
-    if (mend_supply_may_open_table(r) && r->supply_table != SUPPLY_TABLE_TRIED) {
-        r->supply_table = MAX(r->supply_table, (enum supply_table)SUPPLY_TABLE_WANTED);
-        return;
-    }
     s = mem_alloc(sizeof(*s));
     *s = (struct mend_supply){r->supplies, conn, m->envelope.from, m->id};
     r->supplies = s;

@@ -5,10 +5,6 @@
 
 #include "node/node.h"
 
-/* A copy whose log is damaged or missing opens its table only when a member asks for rows. */
-enum supply_table { SUPPLY_TABLE_CLOSED, SUPPLY_TABLE_WANTED, SUPPLY_TABLE_OPENING, SUPPLY_TABLE_TRIED };
-bool mend_supply_may_open_table(const struct replica *r); /* True for an old copy, and for one halted on damage. */
-
 struct mend_supply; /* A list of the requests whose rows are being read. */
 
 void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const struct msg_mend *m);

@@ -88,6 +88,11 @@ void changes_write_setting(struct sim *s)
     r->groups[0].acknowledged |= CHANGE(r->next_setting++);
 }
 
+bool changes_first_setting_is_lost(const struct sim *s)
+{
+    return s->recovery->groups[0].forfeited & CHANGE(LARGE_FILES);
+}
+
 /* A recovery may have lost all settings. This healing time stands for no change. */
 void changes_switch_healing_on(struct sim *s)
 {

@@ -154,6 +154,7 @@ static void check_choice(struct sim *s, struct stored_at chosen, const struct co
         check_alternative(s, chosen, at);
     }
     c->is_chosen = c->was_chosen = s->histories_fork = true;
+    g->forfeited |= lost;
     g->choices++;
 }
 
@@ -221,9 +222,11 @@ void recover_sim_check_deletion(struct sim *s, const struct sim_machine *m, cons
                  st->gid);
 }
 
-/* A copy may stay if it cannot be compared: its files are damaged, or the group was recovered more than once. */
+/* A copy may stay if it cannot be compared: its files are damaged, the group was recovered more than once, or the controller has forgotten the group. */
 bool needless_copy_exists(struct sim *s)
 {
+    if (changes_first_setting_is_lost(s))
+        return false;
     ARRAY_FOR_EACH(const struct known_group, g, s->recovery->groups, s->recovery->n_groups)
         for (struct stored_at at = {0}; g->choices == 1 && next_stored(s, g->gid, &at);) {
             const struct known_copy *c = known_copy(s, at.machine, at.stored);

@@ -91,6 +91,7 @@ void changes_begin(struct sim *s);
 void changes_write(struct sim *s);         /* Begins to write a small file, unless a write is running. */
 void changes_write_setting(struct sim *s); /* Waits for the result. */
 void changes_switch_healing_on(struct sim *s);
+bool changes_first_setting_is_lost(const struct sim *s);
 void changes_await(struct sim *s);           /* Waits for the running write. */
 void changes_remove_damaged(struct sim *s);  /* Removes the large files whose block is lost. */
 void changes_check_all_read(struct sim *s);  /* The cluster is healthy. */

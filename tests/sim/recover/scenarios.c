@@ -108,7 +108,7 @@ static bool read_status(struct sim *s, struct status *ret_status)
 static bool has_all_copies(struct sim *s, const struct known_group *g)
 {
     const struct ctrl_group *known = ctrl_view_group(caller_newest_view(s), g->gid);
-    const unsigned wanted = known && s->recovery->groups[0].forfeited & CHANGE(LARGE_FILES) ? known->n : g->n;
+    const unsigned wanted = known && changes_first_setting_is_lost(s) ? known->n : g->n;
     unsigned n = 0;
     for (struct stored_at at = {0}; next_stored(s, g->gid, &at);) {
         struct node *node = at.machine->node;
