@@ -4,5 +4,6 @@ set -eu
 sim=${top_builddir:-.}/rgkv-sim
 "$sim" --seeds 1..160 --seconds 6
 "$sim" --seeds 1 --moves 13
+"$sim" --scenario GU1 --seeds 29..200
 # Some scenarios choose their case by the seed modulo 2 or 3, and checks/scenarios.sh runs only seed 2.
 "$sim" --scenario all --seeds 3

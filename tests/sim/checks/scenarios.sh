@@ -4,6 +4,8 @@ set -eu
 seeds=2 # ../all-seeds.sh runs seed 3.
 [ -z "${RGKVFS_FULL:-}" ] || seeds=1..200
 "${top_builddir:-.}/rgkv-sim" --scenario all --seeds $seeds
+# Each of these seeds draws another cluster and other troubles.
+"${top_builddir:-.}/rgkv-sim" --scenario GU1 --seeds 1..28
 # With this seed, a move, an election and a restart all disturb one check of a verification.
 "${top_builddir:-.}/rgkv-sim" --scenario V1 --seeds 27
 # With this seed, the status is read while a write is on its way to a waiting successor.

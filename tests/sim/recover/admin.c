@@ -26,7 +26,7 @@ static void receive(struct sim *s, struct sim_caller *c, unsigned from, const st
 
 void admins_begin(struct sim *s)
 {
-    s->recovery->n_admins = draw(s, 3) ? 1 : 2;
+    s->recovery->n_admins = draw(s, 3) && !s->recovery->focus ? 1 : 2;
     ARRAY_FOR_EACH(struct recover_admin, a, s->recovery->admins, s->recovery->n_admins) {
         *a = (struct recover_admin){s, caller_add(s)};
         a->caller->on_frame = receive;
@@ -73,8 +73,12 @@ static void read_verdict(struct sim *s, const struct recover_admin *a, const str
     if (g->verdict != RECOVER_CONTINUES)
         return;
     ASSERT(r->n_confirmed < ORDERS_KNOWN_MAX);
-    r->confirmed[r->n_confirmed++] = (struct confirmed){a->run.ticket, g->gid, g->survivor.copy->found.reach,
-                                                        g->has_all_changes, machines_with_state(s, &a->run.census)};
+    r->confirmed[r->n_confirmed++] = (struct confirmed){a->run.ticket,
+                                                        g->gid,
+                                                        g->survivor.copy->found.reach,
+                                                        g->has_all_changes,
+                                                        known_group(s, g->gid)->choices,
+                                                        machines_with_state(s, &a->run.census)};
 }
 
 static void make_plan(struct sim *s, struct recover_admin *a)

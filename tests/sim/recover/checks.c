@@ -143,6 +143,8 @@ static void check_choice(struct sim *s, struct stored_at chosen, const struct co
     const uint64_t lost = g->acknowledged & ~g->forfeited & ~s->recovery->removed & ~t.changes;
     if (!t.can_continue || raft_entry_is_before(t.reach, told->reach))
         sim_fail(s, "member %lu cannot continue with entry %lu, as was reported", c->member, told->reach.index);
+    if (told->choices != g->choices)
+        sim_fail(s, "member %lu continues by a plan from before another recovery", c->member);
     if (told->loses_nothing && lost)
         sim_fail(s, "nothing was to be lost, but member %lu lacks the changes %#lx", c->member, lost);
     for (struct stored_at at = {0}; next_stored(s, c->gid, &at);) {

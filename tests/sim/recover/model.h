@@ -54,6 +54,7 @@ struct confirmed { /* What an administrator has read and confirmed about one gro
     uint64_t ticket, gid;
     struct raft_entry_id reach;
     bool loses_nothing;
+    unsigned choices;  /* Of the group, so far. */
     unsigned answered; /* Machines, one bit each. */
 };
 
@@ -66,7 +67,10 @@ struct recover_admin {
     const struct sim_machine *discards; /* The run is one of `recover --discard`; or NULL. */
 };
 
+enum focus { FOCUS_NONE, FOCUS_LOGS, FOCUS_BLOCKS }; /* Makes a rare combination of troubles frequent. */
+
 struct sim_recovery {
+    enum focus focus;
     struct known_group groups[RECOVERY_GROUPS_MAX];
     struct known_copy copies[COPIES_KNOWN_MAX];
     struct confirmed confirmed[ORDERS_KNOWN_MAX];

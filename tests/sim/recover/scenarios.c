@@ -190,9 +190,10 @@ static void have_troubles(struct sim *s)
     recover_groups(s);
 }
 
-static void guided_recovery(struct sim *s)
+static void run(struct sim *s, enum focus focus)
 {
     struct sim_recovery *r = s->recovery = mem_zalloc(sizeof(*r));
+    r->focus = focus;
     r->keeps_writing = draw(s, 2);
     join_groups(s);
     changes_begin(s);
@@ -218,8 +219,14 @@ static void guided_recovery(struct sim *s)
     s->recovery = NULL;
 }
 
+static void any_troubles(struct sim *s) { run(s, FOCUS_NONE); }
+static void damaged_logs(struct sim *s) { run(s, FOCUS_LOGS); }
+static void bad_blocks(struct sim *s) { run(s, FOCUS_BLOCKS); }
+
+#define WITH .nshards = 1, .as_daemons = true, .extra_s = 600
 const struct scenario scenarios_guided[] = {
-    {"GU1", "Administrators recover a cluster from several troubles", .run = guided_recovery, .vary = vary,
-     .as_daemons = true, .extra_s = 600},
+    {"GU1", "Administrators recover a cluster from several troubles", .run = any_troubles, .vary = vary, WITH},
+    {"GU2", "Two administrators choose among three damaged logs", 3, -1, damaged_logs, WITH},
+    {"GU3", "Old copies on half-full disks repair the survivor", 3, 2000, bad_blocks, .has_extents = true, WITH},
     {0},
 };

@@ -139,21 +139,29 @@ static void strike(struct sim *s, struct sim_machine *m, uint64_t gid, enum trou
     }
 }
 
-/* The troubles hit successive machines of one group, so that they usually cost its quorum. */
-void troubles_begin(struct sim *s)
+static enum trouble draw_trouble(struct sim *s)
 {
     static const enum trouble troubles[] = {DEAD,      DEAD,     DEAD,      DEAD,     PARTITION,
                                             PARTITION, BAD_LOG,  BAD_LOG,   BAD_LOG,  SHORT_LOG,
                                             NO_LOG,    BAD_FILE, BAD_TABLE, BAD_ROWS, FULL};
+    if (s->recovery->focus)
+        return s->recovery->focus == FOCUS_BLOCKS ? DEAD : draw(s, 2) ? BAD_LOG : SHORT_LOG;
+    return troubles[draw(s, ARRAY_LEN(troubles))];
+}
+
+/* The troubles hit successive machines of one group, so that they usually cost its quorum. */
+void troubles_begin(struct sim *s)
+{
     struct sim_recovery *r = s->recovery;
-    const struct known_group *g = &r->groups[draw(s, 4) ? 1 + draw(s, r->n_groups - 1) : 0];
+    const struct known_group *g = &r->groups[draw(s, 4) || r->focus ? 1 + draw(s, r->n_groups - 1) : 0];
     unsigned at = draw(s, g->n), left = g->n;
-    for (unsigned n = 2 + draw(s, 2); n; n--) {
-        const enum trouble trouble = troubles[draw(s, ARRAY_LEN(troubles))];
+    for (unsigned n = r->focus == FOCUS_BLOCKS ? 2 : r->focus ? 3 : 2 + draw(s, 2); n; n--) {
+        const enum trouble trouble = draw_trouble(s);
         for (unsigned hit = g->n / 2; hit && left; hit--, left--)
             strike(s, &s->machines[g->first + at++ % g->n], g->gid, trouble);
     }
-    const bool has_bad_blocks = g->gid && sim_has_extents(s), is_half_full = !draw(s, has_bad_blocks ? 2 : 4);
+    const bool has_bad_blocks = g->gid && sim_has_extents(s);
+    const bool is_half_full = !draw(s, has_bad_blocks ? 2 : 4) || r->focus == FOCUS_BLOCKS;
     ARRAY_FOR_EACH(struct sim_machine, m, s->machines + g->first, g->n) {
         for (unsigned n = has_bad_blocks ? draw(s, 3) : 0; n; n--)
             strike(s, m, g->gid, BAD_BLOCK);
