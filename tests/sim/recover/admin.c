@@ -75,6 +75,7 @@ static void read_verdict(struct sim *s, const struct recover_admin *a, const str
     ASSERT(r->n_confirmed < ORDERS_KNOWN_MAX);
     r->confirmed[r->n_confirmed++] = (struct confirmed){a->run.ticket,
                                                         g->gid,
+                                                        s->now_us,
                                                         g->survivor.copy->found.reach,
                                                         g->has_all_changes,
                                                         known_group(s, g->gid)->choices,

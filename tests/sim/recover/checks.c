@@ -175,6 +175,9 @@ void recover_sim_deliver(struct sim *s, struct sim_machine *m, struct node_input
     const uint64_t works_since_us = known_group(s, q->gid)->works_since_us;
     if (works_since_us && s->now_us > works_since_us + STEADY_US && (q->step == RECOVER_CONTINUE || !was_old))
         sim_fail(s, "member %lu obeys an order, although group %lu works", q->member, q->gid);
+    if (known_copy(s, m, st)->obeyed_us > confirmation_of(s, q)->planned_us)
+        sim_fail(s, "member %lu obeys two runs that know nothing of each other", q->member);
+    known_copy(s, m, st)->obeyed_us = s->now_us;
     if (q->step == RECOVER_CONTINUE)
         check_choice(s, (struct stored_at){m, st}, confirmation_of(s, q));
     if (troubles_draw_mishap(s, 6))
@@ -218,7 +221,8 @@ void recover_sim_check_deletion(struct sim *s, const struct sim_machine *m, cons
     if (!st->table || known_copy(s, m, st)->is_discarded)
         return;
     const uint64_t held = trial_open(s, m, st).intact & known_group(s, st->gid)->acknowledged & ~s->recovery->removed;
-    const uint64_t lost = held ? held & ~current_copies_hold(s, st->gid, st).intact : 0;
+    const struct holdings group = current_copies_hold(s, st->gid, st);
+    const uint64_t lost = held & ~group.intact & ~(group.changes & known_copy(s, m, st)->decayed);
     if (lost)
         sim_fail(s, "%s deletes member %lu, whose changes or blocks %#lx group %lu lacks", m->addr, st->member, lost,
                  st->gid);

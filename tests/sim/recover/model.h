@@ -37,6 +37,9 @@ struct known_copy {
     unsigned left_at; /* The number of the group's recovery that has made the copy former. 0: it is current. */
     bool is_chosen;   /* It has obeyed RECOVER_CONTINUE, and does not lead alone yet. */
     bool was_chosen, is_discarded, log_is_struck;
+    uint64_t obeyed_us; /* Its last order. */
+    uint64_t
+        decayed; /* Blocks that went bad elsewhere after it became former, perhaps after the group had been read. */
     struct holdings when_chosen;
 };
 
@@ -51,7 +54,7 @@ struct known_group {
 };
 
 struct confirmed { /* What an administrator has read and confirmed about one group. */
-    uint64_t ticket, gid;
+    uint64_t ticket, gid, planned_us;
     struct raft_entry_id reach;
     bool loses_nothing;
     unsigned choices;  /* Of the group, so far. */

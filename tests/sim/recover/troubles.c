@@ -90,13 +90,16 @@ static void strike_log(struct sim *s, struct sim_machine *m, struct sim_stored *
 /* The block's segment may still belong to the log. */
 static void strike_block(struct sim *s, struct sim_machine *m, struct sim_stored *st)
 {
-    const struct bytes block = bytes_of(s->recovery->large[draw(s, LARGE_FILES)], LARGE_FILE_BYTES);
+    const unsigned file = draw(s, LARGE_FILES);
+    const struct bytes block = bytes_of(s->recovery->large[file], LARGE_FILE_BYTES);
     char path[VFS_PATH_BYTES];
     uint64_t offset;
     if (!trial_find_block(st, st->table, block, path, &offset) || trial_block_is_bad(m->disk, st, st->table, block))
         return;
     sim_trace(s, "%s: the block at %lu of %s goes bad", m->addr, offset, path);
     known_copy(s, m, st)->log_is_struck = true;
+    ARRAY_FOR_EACH(struct known_copy, c, s->recovery->copies, s->recovery->n_copies)
+        c->decayed |= c->left_at ? CHANGE(file) : 0;
     vfs_mem_damage(m->disk, path, DAMAGE_GARBAGE, offset + draw(s, LARGE_FILE_BYTES - 64), 64);
 }
 
