@@ -388,6 +388,7 @@ static void finish_halt(struct node *n, struct replica *r)
     *r = (struct replica){.id = r->id,
                           .state = REPLICA_REFUSED,
                           .desc = r->desc,
+                          .files = r->files,
                           .elections = r->elections,
                           .disk_bytes = r->disk_bytes,
                           .faults = r->faults,
