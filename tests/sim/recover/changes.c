@@ -101,15 +101,22 @@ void changes_switch_healing_on(struct sim *s)
         call_admin_begin(s, s->recovery->writer, &s->recovery->call, &k);
 }
 
+static struct bytes filler_in(const struct sim *s, uint32_t shard, char name[static NAME_BYTES])
+{
+    unsigned salt = 0;
+    do
+        snprintf(name, NAME_BYTES, FILLER_PREFIX "%c", 'a' + salt++);
+    while (kv_key_shard(bytes_str(name), s->nshards) != shard);
+    return bytes_str(name);
+}
+
 /* Fills a segment of the shard's log, so that earlier blocks can leave the log. */
 static void write_fillers(struct sim *s, uint32_t shard)
 {
     struct sim_recovery *r = s->recovery;
-    char name[] = FILLER_PREFIX "a";
-    struct kv_request q = {.op = KV_PUT, .key = bytes_str(name), .mode = 0644};
+    char name[NAME_BYTES];
+    struct kv_request q = {.op = KV_PUT, .key = filler_in(s, shard, name), .mode = 0644};
     q.data = bytes_from(bytes_of(r->large, sizeof(r->large)), 1);
-    while (kv_key_shard(q.key, s->nshards) != shard)
-        name[q.key.len - 1]++;
     for (size_t bytes = 0; bytes < SIM_SEGMENT_BYTES; bytes += q.data.len)
         check(s, !call_and_wait(s, r->writer, &r->call, &q), "a filler is written");
 }
@@ -133,11 +140,10 @@ void changes_begin(struct sim *s)
 
 /* ---- reading ---- */
 
-static enum rgkv_err request(struct sim *s, unsigned change, enum kv_op op, uint64_t timeout_us)
+static enum rgkv_err request(struct sim *s, struct bytes key, enum kv_op op, uint64_t timeout_us)
 {
     struct sim_recovery *r = s->recovery;
-    char name[NAME_BYTES];
-    struct kv_request q = {.op = op, .key = name_of(change, name), .length = op == KV_GET ? LARGE_FILE_BYTES : 0};
+    struct kv_request q = {.op = op, .key = key, .length = op == KV_GET ? LARGE_FILE_BYTES : 0};
     changes_await(s);
     if (!s->failed)
         call_begin(s, r->writer, &r->call, &q, timeout_us);
@@ -157,22 +163,27 @@ static bool some_member_has(struct sim *s, unsigned change)
 /* A file stays if a member could supply its block. The cluster must then become healthy by itself. */
 void changes_remove_damaged(struct sim *s)
 {
+    char name[NAME_BYTES];
+    for (uint32_t shard = 0; shard < s->nshards; shard++)
+        request(s, filler_in(s, shard, name), KV_DELETE, WRITE_TIMEOUT_US);
     for (unsigned i = 0; i < LARGE_FILES; i++) {
-        if (some_member_has(s, i) || !request(s, i, KV_GET, WRITE_TIMEOUT_US))
+        if (some_member_has(s, i) || !request(s, name_of(i, name), KV_GET, WRITE_TIMEOUT_US))
             continue;
         s->recovery->removed |= CHANGE(i);
-        sim_trace(s, "file %u is removed: %s", i, rgkv_err_name(request(s, i, KV_DELETE, WRITE_TIMEOUT_US)));
+        sim_trace(s, "file %u is removed: %s", i,
+                  rgkv_err_name(request(s, name_of(i, name), KV_DELETE, WRITE_TIMEOUT_US)));
     }
 }
 
 void changes_check_all_read(struct sim *s)
 {
+    char name[NAME_BYTES];
     struct sim_recovery *r = s->recovery;
     for (unsigned i = 0; i < CHANGES_MAX; i++) {
         const struct known_group *g = group_of(s, i);
         if (!(g->acknowledged & ~g->forfeited & ~r->removed & CHANGE(i)))
             continue;
-        enum rgkv_err err = request(s, i, KV_GET, BED_WAIT_US);
+        enum rgkv_err err = request(s, name_of(i, name), KV_GET, BED_WAIT_US);
         if (err ? err != RGKV_DAMAGED || some_member_has(s, i) : !bytes_eq(buf_bytes(&r->call.data), contents_of(s, i)))
             sim_fail(s, "the acknowledged file %u is wrong: %s", i, rgkv_err_name(err));
     }

@@ -100,7 +100,7 @@ void changes_write_setting(struct sim *s); /* Waits for the result. */
 void changes_switch_healing_on(struct sim *s);
 bool changes_first_setting_is_lost(const struct sim *s);
 void changes_await(struct sim *s);           /* Waits for the running write. */
-void changes_remove_damaged(struct sim *s);  /* Removes the large files whose block is lost. */
+void changes_remove_damaged(struct sim *s);  /* Removes the fillers, and the large files whose block is lost. */
 void changes_check_all_read(struct sim *s);  /* The cluster is healthy. */
 uint64_t changes_named_in(struct bytes any); /* Returns the file whose name the bytes contain, or 0. */
 uint64_t changes_up_to(uint32_t heal_s);     /* Returns the settings that have led to this healing time. */
