@@ -82,22 +82,46 @@ static bool edge_is_unreadable(struct file *f, uint64_t offset)
 /* A small value is read as a whole. */
 static bool is_small_and_unreadable(struct file *f) { return f->kept <= VALUE_INLINE_BYTES && is_unreadable(f, 0); }
 
-/* True if chunk_patch() may rewrite the chunk for `s`, after other writes have added at most `load`. While the chunk's
- * list is not cached the answer is false, since a guess would make each cold write read its chunk. */
-static bool may_rewrite(struct file *f, uint32_t chunk, struct chunk_span s, struct chunk_load load)
+/* Reads what decides about a rewrite of the chunk. False: it is not cached. */
+static bool read_layout(struct file *f, uint32_t chunk, struct row_list *ret_list, uint32_t *ret_rows)
 {
     struct op *o = &f->op;
-    struct row_list list;
     const bool missed_before = o->rows->missed;
-    if (o->k->format < FORMAT_PAGES || chunk >= MIN(f->kept, meta_rows_end(&f->meta)) / CHUNK)
-        return true;
     o->rows->missed = false;
-    row_list_begin(o->k, o->q->shard, &f->meta, chunk, CHUNK, &list);
-    list.unlisted_bytes += load.bytes + load.rows * ROW_OVERHEAD_BYTES;
-    bool rewrites = tally_rows(o->k, o->q->shard, f->meta.generation, chunk) + load.rows >= CHUNK_ROWS_MAX ||
-                    row_list_would_waste(&list, s.from, s.to - s.from, CHUNK);
-    rewrites &= !o->rows->missed;
+    o->rows->fills_memo = true;
+    row_list_begin(o->k, o->q->shard, &f->meta, chunk, CHUNK, ret_list);
+    *ret_rows = tally_rows(o->k, o->q->shard, f->meta.generation, chunk);
+    o->rows->fills_memo = false;
+    const bool is_cached = !o->rows->missed;
     o->rows->missed |= missed_before;
+    return is_cached;
+}
+
+static bool replaces_one_row(const struct row_list *list, struct chunk_span s)
+{
+    for (const struct listed_row *row = list->rows; row < list->rows + list->n; row++)
+        if (row->head == (s.from | (s.to < CHUNK ? DATA_KEEPS_REST : 0)) && row->len == s.to - s.from)
+            return true;
+    return false;
+}
+
+/* Adds a write of `s` to the chunk's load. Returns true if chunk_patch() may rewrite the chunk for that write. While
+ * the layout is not cached the answer is false, since a guess would make each cold write read its chunk. */
+static bool count_write(struct file *f, uint32_t chunk, struct chunk_span s)
+{
+    const uint32_t len = s.to - s.from, slices = len > SLICE_BYTES ? CHUNK / SLICE_BYTES : 1;
+    const struct chunk_load before = unapplied_load(f->ahead, f->id, chunk);
+    struct chunk_load own = {slices, len + slices * ROW_OVERHEAD_BYTES};
+    struct row_list list;
+    uint32_t rows;
+    bool rewrites = f->op.k->format < FORMAT_PAGES || chunk >= MIN(f->kept, meta_rows_end(&f->meta)) / CHUNK;
+    if (!rewrites && read_layout(f, chunk, &list, &rows)) {
+        list.unlisted_bytes += before.bytes;
+        rewrites = rows + before.rows >= CHUNK_ROWS_MAX || row_list_would_waste(&list, s.from, len, CHUNK);
+        if (!before.bytes && replaces_one_row(&list, s)) /* A database writes the same pages repeatedly. */
+            own.bytes = 0;
+    }
+    unapplied_add(f->ahead, f->id, chunk, own);
     return rewrites;
 }
 
@@ -106,16 +130,14 @@ static bool part_hits(struct file *f, const struct kv_range *ranges, unsigned i,
 {
     const uint64_t start = chunk * CHUNK, end = ranges[i].offset + ranges[i].len;
     const struct chunk_span s = {(uint32_t)(MAX(ranges[i].offset, start) - start), (uint32_t)MIN(end - start, CHUNK)};
-    const uint32_t len = s.to - s.from, rows = len > SLICE_BYTES ? CHUNK / SLICE_BYTES : 1;
-    if (len == CHUNK)
+    if (s.to - s.from == CHUNK)
         return false;
-    const struct chunk_load load = unapplied_add(f->ahead, f->id, chunk, (struct chunk_load){rows, len});
+    bool rewrites = count_write(f, (uint32_t)chunk, s);
     if (start >= f->kept || (!s.from && end >= f->kept))
         return false;
-    bool reads = has_bad_row(f, chunk);
-    while (!reads && i--)
-        reads = range_touches_chunk(&ranges[i], chunk);
-    return (reads || may_rewrite(f, (uint32_t)chunk, s, load)) && is_unreadable(f, chunk);
+    while (!rewrites && i--)
+        rewrites = range_touches_chunk(&ranges[i], chunk);
+    return (rewrites || has_bad_row(f, chunk)) && is_unreadable(f, chunk);
 }
 
 /* A range behind the end also touches the last chunk. */
@@ -215,7 +237,8 @@ static bool count_resize(struct file *f, const struct change *c)
 {
     if (c->kind == CHANGE_WRITE && c->offset + c->data.len <= f->size)
         return false;
-    const bool is_first = !unapplied_add(f->ahead, f->id, END_OF_FILE, (struct chunk_load){.rows = 1}).rows;
+    const bool is_first = !unapplied_load(f->ahead, f->id, END_OF_FILE).rows;
+    unapplied_add(f->ahead, f->id, END_OF_FILE, (struct chunk_load){.rows = 1});
     return is_first && c->kind == CHANGE_WRITE && c->offset == f->size;
 }
 

@@ -105,15 +105,24 @@ void unapplied_begin(struct unapplied *u, uint64_t applied_index)
     u->first = 0;
 }
 
-struct chunk_load unapplied_add(struct unapplied *u, uint64_t file, uint64_t chunk, struct chunk_load load)
+/* The chunks of a file take consecutive slots, from a start that Fibonacci hashing chooses. */
+static size_t slot_of(uint64_t file, uint64_t chunk)
 {
-    const uint64_t start = file * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SLOT_BITS); /* Fibonacci hashing. */
-    struct chunk_load *slot = &u->slots[(start + chunk) % ARRAY_LEN(u->slots)];
-    const struct chunk_load before = *slot;
-    *slot = (struct chunk_load){before.rows + load.rows, before.bytes + load.bytes};
+    return ((file * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SLOT_BITS)) + chunk) % (1u << SLOT_BITS);
+}
+
+struct chunk_load unapplied_load(const struct unapplied *u, uint64_t file, uint64_t chunk)
+{
+    return u->slots[slot_of(file, chunk)];
+}
+
+void unapplied_add(struct unapplied *u, uint64_t file, uint64_t chunk, struct chunk_load load)
+{
+    struct chunk_load *slot = &u->slots[slot_of(file, chunk)];
+    slot->rows += load.rows;
+    slot->bytes += load.bytes;
     ARRAY_RESERVE_ONE(u->writes, u->n, u->cap);
     u->writes[u->n++] = (struct write){.load = load, .slot = slot};
-    return before;
 }
 
 void unapplied_logged(struct unapplied *u, const struct kv_request *q, uint64_t index)

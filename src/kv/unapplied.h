@@ -17,8 +17,9 @@ void unapplied_free(struct unapplied *u);
 
 /* Begins the check of a request: forgets the applied entries, and the load of any request that was not logged. */
 void unapplied_begin(struct unapplied *u, uint64_t applied_index);
-/* Adds a write of the current request. Returns the chunk's load before that write. */
-struct chunk_load unapplied_add(struct unapplied *u, uint64_t file, uint64_t chunk, struct chunk_load load);
+/* Adds a write of the current request. */
+void unapplied_add(struct unapplied *u, uint64_t file, uint64_t chunk, struct chunk_load load);
+struct chunk_load unapplied_load(const struct unapplied *u, uint64_t file, uint64_t chunk); /* The sum of all writes. */
 /* Records that the current request has become the entry `index`. */
 void unapplied_logged(struct unapplied *u, const struct kv_request *q, uint64_t index);
 

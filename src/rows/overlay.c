@@ -242,6 +242,7 @@ static void under_clear(struct overlay *o)
     struct overlay_ranges gone = l->gone;
     o->frozen = false;
     fetched_clear(&o->fetched);
+    memo_clear(&o->memo);
     for (unsigned i = 0; i < l->n_rows; i++) {
         struct overlay_row *r = l->rows[i];
         r->unstored = !r->value;
@@ -367,7 +368,11 @@ static bool get_from(struct overlay *o, struct table *t, struct bytes key, struc
     }
     if (overlay_hides(o, key))
         return false;
+    if (row_is_data(key) && memo_get(&o->memo, key, out))
+        return out->len;
     enum rgkv_err err = table_row(o, t, key, out);
+    if (o->fills_memo && (err ? err == RGKV_NOT_FOUND : out->len > 0))
+        memo_put(&o->memo, key, buf_bytes(out));
     if (!r && (!err || err == RGKV_NOT_FOUND))
         row_keep(o, key, hash, buf_bytes(out), !err);
     return !err;

@@ -18,6 +18,7 @@
 #include "rows/cold.h"
 #include "rows/fetched.h"
 #include "rows/gaps.h"
+#include "rows/memo.h"
 #include "rows/row_memory.h"
 #include "rows/table.h"
 
@@ -68,6 +69,8 @@ struct overlay {
     bool missed;
     bool scanned;              /* while `cold` is set, a scan may give rows that are gone (table.h), … */
     bool scans_cached;        /* … unless this is set: then scans are exact, and could wait */
+    struct memo memo;
+    bool fills_memo; /* Set while only data rows without extents are read, which then go into `memo`. */
     struct fetched fetched;
     bool uses_fetched;         /* Only for reads: the probe of a command must find its rows in the table's cache. */
 

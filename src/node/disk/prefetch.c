@@ -170,6 +170,7 @@ enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *
     if (!count_attempt(wait, list, before))
         return noted(n, r, reader(n, r, q, ret_reply, NULL));
     wait->job = job_of(n, queue, list);
+    list->fetches |= q && kv_op_reads(q->op);
     return err;
 }
 
@@ -225,7 +226,7 @@ static void start(struct node *n, struct replica *r, enum prefetch_kind kind)
     struct prefetch_queue *queue = &r->prefetch.queues[kind];
     struct prefetch_list *list = queue->lists;
     struct node_effect e = {.kind = NODE_PREFETCH, .replica = r->id, .number = list->job, .from = list->rows};
-    e.fetches = kind == PREFETCH_READS && r->kv;
+    e.fetches = list->fetches && r->kv;
     if (e.fetches)
         fetched_expect(kv_fetched(r->kv), list->job);
     out_effect(&n->out, &e);

@@ -16,6 +16,7 @@ struct prefetch_wait {  /* The state of one entry or read. */
 struct prefetch_list {
     struct buf rows; /* Miss list for one job. */
     uint64_t job;    /* Number of that job. 0: the list is empty. */
+    bool fetches;    /* A read waits for the job, and takes its data rows from the result. */
 };
 struct prefetch_queue {
     unsigned waiting, in_flight;                        /* Jobs. */

@@ -582,6 +582,23 @@ static void a_leader_counts_the_rows_of_unapplied_writes(void **state)
     assert_int_equal(writes_until_refusal(1), 31);
 }
 
+static void a_leader_reads_no_chunk_for_pages_that_replace_their_rows(void **state)
+{
+    struct kv_range page = {0, 4096};
+    const struct kv_request q = {
+        .op = KV_PATCH, .key = bytes_str("a"), .ranges = &page, .n_ranges = 1, .data = bytes_of(noise, page.len)};
+    leader_start();
+    change(KV_PUT, "a", with_data(FILE_BYTES));
+    for (uint64_t i = 0; i < 21; i++) {
+        page.offset = i % 7 * page.len;
+        assert_true(leader_propose(q));
+        leader_apply(7);
+    }
+    page.offset += page.len;
+    assert_false(leader_propose(q));
+    leader_free();
+}
+
 static void P141_deleting_during_a_move_reads_no_extent_and_reaches_the_destination(void **state)
 {
     for (unsigned i = 0; i < 2 * ARRAY_LEN(lengths); i++) {
@@ -610,6 +627,7 @@ int main(void)
         cmocka_unit_test(a_leader_logs_no_batch_that_meets_an_unknown_lost_row),
         cmocka_unit_test(a_leader_reads_a_chunk_only_for_the_write_that_rewrites_it),
         cmocka_unit_test(a_leader_counts_the_rows_of_unapplied_writes),
+        cmocka_unit_test(a_leader_reads_no_chunk_for_pages_that_replace_their_rows),
         cmocka_unit_test(P141_deleting_during_a_move_reads_no_extent_and_reaches_the_destination),
     };
     for (size_t i = 0; i < sizeof(noise); i++)
