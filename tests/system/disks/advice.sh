@@ -16,7 +16,8 @@ fi
 unshare --net --mount --pid --fork --mount-proc sh -c 'ip link add type veth && ip rule add blackhole' ||
     skip "no network namespaces with veth and routing rules"
 
-seeds="1 3 5 6"
+# One, three, five and six machines. In each seed, `recover` must give acknowledged changes up.
+seeds="81 91 87 90"
 [ -z "${RGKVFS_FULL:-}" ] || seeds=1..200
 for range in ${SEEDS:-$seeds}; do seq "${range%..*}" "${range#*..}"; done >"$work/seeds"
 xargs -n 1 -P "${JOBS:-16}" "$top_srcdir/tests/isolate.sh" "$0" <"$work/seeds" | tee "$work/out"

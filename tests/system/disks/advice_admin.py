@@ -199,7 +199,10 @@ class Administrator:
         with self.world.mount() as root:
             command = [*remedy.argv, str(root)] if remedy.argv[0] == "rgkvfs" else ["env", f"-C{root}", *remedy.argv]
             status, output = self.world.finish(self.world.spawn(command, remedy.machine), COMMAND_S)
-        if status not in (0, -signal.SIGKILL) and (verb, status) != ("verify", 1):
+        if status == -signal.SIGKILL:
+            self.world.tell(f"    interrupted: {output[-200:]!r}")
+            self.performed.append(f"{remedy.label()}-interrupted")
+        elif status and (verb, status) != ("verify", 1):
             raise OSError(f"exit {status}: {output}")
         if verb in ("remove", "replace"):
             self.give_up(list(remedy.argv), set(self.ledger.members) if remedy.loses_data else set())
