@@ -47,7 +47,7 @@ const struct bad_row *mender_collect(struct node *n, struct replica *r)
         return NULL;
     const bool was_busy = mender_is_busy(r);
     r->table->ops->bad_rows->take(r->table, &keys, &why);
-    for (struct reader in = reader_of(buf_bytes(&keys)); in.rest.len; r->mender.met++)
+    for (struct reader in = reader_of(buf_bytes(&keys)); in.rest.len;)
         if (!(last = bad_rows_add(&r->mender.rows, read_bytes(&in, read_u8(&in)))))
             r->mender.has_overflowed |= n->now_us >= r->faults.fails_until_us; /* An outage fails every read. */
     if (!was_busy && mender_is_busy(r))

@@ -27,7 +27,6 @@ struct mender {
     uint64_t rest_until_us; /* Until then only new rows get an attempt. */
     uint64_t resolved;      /* Counts the rows that have left the set. */
     uint64_t changed_us;    /* When an attempt last changed the state of a row. */
-    uint64_t met;           /* Counts the reads that have failed on a bad row. */
     uint64_t salvage_index; /* The log's last entry at a start after `rgkvd --salvage`, or 0 (P135). */
     bool holds_apply;       /* The next entry waits for the end of an attempt. */
     bool has_overflowed;    /* The set was full, so the copy is damaged. */

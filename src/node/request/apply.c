@@ -268,12 +268,7 @@ static enum rgkv_err finish(struct replica *r)
 /* Halts the replica, whose next entry has failed to read a row. */
 static void halt_at_entry(struct node *n, struct replica *r, enum rgkv_err err)
 {
-    const uint64_t met_before = r->mender.met;
-    if (halt_for_mend(n, r))
-        return;
-    if (r->mender.met != met_before)
-        halt_replica(n, r, err, "a change needs a bad block of a file, and no other copy can supply it");
-    else
+    if (!halt_for_mend(n, r) && !n->failed)
         halt_replica(n, r, err, "a change cannot be applied to the table: %s (%s)", rgkv_err_sentence(err),
                      strerror(rgkv_err_errno(err)));
 }

@@ -61,7 +61,7 @@ salvage --lost "${node_addr[2]},${node_addr[3]}"
 rm -r "$work"/node[123]
 ruin_before_replay 1
 check "a node without peers exits" wait_until 20 node_gone 1
-check "it names the cause" said 1 "a change needs a bad block of a file"
-check "and names the option" said 1 "see --salvage"
+check "it names the cause" said 1 "a change needs a bad block, and no other copy has that block"
+check "and names the remedy" said 1 "run: rgkvfs recover --data"
 salvage
 done_testing

@@ -361,7 +361,7 @@ static enum rgkv_err count_waiting_reads(const struct table *t, struct bytes key
 /* The meta rows that a probe has read stay in memory, so applying the command must not ask the table for any. */
 static void a_removal_by_number_probes_the_parent(void **state)
 {
-    struct rig *r = rig_new(1);
+    struct rig *r = rig_new_before_large(1); /* Later formats also read the parent for the row of a removed file. */
     struct buf cold = {0};
     uint8_t number[KEY_NUMBER_BYTES];
     assert_int_equal(on(r, KV_MKDIR, "a"), RGKV_OK);
