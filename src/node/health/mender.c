@@ -24,6 +24,12 @@ bool mender_has_settled(const struct node *n, const struct replica *r)
     return !mender_is_busy(r) && n->now_us >= r->mender.changed_us + wait_us;
 }
 
+bool mender_log_has_bad_block(const struct node *n, const struct replica *r)
+{
+    return n->options.snapshot_bytes >= 0 && r->state == REPLICA_RUNNING && r->table->ops->bad_rows &&
+           r->table->ops->bad_rows->are_in_log(r->table);
+}
+
 size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows)
 {
     const struct bad_row_set *s = &r->mender.rows;
@@ -343,7 +349,7 @@ static void report_mends(struct node *n, struct replica *r)
 static void log_results(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;
-    const bool has_mends = m->unlogged.mended && !m->must_flush && !compact_must_drop_bad_block(n, r);
+    const bool has_mends = m->unlogged.mended && !m->must_flush && !mender_log_has_bad_block(n, r);
     if (n->now_us < m->unlogged.next_us || (!has_mends && !m->unlogged.lost))
         return;
     if (has_mends)

@@ -53,6 +53,8 @@ bool mender_is_busy(const struct replica *r); /* True while a row is BAD_ROW_NEW
 /* True if each row has had an attempt, and the controller has had time to learn the results. */
 bool mender_has_settled(const struct node *n, const struct replica *r);
 uint64_t mender_bad_rows(const struct replica *r);
+/* True while the log has the bad extent of a row, which the next start would take for a damaged log (P131). */
+bool mender_log_has_bad_block(const struct node *n, const struct replica *r);
 
 size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows); /* By key. The caller frees them. */
 

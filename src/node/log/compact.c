@@ -85,12 +85,6 @@ static bool log_can_shrink(const struct node *n, const struct replica *r, const 
     return s->role != RAFT_LEADER || s->first_index > c->flush_index || needed_after(r, s, c->flush_index) == c->flush_index;
 }
 
-bool compact_must_drop_bad_block(const struct node *n, const struct replica *r)
-{
-    return n->options.snapshot_bytes >= 0 && r->state == REPLICA_RUNNING && r->table->ops->bad_rows &&
-           r->table->ops->bad_rows->are_in_log(r->table);
-}
-
 /* Dead extents keep their space until a flush lets the log drop their segments (P114). A flush also writes the log's
  * other rows, so it begins at once only if dead extents are half of the log's space, or space is short. Otherwise it
  * waits until the log stops growing, since a growing log will be flushed anyway (P110).
@@ -98,7 +92,7 @@ bool compact_must_drop_bad_block(const struct node *n, const struct replica *r)
 static bool garbage_needs_flush(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t garbage = r->table->ops->logged_garbage_bytes ? r->table->ops->logged_garbage_bytes(r->table) : 0;
-    if (compact_must_drop_bad_block(n, r))
+    if (mender_log_has_bad_block(n, r))
         return log_can_shrink(n, r, s);
     if (garbage < GARBAGE_BYTES_MIN || !log_can_shrink(n, r, s))
         return false;
@@ -191,7 +185,7 @@ static uint64_t compaction_index(struct node *n, struct replica *r, const struct
         r->compact.absence = (struct log_absence){absent, n->now_us};
     bool too_long = log_exceeds_bound(n, r) || absence_needs_pass(n, r);
     /* Dropping the entries that the absent voter has may already remove the bad block, so that is tried first. */
-    bool is_bad = absent <= s->kept_index && compact_must_drop_bad_block(n, r);
+    bool is_bad = absent <= s->kept_index && mender_log_has_bad_block(n, r);
     if (!too_long && !is_bad && !log_lacks_room(n, r))
         return absent;
     if (s->role == RAFT_LEADER)

@@ -24,8 +24,6 @@ struct compact {
     } absence; /* The last entry of the voter that is farthest behind, and since when the log is kept from there. */
 };
 
-/* True while the log has the bad extent of a row, which the next start would take for a damaged log (P131). */
-bool compact_must_drop_bad_block(const struct node *n, const struct replica *r);
 void compact_tick(struct node *n, struct replica *r);  /* Starts a flush if the log is long or holds garbage. */
 void compact_files(struct node *n, struct replica *r); /* Drops the flushed entries that no member needs. */
 void compact_count(struct node *n, struct replica *r, uint64_t log_bytes); /* Records the log's size in memory. */

@@ -436,7 +436,7 @@ static enum rgkv_err leader_check(const struct kv_request *q, struct buf *misses
     return kv_check_bad_chunks(t.damaged->kv, q, &(struct bad_chunks){0}, leader.ahead, misses);
 }
 
-/* Follows node/request/precheck.c. Returns true if the request was logged. */
+/* Follows node/disk/precheck.c. Returns true if the request was logged. */
 static bool leader_propose(struct kv_request q)
 {
     struct buf misses = {0};

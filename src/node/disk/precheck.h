@@ -5,7 +5,7 @@
 #ifndef RGKV_NODE_PRECHECK_H
 #define RGKV_NODE_PRECHECK_H
 
-#include "node/cross/throttle.h"
+#include "node/core/pending.h"
 
 struct precheck {
     struct unapplied *ahead; /* NULL unless the replica leads. */
@@ -14,9 +14,12 @@ struct precheck {
     enum rgkv_err verdict; /* Of the last check. */
 };
 
+typedef enum rgkv_err precheck_proposer(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
+                                        const struct kv_request *q);
+
 /* Calls `propose` now or after the check. The caller sends a returned error; this file sends a later error. */
 enum rgkv_err precheck_propose(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
-                               const struct kv_request *q, throttle_proposer *propose);
+                               const struct kv_request *q, precheck_proposer *propose);
 /* Records a step of a rename or a transaction that the leader has just logged on its own. */
 void precheck_note_step(struct replica *r, const struct kv_request *q);
 void precheck_prefetched(struct replica *r, uint64_t job);

@@ -1,4 +1,4 @@
-#include "node/request/precheck.h"
+#include "node/disk/precheck.h"
 
 #include "base/mutant.h"
 #include "kv/bad_chunks.h"
@@ -17,7 +17,7 @@ struct check {
 struct held_change {
     struct pending pending;
     struct check check;
-    throttle_proposer *propose;
+    precheck_proposer *propose;
     struct kv_command command; /* Borrows from the next two fields. */
     struct blob *encoded;
     struct arena arena;
@@ -71,7 +71,7 @@ static bool check_ends(struct node *n, struct replica *r, const struct kv_reques
 }
 
 static enum rgkv_err log_change(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
-                                const struct kv_request *q, throttle_proposer *propose)
+                                const struct kv_request *q, precheck_proposer *propose)
 {
     enum rgkv_err err = propose(n, r, conn, request_id, q);
     if (!err)
@@ -103,7 +103,7 @@ static void release_held(struct replica *r, struct pending *p)
 }
 
 enum rgkv_err precheck_propose(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
-                               const struct kv_request *q, throttle_proposer *propose)
+                               const struct kv_request *q, precheck_proposer *propose)
 {
     static const struct pending_kind kind = {sizeof(struct held_change), try_held, release_held};
     struct precheck *all = &r->precheck;
