@@ -70,8 +70,9 @@ static void begin_for_controller(struct ctrl *c, uint64_t id)
         doubt(c, i);
 }
 
-/* Drops the renewals that have no node yet. An old copy may have become the survivor; its successor would then never get
- * a node, and would block all changes of members. The planner renews the other old copies again. */
+/* Removes each member that was added to replace an old copy at the same address (CTRL_RENEW), and has no node yet. If
+ * that old copy has become the survivor, its successor would never get a node, and would block all changes of members.
+ * The planner adds the successors of the other old copies again. */
 static void drop_unbound_renewals(const struct ctrl_members *all)
 {
     for (unsigned i = *all->n; i-- > 0;) {

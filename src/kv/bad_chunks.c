@@ -54,8 +54,9 @@ static bool has_bad_row(const struct file *f, uint64_t chunk)
     return has;
 }
 
-/* Reads the chunk. Cached rows have passed their checksums, so a probe suffices. A bad row never gets into the cache,
- * and newer rows may hide it. Therefore a real read decides when the caller has stopped prefetching. */
+/* True if reading the chunk fails. While the caller prefetches, a probe suffices, because cached rows have passed their
+ * checksums. A bad row never enters the cache, but newer rows may hide it. Once the caller has stopped prefetching,
+ * the chunk is therefore really read. */
 static bool is_unreadable(struct file *f, uint64_t chunk)
 {
     struct op *o = &f->op;

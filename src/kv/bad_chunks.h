@@ -13,8 +13,8 @@ struct bad_chunks {
 /* False if the request reads no stored bytes of any file, whatever the state is. It then needs no check. */
 bool kv_may_read_chunks(const struct kv_request *q);
 
-/* Reads the chunks that a valid request may need, and adds its writes to `ahead`. No entry that diverts the request
- * may be unapplied. Without `misses` the function may wait for the disk.
+/* Reads the chunks that a valid request may need, and adds its writes to `ahead`. The caller must first apply each
+ * entry that diverts the request (unapplied.h). Without `misses` the function may wait for the disk.
  * PENDING: the rows in `misses` must be prefetched first.
  * DAMAGED: the request keeps or compares bytes of a chunk that cannot be read.
  * BUSY: the same for a volume's batch whose predecessors are not applied yet. They may replace the file. */

@@ -23,7 +23,8 @@ struct chunk_load unapplied_load(const struct unapplied *u, uint64_t file, uint6
 /* Records that the current request has become the entry `index`. */
 void unapplied_logged(struct unapplied *u, const struct kv_request *q, uint64_t index);
 
-/* True if `q` may lead `later` to other stored bytes, as a rename or a clone does. */
+/* True if `q` *diverts* `later`: applying `q` may change which stored bytes `later` reads, as a rename or a clone
+ * does. */
 bool request_diverts(const struct kv_request *q, const struct kv_request *later);
 /* Returns the last entry that may divert `q`. That entry must be applied before `q` is checked. */
 uint64_t unapplied_last_diversion(const struct unapplied *u, const struct kv_request *q);

@@ -10,8 +10,9 @@ static bool find_group(const struct node *n, const struct replica *r, struct ctr
     return ctrl_view_copy_group(&n->view, r->desc.gid, ret_g) && ret_g->incarnation == r->desc.incarnation;
 }
 
-/* A returning machine may see a tombstone before it learns that it was given up, so the history decides even for a copy
- * that is not marked as old. Older manifests store no history, and there only the mark can be trusted. */
+/* True if the copy has missed its group's last recovery. A returning machine may see a tombstone before it learns that
+ * it was given up, so the history decides even for a copy that is not marked as old.
+ * Older manifests store no history, and there only the mark can be trusted. */
 static bool is_former(const struct node *n, const struct replica *r)
 {
     struct ctrl_group g;
@@ -44,8 +45,9 @@ void old_copy_obey_tombstone(struct node *n, struct replica *r)
     }
 }
 
-/* A replica that has halted since its start has not read its history from its table. The order for a member that is not
- * old shows that it belongs to the group's current history. */
+/* Before FORMAT_GUIDED only the table stores the history, so a replica that has been halted since its start does not
+ * know it. MSG_RETIRE for a member that is not old shows that the member has the group's current history, so the
+ * replica adopts that history from the view. */
 void old_copy_obey_retire(struct node *n, struct replica *r)
 {
     struct ctrl_group g;

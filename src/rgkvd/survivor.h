@@ -7,8 +7,9 @@
 #include "store/vfs.h"
 #include "wire/msg.h"
 
-/* Describes each copy in `out`. `m` has passed node_give_up(); an old copy beside its complete successor loses its
- * `alone` again. `groups` is the content of known_groups.h. CONFLICT, with a sentence: a group cannot continue. */
+/* Describes each copy in `out`. Call it after node_give_up(), which sets `alone` for the replicas in `m`. This
+ * clears `alone` for a copy if the node has a better copy of the same group. `groups` is the node's record of the
+ * groups (known_groups.h). CONFLICT, with a sentence: a group cannot continue. */
 MUST_USE enum rgkv_err survivor_check(struct vfs *v, const struct options *o, struct manifest *m, struct bytes groups,
                                       struct buf *out, struct buf *why);
 

@@ -284,11 +284,12 @@ int command_recover(const struct invocation *in)
                                    "recover takes one cluster, and one of --lost, --discard and "
                                    "--data; see rgkvfs recover --help"),
                            &why);
-    if (in->data && strcmp(in->data, host_data_dir()) != 0) /* The service's node is not stopped while it answers. */
+    /* For the service's own directory, ask the cluster first, so that a node that still answers is not stopped. */
+    if (in->data && strcmp(in->data, host_data_dir()) != 0)
         return recover_local(in, in->data);
     if (find_target(in, &r.target, &why))
         return command_end(RGKV_INVALID, &why);
-    if (getenv("RGKVFS_KEY")) /* It wins, because the settings and the mount may have only a credential. */
+    if (getenv("RGKVFS_KEY")) /* Overrides the key found above, which may be only a credential. */
         r.target.key[0] = 0;
     if (r.target.n)
         return recover_cluster(&r);

@@ -7,8 +7,8 @@
 
 #include "fuse/cli/command/command.h"
 
-/* Finds the data directory of this machine's stopped node if that has no peers, or with `is_private` of the user's
- * private store. */
+/* Finds the data directory of a node without peers: the user's private store if `is_private` is set, and otherwise
+ * this machine's service. False: there is no such node. */
 bool recover_find_local(bool is_private, char ret_dir[static PATH_MAX]);
 int recover_local(const struct invocation *in, const char *dir); /* Returns the exit code. */
 

@@ -10,7 +10,7 @@ struct mount_origin {
     uint64_t cluster;         /* 0: the mount is of an older release, or has never reached its cluster. */
 };
 
-/* INVALID or UNREACHABLE, with a sentence. */
+/* Reads the controllers, the key and the cluster's id of `mount`. Fails with INVALID or UNREACHABLE, and a sentence. */
 MUST_USE enum rgkv_err mount_origin_read(const char *mount, struct mount_origin *ret_o, struct buf *why);
 
 #endif

@@ -246,7 +246,7 @@ void health_report_add_own(const struct mount *m, struct problems *list)
         struct problem *p = problem_add(list, PROBLEM_LOCK_LOST, NULL, HOLDS_LOST_LOCK);
         struct remedy *r =
             remedy_add(p, REMEDY_INSPECT, NULL,
-                       "End or restart that program. This names it, and the directory in which writes fail:");
+                       "End or restart that program. To see its name, and the directory where writes fail, run:");
         remedy_set_script(r, "grep 'is lost' .ctrl/error");
     }
     if (root_is_missing(m->root))
@@ -262,7 +262,7 @@ void health_report_add_own(const struct mount *m, struct problems *list)
             continue;
         remedy_add(p, REMEDY_WAIT, NULL, "Wait a few seconds: the group may be electing a leader.");
         if (knows_of_full_group(m))
-            remedy_add(p, REMEDY_INSPECT, NULL, "Full disks can cause that, so make room on them first.");
+            remedy_add(p, REMEDY_INSPECT, NULL, "Full disks can cause that, so free some space on them first.");
         struct remedy *r = remedy_add(p, REMEDY_FIX_NETWORK, NULL,
                                       "If this lasts, let the firewalls pass TCP from this machine to each of");
         for (unsigned k = 0; k < g->n; k++)

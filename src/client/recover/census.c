@@ -51,7 +51,8 @@ static void add_mentioned(struct recover_census *c, const struct node_state *s)
         add_members(c, &copy->found.config);
 }
 
-/* Takes `s`. Of a node in another cluster only the identity counts: it shows that the former node there is gone. */
+/* Stores `s` as the machine's state, and takes ownership of it. If the node belongs to another cluster, only its
+ * identity is kept, which shows that this cluster's node at that address is gone. */
 static void take_state(struct recover_census *c, struct recover_machine *m, struct node_state s)
 {
     const struct recover_machine *same = recover_census_of_node(c, s.node);

@@ -145,8 +145,9 @@ bool recover_copy_is_ahead(const struct copy_state *copy, const struct copy_stat
     return copy->history != survivor->history || raft_entry_is_before(survivor->found.reach, copy->found.change);
 }
 
-/* Each acknowledged change is in the logs of a quorum. So none is lost if a quorum is known to have no change beyond the
- * survivor's. An old copy is no proof, because its disk may have been set back. */
+/* True if the survivor has every acknowledged change. Each such change is in the logs of a quorum, so none is lost if a
+ * quorum is known to have no change beyond the survivor's.
+ * An old copy is no proof, because its disk may have been set back. */
 static bool has_all_changes(const struct recover_census *c, const struct group_recovery *g,
                             const struct copy_state *newest)
 {
@@ -219,7 +220,8 @@ static void add_group(struct recover_plan *p, uint64_t gid, uint64_t incarnation
     p->groups[at].incarnation = MAX(p->groups[at].incarnation, incarnation);
 }
 
-/* While the controller is down, the views are missing or out of date, so the copies name groups too. */
+/* Lists the groups of the newest view, and judges each. While the controller is down, views are missing or out of date,
+ * so the groups of all reported copies are added too. */
 void recover_plan(const struct recover_census *c, struct recover_plan *ret_p)
 {
     const struct node_state *informed = best_informed(c);

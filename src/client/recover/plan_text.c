@@ -76,7 +76,7 @@ static void print_losses(const struct recover_census *c, const struct group_reco
         if (at.copy->found.defect != DEFECT_GONE && recover_copy_is_ahead(at.copy, survivor))
             print_lost_changes(&at, survivor, out);
     if (g->has_all_changes)
-        buf_printf(out, "  That copy has all acknowledged changes.\n");
+        buf_printf(out, "  The chosen copy has all acknowledged changes.\n");
     else if (g->n_missing || out->len == before)
         print_around(g->gid ? "  MAY BE LOST: changes of files that " : "  MAY BE LOST: changes of settings that ",
                      g->survivor.machine, " has missed.\n", out);
@@ -100,8 +100,8 @@ static void print_unusable(const struct recover_machine *m, struct buf *out)
     else
         buf_printf(out,
                    " has a data format from before release %s.\n  Stop all nodes of the group, and run on each: rgkvd "
-                   "--data /var/lib/rgkv --lost OTHER_ADDRESSES\n  Add --yes on the one whose copy reaches furthest, "
-                   "and start the nodes.\n",
+                   "--data /var/lib/rgkv --lost OTHER_ADDRESSES\n  Among those with an intact table, add --yes on "
+                   "the one whose copy reaches furthest.\n  Then start the nodes.\n",
                    FORMAT_RELEASE(FORMAT_MENDING));
 }
 

@@ -63,7 +63,8 @@ static uint64_t survey_us(const struct recover_plan *p, uint64_t election_us)
     return recover_plan_count(p, RECOVER_STARTS) ? START_US : DOWN_US + 2 * election_us;
 }
 
-/* An inspection reads much, so it begins only when a group that works would have shown that. */
+/* One tick of the survey: forgets unreachable machines, plans again, and ends the phase when its time is up. Because
+ * inspections are expensive, they begin only after a working group has had time to show that it commits. */
 static void survey(struct recover_run *r, uint64_t now_us)
 {
     struct recover_plan p;
@@ -92,7 +93,8 @@ static struct recover_order *add_order(struct recover_run *r, unsigned at, enum 
     return &r->orders[at];
 }
 
-/* The copies step aside in the order of their ids. So of two runs with the same plan, one fails at its first order, and
+/* Adds one group's orders: RECOVER_STEP_ASIDE for each other copy, and then RECOVER_CONTINUE for the survivor. The
+ * copies are sorted by member id, so that of two concurrent runs with the same plan, one fails at its first order and
  * the other succeeds. */
 static void add_group_orders(struct recover_run *r, const struct group_recovery *g)
 {

@@ -139,7 +139,8 @@ static enum old_copy_verdict audit_verdict(const struct fleet *f, const struct c
     return b && f->now_us < b->retry_us ? OLD_COPY_HAS_BLOCKS : OLD_COPY_NEEDS_AUDIT;
 }
 
-/* A recovery leaves one voter, so a second voter has been made from a complete reading, and no audit is needed. */
+/* Decides whether the old copy may be deleted, or why it stays. All of the group's data must have been read first. A
+ * recovery leaves one voter, so a second voter proves that all data was read to make it, and no audit is needed. */
 enum old_copy_verdict old_copy_verdict(const struct fleet *f, const struct old_copy_cursor *c)
 {
     struct ctrl_group g;

@@ -55,7 +55,7 @@ static void add_fewer(struct status *s, const struct status_group *g, unsigned e
         buf_printf(&p->detail, "Their files %s if one machine fails.", copies == 1 ? "are lost" : "cannot be used");
     if (status_growth_mode(s) == GROWTH_ON) {
         remedy_add(p, REMEDY_ADD_MACHINE, NULL,
-                   "The files get their further copies once enough machines have room for them.");
+                   "The files get their additional copies once enough machines have free space.");
         return;
     }
     remedy_add(p, REMEDY_ADD_MACHINE, NULL, "Add members to the group, as rgkv-setup(7) describes.");

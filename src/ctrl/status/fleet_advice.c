@@ -39,7 +39,8 @@ struct departure {
     bool force, is_inline;
 };
 
-/* Puts the command through the controller's own check. A refusal without a sentence only delays the command. */
+/* True if the controller's own check would accept the command. An error without a message counts as acceptance,
+ * because it only delays the command. */
 static bool is_accepted(const struct status *s, struct departure d)
 {
     if (s->view->format < FORMAT_MACHINES || stuck_for_machine(s, d.node) || ctrl_recovery_runs(s->view))

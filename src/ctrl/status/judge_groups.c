@@ -110,8 +110,8 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     if (plan_recovery_is_dissolved(s->plan, s->view, &g->group, s->now_us)) {
         struct remedy *r =
             remedy_add(p, REMEDY_RUN, NULL,
-                       "Its nodes have no data of it: the group has left, and the controller has lost that in "
-                       "a recovery. Repeat the command:");
+                       "Its nodes have no data of it: the group has left the cluster, but a recovery of the "
+                       "controller has lost the record of that. Repeat the command:");
         remedy_set_script(r, "echo %lu > .ctrl/leave", g->group.gid);
         return;
     }

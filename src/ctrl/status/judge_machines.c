@@ -246,7 +246,7 @@ static void add_slow(struct status *s, const struct suspect *x)
     else
         buf_printf(&p->text, "its process stood still for %s", phrase_duration(r->stall_us).text);
     remedy_add(p, REMEDY_INSPECT, r->addr,
-               "Check its load, swap, disk and network. If another machine fails, it sets the pace.");
+               "Check its load, swap, disk and network. If another machine fails, writes wait for this one.");
 }
 
 static void add_lagging(struct status *s, const struct suspect *x)

@@ -44,7 +44,7 @@ void last_words_advise(struct bytes line, struct problem *p)
     else if (identity < line.len)
         remedy_add(p, REMEDY_INSPECT, NULL, "Put that file back.");
     else
-        remedy_add(p, REMEDY_INSPECT, NULL, "If the node keeps dying, remove that cause.");
+        remedy_add(p, REMEDY_INSPECT, NULL, "If the node keeps dying, fix the cause that this log line names.");
     if (MIN(recovery, identity) < line.len)
         advise_backup(p);
 }

@@ -44,7 +44,7 @@ void lost_list_add(struct buf *lost, const char *addr)
 
 void advise_recover(struct problem *p, struct bytes lost)
 {
-    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "%s. This says what would be lost, and asks first.",
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "%s. The command shows the losses, and asks first.",
                                   lost.len ? "If the unreachable machines are lost permanently, continue without them"
                                            : "If nothing else helps, continue with the best copy");
     r->loses_data = true;
@@ -167,7 +167,8 @@ static void advise_on_disk(const struct status *s, const struct ctrl_group *g, c
         advise_disk_check(p, m->addr);
 }
 
-/* `recover` treats all stuck groups in one run, and needs the unreachable members of each. It refuses a machine that answers. */
+/* Adds the remedy `rgkvfs recover`. One run treats all stuck groups, so --lost lists the unreachable members of each.
+ * A machine that answers probes is left out, because the command would refuse to give it up. */
 static void advise_recover_all(const struct status *s, struct problem *p)
 {
     struct buf lost = {0};

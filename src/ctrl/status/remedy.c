@@ -136,8 +136,9 @@ void problem_print_intro(const struct problem *p, struct buf *out)
         buf_put(out, buf_bytes(&p->detail));
 }
 
-/* Readers print all commands after the paragraph. A colon can lead to them only from the last remedy, and only if all
- * of them are its own, so any other command is also cited in its sentence. */
+/* Appends the detail and all remedies as one paragraph. Consumers of the JSON print "commands" after it, so the
+ * paragraph may end with a colon only if all those commands belong to the last remedy. Otherwise each command is
+ * quoted in its own sentence. */
 void problem_print_advice(const struct problem *p, struct buf *out)
 {
     const size_t start = out->len;

@@ -318,8 +318,9 @@ static void note_full_disks(struct status *s, const struct unreached *u)
     }
 }
 
-/* A node that is no controller refers clients to the one that it tries, even if that is dead. A leader that
- * answers the roll call but cannot commit is no problem of the network. */
+/* Returns the controller's leader if the failure to reach it can be blamed on the network, or else NULL. A node that is
+ * no controller refers clients to the controller that it tries, even a dead one, so a referral alone proves nothing.
+ * A leader that answers the roll call but cannot commit gives NULL, too. */
 static const char *confirmed_leader(const struct unreached *u)
 {
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)

@@ -40,7 +40,7 @@ static void advise_on_disks(struct status *s)
             continue;
         struct remedy *r =
             remedy_add(p, REMEDY_INSPECT, NULL,
-                       "Snapshots hold %s, which only dropping them frees:", phrase_bytes(held_bytes).text);
+                       "Snapshots hold %s until you drop them. To list them, run:", phrase_bytes(held_bytes).text);
         remedy_put_words(r, "rgkvfs snapshots");
     }
 }
@@ -58,7 +58,7 @@ static void advise_on_neighbour(const struct fs_shard_note *note, struct problem
     buf_put(&path, note->off);
     struct remedy *r =
         remedy_add(p, REMEDY_INSPECT, NULL,
-                   "A copy gets a shard of its own, if one is empty. Stop the volume's users, type this in the "
+                   "A copy gets a shard of its own, if one is empty. Stop the volume's users, run this in the "
                    "top directory of a mount of all files with the volume's other options, and then use the "
                    "copy. Its files have no user.rgkv.ttl:");
     buf_printf(&r->command, "rgkvfs volume import ");

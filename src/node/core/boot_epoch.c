@@ -352,7 +352,7 @@ static void mark_lost(struct boot_epoch *e)
     e->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
 }
 
-/* A new epoch of this node makes it announce the list to all peers. */
+/* Marks `node` as lost, and advances this node's own epoch, so that the changed list is announced to all peers. */
 void boot_epoch_give_up(struct node *n, uint64_t node)
 {
     unsigned at = index_of(n, node);

@@ -8,8 +8,9 @@ static struct raft_status status_of(const struct replica *r)
     return s;
 }
 
-/* A leader whose quorum cannot store keeps logging requests, and sends them to its followers. Nobody has been promised
- * those, so only a commit or an entry of another leader changes the stamp. */
+/* The stamp covers the commit index and the last term, but not the last index. A leader whose quorum cannot store keeps
+ * logging requests, and sends them to its followers. Those entries are not acknowledged, so they must not change
+ * the stamp. */
 uint64_t inspector_stamp(const struct node *n, const struct replica *r)
 {
     const struct raft_status s = status_of(r);
@@ -18,7 +19,8 @@ uint64_t inspector_stamp(const struct node *n, const struct replica *r)
     return hash64(bytes_of(state, sizeof(state)));
 }
 
-/* A shallow inspection serves only the node itself, which passes 0 for `since_us`. */
+/* A result that has checked no rows of the table (`check_bytes` is 0) is returned only if `since_us` is 0, as in the
+ * node's own calls. `rgkvfs recover` therefore never sees such a result. */
 const struct copy_findings *inspector_findings(const struct node *n, const struct replica *r, uint64_t since_us)
 {
     const struct inspector *i = &r->inspector;

@@ -292,8 +292,9 @@ static bool is_due(const struct node *n, const struct mender *m, const struct ba
     return b && (b->state == BAD_ROW_NEW || n->now_us >= MAX(b->retry_us, m->rest_until_us));
 }
 
-/* New rows share no attempt with lost ones, which would make the attempt wait for every member. No row is
- * given up without a view, because only the view names the members that have stepped aside in a recovery. */
+/* Begins an attempt to repair the bad rows that are due. New rows and lost rows go into separate attempts, because a
+ * lost row makes an attempt wait for every member. No row is given up without a view, because only the view names the
+ * members that have stepped aside in a recovery. */
 static void begin_attempt(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;

@@ -184,14 +184,16 @@ static uint64_t compaction_index(struct node *n, struct replica *r, const struct
     if (!r->compact.absence.since_us || r->compact.absence.position != absent)
         r->compact.absence = (struct log_absence){absent, n->now_us};
     bool too_long = log_exceeds_bound(n, r) || absence_needs_pass(n, r);
-    /* Dropping the entries that the absent voter has may already remove the bad block, so that is tried first. */
+    /* A bad block in the log counts only after the entries that the absent voter already has were dropped, because
+     * dropping those may remove the block. */
     bool is_bad = absent <= s->kept_index && mender_log_has_bad_block(n, r);
     if (!too_long && !is_bad && !log_lacks_room(n, r))
         return absent;
     if (s->role == RAFT_LEADER)
         node_event(n, "group %llu: the log is no longer kept for an absent member, which will get a snapshot: %s",
                    (unsigned long long)r->desc.gid,
-                   is_bad ? "it has a bad block" : too_long ? "it is at its bound" : "the disk is short of room");
+                   is_bad ? "the log has a bad block"
+                          : too_long ? "it is at its bound" : "the disk is short of room");
     return raft_lowest_position(r->raft, absent + 1, live); /* A voter that left later may still fit. */
 }
 

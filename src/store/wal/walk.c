@@ -26,7 +26,8 @@ static void sight(struct walker *k, const struct wal_record *r, bool is_gap)
     walk->visit(walk->arg, &s);
 }
 
-/* A leader logs its RAFT_NOOP before any change of its term, so the changes in a gap before it have lower terms. */
+/* Reports the records of one batch, preceded by a gap if the batch follows damage. A leader logs a RAFT_NOOP before any
+ * other entry of its term, so a gap that ends at a RAFT_NOOP is reported with the previous term. */
 static void walk_batch(struct walker *k, struct wal_found *found)
 {
     struct wal_record r;

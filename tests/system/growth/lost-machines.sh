@@ -1,6 +1,6 @@
 #!/bin/bash
-# "In a grown cluster" of rgkv-recovery(7). Six machines lose two of their controllers, and heal. Then the other four
-# lose all members of a group.
+# `rgkvd --lost` in a grown cluster, as in rgkv-failures(7). Six machines lose two of their controllers, and heal.
+# Then the other four lose all members of a group.
 . "${top_srcdir:-.}/tests/lib/growth-lib.sh" || exit 1
 limit 400
 fleet_shards=16

@@ -68,7 +68,7 @@ check "it has deleted the copy" has_copies 3 1
 check "it has left the other machine alone" has_copies 1 2
 check "the cluster is healthy" wait_until 30 is_healthy 3
 
-# ---- reading a kept copy, as in rgkv-failures(7). The cluster is stopped in place of a network namespace. ----
+# ---- reading a kept copy, as in rgkv-recovery(7). The cluster is stopped in place of a network namespace. ----
 
 mount_stop a
 for i in 1 2 3; do node_kill $i; done
