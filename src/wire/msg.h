@@ -521,6 +521,9 @@ struct manifest {
     unsigned n_epochs;            /* since FORMAT_BOOT_EPOCHS: the newest that were heard of, and the own */
     struct boot_epoch epochs[BOOT_EPOCHS_MAX];
 };
+/* True if the node has met another node, which could repair its copies. Otherwise damage ends the process. The list of
+ * boot epochs holds this node and each node that it has met. */
+static inline bool manifest_has_peers(const struct manifest *m) { return m->format >= FORMAT_HEALTH && m->n_epochs > 1; }
 void manifest_encode(const struct manifest *m, struct buf *out);
 /* DAMAGED. RANGE: only a newer release knows its format. */
 MUST_USE enum rgkv_err manifest_decode(struct bytes in, struct manifest *ret_m);

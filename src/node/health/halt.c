@@ -2,9 +2,7 @@
 
 #include "node/internal.h"
 
-/* A repair needs another node. The list of boot epochs holds this node and each node that it has met, so a second entry
- * shows that there is one. */
-bool halt_is_possible(const struct node *n) { return n->manifest.format >= FORMAT_HEALTH && n->manifest.n_epochs > 1; }
+bool halt_is_possible(const struct node *n) { return manifest_has_peers(&n->manifest); }
 
 static void begin(struct node *n, struct replica *r, bool may_pass)
 {

@@ -299,9 +299,10 @@ static void begin_attempt(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;
     const unsigned count = mender_is_busy(r) ? MIN(m->rows.n_in[BAD_ROW_NEW], MEND_ROWS_MAX) : MEND_ROWS_MAX;
+    const bool knows_members = n->view.version || !manifest_has_peers(&n->manifest);
     for (const struct bad_row *b = m->rows.queue; m->job.n < count && is_due(n, m, b); b = b->next) {
         struct mend_row *row = mend_job_add(&m->job, bad_row_key(b));
-        row->gives_up = b->may_give_up && b->state == BAD_ROW_LOST && (n->view.version || !halt_is_possible(n));
+        row->gives_up = b->may_give_up && b->state == BAD_ROW_LOST && knows_members;
         row->reads = n->now_us >= b->reread_us || row->gives_up;
     }
     mender_start_job(n, r, &m->job, MEND_EXAMINE);

@@ -261,6 +261,11 @@ static void a_copy_without_a_free_byte_must_go_once_the_data_fits(void **state)
 static void a_copy_is_deleted_although_its_write_waits_for_space(void **state)
 {
     const struct msg order = {.kind = MSG_RETIRE, .cluster = CLUSTER, .retire = {3, 1, 1}};
+    struct ctrl_shard shards[4] = {{0}};
+    struct ctrl_group group = group_here(3, 1, 1); /* Without a view, the node cannot rule out a recovery (P146). */
+    answer_poll(&node,
+                (struct ctrl_view){
+                    .cluster = CLUSTER, .version = 9, .nshards = 4, .shards = shards, .n_groups = 1, .groups = &group});
     fill(true);
     for (unsigned i = 0; i < 3; i++) {
         receive(&node, &order);
