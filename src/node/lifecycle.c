@@ -248,8 +248,16 @@ static void follow_log(struct node *n, struct replica *r)
     node_report_soon(n);
 }
 
+static bool log_is_empty(const struct wal_recovered *w)
+{
+    return w->n_entries == 0 && w->compacted_index == 0 && w->hard_state.term == 0;
+}
+
 static void start(struct node *n, struct replica *r, const struct wal_recovered *w)
 {
+    /* The store of an exported copy has a new controller. It needs a recovery although it has its quorum, because only
+     * a recovery adopts a group that exists already. */
+    r->order.is_chosen |= r->desc.alone && r->ctrl && r->desc.founding.n == 1 && log_is_empty(w);
     if (r->order.is_chosen ? r->desc.alone && r->order.gives_blocks_up : r->desc.salvages)
         r->mender.salvage_index = last_entry(r, w).index;
     start_raft(n, r, w);
@@ -272,11 +280,6 @@ static void start_log_only(struct node *n, struct replica *r, struct wal_recover
     r->applied.term = w.compacted_term;
     w.n_entries = MUTANT(log_only_forgets) ? 0 : w.n_entries;
     start(n, r, &w);
-}
-
-static bool log_is_empty(const struct wal_recovered *w)
-{
-    return w->n_entries == 0 && w->compacted_index == 0 && w->hard_state.term == 0;
 }
 
 /* Takes `opened`. */

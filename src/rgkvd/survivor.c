@@ -135,15 +135,6 @@ static bool is_superseded(const struct inspection *j, const struct inspection *a
     return false;
 }
 
-/* True if the user has removed the files of this kept copy's successor, in order to read the kept copy. */
-static bool takes_over(const struct inspection *kept, const struct inspection *all, unsigned n)
-{
-    ARRAY_FOR_EACH(const struct inspection, other, all, n)
-        if (other->desc.gid == kept->desc.gid && !other->desc.old && other->found.defect == DEFECT_GONE)
-            return kept->desc.kept && !kept->found.defect;
-    return false;
-}
-
 enum rgkv_err survivor_check(struct vfs *v, const struct options *o, struct manifest *m, struct bytes groups,
                              struct buf *out, struct buf *why)
 {
@@ -156,11 +147,6 @@ enum rgkv_err survivor_check(struct vfs *v, const struct options *o, struct mani
         replica_dir(o->data, &m->replicas[i], dir);
         replica_files_inspect(v, shared, dir, &all[i]);
     }
-    for (unsigned i = 0; i < m->n_replicas; i++)
-        if (takes_over(&all[i], all, m->n_replicas)) {
-            m->replicas[i].alone = true;
-            m->replicas[i].kept = all[i].desc.kept = false;
-        }
     for (unsigned i = 0; i < m->n_replicas; i++) {
         m->replicas[i].alone &= !is_superseded(&all[i], all, m->n_replicas);
         if (!m->replicas[i].alone)

@@ -12,12 +12,14 @@
 #include "fuse/cli/frame/find_mount.h"
 #include "fuse/cli/frame/mount_origin.h"
 #include "fuse/cli/setup/host.h"
+#include "fuse/cli/setup/take_over.h"
 #include "fuse/host/cluster.h"
 #include "loop/clock.h"
 
 /* Groups can turn up after the controller has recovered, and a chosen copy can fail, so one attempt may not suffice. */
 #define ATTEMPTS_MAX 4u
 #define NEXT_ATTEMPT (-1)
+#define LONE_SURVEY_US 10000000u /* A node without peers gets this time to show that it works. */
 
 struct recovery {
     const struct invocation *in;
@@ -29,6 +31,7 @@ struct recovery {
     struct buf names; /* Of --lost or --discard, and those that the user has entered. */
     unsigned attempt;
     bool has_acted;
+    bool is_lone; /* The cluster is this machine's node, which has no peers. */
 };
 
 /* ---- the network ---- */
@@ -45,14 +48,14 @@ static void on_reply(void *arg, const char *addr, const struct msg *m)
 
 static void on_timer(uv_timer_t *timer) { recover_run_tick(timer->data, clock_now_us()); }
 
-static void await_next_phase(struct recovery *r)
+static void await_end_of(struct recovery *r, enum recover_phase phase, uint64_t until_us)
 {
     fflush(stdout);
-    for (enum recover_phase phase = r->run.phase; r->run.phase == phase;)
+    while (r->run.phase == phase && clock_now_us() < until_us)
         uv_run(&r->cluster.loop, UV_RUN_ONCE);
 }
 
-static void survey(struct recovery *r)
+static void begin_survey(struct recovery *r)
 {
     recover_run_release(&r->run);
     r->run = (struct recover_run){.send = send_to, .arg = r};
@@ -61,7 +64,6 @@ static void survey(struct recovery *r)
     ASSERT(r->run.ticket);
     for (unsigned i = 0; i < r->target.n; i++)
         recover_census_add(&r->run.census, r->target.addrs[i]);
-    await_next_phase(r);
 }
 
 /* ---- one attempt ---- */
@@ -98,7 +100,7 @@ static void make_plan(struct recovery *r)
 /* Waits for the orders that have begun. */
 static int finish_orders(struct recovery *r, int code_if_done)
 {
-    await_next_phase(r);
+    await_end_of(r, RECOVER_ORDERING, UINT64_MAX);
     r->has_acted |= r->run.phase == RECOVER_DONE;
     if (r->run.phase == RECOVER_DONE)
         return code_if_done;
@@ -193,18 +195,13 @@ static int recover_groups(struct recovery *r)
     return finish_orders(r, NEXT_ATTEMPT);
 }
 
-/* Explains why no node has sent its state. A node without peers has exited, and is recovered through its directory. */
+/* Explains why no node has sent its state. */
 static int without_nodes(const struct recovery *r)
 {
-    char dir[PATH_MAX];
-    const struct invocation *in = r->in;
     const char *trouble = net_client_trouble(r->cluster.client);
     bool has_answered = false;
     ARRAY_FOR_EACH(const struct recover_machine, m, r->run.census.machines, r->run.census.n_machines)
         has_answered |= m->has_answered;
-    if (!has_answered && !trouble && !r->attempt && !in->discard && recover_find_local(false, dir) &&
-        (in->data || addr_listed(r->target.addrs, r->target.n, host_read_node(dir).addr)))
-        return recover_local(in, dir);
     if (has_answered || trouble)
         fprintf(stderr, "rgkvfs: recover needs the cluster secret, and release %s on the nodes that run%s%s\n",
                 FORMAT_RELEASE(FORMAT_GUIDED), trouble ? ": " : "", trouble ? trouble : "");
@@ -214,12 +211,30 @@ static int without_nodes(const struct recovery *r)
     return has_answered || trouble ? COMMAND_REFUSED : COMMAND_DOWN;
 }
 
+/* Surveys a node without peers, and returns true if it must be recovered through its directory. Such a node exits on
+ * damage, and its service restarts it, so it may answer now and then. The node is not stopped if it works, if it only
+ * lacks space, or if it refuses to say. */
+static bool lone_node_is_down(struct recovery *r)
+{
+    await_end_of(r, RECOVER_SURVEYING, clock_now_us() + LONE_SURVEY_US);
+    make_plan(r);
+    bool stays = net_client_trouble(r->cluster.client) || recover_plan_count(&r->plan, RECOVER_WORKS) == r->plan.n;
+    ARRAY_FOR_EACH(const struct recover_machine, m, r->run.census.machines, r->run.census.n_machines)
+        stays |= m->reply_id && !m->knows_recover;
+    for (struct copy_at at = {0}; recover_census_next_copy(&r->run.census, &at);)
+        stays |= at.copy->lacks_space;
+    return !stays;
+}
+
 static int make_attempts(struct recovery *r)
 {
     int code = NEXT_ATTEMPT;
     printf("Checking the machines and their copies...\n\n");
     for (; code == NEXT_ATTEMPT && r->attempt <= ATTEMPTS_MAX; r->attempt++) {
-        survey(r);
+        begin_survey(r);
+        if (r->is_lone && lone_node_is_down(r))
+            return recover_local(r->in, host_data_dir());
+        await_end_of(r, RECOVER_SURVEYING, UINT64_MAX);
         if (!r->run.census.cluster)
             return without_nodes(r);
         make_plan(r);
@@ -274,26 +289,41 @@ static enum rgkv_err find_target(const struct invocation *in, struct target *t, 
     return has_mount ? target_of_mount(mount, t, why) : RGKV_OK;
 }
 
+static enum rgkv_err check_arguments(const struct invocation *in, struct buf *why)
+{
+    if (in->n_words > 1 || !!in->lost + !!in->discard + (in->data || in->export_dir) > 1)
+        return FAILURE(why, RGKV_INVALID,
+                       "recover takes one cluster, and only one of --lost, --discard, and --export or --data; see "
+                       "rgkvfs recover --help");
+    if (in->export_dir && (in->export_dir[0] != '/' || strchr(in->export_dir, ',')))
+        return FAILURE(why, RGKV_INVALID, "--export needs an absolute path without a comma, for the option data=");
+    return RGKV_OK;
+}
+
 int command_recover(const struct invocation *in)
 {
     struct recovery r = {in};
     struct buf why = {0};
     char dir[PATH_MAX];
-    if (in->n_words > 1 || !!in->lost + !!in->discard + !!in->data > 1)
-        return command_end(FAILURE(&why, RGKV_INVALID,
-                                   "recover takes one cluster, and one of --lost, --discard and "
-                                   "--data; see rgkvfs recover --help"),
-                           &why);
-    /* For the service's own directory, ask the cluster first, so that a node that still answers is not stopped. */
-    if (in->data && strcmp(in->data, host_data_dir()) != 0)
+    if (check_arguments(in, &why))
+        return command_end(RGKV_INVALID, &why);
+    if (in->export_dir)
+        return recover_export(in->data ? in->data : host_data_dir(), in->export_dir);
+    /* For the service's own directory, ask the cluster first, so that a node that works is not stopped. */
+    if (in->data && !recover_is_service_dir(in->data))
         return recover_local(in, in->data);
     if (find_target(in, &r.target, &why))
         return command_end(RGKV_INVALID, &why);
     if (getenv("RGKVFS_KEY")) /* Overrides the key found above, which may be only a credential. */
         r.target.key[0] = 0;
+    const struct host_node node = host_read_node(host_data_dir());
+    const bool may_be_local = !in->lost && !in->discard;
+    if (may_be_local && node.is_alone && !r.target.n)
+        memcpy(r.target.addrs[r.target.n++], node.addr, sizeof(node.addr));
+    r.is_lone = may_be_local && node.is_alone && (in->data || addr_listed(r.target.addrs, r.target.n, node.addr));
     if (r.target.n)
         return recover_cluster(&r);
-    if (!in->lost && !in->discard && (recover_find_local(false, dir) || (!in->data && recover_find_local(true, dir))))
+    if (may_be_local && !in->data && take_over_find(NULL, dir))
         return recover_local(in, dir);
     return command_end(FAILURE(&why, RGKV_INVALID,
                                "this machine names no cluster: add --cluster=HOST, or --data DIR "

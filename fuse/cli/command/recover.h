@@ -1,16 +1,14 @@
-/* The two halves of `rgkvfs recover`: recover.c gives orders to running nodes, and recover_local.c treats a node that
- * has no peers and therefore exits on damage. */
+/* The parts of `rgkvfs recover`: recover.c gives orders to running nodes, recover_local.c treats a node that has no
+ * peers and therefore exits on damage, and recover_export.c makes old copies readable. */
 #ifndef RGKV_FUSE_COMMAND_RECOVER_H
 #define RGKV_FUSE_COMMAND_RECOVER_H
 
-#include <limits.h>
-
 #include "fuse/cli/command/command.h"
 
-/* Finds the data directory of a node without peers: the user's private store if `is_private` is set, and otherwise
- * this machine's service. False: there is no such node. */
-bool recover_find_local(bool is_private, char ret_dir[static PATH_MAX]);
+bool recover_is_service_dir(const char *dir); /* True for any path to the data directory of the service rgkvd. */
 int recover_local(const struct invocation *in, const char *dir); /* Returns the exit code. */
+/* Makes a private store below `dir` for each old copy in the data directory `data`. Returns the exit code. */
+int recover_export(const char *data, const char *dir);
 
 /* Prints the question, and reads one line without its newline. False: there is no terminal, or no answer. */
 bool recover_ask(const char *question, struct buf *answer);

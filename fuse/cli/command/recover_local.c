@@ -1,9 +1,9 @@
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fuse/cli/command/recover.h"
 #include "fuse/cli/setup/host.h"
-#include "fuse/cli/setup/take_over.h"
 #include "fuse/host/program.h"
 
 bool recover_ask(const char *question, struct buf *answer)
@@ -27,13 +27,11 @@ bool recover_is_confirmed(const struct invocation *in)
     return yes;
 }
 
-bool recover_find_local(bool is_private, char ret_dir[static PATH_MAX])
+bool recover_is_service_dir(const char *dir)
 {
-    if (is_private)
-        return take_over_find(NULL, ret_dir);
-    const struct host_node node = host_read_node(host_data_dir());
-    snprintf(ret_dir, PATH_MAX, "%s", host_data_dir());
-    return node.cluster && node.controllers.n == 1 && !strcmp(node.controllers.addrs[0], node.addr);
+    struct stat named, service;
+    return !stat(dir, &named) && !stat(host_data_dir(), &service) && named.st_dev == service.st_dev &&
+           named.st_ino == service.st_ino;
 }
 
 /* Runs `rgkvd --salvage`, first for its report. Returns false if it refuses, or if the user does. */
@@ -53,7 +51,7 @@ int recover_local(const struct invocation *in, const char *dir)
 {
     struct buf data = {0};
     buf_printf(&data, "%s%s", dir, file_exists(dir, "node/manifest") ? "/node" : "");
-    const bool is_service = !strcmp(dir, host_data_dir()) && program_has_systemd() &&
+    const bool is_service = recover_is_service_dir(dir) && program_has_systemd() &&
                             PROGRAM_RUN(PROGRAM_QUIET, "systemctl", "stop", "rgkvd");
     bool ok = salvage(in, buf_string(&data));
     if (is_service && PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "start", "--no-block", "rgkvd") && ok)

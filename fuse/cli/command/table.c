@@ -241,13 +241,15 @@ const struct command commands[] = {
     },
     {
         .name = "recover",
-        .operands = "[--lost MACHINE,... | --discard MACHINE | --data DIR] [--yes] [--cluster=HOST | MOUNTPOINT]",
+        .operands = "[--lost MACHINE,... | --discard MACHINE | --export DIR] [--data DIR] [--yes] "
+                    "[--cluster=HOST | MOUNTPOINT]",
         .summary = "continue with the best copies if a group cannot work any more",
         .details =
             "It needs the cluster secret, says what will be lost, and asks before it acts. Groups that work are\n"
             "left alone. It can be interrupted and repeated. See rgkv-recovery(7).\n\n"
             "  --lost MACHINE,...   give these unreachable machines up\n"
             "  --discard MACHINE    delete the old copies that this machine has kept after a recovery\n"
+            "  --export DIR         duplicate this machine's old copies into DIR, so that you can mount them\n"
             "  --data DIR           recover a private store, or a stopped node without peers\n"
             "  --yes                do not ask\n",
         .syntax = ARG_RECOVER | ARG_DATA | ARG_CLUSTER,

@@ -46,6 +46,7 @@ static const struct spelling {
     {ARG_REGISTRY, "--registry", required_argument},
     {ARG_RECOVER, "--lost", required_argument},
     {ARG_RECOVER, "--discard", required_argument},
+    {ARG_RECOVER, "--export", required_argument},
     {ARG_RECOVER, "--yes"},
     {ARG_LOCK, "--nonblock", no_argument, 'n'},
     {ARG_LOCK, "--nonblocking", no_argument, 'n'},
@@ -99,6 +100,8 @@ static enum rgkv_err take_recover_option(const char *name, const char *value, st
     const char **machines = !strcmp(name, "--lost") ? &in->lost : &in->discard;
     if (!strcmp(name, "--yes"))
         in->yes = true;
+    else if (!strcmp(name, "--export"))
+        in->export_dir = value;
     else if (*machines || !*value || *value == '-')
         return FAILURE(why, RGKV_INVALID, "%s needs one list of machines, separated by commas", name);
     else

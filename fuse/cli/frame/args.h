@@ -60,7 +60,7 @@ struct invocation {
     const char *store;            /* The DIR of --take-over=DIR. */
     const char *data;             /* The DIR of --data. */
     const char *after, *program, *config, *registry;
-    const char *lost, *discard;
+    const char *lost, *discard, *export_dir;
     bool yes;
     uint32_t ttl_s;
     uint32_t period_s; /* 0 without --every. */

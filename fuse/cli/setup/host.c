@@ -23,24 +23,33 @@ const char *host_data_dir(void) { return access(DATA_LINK, F_OK) && !access(DATA
 
 const char *host_node_dir(const struct host *h) { return h->new_dir[0] ? h->new_dir : host_data_dir(); }
 
-struct host_node host_read_node(const char *dir)
+enum rgkv_err host_read_manifest(const char *dir, struct manifest *ret_m, struct buf *why)
 {
     char path[PATH_MAX + sizeof "/manifest"];
-    struct buf content = {0}, unused = {0};
-    struct host_node node = {0};
-    struct manifest *m = mem_zalloc(sizeof *m);
+    struct buf content = {0};
     struct vfs *v = vfs_posix_new();
     snprintf(path, sizeof path, "%s/manifest", dir);
-    if (!small_file_read(v, path, &content, &unused) && !manifest_decode(buf_bytes(&content), m)) {
-        node = (struct host_node){.id = m->node, .cluster = m->cluster};
+    enum rgkv_err err = small_file_read(v, path, &content, why);
+    if (!err && (err = manifest_decode(buf_bytes(&content), ret_m)))
+        buf_printf(why, "%s is damaged, or of a newer release", path);
+    vfs_posix_free(v);
+    buf_release(&content);
+    return err;
+}
+
+struct host_node host_read_node(const char *dir)
+{
+    struct buf unused = {0};
+    struct host_node node = {0};
+    struct manifest *m = mem_zalloc(sizeof *m);
+    if (!host_read_manifest(dir, m, &unused)) {
+        node = (struct host_node){.id = m->node, .cluster = m->cluster, .is_alone = m->cluster && m->n_epochs == 1};
         memcpy(node.addr, m->addr, sizeof node.addr);
         addr_list_add_all(&node.controllers, m->controllers, m->n_controllers);
         for (unsigned i = 0; i < m->n_replicas; i++)
             node.members[node.n_members++] = m->replicas[i].member;
     }
-    vfs_posix_free(v);
     mem_free(m);
-    buf_release(&content);
     buf_release(&unused);
     return node;
 }

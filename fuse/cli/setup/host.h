@@ -10,6 +10,7 @@
 
 struct host_node { /* From the manifest. All is 0 without one. */
     uint64_t id, cluster;
+    bool is_alone; /* It has never met another node. */
     char addr[ADDR_BYTES_MAX];
     struct addr_list controllers;
     unsigned n_members;
@@ -32,6 +33,8 @@ void host_release(struct host *h);
 
 const char *host_data_dir(void);
 const char *host_node_dir(const struct host *h); /* Source of h->node: h->new_dir if set, else host_data_dir(). */
+struct manifest;
+MUST_USE enum rgkv_err host_read_manifest(const char *dir, struct manifest *ret_m, struct buf *why);
 struct host_node host_read_node(const char *dir);
 bool host_node_runs(void);
 bool host_has_data(const struct host *h); /* A node has used host_node_dir(). */

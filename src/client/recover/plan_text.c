@@ -47,6 +47,8 @@ static void print_copies(const struct recover_census *c, const struct group_reco
     for (struct copy_at at = {0}; recover_next_copy(c, g, &at);) {
         print_around("    ", at.machine, ": ", out);
         print_condition(at.copy, out);
+        if (g->survivor.copy && at.copy->history < g->survivor.copy->history)
+            buf_printf(out, "; it has missed the latest recovery");
         buf_printf(out, "\n");
     }
     ARRAY_FOR_EACH(const struct missing_member, m, g->missing, g->n_missing)

@@ -41,6 +41,11 @@ static void advise(const struct status *s, const struct old_copy_cursor *c, enum
                    "Free %" PRIu64 " MiB, so that a new copy fits beside the old one.", (missing_bytes >> 20) + 1);
         advise_successor(s, c->node->report.node, p);
     }
+    if (c->copy.gid && (verdict == OLD_COPY_IS_AHEAD || verdict == OLD_COPY_MAY_BE_AHEAD)) {
+        struct remedy *look = remedy_add(p, REMEDY_INSPECT, p->machine, "To copy files out of it, begin with this.");
+        look->is_inline = true;
+        remedy_set_template(look, "rgkvfs recover --export DIRECTORY");
+    }
     struct remedy *r =
         remedy_add(p, REMEDY_RUN, NULL, "If you need nothing from the old copy, delete it to free its space.");
     r->loses_data = true;

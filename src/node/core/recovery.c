@@ -34,11 +34,12 @@ static unsigned encode_entries(const struct node *n, const struct replica *r, st
     return 2;
 }
 
-/* A damaged log may have lost even the controller's first command. If the log has it, the repetition is refused. */
+/* Encodes the controller's first command, which an empty or damaged log lacks. If the log has that command, the
+ * repetition is refused. */
 static unsigned encode_first_command(const struct node *n, const struct replica *r, struct blob **ret_entry)
 {
     struct first_members founders;
-    if (!r->ctrl || ctrl_initialised(r->ctrl) || !r->desc.founding.n || !raft_lacks_entries(r->raft))
+    if (!r->ctrl || ctrl_initialised(r->ctrl) || !r->desc.founding.n)
         return 0;
     struct ctrl_command init = first_command(n, r, &founders);
     *ret_entry = ctrl_command_encode(&init);

@@ -58,7 +58,6 @@ for i in 1 3; do
     check "node $i has both copies" has_copies $i 2
 done
 node_kill 3
-must cp -a "$work/node3" "$work/old"
 node_again 3
 check "a restart keeps the copy" wait_until 30 status_prints "recover --discard ${node_addr[3]}"
 check "--discard needs a confirmation" recover_exits 1 --discard "${node_addr[3]}"
@@ -67,14 +66,4 @@ check "--discard succeeds" recover_exits 0 --discard "${node_addr[3]}" --yes
 check "it has deleted the copy" has_copies 3 1
 check "it has left the other machine alone" has_copies 1 2
 check "the cluster is healthy" wait_until 30 is_healthy 3
-
-# ---- reading a kept copy, as in rgkv-recovery(7). The cluster is stopped in place of a network namespace. ----
-
-mount_stop a
-for i in 1 2 3; do node_kill $i; done
-rm -r "$work/node3" && mv "$work/old" "$work/node3" && rm -r "$(ls -dv $(copies_of 3) | tail -n 1)" || die "no kept copy"
-check "--lost takes the kept copy" "$rgkvd" --data "$work/node3" --lost "${node_addr[1]},${node_addr[2]}" --salvage --yes
-node_again 3
-mount_start a timeout=60 || exit 1
-check "it has the lost line" wait_until 30 has_lines 21
 done_testing

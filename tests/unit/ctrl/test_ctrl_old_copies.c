@@ -189,8 +189,12 @@ static void the_status_offers_to_free_space_before_it_offers_to_discard(void **s
     status_init(&s, ctrl_view(f->w.c), f->plan, NOW_US);
     const struct problem *p = problem_find(&s.problems, PROBLEM_OLD_COPY_NEEDS_SPACE);
     assert_string_equal(p->machine, "a:1");
-    assert_int_equal(p->n_remedies, 2);
-    assert_true(p->remedies[0].action == REMEDY_FREE_SPACE && !p->remedies[0].loses_data && p->remedies[1].loses_data);
+    const enum remedy_action actions[] = {REMEDY_FREE_SPACE, REMEDY_ADD_MACHINE, REMEDY_INSPECT, REMEDY_RUN};
+    assert_int_equal(p->n_remedies, ARRAY_LEN(actions));
+    for (unsigned i = 0; i < p->n_remedies; i++) {
+        assert_int_equal(p->remedies[i].action, actions[i]);
+        assert_int_equal(p->remedies[i].loses_data, actions[i] == REMEDY_RUN);
+    }
     status_release(&s);
 }
 

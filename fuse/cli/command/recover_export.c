@@ -1,0 +1,156 @@
+/* `rgkvfs recover --export`: makes the files of old copies readable (P146).
+ *
+ * Each old copy is duplicated into its own private store (fuse/mount/embedded.h). The store's manifest says that all
+ * other nodes are lost, and names a blank controller. At the first mount the copy therefore continues alone, and the
+ * controller adopts it, as in any recovery (P34). The store has a new cluster secret and knows no address, so it cannot
+ * disturb the real cluster. The node's own directory is only read, and the node may keep running. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "auth/key_file.h"
+#include "base/quote.h"
+#include "fuse/cli/command/outcome.h"
+#include "fuse/cli/command/recover.h"
+#include "fuse/host/files.h"
+#include "fuse/cli/setup/host.h"
+#include "fuse/host/program.h"
+#include "store/smallfile.h"
+#include "wire/msg.h"
+
+#define ANY_ADDR "127.0.0.1:1" /* The node replaces it by the address that its first mount chooses. */
+
+struct old_store {
+    const char *data; /* The node's data directory. */
+    const struct manifest *node;
+    const struct manifest_replica *copy;
+    struct buf source, store; /* The directories of that copy, and of its store. */
+};
+
+/* Returns "DIR/NAME", which is valid until `path` changes. */
+static const char *join(struct buf *path, const char *dir, const char *name)
+{
+    buf_clear(path);
+    buf_printf(path, "%s/%s", dir, name);
+    return buf_string(path);
+}
+
+/* Fills the zeroed manifest of the store. The node keeps its id, because the copy's list of members names that id. */
+static void make_manifest(const struct old_store *x, struct manifest *m)
+{
+    const struct raft_member self = {.id = 1, .node = x->node->node, .voter = true, .addr = ANY_ADDR};
+    m->format = x->node->format;
+    m->node = x->node->node;
+    m->cluster = x->node->cluster;
+    memcpy(m->addr, self.addr, sizeof(m->addr));
+    m->replicas[0] = (struct manifest_replica){.member = self.id, .nshards = x->copy->nshards, .blank = true};
+    m->replicas[0].founding = (struct raft_config){.n = 1, .members = {self}};
+    m->replicas[1] = *x->copy;
+    m->replicas[1].kept = false;
+    m->replicas[1].salvages = m->format >= FORMAT_BAD_DISKS;
+    m->replicas[0].alone = m->replicas[1].alone = true;
+    m->n_replicas = 2;
+    m->n_epochs = x->node->n_epochs;
+    m->epochs[0] = x->node->epochs[0];
+    for (unsigned i = 1; i < m->n_epochs; i++)
+        m->epochs[i] = (struct boot_epoch){x->node->epochs[i].node, x->node->epochs[i].number};
+}
+
+static enum rgkv_err write_manifest(struct old_store *x, struct buf *why)
+{
+    struct manifest *m = mem_zalloc(sizeof(*m));
+    struct vfs *v = vfs_posix_new();
+    struct buf content = {0}, path = {0};
+    make_manifest(x, m);
+    manifest_encode(m, &content);
+    enum rgkv_err err =
+        small_file_write(v, join(&path, buf_string(&x->store), "node/manifest"), buf_bytes(&content), why);
+    buf_release(&content);
+    buf_release(&path);
+    vfs_posix_free(v);
+    mem_free(m);
+    return err;
+}
+
+/* Writes a new cluster secret for the mount and the node. The node also needs its old key, from which its id derives.
+ * A node of an unencrypted cluster has no key, and makes one at its start. */
+static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
+{
+    struct key_text old = {0}, keys = {.has_cluster = true};
+    struct buf path = {0};
+    key_new(&keys.cluster);
+    enum rgkv_err err = key_file_make(join(&path, buf_string(&x->store), "key"), &keys, why);
+    if (!err && file_exists(x->data, "key") && !(err = key_file_read(join(&path, x->data, "key"), &old, why))) {
+        keys.has_node = true;
+        keys.node = old.node;
+        err = key_file_make(join(&path, buf_string(&x->store), "node/key"), &keys, why);
+    }
+    key_text_forget(&old);
+    key_text_forget(&keys);
+    buf_release(&path);
+    return err;
+}
+
+/* The manifest is written last, so that an interrupted export cannot be mounted. */
+static enum rgkv_err make_store(struct old_store *x, struct buf *why)
+{
+    struct buf replicas = {0};
+    const char *from = buf_string(&x->source), *store = buf_string(&x->store);
+    if (file_exists(store, "."))
+        return FAILURE(why, RGKV_EXISTS, "%s exists. Remove it, or name another directory", store);
+    printf("Duplicating the old copy of group %" PRIu64 "...\n", x->copy->gid);
+    fflush(stdout);
+    enum rgkv_err err = file_make_dirs(store, 0700, why);
+    if (!err)
+        err = file_make_dirs(join(&replicas, store, "node/replicas"), 0700, why);
+    if (!err && !PROGRAM_RUN(PROGRAM_LOUD, "cp", "-a", "--", from, buf_string(&replicas)))
+        err = FAILURE(why, RGKV_IO, "%s cannot be copied. Remove %s before you try again", from, store);
+    buf_release(&replicas);
+    if (err || (err = write_keys(x, why)))
+        return err;
+    file_sync_all(store);
+    return write_manifest(x, why);
+}
+
+static void print_mount_command(struct old_store *x)
+{
+    struct buf options = {0}, quoted = {0};
+    buf_printf(&options, "ro,data=%s", buf_string(&x->store));
+    quote_shell(&quoted, buf_bytes(&options));
+    printf("To read its files, run:\n    mkdir -p /mnt/old && rgkvfs none /mnt/old -o %s\n", buf_string(&quoted));
+    buf_release(&options);
+    buf_release(&quoted);
+}
+
+/* Selects the replica, and returns true if it is an old copy of files that the node has not deleted yet. */
+static bool select_old_copy(struct old_store *x, const struct manifest_replica *r, const char *dir)
+{
+    char name[64];
+    snprintf(name, sizeof(name), "%" PRIu64 "-%" PRIu64 "-%" PRIu64, r->gid, r->incarnation, r->member);
+    x->copy = r;
+    join(&x->store, dir, name);
+    buf_clear(&x->source);
+    buf_printf(&x->source, "%s/replicas/%s", x->data, name);
+    return r->gid && r->old && !r->alone && file_exists(buf_string(&x->source), ".");
+}
+
+int recover_export(const char *data, const char *dir)
+{
+    struct manifest *m = mem_zalloc(sizeof(*m));
+    struct old_store x = {data, m};
+    struct buf why = {0};
+    bool found = false;
+    enum rgkv_err err = host_read_manifest(data, m, &why);
+    for (unsigned i = 0; !err && i < m->n_replicas; i++) {
+        if (!select_old_copy(&x, &m->replicas[i], dir))
+            continue;
+        found = true;
+        if (!(err = make_store(&x, &why)))
+            print_mount_command(&x);
+    }
+    if (!err && !found)
+        err = FAILURE(&why, RGKV_NOT_FOUND, "%s has no old copy. Run this on the machine that status names", data);
+    buf_release(&x.source);
+    buf_release(&x.store);
+    mem_free(m);
+    return command_end(err, &why);
+}
