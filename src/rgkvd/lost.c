@@ -17,6 +17,7 @@
 #include "store/smallfile.h"
 
 #define ANSWER_MS 1000
+#define NO_NODE "--data names no directory of a node that belongs to a cluster"
 
 /* ---- checking that the machines are down ---- */
 
@@ -224,12 +225,21 @@ static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest
     return err;
 }
 
+static bool has_entry(const char *dir, const char *name)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, name);
+    return access(path, F_OK) == 0 || errno != ENOENT;
+}
+
 enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out, struct buf *why)
 {
     struct stat st;
     if (stat(o->data, &st) != 0)
         return FAILURE(why, RGKV_NOT_FOUND, "there is no directory %s: give the node's data directory with --data",
                        o->data);
+    if (!has_entry(o->data, "manifest") && !has_entry(o->data, "replicas")) /* Opening it would leave a lock file. */
+        return FAILURE(why, RGKV_CONFLICT, NO_NODE);
     struct manifest *m = mem_zalloc(sizeof(*m));
     struct machines others = {0};
     struct buf groups = {0};
@@ -238,7 +248,7 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
     if (!err && !m->n_epochs) {
         buf_printf(why, "%s",
                    m->cluster ? "this works only after all nodes of the cluster were upgraded from release 0.1.0"
-                              : "--data names no directory of a node that belongs to a cluster");
+                              : NO_NODE);
         err = RGKV_CONFLICT;
     }
     if (!err)

@@ -27,6 +27,9 @@ check_fails "--lost refuses a damaged log without --salvage" lost 1 --yes
 mv "$(copies_of 2)/table.1/CURRENT" "$work"
 check_fails "--lost refuses a table that does not open" lost 2 --salvage --yes
 mv "$work/CURRENT" "$(copies_of 2)/table.1"
+must mkdir "$work/other"
+check_fails "a directory without a node is refused" "$rgkvfs" recover --data "$work/other" --yes
+check "it gets no lock file" rmdir "$work/other"
 check_same "no file has changed" "$(sums)" "$before"
 
 # ---- rgkvfs recover ----
