@@ -21,17 +21,22 @@ check "the message names the release" reported "release 0.16.0"
 node_kill 1 TERM
 node_again 1
 check "the upgraded survivor continues" recover_exits 0 --lost "$lost" --yes
+check "the report warns of the old release" reported "Install release 0.16.0 on them"
 check "it has all lines" wait_until 30 has_lines 20
 check "an old mount reads them" cmp "$m/log" "$work/b/log"
+copy=$(basename "$(copies_of 3)")
 node_again 2
 rgkvd=$old/rgkvd node_again 3
-check "a new and an old node become members again" wait_until 90 is_healthy 3
-check "an old mount says that a copy is kept" grep "recover --discard ${node_addr[2]}" "$work/b/.ctrl/status"
+check "the new node becomes a member again" wait_until 90 has_voters 2
+check "an old mount says that a copy is kept" wait_until 30 grep "discard ${node_addr[2]}" "$work/b/.ctrl/status"
+check "the old node must be upgraded first" status_prints "On ${node_addr[3]}: Install release 0.16.0"
+check_same "it gets no successor, and keeps its copy" "$(basename -a $(copies_of 3))" "$copy"
 node_kill 3 TERM
 node_again 3
+check "then it becomes a member, too" wait_until 90 is_healthy 3
 has_switched() { [ "$(od -An -tu1 -j29 -N1 "$work/node2/manifest")" -ge 37 ]; }
 check "the cluster switches" wait_until 30 has_switched
-check "the copy is still kept" has_copies 2 2
+for i in 2 3; do check "node $i still keeps its copy" has_copies $i 2; done
 check "it can be discarded" recover_exits 0 --discard "${node_addr[2]}" --yes
 check "then it is gone" has_copies 2 1
 check "the cluster is healthy" wait_until 30 is_healthy 3

@@ -180,6 +180,15 @@ void recover_plan_print_lost(const struct recover_census *c, const struct recove
             buf_printf(out, "%s%s", out->len > before ? "," : "", m->addr);
 }
 
+/* True if the cluster has not switched to the format that keeps old copies. */
+static bool may_have_old_release(const struct recover_census *c)
+{
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        if (m->state.format >= FORMAT_GUIDED)
+            return false;
+    return true;
+}
+
 void recover_plan_print(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
 {
     unsigned lost = 0;
@@ -192,4 +201,7 @@ void recover_plan_print(const struct recover_census *c, const struct recover_pla
             print_around(lost++ ? ", " : "\nThese machines must stay off until the recovery has ended: ", m, "", out);
     if (lost)
         buf_printf(out, ".\nIf you can start them, or if only their network has failed, repair that instead.\n");
+    if (lost && may_have_old_release(c))
+        buf_printf(out, "Install release %s on them before they return: an older release may delete their copies.\n",
+                   FORMAT_RELEASE(FORMAT_GUIDED));
 }

@@ -115,7 +115,8 @@ static void renew_group(struct plan_round *r, const struct ctrl_group *g, const 
     for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
         if (m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
-            !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) && !old_copy_blocks_successor(&f, m->id))
+            !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) &&
+            !old_copy_blocks_successor(&f, m->id) && !old_copy_awaits_upgrade(&f, g, m))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
     }
 }

@@ -75,6 +75,33 @@ bool old_copy_blocks_successor(const struct fleet *f, uint64_t member)
     return false;
 }
 
+/* ---- members that a recovery has left behind ---- */
+
+/* Such a member has lost its vote, unlike one that was set back or retired later. That shows before the controller has
+ * recorded the recovery. For a member that never had a vote, the record must suffice. */
+bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    const struct plan_node *n = plan_node_fresh(f->plan, m->node, f->now_us);
+    const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    if (!n || n->format >= FORMAT_GUIDED || !leader.replica || leader.node->format < FORMAT_GUIDED)
+        return false;
+    const struct ctrl_report_member *known = plan_member(&leader, m->id);
+    return m->state == CTRL_MEMBER_IN && (m->non_voter ? g->recovery.id != 0 : !known || !known->voter);
+}
+
+static bool is_usable_member(const struct old_copy *c, const struct ctrl_group *g)
+{
+    return c->gid == g->gid && c->flags & OLD_COPY_USABLE && ctrl_member_find(g->members, g->n, c->member);
+}
+
+bool old_copy_can_continue(const struct fleet *f, const struct ctrl_group *g)
+{
+    for (struct old_copy_cursor c = {0}; old_copies_next(f, &c);)
+        if (is_usable_member(&c.copy, g))
+            return true;
+    return false;
+}
+
 /* ---- the verdict ---- */
 
 /* Compares the copy's last change with the last entry that the survivor had. In one history, an entry that is not later
@@ -114,8 +141,7 @@ static struct member_set healthy_voters(const struct fleet *f, const struct ctrl
 static bool other_old_copy_stays(const struct fleet *f, const struct old_copy_cursor *c, const struct ctrl_group *g)
 {
     for (struct old_copy_cursor o = {0}; old_copies_next(f, &o);) {
-        if (o.copy.gid != g->gid || o.copy.member == c->copy.member || !(o.copy.flags & OLD_COPY_USABLE) ||
-            !ctrl_member_find(g->members, g->n, o.copy.member))
+        if (o.copy.member == c->copy.member || !is_usable_member(&o.copy, g))
             continue;
         if (o.copy.member > c->copy.member || !(c->copy.flags & OLD_COPY_USABLE) ||
             compare(&o.copy, &g->recovery) != OLD_COPY_MAY_GO)

@@ -48,6 +48,10 @@ enum old_copy_verdict old_copy_verdict(const struct fleet *f, const struct old_c
 /* The free space that the copy's disk lacks for a new copy beside it. 0 also if the copy is no member any more. */
 uint64_t old_copy_missing_bytes(const struct fleet *f, const struct old_copy_cursor *c);
 bool old_copy_blocks_successor(const struct fleet *f, uint64_t member); /* True if a new copy would not fit. */
+/* True if a recovery has left the member behind on a node whose release keeps no old copies. That node would delete the
+ * copy as soon as a successor has replaced it, so the member gets no successor before the node is upgraded. */
+bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
+bool old_copy_can_continue(const struct fleet *f, const struct ctrl_group *g); /* True for any old member's copy. */
 
 /* ---- audits. An old copy is their subject without a record in the controller's log. ---- */
 

@@ -23,6 +23,20 @@ void advise_repair(const struct status *s, const struct ctrl_group *g, struct pr
         remedy_put_words(remedy_add(p, REMEDY_RUN, NULL, "%s", ""), "rgkvfs repair");
 }
 
+/* Offers a second recovery if the only voter has turned out to be damaged, and an old copy could continue instead. */
+static void advise_old_copy(const struct status *s, const struct ctrl_group *g, struct problem *p)
+{
+    const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    const struct plan_leader leader = plan_leader(s->plan, g, s->now_us);
+    if (!leader.replica || plan_strength(&leader).voters != 1 || !old_copy_can_continue(&f, g))
+        return;
+    struct remedy *r = remedy_add(p, REMEDY_GIVE_UP_NODE, leader.node->report.addr,
+                                  "To continue with an old copy, without the changes since the recovery, stop rgkvd, "
+                                  "run this command, and start rgkvd again.");
+    r->loses_data = r->is_inline = true;
+    remedy_put_words(r, "rgkvfs recover --lost %s", r->machine);
+}
+
 void advise_unrepairable(const struct status *s, const struct ctrl_group *g, struct problem *p)
 {
     const struct status_group *stuck = stuck_for_files(s);
@@ -37,6 +51,7 @@ void advise_unrepairable(const struct status *s, const struct ctrl_group *g, str
         remedy_add(p, REMEDY_WAIT, NULL, "Wait for the verification that is running.");
     else
         remedy_put_words(remedy_add(p, REMEDY_RUN, NULL, "Check all copies again."), "rgkvfs verify");
+    advise_old_copy(s, g, p);
     struct remedy *r = remedy_add(p, REMEDY_RESTORE_BACKUP, NULL,
                                   "Copy the readable files into a new cluster, and restore the others from a backup.");
     r->loses_data = true;

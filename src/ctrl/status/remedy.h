@@ -15,6 +15,7 @@
     X(START_NODE, "start_node")                                                                                        \
     X(ADD_MACHINE, "add_machine")                                                                                      \
     X(RESET_NODE, "reset_node")                                                                                        \
+    X(GIVE_UP_NODE, "give_up_node")                                                                                    \
     X(FREE_SPACE, "free_space")                                                                                        \
     X(FIX_NETWORK, "fix_network")                                                                                      \
     X(RESTORE_FILES, "restore_files")                                                                                  \

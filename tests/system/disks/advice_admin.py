@@ -187,6 +187,15 @@ class Administrator:
         if manner == "once" and status and not (status == 1 and "no copy can continue" in output):
             raise OSError(f"exit {status}")
 
+    def give_up_node(self, remedy: Remedy) -> bool:
+        machine = remedy.machine
+        if not machine or machine not in self.world.reachable() or remedy in self.deadlines:
+            return False
+        machine.power_off("until given up")
+        self.recover(remedy._replace(machine=None))
+        self.world.bring_back(machine)
+        return True
+
     def run(self, remedy: Remedy) -> bool:
         if not remedy.argv or remedy.machine and remedy.machine not in self.world.reachable():
             return False
