@@ -77,7 +77,7 @@ static void drop_unbound_renewals(const struct ctrl_members *all)
 {
     for (unsigned i = *all->n; i-- > 0;) {
         const struct ctrl_member *m = &all->all[i], *old = ctrl_members_find(all, m->replaces);
-        if (m->node || !old || strcmp(m->addr, old->addr))
+        if (m->node || !old || strcmp(m->addr, old->addr) != 0)
             continue;
         array_remove(all->all, all->n, sizeof(*all->all), i);
         all->all[*all->n] = (struct ctrl_member){0};

@@ -21,7 +21,8 @@ is_sealed() { [ "$(od -An -tu8 -j 16 -N 8 "$(copies_of "$1")/wal/seal")" -gt "$(
 # crash_after I LINE: kills the node once that line is sealed. A stop would flush the table.
 crash_after() { wait_until 20 is_sealed "$1" "$2" && node_kill "$1" || die "node $1 does not seal line $2"; }
 damage_line() {
-    printf X | dd of="$(segment_of "$@")" bs=1 seek="$(offset_of "$1" "$2")" conv=notrunc status=none || die "no line $2"
+    printf X | dd of="$(segment_of "$@")" bs=1 seek="$(offset_of "$1" "$2")" conv=notrunc status=none ||
+        die "no line $2"
 }
 
 has_voters() { [ "$(grep -v change= "$m/.ctrl/groups/101/members" | grep -c role=voter)" = "$1" ]; }

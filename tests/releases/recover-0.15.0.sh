@@ -24,13 +24,13 @@ check "the upgraded survivor continues" recover_exits 0 --lost "$lost" --yes
 check "the report warns of the old release" reported "Install release 0.16.0 on them"
 check "it has all lines" wait_until 30 has_lines 20
 check "an old mount reads them" cmp "$m/log" "$work/b/log"
-copy=$(basename "$(copies_of 3)")
+copy=$(copies_of 3)
 node_again 2
 rgkvd=$old/rgkvd node_again 3
 check "the new node becomes a member again" wait_until 90 has_voters 2
 check "an old mount says that a copy is kept" wait_until 30 grep "discard ${node_addr[2]}" "$work/b/.ctrl/status"
 check "the old node must be upgraded first" status_prints "On ${node_addr[3]}: Install release 0.16.0"
-check_same "it gets no successor, and keeps its copy" "$(basename -a $(copies_of 3))" "$copy"
+check_same "it gets no successor, and keeps its copy" "$(copies_of 3)" "$copy"
 node_kill 3 TERM
 node_again 3
 check "then it becomes a member, too" wait_until 90 is_healthy 3

@@ -20,7 +20,7 @@ bool recover_ask(const char *question, struct buf *answer)
 bool recover_is_confirmed(const struct invocation *in)
 {
     struct buf answer = {0};
-    bool yes = in->yes || (recover_ask("\nContinue? Enter yes: ", &answer) && !strcmp(buf_string(&answer), "yes"));
+    bool yes = in->yes || (recover_ask("\nTo continue now, enter yes: ", &answer) && !strcmp(buf_string(&answer), "yes"));
     if (!yes)
         printf("\nNothing was changed. To continue, run this command with --yes.\n");
     buf_release(&answer);
@@ -56,6 +56,8 @@ int recover_local(const struct invocation *in, const char *dir)
     bool ok = salvage(in, buf_string(&data));
     if (is_service && PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "start", "--no-block", "rgkvd") && ok)
         printf("The service rgkvd was started.\n");
+    else if (ok && file_exists(buf_string(&data), "../port"))
+        printf("The node of a private store starts when you mount the store.\n");
     buf_release(&data);
     return ok ? COMMAND_OK : COMMAND_REFUSED;
 }

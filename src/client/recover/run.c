@@ -28,7 +28,8 @@ static void send_step(struct recover_run *r, const struct recover_machine *to, s
     send(r, to, (struct msg){.kind = MSG_RECOVER, .cluster = step.step ? r->census.cluster : 0, .recover = step});
 }
 
-/* A node of an older release would close the connection at a MSG_RECOVER, so each node is first asked for its account. */
+/* Asks each machine for its state. A node of an older release would close the connection at a MSG_RECOVER, so each node
+ * is first asked for its account. */
 static void ask_all(struct recover_run *r)
 {
     ARRAY_FOR_EACH(const struct recover_machine, m, r->census.machines, r->census.n_machines)

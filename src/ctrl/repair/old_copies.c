@@ -21,7 +21,7 @@ unsigned old_copy_to_rows(const struct old_copy *c, struct ctrl_report_metric ro
 
 static bool take_rows(const struct ctrl_report *r, struct old_copy_cursor *c)
 {
-    uint64_t fields[OLD_COPY_ROWS];
+    uint64_t fields[OLD_COPY_ROWS] = {0};
     for (unsigned i = 0; i < OLD_COPY_ROWS; i++, c->row_at++) {
         if (c->row_at >= r->n_metrics || r->metrics[c->row_at].id != CTRL_METRIC_OLD_COPY)
             return false;

@@ -227,6 +227,7 @@ static void advise_last_resorts(const struct unreached *u, struct bytes lost, st
 static void add_remedies(const struct unreached *u, struct problem *p)
 {
     const struct roll_call *s = u->roll_call;
+    const char *unreached = s->groups[0].addrs[0];
     struct buf lost = {0};
     ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
         if (answers(m, u->now_us) || !is_needed(u, m))
@@ -235,13 +236,14 @@ static void add_remedies(const struct unreached *u, struct problem *p)
             advise_reboot_wait(p);
         advise_start(p, m->addr);
         lost_list_add(&lost, m->addr);
+        unreached = m->addr;
     }
     ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines)
         if (answers(m, u->now_us) && is_needed(u, m))
             advise_on_disk(m, p);
     if (!p->n_remedies)
         advise_election_wait(p);
-    advise_network(p, s->groups[0].addrs[0]);
+    advise_network(p, unreached);
     advise_last_resorts(u, buf_bytes(&lost), p);
     buf_release(&lost);
 }

@@ -228,7 +228,8 @@ void recover_sim_check_deletion(struct sim *s, const struct sim_machine *m, cons
                  st->gid);
 }
 
-/* A copy may stay if it cannot be compared: its files are damaged, the group was recovered more than once, or the controller has forgotten the group. */
+/* A copy may stay if it cannot be compared: its files are damaged, the group was recovered more than once, or the
+ * controller has forgotten the group. */
 bool needless_copy_exists(struct sim *s)
 {
     if (changes_first_setting_is_lost(s))

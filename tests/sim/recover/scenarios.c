@@ -46,8 +46,8 @@ static void join_groups(struct sim *s)
 
 /* ---- until all groups work ---- */
 
-/* A backup is needed if no copy with an intact table can continue the group. While the group works, it is not recovered,
- * so former copies and those that have halted on their logs do not count. */
+/* A backup is needed if no copy with an intact table can continue the group. While the group works, it is not
+ * recovered, so former copies and those that have halted on their logs do not count. */
 static bool needs_backup(struct sim *s, uint64_t gid)
 {
     const bool works = known_group(s, gid)->works_since_us;

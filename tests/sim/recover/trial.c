@@ -110,7 +110,8 @@ static void apply(struct kv *kv, const struct raft_entry *e)
     arena_release(&a);
 }
 
-/* Applies the entries that follow the table's last one, which is `t->reach`. A log that contradicts the table is void. */
+/* Applies the entries that follow the table's last one, which is `t->reach`. A log that contradicts the table is
+ * ignored. */
 static void replay(uint64_t gid, struct kv *kv, const struct wal_recovered *w, struct holdings *t,
                    struct raft_config *config)
 {

@@ -1,5 +1,6 @@
 #!/bin/bash
-# A block is intact only on a member that cannot start, because its log is damaged. That member supplies the block (P131).
+# A block is intact only on a member that cannot start, because its log is damaged. That member supplies the
+# block (P131).
 . "${top_srcdir:-.}/tests/lib/recover-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
 limit 200

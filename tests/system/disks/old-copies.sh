@@ -1,6 +1,7 @@
 #!/bin/bash
-# Two logs are damaged, and the disks are half full. The survivor has a bad block, which only the copies with the damaged
-# logs have intact. They supply it, and are then replaced one by one, although no second copy fits on a disk (P146).
+# Two logs are damaged, and the disks are half full. The survivor has a bad block, which only the copies with the
+# damaged logs have intact. They supply it, and are then replaced one by one, although no second copy fits on a
+# disk (P146).
 . "${top_srcdir:-.}/tests/lib/recover-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
 limit 300
@@ -32,7 +33,7 @@ mount_start a timeout=60 || exit 1
 
 are_replaced() { [ ! -e "${old[0]}" ] && [ ! -e "${old[1]}" ] && has_voters 3; }
 check "the group returns to three copies" wait_until 120 are_replaced
-deleted_first() { grep -m 1 -e "101: deleting the old copy" -e "101: this node becomes" "$work/node$1.log" | grep deleting; }
+deleted_first() { grep -m 1 -E "101: (deleting the old copy|this node becomes)" "$work/node$1.log" | grep deleting; }
 for i in 2 3; do check "node $i had no space for both copies" deleted_first $i; done
 for i in 2 3; do must mount -o remount,size=400m "$work/node$i"; done # Such small disks always count as nearly full.
 check "the cluster is healthy" wait_until 30 is_healthy 3

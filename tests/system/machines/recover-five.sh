@@ -1,6 +1,6 @@
 #!/bin/bash
-# Three of five machines die. `rgkvfs recover` needs the cluster secret, asks on a terminal for the lost machines and for
-# a confirmation, and can be interrupted. Of the two survivors the one with more changes continues (P147).
+# Three of five machines die. `rgkvfs recover` needs the cluster secret, asks on a terminal for the lost machines and
+# for a confirmation, and can be interrupted. Of the two survivors the one with more changes continues (P147).
 . "${top_srcdir:-.}/tests/lib/recover-lib.sh" || exit 1
 limit 300
 

@@ -57,7 +57,8 @@ check "the files of the intact log are served" wait_until 30 has_lines 20
 node_again 3
 check "the machines become members again" wait_until 60 is_healthy 3
 for i in 1 3; do
-    check "status says why node $i keeps its copy" status_prints "${node_addr[$i]} keeps an old copy of group 101, because"
+    check "status says why node $i keeps its copy" \
+        status_prints "${node_addr[$i]} keeps an old copy of group 101, because"
     check "node $i has both copies" has_copies $i 2
 done
 node_kill 3
