@@ -20,7 +20,8 @@ bool recover_ask(const char *question, struct buf *answer)
 bool recover_is_confirmed(const struct invocation *in)
 {
     struct buf answer = {0};
-    bool yes = in->yes || (recover_ask("\nTo continue now, enter yes: ", &answer) && !strcmp(buf_string(&answer), "yes"));
+    bool yes =
+        in->yes || (recover_ask("\nTo continue now, enter yes: ", &answer) && !strcmp(buf_string(&answer), "yes"));
     if (!yes)
         printf("\nNothing was changed. To continue, run this command with --yes.\n");
     buf_release(&answer);
