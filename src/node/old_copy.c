@@ -41,6 +41,7 @@ void old_copy_obey_tombstone(struct node *n, struct replica *r)
         lifecycle_step_aside(n, r);
     } else if (!r->desc.kept && !r->desc.alone && n->manifest.format >= FORMAT_GUIDED) {
         r->desc.kept = n->view_state.saving = true; /* No report goes out until the manifest is durable. */
+        n->manifest.view = MAX(n->manifest.view, n->view.version); /* Older views still list the member. */
         replica_save_flags(n, r);
     }
 }
@@ -63,6 +64,20 @@ void old_copy_discard(struct node *n, struct replica *r)
         node_event(n, "group %lu: deleting the old copy of member %lu", r->desc.gid, r->desc.member);
 }
 
+/* A controller that was recovered from an older copy may list a kept copy as a member again. The copy must then return
+ * to the reports, or it would never get a successor. */
+static void follow_membership(struct node *n, struct replica *r)
+{
+    struct ctrl_group g;
+    if (!r->desc.kept || !find_group(n, r, &g) || old_copy_has_tombstone(n, r))
+        return;
+    const struct ctrl_member *m = ctrl_member_find(g.members, g.n, r->desc.member);
+    if (!m || m->node != n->manifest.node)
+        return;
+    r->desc.kept = false;
+    replica_save_flags(n, r);
+}
+
 /* Follows the history of a running copy, and inspects a former one, so that the controller can judge it. */
 void old_copy_tick(struct node *n, struct replica *r)
 {
@@ -71,6 +86,8 @@ void old_copy_tick(struct node *n, struct replica *r)
         return;
     if (r->desc.kept && r->files == FILES_DISCARDED)
         lifecycle_delete(n, r);
+    else if (replica_has_files(r))
+        follow_membership(n, r);
     if (!is_former(n, r))
         return;
     inspector_request(n, r, 0, 0);

@@ -109,7 +109,8 @@ static int finish_orders(struct recovery *r, int code_if_done)
         return NEXT_ATTEMPT;
     }
     print_about(&r->run.census.machines[r->run.orders[r->run.n_obeyed].machine],
-                " does not carry out its step. Check its disk, or switch it off, and run this command again.");
+                " does not carry out its step. Check that its disk works and has free space, or switch it off.\n"
+                "Then run this command again.");
     return COMMAND_REFUSED;
 }
 

@@ -108,15 +108,20 @@ static bool gives_way(const struct plan_round *r, uint64_t node)
     return machine_departs(machines_record(f.stored, node)) && fleet_disk_refuses_copies(&f, node);
 }
 
+static bool needs_successor(const struct plan_round *r, const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    return m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
+           !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) &&
+           !old_copy_blocks_successor(f, m->id) && !old_copy_awaits_upgrade(f, g, m);
+}
+
 /* Somebody must lead the group, or the new member would wait for it and be in the way. */
 static void renew_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
     struct fleet f = fleet_of(r->v, r->p, r->now_us);
     for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
-        if (m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
-            !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) &&
-            !old_copy_blocks_successor(&f, m->id) && !old_copy_awaits_upgrade(&f, g, m))
+        if (needs_successor(r, &f, g, m) || old_copy_successor_must_restart(&f, g, m)) /* A joining member leaves instead. */
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
     }
 }

@@ -77,16 +77,36 @@ bool old_copy_blocks_successor(const struct fleet *f, uint64_t member)
 
 /* ---- members that a recovery has left behind ---- */
 
-/* Such a member has lost its vote, unlike one that was set back or retired later. That shows before the controller has
- * recorded the recovery. For a member that never had a vote, the record must suffice. */
+static bool has_vote(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *known = plan_member(l, member);
+    return known && known->voter;
+}
+
+/* True if a recovery has left the member behind. It has then lost its vote, unlike one that was set back or retired
+ * later, and that shows before the controller has recorded the recovery. For a member that never had a vote, the record
+ * must suffice. */
+static bool is_left_behind(const struct plan_leader *l, const struct ctrl_member *m)
+{
+    return l->replica && m->state == CTRL_MEMBER_IN && (m->non_voter ? l->group->recovery.id : !has_vote(l, m->id));
+}
+
 bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     const struct plan_node *n = plan_node_fresh(f->plan, m->node, f->now_us);
     const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
-    if (!n || n->format >= FORMAT_GUIDED || !leader.replica || leader.node->format < FORMAT_GUIDED)
+    return n && n->format < FORMAT_GUIDED && is_left_behind(&leader, m) && leader.node->format >= FORMAT_GUIDED;
+}
+
+/* The successor has only what it got from the leader. It may still supply a block that has gone bad there since. */
+bool old_copy_successor_must_restart(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    const struct ctrl_member *old = ctrl_member_find(g->members, g->n, m->replaces);
+    if (m->state != CTRL_MEMBER_JOINING || !old || !f->plan->repairs.damages || !repair_condemns(f, m->id))
         return false;
-    const struct ctrl_report_member *known = plan_member(&leader, m->id);
-    return m->state == CTRL_MEMBER_IN && (m->non_voter ? g->recovery.id != 0 : !known || !known->voter);
+    const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    return is_left_behind(&leader, old) && !has_vote(&leader, m->id) &&
+           !plan_replica_metric(leader.node, leader.replica, CTRL_METRIC_BAD_ROWS);
 }
 
 static bool is_usable_member(const struct old_copy *c, const struct ctrl_group *g)

@@ -51,6 +51,9 @@ bool old_copy_blocks_successor(const struct fleet *f, uint64_t member); /* True 
 /* True if a recovery has left the member behind on a node whose release keeps no old copies. That node would delete the
  * copy as soon as a successor has replaced it, so the member gets no successor before the node is upgraded. */
 bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
+/* True if `m` was to replace a member that a recovery has left behind, and was damaged before it got its vote. An
+ * ordinary repair would wait for a quorum of the members, which the group has only after that replacement. */
+bool old_copy_successor_must_restart(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
 bool old_copy_can_continue(const struct fleet *f, const struct ctrl_group *g); /* True for any old member's copy. */
 
 /* ---- audits. An old copy is their subject without a record in the controller's log. ---- */

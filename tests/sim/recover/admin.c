@@ -106,6 +106,9 @@ static void step(struct sim *s, struct recover_admin *a)
     if (a->run.phase == RECOVER_SURVEYED)
         recover_run_confirm(&a->run, &a->plan, s->now_us);
     recover_run_tick(&a->run, s->now_us);
+    if (a->run.phase == RECOVER_STUCK) /* The command advises to check that machine's free space. */
+        troubles_free_space(
+            s, &s->machines[sim_machine_at(s, a->run.census.machines[a->run.orders[a->run.n_obeyed].machine].addr)]);
     if (a->run.phase == RECOVER_SURVEYED)
         make_plan(s, a);
     else if (a->run.phase >= RECOVER_DONE || troubles_draw_mishap(s, a->run.n_obeyed ? 8 : 200))
