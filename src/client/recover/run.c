@@ -181,6 +181,20 @@ static bool group_has_changed(const struct recover_run *r, uint64_t gid)
     return false;
 }
 
+/* True if the group has a copy that the plan did not know. It would not step aside. */
+static bool group_has_new_copy(const struct recover_run *r, const struct msg_recover *order)
+{
+    const struct group_recovery g = {order->gid, order->incarnation};
+    for (struct copy_at at = {0}; order->step != RECOVER_DISCARD && recover_next_copy(&r->census, &g, &at);) {
+        bool has_order = false;
+        ARRAY_FOR_EACH(const struct recover_order, o, r->orders, r->n_orders)
+            has_order |= o->message.gid == g.gid && o->message.member == at.copy->member;
+        if (!has_order)
+            return true;
+    }
+    return false;
+}
+
 static void send_order(struct recover_run *r, const struct recover_order *o)
 {
     struct msg_recover m = o->message;
@@ -200,7 +214,7 @@ static enum recover_phase give_orders(struct recover_run *r, uint64_t now_us)
     if (r->n_obeyed == r->n_orders)
         return RECOVER_DONE;
     const struct recover_order *o = &r->orders[r->n_obeyed];
-    if (group_has_changed(r, o->message.gid) || missing_machine_is_back(r))
+    if (group_has_changed(r, o->message.gid) || group_has_new_copy(r, &o->message) || missing_machine_is_back(r))
         return RECOVER_OVERTAKEN;
     const uint64_t heard_us = MAX(r->begun_us, r->census.machines[o->machine].replied_us);
     if (now_us > heard_us + ORDER_US ||

@@ -10,12 +10,13 @@ static struct raft_status status_of(const struct replica *r)
 
 /* The stamp covers the commit index and the last term, but not the last index. A leader whose quorum cannot store keeps
  * logging requests, and sends them to its followers. Those entries are not acknowledged, so they must not change
- * the stamp. */
+ * the stamp. A new configuration does change it, because a new member may get a copy that nobody has inspected. */
 uint64_t inspector_stamp(const struct node *n, const struct replica *r)
 {
     const struct raft_status s = status_of(r);
+    const uint64_t config_index = s.id ? raft_config_index(r->raft) : 0;
     const uint64_t state[] = {n->options.boot,        r->order.ticket, r->desc.alone, r->desc.history.id,
-                              r->halt.mend.is_active, s.commit,        s.last_term};
+                              r->halt.mend.is_active, s.commit,        s.last_term,   config_index};
     return hash64(bytes_of(state, sizeof(state)));
 }
 

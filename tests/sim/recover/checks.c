@@ -203,8 +203,21 @@ static void note_recovery(struct sim *s, const struct sim_machine *m, const stru
     sim_trace(s, "group %lu has continued on %s without the changes %#lx", g->gid, m->addr, g->forfeited);
 }
 
+/* A recovered controller may list a member whose copy was deleted. Its node then makes a new copy with the same id. */
+static void forget_recreated_copies(struct sim *s, const struct sim_machine *m)
+{
+    ARRAY_FOR_EACH(struct known_copy, c, s->recovery->copies, s->recovery->n_copies)
+        for (unsigned i = 0; m->node && c->machine == m->index && c->left_at && i < m->node->n_replicas; i++) {
+            const struct replica *r = m->node->replicas[i];
+            if (r->state == REPLICA_NEW && r->desc.blank && !r->desc.old && r->desc.gid == c->gid &&
+                r->desc.member == c->member)
+                *c = (struct known_copy){c->machine, c->gid, c->member};
+        }
+}
+
 void recover_sim_observe(struct sim *s, struct sim_machine *m)
 {
+    forget_recreated_copies(s, m);
     ARRAY_FOR_EACH(const struct known_copy, c, s->recovery->copies, s->recovery->n_copies)
         for (struct stored_at at = {0}; c->is_chosen && c->machine == m->index && next_stored(s, c->gid, &at);) {
             const struct replica *r =
@@ -228,8 +241,14 @@ void recover_sim_check_deletion(struct sim *s, const struct sim_machine *m, cons
                  st->gid);
 }
 
+static bool fork_is_forgotten(struct sim *s, uint64_t gid)
+{
+    const struct ctrl_group *g = gid ? ctrl_view_group(caller_newest_view(s), gid) : NULL;
+    return g && known_group(s, 0)->recoveries && !g->recovery.fork.term;
+}
+
 /* A copy may stay if it cannot be compared: its files are damaged, the group was recovered more than once, or the
- * controller has forgotten the group. */
+ * controller has forgotten the group or its fork in a recovery of its own. */
 bool needless_copy_exists(struct sim *s)
 {
     if (changes_first_setting_is_lost(s))
@@ -237,7 +256,7 @@ bool needless_copy_exists(struct sim *s)
     ARRAY_FOR_EACH(const struct known_group, g, s->recovery->groups, s->recovery->n_groups)
         for (struct stored_at at = {0}; g->choices == 1 && next_stored(s, g->gid, &at);) {
             const struct known_copy *c = known_copy(s, at.machine, at.stored);
-            if (!c->left_at || c->log_is_struck)
+            if (!c->left_at || c->log_is_struck || fork_is_forgotten(s, g->gid))
                 continue;
             const struct holdings t = trial_open(s, at.machine, at.stored);
             if (t.can_continue && !(t.changes & ~g->survivor.changes) &&

@@ -114,7 +114,8 @@ class Troubles:
             self.world.tell(f"a late file is refused: {error.strerror}")
 
     def await_balance(self) -> None:
-        """Lets a grown cluster move files off its full disks, so that the ledger knows where they are."""
+        """Lets a grown cluster balance the new files, and empty its full disks, so that the ledger knows where the
+        files are."""
         placements = []
 
         def is_steady() -> bool:
@@ -131,8 +132,8 @@ class Troubles:
         chosen = sorted(self.draws.sample(menu, self.draws.choice([2, 3])), key=menu.index)
         if chosen[0] == self.fill_disks:
             chosen.pop(0)()
-            if self.world.size == 6:
-                self.await_balance()
+        if self.world.size == 6:
+            self.await_balance()
         self.write_late_files(root)
         time.sleep(SEAL_S * TIME_FACTOR)
         self.ledger.survey()
