@@ -160,6 +160,12 @@ static bool waits_for_cluster(const struct options *o)
     return !o->remount && options_choice(o, "_netdev", NULL) > 0 && options_choice(o, "nofail", NULL) > 0;
 }
 
+/* True if the embedded node runs, but does not serve yet. A recovery alone takes it four seconds. */
+static bool embedded_is_slow(struct program *p, enum rgkv_err err)
+{
+    return (err == RGKV_UNREACHABLE || err == RGKV_MOVING) && p->options.embedded && !embedded_ended(&p->embedded);
+}
+
 static enum rgkv_err first_contact(struct program *p, struct buf *why)
 {
     const struct options *o = &p->options;
@@ -173,6 +179,12 @@ static enum rgkv_err first_contact(struct program *p, struct buf *why)
     } else if (err == RGKV_UNREACHABLE && timeout_us > FIRST_WORD_US && !p->options.embedded) {
         fprintf(stderr, "rgkvfs: %.*s; trying for %llu s\n", (int)why->len, (const char *)why->data, (unsigned long long)(timeout_us / 1000000u));
         err = contact(&p->loop, p->mount.client, &p->embedded, timeout_us - FIRST_WORD_US, &p->mount.nshards, why);
+    } else if (embedded_is_slow(p, err) && timeout_us > FIRST_WORD_US) {
+        err = contact(&p->loop, p->mount.client, &p->embedded, timeout_us - FIRST_WORD_US, &p->mount.nshards, why);
+    }
+    if (embedded_is_slow(p, err)) {
+        buf_printf(why, ". The log of the embedded node ends with: ");
+        embedded_last_words(&p->embedded, why);
     }
     return err;
 }

@@ -225,27 +225,15 @@ static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest
     return err;
 }
 
-static bool has_entry(const char *dir, const char *name)
+/* Reports what --lost or --salvage would do, and with --yes notes it in the manifest. */
+static enum rgkv_err recover(struct vfs *v, const struct options *o, struct manifest *m, struct buf *out,
+                             struct buf *why)
 {
-    char path[VFS_PATH_BYTES];
-    vfs_path(path, dir, name);
-    return access(path, F_OK) == 0 || errno != ENOENT;
-}
-
-enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out, struct buf *why)
-{
-    struct stat st;
-    if (stat(o->data, &st) != 0)
-        return FAILURE(why, RGKV_NOT_FOUND, "there is no directory %s: give the node's data directory with --data",
-                       o->data);
-    if (!has_entry(o->data, "manifest") && !has_entry(o->data, "replicas")) /* Opening it would leave a lock file. */
-        return FAILURE(why, RGKV_CONFLICT, NO_NODE);
-    struct manifest *m = mem_zalloc(sizeof(*m));
     struct machines others = {0};
     struct buf groups = {0};
     known_groups_load(v, o->data, &groups);
-    enum rgkv_err err = datadir_open(v, o->data, m, why);
-    if (!err && !m->n_epochs) {
+    enum rgkv_err err = RGKV_OK;
+    if (!m->n_epochs) {
         buf_printf(why, "%s",
                    m->cluster ? "this works only after all nodes of the cluster were upgraded from release 0.1.0"
                               : NO_NODE);
@@ -276,6 +264,28 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         buf_printf(out, o->yes ? "Noted. Start the node now.\n" : "Nothing was changed. To do it, add --yes.\n");
     buf_release(&groups);
     machines_release(&others);
+    return err;
+}
+
+static bool has_entry(const char *dir, const char *name)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, name);
+    return access(path, F_OK) == 0 || errno != ENOENT;
+}
+
+enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out, struct buf *why)
+{
+    struct stat st;
+    if (stat(o->data, &st) != 0)
+        return FAILURE(why, RGKV_NOT_FOUND, "there is no directory %s: give the node's data directory with --data",
+                       o->data);
+    if (!has_entry(o->data, "manifest") && !has_entry(o->data, "replicas")) /* Opening it would leave a lock file. */
+        return FAILURE(why, RGKV_CONFLICT, NO_NODE);
+    struct manifest *m = mem_zalloc(sizeof(*m));
+    enum rgkv_err err = datadir_open(v, o->data, m, why);
+    if (!err)
+        err = o->inspect ? survivor_describe(v, o->data, m, out, why) : recover(v, o, m, out, why);
     mem_free(m);
     return err;
 }

@@ -29,6 +29,7 @@ struct options {
     char lost[OPTIONS_LOST_MAX][ADDR_BYTES_MAX];
     bool yes;
     bool salvage;               /* Of OPTIONS_LOST: damaged logs are cut off, and `lost` may be empty. */
+    bool inspect;               /* Of OPTIONS_LOST: the copies are only described. */
     bool upgraded;              /* Of OPTIONS_LOST: all machines that are left know FORMAT_RECOVERY. */
     uint32_t nshards;
     int64_t snapshot_bytes;     /* -1: never */

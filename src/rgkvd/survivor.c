@@ -34,8 +34,10 @@ static time_t last_written(const char *dir)
 }
 
 /* Prints one copy. A start also writes to the log, so only the position shows which of two copies has more changes. */
-static void print_copy(const char *dir, const struct inspection *j, struct buf *out)
+static void print_copy(const char *data, const struct inspection *j, struct buf *out)
 {
+    char dir[VFS_PATH_BYTES];
+    replica_dir(data, &j->desc, dir);
     const struct copy_findings *f = &j->found;
     const time_t at = last_written(dir);
     char name[32], text[64] = "never";
@@ -135,27 +137,48 @@ static bool is_superseded(const struct inspection *j, const struct inspection *a
     return false;
 }
 
-enum rgkv_err survivor_check(struct vfs *v, const struct options *o, struct manifest *m, struct bytes groups,
-                             struct buf *out, struct buf *why)
+/* Returns one inspection for each replica of the manifest. The caller frees the array. */
+static struct inspection *inspect_all(struct vfs *v, const char *data, const struct manifest *m)
 {
     struct table_rocks_shared *shared = table_rocks_shared_new(TABLE_MEMORY_BYTES, 0);
     struct inspection *all = mem_alloc((m->n_replicas + 1) * sizeof(*all));
     char dir[VFS_PATH_BYTES];
-    enum rgkv_err err = RGKV_OK;
     for (unsigned i = 0; i < m->n_replicas; i++) {
         all[i] = (struct inspection){m->replicas[i], m->cluster, INSPECTION_CHECK_BYTES};
-        replica_dir(o->data, &m->replicas[i], dir);
+        replica_dir(data, &m->replicas[i], dir);
         replica_files_inspect(v, shared, dir, &all[i]);
     }
+    table_rocks_shared_free(shared);
+    return all;
+}
+
+enum rgkv_err survivor_check(struct vfs *v, const struct options *o, struct manifest *m, struct bytes groups,
+                             struct buf *out, struct buf *why)
+{
+    struct inspection *all = inspect_all(v, o->data, m);
+    enum rgkv_err err = RGKV_OK;
     for (unsigned i = 0; i < m->n_replicas; i++) {
         m->replicas[i].alone &= !is_superseded(&all[i], all, m->n_replicas);
         if (!m->replicas[i].alone)
             continue;
-        replica_dir(o->data, &m->replicas[i], dir);
-        print_copy(dir, &all[i], out);
+        print_copy(o->data, &all[i], out);
         err = err ? err : check_copy(o, m, &all[i], groups, why);
     }
     mem_free(all);
-    table_rocks_shared_free(shared);
     return err;
+}
+
+enum rgkv_err survivor_describe(struct vfs *v, const char *data, const struct manifest *m, struct buf *out,
+                                struct buf *why)
+{
+    struct inspection *all = inspect_all(v, data, m);
+    bool has_defect = false;
+    ARRAY_FOR_EACH(const struct inspection, j, all, m->n_replicas) {
+        if (j->desc.blank) /* It has no files yet. */
+            continue;
+        print_copy(data, j, out);
+        has_defect |= j->found.defect != DEFECT_NONE;
+    }
+    mem_free(all);
+    return has_defect ? FAILURE(why, RGKV_DAMAGED, "a copy in %s cannot be opened", data) : RGKV_OK;
 }

@@ -12,5 +12,8 @@
  * groups (known_groups.h). CONFLICT, with a sentence: a group cannot continue. */
 MUST_USE enum rgkv_err survivor_check(struct vfs *v, const struct options *o, struct manifest *m, struct bytes groups,
                                       struct buf *out, struct buf *why);
+/* Only describes the copies, for `rgkvd --inspect`. DAMAGED, with a sentence: a copy could not continue. */
+MUST_USE enum rgkv_err survivor_describe(struct vfs *v, const char *data, const struct manifest *m, struct buf *out,
+                                         struct buf *why);
 
 #endif

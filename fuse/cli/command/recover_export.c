@@ -24,6 +24,7 @@ struct old_store {
     const struct manifest *node;
     const struct manifest_replica *copy;
     struct buf source, store; /* The directories of that copy, and of its store. */
+    struct buf draft;         /* The store has this name until it is complete. */
 };
 
 /* Returns "DIR/NAME", which is valid until `path` changes. */
@@ -63,7 +64,7 @@ static enum rgkv_err write_manifest(struct old_store *x, struct buf *why)
     make_manifest(x, m);
     manifest_encode(m, &content);
     enum rgkv_err err =
-        small_file_write(v, join(&path, buf_string(&x->store), "node/manifest"), buf_bytes(&content), why);
+        small_file_write(v, join(&path, buf_string(&x->draft), "node/manifest"), buf_bytes(&content), why);
     buf_release(&content);
     buf_release(&path);
     vfs_posix_free(v);
@@ -78,11 +79,11 @@ static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
     struct key_text old = {0}, keys = {.has_cluster = true};
     struct buf path = {0};
     key_new(&keys.cluster);
-    enum rgkv_err err = key_file_make(join(&path, buf_string(&x->store), "key"), &keys, why);
+    enum rgkv_err err = key_file_make(join(&path, buf_string(&x->draft), "key"), &keys, why);
     if (!err && file_exists(x->data, "key") && !(err = key_file_read(join(&path, x->data, "key"), &old, why))) {
         keys.has_node = true;
         keys.node = old.node;
-        err = key_file_make(join(&path, buf_string(&x->store), "node/key"), &keys, why);
+        err = key_file_make(join(&path, buf_string(&x->draft), "node/key"), &keys, why);
     }
     key_text_forget(&old);
     key_text_forget(&keys);
@@ -90,25 +91,47 @@ static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
     return err;
 }
 
-/* The manifest is written last, so that an interrupted export cannot be mounted. */
-static enum rgkv_err make_store(struct old_store *x, struct buf *why)
+static enum rgkv_err fill_draft(struct old_store *x, struct buf *why)
 {
     struct buf replicas = {0};
-    const char *from = buf_string(&x->source), *store = buf_string(&x->store);
-    if (file_exists(store, "."))
-        return FAILURE(why, RGKV_EXISTS, "%s exists. Remove it, or name another directory", store);
+    const char *from = buf_string(&x->source), *draft = buf_string(&x->draft);
+    enum rgkv_err err = file_make_dirs(draft, 0700, why);
+    if (!err)
+        err = file_make_dirs(join(&replicas, draft, "node/replicas"), 0700, why);
+    if (!err && !PROGRAM_RUN(PROGRAM_LOUD, "cp", "-a", "--", from, buf_string(&replicas)))
+        err = FAILURE(why, RGKV_IO, "%s cannot be copied. Remove %s before you try again", from, draft);
+    buf_release(&replicas);
+    if (!err)
+        err = write_keys(x, why);
+    return err ? err : write_manifest(x, why);
+}
+
+/* Prints the condition of the duplicate, because its first mount cuts a damaged log off without asking. */
+static enum rgkv_err inspect_draft(struct old_store *x, struct buf *why)
+{
+    char rgkvd[PATH_MAX];
+    struct buf node = {0};
+    program_find("rgkvd", rgkvd);
+    const bool opens =
+        PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", join(&node, buf_string(&x->draft), "node"), "--inspect");
+    buf_release(&node);
+    return opens ? RGKV_OK
+                 : FAILURE(why, RGKV_DAMAGED, "this copy cannot be mounted. Remove %s", buf_string(&x->draft));
+}
+
+static enum rgkv_err make_store(struct old_store *x, struct buf *why)
+{
+    const char *store = buf_string(&x->store), *draft = buf_string(&x->draft);
+    if (file_exists(store, ".") || file_exists(draft, "."))
+        return FAILURE(why, RGKV_EXISTS, "%s exists. Remove it, or name another directory",
+                       file_exists(store, ".") ? store : draft);
     printf("Duplicating the old copy of group %" PRIu64 "...\n", x->copy->gid);
     fflush(stdout);
-    enum rgkv_err err = file_make_dirs(store, 0700, why);
-    if (!err)
-        err = file_make_dirs(join(&replicas, store, "node/replicas"), 0700, why);
-    if (!err && !PROGRAM_RUN(PROGRAM_LOUD, "cp", "-a", "--", from, buf_string(&replicas)))
-        err = FAILURE(why, RGKV_IO, "%s cannot be copied. Remove %s before you try again", from, store);
-    buf_release(&replicas);
-    if (err || (err = write_keys(x, why)))
+    enum rgkv_err err = fill_draft(x, why);
+    if (err || (err = inspect_draft(x, why)))
         return err;
-    file_sync_all(store);
-    return write_manifest(x, why);
+    file_sync_all(draft);
+    return file_rename(draft, store, why);
 }
 
 static void print_mount_command(struct old_store *x)
@@ -128,29 +151,40 @@ static bool select_old_copy(struct old_store *x, const struct manifest_replica *
     snprintf(name, sizeof(name), "%" PRIu64 "-%" PRIu64 "-%" PRIu64, r->gid, r->incarnation, r->member);
     x->copy = r;
     join(&x->store, dir, name);
+    buf_clear(&x->draft);
+    buf_printf(&x->draft, "%s/%s.incomplete", dir, name);
     buf_clear(&x->source);
     buf_printf(&x->source, "%s/replicas/%s", x->data, name);
     return r->gid && r->old && !r->alone && file_exists(buf_string(&x->source), ".");
 }
 
+/* A copy that fails does not keep the other copies from being exported. */
 int recover_export(const char *data, const char *dir)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));
     struct old_store x = {data, m};
     struct buf why = {0};
     bool found = false;
-    enum rgkv_err err = host_read_manifest(data, m, &why);
-    for (unsigned i = 0; !err && i < m->n_replicas; i++) {
+    const enum rgkv_err unreadable = host_read_manifest(data, m, &why);
+    int code = COMMAND_OK;
+    for (unsigned i = 0; !unreadable && i < m->n_replicas; i++) {
         if (!select_old_copy(&x, &m->replicas[i], dir))
             continue;
+        const enum rgkv_err err = make_store(&x, &why);
         found = true;
-        if (!(err = make_store(&x, &why)))
+        if (err)
+            code = command_end(err, &why);
+        else
             print_mount_command(&x);
     }
-    if (!err && !found)
-        err = FAILURE(&why, RGKV_NOT_FOUND, "%s has no old copy. Run this on the machine that status names", data);
+    if (!unreadable && !found)
+        buf_printf(&why, "%s has no old copy. Run this on the machine that status names", data);
+    if (!found)
+        code = command_end(RGKV_NOT_FOUND, &why);
     buf_release(&x.source);
     buf_release(&x.store);
+    buf_release(&x.draft);
+    buf_release(&why);
     mem_free(m);
-    return command_end(err, &why);
+    return code;
 }

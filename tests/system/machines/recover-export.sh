@@ -36,9 +36,17 @@ check "the copy is exported" export_from 3 "$work/stores"
 options=$(sed -n 's|.* rgkvfs none /mnt/old -o ||p' "$work/report" | grep data=) || die "no mount command"
 check_fails "an existing store is not overwritten" export_from 3 "$work/stores"
 
+# Makes the store's start slow: a mount's first attempt ends after five seconds.
+pause_node() {
+    local find=(pgrep -f -- "--data $work/stores/")
+    wait_until 20 "${find[@]}" && kill -STOP "$("${find[@]}")" && sleep 6 && kill -CONT "$("${find[@]}")"
+}
 must mkdir "$work/old"
+pause_node &
+pauser=$!
 for time in first second; do
     check "the printed options mount it a $time time" env -u RGKVFS_KEY "$rgkvfs" none "$work/old" -o "$options"
+    [ $time = second ] || check "its node was paused" wait $pauser
     mounted[old]=1
     check "its root lists the directory" wait_until 30 test -d "$work/old/$dir"
     check_same "it has the lost line" "$(cat "$work/old/$dir/note")" $'early\nlate'
@@ -49,4 +57,14 @@ done
 check "the cluster is still healthy" is_healthy 3
 check "the cluster has kept its own history" no_match late "$m/$dir/note"
 check_same "the old copy is unchanged" "$(sums)" "$before"
+
+# ---- damaged old copies ----
+
+old_copy=$(copies_of 4 | cut -d ' ' -f 1)
+must sed -i s/late/LATE/ "$old_copy"/wal/*.wal
+check "a copy with a damaged log is exported" export_from 4 "$work/cut"
+check "the report says that changes are missing" reported "it has lost later entries"
+must rm -r "$old_copy"/wal
+check_fails "a copy that cannot be opened is refused" export_from 4 "$work/broken"
+check_fails "no mount command is printed for it" reported "rgkvfs none"
 done_testing

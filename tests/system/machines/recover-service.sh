@@ -1,5 +1,6 @@
 #!/bin/bash
 # "The only node does not start" of rgkv-recovery(7), on a system with systemd, which keeps restarting the node.
+# Then the machine is prepared for a new cluster, as in "Restoring a backup".
 # shellcheck disable=SC2016 # the machine's shell expands it
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
@@ -32,4 +33,8 @@ read -ra command <<<"$(remedy)"
 step "without --yes the command of status only reports" says 1 "its log is DAMAGED" rgkvfs recover
 step "the remedy works" says 0 "The service rgkvd was started" "${command[@]}" --yes
 step "the changes before the damage are served" wait_until 60 has_notes first
-echo "all checks passed"
+
+step "the lost cluster is set aside" types_block 1 "man/rgkv-recovery.7.md#Restoring a backup" 1
+step "a new cluster begins on the same machine" on 1 rgkvfs init /mnt/kv
+step "it is empty" on 1 test ! -e /mnt/kv/notes
+step "the old data is still there" on 1 test -e /var/lib/rgkv/former-cluster/manifest
