@@ -15,8 +15,9 @@ uint64_t inspector_stamp(const struct node *n, const struct replica *r)
 {
     const struct raft_status s = status_of(r);
     const uint64_t config_index = s.id ? raft_config_index(r->raft) : 0;
-    const uint64_t state[] = {n->options.boot,        r->order.ticket, r->desc.alone, r->desc.history.id,
-                              r->halt.mend.is_active, s.commit,        s.last_term,   config_index};
+    const uint64_t state[] = {n->options.boot,    r->order.ticket,        r->desc.alone,
+                              r->desc.history.id, r->halt.mend.is_active, s.commit,
+                              s.last_term,        config_index,           r->inspector.late_writes};
     return hash64(bytes_of(state, sizeof(state)));
 }
 
@@ -36,7 +37,8 @@ void inspector_request(struct node *n, struct replica *r, uint64_t since_us, uin
     if (i->is_running || inspector_findings(n, r, since_us) || r->state == REPLICA_NEW || !replica_has_files(r))
         return;
     mem_free(i->job);
-    *i = (struct inspector){mem_alloc(sizeof(*i->job)), true, n->now_us, inspector_stamp(n, r), status_of(r).persisted};
+    *i = (struct inspector){mem_alloc(sizeof(*i->job)), true,          n->now_us, inspector_stamp(n, r),
+                            status_of(r).persisted,     i->late_writes};
     *i->job = (struct inspection){r->desc, n->manifest.cluster, check_bytes};
     out_effect(&n->out, &(struct node_effect){.kind = NODE_INSPECT, .replica = r->id, .inspection = i->job});
 }

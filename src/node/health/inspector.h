@@ -8,10 +8,11 @@ struct inspector {          /* Kept when the replica halts. */
     struct inspection *job; /* The running or the last inspection, or NULL. */
     bool is_running;
     uint64_t begun_us, stamp, persisted; /* As of the beginning of that inspection. */
+    uint64_t late_writes; /* Writes to the log that have ended after the copy became old, such as on a full disk. */
 };
 
 /* A number that changes when the node restarts, when the copy obeys an order, halts or starts, and when its log gets
- * entries from a leader or commits one. */
+ * entries from a new leader, commits one, changes the members, or is written after the copy became old. */
 uint64_t inspector_stamp(const struct node *n, const struct replica *r);
 /* Returns the result of an inspection that began after `since_us` and still describes the copy, or NULL. */
 const struct copy_findings *inspector_findings(const struct node *n, const struct replica *r, uint64_t since_us);

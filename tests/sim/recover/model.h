@@ -86,8 +86,9 @@ struct sim_recovery {
     uint8_t large[LARGE_FILES][LARGE_FILE_BYTES];
     uint64_t removed; /* Files that were removed because of a lost block. */
 
-    unsigned dead, cut_off, half_full; /* Machines, one bit each. */
-    unsigned mishaps;                  /* The number of crashes and interruptions that may still happen. */
+    unsigned dead, cut_off, half_full;       /* Machines, one bit each. */
+    unsigned mishaps;                        /* The number of crashes and interruptions that may still happen. */
+    uint64_t sealed_boots[SIM_MACHINES_MAX]; /* Each machine's last boot that ended with sealed logs. */
     unsigned ticks;
     bool has_had_troubles, keeps_writing;
 };

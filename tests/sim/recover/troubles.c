@@ -10,10 +10,13 @@ enum trouble { DEAD, PARTITION, BAD_LOG, SHORT_LOG, NO_LOG, BAD_FILE, BAD_TABLE,
 /* A log notices the loss only of sealed entries (P117), and a node seals them within a second. */
 static void stop(struct sim *s, struct sim_machine *m)
 {
+    const bool seals = m->node;
     ARRAY_FOR_EACH(struct sim_stored, st, m->stored, m->n_stored)
         if (st->wal)
             wal_seal(st->wal);
     machine_down(s, m->index);
+    if (seals)
+        s->recovery->sealed_boots[m->index] = m->boot;
 }
 
 /* The administrators are on the side that is not cut off. The writer reaches both sides. */
@@ -74,6 +77,8 @@ static void strike_log(struct sim *s, struct sim_machine *m, struct sim_stored *
     struct prng p = sim_stream(s, "recover", draw(s, UINT32_MAX));
     struct known_copy *c = known_copy(s, m, st);
     if (c->log_is_struck) /* A log that has lost both its seal and its end cannot know that. */
+        return;
+    if (s->recovery->sealed_boots[m->index] != m->boot) /* A mishap has ended the node before it sealed its logs. */
         return;
     c->log_is_struck = true;
     disk_dir(st, dir, sizeof(dir));
