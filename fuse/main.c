@@ -160,7 +160,7 @@ static bool waits_for_cluster(const struct options *o)
     return !o->remount && options_choice(o, "_netdev", NULL) > 0 && options_choice(o, "nofail", NULL) > 0;
 }
 
-/* True if the embedded node runs, but does not serve yet. A recovery alone takes it four seconds. */
+/* True if the embedded node runs, but does not serve yet. After a recovery, its start takes four seconds. */
 static bool embedded_is_slow(struct program *p, enum rgkv_err err)
 {
     return (err == RGKV_UNREACHABLE || err == RGKV_MOVING) && p->options.embedded && !embedded_ended(&p->embedded);

@@ -60,7 +60,7 @@ static void print_copy(const char *data, const struct inspection *j, struct buf 
     else if (raft_entry_is_before(f->reach, f->change))
         buf_printf(out, "  %-16s it may have lost later entries\n", "");
     if (f->log_is_damaged)
-        buf_printf(out, "  %-16s its log is DAMAGED: that position is what --salvage keeps\n", "");
+        buf_printf(out, "  %-16s its log is DAMAGED, and must be cut off at that position\n", "");
     if (f->table_is_damaged)
         buf_printf(out, "  %-16s its table is DAMAGED: prefer any machine with an intact table\n", "");
 }

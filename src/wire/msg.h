@@ -521,8 +521,8 @@ struct manifest {
     unsigned n_epochs;            /* since FORMAT_BOOT_EPOCHS: the newest that were heard of, and the own */
     struct boot_epoch epochs[BOOT_EPOCHS_MAX];
 };
-/* True if the node has met another node, which could repair its copies. Otherwise damage ends the process. The list of
- * boot epochs holds this node and each node that it has met. */
+/* True if the node has met another node, which could repair its copies. The boot epochs list this node and each node
+ * that it has met, so a second entry shows a peer. False before FORMAT_HEALTH. A node without peers exits on damage. */
 static inline bool manifest_has_peers(const struct manifest *m) { return m->format >= FORMAT_HEALTH && m->n_epochs > 1; }
 void manifest_encode(const struct manifest *m, struct buf *out);
 /* DAMAGED. RANGE: only a newer release knows its format. */

@@ -213,8 +213,8 @@ static int without_nodes(const struct recovery *r)
 }
 
 /* Surveys a node without peers, and returns true if it must be recovered through its directory. Such a node exits on
- * damage, and its service restarts it, so it may answer now and then. The node is not stopped if it works, if it only
- * lacks space, or if it refuses to say. */
+ * damage, and its service restarts it, so it may answer now and then. Returns false, so that the node keeps running,
+ * if all groups work, if a copy lacks space, or if the node refuses this client or does not know MSG_RECOVER. */
 static bool lone_node_is_down(struct recovery *r)
 {
     await_end_of(r, RECOVER_SURVEYING, clock_now_us() + LONE_SURVEY_US);
@@ -294,8 +294,10 @@ static enum rgkv_err check_arguments(const struct invocation *in, struct buf *wh
 {
     if (in->n_words > 1 || !!in->lost + !!in->discard + (in->data || in->export_dir) > 1)
         return FAILURE(why, RGKV_INVALID,
-                       "recover takes one cluster, and only one of --lost, --discard, and --export or --data; see "
-                       "rgkvfs recover --help");
+                       "recover takes one cluster. --lost and --discard cannot be combined with each other, or with "
+                       "--export or --data; see rgkvfs recover --help");
+    if (in->export_dir && (in->n_words || in->cluster))
+        return FAILURE(why, RGKV_INVALID, "--export reads this machine's disk, so it takes no cluster or mount point");
     if (in->export_dir && (in->export_dir[0] != '/' || strchr(in->export_dir, ',')))
         return FAILURE(why, RGKV_INVALID, "--export needs an absolute path without a comma, for the option data=");
     return RGKV_OK;

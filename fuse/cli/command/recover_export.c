@@ -158,7 +158,7 @@ static bool select_old_copy(struct old_store *x, const struct manifest_replica *
     return r->gid && r->old && !r->alone && file_exists(buf_string(&x->source), ".");
 }
 
-/* A copy that fails does not keep the other copies from being exported. */
+/* Exports each old copy that the node's manifest lists. If one export fails, the others still run. */
 int recover_export(const char *data, const char *dir)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));

@@ -181,7 +181,7 @@ static bool group_has_changed(const struct recover_run *r, uint64_t gid)
     return false;
 }
 
-/* True if the group has a copy that the plan did not know. It would not step aside. */
+/* True if the group has a copy for which the plan has no order. That copy would not step aside, so the run stops. */
 static bool group_has_new_copy(const struct recover_run *r, const struct msg_recover *order)
 {
     const struct group_recovery g = {order->gid, order->incarnation};

@@ -121,7 +121,8 @@ static void renew_group(struct plan_round *r, const struct ctrl_group *g, const 
     struct fleet f = fleet_of(r->v, r->p, r->now_us);
     for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
-        if (needs_successor(r, &f, g, m) || old_copy_successor_must_restart(&f, g, m)) /* A joining member leaves instead. */
+        /* CTRL_RENEW gives a member a successor. If the member is itself still joining, the command removes it. */
+        if (needs_successor(r, &f, g, m) || old_copy_successor_must_restart(&f, g, m))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
     }
 }

@@ -83,9 +83,9 @@ static bool has_vote(const struct plan_leader *l, uint64_t member)
     return known && known->voter;
 }
 
-/* True if a recovery has left the member behind. It has then lost its vote, unlike one that was set back or retired
- * later, and that shows before the controller has recorded the recovery. For a member that never had a vote, the record
- * must suffice. */
+/* True if a recovery has continued the group without this member. A voter is recognized by its lost vote, which the
+ * leader reports even before the controller has recorded the recovery. A member that was set back or retired later
+ * keeps its vote. A non-voter has no vote to lose, so it counts as left behind after any recovery of the group. */
 static bool is_left_behind(const struct plan_leader *l, const struct ctrl_member *m)
 {
     return l->replica && m->state == CTRL_MEMBER_IN && (m->non_voter ? l->group->recovery.id : !has_vote(l, m->id));
@@ -98,7 +98,8 @@ bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, 
     return n && n->format < FORMAT_GUIDED && is_left_behind(&leader, m) && leader.node->format >= FORMAT_GUIDED;
 }
 
-/* The successor has only what it got from the leader. It may still supply a block that has gone bad there since. */
+/* The successor has only data from the leader, so dropping it normally loses nothing. It stays if the leader has bad
+ * rows, because it may have received those rows while they were intact. */
 bool old_copy_successor_must_restart(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     const struct ctrl_member *old = ctrl_member_find(g->members, g->n, m->replaces);

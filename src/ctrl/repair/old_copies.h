@@ -54,7 +54,8 @@ bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, 
 /* True if `m` was to replace a member that a recovery has left behind, and was damaged before it got its vote. An
  * ordinary repair would wait for a quorum of the members, which the group has only after that replacement. */
 bool old_copy_successor_must_restart(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
-bool old_copy_can_continue(const struct fleet *f, const struct ctrl_group *g); /* True for any old member's copy. */
+/* True if a member of the group has an old copy with which a recovery could continue. */
+bool old_copy_can_continue(const struct fleet *f, const struct ctrl_group *g);
 
 /* ---- audits. An old copy is their subject without a record in the controller's log. ---- */
 

@@ -170,8 +170,8 @@ static void add_old_copy(struct status *s, const struct suspect *x)
         advise_blocked(s, stuck, p);
     else if (!next && old_copy_awaits_upgrade(&f, x->group, m))
         remedy_add(p, REMEDY_INSPECT, m->addr,
-                   "Install release %s, and restart rgkvd. Its release would delete the old copy, which may have "
-                   "changes that the current copy lacks.",
+                   "Install release %s, and restart rgkvd. The release that runs there now would delete the old copy, "
+                   "which may have changes that the current copy lacks.",
                    FORMAT_RELEASE(FORMAT_GUIDED));
     else
         remedy_add(p, REMEDY_WAIT, NULL, "The machine gets a new copy by itself.");

@@ -42,7 +42,7 @@ static void advise(const struct status *s, const struct old_copy_cursor *c, enum
         advise_successor(s, c->node->report.node, p);
     }
     if (c->copy.gid && (verdict == OLD_COPY_IS_AHEAD || verdict == OLD_COPY_MAY_BE_AHEAD)) {
-        struct remedy *look = remedy_add(p, REMEDY_INSPECT, p->machine, "To copy files out of it, begin with this.");
+        struct remedy *look = remedy_add(p, REMEDY_INSPECT, p->machine, "To read the old copy, first export it.");
         look->is_inline = true;
         remedy_set_template(look, "rgkvfs recover --export DIRECTORY");
     }

@@ -229,12 +229,27 @@ void recover_sim_observe(struct sim *s, struct sim_machine *m)
 
 /* ---- deletions ---- */
 
+/* Returns what the current copies hold without `st`. A controller that has forgotten the groups places their shards
+ * again, so files may have moved to another group. */
+static struct holdings cluster_holds(struct sim *s, const struct sim_stored *st)
+{
+    struct holdings all = current_copies_hold(s, st->gid, st);
+    ARRAY_FOR_EACH(const struct known_group, g, s->recovery->groups, s->recovery->n_groups) {
+        if (!st->gid || !g->gid || g->gid == st->gid)
+            continue;
+        const struct holdings other = current_copies_hold(s, g->gid, NULL);
+        all.changes |= other.changes;
+        all.intact |= other.intact;
+    }
+    return all;
+}
+
 void recover_sim_check_deletion(struct sim *s, const struct sim_machine *m, const struct sim_stored *st)
 {
     if (!st->table || known_copy(s, m, st)->is_discarded)
         return;
     const uint64_t held = trial_open(s, m, st).intact & known_group(s, st->gid)->acknowledged & ~s->recovery->removed;
-    const struct holdings group = current_copies_hold(s, st->gid, st);
+    const struct holdings group = cluster_holds(s, st);
     const uint64_t lost = held & ~group.intact & ~(group.changes & known_copy(s, m, st)->decayed);
     if (lost)
         sim_fail(s, "%s deletes member %lu, whose changes or blocks %#lx group %lu lacks", m->addr, st->member, lost,
