@@ -6,6 +6,8 @@
  * the remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch
  * uses up one of the 2,048 ranges of inode numbers. */
 #define LOST_EPOCHS_MAX 64u
+/* A node tries the controllers in turn, and waits seconds for each dead one. After this time it has found the leader. */
+#define SEARCH_US 15000000u
 
 /* ---- reports ---- */
 
@@ -156,7 +158,9 @@ static void place(struct plan_round *r, uint32_t shard, const bool *reliable, bo
         if (is_better(copy_of(r->v->groups[i].gid, found), best))
             best = copy_of(r->v->groups[i].gid, found);
     }
-    if (all_reported || is_newest(r->v, s, best))
+    /* A recovered controller may not know the group that has the shard, so it waits longer before it finds none. */
+    const bool may_turn_up = !best.gid && r->v->recovery.running && r->now_us < r->p->began_us + SEARCH_US;
+    if ((all_reported && !may_turn_up) || is_newest(r->v, s, best))
         plan_ask(r, &(struct ctrl_command){.op = best.state == KV_SERVING ? CTRL_KEEP_SHARD : CTRL_REVIVE_SHARD,
                                            .shard = shard,
                                            .epoch = s->epoch,

@@ -69,6 +69,7 @@ start_all() {
     start "$1-watch" 2 "does not answer" watch "$m/dir"
     start "$1-backup" 75 "$outcome" backup "$m" -- true
     start "$1-lock" "1|65|66" "^$|did not answer" lock -n "$m/dir/lock" -- true
+    start "$1-recover" "1|2" "no node answers|is down" recover "$m"
     start "$1-help" 0 "join" help "$m"
 }
 
