@@ -315,6 +315,16 @@ void ctrl_apply_removed(struct ctrl *c, const struct ctrl_command *k, struct ctr
 /* ---- a member that was set back ---- */
 
 /* The new one is at the same address, so the config stays as it is. One that was still joining goes: what it was to replace is told of again. */
+/* A recovery's survivor may be a member that was leaving. It can leave only after an old copy has got a successor, so
+ * since FORMAT_GUIDED a leaving member does not block a renewal. */
+static bool may_renew(const struct ctrl *c, const struct ctrl_members *all, struct ctrl_result *r)
+{
+    bool only_leaves = c->view.format >= FORMAT_GUIDED && under_way(all);
+    ARRAY_FOR_EACH(const struct ctrl_member, m, all->all, *all->n)
+        only_leaves &= m->state != CTRL_MEMBER_JOINING || m->non_voter;
+    return only_leaves || may_change(all, r);
+}
+
 void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct ctrl_members all;
@@ -324,7 +334,7 @@ void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
     bool joining = m && m->state == CTRL_MEMBER_JOINING;
     if (!m || !m->node || m->state == CTRL_MEMBER_LEAVING)
         ctrl_refuse(r, RGKV_STALE, "member %lu of group %lu cannot be renewed", k->member, k->gid);
-    else if (!joining && may_change(&all, r) && *all.n == MEMBERS_MAX)
+    else if (!joining && may_renew(c, &all, r) && *all.n == MEMBERS_MAX)
         ctrl_refuse(r, RGKV_RANGE, "group %lu has %u members: remove member %lu", k->gid, MEMBERS_MAX, k->member);
     if (r->err)
         return;

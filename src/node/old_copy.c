@@ -78,10 +78,22 @@ static void follow_membership(struct node *n, struct replica *r)
     replica_save_flags(n, r);
 }
 
+/* True if a newer recovery has continued the group without knowing of this copy, which still runs. */
+static bool is_stray(const struct node *n, const struct replica *r)
+{
+    struct ctrl_group g;
+    if (r->desc.old || r->desc.alone || !replica_votes(r) || !is_former(n, r) || !find_group(n, r, &g))
+        return false;
+    const struct ctrl_member *m = ctrl_member_find(g.members, g.n, r->desc.member);
+    return g.recovery.id > r->desc.history.id && !n->view.recovery.running && (!m || m->node != n->manifest.node);
+}
+
 /* Follows the history of a running copy, and inspects a former one, so that the controller can judge it. */
 void old_copy_tick(struct node *n, struct replica *r)
 {
     recovery_follow_history(n, r);
+    if (is_stray(n, r))
+        lifecycle_step_aside(n, r);
     if (!lifecycle_is_retiring(r) || replica_votes(r) || !n->view.version)
         return;
     if (r->desc.kept && r->files == FILES_DISCARDED)

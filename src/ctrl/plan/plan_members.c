@@ -108,6 +108,15 @@ static bool gives_way(const struct plan_round *r, uint64_t node)
     return machine_departs(machines_record(f.stored, node)) && fleet_disk_refuses_copies(&f, node);
 }
 
+/* True if a member is leaving that can do so before the next renewal, because it is not the only voter. */
+static bool awaits_departure(const struct ctrl_group *g, const struct plan_leader *l)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->state == CTRL_MEMBER_LEAVING && !m->non_voter && (m->id != l->replica->member || plan_strength(l).voters > 1))
+            return true;
+    return false;
+}
+
 static bool needs_successor(const struct plan_round *r, const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     return m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
@@ -122,7 +131,8 @@ static void renew_group(struct plan_round *r, const struct ctrl_group *g, const 
     for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
         /* CTRL_RENEW gives a member a successor. If the member is itself still joining, the command removes it. */
-        if (needs_successor(r, &f, g, m) || old_copy_successor_must_restart(&f, g, m))
+        if ((needs_successor(r, &f, g, m) && (m->state == CTRL_MEMBER_JOINING || !awaits_departure(g, l))) ||
+            old_copy_successor_must_restart(&f, g, m))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
     }
 }

@@ -265,6 +265,15 @@ static enum repair_stage audit_stage(const struct fleet *f, const struct ctrl_gr
     return REPAIR_AUDITS;
 }
 
+/* True if the group's leader may be whole, but was not part of the damage's audit, such as a new copy of this rescue.
+ * No step is taken under such a leader, so the audit must be repeated. */
+static bool leader_is_unaudited(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
+{
+    struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
+    return leader.replica && !member_set_has(&d->witnesses, leader.replica->member) &&
+           !repair_condemns(f, leader.replica->member);
+}
+
 static enum repair_stage rescue_stage(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
 {
     struct rescue next = rescue_next(f, g);
@@ -276,7 +285,7 @@ static enum repair_stage rescue_stage(const struct fleet *f, const struct ctrl_g
         return REPAIR_NEEDS_REQUEST;
     if (next.way == RESCUE_WAITS)
         return REPAIR_AWAITS_OTHERS;
-    if (next.damage && !order_holds(f, g, next.damage))
+    if (next.damage && (!order_holds(f, g, next.damage) || leader_is_unaudited(f, g, next.damage)))
         return needs_request(f, next.damage) ? REPAIR_NEEDS_REQUEST : audit_stage(f, g, d);
     if (next.damage != d)
         return REPAIR_AWAITS_TURN;
