@@ -5,9 +5,18 @@ sim=${top_builddir:-.}/rgkv-sim
 "$sim" --seeds 1..160 --seconds 6
 "$sim" --seeds 1 --moves 13
 "$sim" --scenario GU1 --seeds 29..200
-# A kept copy is a member again; a chosen copy waits for space; a successor is damaged before it votes (twice); a
-# learner appears between the inspection and the orders; a waiting write reaches an old copy after its inspection;
-# the only node of a forgotten group finds the controller late.
-for seed in 700430 700783 701795 702773 714262 717377 730774; do "$sim" --scenario GU1 --seeds $seed; done
+# Rare combinations that have failed, each in about one of 10,000 seeds.
+while read -r seed _; do "$sim" --scenario GU1 --seeds "$seed"; done <<'SEEDS'
+700430 a recovered controller lists a kept copy as a member again
+700783 a chosen copy waits for space
+701795 a successor is damaged before it votes
+714262 a learner appears between the inspection and the orders
+717377 a waiting write reaches an old copy after its inspection
+730774 the only node of a forgotten group finds the controller late
+734980 a second recovery does not know a running copy
+744384 a new copy leads during a rescue
+744564 the survivor was leaving
+745175 the survivor has a successor on its own node
+SEEDS
 # Some scenarios choose their case by the seed modulo 2 or 3, and checks/scenarios.sh runs only seed 2.
 "$sim" --scenario all --seeds 3

@@ -117,24 +117,31 @@ static bool awaits_departure(const struct ctrl_group *g, const struct plan_leade
     return false;
 }
 
-static bool needs_successor(const struct plan_round *r, const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+/* True if the member was to replace a copy on its own node that has since become a recovery's survivor. A node sends
+ * itself no raft messages, so that member could never catch up. */
+static bool replaces_survivor(const struct ctrl_member *m, const struct plan_leader *l)
 {
+    return m->replaces == l->replica->member && m->node == l->node->report.node && plan_strength(l).voters == 1;
+}
+
+/* CTRL_RENEW gives an old member a successor. If the member is itself still joining, the command removes it. */
+static bool needs_renewal(const struct plan_round *r, const struct ctrl_group *g, const struct ctrl_member *m, const struct plan_leader *l)
+{
+    const struct fleet f = fleet_of(r->v, r->p, r->now_us);
+    const bool joins = m->state == CTRL_MEMBER_JOINING;
+    if (joins && (replaces_survivor(m, l) || old_copy_successor_must_restart(&f, g, m)))
+        return true;
     return m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
-           !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) &&
-           !old_copy_blocks_successor(f, m->id) && !old_copy_awaits_upgrade(f, g, m);
+           !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) && (joins || !awaits_departure(g, l)) &&
+           !old_copy_blocks_successor(&f, m->id) && !old_copy_awaits_upgrade(&f, g, m);
 }
 
 /* Somebody must lead the group, or the new member would wait for it and be in the way. */
 static void renew_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
-    struct fleet f = fleet_of(r->v, r->p, r->now_us);
-    for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
-        const struct ctrl_member *m = &g->members[i];
-        /* CTRL_RENEW gives a member a successor. If the member is itself still joining, the command removes it. */
-        if ((needs_successor(r, &f, g, m) && (m->state == CTRL_MEMBER_JOINING || !awaits_departure(g, l))) ||
-            old_copy_successor_must_restart(&f, g, m))
-            plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
-    }
+    for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++)
+        if (needs_renewal(r, g, &g->members[i], l))
+            plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = g->members[i].id});
 }
 
 static void settle_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
