@@ -6,7 +6,7 @@
  * the remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch
  * uses up one of the 2,048 ranges of inode numbers. */
 #define LOST_EPOCHS_MAX 64u
-/* A node tries the controllers in turn, and waits seconds for each dead one. After this time it has found the leader. */
+/* A node tries the controllers in turn, and waits seconds for each dead one. By this time it has found the leader. */
 #define SEARCH_US 15000000u
 
 /* ---- reports ---- */
