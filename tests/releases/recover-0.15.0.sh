@@ -29,7 +29,7 @@ node_again 2
 rgkvd=$old/rgkvd node_again 3
 check "the new node becomes a member again" wait_until 90 has_voters 2
 check "an old mount says that a copy is kept" wait_until 30 grep "discard ${node_addr[2]}" "$work/b/.ctrl/status"
-check "the old node must be upgraded first" status_prints "On ${node_addr[3]}: Install release 0.16.0"
+check "the old node must be upgraded first" wait_until 30 status_prints "On ${node_addr[3]}: Install release 0.16.0"
 check_same "it gets no successor, and keeps its copy" "$(copies_of 3)" "$copy"
 node_kill 3 TERM
 node_again 3
