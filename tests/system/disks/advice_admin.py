@@ -248,8 +248,14 @@ class Administrator:
             for _ in range(REMEDY_S):
                 self.world.sleep(1)
             return False
-        with self.world.mount() as root:
-            status, output = self.world.finish(self.world.spawn(["rgkvfs", "verify", str(root)]), COMMAND_S)
+        try:
+            with self.world.mount() as root:
+                status, output = self.world.finish(self.world.spawn(["rgkvfs", "verify", str(root)]), COMMAND_S)
+        except OSError as error:  # A node that has just started may find damage after `status` has answered.
+            self.world.tell(f"healthy; {error}")
+            assert self.world.status()["state"] != "sound", f"a healthy cluster cannot be mounted: {error}"
+            self.performed.append("outdated")
+            return False
         self.world.tell(f"healthy; verify exits with {status}: {' '.join(output.split())[:200]}")
         return status == 0 and self.world.status()["state"] == "sound"
 
