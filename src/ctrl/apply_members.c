@@ -314,7 +314,6 @@ void ctrl_apply_removed(struct ctrl *c, const struct ctrl_command *k, struct ctr
 
 /* ---- a member that was set back ---- */
 
-/* The new one is at the same address, so the config stays as it is. One that was still joining goes: what it was to replace is told of again. */
 /* A recovery's survivor may be a member that was leaving. It can leave only after an old copy has got a successor, so
  * since FORMAT_GUIDED a leaving member does not block a renewal. */
 static bool may_renew(const struct ctrl *c, const struct ctrl_members *all, struct ctrl_result *r)
@@ -325,6 +324,8 @@ static bool may_renew(const struct ctrl *c, const struct ctrl_members *all, stru
     return only_leaves || may_change(all, r);
 }
 
+/* Gives a member a successor at the same address, so the config stays as it is. A member that was still joining is
+ * removed instead, and the member that it was to replace is reported again. */
 void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct ctrl_members all;
