@@ -66,7 +66,8 @@
     X(UPKEEP, "0.15.0", "fast moves that outlive reboots; deletions that free space during a move")                    \
     X(SURVEY, "0.15.0", "finding closed ports; counting all bytes that volumes read; waiting for slower disks")        \
     X(MARGINS, "0.16.0", "buffered writes in place that are safe from limits and full disks")                          \
-    X(GUIDED, "0.16.0", "comparing old copies with the survivor of a recovery")
+    X(GUIDED, "0.16.0", "comparing old copies with the survivor of a recovery")                                        \
+    X(ABSENCES, "0.16.0", "uploads that outlast a night; file handles that differ from cluster to cluster")
 
 enum format {
     FORMAT_NONE, /* not known yet */
