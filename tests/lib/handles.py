@@ -5,6 +5,7 @@
     handles.py change DIRECTORY        renames and removes files, and gives their names to new ones
     handles.py check DIRECTORY SAVED   after `change`: each handle must reach its own file, or none if that is removed
     handles.py stale DIRECTORY SAVED   no handle may reach a file
+    handles.py show DIRECTORY NAME     prints the handle of one file
 
 A file contains its first path. A directory has that text in its file `id`."""
 import ctypes
@@ -50,6 +51,10 @@ def make() -> None:
 
 def take(saved: str) -> None:
     Path(saved).write_text(json.dumps({name: handle_of(name) for name in FILES + DIRECTORIES}))
+
+
+def show(name: str) -> None:
+    print(handle_of(name))
 
 
 def change() -> None:

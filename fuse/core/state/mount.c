@@ -19,6 +19,23 @@ int64_t mount_wall_ns(void)
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
+/* A cluster that was founded with FORMAT_ABSENCES takes its generation from its random id. Clients keep file handles
+ * indefinitely, so this formula must never change, and older clusters keep their generation. */
+static uint32_t generation_of_cluster(const struct ctrl_view *v)
+{
+    if (!v || v->founding_format < FORMAT_ABSENCES)
+        return GENERATION_OF_OLD_CLUSTERS;
+    return (uint32_t)(v->cluster >> 32) | 2; /* 0 and 1 are taken. */
+}
+
+/* The choice waits for the first file, because a mount can start before a new cluster has its founding format. */
+uint32_t mount_stored_generation(struct mount *m)
+{
+    if (!m->stored_generation)
+        m->stored_generation = generation_of_cluster(client_view(net_client_engine(m->client)));
+    return m->stored_generation;
+}
+
 void mount_configure_cache(struct mount *m)
 {
     const struct options *o = m->options;

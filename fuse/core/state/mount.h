@@ -54,6 +54,7 @@ struct mount {
     gid_t gid;
     dev_t device;                  /* that stat shows for this mount */
     uint32_t generation;           /* random: of the ids that are valid during this mount only (inode/inode.h) */
+    uint32_t stored_generation;    /* of the store's numbers; 0 until mount_stored_generation() has chosen it */
     bool request_clears_suid;      /* the kernel asks that the request being dispatched clear setuid and setgid */
     struct root *root;             /* the attributes of the root (call/root.h) */
     struct snapshots *snapshots;   /* snapshot/snapshot.h; NULL until it is needed */
@@ -72,7 +73,7 @@ struct mount {
     struct buf embedded_death;     /* The last log line of the embedded node when it last died, or empty. */
     bool lists_attributes;         /* The kernel sends READDIRPLUS in place of READDIR. */
     struct parked *parked;         /* calls that wait for what others do (park.h) */
-    bool control_forgotten;        /* the kernel has dropped names of the control tree: it learns them again (session.c) */
+    bool control_forgotten;        /* the kernel must learn the names of the control tree again (session.c) */
     bool stopping;
 };
 
@@ -81,11 +82,18 @@ void mount_record(struct mount *m, const char *op, int number, const char *sente
 uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */
 int64_t mount_wall_ns(void);
 
-/* The generation that goes with a node id in replies. An id that was made here means another file after a remount, so
- * the generation keeps old file handles from matching it. */
-static inline uint64_t mount_generation_of(const struct mount *m, uint64_t id)
+#define GENERATION_OF_OLD_CLUSTERS 1u /* Mounts before release 0.16.0 use it in every cluster. */
+
+/* Returns the generation of all files of the store. It never changes during a mount, not even at an upgrade in place,
+ * because the kernel fails the open files of an inode whose generation has changed. */
+uint32_t mount_stored_generation(struct mount *m);
+
+/* The generation that goes with a node id in replies. A file handle consists of both, and must not match another file.
+ * An id that was made here means another file after a remount, and a number of the store does so in another cluster.
+ * The kernel fixes the root's generation at 0. */
+static inline uint64_t mount_generation_of(struct mount *m, uint64_t id)
 {
-    return id == INODE_ROOT ? 0 : id >= INODE_STORED_MIN ? 1 : m->generation;
+    return id == INODE_ROOT ? 0 : id >= INODE_STORED_MIN ? mount_stored_generation(m) : m->generation;
 }
 
 /* Makes the client's cache follow the options. A mount that is stopping gives its read leases back. */

@@ -62,6 +62,15 @@ static void control_kinds_archive(struct archive *a, uint64_t count)
     archive_check(a, archive_number(a, 2, hash) == hash, "the mount has other control files than this program");
 }
 
+/* The generation of old clusters is saved as 0, which means the same in the state of an older release. Such a release
+ * refuses a state with another generation, since it would make the kernel fail all open files. */
+static void stored_generation_archive(struct archive *a, unsigned tag, struct mount *m)
+{
+    bool is_own = !archive_is_loading(a) && mount_stored_generation(m) != GENERATION_OF_OLD_CLUSTERS;
+    uint32_t own = (uint32_t)archive_number(a, tag, is_own ? m->stored_generation : 0);
+    m->stored_generation = own ? own : GENERATION_OF_OLD_CLUSTERS;
+}
+
 void state_base_archive(struct archive *a, struct mount *m)
 {
     ARCHIVE_PART(a, 1, net_client_archive, m->client);
@@ -72,6 +81,7 @@ void state_base_archive(struct archive *a, struct mount *m)
     archive_descriptor(a, 6, &m->shared->retain_dir);
     ARCHIVE_PART(a, 7, control_kinds_archive, CONTROL_KIND_COUNT);
     ARCHIVE_PART(a, 8, nodes_archive, m);
+    stored_generation_archive(a, 9, m);
 }
 
 /* ---- the parts ---- */

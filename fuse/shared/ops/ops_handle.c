@@ -104,7 +104,8 @@ void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
     char number[24];
     c->call.release = release;
     c->ino = n ? n->ino : ino;
-    if (!call_numbers(&c->call) || c->ino < INODE_STORED_MIN) {
+    bool shows_snapshot = c->call.m->options->snapshot[0]; /* A number would lead out of it, to the current file. */
+    if (shows_snapshot || !call_numbers(&c->call) || c->ino < INODE_STORED_MIN) {
         call_reply_errno(&c->call, ESTALE);
         return;
     }

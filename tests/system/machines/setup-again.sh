@@ -42,6 +42,9 @@ describe() {
         cksum link; getfattr -d link'
 }
 only_the_node_runs() { [ "$(processes 1 'rgkvd|rgkvfs' | wc -l)" = 1 ]; }
+handles_on() { on "$1" python3 -B "$top_srcdir/tests/lib/handles.py" "${@:2}"; }
+on 1 mkdir /mnt/kv/tree && handles_on 1 make /mnt/kv/tree && handles_on 1 take /mnt/kv/tree "$work/handles" ||
+    die "no handles"
 files=$(describe 1)
 survives_each_sync has_node 1 init /mnt/kv
 start_printed 1
@@ -54,6 +57,7 @@ check "its mounts end with it" wait_until 60 only_the_node_runs
 check "init is killed after the copy" killed_at fsync 1 1 init /mnt/kv
 init_first
 check_same "the cluster has the files of the store" "$(describe 1)" "$files"
+check "the handles of the store open none of the copies" handles_on 1 stale /mnt/kv/tree "$work/handles"
 check "the mount is that of the cluster" has_voters 1 1
 check_fails "no helping mount is left" on 1 grep rgkvfs-init /proc/mounts
 put 1 link newer

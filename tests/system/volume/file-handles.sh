@@ -2,9 +2,9 @@
 # A file handle, as an NFS server uses it, reaches its own file or none: in a volume (V18) and on a shared mount, after
 # the kernel has forgotten the file, after an upgrade in place, and after a remount. tests/long/nfs.sh has real NFS.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
+. "$top_srcdir/tests/lib/handles-lib.sh" || exit 1
 limit 300
 one_group
-handles() { python3 -B "$top_srcdir/tests/lib/handles.py" "$@"; }
 # A remount makes the kernel forget the unused files of this mount only.
 forget() { must mount -i -o remount --options-mode ignore none "$work/export"; }
 tree=$work/export/tree saved=$work/saved
