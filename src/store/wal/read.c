@@ -121,6 +121,17 @@ static void take(struct reader_state *s, const struct wal_record *r)
     s->next++;
 }
 
+/* Keeps the current batch for the next call. It gets the window's memory, because a copy could take another 64 MiB. */
+static void keep_batch(struct reader_state *s, size_t len)
+{
+    struct wal_reading *at = &s->w->reading;
+    if (at->place.offset != s->window_at)
+        memmove(s->window.data, s->window.data + (at->place.offset - s->window_at), len);
+    s->window.len = len;
+    at->batch = s->window;
+    s->window = (struct buf){0};
+}
+
 /* One batch: then the next one, unless that is enough. */
 static enum rgkv_err read_batch(struct reader_state *s)
 {
@@ -145,7 +156,7 @@ static enum rgkv_err read_batch(struct reader_state *s)
         at->place.offset += len;
         at->place.sequence++;
     } else if (s->next <= s->what->last) { /* A batch may be many times as large as what one call returns. */
-        buf_set(&at->batch, batch);
+        keep_batch(s, batch.len);
     }
     return RGKV_OK;
 }

@@ -1,4 +1,5 @@
 /* Entries that are read from the log's files again: the ones that count, whatever was truncated before, and nothing that is damaged. */
+#include "store/wal/internal.h"
 #include "tests/unit/wal_world.h"
 
 static void append(struct world *w, uint64_t index, unsigned n, uint64_t term)
@@ -188,6 +189,23 @@ static void a_large_batch_is_read_once_for_all_its_pieces(void **state)
     assert_int_equal(vfs_mem_bytes_read(w->vfs), before);
 }
 
+/* A batch may have 64 MiB. A copy would be made while the original exists, so it would have another address. */
+static void a_large_batch_is_not_copied_for_each_piece(void **state)
+{
+    struct world *w = *state;
+    reopen(w);
+    append(w, 1, 10, 1);
+    append(w, 11, 100, 1);
+    read_right(w, 1, 11, UINT32_MAX, 11);
+    read_right(w, 12, last(w), 0, 1);
+    const uint8_t *kept = w->wal->reading.batch.data;
+    assert_non_null(kept);
+    for (uint64_t at = 13; at < last(w); at++) {
+        read_right(w, at, last(w), 0, 1);
+        assert_ptr_equal(w->wal->reading.batch.data, kept);
+    }
+}
+
 static void a_start_reads_little_of_a_long_log_that_the_table_has(void **state)
 {
     struct world *w = *state;
@@ -235,6 +253,7 @@ int main(void)
         TEST(what_a_batch_has_beyond_the_end_of_the_log_is_passed_by),
         TEST(damage_is_told_and_harms_nobody_else),
         TEST(a_large_batch_is_read_once_for_all_its_pieces),
+        TEST(a_large_batch_is_not_copied_for_each_piece),
         TEST(a_start_reads_little_of_a_long_log_that_the_table_has),
         TEST(damage_in_a_segment_that_a_start_skips_is_found_by_the_read),
     };
