@@ -1,8 +1,9 @@
 #!/bin/bash
 # The kernel's NFS server exports a shared mount and a volume, with the options of rgkv-services(7), to the kernel's
 # client. Handles and open files outlast emptied caches, an upgrade in place, and restarts of the server and the mount.
+# Large writes need few round trips, and are durable and coherent.
 #
-#     tests/long/nfs.sh [--kernel SERIES] [--env KINDS=shared|volume] [--env VERSIONS=3|4.2]
+#     tests/long/nfs.sh [--kernel SERIES] [--env KINDS=shared|volume] [--env VERSIONS=3|4.2] [--env PARTS="data writes"]
 #
 # The script runs itself under tests/vm.sh.
 if [ -z "${RGKVFS_GUEST:-}" ]; then
@@ -41,9 +42,13 @@ restart_mount() { server_stop && mount_stop export && mount_start export "$optio
 kill_mount() {
     local pid
     pid=$(mount_pid export)
-    python3 -Sc 'import os, sys; os.mkdir(sys.argv[1]); os.chmod(sys.argv[1], 0o701); os.kill(int(sys.argv[2]), 9)' \
-        "$client/confirmed" "$pid" || return 1
+    python3 -Sc 'import os, sys
+os.mkdir(sys.argv[1])
+os.chmod(sys.argv[1], 0o701)
+os.write(os.open(sys.argv[1] + "/stable", os.O_WRONLY | os.O_CREAT | os.O_DIRECT | os.O_SYNC), b"s" * 262144)
+os.kill(int(sys.argv[2]), 9)' "$client/confirmed" "$pid" || return 1
     check_same "$name: confirmed changes outlast a crash" "$(stat -c %a "$m/$name/confirmed")" 701
+    check_same "$name: so does a stable write" "$(tr -cd s <"$m/$name/confirmed/stable" | wc -c)" 262144
     server_stop && umount "$work/export" && mount_start export "$options" && server_start
 }
 
@@ -72,6 +77,14 @@ try_data() {
     done
     mkdir "$changer/many" && (cd "$changer/many" && seq -f %0200g 200 | xargs touch)
     check "$name: a listing of several replies" cmp <(seq -f %0200g 200) <(ls "$client/many")
+}
+
+# ctrl=ro shows the mount's counters.
+try_writes() {
+    options=$options,ctrl=ro must restart_mount
+    check "$name: large writes" python3 -S "$top_srcdir/tests/long/nfs_writes.py" "$client" "$changer" \
+        "$work/export/.ctrl/mount/stats" "$version" "$kind"
+    must restart_mount
 }
 
 # The server keeps the file open for the reader, while another mount or a local program replaces the contents.
@@ -117,11 +130,9 @@ for kind in ${KINDS:-shared volume}; do
         mkdir "$m/$name" && setfattr -n user.rgkv.max -v 4M "$m/$name" && mount_start export "$options" || exit 1
         server_start
         mount -t nfs -o "vers=${version/3/3,nolock},timeo=50" "127.0.0.1:$work/export" "$client" || die "$name: mount"
-        try_data
-        [ "$version" = 3 ] || try_lock
-        try_other_writer
-        try_events
-        try_limit
+        for part in ${PARTS:-data writes lock other_writer events limit}; do
+            [ "$part $version" = "lock 3" ] || "try_$part"
+        done
         must umount "$client"
         server_stop
         mount_stop export

@@ -30,6 +30,16 @@ static void forget_handle(struct handle *h)
     commit_and_release(h);
 }
 
+/* True if the file's reads and writes go through the kernel's pages, and not by direct I/O.
+ *
+ * The NFS server of Linux 6.1 and 6.12 passes a write as a vector of single pages, and direct I/O makes one request of
+ * each. Through its pages the kernel joins them, and still sends exactly the written bytes before the write returns.
+ * A file that may also be read keeps direct I/O, because the server reads cached pages without asking the mount. */
+static bool uses_pages(const struct options *o, int flags)
+{
+    return o->cache_s > 0 || (o->nfs && (flags & (O_ACCMODE | O_APPEND | O_DIRECT)) == O_WRONLY);
+}
+
 /* `a` is NULL if the open has not read the attributes. */
 static struct handle *open_handle(struct open_call *c, struct inode *n, const struct kv_attr *a)
 {
@@ -40,7 +50,7 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
         refused_pages_zeroed(n, 0, UINT64_MAX);
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);
-    c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
+    c->fi.direct_io = !uses_pages(c->call.m->options, c->fi.flags);
     if (!c->fi.direct_io && handle_is_rdwr(h))
         handle_note_mapped(h);
     h->fresh.buffered = !c->fi.direct_io;

@@ -70,7 +70,7 @@ static void write_reply(struct write_call *c)
 
 static void pages_dropped(struct call *call) { call_reply_errno(call, rgkv_err_errno(((struct write_call *)call)->refusal)); }
 
-/* Answers with an error. With -o cache=S the kernel must first drop the refused bytes from its pages. */
+/* Answers with an error. Without direct I/O the kernel must first drop the refused bytes from its pages. */
 static void write_fail(struct write_call *c, enum rgkv_err err, const char *why)
 {
     if (!is_lack_of_space(err) || !c->h->fresh.buffered || c->direct || c->of_map) {

@@ -44,3 +44,25 @@ def a_write_is_stored_at_once(a: str, b: str) -> None:
     os.mknod(f"{a}/f")
     os.write(os.open(f"{a}/f", os.O_WRONLY), b"x" * SIZE)
     equal(len(read(f"{b}/f")), SIZE)
+
+
+@case
+def a_write_sends_only_its_own_bytes_of_a_cached_page(a: str, b: str) -> None:
+    fd = os.open(f"{a}/f", os.O_WRONLY | os.O_CREAT)
+    os.write(fd, b"a" * 4096)
+    os.pwrite(os.open(f"{b}/f", os.O_WRONLY | os.O_SYNC), b"b", 1)
+    os.pwrite(fd, b"c", 2)
+    equal(read(f"{b}/f"), b"abc" + b"a" * 4093)
+
+
+@case
+def written_pages_hide_no_change_of_another_mount(a: str, b: str) -> None:
+    put(f"{b}/f")
+    readers = [os.open(f"{a}/f", flags) for flags in (os.O_RDONLY, os.O_RDWR)]
+    os.write(os.open(f"{a}/f", os.O_WRONLY), b"o" * SIZE)
+    before = os.stat(f"{a}/f")
+    equal([os.pread(fd, 3, 8192) for fd in readers], [b"ooo"] * 2)
+    os.pwrite(os.open(f"{b}/f", os.O_WRONLY | os.O_SYNC), b"nnn", 8192)
+    os.utime(f"{b}/f", ns=(before.st_atime_ns, before.st_mtime_ns))
+    os.stat(f"{a}/f")
+    equal([os.pread(fd, 3, 8192) for fd in readers], [b"nnn"] * 2)
