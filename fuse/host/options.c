@@ -39,7 +39,8 @@ const char options_usage[] =
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
     "  -o acl            access control lists and file capabilities; volumes always have them\n"
-    "  -o nfs            for a mount that an NFS server exports\n"
+    "  -o reexport       for a mount that virtiofsd, mergerfs or bindfs shares again\n"
+    "  -o nfs            for a mount that an NFS server exports; implies reexport and commit=write\n"
     "  -o nonempty       accept a mount point with files  -o idmap          allow idmapped binds\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -308,7 +309,7 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
 static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
-                                        "snapshot",
+                                        "snapshot", "reexport",
                                         "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "nfs", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -356,7 +357,9 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
     else if (!strcmp(word, "acl"))
         o->acl = true;
     else if (!strcmp(word, "nfs"))
-        o->nfs = true;
+        o->nfs = o->reexport = true;
+    else if (!strcmp(word, "reexport"))
+        o->reexport = true;
     else if (is_one_of(word, for_kernel, ARRAY_LEN(for_kernel)))
         add_kernel(o, word);
     else if (*word && !is_one_of(word, ignored, ARRAY_LEN(ignored)) && !o->sloppy)
@@ -706,6 +709,7 @@ void options_print(const struct options *o, struct buf *out)
     buf_printf(out, "inotify %s\n", o->volume[0] ? "volume" : o->inotify_off ? "off" : "on");
     buf_printf(out, "ctrl %s\n", control_names[o->control]);
     buf_printf(out, "acl %d\n", o->acl);
+    buf_printf(out, "reexport %d\n", o->reexport);
     print_name(out, "snapdir", *o->snapdir ? o->snapdir : "none");
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);

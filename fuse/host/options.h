@@ -52,7 +52,8 @@ struct options {
     bool dirsync;                  /* -o dirsync: in a volume, changes of names wait for the store */
     enum commit_mode commit;
     bool poll_off;                 /* -o poll=off: the mount sleeps at once after a reply */
-    bool nfs;                      /* -o nfs: open files keep no version (shared/open/version.h) */
+    bool reexport;                 /* -o reexport or -o nfs: open files keep no version (shared/open/version.h) */
+    bool nfs;                      /* -o nfs: the kernel's NFS server exports the mount */
     bool inotify_off;              /* -o inotify=off: watchers get no events for the changes of other mounts */
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */
     enum control_access control;   /* -o ctrl= */

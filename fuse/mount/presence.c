@@ -34,7 +34,7 @@ static void print_options(const struct options *o, struct buf *out)
         buf_printf(out, ",ctrl=%s", options_control_name(o->control));
     put_option(out, o->poll_off, "poll=off");
     put_option(out, o->dirsync, "dirsync");
-    put_option(out, o->nfs, "nfs");
+    put_option(out, o->reexport, o->nfs ? "nfs" : "reexport");
     put_option(out, o->idmap, "idmap");
 }
 

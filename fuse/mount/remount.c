@@ -51,7 +51,7 @@ static enum rgkv_err write_options(const struct options *o, const struct buf *ch
 
 /* The options that a remount cannot change. */
 struct fixed_options {
-    bool locks_cluster, acl;
+    bool locks_cluster, acl, reexport;
     bool volume, same_volume; /* It mounts a volume; and the one that the remount names. */
     enum control_access control;
 };
@@ -74,6 +74,7 @@ static struct fixed_options fixed_options_of(const struct options *o)
         present.same_volume |= bytes_eq(bytes_str(line), buf_bytes(&named));
         present.locks_cluster |= !strcmp(line, "locks cluster\n");
         present.acl |= !strcmp(line, "acl 1\n");
+        present.reexport |= !strcmp(line, "reexport 1\n");
         if (!strcmp(line, "ctrl ro\n"))
             present.control = CONTROL_RO;
     }
@@ -96,6 +97,8 @@ static enum rgkv_err check_changes(const struct options *o, struct fixed_options
         buf_printf(why, "a remount cannot change the option volume: unmount %s first", o->mountpoint);
     else if (options_choice(o, "acl", NULL) > 0 && !present.acl && present.control != CONTROL_NONE)
         buf_printf(why, "a remount cannot add the option acl: unmount %s first", o->mountpoint);
+    else if (options_choice(o, "reexport", NULL) > 0 && !present.reexport && present.control != CONTROL_NONE)
+        buf_printf(why, "a remount cannot add the option reexport: unmount %s first", o->mountpoint);
     else if (locks && present.volume)
         buf_printf(why, "%s mounts a volume, which has no option locks", o->mountpoint);
     else if (locks && (locks > 0) != present.locks_cluster)

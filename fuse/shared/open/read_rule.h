@@ -8,7 +8,7 @@ enum read_fact {
     READ_FOREIGN_PAGES = 1 << 2, /* the kernel has pages of the pinned version through another descriptor */
     READ_PAGED = 1 << 3,         /* the kernel has or wants pages of the pinned version: a mapping, sendfile, splice */
     READ_PAST_PAGES = 1 << 4,    /* the read goes beyond the pinned version, which this mount has seen grow */
-    /* pages are for all versions (-o cache, a writer in place, NFS clients), and this mount has seen another one */
+    /* pages are for all versions (-o cache, a writer in place, -o reexport), and this mount has seen another one */
     READ_SHARED_PAGES_OUTDATED = 1 << 5,
     READ_JUST_OPENED = 1 << 6,    /* the first read, right after the open that brought the version */
     READ_AT_START = 1 << 7,       /* offset 0 */

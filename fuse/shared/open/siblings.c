@@ -155,10 +155,17 @@ struct handle *handle_unsynced(const struct inode *n, const struct call *c)
     return h;
 }
 
+/* True if a read must show the writes of `h`. With -o reexport that includes the reader's own unfinished value: the
+ * reader is a layer, which would put the old contents into the cache that already holds a part of the new ones. */
+static bool precedes_read(const struct handle *h, const struct call *c)
+{
+    return older(h, c) && (shared(h, c) || (h->m->options->reexport && own(h, c)));
+}
+
 struct handle *handle_shared(const struct handle *self, const struct call *c)
 {
     struct handle *h;
-    for (h = self->node->dirty; h && (h == self || !shared(h, c) || !older(h, c)); h = h->dirty.node_next)
+    for (h = self->node->dirty; h && (h == self || !precedes_read(h, c)); h = h->dirty.node_next)
         ;
     return h;
 }

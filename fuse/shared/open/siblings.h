@@ -25,7 +25,7 @@ struct handle *handle_created_below(const struct mount *m, const struct inode *d
  *
  * NULL: none is left. */
 struct handle *handle_to_await(const struct inode *n, const struct call *c);
-/* For a read through `self`: another handle that shares its file. */
+/* For a read through `self`: another handle whose writes the read must show. */
 struct handle *handle_shared(const struct handle *self, const struct call *c);
 /* For an fsync: one that has something buffered, but for a value that another process makes. */
 struct handle *handle_unsynced(const struct inode *n, const struct call *c);

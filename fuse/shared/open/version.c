@@ -147,7 +147,7 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
     return inode_alias_new(&c->m->inodes, n);
 }
 
-static bool has_versions(const struct mount *m) { return m->options->cache_s == 0 && !m->options->nfs; }
+static bool has_versions(const struct mount *m) { return m->options->cache_s == 0 && !m->options->reexport; }
 
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a)
 {

@@ -15,9 +15,9 @@
  * files share one id, and its pages show the newest version, as on a local disk. With `cache` the kernel answers
  * lookups itself, and there is only one id. The processes of an LMDB environment also share one id (open/lmdb.h).
  *
- * With `-o nfs` there is only one id, too, because an alias would give clients a file handle that becomes stale. An NFS
- * server retries no call after ESTALE, and uses one open file for many clients. So its open files keep no version: they
- * read the newest one that the mount has seen. */
+ * With `-o reexport` open files keep no version: they read the newest one that the mount has seen. The layer above the
+ * mount fills one page cache through the open files of all its clients, so versions would mix there. Each file also has
+ * only one id: an alias would give NFS clients a handle that becomes stale, and their server retries no ESTALE. */
 #ifndef RGKV_FUSE_VERSION_H
 #define RGKV_FUSE_VERSION_H
 

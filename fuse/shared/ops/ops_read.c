@@ -246,7 +246,7 @@ static unsigned facts_of(struct read_call *c)
         facts |= READ_CHANGED_HERE;
     if (n->lineage.replaced > p->version)
         facts |= READ_REPLACED_HERE;
-    if ((c->of_page || h->m->options->nfs) && !paged && p->version != n->last.version)
+    if ((c->of_page || h->m->options->reexport) && !paged && p->version != n->last.version)
         facts |= READ_SHARED_PAGES_OUTDATED;
     if (facts & READ_END_SEEN && believe(CALLER_COPIES_AT_LATER_END, copies(c)))
         facts &= ~(unsigned)READ_END_SEEN;
