@@ -271,10 +271,18 @@ static double grant_cache_s(const struct call *c, struct inode *n)
     return c->m->options->cache_s;
 }
 
+/* The timeout of the attributes in a reply. The kernel keeps an inode's ACL for as long as its attributes are valid. It
+ * drops the ACL before a GETATTR, but not when another reply renews them, as the lookup of a new name does. With ACLs,
+ * only a GETATTR or the reply that creates the kernel's inode may therefore begin a timeout. */
+static double attr_timeout_s(const struct call *c, double keep_s, bool creates_inode)
+{
+    return c->m->options->acl && !c->is_getattr && !creates_inode ? 0 : c->timeouts.attr_s + keep_s;
+}
+
 void call_reply_attr(struct call *c, const struct stat *st)
 {
     *inode_kernel_size(c->node, c->node_id) = (uint64_t)st->st_size;
-    fuse_reply_attr(c->req, st, c->timeouts.attr_s + grant_cache_s(c, c->node));
+    fuse_reply_attr(c->req, st, attr_timeout_s(c, grant_cache_s(c, c->node), false));
     call_end(c);
 }
 
@@ -296,9 +304,10 @@ static struct fuse_entry_param entry_of(const struct call *c, struct inode *n, u
     double keep_s = n->ino ? grant_cache_s(c, n) : 0;
     double name_s = privacy_guards(c->m, &n->last) ? 0 : c->timeouts.name_s + keep_s;
     uint64_t generation = mount_generation_of(c->m, number);
+    double attr_s = attr_timeout_s(c, keep_s, number == n->id && n->lookups == 1);
     *inode_kernel_size(n, number) = (uint64_t)st->st_size;
     return (struct fuse_entry_param){.ino = number, .generation = generation, .attr = *st,
-                                     .attr_timeout = c->timeouts.attr_s + keep_s, .entry_timeout = name_s};
+                                     .attr_timeout = attr_s, .entry_timeout = name_s};
 }
 
 /* ENOENT: the caller is gone and the kernel threw the answer away, and the lookup that it counted with it. */
