@@ -1,3 +1,5 @@
+#include <stdio.h>
+
 #include "client/cache/caching.h"
 #include "fuse/core/call/root.h"
 #include "fuse/shared/kernel/state.h"
@@ -5,6 +7,8 @@
 
 #define TIMEOUT_US_MAX 900000u
 #define TWO_TICKS_US 20000u /* The kernel rounds a timeout up, and its clock may tick only 100 times a second. */
+/* The leader's margin covers a late start of a timeout. The mount may use half of it, the calling thread the rest. */
+#define STALL_US_MAX (READ_LEASE_KERNEL_MARGIN_US / 2)
 
 /* A removal in progress has checked its names already, so they must not get a new timeout. */
 static bool may_give(struct timeouts *t, uint64_t now_us)
@@ -28,6 +32,7 @@ static uint64_t timeout_within(uint64_t leased_until_us, uint64_t now_us)
 
 static double give(struct timeouts *t, struct grant *g, uint64_t node_id, uint64_t timeout_us, uint64_t now_us)
 {
+    t->reply.given_us = now_us;
     g->timed = true;
     g->node_id = node_id;
     g->until_us = MAX(g->until_us, now_us + timeout_us + TWO_TICKS_US);
@@ -45,6 +50,7 @@ static double give_attributes(struct timeouts *t, const struct inode *n, const s
     if (!g || (lookup_dir && g->lookup_dir && g->lookup_dir != lookup_dir))
         return 0;
     g->lookup_dir = lookup_dir ? lookup_dir : g->lookup_dir;
+    t->reply.ino = a->ino;
     return give(t, g, n->id, timeout_us, now_us);
 }
 
@@ -59,7 +65,10 @@ static double give_name(struct timeouts *t, const struct inode *dir, struct byte
     uint64_t timeout_us = timeout_within(leased_until_us, now_us);
     if (!timeout_us)
         return 0;
-    return give(t, grants_add(&t->grants, lease_key_of_name(dir, name), name, now_us), dir->id, timeout_us, now_us);
+    t->reply.names_file = a->type == KV_FILE;
+    t->reply.name_key = lease_key_of_name(dir, name);
+    (void)snprintf(t->reply.name, sizeof t->reply.name, "%.*s", (int)name.len, (const char *)name.data);
+    return give(t, grants_add(&t->grants, t->reply.name_key, name, now_us), dir->id, timeout_us, now_us);
 }
 
 void timeouts_for_lookup(struct call *c, const char *name, const struct inode *n, uint64_t id, const struct kv_attr *a)
@@ -102,5 +111,16 @@ void timeouts_for_root(struct call *c)
         uint64_t timeout_us = root_give_timeout_us(c->m->root);
         t->until_us = MAX(t->until_us, now_us + timeout_us + TWO_TICKS_US);
         c->timeouts.attr_s = (double)timeout_us / 1e6;
+        t->reply = (struct unsent_reply){.given_us = now_us, .is_root = true};
     }
+}
+
+void timeouts_replied(struct mount *m)
+{
+    struct timeouts *t = m->shared->timeouts;
+    if (!t->reply.given_us)
+        return;
+    if (mount_boot_us() - t->reply.given_us > STALL_US_MAX)
+        recall_late_reply(t, &t->reply);
+    t->reply = (struct unsent_reply){0};
 }

@@ -110,6 +110,38 @@ static void drop_names_of_file(struct timeouts *t, uint64_t ino)
         drop_name(t, grant_of_name(t, name->parent, name->text), bytes_str(name->text));
 }
 
+/* Notes that the grant's timeout has begun later than planned. */
+static struct grant *postpone(struct timeouts *t, uint64_t key, struct bytes name, uint64_t stall_us)
+{
+    struct grant *g = grants_find(&t->grants, key, name);
+    g->until_us += stall_us;
+    return g;
+}
+
+/* The leases may have ended during the stall, and then no recall comes. The name of a directory only expires, because
+ * it is probably unchanged, and its removal would detach all that is mounted below it. */
+void recall_late_reply(struct timeouts *t, const struct unsent_reply *r)
+{
+    uint64_t stall_us = mount_boot_us() - r->given_us;
+    struct bytes name = bytes_str(r->name);
+    if (t->closed)
+        return;
+    t->until_us += stall_us;
+    if (r->is_root)
+        (void)fuse_lowlevel_notify_inval_inode(t->m->fuse, INODE_ROOT, -1, 0);
+    struct grant *of_name = name.len ? postpone(t, r->name_key, name, stall_us) : NULL;
+    if (r->ino) {
+        postpone(t, r->ino, BYTES_EMPTY, stall_us);
+        drop_attributes(t, r->ino);
+    }
+    if (of_name && r->names_file) {
+        take_back(t, of_name, name);
+    } else if (of_name) {
+        notifier_drop_name(t->notifier, of_name->node_id, r->name);
+        recall_send_batch(t);
+    }
+}
+
 /* ---- the acknowledgement ---- */
 
 static void batch_done(struct call *c, enum rgkv_err err, const char *why)

@@ -14,8 +14,19 @@ struct open_recalls {
     uv_timer_t timer;
 };
 
+/* The timeouts in the reply that is about to be sent. */
+struct unsent_reply {
+    uint64_t given_us; /* When the leases were checked. 0: the reply has no timeout. */
+    uint64_t ino;      /* The file whose attributes have a timeout, or 0. */
+    bool is_root;      /* The attributes are those of the cluster's root, which has no grant. */
+    bool names_file;
+    uint64_t name_key;                      /* The lease key of `name`. */
+    char name[KEY_COMPONENT_BYTES_MAX + 1]; /* "": no name has a timeout. */
+};
+
 struct timeouts {
     struct mount *m;
+    struct unsent_reply reply;
     struct grants grants;
     uint64_t until_us; /* The latest end of any timeout. 0: none was ever given. */
     struct notifier *notifier;
@@ -51,6 +62,7 @@ static inline void drop_attributes_now(const struct timeouts *t, uint64_t ino)
     g->lookup_dir = 0;
 }
 
+void recall_late_reply(struct timeouts *t, const struct unsent_reply *r); /* Takes back the timeouts of a sent reply. */
 void recall_send_batch(struct timeouts *t); /* Sends what was collected in the notifier. */
 
 #endif

@@ -38,6 +38,13 @@ static void show_version(const struct call *c, const struct kv_attr *a, struct s
     version_shown(c, a, st);
 }
 
+static void reply_with_timeout(struct call *c, const struct stat *st)
+{
+    struct mount *m = c->m;
+    call_reply_attr(c, st);
+    timeouts_replied(m);
+}
+
 /* A file that is open for writing goes on changing after its removal, so its last attributes do not suffice. */
 static void reply_attributes(struct call *c, const struct client_effect *e, bool newest)
 {
@@ -55,7 +62,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
         if (!newest)
             show_version(c, &e->reply->attr, &st);
         timeouts_for_getattr(c, &e->reply->attr);
-        call_reply_attr(c, &st);
+        reply_with_timeout(c, &st);
     }
 }
 
@@ -67,7 +74,7 @@ void ops_reply_root(struct call *c)
     struct stat st;
     attr_seen_by(c->m, c->node, &c->node->last, call_user(c), &st);
     timeouts_for_root(c);
-    call_reply_attr(c, &st);
+    reply_with_timeout(c, &st);
 }
 
 void ops_reply_getattr(struct call *c)

@@ -74,6 +74,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
         timeouts_directory_moved(m);
     timeouts_for_lookup(call, c->name, n, id, a);
     call_reply_entry(call, n, id, &st);
+    timeouts_replied(m);
 }
 
 static void reply_absent(struct name_call *c)

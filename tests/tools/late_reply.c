@@ -1,0 +1,40 @@
+/* Stops a mount between the check of its leases and its reply to the kernel, for LD_PRELOAD.
+ *
+ * RGKV_LATE_REPLY names a file. If that exists at a reply to LOOKUP or GETATTR that has a timeout, the mount removes
+ * the file and stops itself with SIGSTOP. The reply's timeouts become an hour, so that no test races their end. */
+#include <dlfcn.h>
+#include <errno.h>
+#include <linux/fuse.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define HOUR_S 3600
+
+static void stop_if_armed(uint64_t *seconds, uint64_t *more_seconds)
+{
+    const char *path = getenv("RGKV_LATE_REPLY");
+    int errno_before = errno;
+    if (path && unlink(path) == 0) {
+        *seconds = *more_seconds = HOUR_S;
+        (void)raise(SIGSTOP);
+    }
+    errno = errno_before;
+}
+
+/* libfuse writes a reply as its header and one struct. A notification has no request number. */
+ssize_t writev(int fd, const struct iovec *iovec, int count)
+{
+    if (count == 2 && iovec[0].iov_len == sizeof(struct fuse_out_header) &&
+        ((const struct fuse_out_header *)iovec[0].iov_base)->unique) {
+        struct fuse_attr_out *attr = iovec[1].iov_base;
+        struct fuse_entry_out *entry = iovec[1].iov_base;
+        if (iovec[1].iov_len == sizeof *attr && attr->attr_valid_nsec)
+            stop_if_armed(&attr->attr_valid, &attr->attr_valid);
+        else if (iovec[1].iov_len == sizeof *entry && entry->entry_valid_nsec && entry->attr_valid_nsec)
+            stop_if_armed(&entry->entry_valid, &entry->attr_valid);
+    }
+    return REAL(writev)(fd, iovec, count);
+}
