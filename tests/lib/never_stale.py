@@ -56,10 +56,13 @@ def exchange(a, b):
 
 # The writer's own mount shows these before the cluster has them, in a way that the close-to-open rule allows.
 BUFFERED = append, patch, patch_far, overwrite, create, truncate
+# After these, a file that is open for reading keeps the size and times of its version (rgkv-calls(7)).
+REPLACING = overwrite, truncate, patch_far
 
 # A scene is: the files that exist, the names that are read besides, and its changes. "d/" is a directory, "f=g" a hard
 # link and "s@" a symlink; a file named "large" is large, and "huge" exceeds a quarter of the cache. Top-level names get
-# a prefix; most are in different shards.
+# a prefix; most are in different shards. A name with "*" is read only through descriptors that stay open, because a walk
+# of its path would refresh its attributes.
 SCENES = [
     ("t/f", "", (overwrite, "t/f"), (append, "t/f")),
     ("t/f", "", (append, "t/f"), (patch, "t/f")),
@@ -101,16 +104,28 @@ SCENES = [
     ("t/f", "u u/f", (os.rename, "t", "u"), (append, "u/f")),
     ("t/", "u", (os.rename, "t", "u"), (os.rmdir, "u"), (mkdir_on_another_mount, "u")),
     ("t/", "u v", (os.rename, "t", "u"), (os.rename, "u", "v"), (mkdir_on_another_mount, "u")),
+    ("t/f", "*t/f", (append, "t/f"), (chmod, "t/f")),
+    ("t/f", "*t/f", (utime, "t/f"), (append, "t/f")),
+    ("t/f", "*t/f", (overwrite, "t/f"), (utime, "t/f")),
+    ("t/large", "*t/large", (truncate, "t/large"), (patch_far, "t/large")),
+    ("t/f", "*t/f", (chown, "t/f"), (os.link, "t/f", "t/g")),
+    ("t/f t/g=t/f", "*t/f", (os.unlink, "t/g"), (append, "t/f")),
+    ("t/f", "*t/f", (os.rename, "t/f", "t/g"), (append, "t/g")),
+    ("t/d/", "*t/d", (chmod, "t/d"), (create, "t/d/f")),
+    ("t/d/f", "*t/d", (os.unlink, "t/d/f"), (chown, "t/d")),
+    ("t/d/ t/e/", "*t/d", (os.rename, "t/d", "t/e/d"), (utime, "t/e/d")),
 ]
 
 
 # ---- reads ----
 
-def attributes(path):
+def summary(s):
     """Times count only as far as they are the same in every copy of a scene."""
-    s = os.lstat(path)
     size = 0 if stat.S_ISDIR(s.st_mode) else s.st_size
     return oct(s.st_mode), s.st_nlink, s.st_uid, s.st_gid, size, min(int(s.st_mtime), LONG_AGO + 1)
+
+
+def attributes(path): return summary(os.lstat(path))
 
 
 def contents(path):
@@ -130,8 +145,18 @@ def xattr(path): return os.getxattr(path, "user.x", follow_symlinks=False)
 def has_xattr(path): return "user.x" in os.listxattr(path, follow_symlinks=False)
 
 
-def answer_of(read, path):
-    try: return read(path)
+# These read through a descriptor, which is opened with the flags in HELD.
+def fstat(fd): return summary(os.fstat(fd))
+def fstat_of_o_path(fd): return summary(os.fstat(fd))
+def stat_of_dot(fd): return summary(os.stat(".", dir_fd=fd))
+def seek_end(fd): return os.lseek(fd, 0, os.SEEK_END)
+
+
+HELD = {fstat: os.O_RDONLY, fstat_of_o_path: os.O_PATH, stat_of_dot: os.O_PATH, seek_end: os.O_RDONLY}
+
+
+def answer_of(read, target):
+    try: return read(target)
     except OSError as e: return errno.errorcode[e.errno]
 
 
@@ -139,15 +164,28 @@ class Scene:
     def __init__(self, number, prefix):
         existing, absent, *self.changes = SCENES[number]
         self.number, self.prefix, self.existing = number, f"{prefix}.{number}.", existing.split()
-        names = {word.split("=")[0].rstrip("/@") for word in self.existing + absent.split()}
+        names = {word.split("=")[0].rstrip("/@").lstrip("*") for word in self.existing + absent.split()}
         self.names = sorted({"/".join(name.split("/")[:depth]) for name in names for depth in (1, 2, 3, 4)})
         self.reads = [(read, name) for name in self.names for read in (attributes, contents, xattr, has_xattr)]
+        if absent.startswith("*"):
+            name = absent[1:]
+            reads = fstat, fstat_of_o_path, stat_of_dot if name.endswith("/d") else seek_end
+            replaces = any(action in REPLACING for action, *_ in self.changes)
+            self.reads = [(read, name) for read in reads if HELD[read] == os.O_PATH or not replaces]
+        self.descriptors = {}
         self.states = mmap.mmap(-1, 3)
 
     BEGUN, ACKNOWLEDGED, SEEN = range(3)
 
     def path(self, mount, name):
         return f"{mount}/{self.prefix}{name}"
+
+    def hold(self, mount):
+        self.descriptors |= {(mount, read): os.open(self.path(mount, name), HELD[read])
+                             for read, name in self.reads if read in HELD}
+
+    def answer(self, mount, read, name):
+        return answer_of(read, self.descriptors[mount, read] if read in HELD else self.path(mount, name))
 
     def build(self, mount):
         for word in self.existing:
@@ -172,17 +210,19 @@ class Scene:
     def right_answers(self, mount):
         """For each state, the answer of each read."""
         self.build(mount)
+        self.hold(mount)
         answers = []
         for state in range(len(self.changes) + 1):
             if state: self.change(mount, state - 1)
-            answers.append([answer_of(read, self.path(mount, name)) for read, name in self.reads])
-            assert not state or answers[-1] != answers[-2], f"no read notices a change of scene {self.number}"
+            answers.append([self.answer(mount, read, name) for read, name in self.reads])
+            may_be_same = not state or (self.descriptors and self.changes[state - 1][0] == os.rename)
+            assert may_be_same or answers[-1] != answers[-2], f"no read notices a change of scene {self.number}"
         return answers
 
     def check(self, mount, index):
         read, name = self.reads[index]
         acknowledged, seen = self.states[self.ACKNOWLEDGED], self.states[self.SEEN]
-        answer = answer_of(read, self.path(mount, name))
+        answer = self.answer(mount, read, name)
         begun = self.states[self.BEGUN]
         if mount == args.victim and answer in ("ENOTCONN", "ECONNABORTED"): raise ConnectionError
         overlapping = self.changes[acknowledged:begun]
@@ -248,7 +288,7 @@ def pause(word):
 def start_checks_of_victim(scene):
     """A frozen mount blocks each thread, unless its kernel still answers."""
     threads = [threading.Thread(target=guarded, args=(scene.check, args.victim, index), daemon=True)
-               for index, (read, _) in enumerate(scene.reads) if read in (attributes, contents)]
+               for index, (read, _) in enumerate(scene.reads) if read in (attributes, contents, *HELD)]
     for thread in threads: thread.start()
     return threads
 
@@ -279,7 +319,9 @@ scenes = [Scene(number, f"r{os.getpid()}") for number in range(part - 1, len(SCE
 scenes = random.sample(scenes, int(os.environ.get("SCENES") or len(scenes)))
 for scene in scenes: scene.build(args.writer)
 for scene in reversed(scenes):
-    for mount in everyone: scene.check_all(mount)
+    for mount in everyone:
+        scene.hold(mount)
+        scene.check_all(mount)
 racers = [start_racer(mount) for mount in everyone]
 pause("warm")
 threads = change_all()
