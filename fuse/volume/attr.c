@@ -58,19 +58,20 @@ static void reply_attr(struct request *r, const struct volume_result *result)
 }
 
 /* The root answers in every state, because the way to `.ctrl` leads through it. */
-static void get_attributes(struct request *r, fuse_ino_t id, request_done *done)
+static void get_attributes(struct request *r, fuse_ino_t id, uint32_t flags, request_done *done)
 {
     struct volume_result root = {.has_file = true};
     uint64_t ino = ino_of_id(r->vm, id);
     if (id == INODE_ROOT && volume_peek(r->vm->volume, ino, &root.file))
         done(r, &root);
     else
-        request_run(r, &(struct volume_call){.op = VOLUME_GETATTR, .ino = ino}, done);
+        request_run(r, &(struct volume_call){.op = VOLUME_GETATTR, .flags = flags, .ino = ino}, done);
 }
 
+/* The kernel names an open file only if it needs the size for a read or a seek, and never for fstat(2). */
 void vol_getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 {
-    get_attributes(request_begin(req, "getattr"), id, reply_attr);
+    get_attributes(request_begin(req, "getattr"), id, fi ? VOLUME_MAY_ESTIMATE : 0, reply_attr);
 }
 
 static void reply_executable(struct request *r, const struct volume_result *result)
@@ -82,7 +83,8 @@ static void reply_executable(struct request *r, const struct volume_result *resu
 /* Only root's own mount gets this call (session.c). Root may do all but run a file without an execute bit. */
 void vol_access(fuse_req_t req, fuse_ino_t id, int mask)
 {
-    get_attributes(request_begin(req, "access"), id, mask & X_OK ? reply_executable : request_reply_ok);
+    request_done *done = mask & X_OK ? reply_executable : request_reply_ok;
+    get_attributes(request_begin(req, "access"), id, VOLUME_MAY_ESTIMATE, done);
 }
 
 static uint32_t fields_of(int to_set)
@@ -95,8 +97,10 @@ static uint32_t fields_of(int to_set)
 static void set_nothing(struct request *r, struct volume_call *c)
 {
     enum empty_setattr meaning = setid_empty_setattr(r->call.req, c->ino, &c->clear_mode);
-    if (meaning == EMPTY_SETATTR_ANNOUNCES)
+    if (meaning == EMPTY_SETATTR_ANNOUNCES) {
         c->op = VOLUME_GETATTR;
+        c->flags = VOLUME_MAY_ESTIMATE;
+    }
     if (meaning == EMPTY_SETATTR_REFUSED)
         call_reply_errno(&r->call, EPERM);
     else

@@ -38,10 +38,9 @@ static void reply_opened(struct request *r, const struct volume_result *result)
 void vol_open(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 {
     struct request *r = request_begin(req, "open");
-    struct volume_call c = {.op = VOLUME_GETATTR, .ino = id};
+    struct volume_call c = {.op = VOLUME_GETATTR, .flags = VOLUME_MAY_ESTIMATE, .ino = id};
     if (fi->flags & O_TRUNC) {
-        c.op = VOLUME_SETATTR;
-        c.set = VOLUME_SET_SIZE;
+        c = (struct volume_call){.op = VOLUME_SETATTR, .ino = id, .set = VOLUME_SET_SIZE};
         c.clear_mode = setid_cleared_by_setattr(req, id, c.set);
     }
     r->fi = *fi;

@@ -66,7 +66,7 @@ static uint32_t flags_allowed(enum kv_op op)
 {
     static const uint32_t own[KV_OP_END] = {
         [KV_PUT] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO | KV_UPLOADED | KV_CLONE | KV_IF_EMPTY | KV_PUNCH,
-        [KV_APPEND] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO, [KV_GET] = KV_EXTENT | KV_MAP,
+        [KV_APPEND] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO, [KV_GET] = KV_HOLE_MAP | KV_MAP,
         [KV_PATCH] = KV_BASE_BEFORE | KV_UNCLOSED | KV_PUNCH | KV_GROW,
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
@@ -119,6 +119,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
         return RGKV_INVALID;
     if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
+        return RGKV_INVALID;
+    if (q->op == KV_GET && q->flags & KV_PUNCH && (!(q->flags & KV_EXTENT) || q->offset % HOLE_MAP_REGION_BYTES))
         return RGKV_INVALID;
     bool number_fits = kv_ino_shard(q->new_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
     if (q->flags & KV_AS_INO && !number_fits)
@@ -322,6 +324,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (kv_flags_ask_hole_map(q->flags))
+        return FORMAT_ABSENCES;
     if (q->asks_margin || q->acknowledged)
         return FORMAT_MARGINS;
     if (kv_is_local_read(q))

@@ -32,6 +32,7 @@ struct call {
     bool has_serial;
     uint64_t load; /* The id of the load that it waits for. */
     enum rgkv_err load_err;
+    unsigned n_hole_map_loads;
     bool answered; /* The request of need_answer() has its reply in the next three fields. */
     enum rgkv_err answer_err;
     struct kv_attr answer_attr;
@@ -94,7 +95,10 @@ enum rgkv_err need_stat(struct volume *v, struct call *c, struct file *f); /* Al
  * memory. STALE: the file is removed, or is not in the volume. */
 enum rgkv_err need_file(struct volume *v, struct call *c, struct file **ret_f);
 enum rgkv_err need_parent(struct volume *v, struct call *c, struct file **ret_f);
-enum rgkv_err need_allocation(struct volume *v, struct call *c, struct file *f);
+/* These two are for the call's file (allocation.h). The first gives its allocated bytes. The second loads the part of
+ * its hole map that `change` affects, and never fails. */
+enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_bytes);
+enum rgkv_err need_hole_map(struct volume *v, struct call *c, const struct change *change);
 enum rgkv_err need_target(struct volume *v, struct call *c, struct file *f);
 enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f);
 enum rgkv_err need_page(struct volume *v, struct call *c, struct file *dir, struct bytes from, uint64_t names_max);

@@ -1,5 +1,6 @@
 /* The calls on a file's attributes and data. */
 #include "base/mutant.h"
+#include "client/volume/allocation.h"
 #include "client/volume/calls.h"
 #include "kv/mode.h"
 
@@ -21,12 +22,13 @@ static enum rgkv_err range_check(const struct file *f, uint64_t offset, uint64_t
 
 enum rgkv_err call_getattr(struct volume *v, struct call *c)
 {
+    uint64_t allocated_bytes = 0;
     enum rgkv_err err = need_stat(v, c, c->file);
-    if (!err)
-        err = need_allocation(v, c, c->file);
-    if (!err)
-        call_give_stat(c, c->file);
-    return err;
+    if (err || (err = need_allocation(v, c, &allocated_bytes)))
+        return err;
+    call_give_stat(c, c->file);
+    c->result.file.allocated_bytes = allocated_bytes;
+    return RGKV_OK;
 }
 
 enum rgkv_err call_readlink(struct volume *v, struct call *c)
@@ -139,7 +141,7 @@ static uint32_t mode_after(const struct call *c, uint32_t set)
     return set & KV_SET_MODE ? (mode & S_IFMT) | (c->args.mode & ALLPERMS) : mode;
 }
 
-/* Commits the change with the attributes in `set`, and applies those. The caller applies the data. */
+/* Commits the change with the attributes in `set`, and applies those and the new size. The caller applies the data. */
 static enum rgkv_err commit_with_attrs(struct volume *v, struct call *c, struct change change, uint32_t set)
 {
     const struct volume_call *args = &c->args;
@@ -152,9 +154,12 @@ static enum rgkv_err commit_with_attrs(struct volume *v, struct call *c, struct 
     change.gid = args->gid;
     change.atime_ns = args->atime_ns;
     change.mtime_ns = args->mtime_ns;
-    enum rgkv_err err = need_rights(v, c, &change);
-    if (err || (err = call_commit(v, c, &change)))
+    enum rgkv_err err = change.kind == CHANGE_SETATTR ? RGKV_OK : need_hole_map(v, c, &change);
+    if (err || (err = need_rights(v, c, &change)) || (err = call_commit(v, c, &change)))
         return err;
+    change.flags = c->change.flags; /* The cluster's format may have changed while the store checked the change. */
+    if (change.kind != CHANGE_SETATTR)
+        allocation_apply(&v->memory, c->file, &change);
     s->mode = change.set & KV_SET_MODE ? mode : s->mode;
     rights_follow(&v->memory, c->file, &change);
     s->uid = set & KV_SET_UID ? args->uid : s->uid;
@@ -165,29 +170,17 @@ static enum rgkv_err commit_with_attrs(struct volume *v, struct call *c, struct 
     return RGKV_OK;
 }
 
-/* The allocation is an upper bound until the store is asked: tar takes a file without blocks for one hole. */
-static void resize(struct file *f, uint64_t size, uint64_t written_bytes, bool may_make_holes)
-{
-    struct volume_stat *s = &f->stat;
-    f->contents.holes_guessed |= may_make_holes || s->allocated_bytes < s->size;
-    f->contents.holes_guessed &= size > VALUE_INLINE_BYTES;
-    uint64_t bound = s->allocated_bytes + written_bytes + 2ull * VALUE_CHUNK_BYTES;
-    s->allocated_bytes = f->contents.holes_guessed ? MIN(bound, size) : size;
-    s->size = size;
-}
-
 static enum rgkv_err truncate_file(struct volume *v, struct call *c)
 {
     struct file *f = c->file;
     uint64_t size = c->args.size;
+    const struct kv_span zeros = {MIN(size, f->stat.size), UINT64_MAX};
     enum rgkv_err err = range_check(f, size, 0);
     if (!err)
         err =
             commit_with_attrs(v, c, (struct change){.kind = CHANGE_TRUNCATE, .offset = size}, c->args.set & KV_SET_ALL);
     if (err)
         return err;
-    struct kv_span zeros = {MIN(size, f->stat.size), UINT64_MAX};
-    resize(f, size, 0, size > f->stat.size);
     edit_add(&v->memory, f, c->serial, zeros, BYTES_EMPTY);
     return RGKV_OK;
 }
@@ -214,7 +207,6 @@ static enum rgkv_err write_at(struct volume *v, struct call *c, uint64_t offset,
         commit_with_attrs(v, c, (struct change){.kind = CHANGE_WRITE, .offset = offset, .data = data}, 0);
     if (err)
         return err;
-    resize(f, MAX(f->stat.size, offset + data.len), data.len, offset > f->stat.size);
     edit_add(&v->memory, f, c->serial, (struct kv_span){offset, offset + data.len}, data);
     return RGKV_OK;
 }
@@ -253,11 +245,6 @@ enum rgkv_err call_fallocate(struct volume *v, struct call *c)
         return err;
     bool punches = change.flags & CHANGE_PUNCHES;
     uint64_t end = change.offset + change.length;
-    uint64_t size = change.flags & CHANGE_GROWS ? MAX(end, f->stat.size) : f->stat.size;
-    if (c->change.flags & CHANGE_RESERVES)
-        resize(f, size, change.length, change.offset > f->stat.size);
-    else
-        resize(f, size, 0, punches || size > f->stat.size);
     edit_add(&v->memory, f, c->serial, (struct kv_span){punches ? change.offset : end, end}, BYTES_EMPTY);
     call_give_stat(c, f);
     return RGKV_OK;
@@ -283,7 +270,6 @@ enum rgkv_err call_clone(struct volume *v, struct call *c)
         return err;
     blocks_drop(&v->memory, f);
     maps_drop(&v->memory, f);
-    resize(f, change.length, change.length, true);
     f->contents.settled_size = change.length;
     call_give_stat(c, f);
     return RGKV_OK;

@@ -73,7 +73,8 @@ void file_add_chore(struct memory *m, struct file *f)
 static uint64_t extras_cost(const struct file *f)
 {
     const struct xattrs *x = f->xattrs;
-    return (x ? sizeof *x + x->rows.cap + x->missing.cap : 0) + (f->target ? strlen(f->target) : 0);
+    return (x ? sizeof *x + x->rows.cap + x->missing.cap : 0) + (f->target ? strlen(f->target) : 0) +
+           (f->contents.holes ? f->contents.holes->bytes : 0);
 }
 
 static void extras_leave(struct memory *m, struct file *f)
@@ -87,7 +88,7 @@ void extras_touch(struct memory *m, struct file *f)
 {
     extras_leave(m, f);
     f->extras.pass = m->pass;
-    if (f->xattrs || f->target)
+    if (f->xattrs || f->target || f->contents.holes)
         DL_APPEND2(m->cached_extras, f, extras.prev, extras.next);
 }
 
@@ -129,12 +130,49 @@ void file_set_xattrs(struct memory *m, struct file *f, struct bytes rows, struct
     mem_free(old);
 }
 
+struct hole_map *file_take_hole_map(struct memory *m, struct file *f)
+{
+    struct hole_map *map = f->contents.holes;
+    uint64_t old_cost = extras_cost(f);
+    f->contents.holes = NULL;
+    if (map)
+        extras_changed(m, f, old_cost);
+    return map;
+}
+
+void file_set_hole_map(struct memory *m, struct file *f, struct hole_map *map)
+{
+    uint64_t old_cost = extras_cost(f);
+    ASSERT(!f->contents.holes);
+    f->contents.holes = map;
+    extras_changed(m, f, old_cost);
+}
+
+void file_drop_hole_map(struct memory *m, struct file *f)
+{
+    struct hole_map *map = file_take_hole_map(m, f);
+    for (uint32_t i = 0; map && i < map->n_regions; i++)
+        mem_free(map->regions[i].allocated);
+    mem_free(map);
+}
+
+void file_guess_holes(struct memory *m, struct file *f)
+{
+    file_drop_hole_map(m, f);
+    f->contents.holes_guessed = true;
+    f->contents.reserved_end_known = false;
+    f->contents.reserved_end = 0;
+}
+
 /* The root keeps its access control list, because the way to `.ctrl` needs it during an outage. */
 void extras_evict(struct memory *m, struct file *f)
 {
     extras_leave(m, f);
     if (f->unsettled || (file_is_removed(f) && !f->kept) || f == m->root)
         return;
+    if (f->contents.holes && f->opens) /* Otherwise each write to a file with too large a map would load it again. */
+        file_guess_holes(m, f);
+    file_drop_hole_map(m, f);
     file_set_target(m, f, BYTES_EMPTY);
     if (!f->xattrs)
         return;
@@ -188,6 +226,7 @@ void file_free(struct memory *m, struct file *f)
 {
     file_set_target(m, f, BYTES_EMPTY);
     file_set_xattrs(m, f, BYTES_EMPTY, BYTES_EMPTY);
+    file_drop_hole_map(m, f);
     maps_drop(m, f);
     HASH_DELETE(hh, m->files, f);
     m->bytes -= FILE_COST;

@@ -1,12 +1,14 @@
 /* Reads from the store. All address their file by its number, so no queued rename can mislead them. */
 #include <utlist.h>
 
+#include "client/volume/allocation.h"
 #include "client/volume/calls.h"
 #include "rows/rows.h"
 
 #define BLOCK_BYTES_MAX (512u << 10)
 #define LOOKUP_PAGE_NAMES 256u
 #define NAMES_PER_HIT 4u
+#define HOLE_MAP_LOADS_MAX 2u /* For one call. A write can touch two regions. */
 
 enum load_kind {
     LOAD_ATTRS,
@@ -16,6 +18,7 @@ enum load_kind {
     LOAD_PAGE,
     LOAD_BLOCK,
     LOAD_MAP,
+    LOAD_HOLE_MAP,
     LOAD_ANSWER,
     LOAD_FILE,   /* The attributes of `request.ino`, which is not in memory. The load's file is the root. */
     LOAD_PARENT, /* The attributes of the parent of a directory. */
@@ -156,11 +159,42 @@ enum rgkv_err need_parent(struct volume *v, struct call *c, struct file **ret_f)
     return *ret_f ? RGKV_OK : need(v, c, LOAD_PARENT, c->file, &(struct kv_request){.op = KV_STAT, .flags = KV_PARENT});
 }
 
-enum rgkv_err need_allocation(struct volume *v, struct call *c, struct file *f)
+/* The store's answer is that of a moment during the call. Memory adopts it if the file has not changed meanwhile. */
+enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_bytes)
 {
-    if (!f->contents.holes_guessed || f->unsettled || is_being_checked(v, f) || (file_is_removed(f) && !f->kept))
+    struct file *f = c->file;
+    *ret_bytes = f->stat.allocated_bytes;
+    if (!f->contents.holes_guessed || (file_is_removed(f) && !f->kept))
         return RGKV_OK;
-    return need(v, c, LOAD_ATTRS, f, &(struct kv_request){.op = KV_STAT});
+    if (c->args.flags & VOLUME_MAY_ESTIMATE && (f->unsettled || is_being_checked(v, f)))
+        return RGKV_OK;
+    enum rgkv_err err = need_answer(v, c, f->serial, &(struct kv_request){.op = KV_STAT});
+    if (err)
+        return err;
+    *ret_bytes = MIN(kv_attr_allocated(&c->answer_attr), f->stat.size);
+    if (f->serial <= c->serial && !f->unsettled && !is_being_checked(v, f)) {
+        f->stat.allocated_bytes = *ret_bytes;
+        f->contents.holes_guessed = false;
+    }
+    return RGKV_OK;
+}
+
+/* The change goes ahead uncounted if the load fails, if its range needs many loads, or if the store is stalled. */
+enum rgkv_err need_hole_map(struct volume *v, struct call *c, const struct change *change)
+{
+    struct kv_span span;
+    if (c->stage != CALL_OPEN || c->accepted || v->write_back.stalled || !allocation_needs_load(c->file, change, &span))
+        return RGKV_OK;
+    if (c->load)
+        return RGKV_PENDING;
+    if (c->n_hole_map_loads == HOLE_MAP_LOADS_MAX || !cluster_has_format(v, FORMAT_ABSENCES))
+        return RGKV_OK;
+    c->n_hole_map_loads++;
+    const struct kv_request q = {.op = KV_GET,
+                                 .flags = KV_HOLE_MAP,
+                                 .offset = span.from,
+                                 .length = (span.to - span.from) / HOLE_MAP_REGION_BYTES};
+    return wait_for(c, load_new(v, LOAD_HOLE_MAP, c->file, &q)->id);
 }
 
 enum rgkv_err need_target(struct volume *v, struct call *c, struct file *f)
@@ -273,10 +307,6 @@ static bool absorb_attrs(const struct volume *v, struct file *f, const struct kv
     else if (!f->attrs_known)
         f->stat.links = s.links;
     f->attrs_known = true;
-    if (f->contents.holes_guessed && !f->unsettled && !is_being_checked(v, f)) {
-        f->stat.allocated_bytes = s.allocated_bytes;
-        f->contents.holes_guessed = false;
-    }
     return true;
 }
 
@@ -349,6 +379,8 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
         return absorb_page(m, l, r);
     case LOAD_BLOCK:
         return absorb_block(l->block, r->data);
+    case LOAD_HOLE_MAP: /* The reply may show a change that is being checked, which memory has yet to count. */
+        return is_being_checked(v, l->file) || allocation_absorb(m, l->file, l->request.offset, r->data);
     case LOAD_FILE:
         return r->has_attr && r->attr.ino == l->request.ino;
     case LOAD_PARENT:
@@ -377,6 +409,8 @@ static enum rgkv_err give_file(struct volume *v, struct call *c, const struct kv
 static void inform(struct volume *v, struct call *c, const struct load *l, enum rgkv_err err, const struct kv_reply *r)
 {
     c->load = 0;
+    if (l->kind == LOAD_HOLE_MAP) /* No change fails for want of a hole map. */
+        return;
     if (!err && finds_file(l))
         err = give_file(v, c, &r->attr);
     if (l->kind != LOAD_ANSWER) {

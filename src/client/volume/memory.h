@@ -65,13 +65,27 @@ struct block {
     uint8_t data[];
 };
 
+struct hole_region {
+    uint64_t *allocated; /* One bit for each chunk. NULL unless the region has both holes and allocated chunks. */
+    uint8_t state;
+};
+
+struct hole_map {   /* allocation.h */
+    uint64_t bytes; /* The memory that the map uses. */
+    uint32_t n_regions;
+    struct hole_region regions[];
+};
+
 struct contents {
     struct edit *edits; /* The unsettled edits, oldest first. */
     struct block *blocks;
     struct window *windows;       /* maps.h */
     uint64_t settled_size;        /* The size before `edits`. */
     uint64_t read_end, run_bytes; /* The end and the length of the present run of sequential reads. */
-    bool holes_guessed;           /* `allocated_bytes` may be too high. */
+    struct hole_map *holes;       /* NULL: only `allocated_bytes` says something about the holes. */
+    uint64_t reserved_end;        /* As in the store (V11). All values up to the size mean the same. */
+    bool reserved_end_known;
+    bool holes_guessed; /* `allocated_bytes` may be too high. */
 };
 
 struct xattrs {
@@ -79,8 +93,8 @@ struct xattrs {
     struct buf missing; /* The names, each with its NUL, whose values are yet to be loaded. */
 };
 
-/* A file's *extras* are its extended attributes and its symlink target. They can be far larger than the struct file,
- * which the kernel may hold for ever. So they are evicted separately from it. */
+/* A file's *extras* are its extended attributes, its symlink target and its hole map. They can be far larger than the
+ * struct file, which the kernel may hold indefinitely, and are therefore evicted separately from it. */
 struct extras_use {
     struct file *prev, *next; /* `prev` is NULL outside memory.cached_extras. */
     uint32_t pass;
@@ -175,8 +189,13 @@ void file_changed(struct memory *m, struct file *f, uint64_t serial);
 void file_set_target(struct memory *m, struct file *f, struct bytes target);
 /* Replaces the file's struct xattrs by copies of `rows` and `missing`, which may point into the old struct. */
 void file_set_xattrs(struct memory *m, struct file *f, struct bytes rows, struct bytes missing);
-void extras_touch(struct memory *m, struct file *f); /* Marks the file's extras, if any, as most recently used. */
-void extras_evict(struct memory *m, struct file *f); /* Unlists the extras, and frees them if the store has them. */
+/* A hole map is changed between these two calls, which keep the count of memory. The first may return NULL. */
+struct hole_map *file_take_hole_map(struct memory *m, struct file *f);
+void file_set_hole_map(struct memory *m, struct file *f, struct hole_map *map);
+void file_drop_hole_map(struct memory *m, struct file *f);
+void file_guess_holes(struct memory *m, struct file *f); /* Stops counting allocated bytes until the store is asked. */
+void extras_touch(struct memory *m, struct file *f);     /* Marks the file's extras, if any, as most recently used. */
+void extras_evict(struct memory *m, struct file *f);     /* Unlists the extras, and frees them if the store has them. */
 void file_add_chore(struct memory *m, struct file *f);
 void file_unpark(struct memory *m, struct file *f);
 /* Call it after dropping any reference to the file. It frees the file if nothing needs it, but never frees a name. */

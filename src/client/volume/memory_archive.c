@@ -1,4 +1,5 @@
-/* All of memory is saved but the blocks. The order of use is lost, and all that is unsettled gets the newest serial. */
+/* All of memory is saved but the blocks and the maps. The order of use is lost, and all that is unsettled gets the
+ * newest serial. */
 #include "client/volume/memory.h"
 
 enum { TAG_FILE = 1, TAG_NAME, TAG_EDIT, TAG_ROOT };
@@ -60,6 +61,8 @@ static void file_archive(struct archive *a, struct memory *m, struct file *f, ui
         return;
     f->children.n_unknown_gaps = !f->children.last_gap_known;
     m->n_kept += f->kept;
+    if (f->unsettled && file_is_regular(f)) /* A hole map from the store could lack the file's last changes. */
+        file_guess_holes(m, f);
 }
 
 /* The names of a directory come in byte order, so each new one splits the last gap. */

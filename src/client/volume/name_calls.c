@@ -219,7 +219,7 @@ static enum rgkv_err make_file(struct volume *v, struct call *c, struct volume_s
         return err;
     s.ino = c->change.ino;
     struct file *f = *ret_f = file_new(&v->memory, &s);
-    f->attrs_known = f->xattrs_listed = f->children.probed = true;
+    f->attrs_known = f->xattrs_listed = f->children.probed = f->contents.reserved_end_known = true;
     dir_know_gap(f, NULL);
     if (inherits)
         rights_follow_creation(&v->memory, f, c->file);

@@ -90,7 +90,7 @@ enum volume_op {
     /* name, which may be "." or "..". → a held file. With "." the file `ino` need not be held (V18). Look up the names
      * of a directory that was found in this way, and of its ancestors: until then a rename in it may be STALE. */
     VOLUME_LOOKUP = 1,
-    VOLUME_GETATTR, /* → file. */
+    VOLUME_GETATTR, /* VOLUME_MAY_ESTIMATE. → file. */
     VOLUME_SETATTR, /* set and its fields, clear_mode. → file. A size alone sets the mtime, too. */
     /* name, mode with its type, umask, uid, gid; `data` is a symlink's target. → a held file. A parent with setgid
      * passes on its group, and that bit to directories. A default ACL replaces the umask. NOT_PERMITTED: a device. */
@@ -136,6 +136,7 @@ enum volume_flag {
      * waits until it is stored. Cancelling it gives VOLUME_NOT_SAFE. */
     VOLUME_WRITE_BACK = 1 << 7,
     VOLUME_RESERVE = 1 << 8, /* No limit refuses a later write into the range (V11). Ignored before FORMAT_RESERVES. */
+    VOLUME_MAY_ESTIMATE = 1 << 9, /* GETATTR: `allocated_bytes` is not worth a wait for the queue. */
 };
 enum { VOLUME_SET_SIZE = KV_SET_ALL + 1 }; /* Beside KV_SET_MODE, _UID, _GID, _ATIME and _MTIME. */
 
@@ -200,7 +201,7 @@ bool volume_peek(const struct volume *v, uint64_t ino, struct volume_stat *ret_s
 bool volume_peek_held(const struct volume *v, uint64_t dir, struct bytes name, struct volume_stat *ret_s);
 /* Gives an extended attribute from memory. False: it is absent or not loaded. The value is valid as a result is. */
 bool volume_peek_xattr(const struct volume *v, uint64_t ino, struct bytes name, struct bytes *ret_value);
-/* False: `s->allocated_bytes` is an estimate. VOLUME_GETATTR is exact once the store has the file's changes. */
+/* False: `s->allocated_bytes` is an estimate. A VOLUME_GETATTR then asks the store (V19). */
 bool volume_allocation_is_exact(const struct volume *v, const struct volume_stat *s);
 /* Calls `visit` for each held file and the root, to drop the kernel's caches after a loss. It must not change `v`. */
 void volume_each_held(const struct volume *v, void (*visit)(void *arg, const struct volume_stat *file), void *arg);

@@ -175,6 +175,64 @@ uint32_t holes_unreserved(struct overlay *o, uint32_t shard, const struct meta *
     return from < to ? tree_unreserved(o, shard, m, root_span, root_of(m), from, to) : 0;
 }
 
+#define REGION_CHUNKS (HOLE_MAP_REGION_BYTES / VALUE_CHUNK_BYTES)
+#define LIST_NODES 64u /* A list ends with the region in which it has read this many nodes. */
+
+struct hole_list {
+    struct overlay *rows;
+    uint32_t shard;
+    const struct meta *meta;
+    uint32_t from, to;
+    unsigned n_nodes;
+    uint32_t run_from, run_to; /* The last run, which is not in `out` yet. */
+    struct buf *out;
+};
+
+static void list_end_run(struct hole_list *h)
+{
+    if (h->run_from == h->run_to)
+        return;
+    buf_put_le32(h->out, h->run_from);
+    buf_put_le32(h->out, h->run_to);
+}
+
+/* Lists the holes below the link that are not reserved. */
+static void tree_list(struct hole_list *h, struct span s, struct link l)
+{
+    struct link children[FANOUT];
+    uint32_t from = MAX(h->from, s.first);
+    if (l.holes == l.reserved)
+        return;
+    if (l.holes - l.reserved == s.chunks) {
+        if (from != h->run_to) {
+            list_end_run(h);
+            h->run_from = from;
+        }
+        h->run_to = MIN(h->to, s.first + s.chunks);
+        return;
+    }
+    if (++h->n_nodes == LIST_NODES)
+        h->to = MIN(h->to, roundup(from + 1, REGION_CHUNKS));
+    node_read(h->rows, h->shard, h->meta, s, l, children);
+    for (unsigned i = child_at(s, h->from); i < FANOUT && child_span(s, i).first < h->to; i++)
+        tree_list(h, child_span(s, i), children[i]);
+}
+
+void holes_list(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, uint64_t n_regions,
+                struct buf *out)
+{
+    uint32_t from = chunks_of(MIN(offset, VALUE_BYTES_MAX));
+    uint32_t to = from + (uint32_t)MIN(n_regions, (VALUE_CHUNKS_MAX - from) / REGION_CHUNKS) * REGION_CHUNKS;
+    struct hole_list h = {.rows = o, .shard = shard, .meta = m, .from = from, .to = to, .out = out};
+    buf_put_le64(out, m->reserved.end);
+    size_t end_place = out->len;
+    buf_put_le32(out, 0);
+    if (from < to)
+        tree_list(&h, root_span, root_of(m));
+    list_end_run(&h);
+    le_write(out->data + end_place, h.to, sizeof h.to);
+}
+
 /* The rows in holes are queued already. A cut that covered them again would walk over all rows written there later.
  * The work of one command is bounded: beyond CUT_STEPS_MAX nodes or extents, the rest counts as data. */
 #define CUT_STEPS_MAX 256u

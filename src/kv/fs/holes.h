@@ -22,6 +22,9 @@ static inline bool chunk_is_hole(struct overlay *o, uint32_t shard, const struct
 static inline bool meta_ends_in_hole(const struct meta *m) { return meta_hole_bytes(m) % VALUE_CHUNK_BYTES; }
 /* The number of holes in [from, to) that are not reserved. It reads the nodes of the first and the last chunk. */
 uint32_t holes_unreserved(struct overlay *o, uint32_t shard, const struct meta *m, uint32_t from, uint32_t to);
+/* Appends the data of a reply to KV_HOLE_MAP. It reads a bounded number of nodes. */
+void holes_list(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, uint64_t n_regions,
+                struct buf *out);
 
 /* Both change only the map and the meta row's fields. They read the nodes that chunk_is_hole reads for the first and
  * the last chunk that change. */

@@ -239,6 +239,10 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
         value_map(o->rows, o->q->shard, m, o->q->offset, out);
         return RGKV_OK;
     }
+    if (kv_flags_ask_hole_map(o->q->flags)) {
+        holes_list(o->rows, o->q->shard, m, o->q->offset, o->q->length, out);
+        return RGKV_OK;
+    }
     if (o->q->flags & KV_EXTENT) {
         struct kv_span data = value_extent(o->rows, o->q->shard, m, o->q->offset, UINT64_MAX);
         buf_put_le64(out, data.from);

@@ -187,6 +187,26 @@ def a_synced_file_has_its_true_block_count(a: str, b: str) -> None:
 
 
 @case
+def the_block_count_after_a_change_is_final(a: str, b: str) -> None:
+    """Samba refuses the reconnect to a durable handle if st_blocks has changed since the close."""
+    kib, punch_hole = 1024, 3
+    changes: dict[str, Callable[[int], Any]] = {
+        "into a hole": lambda fd: os.pwrite(fd, b"x" * 8 * kib, 1024 * kib),
+        "over data": lambda fd: os.pwrite(fd, b"x" * 8 * kib, 0),
+        "beyond the end": lambda fd: os.pwrite(fd, b"x", 5000 * kib),
+        "shorter": lambda fd: os.ftruncate(fd, 1000 * kib),
+        "reserved": lambda fd: os.posix_fallocate(fd, 100 * kib, 200 * kib),
+        "punched": lambda fd: checked(libc.fallocate(fd, punch_hole, ctypes.c_long(0), ctypes.c_long(8 * kib)))}
+    for name, change in changes.items():
+        fd = os.open(f"{a}/{name}", os.O_CREAT | os.O_RDWR)
+        os.pwrite(fd, b"x", 0), os.pwrite(fd, b"x", 2048 * kib), os.fsync(fd)
+        change(fd)
+        blocks = os.fstat(fd).st_blocks
+        os.fsync(fd)
+        equal((name, blocks, blocks), (name, os.fstat(fd).st_blocks, os.stat(f"{b}/{name}").st_blocks))
+
+
+@case
 def a_set_mtime_outlasts_earlier_mapped_writes_but_not_later_ones(a: str, b: str) -> None:
     put(f"{a}/f", bytes(1 << 20))
     fd = os.open(f"{a}/f", os.O_RDWR)
