@@ -9,6 +9,7 @@
 static const char *port_of(const char *addr) { return strrchr(addr, ':'); }
 static bool is_auto(const struct options *o) { return bytes_starts(bytes_str(o->listen), bytes_str("auto:")); }
 static bool is_pinned(const struct options *o) { return o->listen[0] && !is_auto(o); }
+bool self_is_automatic(const struct options *given) { return !is_pinned(given) && !given->advertise[0]; }
 const char *self_addr(const struct options *o) { return o->advertise[0] ? o->advertise : o->listen; }
 
 static bool is_name(const char *addr)
@@ -118,7 +119,7 @@ enum rgkv_err self_find(struct options *o, const struct manifest *m, const struc
 /* A return to an address in --controllers is no new choice, and keeps the count of its losses. */
 static bool is_users_choice(const struct options *given, const char *addr, const struct lost_addresses *lost)
 {
-    return is_pinned(given) || given->advertise[0] ||
+    return !self_is_automatic(given) ||
            (addr_listed(given->controllers, given->n_controllers, addr) && !lost_addresses_count(lost, addr));
 }
 
@@ -139,7 +140,7 @@ bool self_note_start(const struct options *given, const struct options *used, co
 void self_print_gone(const struct options *given, const char *addr, struct buf *why)
 {
     buf_printf(why, "this machine no longer has the address %s", addr);
-    if (!is_pinned(given) && !given->advertise[0])
+    if (self_is_automatic(given))
         return;
     buf_printf(why, ". If its address has changed, type: ");
     address_print_command(addr, why);

@@ -21,6 +21,8 @@ MUST_USE enum rgkv_err self_find(struct options *o, const struct manifest *m, co
 bool self_note_start(const struct options *given, const struct options *used, const struct manifest *m,
                      struct lost_addresses *lost);
 const char *self_addr(const struct options *o); /* The address by which the others know the node. */
+/* True if the options before self_find() leave the choice of the address to the node. */
+bool self_is_automatic(const struct options *given);
 /* Appends the sentence for a node whose machine has lost `addr`. `given` are the options before self_find(). */
 void self_print_gone(const struct options *given, const char *addr, struct buf *why);
 
