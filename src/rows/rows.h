@@ -116,7 +116,8 @@
  *   bar            le64 highest barred epoch
  *   lock session   le64 client, directory, root epoch, u8 ending, u8 (1: barred | 2: le32 silence follows; FORMAT_RECOVERY), then the host
  *                  With the directory LOCK_VOLUME, before the host: le64 the volume, u8 taking, le64 since, its batch state (kv/volume/batch.h)
- *   claim          le64 serial, seen, revision of the last gain, u8 shared only; le32 count and the holdings (le64 first, last, u8 type);
+ *   claim          le64 serial, seen, revision of the last gain, u8 (1: shared only | 2: exact; FORMAT_ABSENCES);
+ *                  le32 count and the holdings (le64 first, last, u8 type);
  *                  le16 count and the wants (le64 id, a range, u8 flags, le64 ticket, u8 state); u8 count and the recalls by renames
  *                  (le64 client, seq, revision, time); since FORMAT_RECOVERY perhaps le64 the directory of the file
  *   redirect        le32 shard of the directory, le64 number of the intent that made it

@@ -164,7 +164,8 @@ src/client/lock/locker_archive.c
         fence barriers requests effects unused n_unused
     src/client/lock/internal.h own_session renewing awaited renew_us reported prev
     src/client/lock/internal.h own_file waiters reservation timer woken next_woken prev prev_unused next_unused
-    src/client/lock/internal.h claim has_wants
+        recent
+    src/client/lock/internal.h claim has_wants is_exact
     src/client/lock/internal.h unsettled prev
     src/client/lock/table.h lock
 """

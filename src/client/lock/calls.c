@@ -76,6 +76,7 @@ static void set_lock(struct locker *l, struct own_file *f, struct lock want)
     want.since_us = l->now_us;
     lock_table_set(f->table, &want);
     own_file_count(l, f, before, weakens);
+    recent_begin_period(l, f);
 }
 
 static int grant(struct locker *l, const struct waiter *w, struct lock_result *r)
@@ -92,6 +93,7 @@ static int grant(struct locker *l, const struct waiter *w, struct lock_result *r
     }
     if (f->reservation && lock_ranges_overlap(f->reservation->call.want.range, w->call.want.range))
         f->reservation->reserved_until_us = 0;
+    recent_note_grant(f, &w->call);
     f->mapped |= w->call.mapped;
     f->bars_writers |= w->call.kind == LOCK_CALL_MAP_BESIDE;
     f->old_format |= w->call.old_format;
@@ -149,7 +151,7 @@ static uint8_t want_flags(const struct locker *l, const struct waiter *w)
 static int decide_in_cluster(struct locker *l, struct waiter *w, struct lock_result *r)
 {
     struct claim *c = &w->file->claim;
-    struct lock_range need = w->call.mapped ? lock_everything(LOCK_EXCLUSIVE) : w->call.want.range;
+    struct lock_range need = lock_call_need(&w->call);
     bool covered = range_set_covers(&c->holdings, need), contended = recall_conflicts(c, need);
     if (!covered || contended)
         w->flags = want_flags(l, w);
@@ -363,6 +365,7 @@ uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock
     }
     if (is_flock(&call.call.want) && c->kind != LOCK_CALL_TEST)
         release_other_type(l, f, c->want);
+    recent_note_call(l, f, &call.call);
     int err = decide(l, &call, ret_r);
     if (err != EINPROGRESS) {
         ret_r->err = err;

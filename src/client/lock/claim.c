@@ -8,7 +8,7 @@
 #include "client/lock/internal.h"
 
 #define SPENT_WANTS_US 5000000u /* About so long their statuses cost less than an update. */
-#define SPENT_WANTS_REQUESTS_MAX 1024u
+#define REQUESTS_MAX 1024u      /* Updates for which no program waits are put off beside so many requests. */
 
 static bool has_want(const struct waiter *w) { return w->waits_for == WAITS_FOR_HOLDINGS && !w->err; }
 
@@ -42,7 +42,7 @@ static bool wants_differ(const struct own_file *f)
 static bool must_drop_spent_wants(const struct locker *l, const struct own_file *f)
 {
     return f->claim.has_wants && !f->waiters && !f->evicted && l->now_us - f->used_us >= SPENT_WANTS_US &&
-           HASH_COUNT(l->requests) < SPENT_WANTS_REQUESTS_MAX;
+           HASH_COUNT(l->requests) < REQUESTS_MAX;
 }
 
 static void list_wants(struct own_file *f, struct lock_update *u)
@@ -73,6 +73,7 @@ static uint64_t submit_update(struct locker *l, struct own_file *f, struct range
     u.holdings = keep;
     u.root_epoch = r->root_epoch = l->root_epoch;
     u.host = c->session ? BYTES_EMPTY : buf_bytes(&l->host);
+    u.flags = recent_update_flags(l, f);
     list_wants(f, &u);
     lock_update_put(&r->data, &u);
     if (!c->session) {
@@ -86,6 +87,7 @@ static uint64_t submit_update(struct locker *l, struct own_file *f, struct range
     r->repeats = c->due;
     c->n_open_wants = u.n_wants;
     c->has_wants = false;
+    c->is_exact = u.flags & UPDATE_EXACT;
     c->in_flight = true;
     l->stats.updates++;
     lock_request_submit(l, r, 0);
@@ -152,7 +154,16 @@ static bool awaits_use(const struct own_file *f)
     return false;
 }
 
-/* Returns the time at which a recall is due, if that is later. */
+/* The time at which the file's period of recent use is to be ended. UINT64_MAX: none runs. */
+static uint64_t period_end_us(const struct locker *l, const struct own_file *f)
+{
+    if (!f->recent.end_us)
+        return UINT64_MAX;
+    return HASH_COUNT(l->requests) < REQUESTS_MAX ? f->recent.end_us
+                                                  : MAX(f->recent.end_us, l->now_us + LEASE_RENEW_US);
+}
+
+/* Begins an update if the claim needs one. Otherwise it returns the time at which the claim may need one. */
 static uint64_t plan_update(struct locker *l, struct own_file *f)
 {
     struct claim *c = &f->claim;
@@ -161,13 +172,15 @@ static uint64_t plan_update(struct locker *l, struct own_file *f)
     if (recall_us <= l->now_us) {
         c->seen = c->revision;
         recall_keep(f, &keep);
+    } else if (period_end_us(l, f) <= l->now_us && recent_end_period(l, f, &keep)) {
+        recall_compact(f, &keep);
     } else if (wants_differ(f)) {
         range_set_copy(&keep, &c->holdings);
         recall_compact(f, &keep);
     } else if (must_drop_spent_wants(l, f)) {
         range_set_copy(&keep, &c->holdings);
     } else if (!f->evicted || f->waiters || file_has_locks(f)) {
-        return recall_us;
+        return MIN(recall_us, period_end_us(l, f));
     }
     shrink(l, f, &keep);
     return UINT64_MAX;
@@ -237,6 +250,7 @@ static void take_status(struct locker *l, struct own_file *f, const struct lock_
         if (!range_set_covers(&c->holdings, status->holdings.ranges[i])) {
             c->grown = true;
             c->used_exclusive = false;
+            recent_begin_period(l, f);
         }
     range_set_copy(&c->holdings, &status->holdings);
     c->revision = status->revision;

@@ -36,6 +36,7 @@ void own_file_free(struct locker *l, struct own_file *f)
     timer_clear(&l->timers, &f->timer);
     lock_table_free(f->table);
     range_set_release(&f->claim.holdings);
+    range_set_release(&f->recent.used);
     mem_free(f->claim.recalls);
     buf_release(&f->route);
     mem_free(f);

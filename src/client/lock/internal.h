@@ -4,7 +4,8 @@
  *     calls.c      decides lock calls, and keeps those that wait
  *     claim.c      keeps a file's claim in step with the shard
  *     lease.c      renews and closes sessions
- *     recall.c     chooses the holdings to keep
+ *     recent.c     gives back the holdings that programs no longer use
+ *     recall.c     chooses the holdings to keep when another mount wants some
  *     fencing.c    makes fences
  *     sessions.c   begins and loses sessions
  *     barrier.c    waits until earlier changes can no longer be applied
@@ -100,6 +101,7 @@ struct claim {
     struct lock_range *recalls;
     unsigned n_open_wants; /* The wants in the shard that are not known to be granted. */
     bool has_wants;        /* A status since the last update lists any, even granted ones. */
+    bool is_exact;         /* The last update had UPDATE_EXACT. */
 
     bool in_flight;
     bool due;          /* An update must follow the barrier, or repeat one that failed. */
@@ -110,6 +112,15 @@ struct claim {
     bool unflushed;           /* A lock was released or weakened since the last barrier began. */
     uint64_t unflushed_stamp; /* When that last happened. */
     uint64_t locked_stamp;    /* When the oldest lock was granted that no barrier has followed yet. */
+};
+
+/* How programs have used a file in the current period (recent.c). */
+struct recent {
+    struct range_set used;       /* The positions that they held when it began, or have locked since. */
+    unsigned n_misses;           /* Their calls for positions outside `used` or outside the holdings. */
+    unsigned n_exclusive_misses; /* Those of them that asked for an exclusive lock. */
+    bool was_busy;               /* The file was busy in the previous period. */
+    uint64_t end_us;             /* 0: no period runs, because nothing is left to give back. */
 };
 
 struct file_key {
@@ -132,6 +143,7 @@ struct own_file {
     bool evicted;               /* Its claim is to be given back, unless it is used first. */
     uint64_t busy_us, used_us;  /* When it last got its first lock; when it last changed. */
     struct claim claim;
+    struct recent recent;
     uint64_t fence_token, released_stamp; /* The session of its last lock, until the claim is given back in order. */
     uint64_t lost_stamp; /* When its last lock of a lost session was released. Changes up to then are refused. */
     struct timer timer;
@@ -191,6 +203,11 @@ struct locker {
 static inline bool file_is_local(const struct own_file *f) { return f->key.local || f->gone; }
 static inline bool file_is_lost(const struct own_file *f) { return f->claim.session && f->claim.session->lost; }
 static inline bool file_has_locks(const struct own_file *f) { return lock_table_count(f->table) > 0; }
+/* The holdings that a call needs. A mapped file is locked only as a whole. */
+static inline struct lock_range lock_call_need(const struct lock_call *c)
+{
+    return c->mapped ? lock_everything(LOCK_EXCLUSIVE) : c->want.range;
+}
 static inline void file_outdate_reports(const struct own_file *f)
 {
     if (f->claim.session)
@@ -246,6 +263,17 @@ uint64_t recall_due_us(const struct own_file *f);
 bool recall_conflicts(const struct claim *c, struct lock_range range);
 void recall_keep(const struct own_file *f, struct range_set *ret_keep); /* The holdings that answer the recalls. */
 void recall_compact(const struct own_file *f, struct range_set *keep);  /* Drops unused ones if they are many. */
+/* The positions that the file's locks and mappings need. With very many locks, that is the whole file. */
+void recall_held(const struct own_file *f, struct range_set *ret_held);
+
+/* ---- recent.c ---- */
+uint8_t recent_update_flags(const struct locker *l, const struct own_file *f); /* For the claim's next update. */
+/* Must follow an unlock, and a growth of the holdings. It does nothing while a period runs. */
+void recent_begin_period(const struct locker *l, struct own_file *f);
+void recent_note_call(const struct locker *l, struct own_file *f, const struct lock_call *c); /* A new lock or test. */
+void recent_note_grant(struct own_file *f, const struct lock_call *c);
+/* Ends the period. True: the claim needs an update with the holdings `ret_keep`, which the caller then owns. */
+bool recent_end_period(const struct locker *l, struct own_file *f, struct range_set *ret_keep);
 
 /* ---- lease.c ---- */
 void lease_advance(struct locker *l);

@@ -164,6 +164,7 @@ static void release(struct locker *l, struct lock_file file, void (*unlock)(stru
     if (lock_table_count(f->table) == before)
         return;
     own_file_count(l, f, before, true);
+    recent_begin_period(l, f);
     advance(l);
 }
 

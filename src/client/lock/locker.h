@@ -12,6 +12,8 @@
 #define LOCKS_HELD_MAX 65536u  /* By the programs of one mount. */
 #define LOCK_TRY_US 1000000u   /* A non-blocking call waits so long for a recall, and any call for earlier wants. */
 #define LOCK_IDLE_US 60000000u /* A claim or session that is unused for so long is given back. */
+/* Positions that no program has locked for so long are given back (FORMAT_ABSENCES). */
+#define LOCK_RECENT_US 5000000u
 
 struct locker;
 

@@ -170,6 +170,9 @@ static void file_load(struct archive *a, struct locker *l)
         DL_APPEND(s->files, f);
     if (s && flushes)
         barrier_begin(l, &f->claim.barrier, s, f);
+    /* Which positions were used recently is not saved, so all holdings stay for one more period. */
+    range_set_copy(&f->recent.used, &f->claim.holdings);
+    recent_begin_period(l, f);
     f->claim.retry_us = UINT64_MAX;
     own_file_wake(l, f);
 }

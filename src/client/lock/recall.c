@@ -80,6 +80,14 @@ static void keep_locked(const struct own_file *f, struct range_set *keep)
     range_set_intersect(keep, &locked);
 }
 
+void recall_held(const struct own_file *f, struct range_set *ret_held)
+{
+    range_set_raise(ret_held, lock_everything(LOCK_EXCLUSIVE));
+    if (!f->mapped && lock_table_count(f->table) <= EXACT_LOCKS_MAX)
+        keep_locked(f, ret_held);
+    keep_for_mapping(f, ret_held);
+}
+
 void recall_compact(const struct own_file *f, struct range_set *keep)
 {
     unsigned n = 0;

@@ -12,8 +12,6 @@ static void claim_delete(struct op *o, struct claim *c)
     claim_remove(o->k->locks, c);
 }
 
-static bool claim_is_empty(const struct claim *c) { return !c->head.holdings.n && !c->n_wants; }
-
 void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied)
 {
     struct locks *l = o->k->locks;
@@ -35,8 +33,7 @@ static void file_grant(struct op *o, struct locked_file *f)
     queue_build(o->k->locks, f);
 }
 
-/* Deletes a claim, and passes its holdings on. */
-static void claim_drop(struct op *o, struct claim *c)
+void claim_drop(struct op *o, struct claim *c)
 {
     struct locked_file *f = c->file;
     claim_delete(o, c);
@@ -55,7 +52,7 @@ static void update_apply(struct op *o, struct claim *c, const struct lock_update
     if (u->serial < c->serial)
         return; /* The mount gave this update up, and a later one overtook it. */
     claim_update(c, u, o->q->flags & KV_SHARED_ONLY, o->revision);
-    if (claim_is_empty(c)) {
+    if (claim_is_empty(c) && !(u->flags & UPDATE_STAYS)) {
         claim_drop(o, c);
         return;
     }

@@ -84,6 +84,7 @@ void claim_update(struct claim *c, const struct lock_update *u, bool shared_only
     c->serial = u->serial;
     c->seen = MAX(c->seen, MIN(u->seen, revision - 1)); /* No status of a later revision exists. */
     c->shared_only = shared_only;
+    c->is_exact = u->flags & UPDATE_EXACT;
     c->dirty = true;
     wants_replace(c, u, revision);
     wants_refuse(c);
@@ -128,11 +129,12 @@ static struct lock_range delegation_of(const struct claim *c)
     return lock_everything(c->shared_only ? LOCK_SHARED : LOCK_EXCLUSIVE);
 }
 
-/* A grant is as large as the other claims allow, so that the mount's next locks need no request. */
+/* Returns the positions to grant for a want. Unless the claim is exact, they are as many as the other claims allow, so
+ * that the mount's next locks need no request. */
 static struct lock_range expanded(const struct claim *c, struct lock_range range)
 {
     struct lock_range all_shared = lock_everything(LOCK_SHARED);
-    if (lock_range_is_mapping(range))
+    if (c->is_exact || lock_range_is_mapping(range))
         return range;
     if (!others_conflict(c, lock_everything(LOCK_EXCLUSIVE)))
         return delegation_of(c);
@@ -158,6 +160,6 @@ void queue_grant(struct locked_file *f, uint64_t revision)
 
 void claim_delegate_if_alone(struct claim *c, uint64_t revision)
 {
-    if (c->file->n_claims == 1 && c->head.holdings.n && !c->holder->session.ending)
+    if (c->file->n_claims == 1 && c->head.holdings.n && !c->is_exact && !c->holder->session.ending)
         holdings_raise(c, delegation_of(c), revision);
 }

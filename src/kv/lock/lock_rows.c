@@ -4,6 +4,8 @@
 #define ROW_KIND_BYTES 3u /* Of a key: the shard and the kind. */
 #define SESSION_BARRED 1u
 #define SESSION_HAS_SILENCE 2u
+#define CLAIM_SHARED_ONLY 1u
+#define CLAIM_EXACT 2u
 #define CLAIM_HEAD_BYTES 40u
 #define CLAIM_WANT_BYTES (18u + LOCK_RANGE_BYTES)
 #define CLAIM_RENAME_BYTES 32u
@@ -93,7 +95,7 @@ void claim_store(struct kv *k, struct claim *c)
     buf_put_le64(out, c->serial);
     buf_put_le64(out, c->seen);
     buf_put_le64(out, c->gained);
-    buf_put_u8(out, c->shared_only);
+    buf_put_u8(out, (c->shared_only ? CLAIM_SHARED_ONLY : 0) | (c->is_exact ? CLAIM_EXACT : 0));
     range_set_put(out, &c->head.holdings);
     buf_put_le16(out, (uint16_t)c->n_wants);
     for (unsigned i = 0; i < c->n_wants; i++) {
@@ -151,7 +153,9 @@ static bool claim_decode(struct bytes value, struct claim *c)
     c->serial = read_le64(&r);
     c->seen = read_le64(&r);
     c->gained = read_le64(&r);
-    c->shared_only = read_at_most(&r, 1, 1);
+    unsigned flags = read_at_most(&r, 1, CLAIM_SHARED_ONLY | CLAIM_EXACT);
+    c->shared_only = flags & CLAIM_SHARED_ONLY;
+    c->is_exact = flags & CLAIM_EXACT;
     range_set_read(&r, LOCK_HOLDINGS_MAX, &c->head.holdings);
     wants_read(&r, c);
     renames_read(&r, c);
@@ -159,7 +163,7 @@ static bool claim_decode(struct bytes value, struct claim *c)
         c->parent = read_le64(&r);
         r.ok &= c->parent != 0;
     }
-    return reader_done(&r) && (c->head.holdings.n || c->n_wants);
+    return reader_done(&r);
 }
 
 static bool claim_key_decode(struct bytes key, uint64_t *ret_token, uint64_t *ret_ino)
@@ -218,7 +222,8 @@ bool lock_row_valid(uint32_t format, struct bytes key, struct bytes value)
                (format >= FORMAT_RESERVES || !session.ending || session.dir == LOCK_ROOT) &&
                (format >= FORMAT_VOLUMES || session.dir != LOCK_VOLUME);
     bool valid = claim_key_decode(key, &token, &ino) && claim_decode(value, &c) &&
-                 (format >= FORMAT_RECOVERY || (!claim_has_mapping(&c) && !c.parent));
+                 (format >= FORMAT_RECOVERY || (!claim_has_mapping(&c) && !c.parent)) &&
+                 (format >= FORMAT_ABSENCES || (!c.is_exact && !claim_is_empty(&c)));
     claim_release(&c);
     return valid;
 }

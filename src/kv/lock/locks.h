@@ -49,6 +49,7 @@ struct claim {
      * 0: it is the root, or not known. Since FORMAT_RECOVERY. */
     uint64_t parent;
     bool shared_only;
+    bool is_exact; /* UPDATE_EXACT */
     unsigned n_wants, n_renames;
     struct claim_want *wants;      /* By id. */
     struct rename_recall *renames; /* The oldest first. */
@@ -90,6 +91,7 @@ struct locks {
 };
 
 static inline bool want_waits(const struct claim_want *w) { return w->state == WANT_QUEUED; }
+static inline bool claim_is_empty(const struct claim *c) { return !c->head.holdings.n && !c->n_wants; }
 static inline bool claim_has_seen(const struct claim *c, uint64_t revision)
 {
     return !c->holder->session.ending && c->seen >= revision;
@@ -165,6 +167,7 @@ bool fencing_misses_rename(const struct kv *k, const struct lock_session *s);
 /* ---- commands.c ---- */
 /* Stores the file's dirty claims, and lists their new statuses but that of `replied`, which may be NULL. */
 void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied);
+void claim_drop(struct op *o, struct claim *c); /* Deletes it, and passes its holdings on. It may free its file. */
 /* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
  * STALE: it opens a claim in the root with a barred epoch. NOT_PERMITTED: the file is removed and has claims, but no
  * location_proof. */
@@ -178,8 +181,8 @@ void lock_after_settle(struct op *o);               /* Deletes the ending sessio
 enum rgkv_err lock_end_lease(struct kv *k, const struct kv_request *q, struct kv_reply *r);
 
 /* ---- renames.c ---- */
-/* Before a file leaves its top-level directory. OK: it has no claims. MOVING: they are recalled. CROSS_SHARD: it is
- * locked, or a mount has not acknowledged the recall in time. */
+/* Before a file leaves its top-level directory. OK: it has no claims. MOVING: they are recalled or deleted.
+ * CROSS_SHARD: it is locked, or a mount has not acknowledged the recall in time. */
 enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino);
 /* Before a rename or an exchange of `at` and `at2` within the shard, with the same results. A directory never waits or
  * fails: the claims below it are recalled, and those with locks stay in their sessions. */

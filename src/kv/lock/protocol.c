@@ -19,6 +19,8 @@ void lock_update_put(struct buf *out, const struct lock_update *u)
         lock_range_put(out, u->wants[i].range);
         buf_put_u8(out, u->wants[i].flags);
     }
+    if (u->flags)
+        buf_put_u8(out, u->flags);
 }
 
 /* Ids grow, so that no two wants have the same. */
@@ -45,7 +47,20 @@ bool lock_update_parse(struct bytes in, struct lock_update *ret_u)
     ret_u->holdings = (struct range_set){0};
     range_set_read(&r, LOCK_HOLDINGS_MAX, &ret_u->holdings);
     wants_read(&r, ret_u);
+    ret_u->flags = 0;
+    if (r.rest.len) { /* Older releases refuse this byte, so it is absent if it would be 0. */
+        ret_u->flags = (uint8_t)read_at_most(&r, 1, UPDATE_FLAGS_ALL);
+        r.ok &= ret_u->flags != 0;
+    }
     return reader_done(&r);
+}
+
+bool lock_update_has_flags(struct bytes in)
+{
+    struct lock_update u;
+    bool has = lock_update_parse(in, &u) && u.flags;
+    range_set_release(&u.holdings);
+    return has;
 }
 
 bool lock_update_has_mapping(struct bytes in)

@@ -6,7 +6,7 @@
  * directly in the root. The session's *token* is the revision that created it. A session has a *claim* on each file:
  *
  *     holdings    the positions that the mount may lock for its programs without asking. Holdings of different claims
- *                 never conflict. They stay after an unlock. Exclusive holdings of everything are a *delegation*
+ *                 never conflict. They outlast an unlock. Exclusive holdings of everything are a *delegation*
  *     wants       the positions that programs of the mount wait for. The wants of a file are served in their order
  *
  * A want that conflicts with another claim's holdings is a *recall*. That mount gives up what it does not use, and
@@ -60,8 +60,17 @@ static inline struct lock_range lock_want_range(const struct lock_want *w)
     return w->flags & WANT_WHOLE ? lock_everything(LOCK_EXCLUSIVE) : w->range;
 }
 
+/* Both need FORMAT_ABSENCES, and count until the claim's next update. */
+enum update_flag {
+    /* The claim gets only the positions of its wants. Without this flag it gets all that other claims allow. */
+    UPDATE_EXACT = 1,
+    /* The claim stays even if it has neither holdings nor wants, so that the file can be locked after its removal. */
+    UPDATE_STAYS = 2,
+    UPDATE_FLAGS_ALL = 3,
+};
+
 /* The whole claim as the mount wishes it; applying it twice changes nothing. A claim without holdings and wants is
- * deleted. */
+ * deleted, unless it has UPDATE_STAYS. */
 struct lock_update {
     uint64_t ino;
     /* 0 opens the claim, and a session if needed. The request then addresses the file by number (kv_by_number).
@@ -72,6 +81,7 @@ struct lock_update {
     struct range_set holdings; /* To keep. The claim keeps what it has of these, and what its wants were granted. */
     unsigned n_wants;
     struct lock_want wants[LOCK_WANTS_MAX];
+    uint8_t flags;       /* enum update_flag */
     uint64_t root_epoch; /* For a new session in the root: see fence.h. */
     struct bytes host;   /* For a new session. Borrowed. */
 };
@@ -80,6 +90,8 @@ void lock_update_put(struct buf *out, const struct lock_update *u);
 MUST_USE bool lock_update_parse(struct bytes in, struct lock_update *ret_u);
 /* True if the encoded update names LOCK_MAPPING. */
 bool lock_update_has_mapping(struct bytes in);
+/* True if the encoded update has any `flags`. */
+bool lock_update_has_flags(struct bytes in);
 
 enum want_state {
     WANT_GRANTED,   /* The holdings cover it. Of WANT_TEST: nothing conflicts. */

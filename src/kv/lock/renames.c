@@ -28,6 +28,17 @@ static void recall_add(struct op *o, struct claim *c)
     op_advance(o);
 }
 
+/* Deletes the claim if it has neither holdings nor wants. Its mount need not agree, and may be absent: a recall would
+ * then end its session. The mount learns of the deletion from the reply to its next update. */
+static bool drop_if_empty(struct op *o, struct claim *c)
+{
+    if (!claim_is_empty(c))
+        return false;
+    claim_drop(o, c);
+    op_advance(o);
+    return true;
+}
+
 /* ---- a file ---- */
 
 static bool refuses(const struct op *o, const struct claim *c)
@@ -54,6 +65,11 @@ enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino)
     for (unsigned i = 0; i < f->n_claims; i++)
         if (refuses(o, f->claims[i]))
             return RGKV_CROSS_SHARD;
+    for (unsigned i = f->n_claims; i-- > 0;) {
+        bool is_last = f->n_claims == 1;
+        if (drop_if_empty(o, f->claims[i]) && is_last)
+            return RGKV_MOVING;
+    }
     for (unsigned i = 0; i < f->n_claims; i++)
         if (needs_recall(o, f->claims[i]))
             recall_add(o, f->claims[i]);
@@ -65,9 +81,11 @@ enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino)
 
 static void holder_recall(struct op *o, struct holder *h)
 {
-    for (struct tree_node *n = tree_after(h->claims, (struct tree_key){0}); n; n = tree_after(h->claims, n->key)) {
+    struct tree_key done = {0};
+    for (struct tree_node *n; (n = tree_after(h->claims, done));) {
         struct claim *c = CONTAINER_OF(n, claim, in_claims);
-        if (claim_is_renaming(c))
+        done = n->key;
+        if (drop_if_empty(o, c) || claim_is_renaming(c))
             continue;
         recall_add(o, c);
         locked_file_publish(o, c->file, NULL);

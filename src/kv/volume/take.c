@@ -37,9 +37,10 @@ static const struct locked_file *claimed_file_after(struct op *o, uint64_t dir, 
 static enum rgkv_err claims_recall(struct op *o, uint64_t dir)
 {
     enum rgkv_err err = RGKV_OK;
-    for (const struct locked_file *f = claimed_file_after(o, dir, 0); f;
-         f = claimed_file_after(o, dir, f->by_ino.key.major)) {
-        err = lock_recall_for_rename(o, f->by_ino.key.major);
+    uint64_t ino = 0;
+    for (const struct locked_file *f; (f = claimed_file_after(o, dir, ino));) {
+        ino = f->by_ino.key.major;
+        err = lock_recall_for_rename(o, ino);
         if (err == RGKV_CROSS_SHARD)
             return RGKV_CONFLICT;
     }

@@ -793,6 +793,73 @@ static void read_outlasts_lock(struct sim *s)
     mounts_end(s);
 }
 
+/* ---- absences without a conflict ---- */
+
+#define RECENT_MS 5500u /* A released lock no longer counts after 5 s, and the update that says so takes a moment. */
+#define ABSENCE_MS 14000u
+
+static struct span byte_at(unsigned position, enum lock_type type) { return (struct span){position, position, type}; }
+
+/* The holder's mount is frozen or cut off, for longer than a lock lease. Returns when that has lasted 10 s. */
+static void begin_absence(struct sim *s, const struct cast *c)
+{
+    if (draw(s, 2))
+        mount_freeze(c->holder->mount, ABSENCE_MS * 1000);
+    else
+        outage_cut(s, c->holder->mount->caller, ALL_MACHINES, 0);
+    pass(s, TAKEOVER_MS);
+}
+
+static void end_absence(struct sim *s, const struct cast *c)
+{
+    pass(s, ABSENCE_MS - TAKEOVER_MS);
+    outage_cut(s, c->holder->mount->caller, 0, 0);
+    pass(s, RECOVERY_US / 1000);
+    write_ends(c->holder, slot_of(c), RGKV_OK, "the absent mount has kept its locks");
+    mounts_end(s);
+}
+
+/* The calls are those of two guests with one template: shared locks, and tests for writers. */
+static void reader_beside_absent_mount(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    pass(s, RECENT_MS);
+    lock(c.holder, byte_at(0, LOCK_SHARED));
+    pass(s, draw(s, 2) * draw(s, RECENT_MS));
+    begin_absence(s, &c);
+    lock(c.rival, byte_at(0, LOCK_SHARED));
+    call_begin(c.rival, LOCK_CALL_TEST, byte_at(1, LOCK_EXCLUSIVE));
+    call_ends(c.rival, PROMPT_MS, 0, "a test is answered");
+    lock(c.rival, byte_at(2, LOCK_EXCLUSIVE));
+    end_absence(s, &c);
+}
+
+static void released_lock_of_absent_mount(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    lock(c.holder, byte_at(0, LOCK_EXCLUSIVE));
+    pass(s, draw(s, RECENT_MS));
+    call_begin(c.holder, LOCK_CALL_TRY, byte_at(0, LOCK_NONE));
+    pass(s, RECENT_MS);
+    begin_absence(s, &c);
+    lock(c.rival, byte_at(0, LOCK_EXCLUSIVE));
+    end_absence(s, &c);
+}
+
+/* QEMU takes only shared locks, and finds the other users of an image with F_OFD_GETLK. */
+static void test_meets_dead_reader(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    lock(c.holder, byte_at(0, LOCK_SHARED));
+    outage_kill(s, c.holder->mount->caller);
+    pass(s, TAKEOVER_MS - PROMPT_MS / 2);
+    call_begin(c.rival, LOCK_CALL_TEST, byte_at(0, LOCK_EXCLUSIVE));
+    call_ends(c.rival, PROMPT_MS / 2, 0, "the test has ended the dead mount's session within 10 s");
+    call_begin(c.rival, LOCK_CALL_TRY, FLOCK);
+    call_ends(c.rival, PROMPT_MS / 2, 0, "the dead mount's other lock is free, too");
+    mounts_end(s);
+}
+
 const struct scenario scenarios_locks[] = {
     {"K1", "The lock of a dead mount passes on within 10 s", 9, -1, dead_holder, true},
     {"K2", "A frozen holder is fenced in its directory, and only there", 9, -1, frozen_holder, true},
@@ -829,5 +896,10 @@ const struct scenario scenarios_locks[] = {
     {"K33", "The refusal of an old request fails no later lock call", 9, -1, late_refusal, true},
     {"K34", "A mount with a lost lock is upgraded while a first claim is open", 9, -1, upgrade_after_loss, true},
     {"K35", "A slow read survives the end of a lock and a rename", 9, -1, read_outlasts_lock, true},
+    {"K36", "An absent mount keeps its locks beside others that do not conflict", 9, -1, reader_beside_absent_mount,
+     true},
+    {"K37", "A lock that was released 5 s ago does not end its mount's session", 9, -1, released_lock_of_absent_mount,
+     true},
+    {"K38", "A test that meets the shared lock of a dead mount ends it in time", 9, -1, test_meets_dead_reader, true},
     {0},
 };

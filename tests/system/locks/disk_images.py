@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 
 from cases import case, equal, outcome, read, top_a, top_b, wait_until
 
@@ -137,6 +138,21 @@ def a_frozen_host_cannot_write_when_it_is_back(a: str, b: str) -> None:
         check_metadata(path)
         wait_until(30, lambda: not disk.do(disk.open), "a new start on the former host")
         disk.must("read -q -P 2 0 128k", "write -q -f 0 4k")
+
+
+@case
+def a_frozen_host_keeps_its_guests_while_another_starts_a_clone_of_their_template(a: str, b: str) -> None:
+    opened(create(f"{a}/template.qcow2")).must("write -q -P 1 0 128k", "close")
+    for name in ("first", "second"):
+        equal(qemu_img("create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", "template.qcow2", f"{a}/{name}.qcow2"), "")
+    first = opened(f"{b}/first.qcow2")
+    os.kill(mount_b, signal.SIGSTOP)
+    try:
+        time.sleep(10)  # The lock lease has run out, so a conflict would end the frozen mount's locks at once.
+        opened(f"{a}/second.qcow2").must("read -q -P 1 0 128k", "write -q -f -P 3 0 4k", "close")
+    finally:
+        os.kill(mount_b, signal.SIGCONT)
+    first.must("read -q -P 1 0 128k", "write -q -f -P 2 0 4k", "close")
 
 
 def used_bytes(directory: str) -> int:

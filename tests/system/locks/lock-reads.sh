@@ -70,6 +70,29 @@ def follows(a, b, prepare, look, wanted):
 def through(function): return lambda reader, fd, value: reader.call(function, fd)
 def all_but_first(value): return value[1:]
 
+def is_cached(address):
+    """True if the kernel has the first page of the mapping."""
+    flag = ctypes.c_ubyte()
+    checked(libc.mincore(ctypes.c_void_p(address), 1, ctypes.byref(flag)))
+    return bool(flag.value & 1)
+
+@case
+def other_locks_invalidate_nothing_of_a_file_under_its_lock(a, b):
+    """An invalidation would also make the kernel discard the size that it is just being told.
+    This case comes first, because the mount drops all pages a few seconds after an earlier case has unlocked."""
+    put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+    holder = Program(f"{b}/lock")
+    fd = holder.call(os.open, f"{b}/data", os.O_RDWR)
+    address = holder.call(map_once, fd)
+    for i in range(3):
+        write_under_lock(a, "lock", b"%d" % i * 8192 * (i + 2))
+        holder.must(flock, EX, True)
+        holder.call(os.pwrite, fd, b"x", 8191), holder.call(os.fsync, fd)
+        equal((holder.call(by_lseek, fd), holder.call(at, address, 1)), (8192 * (i + 2), b"%d" % i))
+        Program(f"{b}/other{i}").must(flock, EX)
+        assert holder.call(is_cached, address), "a lock on another file has dropped the pages"
+        holder.must(flock, UN)
+
 @case
 def read_follows(a, b): follows(a, b, None, through(by_read), all_but_first)
 
@@ -160,28 +183,6 @@ def a_holder_on_the_same_mount_leaves_a_value_that_is_still_open(a, b):
     holder.call(os.write, holder.call(os.open, f"{b}/data", os.O_WRONLY | os.O_TRUNC), b"n" * 8192)
     holder.must(flock, UN), reader.must(flock, SH)
     equal((reader.call(by_read, fds[0]), reader.call(by_sendfile, fds[1])), (b"n" * 8191,) * 2)
-
-def is_cached(address):
-    """True if the kernel has the first page of the mapping."""
-    flag = ctypes.c_ubyte()
-    checked(libc.mincore(ctypes.c_void_p(address), 1, ctypes.byref(flag)))
-    return bool(flag.value & 1)
-
-@case
-def other_locks_invalidate_nothing_of_a_file_under_its_lock(a, b):
-    """An invalidation would also make the kernel discard the size that it is just being told."""
-    put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
-    holder = Program(f"{b}/lock")
-    fd = holder.call(os.open, f"{b}/data", os.O_RDWR)
-    address = holder.call(map_once, fd)
-    for i in range(3):
-        write_under_lock(a, "lock", b"%d" % i * 8192 * (i + 2))
-        holder.must(flock, EX, True)
-        holder.call(os.pwrite, fd, b"x", 8191), holder.call(os.fsync, fd)
-        equal((holder.call(by_lseek, fd), holder.call(at, address, 1)), (8192 * (i + 2), b"%d" % i))
-        Program(f"{b}/other{i}").must(flock, EX)
-        assert holder.call(is_cached, address), "a lock on another file has dropped the pages"
-        holder.must(flock, UN)
 
 @case
 def the_size_is_right_after_another_lock_has_found_the_change(a, b):

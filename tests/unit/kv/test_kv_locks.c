@@ -511,6 +511,12 @@ static void a_group_of_an_older_format_takes_no_claim_on_a_mapping(void **state)
     assert_rows_need(lock_mapping(LOCK_EXCLUSIVE), FORMAT_RECOVERY);
 }
 
+static void a_group_of_an_older_format_takes_no_exact_claim(void **state)
+{
+    a->update.flags = UPDATE_EXACT;
+    assert_rows_need(shared(0, 0), FORMAT_ABSENCES);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -548,6 +554,7 @@ int main(void)
         TEST(an_update_with_the_position_of_mappings_needs_its_format),
         TEST(a_group_of_an_older_format_takes_no_lock_rows),
         TEST(a_group_of_an_older_format_takes_no_claim_on_a_mapping),
+        TEST(a_group_of_an_older_format_takes_no_exact_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,6 +69,7 @@ static void update(struct world *w, struct mount *m)
         range_set_raise(&kept, random_range(w));
     change_wants(w, m);
     m->update.holdings = kept;
+    m->update.flags = below(w, 2) ? 0 : (uint8_t)below(w, UPDATE_FLAGS_ALL + 1);
     m->update.token = m->status.token;
     m->update.seen = below(w, 2) ? m->status.revision : 0;
     enum rgkv_err err = send_update(m);

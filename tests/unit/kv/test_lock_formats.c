@@ -165,13 +165,15 @@ static void an_update_and_a_status_parse_only_at_their_length(void **state)
 static void an_update_with_a_bad_range_or_order_is_malformed(void **state)
 {
     struct lock_range unordered[] = {two_ranges[1], two_ranges[0]};
-    struct lock_update bad[] = {an_update(), an_update(), an_update(), an_update(), an_update(), an_update()};
+    struct lock_update bad[] = {an_update(), an_update(), an_update(), an_update(),
+                                an_update(), an_update(), an_update()};
     bad[0].holdings.ranges = unordered;
     bad[1].wants[1].id = bad[1].wants[0].id;
     bad[2].wants[0].range.first = 3;
     bad[3].wants[0].range.last = LOCK_FLOCK + 1;
     bad[4].wants[0].range.type = LOCK_NONE;
     bad[5].wants[0].flags = WANT_FLAGS_ALL + 1;
+    bad[6].flags = UPDATE_FLAGS_ALL + 1;
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         struct buf out = {0};
         lock_update_put(&out, &bad[i]);
