@@ -32,8 +32,8 @@ struct call {
     bool has_serial;
     uint64_t load; /* The id of the load that it waits for. */
     enum rgkv_err load_err;
-    unsigned n_hole_map_loads;
-    bool answered; /* The request of need_answer() has its reply in the next three fields. */
+    bool lacks_hole_map; /* Its load has failed. */
+    bool answered;       /* The request of need_answer() has its reply in the next three fields. */
     enum rgkv_err answer_err;
     struct kv_attr answer_attr;
     struct buf answer;

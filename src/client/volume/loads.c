@@ -8,7 +8,7 @@
 #define BLOCK_BYTES_MAX (512u << 10)
 #define LOOKUP_PAGE_NAMES 256u
 #define NAMES_PER_HIT 4u
-#define HOLE_MAP_LOADS_MAX 2u /* For one call. A write can touch two regions. */
+#define HOLE_MAP_LOADS_MAX 8u /* For one file, from one stat(2) to the next. */
 
 enum load_kind {
     LOAD_ATTRS,
@@ -164,6 +164,8 @@ enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_by
 {
     struct file *f = c->file;
     *ret_bytes = f->stat.allocated_bytes;
+    if (!(c->args.flags & VOLUME_MAY_ESTIMATE) && !c->waits)
+        f->contents.n_hole_map_loads = 0;
     if (!f->contents.holes_guessed || (file_is_removed(f) && !f->kept))
         return RGKV_OK;
     if (c->args.flags & VOLUME_MAY_ESTIMATE && (f->unsettled || is_being_checked(v, f)))
@@ -179,17 +181,20 @@ enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_by
     return RGKV_OK;
 }
 
-/* The change goes ahead uncounted if the load fails, if its range needs many loads, or if the store is stalled. */
+/* The loads serve only stat(2), so a file gets few of them unless a program asks for its attributes. Without them, or
+ * if the store is stalled, the change goes ahead uncounted. Random writes to a large image thus keep their speed. */
 enum rgkv_err need_hole_map(struct volume *v, struct call *c, const struct change *change)
 {
     struct kv_span span;
     if (c->stage != CALL_OPEN || c->accepted || v->write_back.stalled || !allocation_needs_load(c->file, change, &span))
         return RGKV_OK;
+    if (c->lacks_hole_map)
+        return RGKV_OK;
     if (c->load)
         return RGKV_PENDING;
-    if (c->n_hole_map_loads == HOLE_MAP_LOADS_MAX || !cluster_has_format(v, FORMAT_ABSENCES))
+    if (c->file->contents.n_hole_map_loads == HOLE_MAP_LOADS_MAX || !cluster_has_format(v, FORMAT_ABSENCES))
         return RGKV_OK;
-    c->n_hole_map_loads++;
+    c->file->contents.n_hole_map_loads++;
     const struct kv_request q = {.op = KV_GET,
                                  .flags = KV_HOLE_MAP,
                                  .offset = span.from,
@@ -409,8 +414,10 @@ static enum rgkv_err give_file(struct volume *v, struct call *c, const struct kv
 static void inform(struct volume *v, struct call *c, const struct load *l, enum rgkv_err err, const struct kv_reply *r)
 {
     c->load = 0;
-    if (l->kind == LOAD_HOLE_MAP) /* No change fails for want of a hole map. */
+    if (l->kind == LOAD_HOLE_MAP) { /* No change fails for want of a hole map. */
+        c->lacks_hole_map = err != RGKV_OK;
         return;
+    }
     if (!err && finds_file(l))
         err = give_file(v, c, &r->attr);
     if (l->kind != LOAD_ANSWER) {

@@ -85,7 +85,8 @@ struct contents {
     struct hole_map *holes;       /* NULL: only `allocated_bytes` says something about the holes. */
     uint64_t reserved_end;        /* As in the store (V11). All values up to the size mean the same. */
     bool reserved_end_known;
-    bool holes_guessed; /* `allocated_bytes` may be too high. */
+    uint8_t n_hole_map_loads; /* Since the last stat(2). */
+    bool holes_guessed;       /* `allocated_bytes` may be too high. */
 };
 
 struct xattrs {

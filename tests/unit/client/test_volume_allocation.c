@@ -315,6 +315,19 @@ static void a_large_image_needs_few_loads_and_no_stat_waits(void **state)
     world_free(w);
 }
 
+static void writes_without_a_stat_soon_stop_loading(void **state)
+{
+    enum { PIECES = 2048, LOADS_MAX = 8 };
+    const uint64_t step = 128 * CHUNK;
+    struct world *w = world_new();
+    uint64_t ino = cold_image(w, PIECES * step, step);
+    for (uint64_t i = 0; i < PIECES; i++)
+        ok(w, write_of(ino, i * 397 % PIECES * step + CHUNK, 1, 'x'));
+    assert_int_equal(w->n_sent[KV_GET], LOADS_MAX);
+    assert_int_equal(ok(w, (struct volume_call){VOLUME_GETATTR, .ino = ino}).file.allocated_bytes, 2 * CHUNK * PIECES);
+    world_free(w);
+}
+
 static void a_write_outlives_the_failure_of_its_load(void **state)
 {
     struct world *w = world_new();
@@ -352,6 +365,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_count_is_that_of_the_store),
         cmocka_unit_test(a_large_image_needs_few_loads_and_no_stat_waits),
+        cmocka_unit_test(writes_without_a_stat_soon_stop_loading),
         cmocka_unit_test(a_write_outlives_the_failure_of_its_load),
         cmocka_unit_test(an_older_cluster_gets_no_request_for_a_hole_map),
     };
