@@ -1,7 +1,7 @@
 """The cases of reexport.sh. `a` is a layer above a mount with -o reexport, and `b` is another mount."""
 import os
 
-from cases import case, equal, put, wait_until
+from cases import case, equal, put, replace, wait_until
 
 SIZE = 2 << 20
 
@@ -59,3 +59,10 @@ def a_reader_sees_an_unfinished_rewrite_through_the_layer(a: str, b: str) -> Non
     os.write(writer, b"n" * SIZE)
     os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_DONTNEED)
     equal(os.read(reader, SIZE).count(b"n"), SIZE - 200000)
+
+
+@case
+def a_reader_keeps_a_file_that_is_replaced_by_a_rename(a: str, b: str) -> None:
+    reader = start_reader(a, b)
+    replace(f"{b}/f", b"n" * SIZE)
+    equal(os.read(reader, SIZE).count(b"o"), SIZE - 200000)
