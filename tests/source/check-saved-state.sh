@@ -15,7 +15,7 @@ fuse/mount/handover/state.c
         resident_heads cached_heads write_buffers dir_rounds open_dirs growth
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
-        volume wait_us idmap dirsync nfs names_source snapshot
+        volume wait_us idmap dirsync nfs reexport names_source snapshot
     fuse/shared/open/numbers.h numbers
     fuse/core/state/space.h space
     fuse/shared/open/state.h refresh_state cluster_locks checked_at paged programs
@@ -78,7 +78,7 @@ fuse/shared/inotify/steps.c
     fuse/shared/inotify/steps.h step came_back prev
     fuse/shared/inotify/steps.h step_place
 fuse/shared/kernel/handover.c
-    fuse/shared/kernel/state.h timeouts m notifier batches recalls removals suspended closed
+    fuse/shared/kernel/state.h timeouts m notifier batches recalls removals suspended closed reply
 fuse/volume/driver.c
     fuse/volume/state.h volume_mount m driver wakeup cache_bytes eviction extent_reader
 fuse/volume/dir_streams.c
@@ -152,7 +152,8 @@ src/client/volume/memory_archive.c
         block_bytes cached_extras extra_bytes n_cached n_asked pass maps
     src/client/volume/memory.h file serial calls loads n_parked names extras prev_chore next_chore
     src/client/volume/memory.h children names n_present n_dirs n_hits
-    src/client/volume/memory.h contents blocks read_end run_bytes windows
+    src/client/volume/memory.h contents blocks read_end run_bytes windows holes reserved_end reserved_end_known
+        n_hole_map_loads
     src/client/volume/memory.h xattrs
     src/client/volume/memory.h name node prev_of_file next_of_file serial pass text
     src/client/volume/memory.h edit prev_of_file next_of_file serial
