@@ -345,6 +345,27 @@ static void a_write_outlives_the_failure_of_its_load(void **state)
     world_free(w);
 }
 
+/* The reservation exceeds the promised room, so the store has it before memory does. */
+static void a_map_that_shows_a_checked_change_is_ignored(void **state)
+{
+    const uint64_t size = 2ull * BATCH_ROOM_BYTES_MAX;
+    struct world *w = world_new();
+    struct outcome write, reservation;
+    uint64_t ino = cold_image(w, size, REGION);
+    world_begin(w, write_of(ino, CHUNK, 1, 'x'), &write);
+    world_begin(w, (struct volume_call){VOLUME_FALLOCATE, VOLUME_RESERVE, .ino = ino, .length = size}, &reservation);
+    unsigned last = w->n_flights - 1;
+    assert_true(last > flight_of(w, KV_GET));
+    flight_execute(w, last);
+    w->flights[last]->reply.err = RGKV_DAMAGED;
+    flight_deliver(w, last);
+    flight_execute(w, flight_of(w, KV_VOLUME_BATCH));
+    flight_deliver(w, flight_of(w, KV_GET));
+    assert_false(world_await(w, &reservation).err || world_await(w, &write).err);
+    assert_int_equal(ok(w, (struct volume_call){VOLUME_GETATTR, .ino = ino}).file.allocated_bytes, size);
+    world_free(w);
+}
+
 static void an_older_cluster_gets_no_request_for_a_hole_map(void **state)
 {
     struct world *w = world_new();
@@ -367,6 +388,7 @@ int main(void)
         cmocka_unit_test(a_large_image_needs_few_loads_and_no_stat_waits),
         cmocka_unit_test(writes_without_a_stat_soon_stop_loading),
         cmocka_unit_test(a_write_outlives_the_failure_of_its_load),
+        cmocka_unit_test(a_map_that_shows_a_checked_change_is_ignored),
         cmocka_unit_test(an_older_cluster_gets_no_request_for_a_hole_map),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
