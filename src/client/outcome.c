@@ -3,6 +3,7 @@
 #include "client/engine.h"
 
 #define SILENT_US 1500000u /* A mount asks each group for its time once a second. */
+#define OVERSLEPT_US 10000000u /* A process that misses a deadline by this much has not been running. */
 
 static void count_outcome(struct client *c, enum rgkv_err err, bool answered)
 {
@@ -170,7 +171,11 @@ static void say_not_done(const struct client *c, const struct request *r, struct
 static void say_unknown(const struct client *c, const struct request *r, struct buf *b)
 {
     char name[32];
-    if (r->trouble == RGKV_PENDING && client_group_heard(c, meant_gid(c, r), SILENT_US)) {
+    if (r->trouble == RGKV_SESSION_EXPIRED) {
+        buf_printf(b, "the outcome is no longer recorded, as after an hour of sleep or without a connection");
+    } else if (c->now_us - MIN(c->now_us, r->deadline_us) > OVERSLEPT_US) {
+        buf_printf(b, "the time-out ended while this client was asleep or stopped");
+    } else if (r->trouble == RGKV_PENDING && client_group_heard(c, meant_gid(c, r), SILENT_US)) {
         buf_printf(b, "the change was still waiting for another shard");
         say_silent_groups(c, r, b);
     } else {

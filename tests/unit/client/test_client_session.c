@@ -108,6 +108,8 @@ static void B11_an_expired_session_is_unknown_if_another_copy_was_ever_sent(void
     fake_link(f, f->sent[0].addr, false);
     fake_reply(f, fake_last(f), RGKV_SESSION_EXPIRED, NULL);
     assert_int_equal(fake_outcome(f, id)->err, RGKV_UNKNOWN);
+    assert_non_null(strstr(fake_outcome(f, id)->why, "an hour of sleep"));
+    assert_non_null(strstr(fake_outcome(f, id)->why, "may or may not be applied"));
     assert_false(fake_outcome(f, id)->has_reply);
     fake_free(f);
 }
@@ -168,6 +170,19 @@ static void B13_silence_until_the_deadline_is_unknown_and_not_failed(void **stat
     fake_to(f, f->now + FAKE_SECOND);
     assert_int_equal(fake_outcome(f, id)->err, RGKV_UNKNOWN);
     assert_non_null(strstr(fake_outcome(f, id)->why, "may or may not be applied"));
+    fake_free(f);
+}
+
+static void B13_a_deadline_that_passes_during_a_sleep_does_not_blame_the_group(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    uint64_t id = fake_append(f, 0, "x", f->now + FAKE_SECOND);
+    f->now += SESSION_TTL_US;
+    client_step(f->c, &(struct client_input){.kind = CLIENT_TICK, .now_us = f->now});
+    fake_drain(f);
+    assert_int_equal(fake_outcome(f, id)->err, RGKV_UNKNOWN);
+    assert_non_null(strstr(fake_outcome(f, id)->why, "asleep"));
     fake_free(f);
 }
 
@@ -442,6 +457,7 @@ int main(void)
         cmocka_unit_test(B11_an_expired_session_after_refused_copies_only_starts_anew),
         cmocka_unit_test(B12_refusals_without_end_cost_a_bounded_number_of_copies),
         cmocka_unit_test(B13_silence_until_the_deadline_is_unknown_and_not_failed),
+        cmocka_unit_test(B13_a_deadline_that_passes_during_a_sleep_does_not_blame_the_group),
         cmocka_unit_test(B13_one_silent_copy_among_refused_ones_is_still_unknown),
         cmocka_unit_test(a_refusal_told_twice_closes_one_copy_only),
         cmocka_unit_test(a_full_disk_is_an_answer_unless_an_earlier_copy_may_have_been_applied),
