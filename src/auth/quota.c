@@ -1,6 +1,7 @@
 #include "auth/quota.h"
 
 #include "base/mutant.h"
+#include "kv/open_uploads.h"
 #include "kv/txn/txn.h"
 
 #define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
@@ -91,7 +92,7 @@ static bool may_refuse(const struct quota *q, uint64_t now_us)
     return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (PAUSE_FACTOR + 1) * q->took_us);
 }
 
-/* Returns the time at which the request first needed a count, or 0 if too many others wait. */
+/* Returns the time at which the request first had to wait, or 0 if too many others wait. */
 static uint64_t waiting_since(struct quota *q, const struct kv_request *r, uint64_t now_us)
 {
     for (unsigned i = q->n_waiters; i-- > 0;) {
@@ -134,12 +135,12 @@ static struct quota_upload *upload_of(const struct quota *q, const struct kv_req
 }
 
 /* Forgets the uploads that the state machine has collected, and returns the bytes of the others. */
-static uint64_t uploads_expire(struct quota *q, uint64_t now_us)
+static uint64_t uploads_expire(struct quota *q, const struct quota_leader *w)
 {
     uint64_t sum = 0;
     unsigned kept = 0;
     for (unsigned i = 0; i < q->n_uploads; i++) {
-        if (now_us - q->uploads[i].at_us >= UPLOAD_TTL_US)
+        if (w->now_us - q->uploads[i].at_us >= (w->evict ? UPLOAD_KEPT_US : UPLOAD_TTL_US))
             continue;
         sum += q->uploads[i].bytes;
         q->uploads[kept++] = q->uploads[i];
@@ -163,11 +164,60 @@ static uint64_t upload_size(const struct quota *q, const struct kv_request *piec
     return MAX(s ? s->bytes : 0, ranges_end(piece));
 }
 
-static bool uploads_fit(struct quota *q, uint64_t max, const struct kv_request *piece, uint64_t now_us)
+/* Returns the bytes that other uploads must free for the piece. Any upload frees a place in a full list. */
+static uint64_t uploads_excess(struct quota *q, uint64_t max, const struct kv_request *piece,
+                               const struct quota_leader *w)
 {
-    uint64_t all = uploads_expire(q, now_us);
+    uint64_t all = uploads_expire(q, w);
     const struct quota_upload *s = upload_of(q, piece);
-    return (s || q->n_uploads < UPLOADS_MAX) && all - (s ? s->bytes : 0) + upload_size(q, piece) <= max;
+    all = all - (s ? s->bytes : 0) + upload_size(q, piece);
+    return all > max ? all - max : !s && q->n_uploads == UPLOADS_MAX;
+}
+
+/* Evicts the largest idle upload, if the idle ones together can free `excess` bytes for the piece. */
+static bool uploads_evict(struct quota *q, uint64_t excess, const struct kv_request *piece,
+                          const struct quota_leader *w)
+{
+    const struct quota_upload *own = upload_of(q, piece);
+    struct quota_upload *largest = NULL;
+    uint64_t bytes = 0;
+    ARRAY_FOR_EACH(struct quota_upload, u, q->uploads, q->n_uploads) {
+        if (u == own || w->now_us - u->at_us < UPLOAD_IDLE_US)
+            continue;
+        bytes += u->bytes;
+        if (!largest || u->bytes > largest->bytes)
+            largest = u;
+    }
+    if (!largest || bytes < excess)
+        return false;
+    w->evict(w->arg, piece->shard, largest->id);
+    *largest = q->uploads[--q->n_uploads];
+    return true;
+}
+
+/* True if the uploads that are in doubt could free `excess` bytes. The waiting piece renews its own upload. */
+static bool uploads_await(struct quota *q, uint64_t excess, const struct kv_request *piece, uint64_t now_us)
+{
+    struct quota_upload *own = upload_of(q, piece);
+    uint64_t since_us = waiting_since(q, piece, now_us), bytes = 0;
+    if (own)
+        own->at_us = now_us;
+    ARRAY_FOR_EACH(const struct quota_upload, u, q->uploads, q->n_uploads)
+        if (upload_is_in_doubt(u->at_us, u->client == piece->client ? 0 : since_us, now_us))
+            bytes += u->bytes;
+    return bytes >= excess;
+}
+
+/* Checks that all uploads together fit the limit with this piece. Returns FITS, WAIT or OVER. */
+static enum quota_verdict uploads_check(struct quota *q, uint64_t max, const struct kv_request *piece,
+                                        const struct quota_leader *w)
+{
+    uint64_t excess = uploads_excess(q, max, piece, w);
+    while (excess && w->evict && uploads_evict(q, excess, piece, w))
+        excess = uploads_excess(q, max, piece, w);
+    if (!excess)
+        return QUOTA_FITS;
+    return w->evict && uploads_await(q, excess, piece, w->now_us) ? QUOTA_WAIT : QUOTA_OVER;
 }
 
 static void uploads_record(struct quota *q, const struct kv_request *r, uint64_t now_us)
@@ -420,8 +470,6 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
         max += MIN(OVERDRAFT_BYTES, UINT64_MAX - max);
     if (!length_of(q, r, w, &length))
         return QUOTA_STALE;
-    if (r->op == KV_UPLOAD_WRITE && !uploads_fit(q, max, r, w->now_us))
-        return QUOTA_OVER;
     struct cost c = r->op == KV_TXN ? txn_cost_at_most(r) : cost_at_most(r, length);
     if (r->op == KV_TXN)
         txn_cost_refine(&c, r, w);
@@ -431,8 +479,13 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
         return QUOTA_WAIT;
     uint64_t bytes = cost_now(q, &c, r, w);
     enum quota_verdict verdict = c.most ? decide(q, max, r, &c, bytes, w->now_us) : QUOTA_FITS;
-    if (verdict == QUOTA_FITS || verdict == QUOTA_SEEMS_TO_FIT)
-        admit(q, r, &c, bytes, w);
+    if (verdict != QUOTA_FITS && verdict != QUOTA_SEEMS_TO_FIT)
+        return verdict;
+    /* This check is the last, so that no upload is evicted for a piece that is refused anyway. */
+    enum quota_verdict together = r->op == KV_UPLOAD_WRITE ? uploads_check(q, max, r, w) : QUOTA_FITS;
+    if (together != QUOTA_FITS)
+        return together;
+    admit(q, r, &c, bytes, w);
     return verdict;
 }
 

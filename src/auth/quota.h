@@ -11,8 +11,8 @@
  *
  * A file counts once with its size, holes included, and each name counts USAGE_NAME_BYTES. Extended attributes do not
  * count. An upload is charged when it is committed. Until then it must fit in place of the file that it names, and all
- * uploads together must fit the limit. A transaction is charged what its lines add, less what they free. An
- * acknowledged write may take the directory up to OVERDRAFT_BYTES beyond the limit. */
+ * uploads together must fit the limit; idle ones are evicted to make room. A transaction is charged what its lines add,
+ * less what they free. An acknowledged write may take the directory up to OVERDRAFT_BYTES beyond the limit. */
 #ifndef RGKV_AUTH_QUOTA_H
 #define RGKV_AUTH_QUOTA_H
 
@@ -24,7 +24,7 @@ struct quota_upload {
     uint64_t client, id;
     uint64_t bytes, at_us; /* End of the furthest piece, and time of the last one. */
 };
-struct quota_waiter { /* A request that has needed a count. */
+struct quota_waiter { /* A request that has needed a count, or the space of other uploads. */
     uint64_t client, seq, since_us;
 };
 struct quota {
@@ -56,6 +56,8 @@ struct quota_leader {
     uint64_t last_index, applied;
     /* Executes a KV_STAT on the applied state. False: there is no such file. */
     bool (*stat)(void *arg, const struct kv_request *q, struct kv_attr *ret_a);
+    /* Has an idle upload evicted (kv/open_uploads.h). NULL before FORMAT_ABSENCES, when uploads expire early. */
+    void (*evict)(void *arg, uint32_t shard, uint64_t id);
     void *arg;
 };
 

@@ -11,7 +11,7 @@
  *     |     409    3276    8192   SPARES          the logs keep no spare segments (P109) [1]
  *           204    3276    4096   ABSENT_LOG      no log is kept for an absent voter (P61) [1]; a pass may yield (P139)
  *           204    3276    4096   EARLY_TRIM      smaller amounts of garbage are compacted, without a pause (P110)
- *     |     204    1638    4096   STEP            a step of growth is cancelled (P100; but see P136)
+ *     |     204    1638    4096   STEP            a step of growth is cancelled (P100; but see P136) [4]
  *     |     128    1638    4096   NEARLY_FULL     `status` warns
  *     |     128    1024    2048   RECLAIM         old versions go after 10 s, and nearly all garbage goes (P29)
  *     |     128     576    1088     + BATCH       the leader computes what each batch of a volume adds (V12)
@@ -32,6 +32,7 @@
  * [1] The spares, or the logs, are kept only while the free space stays above the mark with them on the disk.
  * [2] This mark applies to the space that the rebuild would leave free.
  * [3] Shared mounts use RESERVE and ACCEPTED in the same way, but stop DISK_SHARED_MARGIN_BYTES earlier (P144).
+ * [4] Below this mark an upload is kept for only five minutes after its last piece (P27).
  *
  * On every disk, ABSENT_LOG >= STEP >= SNAPSHOT, LOW_WATER >= COMEBACK >= SHORTAGE, and LOW_WATER >= SHORT_LOGS >=
  * LAST_REBUILD. A disk of up to 128 MiB is always nearly full.

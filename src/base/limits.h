@@ -53,7 +53,12 @@
 #define SESSION_WINDOW 1024u       /* requests of one client in flight in one shard */
 #define SESSIONS_PER_SHARD_MAX 65536u               /* in a cluster of 0.1.0; later only the disk bounds them */
 #define SESSION_TTL_US (3600ull * 1000000u)         /* logged time */
-#define UPLOAD_TTL_US (300ull * 1000000u)            /* logged time: a staged value that nobody added to is given up */
+/* The logged time since the last piece of an upload (kv/open_uploads.h), after which … */
+#define UPLOAD_OVERDUE_US 5000000u                  /* … its mount should have renewed it */
+#define UPLOAD_IDLE_US 20000000u                    /* … it is evicted if a writer needs its space */
+#define UPLOAD_TTL_US (300ull * 1000000u)           /* … it is collected, before FORMAT_ABSENCES */
+#define UPLOAD_KEPT_US (25ull * 3600u * 1000000u)   /* … it is collected, since that format */
+#define SHARD_KEPT_UPLOADS_MAX 4096u                /* While a shard has more uploads, UPLOAD_TTL_US applies. */
 #define XATTR_BYTES_MAX 65536u                      /* extended attributes of one file, names and values together */
 #define OLD_VERSION_FULL_TTL_US (10ull * 1000000u)  /* replaces the next limit while a group's disks are full */
 #define SPACE_WAIT_US 59500000u                     /* longest wait of a write for the space of deleted data */

@@ -600,6 +600,8 @@ bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned attempts, s
         gc_probe(k, c, attempts == 0);
     else if (c->kind == KV_CHUNK)
         shard_probe_chunk(k, c);
+    else if (c->kind == KV_EVICT && c->shard < k->nshards)
+        upload_evict_probe(k, c->shard, c->revision);
     for (uint32_t shard = 0; c->cover == KV_COVER_SCHEDULED && shard < k->nshards; shard++)
         shard_is_off(k, shard);
     k->time_us = applied_us;

@@ -7,6 +7,7 @@
 #include "auth/access.h"
 #include "loop/clock.h"
 #include "auth/quota.h"
+#include "node/space/evictions.h"
 
 #define PAGE_NAMES 1000u
 
@@ -250,6 +251,12 @@ static bool stat_applied(void *arg, const struct kv_request *q, struct kv_attr *
     return peek_stat(p->node, p->gid, q, ret_a) == RGKV_OK;
 }
 
+static void evict_upload(void *arg, uint32_t shard, uint64_t id)
+{
+    const struct quotas_target *p = arg;
+    evictions_want(p->node, p->gid, shard, id);
+}
+
 enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r,
                             uint32_t *ret_line)
 {
@@ -259,6 +266,7 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
                              .last_index = p->group.last_index,
                              .applied = p->group.applied,
                              .stat = stat_applied,
+                             .evict = p->group.format >= FORMAT_ABSENCES ? evict_upload : NULL,
                              .arg = &target};
     switch (quota_charge(&d->quota, p->max_bytes, r, &w)) {
     case QUOTA_FITS:

@@ -86,8 +86,8 @@ static void put_kv_shard(struct body_out *o, const struct kv_command *c)
 
 static void take_kv_shard(struct body_in *in, struct kv_command *c)
 {
-    c->kind = in_range(in, take_number(in), KV_CLOCK, KV_DISCARD);
-    in_refuse(in, c->kind > KV_FORMAT && c->kind < KV_REVIVE);
+    c->kind = in_range(in, take_number(in), KV_CLOCK, KV_EVICT);
+    in_refuse(in, (c->kind > KV_FORMAT && c->kind < KV_REVIVE) || c->kind == KV_SILENCES);
     c->time_us = take_number(in);
     c->shard = in_u32(in, take_number(in));
     c->epoch = take_number(in);

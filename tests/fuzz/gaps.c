@@ -85,7 +85,7 @@ static bool is_raft_entry(unsigned v)
 static bool is_kv_command(unsigned v)
 {
     switch ((enum kv_command_kind)v) {
-    case KV_REQUEST ... KV_SILENCES:
+    case KV_REQUEST ... KV_EVICT:
         return true;
     }
     return false;

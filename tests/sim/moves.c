@@ -4,6 +4,7 @@
  * shard (invariants.c), every replica of the source has thrown its rows away, and the destination's hold what is alive and little more. */
 #include <stdio.h>
 
+#include "kv/machine.h"
 #include "rows/rows.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/kv_save.h"
@@ -64,9 +65,9 @@ static uint64_t rows_held(const struct node_replica_info *i, struct table *t)
     return rows_of_shard(t, 0, &bytes);
 }
 
-/* In a member of the destination the shard takes no more than its live values and SPACE_BYTES of it: sessions, intents, open
- * uploads; and SPACE_OF_NAME for each name: its row, and what is told of it. No received table is left lying about. */
-static bool check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i, bool is_final)
+/* In a member of the destination the shard takes no more than its live values, its open uploads and SPACE_BYTES of it: sessions,
+ * intents; and SPACE_OF_NAME for each name: its row, and what is told of it. No received table is left lying about. */
+static void check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i)
 {
     struct kv_shard_status now;
     struct sim_stored *st = disk_stored(m, i->replica);
@@ -76,24 +77,24 @@ static bool check_space(struct sim *s, struct sim_machine *m, const struct node_
     ASSERT(err == RGKV_OK);
     kv_shard_status(i->kv, 0, &now);
     rows_of_shard(st->table, 0, &bytes);
-    bool fits = bytes <= now.bytes + now.keys * SPACE_OF_NAME + SPACE_BYTES;
-    if (!fits && is_final)
+    uint64_t uploading = 0;
+    ARRAY_FOR_EACH(const struct open_upload, u, i->kv->uploads[0].at, i->kv->uploads[0].n)
+        uploading += u->bytes;
+    bool fits = bytes <= now.bytes + uploading + now.keys * SPACE_OF_NAME + SPACE_BYTES;
+    if (!fits)
         sim_fail(s, "%s: the shard takes %llu bytes for %llu live ones under %llu names", m->addr, (unsigned long long)bytes,
                  (unsigned long long)now.bytes, (unsigned long long)now.keys);
     if (st->table_new)
         sim_fail(s, "%s: a received table is left", m->addr);
-    return fits;
 }
 
-static bool check_destination(struct sim *s, bool is_final)
+static void check_destination(struct sim *s)
 {
-    bool fits = true;
     struct node_replica_info i;
     for (unsigned m = 0; m < s->n_machines; m++)
         for (unsigned k = 0; s->machines[m].node && node_replica_info(s->machines[m].node, k, &i); k++)
             if (i.kv && i.gid == 102)
-                fits &= check_space(s, &s->machines[m], &i, is_final);
-    return fits;
+                check_space(s, &s->machines[m], &i);
 }
 
 static bool both_joined(struct sim *s)
@@ -126,9 +127,8 @@ static void one_move(struct sim *s)
     s->watch.on = false;
     if (sim_end(s) && sim_until(s, s->now_us + MOVE_US, moved) && source_holds(s, rows_held))
         sim_fail(s, "the source still has %llu rows of the shard", (unsigned long long)source_holds(s, rows_held));
-    /* Old versions and abandoned uploads take more, the longer the clients wrote. Few runs need the wait for the uploads. */
-    if (sim_until(s, s->now_us + COLLECTED_US, NULL) && !check_destination(s, false) && sim_until(s, s->now_us + UPLOAD_TTL_US, NULL))
-        check_destination(s, true);
+    if (sim_until(s, s->now_us + COLLECTED_US, NULL)) /* Old versions take more, the longer the clients wrote. */
+        check_destination(s);
 }
 
 static bool cell(uint64_t seed, unsigned step, enum sim_victim victim, bool verbose, unsigned *missed)

@@ -5,13 +5,16 @@
  *     idle     the mount does not commit a write buffer that has been idle for a second
  *     clock    the clock of the mount's client stands still, so no lease ends and no request times out
  *
- * If the file `hurry` exists when an upload begins, the mount renews its uploads ten times a second. */
+ * If the file `hurry` exists when an upload begins, the mount renews its uploads ten times a second.
+ *
+ * RGKV_AHEAD names a file, for a mount or a node. Each of its bytes advances the monotonic clocks by a second. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 #include <uv.h>
@@ -19,7 +22,7 @@
 #define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
 /* No other timer of the mount has this period (fuse/shared/open/commit.c). staging.sh fails if it changes. */
 #define IDLE_CHECK_MS 200
-#define RENEW_MS 29000 /* MULTIPART_RENEW_MS. slow-upload.sh fails if it changes. */
+#define RENEW_MS 2003 /* MULTIPART_RENEW_MS. slow-upload.sh fails if it changes. */
 #define HURRIED_MS 100
 
 static bool is_held(const char *name)
@@ -54,15 +57,28 @@ int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_
     return REAL(uv_timer_start)(handle, cb, timeout, repeat);
 }
 
+static int read_clock(clockid_t clock_id, struct timespec *tp)
+{
+    static __typeof__(&clock_gettime) real;
+    if (!real)
+        real = REAL(clock_gettime);
+    const char *path = clock_id == CLOCK_MONOTONIC || clock_id == CLOCK_BOOTTIME ? getenv("RGKV_AHEAD") : NULL;
+    struct stat file;
+    int result = real(clock_id, tp);
+    if (!result && path && stat(path, &file) == 0)
+        tp->tv_sec += file.st_size;
+    return result;
+}
+
 /* Only the mount's loop reads CLOCK_BOOTTIME. The clock jumps forward when the hold ends, as after a suspend. */
 int clock_gettime(clockid_t clock_id, struct timespec *tp)
 {
     static struct timespec boot_time;
     static bool stands_still;
     if (clock_id != CLOCK_BOOTTIME)
-        return REAL(clock_gettime)(clock_id, tp);
+        return read_clock(clock_id, tp);
     bool held = is_held("clock");
-    if (!(held && stands_still) && REAL(clock_gettime)(clock_id, &boot_time) != 0)
+    if (!(held && stands_still) && read_clock(clock_id, &boot_time) != 0)
         return -1;
     stands_still = held;
     *tp = boot_time;

@@ -315,7 +315,7 @@ static void random_pull_reply(struct prng *p, struct arena *a, struct msg_pull_r
 
 void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c)
 {
-    struct kv_command c = {.kind = prng_between(p, KV_REQUEST, KV_SILENCES), .time_us = random_number(p)};
+    struct kv_command c = {.kind = prng_between(p, KV_REQUEST, KV_EVICT), .time_us = random_number(p)};
     if (c.kind == KV_REQUEST) {
         c.request = random_kv_request(p, a, true);
     } else if (c.kind == KV_LEASE_HOLDER) {

@@ -389,7 +389,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
     }
     /* A creation without writes loses nothing if another mount has created the file and removed it again. */
     bool needless = again || (gone && write_buffer_only_creates(&h->commit.batch.buffer));
-    char *why = mem_strdup(gone || beaten ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
+    const char *cause = e->err == RGKV_STALE && upload ? MULTIPART_GONE : e->why;
+    char *why = mem_strdup(gone || beaten ? FILE_GONE : cause); /* A waiter's request would free the effect. */
     if (is_lack_of_space(err) && survives_refusal(h))
         refuse_changes(h, err, why);
     else if (is_lack_of_space(err) && !write_buffer_is_value(&h->commit.batch.buffer))
@@ -522,7 +523,7 @@ static void upload_piece(struct handle *h, struct call *c, call_then *then)
 {
     enum rgkv_err err = h->pending.upload ? multipart_failed(h->pending.upload) : RGKV_OK;
     if (err) {
-        then(c, err, rgkv_err_sentence(err));
+        then(c, err, multipart_why(h->pending.upload));
         return;
     }
     if (!h->pending.upload)

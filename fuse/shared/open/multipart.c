@@ -177,7 +177,7 @@ static void pump(struct multipart *u)
 static void piece_failed(struct multipart *u, const struct piece *p, const struct client_effect *e)
 {
     if (!p->renews) {
-        fail(u, e->err, e->why);
+        fail(u, e->err, e->err == RGKV_STALE ? MULTIPART_GONE : e->why);
         return;
     }
     u->upload.pieces--;
@@ -273,6 +273,7 @@ bool multipart_busy(const struct multipart *u) { return u->n && !u->err; }
 uint64_t multipart_size(const struct multipart *u) { return u->size; }
 uint64_t multipart_gaps(const struct multipart *u) { return u->gaps; }
 enum rgkv_err multipart_failed(const struct multipart *u) { return u->err; }
+const char *multipart_why(const struct multipart *u) { return u->why; }
 
 /* ---- begin and end ---- */
 

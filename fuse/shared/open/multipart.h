@@ -15,9 +15,12 @@
 
 #define MULTIPART_PIECES_MAX 4u         /* Unacknowledged pieces of one value. */
 #define MULTIPART_BYTES_MAX (64u << 20) /* Of a mount. Beyond it each upload has one piece at a time. */
-#define MULTIPART_RENEW_MS 29000u       /* Keep it unique: tests/tools/timers.c finds the timer by this period. */
+#define MULTIPART_RENEW_MS 2003u        /* Keep it unique: tests/tools/timers.c finds the timer by this period. */
 
-static_assert(MULTIPART_RENEW_MS <= UPLOAD_TTL_US / 1000 / 10, "an upload outlasts several failed renewals");
+static_assert(2 * MULTIPART_RENEW_MS < UPLOAD_OVERDUE_US / 1000, "the nodes can tell that an upload is in use");
+
+/* The sentence for STALE from a piece or a commit. */
+#define MULTIPART_GONE "the unfinished contents are gone, as after a long sleep or a rename to another shard"
 
 struct multipart;
 
@@ -25,13 +28,14 @@ struct multipart;
 struct multipart *multipart_new(struct mount *m, struct inode *n);
 /* Takes the contents of the buffer, if there are any, as the next piece. */
 void multipart_add(struct multipart *u, struct write_buffer *pending);
-/* Call this every MULTIPART_RENEW_MS. It sends an empty piece if none was added, so the upload does not expire. */
+/* Call this every MULTIPART_RENEW_MS. It sends an empty piece if none was added, so the upload is never idle. */
 void multipart_renew(struct multipart *u);
 bool multipart_has_room(const struct multipart *u);
 bool multipart_busy(const struct multipart *u);     /* A piece is not acknowledged yet. */
 uint64_t multipart_gaps(const struct multipart *u); /* At least so many bytes of its size were never written. */
 uint64_t multipart_size(const struct multipart *u); /* The size of the value so far. */
 enum rgkv_err multipart_failed(const struct multipart *u);
+const char *multipart_why(const struct multipart *u); /* The sentence for that error. */
 /* Waits for room, or with `all` until every piece is acknowledged. `then` may be called at once. A signal ends the wait
  * with CANCELLED. */
 void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *then);

@@ -191,6 +191,11 @@ void upload_commit(struct op *o, const struct upload_row *s, struct meta *m); /*
 /* True: the upload was idle for too long; its row is deleted, and the caller collects its data. Else *ret_due_us is the
  * time of the next check, or 0 if the upload has ended. */
 bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_us);
+enum rgkv_err upload_evict(struct kv *k, uint32_t shard, uint64_t id); /* KV_EVICT */
+void upload_evict_probe(struct kv *k, uint32_t shard, uint64_t id);
+void upload_reload(struct op *o); /* Updates the list of open uploads after a piece or a commit was undone. */
+void upload_touch(struct op *o);  /* Renews the upload of a piece that must wait. The piece does not count. */
+void uploads_load(struct kv *k, uint32_t shard, struct scan *s);
 
 /* ---- clone.c ---- */
 /* STALE if key2 cannot be cloned. `m` is the file that the copy will replace, or NULL. */

@@ -7,7 +7,7 @@
  * So nothing is copied by the commit, and nobody can see a piece before it. The id of an upload is the revision of the command that
  * opened it, which is its generation too: unique in the shard for ever. Pieces are requests of a session like all others, so each counts
  * once; the commit names their number, the sum of their hashes and the length, and fails if it means another value than the one
- * that is there. An upload that nobody adds to for UPLOAD_TTL_US is collected (gc.c). Its rows are the shard's, and move with it.
+ * that is there. An upload without new pieces is collected or evicted (kv/open_uploads.h). Its rows are the shard's, and move with it.
  *
  * Upload row: le64 client, last used (shard's time), pieces, sum of hashes, then a meta row's format without a tail. */
 #include "base/mutant.h"
@@ -16,19 +16,19 @@
 
 /* ---- the row ---- */
 
-static bool upload_read(struct op *o, uint64_t id, struct upload_row *ret_s)
+static bool upload_read(struct kv *k, uint32_t shard, uint64_t id, struct upload_row *ret_s)
 {
-    if (!row_get(o->k, row_upload(o->q->shard, id)))
+    if (!row_get(k, row_upload(shard, id)))
         return false;
-    if (upload_row_decode(buf_bytes(&o->k->row), ret_s))
+    if (upload_row_decode(buf_bytes(&k->row), ret_s))
         return true;
-    o->rows->err = RGKV_DAMAGED;
+    k->rows.err = RGKV_DAMAGED;
     return false;
 }
 
 static bool upload_of_client(struct op *o, uint64_t id, struct upload_row *ret_s)
 {
-    return upload_read(o, id, ret_s) && ret_s->client == o->q->client;
+    return upload_read(o->k, o->q->shard, id, ret_s) && ret_s->client == o->q->client;
 }
 
 static void upload_store(struct op *o, uint64_t id, const struct upload_row *s)
@@ -36,10 +36,45 @@ static void upload_store(struct op *o, uint64_t id, const struct upload_row *s)
     upload_row_encode(s, row_put(o->k, row_upload(o->q->shard, id), upload_row_size(s)));
 }
 
-static void upload_close(struct op *o, uint64_t id)
+static void upload_close(struct kv *k, uint32_t shard, uint64_t id)
 {
-    row_delete(o->k, row_upload(o->q->shard, id));
-    usage_upload_ended(o->k, o->q->shard, id);
+    row_delete(k, row_upload(shard, id));
+    usage_upload_ended(k, shard, id);
+    open_uploads_remove(k, shard, id);
+}
+
+/* ---- the list in memory ---- */
+
+/* Copies the upload's rows into the list. An upload without pieces has no usage row, so none is read for it. */
+static void upload_list(struct kv *k, uint32_t shard, uint64_t id, const struct upload_row *s)
+{
+    struct usage_upload charge = {0};
+    if (s->pieces && k->format >= FORMAT_LARGE)
+        upload_charge_read((struct ledger){k, shard}, id, &charge);
+    open_uploads_put(k, shard, &(struct open_upload){.id = id, .client = s->client, .owner = charge.owner,
+                                                     .bytes = meta_allocated(&s->meta), .last_us = s->last_us});
+}
+
+void upload_reload(struct op *o)
+{
+    struct upload_row s;
+    if ((o->q->op == KV_UPLOAD_WRITE || o->q->flags & KV_UPLOADED) && upload_of_client(o, o->q->upload.id, &s))
+        upload_list(o->k, o->q->shard, o->q->upload.id, &s);
+}
+
+void uploads_load(struct kv *k, uint32_t shard, struct scan *s)
+{
+    struct rowkey from = row_kind(shard, ROW_UPLOAD), to = rowkey_end(from);
+    struct upload_row row;
+    open_uploads_forget_shard(k, shard);
+    for (scan_seek(s, rowkey_bytes(&from), rowkey_bytes(&to)); scan_next(s);) {
+        struct reader key = reader_of(bytes_from(s->key, from.len));
+        uint64_t id = read_be64(&key);
+        if (reader_done(&key) && upload_row_decode(s->value, &row))
+            upload_list(k, shard, id, &row);
+        else
+            k->rows.err = RGKV_DAMAGED;
+    }
 }
 
 /* ---- requests ---- */
@@ -50,6 +85,7 @@ static enum rgkv_err upload_open(struct op *o)
     struct upload_row s = {.client = o->q->client, .last_us = now_us, .meta.generation = o->revision};
     s.meta.attr = (struct kv_attr){.type = KV_FILE, .version = o->revision, .base = o->revision};
     upload_store(o, o->revision, &s);
+    upload_list(o->k, o->q->shard, o->revision, &s);
     gc_queue_upload(o->k, o->q->shard, now_us + UPLOAD_TTL_US, o->revision);
     o->attr = s.meta.attr;
     return RGKV_OK;
@@ -68,8 +104,19 @@ static enum rgkv_err upload_write(struct op *o)
     s.hash += kv_piece_hash(o->q);
     upload_store(o, o->q->upload.id, &s);
     usage_upload_grew(o, &s.meta);
+    upload_list(o->k, o->q->shard, o->q->upload.id, &s);
     o->attr = s.meta.attr;
     return RGKV_OK;
+}
+
+void upload_touch(struct op *o)
+{
+    struct upload_row s;
+    if (!upload_of_client(o, o->q->upload.id, &s))
+        return;
+    s.last_us = kv_shard_time(o->k, o->shard);
+    upload_store(o, o->q->upload.id, &s);
+    upload_list(o->k, o->q->shard, o->q->upload.id, &s);
 }
 
 /* Its rows go later, as those of a value that was replaced: at once would be a command of any size. */
@@ -78,7 +125,7 @@ static enum rgkv_err upload_drop(struct op *o)
     struct upload_row s;
     if (!upload_of_client(o, o->q->upload.id, &s))
         return RGKV_OK;
-    upload_close(o, o->q->upload.id);
+    upload_close(o->k, o->q->shard, o->q->upload.id);
     gc_queue_value(o->k, o->q->shard, &s.meta);
     return RGKV_OK;
 }
@@ -116,25 +163,51 @@ void upload_commit(struct op *o, const struct upload_row *s, struct meta *m)
     struct value v = op_value(o, m);
     if (want.length > m->attr.size)
         value_lengthen(&v, want.length);
-    upload_close(o, want.id);
+    upload_close(o->k, o->q->shard, want.id);
 }
 
+/* ---- uploads without new pieces ---- */
+
+/* An upload in use is checked every UPLOAD_TTL_US, so that its queue row does not outlast its commit by a day. */
 bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_us)
 {
-    struct rowkey key = row_upload(shard, id);
+    uint64_t now_us = kv_shard_time(k, &k->shards[shard]);
     struct upload_row s;
     *ret_due_us = 0;
-    if (!overlay_get(&k->rows, rowkey_bytes(&key), &k->row))
+    if (!upload_read(k, shard, id, &s))
         return false; /* it became a value */
-    if (!upload_row_decode(buf_bytes(&k->row), &s)) {
-        k->rows.err = RGKV_DAMAGED;
+    uint64_t due_us = s.last_us + UPLOAD_TTL_US;
+    if (due_us <= now_us && k->format >= FORMAT_ABSENCES && k->uploads[shard].n <= SHARD_KEPT_UPLOADS_MAX)
+        due_us = s.last_us + UPLOAD_KEPT_US;
+    if (due_us > now_us) {
+        *ret_due_us = due_us;
         return false;
     }
-    if (s.last_us + UPLOAD_TTL_US > kv_shard_time(k, &k->shards[shard])) {
-        *ret_due_us = s.last_us + UPLOAD_TTL_US;
-        return false;
-    }
-    overlay_delete(&k->rows, rowkey_bytes(&key));
-    usage_upload_ended(k, shard, id);
+    upload_close(k, shard, id);
     return true;
+}
+
+/* The leader has chosen the upload from its applied state, so a piece may have arrived since. */
+enum rgkv_err upload_evict(struct kv *k, uint32_t shard, uint64_t id)
+{
+    struct upload_row s;
+    if (k->format < FORMAT_ABSENCES || shard >= k->nshards)
+        return RGKV_INVALID;
+    enum rgkv_err err = kv_serving(&k->shards[shard]);
+    if (err)
+        return err;
+    if (!upload_read(k, shard, id, &s) || s.last_us + UPLOAD_IDLE_US > kv_shard_time(k, &k->shards[shard]))
+        return RGKV_STALE;
+    upload_close(k, shard, id);
+    gc_queue_value(k, shard, &s.meta);
+    return RGKV_OK;
+}
+
+void upload_evict_probe(struct kv *k, uint32_t shard, uint64_t id)
+{
+    const struct ledger l = {k, shard};
+    struct usage_upload charge;
+    row_get(k, row_upload(shard, id));
+    if (upload_charge_read(l, id, &charge))
+        usage_probe_top(l, charge.owner);
 }

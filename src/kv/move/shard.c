@@ -37,6 +37,7 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     txn_parts_load(k, shard, s);
     redirects_find(k, shard, s);
     usage_load(k, shard, s);
+    uploads_load(k, shard, s);
     locks_load(k, shard, s);
     lifetimes_load(k, shard, s);
     pins_load(k, shard, s);
@@ -83,6 +84,7 @@ static void shard_unload(struct kv *k, uint32_t shard)
     pins_forget_shard(k->pins, shard);
     catalog_forget_shard(k->catalog, shard);
     watch_history_forget(k, shard);
+    open_uploads_forget_shard(k, shard);
     forest_clear(&k->forests[shard]);
     k->shards[shard].has_redirects = false;
 }
@@ -477,6 +479,7 @@ enum rgkv_err shard_command(struct kv *k, const struct kv_command *c)
     case KV_DROP_SNAPSHOT:
     case KV_VERIFY:
     case KV_SILENCES:
+    case KV_EVICT:
         break;
     }
     return RGKV_INVALID;

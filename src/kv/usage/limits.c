@@ -28,7 +28,7 @@ static enum rgkv_err refusal(const struct limit_check *c)
 }
 
 /* `elsewhere` is growth that the directory's counter does not have yet. */
-static enum rgkv_err judge(const struct limit_check *c, const struct growth *g, uint64_t limit, int64_t elsewhere)
+static enum rgkv_err judge(struct limit_check *c, const struct growth *g, uint64_t limit, int64_t elsewhere)
 {
     const struct ledger l = {c->k, c->q->shard};
     if (!limit || (g->charge <= 0 && !g->uploaded) || MUTANT(limit_unenforced))
@@ -41,7 +41,13 @@ static enum rgkv_err judge(const struct limit_check *c, const struct growth *g, 
     bool files_fit = used <= limit || (g->charge <= 0 && !g->upload_excess);
     if (!files_fit && c->q->acknowledged && !MUTANT(acknowledged_refused))
         files_fit = MIN(now.overdrawn + (uint64_t)g->charge, used - limit) <= OVERDRAFT_BYTES;
-    return files_fit && (!g->uploaded || now.uploading <= limit) ? RGKV_OK : refusal(c);
+    if (!files_fit)
+        return refusal(c);
+    if (!g->uploaded || now.uploading <= limit)
+        return RGKV_OK;
+    c->crowded_top = g->top;
+    c->excess_bytes = now.uploading - limit;
+    return refusal(c);
 }
 
 /* All changes of a confined request are in its directory, also those whose owner a pass has yet to change. */
@@ -88,6 +94,17 @@ static bool may_grow(enum kv_op op)
     return (rule != KV_QUOTA_NONE && rule != KV_QUOTA_FREES) || kv_op_renames(op);
 }
 
+/* Makes a refused piece wait if the uploads of silent mounts have taken its space (kv/open_uploads.h). */
+static bool wait_for_uploads(struct op *o, const struct limit_check *c)
+{
+    if (o->k->format < FORMAT_ABSENCES || !c->crowded_top ||
+        !open_uploads_may_free(o->k, o->q, c->crowded_top, c->excess_bytes))
+        return false;
+    upload_touch(o);
+    open_uploads_note_wait(o->k, o->q, c->crowded_top, c->excess_bytes);
+    return true;
+}
+
 enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), enum limit_reply reply)
 {
     struct txn_undo undo;
@@ -107,11 +124,12 @@ enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), en
         return err;
     }
     txn_undo_rollback(&undo, o->k);
+    upload_reload(o);
     if (!o->batched) /* The earlier changes of a batch keep their facts. */
         recorder_begin_command(o->k->recorder);
     o->attr = (struct kv_attr){0};
     o->base_before = 0;
-    return refused;
+    return wait_for_uploads(o, &check) ? RGKV_MOVING : refused;
 }
 
 enum rgkv_err limit_check_name(struct op *o, struct bytes dentry)

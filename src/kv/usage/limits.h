@@ -10,7 +10,7 @@
 
 /* Mounts of older releases retry a QUOTA that follows a PENDING, and those of 0.1.0 do not know it. They get FULL. */
 enum limit_reply {
-    LIMIT_FIRST_REPLY, /* QUOTA or FULL. MOVING: the directory is being counted, and the request waits for that. */
+    LIMIT_FIRST_REPLY, /* QUOTA or FULL. MOVING: the request waits for a count, or for the space of uploads. */
     LIMIT_LATE_REPLY,  /* FULL. The request has been PENDING. */
 };
 
@@ -20,6 +20,8 @@ struct limit_check {
     const struct kv_request *q;
     enum limit_reply reply;
     struct buf growth;
+    /* Set if a piece was refused only because the uploads of a directory together exceed the limit. */
+    uint64_t crowded_top, excess_bytes;
 };
 /* `c` must stay in place until limit_check_end. */
 void limit_check_begin(struct limit_check *c, struct kv *k, const struct kv_request *q, enum limit_reply reply);

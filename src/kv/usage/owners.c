@@ -258,6 +258,7 @@ void usage_count_anew(struct kv *k, uint32_t shard)
         struct rowkey from = row_usage_kind(shard, kinds[i]), to = rowkey_end(from);
         overlay_delete_range(&k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     }
+    open_uploads_forget_owners(k, shard);
     usage_count_begin(k, shard);
 }
 

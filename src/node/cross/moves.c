@@ -98,6 +98,7 @@ static bool ends_phase(const struct kv_command *c)
         return true;
     case KV_IMPORT: case KV_FREEZE: case KV_REQUEST: case KV_CLOCK: case KV_CHUNK: case KV_COPY: case KV_COPY_SUM: case KV_FORMAT:
     case KV_LEASE_HOLDER: case KV_BARRIER: case KV_DROP_SNAPSHOT: case KV_VERIFY: case KV_ANNOUNCE: case KV_SILENCES:
+    case KV_EVICT:
         break;
     }
     return false;
@@ -105,7 +106,8 @@ static bool ends_phase(const struct kv_command *c)
 
 void moves_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result)
 {
-    if (c->kind == KV_REQUEST || c->kind == KV_CLOCK || c->kind == KV_LEASE_HOLDER || c->kind == KV_SILENCES)
+    if (c->kind == KV_REQUEST || c->kind == KV_CLOCK || c->kind == KV_LEASE_HOLDER || c->kind == KV_SILENCES ||
+        c->kind == KV_EVICT)
         return;
     moves_wake(r);
     if (ends_phase(c) && replica_is_leader(r))

@@ -2,6 +2,7 @@
  *
  * A refusal here speaks for this copy of the request only (P28): nothing of it was logged. */
 #include "base/mutant.h"
+#include "kv/open_uploads.h"
 #include "kv/txn/steps.h"
 #include "node/cache/cache_renew.h"
 #include "node/core/list_guard.h"
@@ -34,6 +35,8 @@ static enum rgkv_err propose_checked(struct node *n, struct replica *r, uint64_t
 {
     if (txns_would_stall(n, r, q))
         return RGKV_BUSY;
+    if (kv_upload_waits(r->kv, q, replica_time_us(n, r)))
+        return RGKV_MOVING;
     enum rgkv_err err = space_check(n, r, q);
     if (err)
         return space_refuse(n, r, conn, request_id, q, err);

@@ -140,7 +140,9 @@ enum rgkv_err space_refuse(struct node *n, struct replica *r, uint64_t conn, uin
                            const struct kv_request *q, enum rgkv_err err)
 {
     uint64_t bytes = q->op == KV_VOLUME_BATCH ? r->volume_space.growth.added_bytes : 0;
-    if (err != RGKV_NO_SPACE || kv_format(r->kv) < FORMAT_HEALTH || !returning_is_expected(n, r, bytes))
+    if (err != RGKV_NO_SPACE || kv_format(r->kv) < FORMAT_HEALTH)
+        return err;
+    if (!evictions_note_refusal(n, r, q, bytes) && !returning_is_expected(n, r, bytes))
         return err;
     trim_hurry(n, r);
     node_reply(n, conn, request_id, &(struct msg){.kind = MSG_KV_REPLY, .kv_reply = {.err = err, .more = true}});

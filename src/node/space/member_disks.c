@@ -74,6 +74,16 @@ static struct msg_disk disk_at(const struct replica *r, unsigned place, struct m
     return known->disk.total_bytes ? known->disk : known->full ? without_reserve(own) : own;
 }
 
+bool member_disks_any_below(const struct node *n, const struct replica *r, enum disk_mark mark)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    const struct msg_disk own = own_disk(n, r);
+    for (unsigned i = 0; i < c->n; i++)
+        if (!room_of(c->members[i].id == r->desc.member ? own : disk_at(r, i, own), mark))
+            return true;
+    return false;
+}
+
 /* Only members that can store entries now count, so with one of three machines dead the smaller disk decides. If these
  * members are no majority, nothing commits and calls must wait instead of failing. The leader's disk then decides. */
 static uint64_t of_majority(const struct node *n, const struct replica *r, disk_measure *measure, enum disk_mark mark)

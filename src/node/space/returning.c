@@ -106,15 +106,20 @@ void returning_sampled(struct node *n, const struct node_input *i)
 
 /* Members delete the same data. So the leader's figure stands for members that have not reported a deletion yet, and
  * the members' figures count if their disks are slower. */
-bool returning_is_expected(const struct node *n, const struct replica *r, uint64_t bytes)
+bool returning_is_expected_with(const struct node *n, const struct replica *r, uint64_t freed_bytes, uint64_t bytes)
 {
     if (!n->returning.is_sampled)
         return false;
     if (forecast_measured_us(r->kv) < kv_time_us(r->kv))
         return true;
     uint64_t expected = MAX(n->returning.expected_bytes, member_disks_returning(n, r)) +
-                        forecast_bytes(r->kv, r->returning.stamp_us, UINT64_MAX);
+                        forecast_bytes(r->kv, r->returning.stamp_us, UINT64_MAX) + freed_bytes;
     return expected >= NOTICEABLE_BYTES && bytes - MIN(bytes, expected) <= member_disks_room(n, r, MARK_LOW_WATER);
+}
+
+bool returning_is_expected(const struct node *n, const struct replica *r, uint64_t bytes)
+{
+    return returning_is_expected_with(n, r, 0, bytes);
 }
 
 /* ---- questions of mounts ---- */

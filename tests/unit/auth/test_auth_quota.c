@@ -11,6 +11,7 @@ struct world {
     struct quota quota;
     struct quota_leader leader;
     struct kv_attr old;
+    uint64_t evicted; /* The last upload that the account has had evicted. */
 };
 
 static bool stat_old(void *arg, const struct kv_request *q, struct kv_attr *ret_a)
@@ -174,6 +175,54 @@ static void all_uploads_together_stay_within_the_limit(void **state)
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 3, 600000), QUOTA_FITS);
 }
 
+static void note_eviction(void *arg, uint32_t shard, uint64_t id) { ((struct world *)arg)->evicted = id; }
+
+/* Each upload has its own client. */
+static enum quota_verdict upload_to(struct world *w, uint64_t id, uint32_t end)
+{
+    return send(w, &(struct kv_request){.op = KV_UPLOAD_WRITE,
+                                        .client = id,
+                                        .key = bytes_str("old"),
+                                        .upload.id = id,
+                                        .n_ranges = 1,
+                                        .ranges = &(struct kv_range){end - 1, 1}});
+}
+
+static void a_piece_waits_for_a_silent_upload_and_evicts_the_largest_idle_one(void **state)
+{
+    struct world *w = *state;
+    w->leader.evict = note_eviction;
+    assert_int_equal(upload_to(w, 1, 100000), QUOTA_FITS);
+    assert_int_equal(upload_to(w, 2, 600000), QUOTA_FITS);
+    w->leader.now_us += SECOND;
+    assert_int_equal(upload_to(w, 3, 600000), QUOTA_WAIT);
+    assert_int_equal(upload_to(w, 2, 600000), QUOTA_FITS);
+    assert_int_equal(upload_to(w, 3, 600000), QUOTA_OVER);
+    w->leader.now_us += UPLOAD_IDLE_US - 1;
+    assert_int_equal(upload_to(w, 3, 600000), QUOTA_WAIT);
+    assert_int_equal(w->evicted, 0);
+    w->leader.now_us += 36000 * SECOND;
+    count(w, 900000);
+    assert_int_equal(upload_to(w, 3, 800000), QUOTA_OVER); /* It would not fit in place of its file. */
+    assert_int_equal(w->evicted, 0);
+    assert_int_equal(upload_to(w, 3, 600000), QUOTA_FITS);
+    assert_int_equal(w->evicted, 2);
+    assert_int_equal(w->quota.n_uploads, 2);
+}
+
+static void a_full_list_of_uploads_loses_an_idle_one(void **state)
+{
+    struct world *w = *state;
+    uint64_t id = 1;
+    w->leader.evict = note_eviction;
+    while (upload_to(w, id, 1) == QUOTA_FITS)
+        id++;
+    assert_int_equal(w->evicted, 0);
+    w->leader.now_us += UPLOAD_IDLE_US;
+    assert_int_equal(upload_to(w, id, 1), QUOTA_FITS);
+    assert_int_not_equal(w->evicted, 0);
+}
+
 static void a_clone_costs_the_size_of_its_source(void **state)
 {
     struct world *w = *state;
@@ -319,6 +368,8 @@ int main(void)
         TEST(a_name_gives_no_credit_while_a_rename_is_in_the_log),
         TEST(an_upload_must_fit_in_place_of_its_file),
         TEST(all_uploads_together_stay_within_the_limit),
+        TEST(a_piece_waits_for_a_silent_upload_and_evicts_the_largest_idle_one),
+        TEST(a_full_list_of_uploads_loses_an_idle_one),
         TEST(a_clone_costs_the_size_of_its_source),
         TEST(writes_during_a_count_are_added_to_its_result),
         TEST(a_rename_cannot_hide_files_from_a_count),

@@ -348,7 +348,7 @@ static void finish(struct run *u)
         drop_one(u);
         collect_some(u);
     }
-    clock_to(r, r->time_us + UPLOAD_TTL_US);
+    clock_to(r, r->time_us + UPLOAD_KEPT_US);
     collect_all(r);
     for (const char *kind = (const char[]){ROW_HOLD, ROW_FS_SNAPSHOT, ROW_OLD, ROW_OLD_ROOT, ROW_CELL, 0}; *kind;
          kind++)

@@ -200,7 +200,7 @@ static void collect_everything(bool has_snapshot)
     pass_time(OLD_VERSION_TTL_US);
     if (has_snapshot)
         apply((struct kv_command){.kind = KV_DROP_SNAPSHOT, .fs_snapshot = 1});
-    pass_time(UPLOAD_TTL_US);
+    pass_time(kv_format(t.sound->kv) >= FORMAT_ABSENCES ? UPLOAD_KEPT_US : UPLOAD_TTL_US);
     pass_time(OLD_VERSION_TTL_US);
     assert_int_equal(rows_of_table(t.sound, "\0\0d", 3), 0);
 }

@@ -1,4 +1,6 @@
 /* Values in pieces (P27) and extended attributes. */
+#include "kv/machine.h"
+#include "kv/usage/names.h"
 #include "tests/unit/kv_help.h"
 
 static struct kv_request piece(uint64_t id, uint64_t offset, struct bytes data, struct kv_range *range)
@@ -192,7 +194,7 @@ static void an_abandoned_stage_is_collected_with_its_rows_and_a_busy_one_is_not(
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_OK);
     clock_to(r, r->time_us + UPLOAD_TTL_US / 2 + SECOND);
     assert_int_equal(stage_rows(r), 1);
-    clock_to(r, r->time_us + UPLOAD_TTL_US);
+    clock_to(r, r->time_us + UPLOAD_KEPT_US);
     assert_int_equal(stage_rows(r), 0);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 0);
     assert_int_equal(commit(r, "f", &s, 0), RGKV_STALE);
@@ -401,6 +403,324 @@ static void stages_and_attributes_move_with_their_shard(void **state)
     rig_free(to);
 }
 
+/* ---- uploads whose mount is silent ---- */
+
+#define HOUR (3600 * SECOND)
+#define PIECE VALUE_CHUNK_BYTES
+
+static struct rig *rig_in_format(uint32_t format)
+{
+    struct rig *r = rig_new_first(1);
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = format}), RGKV_OK);
+    rig_serve_all(r);
+    return r;
+}
+
+static void pass_hours(struct rig *r, unsigned hours)
+{
+    while (hours--)
+        clock_to(r, r->time_us + HOUR);
+}
+
+static enum rgkv_err evict(struct rig *r, uint64_t id)
+{
+    return rig_apply(r, &(struct kv_command){.kind = KV_EVICT, .revision = id});
+}
+
+/* Returns the id of the upload that the leader would evict, or 0. */
+static uint64_t next_victim(struct rig *r, uint64_t silence_us)
+{
+    struct kv_command c;
+    return kv_next_eviction(r->kv, silence_us, r->time_us, &c) ? c.revision : 0;
+}
+
+static void an_upload_is_kept_for_a_day_since_the_format(void **state)
+{
+    for (uint32_t format = FORMAT_ABSENCES - 1; format <= FORMAT_ABSENCES; format++) {
+        struct rig *r = rig_in_format(format);
+        struct kv_upload s;
+        stage_noise(r, &s, BIG);
+        clock_to(r, r->time_us + UPLOAD_TTL_US);
+        assert_int_equal(stage_rows(r), format == FORMAT_ABSENCES);
+        rig_reopen(r);
+        pass_hours(r, 24);
+        assert_int_equal(commit(r, "f", &s, 0), format == FORMAT_ABSENCES ? RGKV_OK : RGKV_STALE);
+        if (format == FORMAT_ABSENCES)
+            assert_content(r, "f", noise, BIG);
+        rig_free(r);
+    }
+}
+
+static enum rgkv_err send_copy(struct rig *r, struct kv_request q, uint64_t seq, uint64_t born_us)
+{
+    q.client = r->client;
+    q.seq = seq;
+    q.floor = r->seq;
+    q.born_us = born_us;
+    return rig_apply(r, &(struct kv_command){.kind = KV_REQUEST, .request = q});
+}
+
+static void pieces_in_flight_outlast_a_night_and_count_once(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct kv_upload s = {.id = stage_begin(r)};
+    struct kv_range ranges[2];
+    const uint64_t born_us = r->time_us;
+    const struct kv_request lost = piece(s.id, 3, bytes_str("def"), &ranges[1]);
+    assert_int_equal(stage_add(r, &s, 0, bytes_str("abc")), RGKV_OK); /* Its reply is lost. */
+    pass_hours(r, 5);
+    rig_reopen(r);
+    pass_hours(r, 5);
+    assert_int_equal(send_copy(r, piece(s.id, 0, bytes_str("abc"), &ranges[0]), r->seq, born_us), RGKV_OK);
+    assert_true(r->last.duplicate);
+    assert_int_equal(send_copy(r, lost, r->seq + 1, born_us), RGKV_OK);
+    r->seq++;
+    s = (struct kv_upload){.id = s.id, .pieces = 2, .hash = s.hash + kv_piece_hash(&lost), .length = 6};
+    assert_int_equal(commit(r, "f", &s, 0), RGKV_OK);
+    assert_value(r, "f", "abcdef");
+    pass_hours(r, 2);
+    assert_int_equal(rows_of_table(r, "\0\0s", 3), 0);
+    rig_free(r);
+}
+
+static void a_shard_keeps_a_bounded_number_of_silent_uploads(void **state)
+{
+    struct rig *r = rig_new(1);
+    r->batch = 100;
+    for (unsigned i = 0; i < SHARD_KEPT_UPLOADS_MAX + 10; i++)
+        stage_begin(r);
+    clock_to(r, r->time_us + UPLOAD_TTL_US);
+    rig_finish(r);
+    assert_int_equal(stage_rows(r), SHARD_KEPT_UPLOADS_MAX);
+    rig_free(r);
+}
+
+static void only_an_idle_upload_is_evicted(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct kv_upload s;
+    stage_noise(r, &s, BIG);
+    r->time_us += UPLOAD_IDLE_US;
+    assert_int_equal(next_victim(r, UPLOAD_TTL_US), 0);
+    assert_int_equal(next_victim(r, UPLOAD_IDLE_US), s.id);
+    assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_OK); /* It overtakes the eviction. */
+    assert_int_equal(evict(r, s.id), RGKV_STALE);
+    r->time_us += UPLOAD_IDLE_US;
+    assert_int_equal(evict(r, s.id), RGKV_OK);
+    assert_int_equal(commit(r, "f", &s, 0), RGKV_STALE);
+    clock_to(r, r->time_us + OLD_VERSION_TTL_US);
+    assert_int_equal(rows_of_table(r, "\0\0d", 3), 0);
+    rig_free(r);
+}
+
+static void an_older_format_evicts_nothing(void **state)
+{
+    struct rig *r = rig_in_format(FORMAT_ABSENCES - 1);
+    struct kv_upload s;
+    stage_noise(r, &s, BIG);
+    r->time_us += UPLOAD_IDLE_US;
+    assert_int_equal(next_victim(r, UPLOAD_IDLE_US), 0);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, 0, r->time_us, r->time_us), 0);
+    assert_int_equal(evict(r, s.id), RGKV_INVALID);
+    rig_free(r);
+}
+
+static void an_upload_is_in_doubt_until_its_next_sign_of_life(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct kv_upload s;
+    const uint64_t other = r->client + 1;
+    stage_noise(r, &s, BIG);
+    const uint64_t full_us = r->time_us += SECOND;
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), BIG);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, r->client, full_us, r->time_us), 0);
+    assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_OK);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), 0);
+    r->time_us += UPLOAD_IDLE_US;
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), BIG);
+    kv_upload_refused(r->kv, &(struct kv_request){.op = KV_UPLOAD_WRITE, .client = r->client, .upload = s}, r->time_us);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), 0);
+    assert_int_equal(next_victim(r, UPLOAD_IDLE_US), 0);
+    rig_free(r);
+}
+
+static void a_moved_upload_is_kept_and_evicted_by_its_new_group(void **state)
+{
+    struct rig *from = rig_new(1), *to = rig_new_blank(1);
+    struct kv_upload s;
+    stage_noise(from, &s, 2u << 20);
+    pass_hours(from, 5);
+    copy_shard(from, to);
+    assert_int_equal(next_victim(from, UPLOAD_IDLE_US), 0);
+    pass_hours(to, 5);
+    assert_int_equal(rows_of_table(to, "\0\0s", 3), 1);
+    assert_int_equal(next_victim(to, 10 * HOUR), s.id);
+    assert_int_equal(evict(to, s.id), RGKV_OK);
+    rig_free(from);
+    rig_free(to);
+}
+
+/* ---- … and a limit ---- */
+
+static void set_limit(struct rig *r, const char *dir, unsigned pieces)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%u", USAGE_NAME_BYTES + pieces * PIECE);
+    assert_int_equal(set(r, dir, USAGE_MAX_XATTR, bytes_str(text), 0), RGKV_OK);
+}
+
+static struct rig *rig_with_limits(uint32_t format, unsigned pieces)
+{
+    struct rig *r = rig_in_format(format);
+    assert_int_equal(on(r, KV_MKDIR, "a"), RGKV_OK);
+    assert_int_equal(on(r, KV_MKDIR, "b"), RGKV_OK);
+    clock_to(r, r->time_us);
+    set_limit(r, "a", pieces);
+    set_limit(r, "b", pieces);
+    return r;
+}
+
+struct writer {
+    uint64_t client;
+    const char *key;
+    struct kv_upload upload;
+    uint64_t born_us; /* Of the piece that waits, or 0. */
+};
+
+/* Sends the next piece, or an empty one, and opens the upload if needed. A piece that waits keeps its birth. */
+static enum rgkv_err write_next(struct rig *r, struct writer *w, size_t len)
+{
+    struct kv_range range;
+    r->client = w->client;
+    if (!w->upload.id)
+        w->upload.id = stage_begin(r);
+    struct kv_request q = piece(w->upload.id, w->upload.length, bytes_of(noise, len), &range);
+    q.key = bytes_str(w->key);
+    q.flags = KV_FOLLOWS_REDIRECTS;
+    q.n_ranges = len > 0;
+    w->born_us = w->born_us ? w->born_us : r->time_us;
+    enum rgkv_err err = send_copy(r, q, ++r->seq, w->born_us);
+    w->born_us = err == RGKV_MOVING ? w->born_us : 0;
+    if (err)
+        return err;
+    w->upload.pieces++;
+    w->upload.hash += kv_piece_hash(&q);
+    w->upload.length += len;
+    return RGKV_OK;
+}
+
+static void write_pieces(struct rig *r, struct writer *w, unsigned pieces)
+{
+    while (pieces--)
+        assert_int_equal(write_next(r, w, PIECE), RGKV_OK);
+}
+
+static void a_piece_at_a_limit_waits_for_the_largest_silent_upload_of_its_directory(void **state)
+{
+    struct rig *r = rig_with_limits(FORMAT_NEWEST, 4);
+    struct writer small = {1, "a/small"}, large = {2, "a/large"}, apart = {3, "b/f"}, w = {4, "a/f"};
+    write_pieces(r, &small, 1);
+    write_pieces(r, &large, 2);
+    write_pieces(r, &apart, 4);
+    r->time_us += SECOND;
+    write_pieces(r, &w, 1);
+    assert_int_equal(write_next(r, &w, PIECE), RGKV_MOVING);
+    const struct kv_request retry = {.op = KV_UPLOAD_WRITE, .client = w.client, .upload = w.upload};
+    assert_true(kv_upload_waits(r->kv, &retry, r->time_us));
+    r->time_us += UPLOAD_IDLE_US;
+    assert_false(kv_upload_waits(r->kv, &retry, r->time_us));
+    assert_int_equal(next_victim(r, UINT64_MAX), 0);
+    assert_int_equal(write_next(r, &w, PIECE), RGKV_MOVING);
+    assert_int_equal(evict(r, w.upload.id), RGKV_STALE);
+    assert_int_equal(next_victim(r, UINT64_MAX), large.upload.id);
+    assert_int_equal(evict(r, large.upload.id), RGKV_OK);
+    write_pieces(r, &w, 2);
+    assert_int_equal(next_victim(r, UINT64_MAX), 0);
+    assert_int_equal(commit(r, w.key, &w.upload, 0), RGKV_OK);
+    rig_free(r);
+}
+
+static void a_renewal_ends_the_wait_at_a_limit(void **state)
+{
+    struct rig *r = rig_with_limits(FORMAT_NEWEST, 2);
+    struct writer slow = {1, "a/slow"}, w = {2, "a/f"};
+    write_pieces(r, &slow, 2);
+    r->time_us += SECOND;
+    assert_int_equal(write_next(r, &w, PIECE), RGKV_MOVING);
+    r->time_us += SECOND;
+    assert_int_equal(write_next(r, &slow, 0), RGKV_OK);
+    assert_int_equal(write_next(r, &w, PIECE), RGKV_QUOTA);
+    rig_free(r);
+}
+
+static void no_upload_is_evicted_for_a_piece_that_cannot_fit(void **state)
+{
+    struct rig *r = rig_with_limits(FORMAT_NEWEST, 2);
+    struct writer asleep = {1, "a/asleep"}, w = {2, "a/f"};
+    write_pieces(r, &asleep, 1);
+    pass_hours(r, 1);
+    assert_int_equal(write_next(r, &w, 3 * PIECE), RGKV_QUOTA);
+    assert_int_equal(next_victim(r, UINT64_MAX), 0);
+    rig_free(r);
+}
+
+static void no_piece_waits_at_a_limit_in_an_older_format(void **state)
+{
+    struct rig *r = rig_with_limits(FORMAT_ABSENCES - 1, 2);
+    struct writer killed = {1, "a/killed"}, w = {2, "a/f"};
+    write_pieces(r, &killed, 2);
+    r->time_us += UPLOAD_IDLE_US;
+    assert_int_equal(write_next(r, &w, PIECE), RGKV_QUOTA);
+    rig_free(r);
+}
+
+static void act_at_random(struct rig *r, struct prng *p, struct writer *w)
+{
+    struct kv_request drop = ask(KV_UPLOAD_DROP, w->key);
+    drop.upload.id = w->upload.id;
+    r->client = w->client;
+    uint64_t choice = prng_below(p, 40);
+    bool ended = false;
+    if (choice < 24)
+        ended = write_next(r, w, choice < 4 ? 0 : PIECE) == RGKV_STALE;
+    else if (choice < 28 && w->upload.id)
+        ended = commit(r, w->key, &w->upload, 0) == RGKV_OK;
+    else if (choice < 29 && w->upload.id)
+        ended = rig_do(r, drop) == RGKV_OK;
+    else if (choice < 31)
+        on(r, KV_DELETE, w->key);
+    else if (choice < 33)
+        evict(r, w->upload.id);
+    else if (choice < 34)
+        assert_int_equal(set(r, "a", USAGE_COUNTING_XATTR, bytes_str("1"), 0), RGKV_OK);
+    else
+        clock_to(r, r->time_us + prng_below(p, choice < 39 ? UPLOAD_IDLE_US : UPLOAD_KEPT_US));
+    if (ended)
+        *w = (struct writer){w->client, w->key};
+}
+
+/* Commands depend on the list in memory, so a replica that has restarted must have the same one. */
+static void the_list_of_uploads_always_equals_the_one_that_is_loaded_from_the_rows(void **state)
+{
+    struct rig *r = rig_with_limits(FORMAT_NEWEST, 6);
+    struct writer writers[] = {{1, "a/1"}, {1, "a/2"}, {2, "a/3"}, {3, "a/4"}, {3, "b/1"}, {4, "b/2"}, {4, "top"}};
+    struct prng p;
+    prng_init(&p, 1);
+    for (unsigned i = 0; i < 2000; i++) {
+        act_at_random(r, &p, &writers[prng_below(&p, ARRAY_LEN(writers))]);
+        const unsigned n = r->kv->uploads[0].n;
+        struct open_upload before[ARRAY_LEN(writers)];
+        assert_in_range(n, 0, ARRAY_LEN(before));
+        for (unsigned j = 0; j < n; j++)
+            before[j] = r->kv->uploads[0].at[j];
+        rig_reopen(r);
+        assert_int_equal(r->kv->uploads[0].n, n);
+        for (unsigned j = 0; j < n; j++)
+            assert_memory_equal(&r->kv->uploads[0].at[j], &before[j], offsetof(struct open_upload, refused_us));
+    }
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -422,6 +742,18 @@ int main(void)
         cmocka_unit_test(attributes_together_are_bounded),
         cmocka_unit_test(stages_and_attributes_survive_a_restart),
         cmocka_unit_test(stages_and_attributes_move_with_their_shard),
+        cmocka_unit_test(an_upload_is_kept_for_a_day_since_the_format),
+        cmocka_unit_test(pieces_in_flight_outlast_a_night_and_count_once),
+        cmocka_unit_test(a_shard_keeps_a_bounded_number_of_silent_uploads),
+        cmocka_unit_test(only_an_idle_upload_is_evicted),
+        cmocka_unit_test(an_older_format_evicts_nothing),
+        cmocka_unit_test(an_upload_is_in_doubt_until_its_next_sign_of_life),
+        cmocka_unit_test(a_moved_upload_is_kept_and_evicted_by_its_new_group),
+        cmocka_unit_test(a_piece_at_a_limit_waits_for_the_largest_silent_upload_of_its_directory),
+        cmocka_unit_test(a_renewal_ends_the_wait_at_a_limit),
+        cmocka_unit_test(no_upload_is_evicted_for_a_piece_that_cannot_fit),
+        cmocka_unit_test(no_piece_waits_at_a_limit_in_an_older_format),
+        cmocka_unit_test(the_list_of_uploads_always_equals_the_one_that_is_loaded_from_the_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

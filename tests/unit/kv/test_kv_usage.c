@@ -576,7 +576,7 @@ static void an_upload_must_fit_in_place_of_its_file_and_all_must_fit_the_limit(v
     assert_int_equal(upload_add("a/f", first, 2), RGKV_QUOTA);
     assert_int_equal(upload_add("a/f", second, 0), RGKV_QUOTA);
     assert_true(audit_passes());
-    clock_to(r, r->time_us + 2 * UPLOAD_TTL_US);
+    clock_to(r, r->time_us + UPLOAD_KEPT_US);
     assert_int_equal(upload_add("a/f", upload_open("a/f"), 0), RGKV_OK);
 }
 
