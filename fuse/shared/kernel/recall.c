@@ -69,16 +69,21 @@ static void invalidate(struct call *c)
 }
 
 /* An empty name stands for the attributes. */
-static void take_back(struct timeouts *t, struct grant *g, struct bytes name)
+static struct call *invalidation_begin(struct timeouts *t, const struct grant *g, struct bytes name)
 {
     struct invalidation *v = call_begin(t->m, NULL, "invalidate", sizeof *v);
     v->node_id = g->node_id;
     v->lapse_us = lapse_of(g->until_us);
     if (name.len)
         memcpy(v->name, name.data, name.len);
+    return &v->call;
+}
+
+static void take_back(struct timeouts *t, struct grant *g, struct bytes name)
+{
     g->timed = false;
     t->batches++;
-    invalidate(&v->call);
+    invalidate(invalidation_begin(t, g, name));
 }
 
 /* ---- what the kernel must drop ---- */
@@ -118,6 +123,22 @@ static struct grant *postpone(struct timeouts *t, uint64_t key, struct bytes nam
     return g;
 }
 
+/* Expires a name again and again until its timeout has lapsed, because a revalidation that ends later renews it.
+ * Linux before 6.2 removes the name instead, so once is enough. */
+static void expire_repeatedly(struct call *c)
+{
+    const struct invalidation *v = (struct invalidation *)c;
+    struct timeouts *t = c->m->shared->timeouts;
+    if (!t->closed) {
+        notifier_drop_name(t->notifier, v->node_id, v->name);
+        recall_send_batch(t);
+    }
+    if (!t->closed && linux_is_at_least("6.2") && mount_boot_us() < v->lapse_us)
+        later(c, REPEAT_MS, expire_repeatedly);
+    else
+        call_end(c);
+}
+
 /* The leases may have ended during the stall, and then no recall comes. The name of a directory only expires, because
  * it is probably unchanged, and its removal would detach all that is mounted below it. */
 void recall_late_reply(struct timeouts *t, const struct unsent_reply *r)
@@ -134,12 +155,10 @@ void recall_late_reply(struct timeouts *t, const struct unsent_reply *r)
         postpone(t, r->ino, BYTES_EMPTY, stall_us);
         drop_attributes(t, r->ino);
     }
-    if (of_name && r->names_file) {
+    if (of_name && r->names_file)
         take_back(t, of_name, name);
-    } else if (of_name) {
-        notifier_drop_name(t->notifier, of_name->node_id, r->name);
-        recall_send_batch(t);
-    }
+    else if (of_name)
+        expire_repeatedly(invalidation_begin(t, of_name, name));
 }
 
 /* ---- the acknowledgement ---- */
