@@ -39,7 +39,6 @@ include src/wire/module.am
 include src/store/module.am
 include src/node/module.am
 include src/client/module.am
-include src/client/volume/module.am
 include src/tls/module.am
 include src/net/module.am
 include src/loop/module.am

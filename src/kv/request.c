@@ -324,7 +324,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
-    if (kv_flags_ask_hole_map(q->flags))
+    if (kv_flags_ask_hole_map(q->flags) || (q->op == KV_LOCK && lock_update_has_flags(q->data)))
         return FORMAT_ABSENCES;
     if (q->asks_margin || q->acknowledged)
         return FORMAT_MARGINS;

@@ -484,6 +484,17 @@ static void an_update_with_the_position_of_mappings_needs_its_format(void **stat
     }
 }
 
+static void an_update_with_flags_needs_its_format(void **state)
+{
+    for (unsigned flags = 1; flags <= UPDATE_FLAGS_ALL; flags++) {
+        struct buf data = {0};
+        lock_update_put(&data, &(struct lock_update){.flags = (uint8_t)flags});
+        struct kv_request q = {.op = KV_LOCK, .flags = KV_KNOWS_VOLUMES, .data = buf_bytes(&data)};
+        assert_int_equal(kv_request_format(&q), FORMAT_ABSENCES);
+        buf_release(&data);
+    }
+}
+
 static void assert_rows_need(struct lock_range range, uint32_t format)
 {
     struct rig *to = rig_new_first(1);
@@ -552,6 +563,7 @@ int main(void)
         TEST(a_client_has_a_limited_number_of_sessions),
         TEST(the_position_of_mappings_has_one_holder_and_is_no_part_of_a_delegation),
         TEST(an_update_with_the_position_of_mappings_needs_its_format),
+        TEST(an_update_with_flags_needs_its_format),
         TEST(a_group_of_an_older_format_takes_no_lock_rows),
         TEST(a_group_of_an_older_format_takes_no_claim_on_a_mapping),
         TEST(a_group_of_an_older_format_takes_no_exact_claim),
