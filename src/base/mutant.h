@@ -210,6 +210,8 @@
     X(unlock_unfences,       "a write that is sent after the unlock has no fence")                               \
     X(lock_expands,          "P149: a lone locker gets the whole file, and loses its locks to any other one")    \
     X(lock_hoards,           "P149: a mount keeps the holdings of locks that were released long ago")            \
+    X(upload_short_lived,    "P27: the upload of a sleeping mount is collected after five minutes")              \
+    X(upload_unwanted,       "P27: a writer at a limit does not have a silent upload evicted")                   \
     X(unsettled,             "holdings go back while a timed-out change may still be applied")                   \
     X(nonumber,              "facts that are older than a recall are cached")                                    \
     X(ownlate,               "a read that an own change has overtaken is cached")                                \

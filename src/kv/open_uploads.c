@@ -1,6 +1,7 @@
 #include "kv/open_uploads.h"
 
 #include "base/array.h"
+#include "base/mutant.h"
 #include "kv/machine.h"
 
 #define RETRY_US 1000000u /* Each attempt of a waiting piece is an entry of up to 1 MiB, so attempts must be rare. */
@@ -93,7 +94,7 @@ void open_uploads_note_wait(struct kv *k, const struct kv_request *piece, uint64
         if (!largest || u->bytes > largest->bytes)
             largest = u;
     }
-    if (largest && idle_bytes >= excess_bytes)
+    if (largest && idle_bytes >= excess_bytes && !MUTANT(upload_unwanted))
         largest->is_wanted = true;
 }
 

@@ -562,7 +562,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair, scenarios_rescue,
                                        scenarios_holes, scenarios_pages, scenarios_scopes, scenarios_relay, scenarios_reuse,
-                                       scenarios_move_speed, scenarios_guided,
+                                       scenarios_move_speed, scenarios_guided, scenarios_uploads,
                                        scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
                                        scenarios_progress,
                                        scenarios_mending, scenarios_sick, scenarios_growth, scenarios_watches, scenarios_extents};

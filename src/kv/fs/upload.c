@@ -177,7 +177,8 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
     if (!upload_read(k, shard, id, &s))
         return false; /* it became a value */
     uint64_t due_us = s.last_us + UPLOAD_TTL_US;
-    if (due_us <= now_us && k->format >= FORMAT_ABSENCES && k->uploads[shard].n <= SHARD_KEPT_UPLOADS_MAX)
+    bool is_kept = k->format >= FORMAT_ABSENCES && k->uploads[shard].n <= SHARD_KEPT_UPLOADS_MAX;
+    if (due_us <= now_us && is_kept && !MUTANT(upload_short_lived))
         due_us = s.last_us + UPLOAD_KEPT_US;
     if (due_us > now_us) {
         *ret_due_us = due_us;
