@@ -68,7 +68,8 @@ static void get_attributes(struct request *r, fuse_ino_t id, uint32_t flags, req
         request_run(r, &(struct volume_call){.op = VOLUME_GETATTR, .flags = flags, .ino = ino}, done);
 }
 
-/* The kernel names an open file only if it needs the size for a read or a seek, and never for fstat(2). */
+/* With `fi`, an estimate of the block count suffices: the kernel passes an open file only if it needs the size for a
+ * read or a seek, and never for fstat(2). */
 void vol_getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 {
     get_attributes(request_begin(req, "getattr"), id, fi ? VOLUME_MAY_ESTIMATE : 0, reply_attr);

@@ -164,7 +164,8 @@ static uint64_t upload_size(const struct quota *q, const struct kv_request *piec
     return MAX(s ? s->bytes : 0, ranges_end(piece));
 }
 
-/* Returns the bytes that other uploads must free for the piece. Any upload frees a place in a full list. */
+/* Returns the bytes that other uploads must free for the piece. If only a place in the list of uploads is lacking, it
+ * returns 1, so that the eviction of any upload suffices. */
 static uint64_t uploads_excess(struct quota *q, uint64_t max, const struct kv_request *piece,
                                const struct quota_leader *w)
 {
@@ -195,7 +196,8 @@ static bool uploads_evict(struct quota *q, uint64_t excess, const struct kv_requ
     return true;
 }
 
-/* True if the uploads that are in doubt could free `excess` bytes. The waiting piece renews its own upload. */
+/* True if the piece should wait, because the uploads that are in doubt (kv/open_uploads.h) could free `excess` bytes.
+ * It also renews the piece's own upload, which must not become idle during the wait. */
 static bool uploads_await(struct quota *q, uint64_t excess, const struct kv_request *piece, uint64_t now_us)
 {
     struct quota_upload *own = upload_of(q, piece);

@@ -56,7 +56,7 @@ struct quota_leader {
     uint64_t last_index, applied;
     /* Executes a KV_STAT on the applied state. False: there is no such file. */
     bool (*stat)(void *arg, const struct kv_request *q, struct kv_attr *ret_a);
-    /* Has an idle upload evicted (kv/open_uploads.h). NULL before FORMAT_ABSENCES, when uploads expire early. */
+    /* Requests the eviction of an idle upload (kv/open_uploads.h). NULL before FORMAT_ABSENCES: they expire early. */
     void (*evict)(void *arg, uint32_t shard, uint64_t id);
     void *arg;
 };

@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include "kv/machine.h"
 
-#define RETRY_US 1000000u /* Each attempt of a waiting piece is an entry of up to 1 MiB, so attempts must be rare. */
+#define RETRY_US 1000000u /* Each retry of a waiting piece logs up to 1 MiB, so retries must be rare. */
 
 static struct open_upload *find(const struct kv *k, uint32_t shard, uint64_t id)
 {
@@ -70,7 +70,7 @@ static bool competes(const struct open_upload *u, const struct kv_request *piece
     return u->owner == owner && u->id != piece->upload.id;
 }
 
-/* All copies of the piece have the same `born_us`, so that is the beginning of its wait. */
+/* The piece's `born_us` serves as the beginning of its wait, because all retries of the piece have the same value. */
 bool open_uploads_may_free(const struct kv *k, const struct kv_request *piece, uint64_t owner, uint64_t excess_bytes)
 {
     uint64_t now_us = kv_shard_time(k, &k->shards[piece->shard]), bytes = 0;

@@ -1,7 +1,7 @@
 /* The open uploads of each shard (fs/upload.c), in memory, and the rules for those whose mount has gone silent (P27).
  *
  * A mount renews each upload every few seconds. Nobody can tell whether a silent mount was killed or is asleep, so
- * since FORMAT_ABSENCES its upload is kept for a day, unless another writer needs the space:
+ * since FORMAT_ABSENCES its upload is kept for 25 hours, unless another writer needs the space:
  *
  *     the last piece ──▶ in doubt ──UPLOAD_IDLE_US──▶ idle ──UPLOAD_KEPT_US──▶ collected
  *                                                      └──a disk or a limit needs its space──▶ KV_EVICT
@@ -21,8 +21,8 @@ struct open_upload {
     uint64_t owner; /* The top-level directory whose counter includes it, or 0. */
     uint64_t bytes, last_us;
     /* Hints for the leader. No command depends on them, and each piece resets them. */
-    uint64_t refused_us; /* The time at which a request for it was last refused for lack of disk space. */
-    uint64_t retry_us;   /* It waits at a limit, and its pieces are not logged again before this time. */
+    uint64_t refused_us; /* When a request for the upload was last refused for lack of disk space. */
+    uint64_t retry_us;   /* The upload waits at a limit, and its pieces are not logged before this time. */
     bool is_wanted;      /* A limit needs its space. */
 };
 
@@ -46,7 +46,7 @@ void open_uploads_forget_owners(struct kv *k, uint32_t shard); /* For a shard wh
 bool open_uploads_include_client(const struct kv *k, uint32_t shard, uint64_t client);
 /* True if the uploads of `owner` that are in doubt could free `excess_bytes` for this piece. */
 bool open_uploads_may_free(const struct kv *k, const struct kv_request *piece, uint64_t owner, uint64_t excess_bytes);
-/* Sets the hints for a piece that waits at a limit. If idle uploads can free enough, the largest is wanted. */
+/* Sets the hints for a piece that waits at a limit. If idle uploads can free enough, it marks the largest as wanted. */
 void open_uploads_note_wait(struct kv *k, const struct kv_request *piece, uint64_t owner, uint64_t excess_bytes);
 
 /* ---- for the leader. `time_us` is the group's time. ---- */
@@ -56,7 +56,7 @@ bool kv_has_uploads(const struct kv *k); /* False before FORMAT_ABSENCES. */
 void kv_upload_refused(struct kv *k, const struct kv_request *q, uint64_t time_us);
 /* True for a piece that waits at a limit, and was logged a moment ago. */
 bool kv_upload_waits(const struct kv *k, const struct kv_request *q, uint64_t time_us);
-void kv_upload_want(struct kv *k, uint32_t shard, uint64_t id); /* A limit outside the shard needs its space. */
+void kv_upload_want(struct kv *k, uint32_t shard, uint64_t id); /* A credential's limit needs its space. */
 /* The size of the uploads that are in doubt for `client`, which has waited for disk space since `since_us`. */
 uint64_t kv_doubtful_upload_bytes(const struct kv *k, uint64_t client, uint64_t since_us, uint64_t time_us);
 /* Makes the KV_EVICT for the largest idle upload that is wanted, or has been silent for `silence_us`. False: none. */

@@ -59,9 +59,9 @@ enum kv_flag {
     KV_NAMELESS = 1 << 29,
     KV_CLEAR_SGID = 1 << 30, /* XATTR_SET: the caller is not in the file's group, so setgid goes. It needs `acls`. */
 };
-/* GET (FORMAT_ABSENCES): the reply has the holes that are not reserved, in at most `length` regions from `offset` on.
- * Its data is le64 the end of the reserved ranges (V11), le32 the chunk at which the answer ends, and le32 from, to for
- * each run of such chunks. The answer has at least one of the regions, and only whole ones. */
+/* GET (FORMAT_ABSENCES): lists the unreserved holes in at most `length` regions from `offset` on. The reply covers only
+ * whole regions, and at least one. Its data is: le64 the end of the reserved ranges (V11), le32 the chunk at which the
+ * list ends, and then le32 from, to (in chunks) for each run of holes. */
 #define KV_HOLE_MAP (KV_EXTENT | KV_PUNCH)
 #define HOLE_MAP_REGION_BYTES (256u << 20)
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };

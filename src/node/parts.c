@@ -46,7 +46,7 @@ static const struct part shard_group_parts[] = {
     PART(NULL, relays_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, pass_tick, NULL, pass_deadline_us, NULL, NULL, pass_free),
     PART(NULL, NULL, NULL, NULL, NULL, NULL, rebuild_release), /* node.c ticks it, since it outlasts the machine. */
-    PART(NULL, evictions_tick, NULL, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block its entry. */
+    PART(NULL, evictions_tick, NULL, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block KV_EVICT. */
     PART(NULL, NULL, trim_reclaim, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block this one's. */
     PART(NULL, moves_tick, moves_tick, moves_deadline_us, NULL, NULL, moves_release),
     PART(NULL, intents_tick, intents_tick, intents_deadline_us, NULL, intents_step_down, NULL),

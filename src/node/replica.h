@@ -220,7 +220,7 @@ enum rgkv_err replica_try_step(struct node *n, struct replica *r, struct raft_in
 /* Takes the payload. On success, and unless conn is 0, the request gets its reply when the entry is applied. */
 enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *payload, uint64_t conn,
                               uint64_t request_id);
-/* Proposes a KV_CLOCK, KV_FORMAT or KV_EVICT, unless the last one is not applied yet. Raft may refuse it. */
+/* Proposes a KV_CLOCK, KV_FORMAT or KV_EVICT, unless an earlier one of them is not applied yet. Raft may refuse it. */
 void replica_propose_clock(struct node *n, struct replica *r, const struct kv_command *c);
 /* Sets the command's time and proposes it. Raft may refuse it, so the caller repeats it until it is applied. */
 void replica_propose_ctrl(struct node *n, struct replica *r, struct ctrl_command *c);

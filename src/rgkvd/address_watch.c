@@ -105,8 +105,9 @@ void address_watch_start(struct address_watch *w, uv_loop_t *loop, const struct 
     w->name = self_addr(used);
     if (!own_addr_resolve(w->name, &w->addr) || addr_is_loopback((struct sockaddr *)&w->addr))
         return;
-    /* An address that the user has given may belong to a NAT, and is then never assigned to this machine. But one that
-     * the node has chosen was assigned a moment ago. If it is missing, it was lost during the start. */
+    /* Do not watch a missing address that the user has given: it may belong to a NAT, and is then never assigned to
+     * this machine. Always watch an address that the node has chosen: it was assigned a moment ago, so if it is
+     * missing, it was lost during the start. */
     if (self_is_automatic(&w->given) || own_addr_is_assigned(&w->addr))
         uv_timer_start(&w->timer, on_timer, CHECK_MS, 0);
 }

@@ -1,5 +1,5 @@
-# Copies of large files that a test feeds step by step. Bash, after cluster-lib.sh. The mounts need hold_timers, or a
-# pause of the feeding would commit the file.
+# Copies of large files that a test feeds step by step. Bash, after cluster-lib.sh. The mounts need hold_timers,
+# because otherwise a pause between two feeds would commit the file.
 #
 #     copy_begin one "$work/a/file"      # The name `one` stands for the copy.
 #     copy_feed one 4                    # returns when the copy has written 4 more MiB

@@ -1,5 +1,6 @@
-"""nfs_writes.py OVER_NFS DIRECT STATS VERSION KIND: large writes of a client need few round trips, and leave nothing
-outdated in the server's kernel. DIRECT is the same directory without NFS, and STATS has the export's counters."""
+"""nfs_writes.py OVER_NFS DIRECT STATS VERSION KIND: checks that an NFS client's large writes need few round trips, and
+leave no outdated pages in the server's kernel. DIRECT is the same directory without NFS, and STATS is the file with the
+export's counters."""
 import mmap
 import os
 import sys

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A mount that starts before its cluster has a founding format gets the same file handles as later mounts (V18). A new
-# cluster is in that state only for a moment, but an empty cluster of release 0.1.0 stays in it until its upgrade.
+# cluster lacks that format only for a moment, so the test uses an empty cluster of release 0.1.0, which lacks it until
+# its upgrade.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1

@@ -1,7 +1,7 @@
 /* Stops a mount between the check of its leases and its reply to the kernel, for LD_PRELOAD.
  *
- * RGKV_LATE_REPLY names a file. If that exists at a reply to LOOKUP or GETATTR that has a timeout, the mount removes
- * the file and stops itself with SIGSTOP. The reply's timeouts become an hour, so that no test races their end. */
+ * RGKV_LATE_REPLY names a file. If that file exists at a reply to LOOKUP or GETATTR that has a timeout, the mount
+ * removes it and stops itself with SIGSTOP. The reply's timeouts become an hour, so they cannot end during a test. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <linux/fuse.h>

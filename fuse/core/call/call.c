@@ -271,9 +271,9 @@ static double grant_cache_s(const struct call *c, struct inode *n)
     return c->m->options->cache_s;
 }
 
-/* The timeout of the attributes in a reply. The kernel keeps an inode's ACL for as long as its attributes are valid. It
- * drops the ACL before a GETATTR, but not when another reply renews them, as the lookup of a new name does. With ACLs,
- * only a GETATTR or the reply that creates the kernel's inode may therefore begin a timeout. */
+/* Returns the timeout of the attributes in a reply. The kernel keeps an inode's ACL while its attributes are valid. It
+ * drops the ACL before a GETATTR, but not when another reply, such as the lookup of a new name, renews the attributes.
+ * With ACLs, only a GETATTR or the reply that creates the kernel's inode may therefore begin a timeout. */
 static double attr_timeout_s(const struct call *c, double keep_s, bool creates_inode)
 {
     return c->m->options->acl && !c->is_getattr && !creates_inode ? 0 : c->timeouts.attr_s + keep_s;

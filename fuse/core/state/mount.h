@@ -88,9 +88,10 @@ int64_t mount_wall_ns(void);
  * because the kernel fails the open files of an inode whose generation has changed. */
 uint32_t mount_stored_generation(struct mount *m);
 
-/* The generation that goes with a node id in replies. A file handle consists of both, and must not match another file.
- * An id that was made here means another file after a remount, and a number of the store does so in another cluster.
- * The kernel fixes the root's generation at 0. */
+/* Returns the generation that goes with a node id in replies. A file handle consists of the id and the generation, and
+ * must never match another file. An id that this mount made up names another file after a remount, so it gets the
+ * mount's generation. An inode number of the store names another file in another cluster, so it gets the cluster's
+ * generation. The kernel fixes the root's generation at 0. */
 static inline uint64_t mount_generation_of(struct mount *m, uint64_t id)
 {
     return id == INODE_ROOT ? 0 : id >= INODE_STORED_MIN ? mount_stored_generation(m) : m->generation;

@@ -62,8 +62,9 @@ static void control_kinds_archive(struct archive *a, uint64_t count)
     archive_check(a, archive_number(a, 2, hash) == hash, "the mount has other control files than this program");
 }
 
-/* The generation of old clusters is saved as 0, which means the same in the state of an older release. Such a release
- * refuses a state with another generation, since it would make the kernel fail all open files. */
+/* Saves or loads the generation of the store's files. GENERATION_OF_OLD_CLUSTERS is saved as 0, so that the state is
+ * compatible with older releases, which know no other generation. They refuse a state with any other value, because a
+ * change of the generation would make the kernel fail all open files. */
 static void stored_generation_archive(struct archive *a, unsigned tag, struct mount *m)
 {
     bool is_own = !archive_is_loading(a) && mount_stored_generation(m) != GENERATION_OF_OLD_CLUSTERS;

@@ -7,7 +7,8 @@
 
 #define TIMEOUT_US_MAX 900000u
 #define TWO_TICKS_US 20000u /* The kernel rounds a timeout up, and its clock may tick only 100 times a second. */
-/* The leader's margin covers a late start of a timeout. The mount may use half of it, the calling thread the rest. */
+/* The leader's margin allows for a timeout that starts late. A stall of the mount may use half of that margin, and a
+ * stall of the calling thread the rest. */
 #define STALL_US_MAX (READ_LEASE_KERNEL_MARGIN_US / 2)
 
 /* A removal in progress has checked its names already, so they must not get a new timeout. */

@@ -115,7 +115,7 @@ static void drop_names_of_file(struct timeouts *t, uint64_t ino)
         drop_name(t, grant_of_name(t, name->parent, name->text), bytes_str(name->text));
 }
 
-/* Notes that the grant's timeout has begun later than planned. */
+/* Moves the end of a grant by `stall_us`, because its timeout has begun that much later than planned. */
 static struct grant *postpone(struct timeouts *t, uint64_t key, struct bytes name, uint64_t stall_us)
 {
     struct grant *g = grants_find(&t->grants, key, name);
@@ -139,8 +139,9 @@ static void expire_repeatedly(struct call *c)
         call_end(c);
 }
 
-/* The leases may have ended during the stall, and then no recall comes. The name of a directory only expires, because
- * it is probably unchanged, and its removal would detach all that is mounted below it. */
+/* Takes back the timeouts of a reply that was sent after a stall. The leases may have ended during the stall, and then
+ * no recall would take the timeouts back. The name of a directory is expired instead of removed, because it is probably
+ * unchanged, and its removal would detach all that is mounted below it. */
 void recall_late_reply(struct timeouts *t, const struct unsent_reply *r)
 {
     uint64_t stall_us = mount_boot_us() - r->given_us;

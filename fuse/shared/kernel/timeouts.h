@@ -22,8 +22,8 @@ void timeouts_free(struct mount *m);  /* After the loop has ended. */
 void timeouts_for_lookup(struct call *c, const char *name, const struct inode *n, uint64_t id, const struct kv_attr *a);
 void timeouts_for_getattr(struct call *c, const struct kv_attr *a);
 void timeouts_for_root(struct call *c); /* For the attributes that call/root.h has now. */
-/* Call it right after the reply for which one of these three has set timeouts. The kernel counts a timeout from the
- * reply, so this takes them back if the mount has stalled since it checked its leases. */
+/* Takes back the timeouts of the last reply if the mount has stalled since it checked its leases, because the kernel
+ * counts a timeout from the reply. Call it right after each reply that a timeouts_for_*() function has prepared. */
 void timeouts_replied(struct mount *m);
 /* A lookup has found a directory under a new name. */
 void timeouts_directory_moved(struct mount *m);

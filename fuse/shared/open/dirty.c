@@ -18,7 +18,7 @@ static void set_listed(struct handle *h, bool listed)
         uv_timer_stop(&h->m->shared->idle);
 }
 
-/* Renews the uploads of slow writers. The nodes would otherwise take them for those of a silent mount. */
+/* Renews the uploads of slow writers. The nodes would otherwise assume that the mount is dead or asleep. */
 static void renew_uploads(uv_timer_t *timer)
 {
     const struct mount *m = timer->data;

@@ -35,7 +35,7 @@ bool multipart_busy(const struct multipart *u);     /* A piece is not acknowledg
 uint64_t multipart_gaps(const struct multipart *u); /* At least so many bytes of its size were never written. */
 uint64_t multipart_size(const struct multipart *u); /* The size of the value so far. */
 enum rgkv_err multipart_failed(const struct multipart *u);
-const char *multipart_why(const struct multipart *u); /* The sentence for that error. */
+const char *multipart_why(const struct multipart *u); /* The message for the error of multipart_failed(). */
 /* Waits for room, or with `all` until every piece is acknowledged. `then` may be called at once. A signal ends the wait
  * with CANCELLED. */
 void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *then);

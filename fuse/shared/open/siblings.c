@@ -155,8 +155,8 @@ struct handle *handle_unsynced(const struct inode *n, const struct call *c)
     return h;
 }
 
-/* True if a read must show the writes of `h`. With -o reexport that includes the reader's own unfinished value: the
- * reader is a layer, which would put the old contents into the cache that already holds a part of the new ones. */
+/* True if a read must show the writes of `h`. With -o reexport that includes the reader's own unfinished value. The
+ * reader is then a layer with a page cache, and would otherwise mix the old contents into its cached new ones. */
 static bool precedes_read(const struct handle *h, const struct call *c)
 {
     return older(h, c) && (shared(h, c) || (h->m->options->reexport && own(h, c)));

@@ -17,7 +17,8 @@
  *
  * With `-o reexport` open files keep no version: they read the newest one that the mount has seen. The layer above the
  * mount fills one page cache through the open files of all its clients, so versions would mix there. Each file also has
- * only one id: an alias would give NFS clients a handle that becomes stale, and their server retries no ESTALE. */
+ * only one id: an alias would give NFS clients a handle that becomes stale, and an NFS server does not retry a call
+ * after ESTALE. */
 #ifndef RGKV_FUSE_VERSION_H
 #define RGKV_FUSE_VERSION_H
 

@@ -104,7 +104,7 @@ void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
     char number[24];
     c->call.release = release;
     c->ino = n ? n->ino : ino;
-    bool shows_snapshot = c->call.m->options->snapshot[0]; /* A number would lead out of it, to the current file. */
+    bool shows_snapshot = c->call.m->options->snapshot[0]; /* A number would open the current file instead. */
     if (shows_snapshot || !call_numbers(&c->call) || c->ino < INODE_STORED_MIN) {
         call_reply_errno(&c->call, ESTALE);
         return;

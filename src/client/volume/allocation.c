@@ -113,7 +113,8 @@ static uint64_t size_after(const struct file *f, const struct change *c)
     return c->kind == CHANGE_TRUNCATE ? c->offset : c->length;
 }
 
-/* The present bytes whose chunks may count differently after the change. Beyond the end it affects the last chunk. */
+/* Returns the range of the file, at its current size, whose chunks may count differently after the change. A change
+ * beyond the end of the file affects the last chunk. */
 static struct kv_span affected_span(const struct file *f, const struct change *c)
 {
     uint64_t size = f->stat.size;
@@ -163,7 +164,7 @@ static bool runs_are_valid(struct bytes runs, uint32_t from, uint32_t to)
     return true;
 }
 
-/* Memory may be newer than the reply for a region that is known, so the reply counts only up to the first of those. */
+/* Applies the reply only up to the first region that is already known, because memory may be newer for that region. */
 bool allocation_absorb(struct memory *m, struct file *f, uint64_t from, struct bytes reply)
 {
     struct reader r = reader_of(reply);
@@ -199,7 +200,8 @@ static void set_chunks(struct file *f, struct hole_map *map, uint32_t from, uint
     f->stat.allocated_bytes += map_count(map, from, to, f->stat.size);
 }
 
-/* New chunks are holes, but allocated below the end of a reserved range. The map has regions for both sizes. */
+/* Resizes the file and updates its allocated bytes. New chunks are holes, but those below the end of a reserved range
+ * count as allocated. `map` must have regions for both the old and the new size. */
 static void set_size(struct file *f, struct hole_map *map, uint64_t size)
 {
     if (size == f->stat.size)
@@ -269,14 +271,14 @@ void allocation_apply(struct memory *m, struct file *f, const struct change *cha
     struct volume_stat *s = &f->stat;
     struct contents *c = &f->contents;
     uint64_t size = size_after(f, change);
-    if (change->kind == CHANGE_TRUNCATE && size <= s->size) { /* That ends a reservation beyond the end. */
+    if (change->kind == CHANGE_TRUNCATE && size <= s->size) { /* It cancels a reservation beyond the end. */
         c->reserved_end = 0;
         c->reserved_end_known = !c->holes_guessed || size <= VALUE_INLINE_BYTES;
-        c->holes_guessed &= size > VALUE_INLINE_BYTES; /* So short a file has no holes. */
+        c->holes_guessed &= size > VALUE_INLINE_BYTES; /* An inline value has no holes. */
     }
     bool fills_range = change->kind == CHANGE_CLONE || change->flags & CHANGE_RESERVES;
     uint64_t added_bytes = (fills_range ? change->length : change->data.len) + 2ull * CHUNK;
-    if (!count(m, f, change, size)) { /* The guess is high, because tar takes a file without blocks for one hole. */
+    if (!count(m, f, change, size)) { /* Guess high, because tar treats a file without blocks as one hole. */
         file_guess_holes(m, f);
         s->allocated_bytes = MIN(s->allocated_bytes + added_bytes, size);
     }

@@ -13,7 +13,7 @@
 
 /* True if counting `change` needs a part of the store's hole map. *ret_span is the part to request. */
 bool allocation_needs_load(const struct file *f, const struct change *change, struct kv_span *ret_span);
-/* Adds the data of a reply to KV_HOLE_MAP, which was requested from the offset `from` on. False: it is malformed. */
+/* Adds a reply to KV_HOLE_MAP to the file's map. `from` is the request's offset. False: the reply is malformed. */
 MUST_USE bool allocation_absorb(struct memory *m, struct file *f, uint64_t from, struct bytes reply);
 /* Sets the file's size and allocated bytes after a WRITE, TRUNCATE, ALLOCATE or CLONE. */
 void allocation_apply(struct memory *m, struct file *f, const struct change *change);

@@ -32,7 +32,7 @@ struct call {
     bool has_serial;
     uint64_t load; /* The id of the load that it waits for. */
     enum rgkv_err load_err;
-    bool lacks_hole_map; /* Its load has failed. */
+    bool lacks_hole_map; /* The load of the hole map has failed, so the change is not counted. */
     bool answered;       /* The request of need_answer() has its reply in the next three fields. */
     enum rgkv_err answer_err;
     struct kv_attr answer_attr;
@@ -95,8 +95,8 @@ enum rgkv_err need_stat(struct volume *v, struct call *c, struct file *f); /* Al
  * memory. STALE: the file is removed, or is not in the volume. */
 enum rgkv_err need_file(struct volume *v, struct call *c, struct file **ret_f);
 enum rgkv_err need_parent(struct volume *v, struct call *c, struct file **ret_f);
-/* These two are for the call's file (allocation.h). The first gives its allocated bytes. The second loads the part of
- * its hole map that `change` affects, and never fails. */
+/* need_allocation() gives the allocated bytes of the call's file (allocation.h). need_hole_map() loads the part of that
+ * file's hole map that `change` affects; it returns OK or PENDING, and never fails. */
 enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_bytes);
 enum rgkv_err need_hole_map(struct volume *v, struct call *c, const struct change *change);
 enum rgkv_err need_target(struct volume *v, struct call *c, struct file *f);

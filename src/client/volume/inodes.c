@@ -170,7 +170,8 @@ void extras_evict(struct memory *m, struct file *f)
     extras_leave(m, f);
     if (f->unsettled || (file_is_removed(f) && !f->kept) || f == m->root)
         return;
-    if (f->contents.holes && f->opens) /* Otherwise each write to a file with too large a map would load it again. */
+    /* Stop counting an open file's blocks. If its map is too large for the cache, each write would load it again. */
+    if (f->contents.holes && f->opens)
         file_guess_holes(m, f);
     file_drop_hole_map(m, f);
     file_set_target(m, f, BYTES_EMPTY);

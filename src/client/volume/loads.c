@@ -159,7 +159,8 @@ enum rgkv_err need_parent(struct volume *v, struct call *c, struct file **ret_f)
     return *ret_f ? RGKV_OK : need(v, c, LOAD_PARENT, c->file, &(struct kv_request){.op = KV_STAT, .flags = KV_PARENT});
 }
 
-/* The store's answer is that of a moment during the call. Memory adopts it if the file has not changed meanwhile. */
+/* Asks the store if the count in memory is a guess. The answer was right at some moment during the call, so it replaces
+ * the guess only if the file has not changed meanwhile. */
 enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_bytes)
 {
     struct file *f = c->file;
@@ -181,8 +182,8 @@ enum rgkv_err need_allocation(struct volume *v, struct call *c, uint64_t *ret_by
     return RGKV_OK;
 }
 
-/* The loads serve only stat(2), so a file gets few of them unless a program asks for its attributes. Without them, or
- * if the store is stalled, the change goes ahead uncounted. Random writes to a large image thus keep their speed. */
+/* Only stat(2) needs a hole map, so a file gets at most HOLE_MAP_LOADS_MAX loads between two stat calls. That keeps
+ * random writes to a large image fast. Beyond that limit, or if the store is stalled, the change is not counted. */
 enum rgkv_err need_hole_map(struct volume *v, struct call *c, const struct change *change)
 {
     struct kv_span span;
@@ -384,7 +385,7 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
         return absorb_page(m, l, r);
     case LOAD_BLOCK:
         return absorb_block(l->block, r->data);
-    case LOAD_HOLE_MAP: /* The reply may show a change that is being checked, which memory has yet to count. */
+    case LOAD_HOLE_MAP: /* Ignored while a change is being checked: the reply may show it, but memory does not. */
         return is_being_checked(v, l->file) || allocation_absorb(m, l->file, l->request.offset, r->data);
     case LOAD_FILE:
         return r->has_attr && r->attr.ino == l->request.ino;

@@ -82,8 +82,8 @@ struct contents {
     struct window *windows;       /* maps.h */
     uint64_t settled_size;        /* The size before `edits`. */
     uint64_t read_end, run_bytes; /* The end and the length of the present run of sequential reads. */
-    struct hole_map *holes;       /* NULL: only `allocated_bytes` says something about the holes. */
-    uint64_t reserved_end;        /* As in the store (V11). All values up to the size mean the same. */
+    struct hole_map *holes;       /* NULL: of the holes, only what `allocated_bytes` implies is known. */
+    uint64_t reserved_end;        /* End of the reserved ranges (V11). It matters only beyond the size. */
     bool reserved_end_known;
     uint8_t n_hole_map_loads; /* Since the last stat(2). */
     bool holes_guessed;       /* `allocated_bytes` may be too high. */
@@ -190,7 +190,8 @@ void file_changed(struct memory *m, struct file *f, uint64_t serial);
 void file_set_target(struct memory *m, struct file *f, struct bytes target);
 /* Replaces the file's struct xattrs by copies of `rows` and `missing`, which may point into the old struct. */
 void file_set_xattrs(struct memory *m, struct file *f, struct bytes rows, struct bytes missing);
-/* A hole map is changed between these two calls, which keep the count of memory. The first may return NULL. */
+/* To change a hole map, detach it with file_take_hole_map(), which may return NULL, and attach it again with
+ * file_set_hole_map(). These functions keep the count of used memory right. */
 struct hole_map *file_take_hole_map(struct memory *m, struct file *f);
 void file_set_hole_map(struct memory *m, struct file *f, struct hole_map *map);
 void file_drop_hole_map(struct memory *m, struct file *f);

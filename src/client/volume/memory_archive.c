@@ -1,5 +1,5 @@
-/* All of memory is saved but the blocks and the maps. The order of use is lost, and all that is unsettled gets the
- * newest serial. */
+/* Saves all of memory except the blocks, the extent maps and the hole maps. The order of use is lost, and all that is
+ * unsettled gets the newest serial. */
 #include "client/volume/memory.h"
 
 enum { TAG_FILE = 1, TAG_NAME, TAG_EDIT, TAG_ROOT };

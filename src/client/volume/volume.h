@@ -136,7 +136,7 @@ enum volume_flag {
      * waits until it is stored. Cancelling it gives VOLUME_NOT_SAFE. */
     VOLUME_WRITE_BACK = 1 << 7,
     VOLUME_RESERVE = 1 << 8, /* No limit refuses a later write into the range (V11). Ignored before FORMAT_RESERVES. */
-    VOLUME_MAY_ESTIMATE = 1 << 9, /* GETATTR: `allocated_bytes` is not worth a wait for the queue. */
+    VOLUME_MAY_ESTIMATE = 1 << 9, /* GETATTR: estimate `allocated_bytes` rather than wait for queued changes. */
 };
 enum { VOLUME_SET_SIZE = KV_SET_ALL + 1 }; /* Beside KV_SET_MODE, _UID, _GID, _ATIME and _MTIME. */
 

@@ -194,7 +194,7 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
 enum rgkv_err upload_evict(struct kv *k, uint32_t shard, uint64_t id); /* KV_EVICT */
 void upload_evict_probe(struct kv *k, uint32_t shard, uint64_t id);
 void upload_reload(struct op *o); /* Updates the list of open uploads after a piece or a commit was undone. */
-void upload_touch(struct op *o);  /* Renews the upload of a piece that must wait. The piece does not count. */
+void upload_touch(struct op *o);  /* Renews the upload of a piece that must wait. The piece is not added. */
 void uploads_load(struct kv *k, uint32_t shard, struct scan *s);
 
 /* ---- clone.c ---- */

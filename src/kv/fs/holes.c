@@ -196,7 +196,7 @@ static void list_end_run(struct hole_list *h)
     buf_put_le32(h->out, h->run_to);
 }
 
-/* Lists the holes below the link that are not reserved. */
+/* Lists the unreserved holes in the subtree of the link. */
 static void tree_list(struct hole_list *h, struct span s, struct link l)
 {
     struct link children[FANOUT];

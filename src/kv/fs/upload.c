@@ -45,7 +45,8 @@ static void upload_close(struct kv *k, uint32_t shard, uint64_t id)
 
 /* ---- the list in memory ---- */
 
-/* Copies the upload's rows into the list. An upload without pieces has no usage row, so none is read for it. */
+/* Adds the upload to the list of open uploads, or updates its entry. The owner comes from the usage row, which exists
+ * only after the first piece. */
 static void upload_list(struct kv *k, uint32_t shard, uint64_t id, const struct upload_row *s)
 {
     struct usage_upload charge = {0};
@@ -168,7 +169,8 @@ void upload_commit(struct op *o, const struct upload_row *s, struct meta *m)
 
 /* ---- uploads without new pieces ---- */
 
-/* An upload in use is checked every UPLOAD_TTL_US, so that its queue row does not outlast its commit by a day. */
+/* An upload in use is checked every UPLOAD_TTL_US instead of UPLOAD_KEPT_US. Otherwise its row in the garbage queue
+ * would stay for a day after the commit. */
 bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_us)
 {
     uint64_t now_us = kv_shard_time(k, &k->shards[shard]);
@@ -188,7 +190,8 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
     return true;
 }
 
-/* The leader has chosen the upload from its applied state, so a piece may have arrived since. */
+/* Drops an upload if it is still idle. The leader has chosen it from its applied state, so a piece may have arrived
+ * since; the result is then STALE. */
 enum rgkv_err upload_evict(struct kv *k, uint32_t shard, uint64_t id)
 {
     struct upload_row s;

@@ -167,7 +167,7 @@ bool fencing_misses_rename(const struct kv *k, const struct lock_session *s);
 /* ---- commands.c ---- */
 /* Stores the file's dirty claims, and lists their new statuses but that of `replied`, which may be NULL. */
 void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied);
-void claim_drop(struct op *o, struct claim *c); /* Deletes it, and passes its holdings on. It may free its file. */
+void claim_drop(struct op *o, struct claim *c); /* Deletes `c`, and passes its holdings on. May free `c->file`. */
 /* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
  * STALE: it opens a claim in the root with a barred epoch. NOT_PERMITTED: the file is removed and has claims, but no
  * location_proof. */

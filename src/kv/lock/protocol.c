@@ -48,7 +48,7 @@ bool lock_update_parse(struct bytes in, struct lock_update *ret_u)
     range_set_read(&r, LOCK_HOLDINGS_MAX, &ret_u->holdings);
     wants_read(&r, ret_u);
     ret_u->flags = 0;
-    if (r.rest.len) { /* Older releases refuse this byte, so it is absent if it would be 0. */
+    if (r.rest.len) { /* Older releases refuse the byte of flags, so it is sent only if a flag is set. */
         ret_u->flags = (uint8_t)read_at_most(&r, 1, UPDATE_FLAGS_ALL);
         r.ok &= ret_u->flags != 0;
     }

@@ -60,7 +60,7 @@ static inline struct lock_range lock_want_range(const struct lock_want *w)
     return w->flags & WANT_WHOLE ? lock_everything(LOCK_EXCLUSIVE) : w->range;
 }
 
-/* Both need FORMAT_ABSENCES, and count until the claim's next update. */
+/* The flags of an update need FORMAT_ABSENCES, and apply until the claim's next update. */
 enum update_flag {
     /* The claim gets only the positions of its wants. Without this flag it gets all that other claims allow. */
     UPDATE_EXACT = 1,

@@ -28,8 +28,8 @@ static void recall_add(struct op *o, struct claim *c)
     op_advance(o);
 }
 
-/* Deletes the claim if it has neither holdings nor wants. Its mount need not agree, and may be absent: a recall would
- * then end its session. The mount learns of the deletion from the reply to its next update. */
+/* Deletes the claim if it has neither holdings nor wants. It sends no recall, because a recall would end the session of
+ * an unreachable mount. The mount learns of the deletion from the reply to its next update. */
 static bool drop_if_empty(struct op *o, struct claim *c)
 {
     if (!claim_is_empty(c))

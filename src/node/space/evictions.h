@@ -10,19 +10,19 @@
 
 #include "node/node.h"
 
-/* A *spell* begins whenever this node refuses a client for lack of space that it has not refused lately. An upload is
- * in doubt until its first sign of life in the spell. */
+/* A *spell* begins when this node refuses a client for lack of space, unless it has refused that client lately. From
+ * then on, each upload of another client is in doubt until it shows a sign of life. */
 struct node_evictions {
     uint64_t spell_began_us;
     struct refused_client {
         uint64_t client, until_us;
-    } refused[32]; /* Additional clients begin no spell. */
+    } refused[32]; /* While all places are in use, a refusal of another client begins no spell. */
 };
 
 struct replica_evictions {
     uint64_t spell_began_us;  /* The group's time when the node's last spell began. */
     uint64_t wanted_until_us; /* A refused write needs the space of idle uploads until this time. */
-    uint64_t last_tick_us;    /* Of the replica as a leader. */
+    uint64_t last_tick_us;    /* The replica's last tick as a leader. */
     uint64_t next_search_us;
 };
 

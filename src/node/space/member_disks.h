@@ -17,7 +17,8 @@ struct msg_disk member_disks_report(const struct node *n, const struct replica *
 void member_disks_heard(struct replica *r, const struct msg_raft *m);
 struct msg_disk member_disks_of(const struct replica *r, uint64_t member); /* The last report, or all zeros. */
 
-bool member_disks_any_below(const struct node *n, const struct replica *r, enum disk_mark mark); /* Of all members. */
+/* True if the free space of any member, voter or not, is below the mark. */
+bool member_disks_any_below(const struct node *n, const struct replica *r, enum disk_mark mark);
 
 /* Each result below holds on a majority of the voters, counting only members that can store entries now. For the marks
  * below the low-water mark it also holds on the leader's own disk. At the low-water mark it need not, because a full

@@ -38,7 +38,7 @@ void returning_tick(struct node *n, struct replica *r);             /* Also afte
 void returning_measured(struct node *n, struct replica *r, struct bytes sizes);
 /* For a leader: true if deleted data is about to free space, and that space may be enough for `bytes` more bytes. */
 bool returning_is_expected(const struct node *n, const struct replica *r, uint64_t bytes);
-/* The same if `freed_bytes` are about to be deleted as well. */
+/* Like returning_is_expected(), but assumes that `freed_bytes` are about to be deleted as well. */
 bool returning_is_expected_with(const struct node *n, const struct replica *r, uint64_t freed_bytes, uint64_t bytes);
 /* Replies to a KV_TIME with data, now or later. An error is returned for the caller to send. */
 MUST_USE enum rgkv_err returning_serve(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,

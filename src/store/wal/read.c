@@ -121,7 +121,7 @@ static void take(struct reader_state *s, const struct wal_record *r)
     s->next++;
 }
 
-/* Keeps the current batch for the next call. It gets the window's memory, because a copy could take another 64 MiB. */
+/* Keeps the current batch for the next call. The batch takes over the window's buffer, as a copy could need 64 MiB. */
 static void keep_batch(struct reader_state *s, size_t len)
 {
     struct wal_reading *at = &s->w->reading;

@@ -1,5 +1,6 @@
 #!/bin/bash
-# An entry that another mount has removed from an ACL grants nothing any more, whatever renews the kernel's attributes.
+# An entry that another mount has removed from an ACL no longer grants access, whichever call renews the attributes in
+# the kernel.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 120
 cluster_start 1 1 64

@@ -1,5 +1,5 @@
 """Cases for acl-revoked.sh (see cases.py). The ACLs change through `a`, and the kernel of `b` has cached them.
-The further argument is the option `cache` of `b`."""
+The additional argument is the option `cache` of `b`."""
 import os
 import struct
 import sys

@@ -1,5 +1,5 @@
 """Cases for kernel-late-reply.sh (see cases.py). `b` is on the mount that stalls (tests/tools/late_reply.c), whose
-process id is the further argument."""
+process id is the additional argument."""
 import os
 import signal
 import sys

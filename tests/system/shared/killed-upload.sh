@@ -1,6 +1,6 @@
 #!/bin/bash
-# The upload of a killed mount makes no other writer fail: not on a full disk, at a directory's limit, or at that of a
-# credential (P27). The upload of a slow writer is not evicted, and neither is one whose space nobody needs.
+# The upload of a killed mount makes no other writer fail, whether on a full disk, at a directory's limit or at a
+# credential's limit (P27). The nodes evict neither the upload of a slow writer nor an upload whose space nobody needs.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/uploads-lib.sh" || exit 1
 limit 300

@@ -1,5 +1,5 @@
-/* What a mount holds in the cluster, compared with the locks that its programs use (client/lock/recent.c). Whatever it
- * holds, another mount can recall, and a recall ends the session of an absent mount. */
+/* Compares a mount's holdings in the cluster with the locks that its programs use (client/lock/recent.c). Unused
+ * holdings are harmful: another mount can recall them, and a recall ends the session of an unreachable mount. */
 #include "tests/unit/locker_rig.h"
 
 #include "base/prng.h"

@@ -1,4 +1,4 @@
-/* Which addresses a node watches. tests/system/machines/wifi.sh tests what it does when one is lost. */
+/* Tests which addresses a node watches. tests/system/machines/wifi.sh tests what the node does when it loses one. */
 #include "tests/unit/unit.h"
 
 #include "rgkvd/address_watch.h"
