@@ -7,7 +7,20 @@
 #define FILES_US 1500000u
 
 static bool admin_idle(struct sim *s) { return caller_quiet(&s->callers[0]); }
-static bool moves_ended(struct sim *s) { return admin_idle(s) && caller_settled(s); }
+
+/* False while a new leader of the controller has not applied what its predecessor has, such as the order for a move. */
+static bool leader_has_caught_up(const struct sim *s)
+{
+    const struct ctrl_view *newest = caller_newest_view(s);
+    struct node_replica_info info;
+    for (unsigned i = 0; i < s->n_machines; i++)
+        for (unsigned k = 0; s->machines[i].node && node_replica_info(s->machines[i].node, k, &info); k++)
+            if (info.ctrl && (!newest || ctrl_view(info.ctrl)->version > newest->version))
+                return false;
+    return true;
+}
+
+static bool moves_ended(struct sim *s) { return admin_idle(s) && leader_has_caught_up(s) && caller_settled(s); }
 
 /* Returns a group of the newest config other than `gid`, or 0. */
 static uint64_t other_group(const struct ctrl_view *v, uint64_t gid)
