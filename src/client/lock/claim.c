@@ -8,7 +8,7 @@
 #include "client/lock/internal.h"
 
 #define SPENT_WANTS_US 5000000u /* About so long their statuses cost less than an update. */
-#define REQUESTS_MAX 1024u      /* Updates for which no program waits are put off beside so many requests. */
+#define REQUESTS_MAX 1024u      /* With this many in flight, updates that no program awaits are postponed. */
 
 static bool has_want(const struct waiter *w) { return w->waits_for == WAITS_FOR_HOLDINGS && !w->err; }
 
@@ -154,7 +154,7 @@ static bool awaits_use(const struct own_file *f)
     return false;
 }
 
-/* The time at which the file's period of recent use is to be ended. UINT64_MAX: none runs. */
+/* Returns when to end the file's period (recent.c), or UINT64_MAX if none runs. Many requests postpone the end. */
 static uint64_t period_end_us(const struct locker *l, const struct own_file *f)
 {
     if (!f->recent.end_us)

@@ -1,6 +1,6 @@
 /* Keeps a claim's holdings close to the locks that programs really use (FORMAT_ABSENCES). A mount that does not answer
- * cannot give holdings back, so any recall ends its session and all its locks in the directory. Holdings that no
- * program uses would therefore lose locks without a real conflict.
+ * cannot give holdings back, so any recall ends its session and all its locks in the directory. Unused holdings
+ * could therefore cost the mount its locks without a real conflict.
  *
  * The mount asks for exactly the positions of each lock, and keeps them after the unlock, so that repeating a lock
  * needs no request. Time is divided into *periods*. At the end of each, the mount gives back the positions that no
@@ -12,8 +12,8 @@
 #include "client/lock/internal.h"
 
 #define PERIOD_US (LOCK_RECENT_US / 2) /* A lock that ends in one period keeps its positions through the next. */
-/* A file is busy after so many calls for new positions in one period. Opening an image, QEMU makes about 15 calls for
- * shared locks and tests, and the first transaction of SQLite takes 3 exclusive locks. Neither reaches a limit. */
+/* A file is busy after this number of calls, or of exclusive locks, for new positions in one period. The limits are
+ * above the 15 or so calls with which QEMU opens an image, and the 3 exclusive locks of SQLite's first transaction. */
 #define BUSY_CALLS 32u
 #define BUSY_EXCLUSIVE_LOCKS 4u
 
@@ -87,7 +87,7 @@ bool recent_end_period(const struct locker *l, struct own_file *f, struct range_
     if (has_format(l) && !is_busy(r) && !MUTANT(lock_hoards))
         range_set_intersect(ret_keep, &r->used);
 
-    /* Periods continue until nothing is left to give back. In an older format they only await the switch. */
+    /* Periods continue until nothing is left to give back. Before FORMAT_ABSENCES they only poll for it. */
     bool is_final = !is_busy(r) && !f->waiters && range_set_equal(&r->used, &current);
     uint64_t end_us = !has_format(l) ? l->now_us + LOCK_IDLE_US : is_final ? 0 : l->now_us + PERIOD_US;
     range_set_release(&r->used);

@@ -44,6 +44,20 @@ void claim_drop(struct op *o, struct claim *c)
     locked_file_publish(o, f, NULL);
 }
 
+void holder_requeue(struct op *o, struct holder *h)
+{
+    struct tree_key done = {0};
+    for (struct tree_node *n; (n = tree_after(h->contended, done));) {
+        const struct claim *c = CONTAINER_OF(n, claim, in_contended);
+        done = n->key;
+        if (!c->is_exact || !c->n_wants)
+            continue;
+        file_grant(o, c->file);
+        locked_file_publish(o, c->file, NULL);
+        op_advance(o);
+    }
+}
+
 /* ---- KV_LOCK ---- */
 
 static void update_apply(struct op *o, struct claim *c, const struct lock_update *u)

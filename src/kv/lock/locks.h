@@ -92,6 +92,10 @@ struct locks {
 
 static inline bool want_waits(const struct claim_want *w) { return w->state == WANT_QUEUED; }
 static inline bool claim_is_empty(const struct claim *c) { return !c->head.holdings.n && !c->n_wants; }
+/* True if the claim's wants are left out of its file's queue, because its mount is overdue. A grant would make the
+ * mount hold positions that no program has locked, and their recall would end its session. The wants keep their
+ * tickets, and so get their places back. */
+static inline bool claim_is_passed_over(const struct claim *c) { return c->is_exact && c->holder->session.silence_us; }
 static inline bool claim_has_seen(const struct claim *c, uint64_t revision)
 {
     return !c->holder->session.ending && c->seen >= revision;
@@ -173,6 +177,7 @@ void claim_drop(struct op *o, struct claim *c); /* Deletes `c`, and passes its h
  * location_proof. */
 enum rgkv_err lock_update_execute(struct op *o);
 void lock_probe_removed(struct op *o); /* Only reads the rows for that, if op_find_file has found nothing. */
+void holder_requeue(struct op *o, struct holder *h); /* Must follow the beginning and the end of a logged silence. */
 void holder_delete(struct op *o, struct holder *h); /* Ends the session, and frees it. */
 enum rgkv_err lock_close(struct op *o);             /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
 void lock_end_client(struct op *o);                 /* KV_LOCK_END */

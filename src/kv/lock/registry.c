@@ -179,7 +179,7 @@ static unsigned claim_count_waiting(struct locks *l, struct claim *c)
 {
     l->counts.waiting_wants -= c->head.n_waiting;
     c->head.n_waiting = 0;
-    for (unsigned i = 0; i < c->n_wants; i++)
+    for (unsigned i = 0; i < c->n_wants && !claim_is_passed_over(c); i++)
         c->head.n_waiting += want_waits(&c->wants[i]);
     l->counts.waiting_wants += c->head.n_waiting;
     return c->head.n_waiting;
@@ -197,7 +197,7 @@ void queue_build(struct locks *l, struct locked_file *f)
         return;
     f->queue = mem_alloc(n * sizeof(*f->queue));
     for (unsigned i = 0; i < f->n_claims; i++)
-        for (unsigned j = 0; j < f->claims[i]->n_wants; j++)
+        for (unsigned j = 0; j < f->claims[i]->n_wants && !claim_is_passed_over(f->claims[i]); j++)
             if (want_waits(&f->claims[i]->wants[j]))
                 f->queue[f->n_waiters++] = (struct waiter){f->claims[i], &f->claims[i]->wants[j]};
     qsort(f->queue, n, sizeof(*f->queue), waiter_compare);

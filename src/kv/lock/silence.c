@@ -28,8 +28,13 @@ enum rgkv_err lock_silences_apply(struct kv *k, const struct kv_command *c)
         if (!session)
             continue;
         struct holder *h = holder_find(k->locks, s.shard, session->client, s.token);
+        bool begins_or_ends = !h->session.silence_us != !s.silence_us;
         h->session.silence_us = MIN(s.silence_us, LEASE_EXPIRY_US);
         holder_store(k, h);
+        const struct kv_request in_shard = {.shard = s.shard};
+        struct op o = op_begin(k, &in_shard);
+        if (begins_or_ends)
+            holder_requeue(&o, h);
     }
     return RGKV_OK;
 }

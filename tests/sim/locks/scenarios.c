@@ -238,7 +238,11 @@ static void stale_delegation(struct sim *s)
     struct sim_mount *m = c.holder->mount;
     unlock(c.holder);
     outage_cut(s, m->caller, ALL_MACHINES, ALL_MACHINES);
+    if (draw(s, 2)) /* A frozen mount still has its holdings when it wakes up. One that runs has given them up. */
+        mount_freeze(m, TAKEOVER_MS * 1000);
     take_over(&c);
+    while (!s->failed && !mount_is_running(m))
+        pass(s, 1);
     call_begin(c.holder, LOCK_CALL_TRY, FLOCK);
     outage_cut(s, m->caller, 0, 0);
     call_ends(c.holder, 5 * PROMPT_MS, EAGAIN, "the mount finds out that the lock is taken");
@@ -846,6 +850,27 @@ static void released_lock_of_absent_mount(struct sim *s)
     end_absence(s, &c);
 }
 
+/* The awaited lock is released and taken again during the absence. */
+static void absent_mount_waits(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    const struct span wanted = byte_at(0, LOCK_EXCLUSIVE), released = byte_at(0, LOCK_NONE);
+    open_file(c.bystander, c.name);
+    lock(c.rival, wanted);
+    call_begin(c.bystander, LOCK_CALL_WAIT, wanted);
+    pass(s, RECENT_MS);
+    begin_absence(s, &c);
+    call_begin(c.rival, LOCK_CALL_TRY, released);
+    pass(s, PROMPT_MS / 2);
+    call_begin(c.rival, LOCK_CALL_TRY, wanted);
+    call_ends(c.rival, PROMPT_MS / 2, 0, "an absent waiter delays nobody");
+    call_begin(c.rival, LOCK_CALL_TRY, released);
+    pass(s, ABSENCE_MS - TAKEOVER_MS);
+    outage_cut(s, c.holder->mount->caller, 0, 0);
+    call_ends(c.bystander, RECOVERY_US / 1000, 0, "the waiter gets the lock when its mount is back");
+    end_absence(s, &c);
+}
+
 /* QEMU takes only shared locks, and finds the other users of an image with F_OFD_GETLK. */
 static void test_meets_dead_reader(struct sim *s)
 {
@@ -901,5 +926,6 @@ const struct scenario scenarios_locks[] = {
     {"K37", "A lock that was released 5 s ago does not end its mount's session", 9, -1, released_lock_of_absent_mount,
      true},
     {"K38", "A test that meets the shared lock of a dead mount ends it in time", 9, -1, test_meets_dead_reader, true},
+    {"K39", "A lock that an absent mount only waits for does not end its session", 9, -1, absent_mount_waits, true},
     {0},
 };
