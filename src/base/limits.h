@@ -56,7 +56,7 @@
 /* The logged time since the last piece of an upload (kv/open_uploads.h), after which … */
 #define UPLOAD_OVERDUE_US 5000000u                  /* … its mount should have renewed it */
 #define UPLOAD_IDLE_US 20000000u                    /* … it is evicted if a writer needs its space */
-#define UPLOAD_TTL_US (300ull * 1000000u)           /* … it is collected, before FORMAT_ABSENCES */
+#define UPLOAD_TTL_US (300ull * 1000000u)           /* … it goes if a disk is low, or before FORMAT_ABSENCES */
 #define UPLOAD_KEPT_US (25ull * 3600u * 1000000u)   /* … it is collected, since that format */
 #define SHARD_KEPT_UPLOADS_MAX 4096u                /* While a shard has more uploads, UPLOAD_TTL_US applies. */
 #define XATTR_BYTES_MAX 65536u                      /* extended attributes of one file, names and values together */

@@ -172,7 +172,7 @@ static void say_unknown(const struct client *c, const struct request *r, struct 
 {
     char name[32];
     if (r->trouble == RGKV_SESSION_EXPIRED) {
-        buf_printf(b, "the outcome is no longer recorded, as after an hour of sleep or without a connection");
+        buf_printf(b, "the outcome is no longer recorded; this happens after an hour asleep or disconnected");
     } else if (c->now_us - MIN(c->now_us, r->deadline_us) > OVERSLEPT_US) {
         buf_printf(b, "the time-out ended while this client was asleep or stopped");
     } else if (r->trouble == RGKV_PENDING && client_group_heard(c, meant_gid(c, r), SILENT_US)) {

@@ -93,6 +93,8 @@ static void note_sender(struct node *n, struct replica *r, const struct node_inp
 {
     member_health_heard(n, r, m);
     member_disks_heard(r, m);
+    if (m->wants_space)
+        evictions_space_wanted(n, r);
     if (m->full)
         withhold_update(n, r);
     avoid_leading_heard(r, m->envelope.from, m->avoids_leading);

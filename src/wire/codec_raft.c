@@ -16,18 +16,20 @@ enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
 #define KIND_HAS_LEADER 0x80000u
 #define KIND_SERVES_PROGRAMS 0x100000u
 #define KIND_HAS_RETURNING 0x200000u
+#define KIND_WANTS_SPACE 0x400000u
 #define KIND_BITS \
-    (KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS | KIND_HAS_LEADER | KIND_SERVES_PROGRAMS | KIND_HAS_RETURNING)
+    (KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS | KIND_HAS_LEADER | KIND_SERVES_PROGRAMS | KIND_HAS_RETURNING | \
+     KIND_WANTS_SPACE)
 
 struct sender { /* The state of the sender's node. Release 0.1.0 wants zeros. */
     uint32_t above_flags;
-    bool avoids_leading, has_disk, has_signs, has_leader, serves_programs, has_returning;
+    bool avoids_leading, has_disk, has_signs, has_leader, serves_programs, has_returning, wants_space;
 };
 
 static bool is_blank(struct sender s)
 {
     return !s.above_flags && !s.avoids_leading && !s.has_disk && !s.has_signs && !s.has_leader && !s.serves_programs &&
-           !s.has_returning;
+           !s.has_returning && !s.wants_space;
 }
 
 static void put_envelope(struct body_out *o, const struct msg_envelope *e)
@@ -49,6 +51,7 @@ static void take_envelope(struct body_in *in, struct msg_envelope *e)
 static void put_raft_message(struct body_out *o, const struct raft_message *m, struct sender sender)
 {
     put_pair(o, m->kind | (sender.avoids_leading ? KIND_AVOIDS_LEADING : 0) | (sender.has_disk ? KIND_HAS_DISK : 0) |
+                    (sender.wants_space ? KIND_WANTS_SPACE : 0) |
                     (sender.has_signs ? KIND_HAS_SIGNS : 0) | (sender.has_leader ? KIND_HAS_LEADER : 0) |
                     (sender.serves_programs ? KIND_SERVES_PROGRAMS : 0) | (sender.has_returning ? KIND_HAS_RETURNING : 0),
              (m->rejected ? FLAG_REJECTED : 0) | (m->transfer ? FLAG_TRANSFER : 0) | sender.above_flags << FLAG_BITS);
@@ -84,7 +87,8 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
     m->commit = take_number(in);
     m->round = take_number(in);
     struct sender sender = {flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING, kind & KIND_HAS_DISK, kind & KIND_HAS_SIGNS,
-                            kind & KIND_HAS_LEADER, kind & KIND_SERVES_PROGRAMS, kind & KIND_HAS_RETURNING};
+                            kind & KIND_HAS_LEADER, kind & KIND_SERVES_PROGRAMS, kind & KIND_HAS_RETURNING,
+                            kind & KIND_WANTS_SPACE};
     if (m->kind == RAFT_RELAY_ORDER) {
         m->order.last = take_number(in);
         m->order.target = take_number(in);
@@ -123,7 +127,7 @@ static void raft_encode(const struct msg *m, struct body_out *o)
     bool has_signs = signs[0] || signs[1] || signs[2] || signs[3];
     const uint64_t leader = m->raft.leader_epoch_tag;
     put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading, has_disk, has_signs, leader != 0,
-                                           m->raft.serves_programs, m->raft.disk.returning_bytes != 0});
+                                           m->raft.serves_programs, m->raft.disk.returning_bytes != 0, m->raft.wants_space});
     put_tail(o, disk, ARRAY_LEN(disk));
     put_tail(o, signs, ARRAY_LEN(signs));
     put_tail(o, &leader, 1);
@@ -157,6 +161,7 @@ static void raft_decode(struct body_in *in, struct msg *m)
     m->raft.epoch_tag = sender.above_flags >> 1;
     m->raft.avoids_leading = sender.avoids_leading;
     m->raft.serves_programs = sender.serves_programs;
+    m->raft.wants_space = sender.wants_space;
     uint64_t disk[3];
     take_tail(in, sender.has_disk, disk, ARRAY_LEN(disk));
     m->raft.disk = (struct msg_disk){disk[0], disk[1], disk[2]};

@@ -107,6 +107,7 @@ struct msg_raft {
     bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
     bool avoids_leading;          /* The sender would hand leadership on, or is stopping. Since FORMAT_REPORTS. */
     bool serves_programs;         /* Programs use the sender's node (P138). Since FORMAT_UPKEEP. */
+    bool wants_space;             /* The sender's disk needs the space of idle uploads (P27). Since FORMAT_ABSENCES. */
     struct msg_disk disk;         /* Since FORMAT_RESERVES. */
     struct disk_signs signs;      /* Since FORMAT_HEALTH. */
     struct raft_message message;

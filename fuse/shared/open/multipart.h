@@ -20,7 +20,7 @@
 static_assert(2 * MULTIPART_RENEW_MS < UPLOAD_OVERDUE_US / 1000, "the nodes can tell that an upload is in use");
 
 /* The sentence for STALE from a piece or a commit. */
-#define MULTIPART_GONE "the unfinished contents are gone, as after a long sleep or a rename to another shard"
+#define MULTIPART_GONE "the unfinished contents were discarded, for example after a long sleep or a rename"
 
 struct multipart;
 

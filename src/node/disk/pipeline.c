@@ -23,6 +23,7 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
                                    n->manifest.format >= FORMAT_REPORTS},
     };
     wire.raft.serves_programs = r->desc.gid && n->manifest.format >= FORMAT_UPKEEP && demand_is_here(n);
+    wire.raft.wants_space = r->desc.gid && n->manifest.format >= FORMAT_ABSENCES && evictions_disk_wants_space(n, r);
     if (n->manifest.format >= FORMAT_HEALTH)
         wire.raft.signs = disk_watch_signs(n, r);
     if (m->kind == RAFT_RELAYED)

@@ -1,8 +1,12 @@
 /* A leader evicts the idle uploads whose space is needed, and lets writers wait for that space (kv/open_uploads.h).
  *
  *     the space is needed by                            an upload is evicted after a silence of
- *     a limit, a full group, or a refused write         UPLOAD_IDLE_US
+ *     a limit, a refused write, or a full disk          UPLOAD_IDLE_US
+ *     a move or a copy that waits for space             UPLOAD_IDLE_US
  *     a member's disk that is below MARK_STEP           UPLOAD_TTL_US
+ *
+ * Groups share their disks. A node whose disk lacks space therefore asks the leaders of all its groups for it, by a
+ * flag in its raft messages.
  *
  * An evicted upload is deleted data like any other, so its space returns as space/returning.h describes. */
 #ifndef RGKV_NODE_EVICTIONS_H
@@ -14,6 +18,10 @@
  * then on, each upload of another client is in doubt until it shows a sign of life. */
 struct node_evictions {
     uint64_t spell_began_us;
+    uint64_t wanted_until_us;    /* This node's disk needs the space of idle uploads until this time. */
+    uint64_t next_look_us;       /* When to look next for moves and copies that wait. */
+    uint64_t stalled_since_us;   /* Since then a move to this node has waited while no other one ran. 0: none waits. */
+    uint64_t returning_until_us; /* Until this time, the returning space may lack the last evicted upload. */
     struct refused_client {
         uint64_t client, until_us;
     } refused[32]; /* While all places are in use, a refusal of another client begins no spell. */
@@ -21,7 +29,7 @@ struct node_evictions {
 
 struct replica_evictions {
     uint64_t spell_began_us;  /* The group's time when the node's last spell began. */
-    uint64_t wanted_until_us; /* A refused write needs the space of idle uploads until this time. */
+    uint64_t wanted_until_us; /* A refused write or a member needs the space of idle uploads until this time. */
     uint64_t last_tick_us;    /* The replica's last tick as a leader. */
     uint64_t next_search_us;
 };
@@ -30,6 +38,10 @@ void evictions_tick(struct node *n, struct replica *r);
 /* Notes that a leader has refused `q` for lack of space. True: the request should wait, because deleted data and the
  * uploads that are in doubt may free enough space for `bytes` more bytes. */
 bool evictions_note_refusal(struct node *n, struct replica *r, const struct kv_request *q, uint64_t bytes);
+/* True if this node's disk needs the space of the idle uploads of the group of `r`. */
+bool evictions_disk_wants_space(const struct node *n, const struct replica *r);
+void evictions_space_wanted(const struct node *n, struct replica *r); /* Another member of the group has said so. */
+void evictions_applied(struct node *n);                               /* A replica has evicted an upload. */
 /* The quota of a credential (auth/quota.h) needs the space of this idle upload. */
 void evictions_want(struct node *n, uint64_t gid, uint32_t shard, uint64_t id);
 

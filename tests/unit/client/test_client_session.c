@@ -108,7 +108,7 @@ static void B11_an_expired_session_is_unknown_if_another_copy_was_ever_sent(void
     fake_link(f, f->sent[0].addr, false);
     fake_reply(f, fake_last(f), RGKV_SESSION_EXPIRED, NULL);
     assert_int_equal(fake_outcome(f, id)->err, RGKV_UNKNOWN);
-    assert_non_null(strstr(fake_outcome(f, id)->why, "an hour of sleep"));
+    assert_non_null(strstr(fake_outcome(f, id)->why, "an hour asleep"));
     assert_non_null(strstr(fake_outcome(f, id)->why, "may or may not be applied"));
     assert_false(fake_outcome(f, id)->has_reply);
     fake_free(f);
