@@ -44,7 +44,7 @@ void trim_reclaim(struct node *n, struct replica *r)
 {
     if (r->state != REPLICA_RUNNING || !r->kv || !replica_is_leader(r) || n->stopping)
         return;
-    if (space_is_short(n, r))
+    if (space_is_short(n, r) || evictions_are_urgent(n, r))
         trim_hurry(n, r);
     if (n->now_us >= r->trim.reclaim_until_us || !kv_reclaim_due(r->kv, replica_time_us(n, r)))
         return;

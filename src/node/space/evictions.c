@@ -80,8 +80,13 @@ void evictions_tick(struct node *n, struct replica *r)
         return;
     }
     replica_propose_clock(n, r, &c);
-    if (tolerated_silence_us(n, r) == UPLOAD_IDLE_US) /* Deleted data otherwise stays for longer than a writer waits. */
-        trim_hurry(n, r);
+    if (tolerated_silence_us(n, r) == UPLOAD_IDLE_US)
+        e->urgent_until_us = n->now_us + LOOK_US;
+}
+
+bool evictions_are_urgent(const struct node *n, const struct replica *r)
+{
+    return n->now_us < r->evictions.urgent_until_us;
 }
 
 static bool has_machine(const struct replica *r) { return r->state == REPLICA_RUNNING && r->kv; }

@@ -30,11 +30,15 @@ struct node_evictions {
 struct replica_evictions {
     uint64_t spell_began_us;  /* The group's time when the node's last spell began. */
     uint64_t wanted_until_us; /* A refused write or a member needs the space of idle uploads until this time. */
+    uint64_t urgent_until_us; /* evictions_are_urgent() is true until this time. */
     uint64_t last_tick_us;    /* The replica's last tick as a leader. */
     uint64_t next_search_us;
 };
 
 void evictions_tick(struct node *n, struct replica *r);
+/* True if the leader has just evicted an upload because a disk lacks space. Its data must then be collected early,
+ * since deleted data otherwise stays for longer than a writer waits. */
+bool evictions_are_urgent(const struct node *n, const struct replica *r);
 /* Notes that a leader has refused `q` for lack of space. True: the request should wait, because deleted data and the
  * uploads that are in doubt may free enough space for `bytes` more bytes. */
 bool evictions_note_refusal(struct node *n, struct replica *r, const struct kv_request *q, uint64_t bytes);
