@@ -6,6 +6,8 @@
  *   3. Otherwise some seeds kill another machine beside the sick one. Calls may then wait, and state.c checks that the
  *      state is not sound meanwhile.
  *   4. If calls wait in step 3 and no data is damaged, all machines are cured and booted, and calls must work again. */
+#include "node/internal.h"
+#include "raft/internal.h"
 #include "tests/sim/health/model.h"
 
 #define SICK_ONE_IN 2u
@@ -22,6 +24,23 @@ static void restart(struct sim *s, struct sim_machine *m)
     machine_kill(s, m);
     machine_boot(s, m);
     sickness_meet(s, m);
+}
+
+/* Gives all nodes the daemon's limit on the entries of a message. Some seeds allow only one to six. A lagging member
+ * gets one message for each write of its disk, so a slow disk would catch up far more slowly than in a real node. */
+static void allow_full_appends(struct sim *s)
+{
+    sim_trace(s, "the limit of %u entries in a message ends", s->append_entries_max);
+    s->append_entries_max = 0;
+    for (unsigned i = 0; i < s->n_machines; i++) {
+        struct node *n = s->machines[i].node;
+        if (!n)
+            continue;
+        n->options.append_entries_max = 0;
+        for (unsigned k = 0; k < n->n_replicas; k++)
+            if (n->replicas[k]->raft)
+                n->replicas[k]->raft->options.append_entries_max = 0;
+    }
 }
 
 void trouble_begin(struct sim *s, struct sim_machine *m, enum trouble trouble, uint64_t gid)
@@ -158,6 +177,8 @@ static void fall_sick(struct sim *s, struct sim_machine *m, enum trouble trouble
     const struct sim_state *now = health_state(s);
     bool was_sound = is_sound(s), tolerated = is_steady(s) && now->may_fail;
     probes_must_work(s, tolerated ? "only one machine is sick, and one may fail" : NULL);
+    if (trouble == TROUBLE_SLOW_WRITES && s->append_entries_max)
+        allow_full_appends(s);
     trouble_begin(s, m, trouble, gid);
     probes_run(s, STEADY_US);
     if (!m->sickness.met_us) { /* The node has not met the fault, so the state need not show it. */
