@@ -3,7 +3,7 @@ import ctypes, errno, mmap, os, struct
 
 libc = ctypes.CDLL(None, use_errno=True)
 SETUP, ENTER, READ, WRITE, IOSQE_ASYNC, POSITION = 425, 426, 22, 23, 16, -1
-REFUSED = "EOPNOTSUPP"
+REFUSED, REFUSALS = "refused", (errno.EOPNOTSUPP, errno.EINVAL)  # EINVAL comes if the kernel repeats the call.
 
 
 class Ring:
@@ -28,7 +28,7 @@ class Ring:
         result, = struct.unpack_from("i", self.rings, self.cq[5] + 16 * (self.count % (2 * self.ENTRIES)) + 8)
         self.count += 1
         struct.pack_into("I", self.rings, self.cq[0], self.count)
-        return result if result >= 0 else REFUSED if -result == errno.EOPNOTSUPP else errno.errorcode[-result]
+        return result if result >= 0 else REFUSED if -result in REFUSALS else errno.errorcode[-result]
 
     def write(self, fd: int, data: bytes, offset: int, flags: int = 0) -> int | str:
         return self.call(WRITE, fd, ctypes.create_string_buffer(data, len(data)), offset, flags)

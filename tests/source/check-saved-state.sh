@@ -49,7 +49,7 @@ fuse/mount/handover/open_file.c
     fuse/shared/open/version.h read_version
     fuse/core/caller/users.h users
     fuse/core/caller/uring.h uring_file resuming
-    fuse/core/caller/uring.h uring_stream
+    fuse/core/caller/uring.h uring_stream refused_at refusals
     fuse/core/caller/uring.h uring_write
 fuse/mount/handover/open_files.c
     fuse/shared/ops/dirhandle.h dirhandle m fh released generation n_parts next_part parts

@@ -1,5 +1,6 @@
 #include "fuse/core/caller/uring.h"
 
+#include <errno.h>
 #include <linux/io_uring.h>
 #include <poll.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 #define AT_POSITION UINT64_MAX
 #define QUEUE_BYTES_MAX (32768u * 128u) /* the kernel's limit: IORING_MAX_ENTRIES of the larger size */
 #define DESCRIPTORS_MAX 64u             /* distinct descriptors that one search examines */
+#define TRIES_MAX 8u                    /* of one refused call; the last one gets EINVAL */
 #define OP_READV_FIXED 60u              /* older kernel headers lack these two names */
 #define OP_WRITEV_FIXED 61u
 
@@ -151,7 +153,7 @@ static enum answer is_worker(int tid)
     return seen ? answer_of(is) : ANSWER_UNKNOWN;
 }
 
-bool uring_refuses(struct uring_stream *s, int tid, uint64_t offset)
+static bool must_fail(struct uring_stream *s, int tid, uint64_t offset)
 {
     bool announced = s->announced && s->announcer == tid;
     enum question q = s->last == offset + 1 ? CALLER_USES_POSITION_AT_SAME_OFFSET : CALLER_USES_POSITION_AT_NEW_OFFSET;
@@ -160,4 +162,15 @@ bool uring_refuses(struct uring_stream *s, int tid, uint64_t offset)
     s->announced = false;
     s->last = offset + 1;
     return suspect && (announced || believe(CALLER_IS_URING_WORKER, is_worker(tid)));
+}
+
+int uring_refusal(struct uring_stream *s, int tid, uint64_t offset)
+{
+    if (must_fail(s, tid, offset)) {
+        s->refused_at = offset;
+        return ++s->refusals % TRIES_MAX ? EOPNOTSUPP : EINVAL;
+    }
+    if (offset == s->refused_at) /* The program has fallen back to an ordinary call. */
+        s->refusals = 0;
+    return 0;
 }

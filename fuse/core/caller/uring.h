@@ -25,6 +25,8 @@ struct uring_stream {
     bool announced;               /* A poll has announced a call that has not arrived yet. */
     int announcer;                /* The thread of that poll. */
     uint64_t last;                /* The offset of the previous call, plus 1. */
+    uint64_t refused_at;          /* The offset of the latest refused call. */
+    unsigned refusals;            /* Since a call at that offset was last allowed. */
 };
 
 /* The latest write to a file that io_uring has polled for writing. A large one arrives in parts. */
@@ -59,7 +61,9 @@ struct uring_finding uring_search(int tid, uint64_t st_ino, bool write);
 /* Records the result of the search for a poll of that thread. */
 void uring_announce(struct uring_stream *s, int tid, struct uring_finding finding);
 
-/* Must this READ or WRITE fail? Call it once for each, but not for pages or appends. */
-bool uring_refuses(struct uring_stream *s, int tid, uint64_t offset);
+/* Returns the errno with which this READ or WRITE must fail, or 0. Call it once for each, but not for pages or appends.
+ * The errno is EOPNOTSUPP. Some kernels, such as Linux 6.18.44, take that for "try again" and would repeat the call
+ * forever, so a call that keeps coming back gets EINVAL. */
+int uring_refusal(struct uring_stream *s, int tid, uint64_t offset);
 
 #endif

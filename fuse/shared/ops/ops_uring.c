@@ -59,12 +59,12 @@ bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi)
     return true;
 }
 
-static void refuse(fuse_req_t req, struct handle *h, bool write)
+static void refuse(fuse_req_t req, struct handle *h, bool write, int number)
 {
     struct call *c = call_begin(h->m, req, write ? "write" : "read", sizeof *c);
     call_node(c, h->node);
     call_refuse_errno(
-        c, EOPNOTSUPP,
+        c, number,
         "io_uring would not advance the file position on this kernel: give explicit offsets, or mount with -o cache");
 }
 
@@ -84,11 +84,12 @@ bool ops_uring_refuses_write(fuse_req_t req, size_t size, off_t offset, struct f
     if (!next_part)
         u->latest = (struct uring_write){.tid = tid};
     u->latest.end = (uint64_t)offset + size;
-    u->latest.refused |= uring_refuses(&u->writes, tid, (uint64_t)offset) && !(fi->flags & O_APPEND);
+    int refusal = uring_refusal(&u->writes, tid, (uint64_t)offset);
+    u->latest.refused |= refusal && !(fi->flags & O_APPEND);
     if (!u->latest.refused)
         return false;
     h->failed_direct.has_failed = true;
-    refuse(req, h, true);
+    refuse(req, h, true, refusal ? refusal : EOPNOTSUPP); /* The error of the first part counts. */
     return true;
 }
 
@@ -115,8 +116,9 @@ void ops_uring_read(fuse_req_t req, size_t size, off_t offset, struct fuse_file_
         begin(req, size, offset, fi);
         return;
     }
-    if (uring_refuses(&u->reads, fuse_req_ctx(req)->pid, (uint64_t)offset)) {
-        refuse(req, h, false);
+    int refusal = uring_refusal(&u->reads, fuse_req_ctx(req)->pid, (uint64_t)offset);
+    if (refusal) {
+        refuse(req, h, false, refusal);
         return;
     }
     /* Linux 6.1 does not poll first, and reads asynchronously only with O_DIRECT. */

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Reads and writes through io_uring give the right data. Those at the file position fail with EOPNOTSUPP on kernels that
-# would not advance it.
+# Reads and writes through io_uring give the right data. Those at the file position are refused on kernels that would
+# not advance it.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 120
 [ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null)" != 2 ] || skip "io_uring is switched off here"
@@ -48,6 +48,28 @@ def a_refused_write_changes_nothing(a, b):
         equal(ring.write(fd, b"w" * size, POSITION), REFUSED)
         os.close(fd)
         equal(read(f"{b}/f"), b"0, and more")
+
+@case
+def a_refused_call_inside_the_file_ends(a, b):
+    if position_works or not sees_callers: return
+    value = os.urandom(4 << 20)
+    for size in 3, 2 << 20, 3 << 20:
+        for flags in 0, IOSQE_ASYNC:
+            ring, fd = opened(a, b, value, os.O_RDWR)
+            equal([ring.write(fd, b"w" * size, POSITION, flags), ring.read(fd, size, POSITION, flags)], [REFUSED] * 2)
+            os.close(fd)
+            assert read(f"{b}/f") == value
+
+@case
+def only_the_eighth_try_of_a_refused_call_gets_einval(a, b):
+    if position_works or not sees_callers: return
+    ring, fd = opened(a, b, b"abc", os.O_RDONLY)
+    for _ in range(10):
+        equal([ring.read(fd, 3, POSITION), os.pread(fd, 3, 0)], [REFUSED, b"abc"])
+    log = read(f"{top_a}/.ctrl/error").decode()
+    errors = [line.split(f"{os.path.basename(a)}/f ")[1].split()[0].rstrip(":")
+              for line in log.splitlines() if f"{os.path.basename(a)}/f " in line]
+    assert errors == ["EOPNOTSUPP"] * 10 or errors[-16:] == (["EOPNOTSUPP"] * 7 + ["EINVAL"]) * 2, log
 
 @case
 def a_failed_append_keeps_what_another_mount_appended(a, b):
