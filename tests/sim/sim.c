@@ -313,6 +313,8 @@ static bool calm_down(struct sim *s)
     if (sim_until(s, s->now_us + LIVENESS_US / 2, all_quiet))
         return true;
     machines_told(s);
+    if (s->growth && !s->failed)
+        growth_sim_enlarge_disks(s);
     if (sim_until(s, s->now_us + LIVENESS_US / 2, all_quiet))
         return true;
     if (!s->failed) {

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/disk_marks.h"
 #include "ctrl/machines/admin.h"
 #include "tests/sim/growth/model.h"
 #include "tests/sim/health/health.h"
@@ -206,6 +207,32 @@ void growth_sim_run_steps(struct sim *s)
         if (step_await(s, STEP_DUE_US) && round < ROUNDS)
             step_disturb(s, below(s, STEP_FAULTS));
     }
+}
+
+static bool has_non_voter(const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->non_voter)
+            return true;
+    return false;
+}
+
+static bool is_too_small(const struct sim *s, const struct ctrl_view *v, const struct sim_machine *m, uint64_t gid)
+{
+    uint64_t total_bytes = s->growth->disks[m->index].total_bytes;
+    uint64_t wanted_bytes = machine_weight(s, v, m->index) + group_weight(s, v, gid);
+    return wanted_bytes + disk_mark_bytes(total_bytes, MARK_STEP) > total_bytes;
+}
+
+void growth_sim_enlarge_disks(struct sim *s)
+{
+    const struct ctrl_view *v = caller_newest_view(s);
+    ARRAY_FOR_EACH(const struct ctrl_group, g, v->groups, v->n_groups)
+        ARRAY_FOR_EACH(struct sim_machine, m, s->machines, s->n_machines)
+            if (has_non_voter(g) && m->node && !ctrl_group_has_node(g, m->id) && is_too_small(s, v, m, g->gid)) {
+                sim_trace(s, "growth: n%u gets a larger disk for group %lu", m->index, g->gid);
+                s->growth->disks[m->index].total_bytes = MIB(AMPLE_MIB);
+            }
 }
 
 /* The later phases move shards by hand and kill machines, and expect that nothing else changes the groups. */
