@@ -9,8 +9,15 @@ seeds=0 clones=3 files=1000 changes=20
 if part "repeated clones"; then
     volume create source && own source
     sharing=0
+    # fsync waits only for a quorum, and the transfer to a late member must not count as traffic of the clone.
+    three_copies_are_sent() {
+        [ $(($(sent_bytes) - before)) -ge $((3 << 20)) ] &&
+            [ "$(grep -c 'behind=0\b' "$m/.ctrl/groups/101/members")" = 3 ]
+    }
     for i in $(seq $clones); do
+        before=$(sent_bytes)
         dd if=/dev/urandom of="$v/data" bs=1M count=1 conv=notrunc,fsync status=none
+        must wait_until 30 three_copies_are_sent
         before=$(sent_bytes)
         check "clone $i is made" volume clone source "copy$i"
         sharing=$((sharing + ($(sent_bytes) - before < 1000000)))
