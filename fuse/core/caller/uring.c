@@ -14,7 +14,7 @@
 #define AT_POSITION UINT64_MAX
 #define QUEUE_BYTES_MAX (32768u * 128u) /* the kernel's limit: IORING_MAX_ENTRIES of the larger size */
 #define DESCRIPTORS_MAX 64u             /* distinct descriptors that one search examines */
-#define TRIES_MAX 8u                    /* of one refused call; the last one gets EINVAL */
+#define TRIES_MAX 8u                    /* Every eighth try of a refused call fails with EINVAL. */
 #define OP_READV_FIXED 60u              /* older kernel headers lack these two names */
 #define OP_WRITEV_FIXED 61u
 

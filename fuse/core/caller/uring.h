@@ -26,7 +26,7 @@ struct uring_stream {
     int announcer;                /* The thread of that poll. */
     uint64_t last;                /* The offset of the previous call, plus 1. */
     uint64_t refused_at;          /* The offset of the latest refused call. */
-    unsigned refusals;            /* Since a call at that offset was last allowed. */
+    unsigned refusals;            /* The number of refusals since a call at `refused_at` was last allowed. */
 };
 
 /* The latest write to a file that io_uring has polled for writing. A large one arrives in parts. */
@@ -62,8 +62,8 @@ struct uring_finding uring_search(int tid, uint64_t st_ino, bool write);
 void uring_announce(struct uring_stream *s, int tid, struct uring_finding finding);
 
 /* Returns the errno with which this READ or WRITE must fail, or 0. Call it once for each, but not for pages or appends.
- * The errno is EOPNOTSUPP. Some kernels, such as Linux 6.18.44, take that for "try again" and would repeat the call
- * forever, so a call that keeps coming back gets EINVAL. */
+ * The errno is normally EOPNOTSUPP. Every eighth refusal uses EINVAL, because some kernels, such as Linux 6.18.44,
+ * would retry after EOPNOTSUPP forever. */
 int uring_refusal(struct uring_stream *s, int tid, uint64_t offset);
 
 #endif

@@ -89,7 +89,8 @@ bool ops_uring_refuses_write(fuse_req_t req, size_t size, off_t offset, struct f
     if (!u->latest.refused)
         return false;
     h->failed_direct.has_failed = true;
-    refuse(req, h, true, refusal ? refusal : EOPNOTSUPP); /* The error of the first part counts. */
+    /* The kernel reports only the first part's error, so later parts may use any errno. */
+    refuse(req, h, true, refusal ? refusal : EOPNOTSUPP);
     return true;
 }
 

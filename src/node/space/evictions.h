@@ -36,8 +36,8 @@ struct replica_evictions {
 };
 
 void evictions_tick(struct node *n, struct replica *r);
-/* True if the leader has just evicted an upload because a disk lacks space. Its data must then be collected early,
- * since deleted data otherwise stays for longer than a writer waits. */
+/* True if the leader has just evicted an upload because a disk lacks space. The upload's space must then be
+ * reclaimed early, because deleted data normally stays for longer than a writer waits for space. */
 bool evictions_are_urgent(const struct node *n, const struct replica *r);
 /* Notes that a leader has refused `q` for lack of space. True: the request should wait, because deleted data and the
  * uploads that are in doubt may free enough space for `bytes` more bytes. */

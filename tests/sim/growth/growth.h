@@ -22,8 +22,8 @@ void growth_sim_free(struct sim_growth *z); /* NULL is allowed. */
 void growth_sim_draw(struct sim *s);      /* As growth_sim_init, with random disks and weights. */
 void growth_sim_begin(struct sim *s);     /* Turns growth on. */
 void growth_sim_run_steps(struct sim *s); /* Disturbs some steps. Returns during a step, if one is due. */
-/* Enlarges the disks that are too small for a group with a non-voter. That member waits for one more copy, which keeps
- * the number of voters odd, so the group cannot settle while no other machine has room. */
+/* Enlarges the disks that cannot hold a copy of a group with a non-voter. To keep the number of voters odd, the
+ * non-voter gets its vote only when another member joins, and that member needs free space. */
 void growth_sim_enlarge_disks(struct sim *s);
 void growth_sim_end(struct sim *s); /* The cluster has healed. Planning must end; then growth is turned off. */
 

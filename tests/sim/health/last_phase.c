@@ -26,8 +26,9 @@ static void restart(struct sim *s, struct sim_machine *m)
     sickness_meet(s, m);
 }
 
-/* Gives all nodes the daemon's limit on the entries of a message. Some seeds allow only one to six. A lagging member
- * gets one message for each write of its disk, so a slow disk would catch up far more slowly than in a real node. */
+/* Restores the daemon's default limit on the entries of a raft message, which the option value 0 selects. Some seeds
+ * allow only one to six entries. A lagging member receives the next message only after it has written the previous
+ * one, so with a slow disk it would catch up far more slowly than a real node. */
 static void allow_full_appends(struct sim *s)
 {
     sim_trace(s, "the limit of %u entries in a message ends", s->append_entries_max);

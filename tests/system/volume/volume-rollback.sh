@@ -9,7 +9,7 @@ seeds=0 clones=3 files=1000 changes=20
 if part "repeated clones"; then
     volume create source && own source
     sharing=0
-    # fsync waits only for a quorum, and the transfer to a late member must not count as traffic of the clone.
+    # fsync waits only for a quorum. Wait for all three copies, so that a late transfer is not counted as clone traffic.
     three_copies_are_sent() {
         [ $(($(sent_bytes) - before)) -ge $((3 << 20)) ] &&
             [ "$(grep -c 'behind=0\b' "$m/.ctrl/groups/101/members")" = 3 ]
