@@ -193,19 +193,23 @@ import os, subprocess, sys, time
 a, b = sys.argv[1:]
 old = "old" * 3000
 with open(a + "/config", "w") as f: f.write(old)
-command = f"( read go; head -c 8192 /dev/zero; read go ) > {a}/config"
-slow = subprocess.Popen([command], shell=True, stdin=subprocess.PIPE)
-slow.stdin.write(b"go\n"), slow.stdin.flush()
+steps = "env true; echo opened >&2; read go; head -c 8192 /dev/zero; echo written >&2; read go"
+slow = subprocess.Popen([f"( {steps} ) > {a}/config"], shell=True, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+assert slow.stderr.readline() == b"opened\n"
 assert open(b + "/config").read() == old
+slow.stdin.write(b"go\n"), slow.stdin.flush()
+assert slow.stderr.readline() == b"written\n"
+assert open(b + "/config").read() == "\0" * 8192 # head is the writer, so its close stores the data.
 slow.communicate(b"go\n")
 assert open(b + "/config").read() == "\0" * 8192
 f = os.open(a + "/config", os.O_WRONLY | os.O_TRUNC)
+idle_at = time.monotonic() + 1 # After a second without a write, the mount sends the data by itself.
 os.write(f, b"x" * 4096)
 subprocess.run(["true"], check=True)
 subprocess.run(["true"], check=True, pass_fds=[f])
 if not os.fork(): os.close(f), os._exit(0)
 os.wait()
-assert open(b + "/config").read() == "\0" * 8192
+assert open(b + "/config").read() == "\0" * 8192 or time.monotonic() > idle_at
 os.write(f, b"y" * 4096)
 os.close(f)
 assert open(b + "/config").read() == "x" * 4096 + "y" * 4096
