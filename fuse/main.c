@@ -16,6 +16,7 @@
 #include "fuse/cli/command/command.h"
 #include "fuse/cli/command/umount_helper.h"
 #include "fuse/cli/setup/take_over.h"
+#include "fuse/core/extents/extent_reader.h"
 #include "fuse/mount/boot.h"
 #include "fuse/mount/config.h"
 #include "fuse/mount/contact.h"
@@ -38,6 +39,7 @@
 #include "fuse/host/mountpoint.h"
 #include "fuse/host/private_store.h"
 #include "fuse/core/call/root.h"
+#include "fuse/core/extents/extent_reader.h"
 #include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/state.h"
@@ -366,6 +368,7 @@ static void start_parts(struct mount *m)
     timeouts_start(m);
     inotify_start(m, kernel_repeat);
     mount_configure_cache(m);
+    extent_reader_start(m);
     m->root = root_new(m);
     numbers_init(&m->shared->numbers, m->nshards);
     m->events = events_new(m);
@@ -412,8 +415,7 @@ static void ended(struct mount *m)
     reinvited_stop(&p->reinvited);
     remembered_stop(p->remembered);
     net_client_close(m->client, client_gone, m->loop);
-    if (m->volume)
-        volume_driver_close(m);
+    extent_reader_close(m);
     events_close(m->events);
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)&p->shared.idle, NULL);

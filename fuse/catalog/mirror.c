@@ -182,7 +182,8 @@ static enum rgkv_err take_once(struct cluster *c, const struct volume_options *o
 {
     static const struct net_driver_hooks hooks = {.turn = take_turn, .replied = replied, .deadline_us = deadline_us};
     struct mirror_target *t = mem_alloc(sizeof *t);
-    *t = (struct mirror_target){.cluster = c, .volume = volume_new(net_client_engine(c->client), o, clock_boot_us())};
+    *t = (struct mirror_target){.cluster = c};
+    t->volume = volume_new(net_client_mutable_engine(c->client), o, clock_boot_us());
     uv_timer_init(&c->loop, &t->wakeup);
     t->wakeup.data = t;
     net_client_drive(c->client, &t->driver, &hooks, t);

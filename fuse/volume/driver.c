@@ -8,7 +8,6 @@
 #include "fuse/host/option_slips.h"
 #include "fuse/virtual/control/events.h"
 #include "fuse/volume/caches.h"
-#include "fuse/volume/extent_reader.h"
 #include "fuse/volume/request.h"
 #include "fuse/volume/setid.h"
 #include "kv/lock/protocol.h"
@@ -81,9 +80,6 @@ static void carry_out(struct volume_mount *vm, const struct volume_effect *e)
     case VOLUME_APPLIED:
         caches_drop_changed(vm, e->call);
         break;
-    case VOLUME_READ_EXTENTS:
-        extent_reader_start(vm->extent_reader, e->slot, e->plan);
-        break;
     }
 }
 
@@ -95,10 +91,8 @@ static bool take_turn(void *arg)
         vm->cache_bytes = vm->m->options->cache_bytes;
         volume_set_cache(vm->volume, vm->cache_bytes);
     }
-    extent_reader_follow_passes(vm->extent_reader);
     for (struct volume_effect e; volume_next(vm->volume, mount_boot_us(), &e); any = true)
         carry_out(vm, &e);
-    extent_reader_update_reason(vm->extent_reader);
     return any;
 }
 
@@ -141,8 +135,7 @@ void volume_driver_start(struct mount *m, bool evict)
     keep_heap();
     struct volume_mount *vm = m->volume = mem_alloc(sizeof *vm);
     *vm = (struct volume_mount){.m = m, .cache_bytes = o.cache_bytes};
-    vm->volume = volume_new(net_client_engine(m->client), &o, mount_boot_us());
-    vm->extent_reader = extent_reader_new(m, vm->volume);
+    vm->volume = volume_new(net_client_mutable_engine(m->client), &o, mount_boot_us());
     uv_timer_init(m->loop, &vm->wakeup);
     net_client_drive(m->client, &vm->driver, &hooks, vm);
 }
@@ -230,8 +223,6 @@ bool volume_driver_has_released(const struct mount *m, struct buf *why)
                status.state == VOLUME_RELEASED ? status.why : "the release is not confirmed");
     return false;
 }
-
-void volume_driver_close(struct mount *m) { extent_reader_free(m->volume->extent_reader); }
 
 void volume_driver_free(struct mount *m)
 {

@@ -6,7 +6,6 @@
  *   dir_streams.c   the positions of open directories
  *   mtime.c     mapped pages come before a new mtime
  *   setid.c     when setuid and setgid are cleared
- *   extent_reader.c, extent_process.c   reads from the segments of the local node
  *   caches.c    makes the kernel drop what it keeps */
 #ifndef RGKV_FUSE_VOLUME_DRIVER_H
 #define RGKV_FUSE_VOLUME_DRIVER_H
@@ -35,7 +34,6 @@ uint64_t volume_driver_stored(const struct mount *m);
 MUST_USE bool volume_driver_ended_well(const struct mount *m, struct buf *why);
 /* For a mount that has ended well. False: the cluster has not confirmed the release, and `why` has a sentence. */
 MUST_USE bool volume_driver_has_released(const struct mount *m, struct buf *why);
-void volume_driver_close(struct mount *m); /* After net_client_close(). */
 void volume_driver_free(struct mount *m);  /* After the loop has ended. */
 
 /* Saves or loads the state for an upgrade in place. Loading must directly follow volume_driver_start(). */

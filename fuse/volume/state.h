@@ -25,7 +25,6 @@ struct volume_mount {
     struct writers *writers; /* setid.h */
     struct dir_streams dir_streams;
     struct eviction eviction;
-    struct extent_reader *extent_reader;
 };
 
 static inline struct volume_mount *volume_mount_of(fuse_req_t req)

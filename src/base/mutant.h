@@ -335,6 +335,9 @@
     X(foreign_line,          "V3: a transaction changes a volume")                                               \
     X(take_early,            "V3: a volume is taken while a transaction or a rename in it is open")              \
     X(local_lagging,         "V14: a replica serves a local read without the owner's last batch")                \
+    X(local_newer_version,   "P150: a replica serves a local read from any version that is at least the named one") \
+    X(local_ignores_own_changes, "P150: a local read names the leased version though an own change overlaps it") \
+    X(maps_ignore_own_changes, "V17: the maps of a file outlive an own patch of their bytes")                     \
     X(local_tokenless,       "V14: a replica serves a local read whose token it does not have")                  \
     X(local_any_client,      "V14: a local read may name the token of another client")                           \
     X(local_unsound,         "V14: a replica that has failed verification serves local reads")                   \

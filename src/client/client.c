@@ -73,6 +73,7 @@ void client_free(struct client *c)
     requests_free(c);
     timers_release(&c->timers);
     cache_free(c->cache);
+    extent_reads_release(&c->extents);
     buf_release(&c->lease);
     buf_release(&c->fence);
     buf_release(&c->notices);
@@ -122,8 +123,13 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
             return id;
         cache_begin(c->cache, &r->kv, &r->cache);
     }
+    const bool is_get = q->kind == CLIENT_KV && r->kv.op == KV_GET;
+    if (is_get)
+        local_reads_name_version(c, r);
     request_wake_at(c, r, UINT64_MAX);
     view_start(c, r);
+    if (is_get)
+        extent_reads_route(c, r);
     return id;
 }
 
@@ -211,7 +217,7 @@ static bool next_link(struct client *c, struct client_effect *ret_e)
 static bool next_done(struct client *c, struct client_effect *ret_e)
 {
     struct request *r;
-    while ((r = c->done) && r->purpose == PURPOSE_RENEWAL) {
+    while ((r = c->done) && r->purpose != PURPOSE_CALLER) {
         DL_DELETE(c->done, r);
         request_free(r);
     }
@@ -266,6 +272,8 @@ bool client_next(struct client *c, struct client_effect *ret_e)
     for (;;) {
         if (next_link(c, ret_e) || next_done(c, ret_e) || next_notice(c, ret_e) || next_recall(c, ret_e))
             return true;
+        if (extent_reads_next(c, ret_e))
+            return true;
         if (start_renewal(c))
             continue;
         if (!c->ready)
@@ -293,6 +301,7 @@ void client_cache_set(struct client *c, const struct cache_options *o, uint64_t 
         c->cache = cache_new();
     if (c->cache)
         cache_configure(c->cache, o);
+    maps_fit(c);
 }
 
 void client_cache_recalled(struct client *c, uint64_t id, uint64_t now_us)

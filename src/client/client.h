@@ -20,6 +20,7 @@
 #include "wire/msg.h"
 
 struct client;
+struct extent_plan;
 
 struct client_options {
     uint64_t client;              /* random, not 0: the identity of its sessions */
@@ -66,7 +67,15 @@ struct client_input {
 void client_step(struct client *c, const struct client_input *i);
 uint64_t client_deadline_us(const struct client *c); /* the next tick that would do something; UINT64_MAX: none */
 
-enum client_effect_kind { CLIENT_CONNECT = 1, CLIENT_DISCONNECT, CLIENT_SEND, CLIENT_DONE, CLIENT_NOTICE, CLIENT_RECALL };
+enum client_effect_kind {
+    CLIENT_CONNECT = 1,
+    CLIENT_DISCONNECT,
+    CLIENT_SEND,
+    CLIENT_DONE,
+    CLIENT_NOTICE,
+    CLIENT_RECALL,
+    CLIENT_READ_EXTENTS, /* Carry out `plan`. `slot` is in use until client_extents_read() (extents/extents.h). */
+};
 struct client_effect {
     enum client_effect_kind kind;
     const char *addr;             /* CONNECT, DISCONNECT, SEND */
@@ -86,6 +95,8 @@ struct client_effect {
     bool waited_for_space;        /* CLIENT_KV */
     struct bytes statuses;        /* NOTICE: of this client's claims (kv/lock/protocol.h) */
     const struct ctrl_view *view; /* CLIENT_VIEW: linearizable (fetched after the submit) */
+    unsigned slot;                /* READ_EXTENTS */
+    const struct extent_plan *plan;
 };
 bool client_next(struct client *c, struct client_effect *ret_e);
 

@@ -1,4 +1,4 @@
-/* The client's part of local reads (V14). Only the first *copy* (transmission) of a read goes to the local node.
+/* The client's part of local reads (V14, P150). Only the first *copy* (transmission) of a read goes to the local node.
  *
  *     first copy ──▶ the local node ──success──▶ done
  *                         │ error, silence, link down            the first success wins
@@ -12,7 +12,6 @@
  * while, so that useless copies do not fill the link to the leader. */
 #include "base/mutant.h"
 #include "client/engine.h"
-#include "rows/extent_map.h"
 
 #define SILENCE_US 5000u /* The base timeout. An SSD needs far less, a hard disk's seek more. */
 #define PATIENCE_FACTOR 8u
@@ -24,24 +23,38 @@
 
 static uint64_t silence_us(const struct client *c, const struct group *g, const struct kv_request *q)
 {
-    if (q->flags & KV_MAP) /* No call waits for a map, and the leader can only refuse it. */
+    if (q->flags & KV_MAP) /* No call waits for a map, and the leader cannot serve it. */
         return LOCAL_QUEUED_US;
     uint64_t bytes = q->op == KV_GET ? MIN(q->length, DATA_BYTES_MAX) : q->op == KV_LIST ? DATA_BYTES_MAX / 8 : 0;
     return (SILENCE_US + bytes / LOCAL_BYTES_PER_US) * (c->now_us < g->local_patient_until_us ? PATIENCE_FACTOR : 1);
 }
 
+/* A pinned read names its version itself. If the lease shows that the file has only grown since, the replicas have
+ * the leased version in its place, and the leader would answer with that one, too. */
+void local_reads_name_version(struct client *c, struct request *r)
+{
+    struct kv_request *q = &r->kv;
+    if (!c->has_view || c->view.format < FORMAT_LOCAL_FILES || !kv_by_number(q) || !cache_knows_read(q))
+        return;
+    const struct kv_attr *leased = c->cache ? cache_attr_for_read(c->cache, q, c->now_us) : NULL;
+    if (leased)
+        q->hints.file_bytes = leased->size;
+    if (q->flags & KV_IF_VERSION)
+        q->local.version = leased && kv_attr_continues(leased, q->version) ? leased->version : q->version;
+    else if (leased && q->hints.may_be_overtaken)
+        q->local.version = leased->version;
+}
+
 struct link *local_reads_route(struct client *c, struct group *g, struct request *r)
 {
     bool may = !r->copies && c->view.format >= FORMAT_PAGES && c->now_us >= g->local.paused_until_us;
-    struct link *l = may && !r->cache.began ? group_local_link(c, g) : NULL;
+    struct link *l = may && (r->kv.local.version || !r->cache.began) ? group_local_link(c, g) : NULL;
     bool races = l && !(g->led && l == g->target) && !MUTANT(local_awaited);
     r->local_silence_us = races ? silence_us(c, g, &r->kv) : 0;
-    if (l) {
+    if (l)
         r->local_us = MAX(c->now_us, 1);
-    } else {
+    else if (r->purpose != PURPOSE_MAP)
         r->kv.local = (struct kv_local_read){0};
-        r->kv.flags &= ~KV_MAP;
-    }
     return l;
 }
 
@@ -73,7 +86,7 @@ void local_record_loss(struct local_record *record, uint64_t sent_us, uint64_t n
 void local_reads_answered(struct client *c, const struct request *r, bool locally)
 {
     struct group *g = group_known(c, r->gid);
-    if (!g || (r->kv.op == KV_GET && !r->kv.length)) /* A map says little about the speed of reads. */
+    if (!g)
         return;
     if (locally && r->copies > 1)
         g->local_patient_until_us = c->now_us + PATIENCE_US;

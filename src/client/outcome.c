@@ -22,8 +22,12 @@ void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char
     ASSERT(request_has_outcome(r) && r->state != REQUEST_DONE);
     if (r->purpose == PURPOSE_RENEWAL)
         cache_renewed(c->cache, &r->kv, reply, c->now_us);
+    else if (r->purpose == PURPOSE_MAP)
+        map_requests_ended(c, r, reply);
     else
         cache_finish(c->cache, &r->cache, &r->kv, err, reply);
+    if (reply && r->kv.op == KV_PATCH)
+        extent_reads_changed(c, &r->kv, reply);
     r->reply.facts = BYTES_EMPTY; /* They were borrowed from the message. */
     r->err = err;
     r->why = why;
@@ -45,6 +49,8 @@ static void keep_data(struct request *r, struct bytes data)
 
 void outcome_answer_kv(struct client *c, struct request *r, const struct kv_reply *reply)
 {
+    if (r->extents_us)
+        extent_reads_overtaken(c, r);
     keep_data(r, reply->data);
     r->reply = *reply;
     r->reply.data = bytes_of(r->data, r->data_len);

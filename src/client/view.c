@@ -88,6 +88,7 @@ void view_start_kv(struct client *c, struct request *r)
         r->kv.key2_hint = names_hint(c, r->kv.key2);
     r->kv.large = c->view.format >= FORMAT_LARGE;
     r->kv.acls = c->view.format >= FORMAT_APPLICATIONS;
+    r->kv.omits_zeros = r->kv.op == KV_GET && c->view.format >= FORMAT_LOCAL_FILES;
     if (c->view.format >= FORMAT_VOLUMES && request_mutates(r))
         r->kv.flags |= KV_KNOWS_VOLUMES;
     r->kv.client = c->client;

@@ -95,13 +95,16 @@ static bool margin_fields_fit(const struct kv_request *q)
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
-/* Leases, fences and the list of keys need the leader. */
+/* True if a local read asks for nothing that needs the leader, as leases, snapshots and the list of keys do. */
 static bool local_fields_fit(const struct kv_request *q)
 {
     bool of_file = q->op == KV_GET || q->op == KV_STAT || q->op == KV_LIST || q->op == KV_XATTR_LIST ||
                    q->op == KV_XATTR_GET;
-    return of_file && q->local.batch && by_number(q->key) && !q->data.len && !q->lease.len && !q->fence.len &&
-           !q->fs_snapshot;
+    if (q->data.len || q->lease.len || q->fs_snapshot)
+        return false;
+    if (q->local.version) /* With KV_HERE the gate has confined a request by number. */
+        return q->op == KV_GET && q->flags & KV_IF_INO && !q->local.token;
+    return of_file && q->local.batch && by_number(q->key) && !q->fence.len;
 }
 
 static uint64_t size_max(const struct kv_request *q) { return q->large ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX; }
@@ -117,6 +120,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q) || !acl_fields_fit(q) || !margin_fields_fit(q))
         return RGKV_INVALID;
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
+        return RGKV_INVALID;
+    if (q->omits_zeros && q->op != KV_GET)
         return RGKV_INVALID;
     if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
         return RGKV_INVALID;
@@ -324,6 +329,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->local.version)
+        return FORMAT_LOCAL_FILES;
     if (kv_flags_ask_hole_map(q->flags) || (q->op == KV_LOCK && lock_update_has_flags(q->data)))
         return FORMAT_ABSENCES;
     if (q->asks_margin || q->acknowledged)

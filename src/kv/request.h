@@ -113,10 +113,20 @@ struct kv_target {
     uint64_t skipped;       /* The bytes of a hole right before the range. It needs `large`. */
 };
 
-/* What a replica must have applied to serve a local read (V14; FORMAT_PAGES). All 0 in other requests. */
+/* What a replica must have applied to serve a local read. The owner of a volume names its token and a batch (V14;
+ * FORMAT_PAGES). Any other client names a version (P150; FORMAT_LOCAL_FILES). All 0 in other requests. */
 struct kv_local_read {
-    uint64_t token; /* Of the sender's volume. */
-    uint64_t batch; /* The last one that the store has confirmed to the sender. Not 0. */
+    uint64_t token;   /* Of the sender's volume. */
+    uint64_t batch;   /* The last one that the store has confirmed to the sender. Not 0. */
+    uint64_t version; /* GET with kv_by_number: the reply shows exactly this version of the file, or is an error. */
+};
+
+/* What the caller of a GET tells its client engine. It is never sent. */
+struct kv_read_hints {
+    uint64_t file_bytes; /* The size of the file, or 0 if the caller does not know it. */
+    /* The caller can handle a reply that arrives after another reply with a newer version of the file. Only then may
+     * the local node serve a read of the newest version. */
+    bool may_be_overtaken;
 };
 
 static inline bool kv_flags_ask_hole_map(uint32_t flags) { return (flags & KV_HOLE_MAP) == KV_HOLE_MAP; }
@@ -135,6 +145,7 @@ struct kv_request {
     /* For the buffered writes of a shared mount (usage/margin.h; FORMAT_MARGINS). */
     bool asks_margin;  /* PUT, PATCH: the reply has `margin_bytes`. */
     bool acknowledged; /* PATCH: the program cannot get an error any more, so the overdraft and the reserve apply. */
+    bool omits_zeros;  /* GET: the sender can decode a reply without its runs of zeros (FORMAT_LOCAL_FILES). */
     struct bytes key;
     union { /* The operation selects one. */
         struct bytes key2, xattr_name, list_after;
@@ -171,10 +182,11 @@ struct kv_request {
     struct kv_shard_hint key2_hint; /* RENAME, and SETTLE with ELSEWHERE: for the top-level name of the target. */
     struct kv_intent_ref intent;    /* RENAME_TARGET, SETTLE, RELEASE */
     struct kv_target target;        /* RENAME_TARGET */
-    struct kv_local_read local;     /* GET, STAT, LIST, XATTR_GET and XATTR_LIST whose key is a number */
+    struct kv_local_read local;     /* GET, STAT, LIST, XATTR_GET and XATTR_LIST */
+    struct kv_read_hints hints;     /* GET */
 };
 
-static inline bool kv_is_local_read(const struct kv_request *q) { return q->local.token != 0; }
+static inline bool kv_is_local_read(const struct kv_request *q) { return q->local.token || q->local.version; }
 
 static inline bool kv_has_key2(const struct kv_request *q)
 {

@@ -288,6 +288,11 @@ static void carry_out(struct net_client *c, const struct client_effect *e)
             if (d->hooks->notice)
                 d->hooks->notice(d->arg, e->statuses);
         break;
+    case CLIENT_READ_EXTENTS:
+        for (struct net_driver *d = c->drivers; d; d = d->next)
+            if (d->hooks->read_extents)
+                d->hooks->read_extents(d->arg, e->slot, e->plan);
+        break;
     }
 }
 
@@ -509,6 +514,7 @@ bool net_client_has_tls(const struct net_client *c, const char *addr)
 
 const struct channels *net_client_channels(const struct net_client *c) { return &c->channels; }
 const struct client *net_client_engine(const struct net_client *c) { return c->engine; }
+struct client *net_client_mutable_engine(struct net_client *c) { return c->engine; }
 
 struct net_watches *net_client_watches(struct net_client *c)
 {

@@ -62,6 +62,8 @@ MUST_USE enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pi
 bool net_client_has_own_key(const struct net_client *n); /* not that of the cluster: it may not do everything */
 bool net_client_has_invite(const struct net_client *n);  /* The key file had one at its last read. */
 const struct client *net_client_engine(const struct net_client *c);
+/* Only for the calls of client/extents/extents.h. Their effects are carried out before the loop sleeps. */
+struct client *net_client_mutable_engine(struct net_client *c);
 /* What the node at an address calls itself: by that name the cluster knows it. NULL: it has not said so yet. It is asked, so ask again. */
 const char *net_client_name(struct net_client *c, const char *addr);
 /* Sends a request to one node, past the engine; it may be lost. The one listener gets all replies. NULL removes it.

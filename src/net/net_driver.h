@@ -10,10 +10,11 @@
 struct net_driver_hooks {
     bool (*turn)(void *arg); /* Carries out the machine's effects. False: there were none. */
     void (*replied)(void *arg, uint64_t id, const struct client_effect *e); /* `e` as for net_client_done. */
-    /* The others may be NULL. */
+    /* The others may be NULL, and so may `replied` if the machine submits nothing. */
     void (*notice)(void *arg, struct bytes statuses); /* Of a CLIENT_NOTICE. */
     uint64_t (*deadline_us)(void *arg);               /* The next tick and turn. UINT64_MAX: none. */
     void (*tick)(void *arg);                          /* It may come early. */
+    void (*read_extents)(void *arg, unsigned slot, const struct extent_plan *plan); /* Of a CLIENT_READ_EXTENTS. */
 };
 
 struct net_driver {

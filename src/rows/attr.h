@@ -43,6 +43,11 @@ struct kv_attr {
     bool alias;     /* The row is one of several names of the file `ino` (kv/fs/links.c). Not sent to clients. */
 };
 
+/* True if the file is at that version, or has only grown since, so that it still has all bytes of that version. */
+static inline bool kv_attr_continues(const struct kv_attr *a, uint64_t version)
+{
+    return a->base <= version && version <= a->version;
+}
 static inline uint64_t kv_attr_allocated(const struct kv_attr *a) { return a->size - MIN(a->hole_bytes, a->size); }
 
 /* The attributes that KV_SETATTR stored for the root (kv/root.h). */

@@ -1,8 +1,7 @@
 /* A *map* says which extents (extent.h) of one member hold the bytes of a part of a file (V17).
  *
- * The request is a local read (V14): a KV_GET with KV_MAP and the length 0. The map begins at `offset`, and ends with
- * that offset's *window* at the latest. It may leave out any bytes. A request that falls back to the leader loses
- * KV_MAP and reads 0 bytes, so a reply without data means that the local node has not served the map.
+ * The request is a local read (V14, P150): a KV_GET with KV_MAP and the length 0. The map begins at `offset`, and ends with
+ * that offset's *window* at the latest. It may leave out any bytes. The request never goes to the leader.
  *
  *     reply    le64 group, le64 member, and the pieces in any order
  *     piece    the fields of struct map_piece, little-endian */

@@ -1,6 +1,7 @@
 /* What clients ask of groups, and what leaders of groups pull from each other. */
 #include "wire/codec.h"
 #include "wire/fields.h"
+#include "wire/zeros.h"
 
 enum { TABLE_RANGES };
 
@@ -70,14 +71,15 @@ static void take_attr(struct body_in *in, struct kv_attr *a)
 static void kv_reply_encode(const struct msg *m, struct body_out *o)
 {
     const struct kv_reply *r = &m->kv_reply;
+    const uint64_t zeros = r->omits_zeros ? zeros_find(r->data) : 0;
     put_number(o, r->err);
     put_number(o, r->shard_time_us);
     put_attr(o, &r->attr);
     put_pair(o, r->has_attr,
              r->more | (r->unwatched ? IS_UNWATCHED : 0) | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0) |
-                 (r->attr.hole_bytes ? IS_LARGE : 0) | (r->margin_bytes ? HAS_MARGIN : 0));
+                 (r->attr.hole_bytes ? IS_LARGE : 0) | (r->margin_bytes ? HAS_MARGIN : 0) | (zeros ? OMITS_ZEROS : 0));
     put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
-    put_bytes(o, r->data);
+    put_without_zeros(o, r->data, zeros);
     put_text(o, r->leader_addr);
     put_tail(o, &r->base_before, 1);
     put_tail(o, &r->attr.hole_bytes, 1);
@@ -95,13 +97,14 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_attr(in, &r->attr);
     take_pair(in, &has_attr, &more);
     r->has_attr = in_bool(in, has_attr);
-    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE | IS_LARGE | HAS_MARGIN));
+    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE | IS_LARGE | HAS_MARGIN | OMITS_ZEROS));
     r->unwatched = more & IS_UNWATCHED;
+    r->omits_zeros = more & OMITS_ZEROS;
     uint64_t number = take_number(in);
     r->leader_member = r->err ? number : 0;
     r->attr.links = r->err ? 0 : (uint32_t)number;
     r->attr.indexed = !r->err && in_bool(in, number >> 32);
-    r->data = take_bytes(in, FRAME_BULK_BYTES_MAX);
+    r->data = r->omits_zeros ? take_with_zeros(in) : take_bytes(in, FRAME_BULK_BYTES_MAX);
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
     take_tail(in, more & HAS_TAIL, &r->base_before, 1);
     take_tail(in, more & IS_LARGE, &r->attr.hole_bytes, 1);
@@ -116,7 +119,7 @@ const struct codec codec_kv_reply = {
     .name = "KV_REPLY",
     .struct_bytes = sizeof(struct kv_reply),
     .shape = {.numbers = 15},
-    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + 3 * sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
+    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + 4 * sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
     .encode = kv_reply_encode,
     .decode = kv_reply_decode,
 };

@@ -135,7 +135,7 @@ size_t kv_request_bulk_bytes(const struct kv_request *q)
     uint64_t room[4];
     return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0) +
            (q->fs_snapshot ? sizeof(q->fs_snapshot) : 0) + (q->max_bytes ? sizeof(q->max_bytes) : 0) +
-           (kv_is_local_read(q) ? sizeof(q->local) : 0) +
+           (q->local.token ? 2 * sizeof(uint64_t) : 0) + (q->local.version ? sizeof(q->local.version) : 0) +
            (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0) + (q->lease.len ? sizeof(uint32_t) + q->lease.len : 0);
 }
 
@@ -174,7 +174,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.born);
     put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0) |
                               (q->fs_snapshot ? HAS_SNAPSHOT : 0) | (q->large ? IS_LARGE : 0) | (q->max_bytes ? HAS_LIMIT : 0) |
-                              (q->acls ? KNOWS_ACLS : 0) | (kv_is_local_read(q) ? IS_LOCAL : 0) |
+                              (q->acls ? KNOWS_ACLS : 0) | (q->local.token ? IS_LOCAL : 0) |
+                              (q->local.version ? NAMES_VERSION : 0) | (q->omits_zeros ? OMITS_ZEROS : 0) |
                               (q->asks_margin ? HAS_MARGIN : 0) | (q->acknowledged ? IS_ACKNOWLEDGED : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
@@ -195,8 +196,9 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_trailer(o, q->lease);
     put_tail(o, &q->fs_snapshot, 1);
     put_tail(o, &q->max_bytes, 1);
-    if (kv_is_local_read(q))
+    if (q->local.token)
         put_tail(o, (uint64_t[]){q->local.token, q->local.batch}, 2);
+    put_tail(o, &q->local.version, 1);
     put_ranges(o, q, table);
 }
 
@@ -234,11 +236,12 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT | KNOWS_ACLS |
-                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED));
+                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED | NAMES_VERSION | OMITS_ZEROS));
     q->large = op & IS_LARGE;
     q->acls = op & KNOWS_ACLS;
     q->asks_margin = op & HAS_MARGIN;
     q->acknowledged = op & IS_ACKNOWLEDGED;
+    q->omits_zeros = op & OMITS_ZEROS;
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
@@ -262,6 +265,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     take_tail(in, op & HAS_LIMIT, &q->max_bytes, 1);
     if (op & IS_LOCAL)
         take_local_read(in, &q->local);
+    take_tail(in, op & NAMES_VERSION, &q->local.version, 1);
     take_ranges(in, q, table);
     data_decode(in, q);
 

@@ -2,6 +2,7 @@
 #include "client/engine.h"
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/credentials/gates.h"
+#include "tests/sim/extents/tables.h"
 #include "tests/sim/files.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
@@ -124,8 +125,13 @@ void caller_machine_died(struct sim *s, unsigned machine)
         caller_link_lost(s, &s->callers[i], machine);
 }
 
-/* ---- outcomes ---- */
+void caller_draw_local_machines(const struct sim *s, struct sim_caller *c)
+{
+    for (uint64_t i = sim_below(s, "local machines", c->index, 4); i && i <= s->n_machines; i += 3)
+        c->local_machines |= 1u << (i - 1);
+}
 
+/* ---- outcomes ---- */
 
 static void op_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct client_effect *e)
 {
@@ -199,10 +205,12 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
             c->wanted[machine] = c->links[machine] = false;
         break;
     case CLIENT_SEND: send(s, c, e); break;
+    case CLIENT_READ_EXTENTS: caller_read_extents(s, c, e); break;
     case CLIENT_DONE:
     case CLIENT_NOTICE:
     case CLIENT_RECALL:
         s->counts.cache_hits += e->kind == CLIENT_DONE && e->cached;
+        s->counts.versioned_reads += e->kind == CLIENT_DONE && !e->err && e->request->local.version;
         if (c->mount)
             mount_effect(c->mount, e);
         else if (c->owner)

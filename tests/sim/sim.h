@@ -347,6 +347,12 @@ struct sim_outage {            /* outages.h */
     uint64_t held_until_us[SIM_MACHINES_MAX];
     uint64_t until_us;         /* The end of the last one. */
 };
+struct sim_extent_reads { /* extents/reads.c */
+    uint64_t n_begun, n_verified;
+    const struct extent_plan *hung_plan; /* Of the read that hangs, or NULL. */
+    unsigned hung_slot;
+};
+
 struct sim_caller {
     unsigned index;            /* among callers */
     struct client *client;
@@ -369,6 +375,7 @@ struct sim_caller {
     void (*on_frame)(struct sim *s, struct sim_caller *c, unsigned from, const struct msg *msg);
     const uint8_t *key;        /* Its credential, borrowed. NULL: it has the cluster secret. */
     uint32_t local_machines;   /* A bit for each machine that counts as its own (V14). */
+    struct sim_extent_reads extents;
     struct sim_outage outage;
     unsigned done, element, patches;
     bool patching;             /* its place in the slots is being written, or may still be */
@@ -377,6 +384,8 @@ void caller_init(struct sim *s, unsigned index, bool admin);
 struct sim_caller *caller_add(struct sim *s);               /* It starts nothing by itself. */
 void caller_renew(struct sim *s, struct sim_caller *c);    /* a new engine without links; the old one's requests are forgotten */
 void caller_restart(struct sim *s, struct sim_caller *c);  /* nothing is under way: it begins anew, with the controllers' addresses of now */
+/* Gives it no local machine, or one of each three, so that it still reads locally after a move. */
+void caller_draw_local_machines(const struct sim *s, struct sim_caller *c);
 void caller_release(struct sim_caller *c);
 void caller_event(struct sim *s, const struct sim_event *e);
 void caller_frame(struct sim *s, struct sim_caller *c, unsigned from, const struct msg *msg);
@@ -604,6 +613,7 @@ struct sim_counts {
     uint64_t model_commits, model_failures;
     uint64_t volume_changes, volume_batches, volume_syncs, volume_takeovers, volume_losses, volume_upgrades;
     uint64_t local_reads; /* That have succeeded at their first node. */
+    uint64_t versioned_reads, extent_reads; /* The local reads that have named a version; those from a disk. */
     uint64_t volume_refusals, volume_timed_changes; /* For lack of room; and those that were held to 100 ms. */
     uint64_t foreign_refusals, foreign_reads;       /* Of other clients, in a volume. */
     uint64_t sicknesses, sick_named, new_addresses, promised_kills, kills_beside_sick;

@@ -9,7 +9,7 @@ TABLE = """
 fuse/mount/handover/state.c
     fuse/core/state/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
         gid request_clears_suid calls last_call interrupts parked control_forgotten stopping snapshots watch_nodes
-        volume volume_loss extent_reason lists_attributes notifier disks space_waited_us embedded_death
+        volume volume_loss extent_reader extent_reason lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         renew_timer mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
         resident_heads cached_heads write_buffers dir_rounds open_dirs growth
@@ -80,7 +80,7 @@ fuse/shared/inotify/steps.c
 fuse/shared/kernel/handover.c
     fuse/shared/kernel/state.h timeouts m notifier batches recalls removals suspended closed reply
 fuse/volume/driver.c
-    fuse/volume/state.h volume_mount m driver wakeup cache_bytes eviction extent_reader
+    fuse/volume/state.h volume_mount m driver wakeup cache_bytes eviction
 fuse/volume/dir_streams.c
     fuse/volume/dir_streams.h dir_streams
     fuse/volume/dir_streams.c dir_stream
@@ -123,7 +123,7 @@ fuse/core/caller/identity.c
 src/client/handover.c
     src/client/engine.h client now_us prng timers requests ready waiting done handed n_hints hints locked_out poll
         polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence
-        lease notices stats
+        lease notices stats extents
     src/client/engine.h session shard window queue contact_wait contact
     src/ctrl/ctrl.h ctrl_view n_tombstones tombstones recovery founding_format abandon_version balancing_target
     src/ctrl/ctrl.h ctrl_group recovery
@@ -145,14 +145,14 @@ fuse/shared/open/held.c
 src/client/volume/volume.c
     src/client/volume/calls.h volume engine now_us clock_offset_ns commit_each reported cursor checked handed n_calls
         space_is_coming space_retry_us
-        woken for_rollback evicts_first write_back loads unsent last_load out out_block extent_reads
+        woken for_rollback evicts_first write_back loads unsent last_load out out_block
 src/client/volume/memory_archive.c
     src/client/volume/volume.h volume_stat
     src/client/volume/memory.h memory unsettled_files unsettled_names cached_names blocks chores limit_bytes bytes
-        block_bytes cached_extras extra_bytes n_cached n_asked pass maps
+        block_bytes cached_extras extra_bytes n_cached n_asked pass map_bytes unreported
     src/client/volume/memory.h file serial calls loads n_parked names extras prev_chore next_chore
     src/client/volume/memory.h children names n_present n_dirs n_hits
-    src/client/volume/memory.h contents blocks read_end run_bytes windows holes reserved_end reserved_end_known
+    src/client/volume/memory.h contents blocks read_end run_bytes holes reserved_end reserved_end_known
         n_hole_map_loads
     src/client/volume/memory.h xattrs
     src/client/volume/memory.h name node prev_of_file next_of_file serial pass text

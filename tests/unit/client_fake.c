@@ -119,12 +119,16 @@ static void note_done(struct fake *f, const struct client_effect *e)
 static void note(struct fake *f, const struct client_effect *e)
 {
     char addr[ADDR_BYTES_MAX] = "";
+    struct client_input up = {.kind = CLIENT_LINK_UP, .now_us = f->now, .addr = addr};
+    if (f->intercept && f->intercept(f->intercept_arg, e))
+        return;
     switch (e->kind) {
     case CLIENT_CONNECT:
         snprintf(addr, sizeof(addr), "%s", e->addr);
         snprintf(f->connects[f->n_connects++ % FAKE_EFFECTS], ADDR_BYTES_MAX, "%s", addr);
+        up.local = f->local_addr && !strcmp(addr, f->local_addr);
         if (f->links_come_up)
-            client_step(f->c, &(struct client_input){.kind = CLIENT_LINK_UP, .now_us = f->now, .addr = addr});
+            client_step(f->c, &up);
         break;
     case CLIENT_DISCONNECT:
         f->n_disconnects++;
@@ -137,6 +141,7 @@ static void note(struct fake *f, const struct client_effect *e)
         break;
     case CLIENT_RECALL:
     case CLIENT_NOTICE:
+    case CLIENT_READ_EXTENTS:
         break;
     }
 }

@@ -37,6 +37,9 @@ struct fake {
     struct ctrl_view view;
     struct ctrl_shard shards[FAKE_SHARDS];
     struct ctrl_group groups[2];
+    const char *local_addr;    /* the node on the client's machine, or NULL */
+    bool (*intercept)(void *arg, const struct client_effect *e); /* true: it has taken the effect. May be NULL */
+    void *intercept_arg;
 };
 
 struct fake *fake_new(void);                    /* placement: shards 0-5 at group 101, 6 at 102, 7 nowhere; links come up */

@@ -109,18 +109,66 @@ static struct bytes keep(struct buf *copy, struct bytes b)
     return buf_bytes(copy);
 }
 
-static void send_request(struct world *w, const struct volume_effect *e)
+static struct flight *flight_add(struct world *w, uint64_t id, const struct kv_request *q)
 {
     assert_true(w->n_flights < FLIGHTS_MAX);
     struct flight *f = w->flights[w->n_flights++] = mem_zalloc(sizeof *f);
-    f->id = e->id;
-    f->request = e->request;
-    f->request.key = keep(&f->key, e->request.key);
-    f->request.key2 = keep(&f->name, e->request.key2);
-    f->request.data = keep(&f->data, e->request.data);
-    w->n_sent[e->request.op]++;
-    w->n_maps += !!(e->request.flags & KV_MAP);
-    w->n_batch_bytes += e->request.op == KV_VOLUME_BATCH ? e->request.data.len : 0;
+    f->id = id;
+    f->request = *q;
+    f->request.key = keep(&f->key, q->key);
+    f->request.key2 = keep(&f->name, q->key2);
+    f->request.data = keep(&f->data, q->data);
+    w->n_sent[q->op]++;
+    w->n_maps += !!(q->flags & KV_MAP);
+    w->n_batch_bytes += q->op == KV_VOLUME_BATCH ? q->data.len : 0;
+    return f;
+}
+
+/* The tag of a request in the engine is the volume's id for it. */
+static void send_request(struct world *w, const struct volume_effect *e)
+{
+    const struct client_request r = {.kind = CLIENT_KV, .kv = &e->request, .tag = (char *)w + e->id};
+    if (w->read_extents && e->request.op == KV_GET)
+        client_submit(w->cluster->c, &r, w->now_us);
+    else
+        flight_add(w, e->id, &e->request);
+}
+
+static bool take_engine_effect(void *arg, const struct client_effect *e)
+{
+    struct world *w = arg;
+    if (e->kind == CLIENT_READ_EXTENTS) {
+        w->read_extents(e->slot, e->plan);
+    } else if (e->kind == CLIENT_DONE) {
+        volume_replied(w->volume, (uint64_t)((char *)e->tag - (char *)w), e, w->now_us);
+    } else if (e->kind == CLIENT_SEND && e->message->kind == MSG_KV_REQUEST) {
+        struct flight *f = flight_add(w, e->message->id, &e->message->kv_request.request);
+        memcpy(f->addr, e->addr, strlen(e->addr) + 1);
+        f->request.shard = 0; /* The scripted cluster has more shards than the rig. */
+    } else {
+        return false;
+    }
+    w->engine_has_run = true;
+    return true;
+}
+
+void world_read_extents(struct world *w, void (*start)(unsigned slot, const struct extent_plan *plan))
+{
+    w->now_us = MAX(w->now_us, w->cluster->now);
+    w->read_extents = start;
+    w->cluster->local_addr = w->cluster->groups[0].members[0].addr;
+    w->cluster->intercept = take_engine_effect;
+    w->cluster->intercept_arg = w;
+}
+
+/* Lets the engine work at the world's time. False: it had nothing for the volume or the store. */
+static bool run_engine(struct world *w)
+{
+    w->engine_has_run = false;
+    w->cluster->now = w->now_us;
+    client_step(w->cluster->c, &(struct client_input){.kind = CLIENT_TICK, .now_us = w->now_us});
+    fake_drain(w->cluster);
+    return w->engine_has_run;
 }
 
 static void call_ended(struct world *w, struct outcome *o, const struct volume_result *r)
@@ -135,13 +183,11 @@ static void call_ended(struct world *w, struct outcome *o, const struct volume_r
     o->result.data = buf_bytes(&w->copy);
 }
 
-void world_take_effects(struct world *w)
+static void take_volume_effects(struct world *w)
 {
     for (struct volume_effect e; volume_next(w->volume, w->now_us, &e);) {
         if (e.kind == VOLUME_SEND)
             send_request(w, &e);
-        else if (e.kind == VOLUME_READ_EXTENTS)
-            w->read_extents(e.slot, e.plan);
         else if (e.kind == VOLUME_DONE && w->done)
             w->done(e.tag, &e.result);
         else if (e.kind == VOLUME_DONE)
@@ -153,6 +199,13 @@ void world_take_effects(struct world *w)
         w->n_evicts += e.kind == VOLUME_EVICT;
         w->n_applied += e.kind == VOLUME_APPLIED;
     }
+}
+
+void world_take_effects(struct world *w)
+{
+    do
+        take_volume_effects(w);
+    while (w->read_extents && run_engine(w));
 }
 
 /* ---- the store ---- */
@@ -182,10 +235,11 @@ void flight_execute(struct world *w, unsigned i)
     f->request.acls = true; /* As the client engine does. */
     if (f->request.op == KV_VOLUME_RENEW) {
         f->reply = renewal_reply(w, &f->request);
+    } else if (f->request.flags & KV_MAP && w->maps_fail) {
+        f->reply = (struct kv_reply){.err = w->maps_fail};
     } else if (kv_op_reads(f->request.op)) {
         assert_int_equal(kv_request_check(&f->request, 1), RGKV_OK);
         f->request.client = w->rig->client;
-        f->request.flags &= w->refuses_maps ? ~KV_MAP : ~0u;
         rig_read(w->rig, f->request);
         w->n_listed_bytes += f->request.op == KV_LIST ? w->rig->out.len : 0;
         f->reply = w->rig->reply;
@@ -211,7 +265,11 @@ void flight_deliver(struct world *w, unsigned i)
     flight_execute(w, i);
     memmove(&w->flights[i], &w->flights[i + 1], (--w->n_flights - i) * sizeof(struct flight *));
     const struct client_effect done = {.err = f->reply.err, .why = "", .reply = &f->reply, .request = &f->request};
-    volume_replied(w->volume, f->id, &done, w->now_us);
+    const struct msg m = {.kind = MSG_KV_REPLY, .id = f->id, .cluster = w->cluster->view.cluster, .kv_reply = f->reply};
+    if (f->addr[0])
+        client_step(w->cluster->c, &(struct client_input){CLIENT_RECEIVED, w->now_us, f->addr, &m});
+    else
+        volume_replied(w->volume, f->id, &done, w->now_us);
     flight_free(f);
     world_take_effects(w);
 }
@@ -225,14 +283,19 @@ unsigned flight_of(const struct world *w, enum kv_op op)
     return i;
 }
 
-/* Time passes only to the volume's deadline, so that a missing one shows. */
+static uint64_t deadline_us(const struct world *w)
+{
+    return MIN(volume_deadline_us(w->volume), w->read_extents ? client_deadline_us(w->cluster->c) : UINT64_MAX);
+}
+
+/* Time passes only to the next deadline, so that a missing one shows. */
 void world_step(struct world *w)
 {
     if (w->n_flights) {
         flight_deliver(w, 0);
         return;
     }
-    uint64_t due_us = volume_deadline_us(w->volume);
+    uint64_t due_us = deadline_us(w);
     assert_true(due_us != UINT64_MAX);
     w->now_us = MAX(w->now_us, due_us);
     world_take_effects(w);
@@ -242,7 +305,7 @@ void world_pass(struct world *w, uint64_t us)
 {
     uint64_t end_us = w->now_us + us;
     world_take_effects(w);
-    while (w->n_flights || volume_deadline_us(w->volume) <= end_us)
+    while (w->n_flights || deadline_us(w) <= end_us)
         world_step(w);
     w->now_us = end_us;
     world_take_effects(w);

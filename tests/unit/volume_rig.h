@@ -12,6 +12,7 @@ enum { FLIGHTS_MAX = 256, LARGE_CACHE = 64 << 20 };
 
 struct flight {
     uint64_t id;
+    char addr[ADDR_BYTES_MAX]; /* "": the volume has sent it. Otherwise the engine has, and `id` is the message's. */
     struct kv_request request;
     struct buf key, name, data, out;
     bool executed;
@@ -37,9 +38,10 @@ struct world {
     uint64_t n_batch_bytes;  /* In the batches that were sent. */
     enum rgkv_err renewals_fail;
     unsigned n_maps; /* Requests for maps. */
-    bool refuses_maps;
+    enum rgkv_err maps_fail;
     struct map_source map_source;
-    void (*read_extents)(unsigned slot, const struct extent_plan *plan);
+    void (*read_extents)(unsigned slot, const struct extent_plan *plan); /* See world_read_extents(). */
+    bool engine_has_run;
     bool disks_are_full, space_is_coming; /* Full disks promise no room, and refuse checked writes. */
     /* If it is set, it gets all results of calls that have waited. Their tags need not be outcomes then. */
     void (*done)(void *tag, const struct volume_result *r);
@@ -51,6 +53,8 @@ struct world {
 struct world *world_new(void);                           /* The store has the empty directory "v". */
 void world_free(struct world *w);                        /* The volume may be NULL. */
 void world_mount(struct world *w, uint64_t cache_bytes); /* Takes the volume. */
+/* From now on the volume's KV_GET pass through the client engine, which has a local node and reads extents. */
+void world_read_extents(struct world *w, void (*start)(unsigned slot, const struct extent_plan *plan));
 void world_unmount(struct world *w);
 void world_crash(struct world *w);   /* The owner ends without a release. Requests in flight are lost. */
 void world_upgrade(struct world *w); /* Requests in flight are lost. */

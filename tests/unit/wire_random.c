@@ -255,6 +255,8 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
     q.fs_snapshot = q.flags & 2 ? random_number(p) : 0;
     if (q.flags & 4)
         q.local = (struct kv_local_read){.token = random_number(p) | 1, .batch = random_number(p)};
+    q.local.version = q.flags & 8 ? q.born_us : 0;
+    q.omits_zeros = q.flags & 16;
     return q;
 }
 

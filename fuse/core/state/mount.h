@@ -69,7 +69,8 @@ struct mount {
     struct shared_mount *shared;   /* shared/open/state.h; a volume's mount has it, too */
     struct volume_mount *volume;   /* volume/driver.h; NULL on a shared mount */
     char *volume_loss;             /* Why the volume was lost, or NULL. */
-    const char *extent_reason;     /* client/volume/extent_reason.h; NULL before the first large read. */
+    struct extent_reader *extent_reader; /* extents/extent_reader.h */
+    const char *extent_reason;     /* client/extents/extents.h; NULL before the first large read. */
     struct buf embedded_death;     /* The last log line of the embedded node when it last died, or empty. */
     bool lists_attributes;         /* The kernel sends READDIRPLUS in place of READDIR. */
     struct parked *parked;         /* calls that wait for what others do (park.h) */

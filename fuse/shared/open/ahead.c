@@ -160,7 +160,7 @@ static void block_done(struct call *call, const struct client_effect *e)
     cache_unref(a);
 }
 
-static void block_fetch(struct ahead_cache *a, struct inode *n, struct block *b, uint64_t number)
+static void block_fetch(struct ahead_cache *a, struct inode *n, struct block *b, uint64_t number, uint64_t size)
 {
     struct block_call *c = call_begin(a->m, NULL, "readahead", sizeof *c);
     c->call.droppable = true;
@@ -176,7 +176,8 @@ static void block_fetch(struct ahead_cache *a, struct inode *n, struct block *b,
                            .flags = KV_IF_VERSION,
                            .version = a->version,
                            .offset = number * AHEAD_BLOCK_BYTES,
-                           .length = AHEAD_BLOCK_BYTES};
+                           .length = AHEAD_BLOCK_BYTES,
+                           .hints.file_bytes = size};
     call_ask_node(&c->call, n, &q, block_done);
 }
 
@@ -199,7 +200,7 @@ static void prefetch(struct ahead *run, struct inode *n, uint64_t offset, uint64
     for (uint64_t k = first; k < MIN(end, first + count); k++) {
         struct block *b = block_of(run->cache, k) ? NULL : reusable_block(run->cache, first);
         if (b)
-            block_fetch(run->cache, n, b, k);
+            block_fetch(run->cache, n, b, k, size);
     }
 }
 

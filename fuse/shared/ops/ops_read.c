@@ -26,6 +26,7 @@ struct read_call {
     bool direct;     /* O_DIRECT */
     bool sequential; /* prefetching is worthwhile */
     bool first_page; /* the kernel has requested no page through the handle before */
+    bool overtaken;  /* a reply to this read was older than what the mount knew by then */
     bool had_pages;  /* the kernel had pages of the node id's version; set only with `last_lock` */
     enum read_choice choice;
     uint64_t last_lock;  /* the mount's, if the read follows a lock; else 0 */
@@ -123,7 +124,8 @@ static void fetch_pinned(struct read_call *c)
                            .flags = KV_IF_VERSION,
                            .version = c->h->version.pin.version,
                            .offset = c->offset,
-                           .length = pinned_length(c)};
+                           .length = pinned_length(c),
+                           .hints.file_bytes = c->h->version.pin.size};
     call_ask_node(&c->call, c->h->node, &q, pinned_done);
 }
 
@@ -184,6 +186,30 @@ static void use_newest(struct read_call *c, const struct kv_attr *a, uint64_t fr
     reply(c, bytes_from(data, MIN(data.len, c->offset - from)));
 }
 
+/* True if the local node may serve the newest version (P150). Its reply can be overtaken, which must not happen to a
+ * read that decides about the kernel's pages. */
+static bool may_be_overtaken(const struct read_call *c)
+{
+    return !c->overtaken && !c->of_page && !c->last_lock && !c->seek.whence;
+}
+
+/* Handles a reply that is older than a version that the mount has seen meanwhile. Its bytes were the newest ones during
+ * the call. If only this mount's changes in place have followed, they are used, but neither the node nor the pin goes
+ * back. After any other change the read is repeated, so that the descriptor gets the version that fstat has shown. */
+static void use_overtaken(struct read_call *c, const struct kv_reply *r)
+{
+    const struct inode *n = c->h->node;
+    const struct pin *p = &c->h->version.pin;
+    const uint64_t from = pin_range(c->offset, c->size).offset;
+    c->overtaken = true;
+    if (n->last.version != n->lineage.to || !lineage_outdates(&n->lineage, r->attr.version))
+        read_newest(c);
+    else if (p->set && p->version > r->attr.version)
+        reply(c, bytes_from(r->data, MIN(r->data.len, c->offset - from)));
+    else
+        use_newest(c, &r->attr, from, r->data);
+}
+
 static void newest_done(struct call *call, const struct client_effect *e)
 {
     struct read_call *c = (struct read_call *)call;
@@ -193,6 +219,8 @@ static void newest_done(struct call *call, const struct client_effect *e)
         read_pinned(c);
     } else if (e->err) {
         reply_error(call, e->err, e->why);
+    } else if (may_be_overtaken(c) && e->reply->attr.version < c->h->node->last.version) {
+        use_overtaken(c, e->reply);
     } else {
         attr_seen(call->m, c->h->node, &e->reply->attr);
         use_newest(c, &e->reply->attr, pin_range(c->offset, c->size).offset, e->reply->data);
@@ -215,11 +243,12 @@ static void read_orphan(struct read_call *c)
 static void read_newest(struct read_call *c)
 {
     struct kv_range range = pin_range(c->offset, c->size);
+    struct kv_request q = {.op = KV_GET, .offset = range.offset, .length = range.len};
+    q.hints.may_be_overtaken = may_be_overtaken(c);
     if (c->h->node->orphan)
         read_orphan(c);
     else
-        call_ask_node(&c->call, c->h->node,
-                      &(struct kv_request){.op = KV_GET, .offset = range.offset, .length = range.len}, newest_done);
+        call_ask_node(&c->call, c->h->node, &q, newest_done);
 }
 
 /* ---- the choice ---- */

@@ -57,7 +57,7 @@ static const struct help {
     {CONTROL_MOUNT_OPTIONS, NULL,
      "the options of this mount; timeout=, hard, cache=, cache_size= and commit= can be written there"},
     {CONTROL_MOUNT_STATS, NULL, "the counters of this mount"},
-    {CONTROL_MOUNT_EXTENT_READS, NULL, "why a volume gets no extent reads"},
+    {CONTROL_MOUNT_EXTENT_READS, NULL, "why this mount makes no extent reads"},
     {CONTROL_MOUNT_INFLIGHT, NULL, "calls of this mount that wait for the cluster, with their numbers"},
     {CONTROL_MOUNT_ABORT, "all", "ends waiting calls: the number of one, or all"},
 };

@@ -71,7 +71,7 @@ void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
     put_gauge(out, "operations_waiting", "Operations that are under way.", calls_waiting(m));
     put_counter(out, "interrupted_total", "Operations that a signal ended.", m->stats.interrupted);
     put_counter(out, "read_bytes_total", "Bytes given to readers.", m->stats.read_bytes);
-    put_counter(out, "extent_reads_total", "Reads of a volume straight from the local node's disk.", m->stats.extent_reads);
+    put_counter(out, "extent_reads_total", "Reads straight from the local node's disk.", m->stats.extent_reads);
     put_counter(out, "extent_read_failures_total", "Extent reads that failed and went to the node.", m->stats.extent_read_failures);
     put_counter(out, "write_bytes_total", "Bytes taken from writers.", m->stats.write_bytes);
     put_counter(out, "commits_total", "Commits of what was staged.", m->stats.commits);

@@ -109,8 +109,6 @@ static void print_options(const struct mount *m, struct buf *out)
 
 static const char *extent_reason(const struct mount *m)
 {
-    if (!m->volume)
-        return "no_volume: only the owner of a volume reads extents";
     return m->extent_reason ? m->extent_reason : "untried: no file of more than 2 MiB was read from the cluster yet";
 }
 

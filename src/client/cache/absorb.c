@@ -3,17 +3,12 @@
  * none may have been in flight for that key since the request began.
  *
  * An own change suspends the leases that it is likely to touch, and its reply updates them (P46). A lease that it
- * touches unexpectedly is recalled like any other. */
+ * touches unexpectedly is recalled like any other. If several own changes of a file overlap in time, their order is
+ * unknown, and the lease ends. Patches are the exception, because their replies show the order. */
 #include "base/mutant.h"
 #include "client/cache/cache_internal.h"
 
-static bool is_suspended_by(const struct cache_ticket *t, uint64_t key)
-{
-    for (unsigned i = 0; i < t->lease.n_suspended; i++)
-        if (t->lease.suspended[i] == key)
-            return true;
-    return false;
-}
+#define STREAMED_BYTES_MIN (256u << 10)
 
 /* ---- the start of a request ---- */
 
@@ -21,7 +16,7 @@ static bool changes_files(enum kv_op op) { return kv_op_is_on(op, KV_ON_FILE) &&
 
 static void suspend(struct cache *k, struct cache_ticket *t, uint64_t key)
 {
-    if (!key || is_suspended_by(t, key))
+    if (!key || ticket_suspends(t, key))
         return;
     struct suspension *s = &k->suspensions[suspension_slot(key)];
     ASSERT(t->lease.n_suspended < SUSPENDED_KEYS_MAX);
@@ -53,6 +48,10 @@ void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticke
         suspend(k, ret_t, q->flags & KV_CLONE ? 0 : second.parent);
         suspend(k, ret_t, second.ino);
     }
+    if (ret_t->lease.n_suspended) {
+        ret_t->change = q;
+        DL_APPEND(k->changes, ret_t);
+    }
 }
 
 /* ---- its reply ---- */
@@ -68,6 +67,13 @@ struct intake {
     uint64_t last_inode;            /* The key of the last FACT_ATTR, if that was taken. */
 };
 
+/* True if the reply is that of a patch of the entry's file, and names the versions before and after it. */
+static bool is_ordered_patch(const struct intake *in, const struct cache_entry *e)
+{
+    const struct kv_reply *r = in->reply;
+    return in->q->op == KV_PATCH && !r->err && r->base_before && r->attr.ino == e->key && e->attr.type == KV_FILE;
+}
+
 static bool may_take(struct intake *in, uint64_t key)
 {
     const struct cache_ticket *t = in->ticket;
@@ -78,16 +84,21 @@ static bool may_take(struct intake *in, uint64_t key)
         const struct cache_entry *e = entry_find(in->k, key);
         bool held = entry_is_leased(e) && e->stream == in->stream && e->shard == in->q->shard;
         bool alone = s->n_in_flight == 1 && s->changed == t->began;
-        in->named[i] = alone && (held || in->newest);
+        in->named[i] = alone ? held || in->newest : held && is_ordered_patch(in, e);
         return in->named[i];
     }
     return in->newest && s->n_in_flight == 0 && (s->changed < t->began || MUTANT(ownlate));
 }
 
+/* Takes the attributes of a fact. If other own patches were in flight, the reply to a later one may have come first,
+ * or the reply to an earlier one may be missing. In the second case entry_set_attr() drops the pages. */
 static void take_attr(struct intake *in, struct cache_entry *e, const struct kv_attr *a)
 {
-    bool patched = in->q->op == KV_PATCH && !in->reply->err && in->reply->attr.ino == e->key;
-    if (patched && e->attr.type && e->attr.version < a->version)
+    const struct kv_reply *r = in->reply;
+    bool patched = in->q->op == KV_PATCH && !r->err && r->attr.ino == e->key && e->attr.type;
+    if (patched && e->attr.version > a->version)
+        return;
+    if (patched && e->attr.version < a->version && r->base_before <= e->attr.version)
         entry_patch(in->k, e, in->q, a);
     else
         entry_set_attr(in->k, e, a);
@@ -122,13 +133,16 @@ static void take_fact(struct intake *in, const struct fact *f)
         take_page(in, &e->dir, f);
 }
 
-/* The bytes of a version never change, so any reply that names the cached version may add them. */
+/* The bytes of a version never change, so any reply that names the cached version may add them. But large local reads
+ * of a file that does not fit into the cache are not kept: they would be evicted before the next pass. */
 static void take_contents(struct intake *in)
 {
     const struct kv_request *q = in->q;
     const struct kv_reply *r = in->reply;
     struct cache_entry *e = r->err || !r->has_attr ? NULL : entry_find(in->k, r->attr.ino);
     if (!e || e->attr.version != r->attr.version)
+        return;
+    if (kv_is_local_read(q) && e->attr.size > in->k->options.bytes_max && r->data.len >= STREAMED_BYTES_MIN)
         return;
     if (q->op == KV_GET && !(q->flags & KV_EXTENT))
         pages_store(in->k, e, q->offset, r->data, false);
@@ -165,12 +179,14 @@ static void take_facts(struct intake *in)
     take_xattr(in);
 }
 
-void cache_finish(struct cache *k, const struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
+void cache_finish(struct cache *k, struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
                   const struct kv_reply *reply)
 {
     struct intake in = {.k = k, .ticket = t, .q = q, .reply = reply};
     if (!t->began)
         return;
+    if (t->change)
+        DL_DELETE(k->changes, t);
     if (reply)
         take_facts(&in);
     for (unsigned i = 0; i < t->lease.n_suspended; i++) {

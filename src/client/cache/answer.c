@@ -21,7 +21,7 @@ static void reply_attr(const struct cache_entry *e, struct kv_reply *r)
 
 static bool has_version(const struct kv_attr *a, const struct kv_request *q)
 {
-    return q->flags & KV_IF_INO ? a->base <= q->version && q->version <= a->version : q->version == a->version;
+    return q->flags & KV_IF_INO ? kv_attr_continues(a, q->version) : q->version == a->version;
 }
 
 static bool answer_get(struct cache *k, const struct cache_entry *e, const struct kv_request *q, struct buf *data,

@@ -23,6 +23,7 @@ void cache_configure(struct cache *k, const struct cache_options *o);
 bool cache_is_idle(const struct cache *k);
 void cache_archive(struct archive *a, struct cache *k); /* For client_archive: only the streams. */
 struct cache_stats cache_stats(const struct cache *k);
+void cache_reserve(struct cache *k, uint64_t bytes); /* The maps of extent reads take this part of the cache's size. */
 
 /* ---- a request ---- */
 
@@ -30,18 +31,33 @@ struct cache_stats cache_stats(const struct cache *k);
 bool cache_answer(struct cache *k, const struct kv_request *q, uint64_t now_us, struct buf *data,
                   struct kv_reply *ret_r);
 
+bool cache_knows_read(const struct kv_request *q); /* False for all that the cache leaves to the cluster. */
+/* For a KV_GET by number. Returns the attributes of a version that a lease proves to have the newest bytes for that
+ * read, or NULL. Own patches of other bytes may be in flight. The result is valid until the next input. */
+const struct kv_attr *cache_attr_for_read(const struct cache *k, const struct kv_request *q, uint64_t now_us);
+
 struct cache_ticket { /* All 0: the cache has no part in the request. */
     uint64_t began;   /* A logical time. */
     bool reads;
     struct lease_request lease;
+    const struct kv_request *change;  /* The request, if it suspends leases. */
+    struct cache_ticket *prev, *next; /* In cache.changes, if it suspends leases. */
 };
-/* For a request that goes to the cluster. cache_finish must follow. */
+/* For a request that goes to the cluster. cache_finish must follow, and `q` and the ticket stay in place until then. */
 void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticket *ret_t);
 /* Appends kv_request.lease for a copy that goes to that group, or nothing. */
 void cache_put_lease(struct cache *k, const struct cache_ticket *t, uint64_t gid, uint64_t now_us, struct buf *out);
 /* `reply` is NULL if none came. `k` may be NULL if the ticket is all 0. */
-void cache_finish(struct cache *k, const struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
+void cache_finish(struct cache *k, struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
                   const struct kv_reply *reply);
+
+/* True if the reply shows that the patch has changed the file at that version, or at one that had only grown since.
+ * The new version then has all bytes of the old one that the patch has not touched. */
+static inline bool patch_continues(const struct kv_request *q, const struct kv_reply *r, uint64_t version)
+{
+    bool is_whole = !r->err && r->has_attr && r->attr.ctime_ns; /* The result for a retry has only a few attributes. */
+    return q->op == KV_PATCH && is_whole && r->base_before && r->base_before <= version && version < r->attr.version;
+}
 
 uint64_t cache_attr_until_us(const struct cache *k, uint64_t ino, uint64_t version);
 uint64_t cache_name_until_us(const struct cache *k, uint64_t dir, struct bytes name, uint64_t ino);

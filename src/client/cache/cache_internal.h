@@ -86,6 +86,7 @@ struct losses { /* For client_take_lease_losses. */
 struct cache {
     struct cache_options options;
     struct cache_stats stats;
+    uint64_t reserved_bytes; /* See cache_reserve(). */
     struct cache_entry *entries;
     struct cache_entry *lru; /* The least recently used first. */
     struct page_cache pages;
@@ -94,6 +95,7 @@ struct cache {
 
     uint64_t time; /* Logical. */
     struct suspension suspensions[SUSPENSION_SLOTS];
+    struct cache_ticket *changes; /* The own changes in flight that suspend leases. */
 
     struct user_recall *recalls;                     /* For the user's own cache, the oldest first. */
     uint64_t last_recall, given_recall, done_recall; /* Their ids. */
@@ -101,6 +103,13 @@ struct cache {
 };
 
 static inline size_t suspension_slot(uint64_t key) { return (key * 0x9e3779b97f4a7c15ull >> 32) % SUSPENSION_SLOTS; }
+static inline bool ticket_suspends(const struct cache_ticket *t, uint64_t key)
+{
+    for (unsigned i = 0; i < t->lease.n_suspended; i++)
+        if (t->lease.suspended[i] == key)
+            return true;
+    return false;
+}
 static inline bool entry_is_leased(const struct cache_entry *e) /* NULL is not. */
 {
     return e && e->stream && e->generation == e->stream->generation;
@@ -134,7 +143,6 @@ struct resolved {
     uint64_t ino;      /* 0: absent, or not known. */
     uint64_t until_us; /* Leases prove the result until then. 0: they do not. */
 };
-bool cache_knows_read(const struct kv_request *q); /* False for all that the cache leaves to the cluster. */
 struct resolved cache_resolve_key(struct cache *k, struct bytes key);
 struct resolved cache_resolve(struct cache *k, const struct kv_request *q);  /* The file that the request is for. */
 uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e); /* 0: NULL, not leased, or suspended. */

@@ -200,9 +200,15 @@ void entry_touch(struct cache *k, struct cache_entry *e)
 
 void entries_evict(struct cache *k)
 {
-    while (k->stats.bytes > k->options.bytes_max) {
+    while (k->stats.bytes > k->options.bytes_max - MIN(k->reserved_bytes, k->options.bytes_max)) {
         if (!pages_evict(k))
             entry_free(k, k->lru);
         k->stats.evictions++;
     }
+}
+
+void cache_reserve(struct cache *k, uint64_t bytes)
+{
+    k->reserved_bytes = bytes;
+    entries_evict(k);
 }

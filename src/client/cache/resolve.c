@@ -51,6 +51,34 @@ uint64_t cache_attr_until_us(const struct cache *k, uint64_t ino, uint64_t versi
     return e && e->attr.type && e->attr.version == version ? entry_until_us(k, e) : 0;
 }
 
+/* True if the change is a patch that leaves the bytes of `span` as they are. */
+static bool change_misses(const struct kv_request *change, struct kv_span span)
+{
+    if (change->op != KV_PATCH || change->flags & (KV_TRUNCATE | KV_PUNCH | KV_GROW))
+        return false;
+    for (const struct kv_range *r = change->ranges; r < change->ranges + change->n_ranges; r++)
+        if (r->offset < span.to && span.from < r->offset + r->len)
+            return false;
+    return true;
+}
+
+/* The leader still recalls a suspended lease for the changes of other clients. So the lease proves the bytes that no
+ * own change in flight touches. A read beyond the end also depends on the size, which any patch may change. */
+const struct kv_attr *cache_attr_for_read(const struct cache *k, const struct kv_request *q, uint64_t now_us)
+{
+    const struct cache_entry *e = entry_find(k, q->ino);
+    if (!entry_is_leased(e) || e->attr.type != KV_FILE || e->stream->until_us <= now_us)
+        return NULL;
+    if (!k->suspensions[suspension_slot(e->key)].n_in_flight || MUTANT(local_ignores_own_changes))
+        return &e->attr;
+    const struct kv_span span = {q->offset, q->offset + MIN(q->length, DATA_BYTES_MAX)};
+    const bool is_inside = span.from < span.to && span.to <= e->attr.size;
+    for (const struct cache_ticket *t = k->changes; t; t = t->next)
+        if (ticket_suspends(t, e->key) && !(is_inside && change_misses(t->change, span)))
+            return NULL;
+    return &e->attr;
+}
+
 uint64_t cache_name_until_us(const struct cache *k, uint64_t dir, struct bytes name, uint64_t ino)
 {
     const struct cache_entry *e = entry_find(k, dir ? dir : lease_key_of_root_name(name));

@@ -41,7 +41,12 @@ void cache_free(struct cache *k)
     mem_free(k);
 }
 
-struct cache_stats cache_stats(const struct cache *k) { return k->stats; }
+struct cache_stats cache_stats(const struct cache *k)
+{
+    struct cache_stats s = k->stats;
+    s.bytes += k->reserved_bytes;
+    return s;
+}
 
 struct cache_stream *cache_stream_find(const struct cache *k, uint64_t gid)
 {

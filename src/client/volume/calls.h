@@ -6,7 +6,8 @@
 #ifndef RGKV_CLIENT_VOLUME_CALLS_H
 #define RGKV_CLIENT_VOLUME_CALLS_H
 
-#include "client/volume/extent_reads.h"
+#include "client/extents/extents.h"
+#include "client/volume/memory.h"
 #include "client/volume/lease.h"
 #include "client/volume/memory.h"
 #include "client/volume/queue.h"
@@ -54,12 +55,11 @@ static inline bool call_writes_back(const struct call *c)
 struct load;
 
 struct volume {
-    const struct client *engine;
+    struct client *engine;
     struct volume_lease *lease;
     struct queue *queue; /* NULL until the volume is taken. */
     struct memory memory;
     struct write_back write_back;
-    struct extent_reads extent_reads;
     uint64_t now_us;
     uint64_t clock_offset_ns; /* The wall clock minus `now_us`. */
     bool commit_each, for_rollback, stopping;
@@ -113,7 +113,7 @@ enum rgkv_err need_stored(struct volume *v, struct call *c, uint64_t serial);
 
 bool loads_next(struct volume *v, uint64_t *ret_id, struct kv_request *ret_q);
 void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done);
-void loads_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer);
+void loads_report_edits(struct volume *v); /* Call it before edits are settled. */
 uint64_t loads_settled_serial(const struct volume *v);
 void loads_release(struct volume *v);
 

@@ -269,7 +269,7 @@ enum rgkv_err call_clone(struct volume *v, struct call *c)
     if ((err = commit_with_attrs(v, c, change, c->args.set & KV_SET_ALL)))
         return err;
     blocks_drop(&v->memory, f);
-    maps_drop(&v->memory, f);
+    client_maps_drop(v->engine, f->stat.ino);
     f->contents.settled_size = change.length;
     call_give_stat(c, f);
     return RGKV_OK;

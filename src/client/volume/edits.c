@@ -1,7 +1,7 @@
 /* A read is the store's bytes with the unsettled edits on top. */
 #include <utlist.h>
 
-#include "client/volume/maps.h"
+#include "client/volume/memory.h"
 
 static struct kv_span overlap(struct kv_span a, struct kv_span b)
 {
@@ -32,7 +32,7 @@ void edit_add(struct memory *m, struct file *f, uint64_t serial, struct kv_span 
     *e = (struct edit){.file = f, .serial = serial, .span = span, .size_after = f->stat.size, .zeros = !data.len};
     if (data.len)
         memcpy(e->data, data.data, data.len);
-    maps_forget(m, f, span);
+    m->unreported = m->unreported ? m->unreported : e;
     DL_APPEND(m->edits, e);
     DL_APPEND2(f->contents.edits, e, prev_of_file, next_of_file);
 }
@@ -46,6 +46,7 @@ struct file *edit_settle_oldest(struct memory *m)
         if (!b->load)
             edit_replay(e, b->data, b->span);
     f->contents.settled_size = e->size_after;
+    m->unreported = m->unreported == e ? e->next : m->unreported;
     DL_DELETE(m->edits, e);
     DL_DELETE2(f->contents.edits, e, prev_of_file, next_of_file);
     mem_free(e);

@@ -1,13 +1,12 @@
 /* Settled things become a cache, and the least recently used ones go. A file goes with its last name in memory. */
 #include <utlist.h>
 
-#include "client/volume/maps.h"
+#include "client/volume/memory.h"
 
 #define ENTRY_BYTES (sizeof(struct name) + sizeof(struct file) + 64) /* What a name with its file usually costs. */
 #define BLOCKS_SHARE 4u                                              /* Blocks get at most a quarter of the limit. */
 #define CACHED_SHARE 4u /* Cached names keep a quarter of it, however much is in use. */
 #define EXTRAS_SHARE 4u /* So do extras. */
-#define MAPS_SHARE 8u   /* Maps get at most an eighth, out of the share of the blocks. */
 #define PAGE_NAMES_MIN 128u
 
 uint64_t memory_page_names_max(const struct memory *m)
@@ -49,9 +48,10 @@ void memory_settle(struct memory *m, uint64_t serial)
     }
 }
 
+/* The maps of extents take their memory out of the share of the blocks. */
 static void evict_blocks(struct memory *m, bool spare_pass)
 {
-    uint64_t bytes_max = m->limit_bytes / BLOCKS_SHARE - m->maps.bytes;
+    uint64_t share = m->limit_bytes / BLOCKS_SHARE, bytes_max = share - MIN(share, m->map_bytes);
     for (struct block *b = m->blocks, *next; b && m->block_bytes > bytes_max; b = next) {
         next = b->next;
         if (!b->load && !(spare_pass && b->pass == m->pass))
@@ -88,7 +88,6 @@ static bool name_is_needed(const struct name *n)
 
 const struct name *memory_evict(struct memory *m, bool spare_pass)
 {
-    maps_evict(m, m->limit_bytes / MAPS_SHARE);
     evict_blocks(m, spare_pass);
     evict_extras(m, spare_pass);
     for (struct name *n; (n = m->cached_names) && has_too_many_names(m) && !(spare_pass && n->pass == m->pass);) {

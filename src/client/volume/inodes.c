@@ -1,7 +1,7 @@
 /* The files in memory, and how long they stay. */
 #include <utlist.h>
 
-#include "client/volume/maps.h"
+#include "client/volume/memory.h"
 #include "kv/mode.h"
 
 #define FILE_COST (sizeof(struct file) + 32) /* With its share of the table, and the allocator's head. */
@@ -228,7 +228,6 @@ void file_free(struct memory *m, struct file *f)
     file_set_target(m, f, BYTES_EMPTY);
     file_set_xattrs(m, f, BYTES_EMPTY, BYTES_EMPTY);
     file_drop_hole_map(m, f);
-    maps_drop(m, f);
     HASH_DELETE(hh, m->files, f);
     m->bytes -= FILE_COST;
     mem_free(f);

@@ -17,7 +17,6 @@ enum load_kind {
     LOAD_XATTR,
     LOAD_PAGE,
     LOAD_BLOCK,
-    LOAD_MAP,
     LOAD_HOLE_MAP,
     LOAD_ANSWER,
     LOAD_FILE,   /* The attributes of `request.ino`, which is not in memory. The load's file is the root. */
@@ -31,8 +30,6 @@ struct load {
     uint64_t stored; /* The reply has at least the changes up to this serial. */
     struct kv_request request;
     struct block *block;
-    uint64_t began_us;
-    bool by_extents; /* The request is only the fallback of an extent read. */
     size_t name_len; /* A page's first name, or that of an attribute. */
     uint8_t name[KEY_COMPONENT_BYTES_MAX], after[KEY_COMPONENT_BYTES_MAX], key[KEY_NUMBER_BYTES];
     struct load *prev, *next;
@@ -76,13 +73,10 @@ static struct load *load_new(struct volume *v, enum load_kind kind, struct file 
 {
     struct load *l = mem_alloc(sizeof *l);
     *l = (struct load){.id = ++v->last_load, .kind = kind, .file = f, .stored = queue_stored(v->queue), .request = *q};
-    l->began_us = v->now_us;
     l->name_len = q->xattr_name.len;
     if (l->name_len)
         memcpy(l->name, q->xattr_name.data, l->name_len);
     l->request.large = true;
-    if (queue_is_ready(v->queue) && kind != LOAD_ANSWER) /* V14 */
-        l->request.local = (struct kv_local_read){volume_lease_grant(v->lease).token, queue_stored_batch(v->queue)};
     address(v, l);
     f->loads++;
     DL_APPEND(v->loads, l);
@@ -230,17 +224,6 @@ enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f)
     return need(v, c, name.len ? LOAD_XATTR : LOAD_XATTR_NAMES, f, &q);
 }
 
-static void route_block(struct volume *v, struct load *l)
-{
-    v->extent_reads.reason_is_due |= l->file->contents.settled_size > EXTENT_SMALL_FILE_BYTES;
-    if (!kv_is_local_read(&l->request) || !cluster_has_format(v, FORMAT_EXTENTS))
-        return;
-    const struct block_route route = extent_reads_route(&v->extent_reads, &v->memory, l->block, v->now_us);
-    l->by_extents = route.by_extents;
-    if (route.map_offset != NO_MAP)
-        load_new(v, LOAD_MAP, l->file, &(struct kv_request){.op = KV_GET, .flags = KV_MAP, .offset = route.map_offset});
-}
-
 /* The block that has the first byte of `span`. A new one ends where the next one begins. It also ends where a run of
  * extents begins or ends, so that the node serves only the gaps between the runs. */
 static struct block *block_for(struct volume *v, struct file *f, struct kv_span span)
@@ -249,13 +232,13 @@ static struct block *block_for(struct volume *v, struct file *f, struct kv_span 
     if (b && b->span.from <= span.from)
         return b;
     span.to = MIN(MIN(span.to, span.from + BLOCK_BYTES_MAX), b ? b->span.from : UINT64_MAX);
-    const struct kv_span run = maps_first_run(&v->memory, f, span);
+    const struct kv_span run = client_maps_first_run(v->engine, f->stat.ino, span);
     span.to = run.from > span.from ? run.from : run.to;
-    const struct kv_request q = {.op = KV_GET, .offset = span.from, .length = span.to - span.from};
+    struct kv_request q = {.op = KV_GET, .offset = span.from, .length = span.to - span.from};
+    q.hints.file_bytes = f->contents.settled_size;
     struct load *l = load_new(v, LOAD_BLOCK, f, &q);
     l->block = block_new(&v->memory, f, span);
     l->block->load = l->id;
-    route_block(v, l);
     return l->block;
 }
 
@@ -391,7 +374,6 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
         return r->has_attr && r->attr.ino == l->request.ino;
     case LOAD_PARENT:
         return r->has_attr && r->attr.type == KV_DIR;
-    case LOAD_MAP:
     case LOAD_ANSWER:
         break;
     }
@@ -472,47 +454,32 @@ static void load_end(struct volume *v, struct load *l, enum rgkv_err err, const 
 void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done)
 {
     struct load *l = load_find(v, id);
-    if (!l)
-        return;
-    enum rgkv_err err = outcome_of(v, l, done);
-    if (l->kind == LOAD_MAP) {
-        const struct map_reply map = {l->file, l->request.offset, l->began_us, err ? BYTES_EMPTY : done->reply->data};
-        extent_reads_mapped(&v->extent_reads, &v->memory, &map, v->now_us);
-    }
-    if (l->by_extents)
-        extent_reads_overtaken(&v->extent_reads, l->began_us, v->now_us);
-    load_end(v, l, err, done->reply);
+    if (l)
+        load_end(v, l, outcome_of(v, l, done), done->reply);
 }
 
-void loads_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer)
+/* Removes the bytes of confirmed edits from the engine's maps. Until an edit is confirmed, a map may lack it, like any
+ * other reply, because the edit stays in memory until the loads that began before its confirmation have ended. */
+void loads_report_edits(struct volume *v)
 {
-    struct load *l = load_find(v, extent_reads_load(&v->extent_reads, slot));
-    extent_reads_done(&v->extent_reads, slot, l ? l->block : NULL, buffer, v->now_us);
-    if (l && buffer) {
-        l->block->load = 0;
-        load_end(v, l, RGKV_OK, &(struct kv_reply){0});
-    } else if (l) {
-        maps_forget(&v->memory, l->file, l->block->span);
-    }
+    struct memory *m = &v->memory;
+    for (; m->unreported && m->unreported->serial <= queue_stored(v->queue); m->unreported = m->unreported->next)
+        client_maps_forget(v->engine, m->unreported->file->stat.ino, m->unreported->span);
 }
 
-static const struct load *take_unsent(struct volume *v)
-{
-    const struct load *l = v->unsent;
-    while (l && l->by_extents)
-        l = l->next;
-    v->unsent = l ? l->next : NULL;
-    return l;
-}
-
+/* A local read (V14) names the batch that is the newest confirmed one when it is sent. The engine may request a map
+ * with the same batch, and that map must have every edit that was reported before. */
 bool loads_next(struct volume *v, uint64_t *ret_id, struct kv_request *ret_q)
 {
-    uint64_t fallback = extent_reads_next_fallback(&v->extent_reads, v->now_us);
-    const struct load *l = fallback ? load_find(v, fallback) : take_unsent(v);
+    const struct load *l = v->unsent;
     if (!l)
         return false;
+    v->unsent = l->next;
+    loads_report_edits(v);
     *ret_id = l->id;
     *ret_q = l->request;
+    if (queue_is_ready(v->queue) && l->kind != LOAD_ANSWER)
+        ret_q->local = (struct kv_local_read){volume_lease_grant(v->lease).token, queue_stored_batch(v->queue)};
     return true;
 }
 

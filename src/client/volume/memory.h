@@ -79,7 +79,6 @@ struct hole_map {   /* allocation.h */
 struct contents {
     struct edit *edits; /* The unsettled edits, oldest first. */
     struct block *blocks;
-    struct window *windows;       /* maps.h */
     uint64_t settled_size;        /* The size before `edits`. */
     uint64_t read_end, run_bytes; /* The end and the length of the present run of sequential reads. */
     struct hole_map *holes;       /* NULL: of the holes, only what `allocated_bytes` implies is known. */
@@ -123,11 +122,6 @@ struct file {
     UT_hash_handle hh;
 };
 
-struct maps { /* maps.h */
-    struct window *by_key, *by_use;
-    uint64_t bytes; /* A part of memory.bytes. */
-};
-
 struct memory {
     struct file *files, *root;
     struct file *unsettled_files; /* This list and the next two are sorted by serial. */
@@ -137,10 +131,11 @@ struct memory {
     struct file *cached_extras;
     struct block *blocks;
     struct file *chores; /* Files for which a CHANGE_CLOSE or a CHANGE_RELEASE may have to be queued. */
-    struct maps maps;
+    struct edit *unreported; /* The oldest edit that the engine's maps do not know of yet, or NULL. */
     uint64_t limit_bytes;
     uint64_t bytes;       /* The memory in use, without the edits, which the queue bounds. */
     uint64_t block_bytes; /* The part of `bytes` that blocks use. */
+    uint64_t map_bytes;   /* The part of `bytes` that the engine's maps of extents use. */
     uint64_t extra_bytes; /* The part of `bytes` that extras use. */
     uint64_t n_cached, n_asked, n_kept;
     uint32_t pass; /* Counts the passes over the waiting calls. */

@@ -1,4 +1,4 @@
-/* Saves all of memory except the blocks, the extent maps and the hole maps. The order of use is lost, and all that is
+/* Saves all of memory except the blocks and the hole maps. The order of use is lost, and all that is
  * unsettled gets the newest serial. */
 #include "client/volume/memory.h"
 

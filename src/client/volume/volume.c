@@ -6,7 +6,7 @@
 /* A request's id modulo SENDERS says whose it is. */
 enum sender { SENT_BY_LEASE, SENT_BY_QUEUE, SENT_BY_LOADS, SENDERS };
 
-struct volume *volume_new(const struct client *engine, const struct volume_options *o, uint64_t now_us)
+struct volume *volume_new(struct client *engine, const struct volume_options *o, uint64_t now_us)
 {
     const struct volume_lease_options lease = {.name = bytes_str(o->name),
                                                .host = bytes_str(o->host),
@@ -23,7 +23,6 @@ struct volume *volume_new(const struct client *engine, const struct volume_optio
     v->memory.limit_bytes = o->cache_bytes;
     v->now_us = now_us;
     v->clock_offset_ns = (uint64_t)o->now_ns - now_us * 1000;
-    v->extent_reads.is_eager = o->maps_eagerly;
     v->commit_each = o->commit_each;
     v->for_rollback = o->for_rollback;
     return v;
@@ -35,7 +34,6 @@ void volume_free(struct volume *v)
         return;
     calls_release(v);
     loads_release(v);
-    extent_reads_release(&v->extent_reads);
     memory_release(&v->memory);
     if (v->queue)
         queue_free(v->queue);
@@ -207,22 +205,11 @@ static bool next_of_lease(struct volume *v, struct volume_effect *ret_e)
     return true;
 }
 
-static bool next_extent_read(struct volume *v, struct volume_effect *ret_e)
-{
-    unsigned slot;
-    const struct extent_plan *plan = extent_reads_next(&v->extent_reads, &slot);
-    if (plan)
-        *ret_e = (struct volume_effect){.kind = VOLUME_READ_EXTENTS, .slot = slot, .plan = plan};
-    return plan != NULL;
-}
-
 static bool next_of_store(struct volume *v, struct volume_effect *ret_e)
 {
     struct queue_request r;
     if (!is_sending(v))
         return false;
-    if (next_extent_read(v, ret_e))
-        return true;
     if (loads_next(v, &r.id, &r.kv))
         return send_effect(ret_e, SENT_BY_LOADS, r.id, &r.kv);
     return queue_next(v->queue, v->now_us, &r) && send_effect(ret_e, SENT_BY_QUEUE, r.id, &r.kv);
@@ -258,9 +245,19 @@ static void drain(struct volume *v)
         volume_lease_release(v->lease);
 }
 
+/* The engine's maps of extents count against the size of the volume's cache. */
+static void count_maps(struct volume *v)
+{
+    struct memory *m = &v->memory;
+    m->bytes -= m->map_bytes;
+    m->map_bytes = client_maps_bytes(v->engine);
+    m->bytes += m->map_bytes;
+}
+
 bool volume_next(struct volume *v, uint64_t now_us, struct volume_effect *ret_e)
 {
     v->now_us = now_us;
+    count_maps(v);
     write_back_watch_queue(v, volume_lease_is_confirmed(v->lease, now_us));
     run_chores(v);
     if (v->space_retry_us && now_us >= v->space_retry_us) {
@@ -284,8 +281,7 @@ uint64_t volume_deadline_us(const struct volume *v)
 {
     uint64_t queue_us = is_sending(v) ? MIN(queue_deadline_us(v->queue), write_back_deadline_us(v)) : UINT64_MAX;
     uint64_t retry_us = v->space_retry_us ? v->space_retry_us : UINT64_MAX;
-    uint64_t reads_us = is_sending(v) ? extent_reads_deadline_us(&v->extent_reads) : UINT64_MAX;
-    return MIN(MIN(volume_lease_deadline_us(v->lease), reads_us), MIN(queue_us, retry_us));
+    return MIN(volume_lease_deadline_us(v->lease), MIN(queue_us, retry_us));
 }
 
 /* ---- replies ---- */
@@ -354,21 +350,10 @@ void volume_replied(struct volume *v, uint64_t id, const struct client_effect *d
         batch_replied(v, id / SENDERS, done);
     if (!v->queue && volume_lease_state(v->lease) == VOLUME_LEASE_OWNED)
         begin_owning(v);
-    if (v->queue)
-        memory_settle(&v->memory, MUTANT(settled_early) ? queue_newest(v->queue) : loads_settled_serial(v));
-}
-
-void volume_allow_extent_reads(struct volume *v, bool allowed)
-{
-    extent_reads_allow(&v->extent_reads, &v->memory, allowed);
-}
-
-void volume_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer, uint64_t now_us)
-{
-    v->now_us = now_us;
-    v->woken = true;
-    loads_extents_read(v, slot, buffer);
-    memory_settle(&v->memory, loads_settled_serial(v));
+    if (!v->queue)
+        return;
+    loads_report_edits(v);
+    memory_settle(&v->memory, MUTANT(settled_early) ? queue_newest(v->queue) : loads_settled_serial(v));
 }
 
 void volume_archive(struct archive *a, struct volume *v)

@@ -21,7 +21,6 @@
 
 #define VOLUME_IO_BYTES_MAX (512u << 10) /* The limit for one write. A read may have DATA_BYTES_MAX. */
 
-struct extent_plan;
 struct volume;
 
 struct volume_options {
@@ -34,11 +33,11 @@ struct volume_options {
     bool must_exist;         /* A missing directory is refused, and not created. */
     bool commit_each;        /* Each change waits for the store (`commit=write`, `sync`). */
     bool for_rollback;       /* Takes it also if it has a rollback's mark, and allows VOLUME_MARK (FORMAT_ROLLBACK). */
-    bool maps_eagerly;       /* For the simulator's small files: each read without a map requests one (V17). */
 };
 
-/* Begins to take ownership of the volume. `engine` must outlive the result. */
-struct volume *volume_new(const struct client *engine, const struct volume_options *o, uint64_t now_us);
+/* Begins to take ownership of the volume. `engine` must outlive the result. The volume submits nothing to it, and only
+ * tells it which bytes have changed (extents/extents.h). */
+struct volume *volume_new(struct client *engine, const struct volume_options *o, uint64_t now_us);
 void volume_free(struct volume *v); /* Waiting calls and requests in flight are forgotten. */
 void volume_set_cache(struct volume *v, uint64_t cache_bytes);
 
@@ -216,7 +215,6 @@ enum volume_effect_kind {
     /* The change of a call that was cancelled as UNDECIDED has been applied. `call` is that call; the caller drops what
      * the kernel keeps of its files and names. */
     VOLUME_APPLIED,
-    VOLUME_READ_EXTENTS, /* Carry out `plan` (extent_plan.h). `slot` is in use until volume_extents_read(). */
 };
 
 struct volume_effect { /* Its pointers are valid as long as those of a struct volume_result. */
@@ -229,16 +227,10 @@ struct volume_effect { /* Its pointers are valid as long as those of a struct vo
     struct bytes name; /* A NUL follows it. */
     enum volume_state state;
     const struct volume_call *call;
-    unsigned slot;
-    const struct extent_plan *plan;
 };
 bool volume_next(struct volume *v, uint64_t now_us, struct volume_effect *ret_e);
 uint64_t volume_deadline_us(const struct volume *v); /* When volume_next() has work again. UINT64_MAX: never. */
 void volume_replied(struct volume *v, uint64_t id, const struct client_effect *done, uint64_t now_us);
-/* Says whether the caller can read segments (V17), and drops all maps. At first it cannot. */
-void volume_allow_extent_reads(struct volume *v, bool allowed);
-/* `buffer` has passed extent_plan_verify(). NULL: the read has failed, and goes to the node. */
-void volume_extents_read(struct volume *v, unsigned slot, const uint8_t *buffer, uint64_t now_us);
 
 /* Saves the volume for an upgrade in place, or loads it into a new one that has given no effect yet. Held files and the
  * queue stay; requests in flight are repeated. No call may be waiting (`waiting_calls`). */

@@ -253,6 +253,7 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
     len = MIN(len, m->attr.size - offset);
     value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out);
     r->more = offset + len < m->attr.size;
+    r->omits_zeros = o->q->omits_zeros;
     return RGKV_OK;
 }
 

@@ -4,16 +4,17 @@
 
 #include "base/mutant.h"
 #include "kv/lock/state.h"
+#include "node/core/list_guard.h"
 #include "node/internal.h"
 #include "rows/extent_map.h"
 
-#define BATCH_WAIT_US 20000u
+#define LAG_WAIT_US 20000u
 #define WAITING_MAX 4096u /* Waiting reads of all kinds. Further local reads get BUSY, and go to the leader. */
 
 struct local_read {
     struct read_wait wait;
     struct prefetch_wait prefetch;
-    struct kv_request request; /* Its keys point into `keys`. It has no other data. */
+    struct kv_request request; /* Its keys and its fence point into `keys`. It has no other data. */
     struct buf keys;
 };
 
@@ -31,10 +32,20 @@ static bool is_sound(const struct node *n, const struct replica *r)
 
 static bool keeps_table(const struct replica *r) { return !r->install.incoming && r->rebuild.phase == REBUILD_NONE; }
 
+/* A version is a revision of the shard. Whether the file has that version shows only when it is read. */
+static enum verdict verdict_of_version(const struct replica *r, const struct kv_request *q)
+{
+    struct kv_shard_status shard;
+    kv_shard_status(r->kv, q->shard, &shard);
+    return shard.revision >= q->local.version ? VERDICT_SERVES : VERDICT_LAGS;
+}
+
 static enum verdict verdict_of(const struct node *n, const struct replica *r, const struct kv_request *q)
 {
     if (!is_sound(n, r) || !keeps_table(r) || kv_format(r->kv) < FORMAT_PAGES || !replica_serves_shard(r, q->shard))
         return VERDICT_REFUSES;
+    if (q->local.version)
+        return verdict_of_version(r, q);
     const struct lock_session *s = kv_lock_session(r->kv, q->shard, q->local.token);
     if (!s || !session_owns_volume(s))
         return MUTANT(local_tokenless) ? VERDICT_SERVES : VERDICT_REFUSES;
@@ -72,6 +83,13 @@ static enum rgkv_err read_map(struct node *n, struct replica *r, const struct kv
     return err;
 }
 
+/* A read of a version also finds a newer one, if the file has only grown since. This replica may have applied that
+ * change before its recalls have ended (P44), so only the leader may show it. */
+static bool shows_named_version(const struct kv_request *q, const struct kv_reply *reply)
+{
+    return !q->local.version || reply->attr.version == q->local.version || MUTANT(local_newer_version);
+}
+
 /* False: the read waits for the disk. */
 static bool serve(struct node *n, struct replica *r, struct local_read *l)
 {
@@ -82,6 +100,8 @@ static bool serve(struct node *n, struct replica *r, struct local_read *l)
     enum rgkv_err err = prefetch_read(n, r, reader, &l->request, &l->prefetch, &m.kv_reply);
     if (err == RGKV_PENDING)
         return false;
+    if (!err && !m.kv_reply.err && !shows_named_version(&l->request, &m.kv_reply))
+        err = RGKV_STALE;
     if (err)
         m.kv_reply = (struct kv_reply){.err = err};
     if (!m.kv_reply.err)
@@ -101,21 +121,37 @@ static bool try_reply(struct node *n, struct replica *r, struct pending *p)
         return !reads_must_wait(n, r, &l->wait) && serve(n, r, l);
     if (verdict == VERDICT_LAGS && n->now_us < p->deadline_us)
         return false;
-    refuse(n, r, p);
+    if (verdict == VERDICT_LAGS) /* The client keeps its maps then, and drops them after a refusal. */
+        replica_refuse(n, NULL, p->conn, p->request_id, RGKV_BUSY);
+    else
+        refuse(n, r, p);
     return true;
 }
 
 static const struct pending_kind kind = {sizeof(struct local_read), try_reply, release, refuse};
 
-static void copy_request(struct local_read *l, const struct kv_request *q)
+/* Copies the request. If it names a version, the copy is an ordinary read of that version. */
+static void copy_request(struct local_read *l, const struct kv_request *received, uint32_t nshards)
 {
+    struct kv_request *q = &l->request;
+    struct buf translated[2] = {0};
+    *q = *received;
+    list_guard_translate(q, nshards, translated);
     buf_put(&l->keys, q->key);
     buf_put(&l->keys, q->key2);
-    l->request = *q;
-    l->request.key = bytes_first(buf_bytes(&l->keys), q->key.len);
-    l->request.key2 = bytes_from(buf_bytes(&l->keys), q->key.len);
-    l->request.n_ranges = 0;
-    l->request.ranges = NULL;
+    buf_put(&l->keys, q->fence);
+    buf_release(&translated[0]);
+    buf_release(&translated[1]);
+    struct reader copies = reader_of(buf_bytes(&l->keys));
+    q->key = read_bytes(&copies, q->key.len);
+    q->key2 = read_bytes(&copies, q->key2.len);
+    q->fence = copies.rest;
+    q->n_ranges = 0;
+    q->ranges = NULL;
+    if (q->local.version && !MUTANT(local_newer_version)) {
+        q->flags |= KV_IF_VERSION;
+        q->version = q->local.version;
+    }
 }
 
 enum rgkv_err local_reads_add(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
@@ -130,14 +166,14 @@ enum rgkv_err local_reads_add(struct node *n, struct replica *r, uint64_t conn, 
     if (reads_count(&r->reads) >= WAITING_MAX)
         return RGKV_BUSY;
     struct local_read *l = pending_add(n, r, &r->reads.confirmed, &kind, conn, m->id);
-    copy_request(l, q);
+    copy_request(l, q, kv_nshards(r->kv));
     if (replica_is_leader(r))
         stopwatch_start(&n->metrics.stopwatch, conn, m->id, q->op, n->now_us);
     if (verdict == VERDICT_SERVES) {
         reads_resume(&r->reads);
         return RGKV_OK;
     }
-    pending_set_deadline(n, &l->wait.pending, n->now_us + BATCH_WAIT_US);
+    pending_set_deadline(n, &l->wait.pending, n->now_us + LAG_WAIT_US);
     if (!MUTANT(commit_unwanted))
         replica_step(n, r, &(struct raft_input){.kind = RAFT_WANT_COMMIT});
     return RGKV_OK;

@@ -1,4 +1,5 @@
-/* The local reads of volumes' owners (V14). A replica in any role serves them from its applied state. */
+/* Local reads: those of a volume's owner (V14), and those that name a version of their file (P150). A replica in any
+ * role serves them from its applied state. */
 #ifndef RGKV_NODE_LOCAL_READS_H
 #define RGKV_NODE_LOCAL_READS_H
 

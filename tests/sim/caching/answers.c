@@ -23,13 +23,14 @@ static void answer_add(struct query *q, struct answer a)
     q->answers[q->n_answers++] = a;
 }
 
-static void query_add(struct tree *t, enum kv_op op, enum path path, uint64_t ino, uint32_t shard)
+static void query_add(struct tree *t, struct query query)
 {
     if (t->n_queries == QUERIES_MAX)
         return;
     struct query *q = &t->queries[t->n_queries++];
-    *q = (struct query){.tree = t, .op = op, .path = path, .ino = ino, .shard = shard};
-    answer_add(q, (struct answer){shard, 0, answer_hash(q, RGKV_NOT_FOUND, NULL)});
+    *q = query;
+    q->tree = t;
+    answer_add(q, (struct answer){q->shard, 0, answer_hash(q, RGKV_NOT_FOUND, NULL)});
 }
 
 struct tree *tree_new(struct sim *s)
@@ -40,9 +41,9 @@ struct tree *tree_new(struct sim *s)
     for (enum path path = 0; path < PATHS; path++) {
         snprintf(t->paths[path], PATH_BYTES, "g%u%s", t->number, names[path]);
         uint32_t shard = kv_key_shard(bytes_str(t->paths[path]), s->nshards);
-        query_add(t, KV_STAT, path, 0, shard);
-        query_add(t, path < PATH_FIRST_FILE ? KV_LIST : KV_GET, path, 0, shard);
-        query_add(t, path % 2 ? KV_XATTR_LIST : KV_XATTR_GET, path, 0, shard);
+        query_add(t, (struct query){.op = KV_STAT, .path = path, .shard = shard});
+        query_add(t, (struct query){.op = path < PATH_FIRST_FILE ? KV_LIST : KV_GET, .path = path, .shard = shard});
+        query_add(t, (struct query){.op = path % 2 ? KV_XATTR_LIST : KV_XATTR_GET, .path = path, .shard = shard});
     }
     LL_PREPEND(s->readers->trees, t);
     return t;
@@ -62,7 +63,11 @@ struct kv_request query_request(const struct query *q)
                                .xattr_name = q->op == KV_XATTR_GET ? bytes_str("user.x") : BYTES_EMPTY,
                                .flags = q->ino ? KV_IF_INO | KV_MUST_EXIST : 0,
                                .ino = q->ino,
-                               .length = q->op == KV_GET ? DATA_BYTES_MAX : 0};
+                               .offset = q->offset,
+                               .length = q->op != KV_GET ? 0
+                                         : q->offset     ? PART_BYTES
+                                                         : DATA_BYTES_MAX,
+                               .hints.may_be_overtaken = true};
 }
 
 static uint64_t attr_hash(const struct kv_attr *a, uint64_t seed)
@@ -76,7 +81,8 @@ uint64_t answer_hash(const struct query *q, enum rgkv_err err, const struct kv_r
 {
     if (err)
         return err;
-    uint64_t hash = q->op == KV_STAT || q->op == KV_GET ? attr_hash(&reply->attr, 0) : RGKV_ERR_COUNT;
+    bool has_attr = q->op == KV_STAT || (q->op == KV_GET && !q->offset);
+    uint64_t hash = has_attr ? attr_hash(&reply->attr, 0) : RGKV_ERR_COUNT;
     if (q->op != KV_LIST)
         return hash64_seeded(reply->data, hash);
     struct reader r = reader_of(reply->data);
@@ -126,9 +132,15 @@ static void note_created(struct tree *t, const struct kv_request *q, const struc
             return;
     if (q->op == KV_MKDIR && path < PATH_S)
         t->dir_inos[path] = attr->ino;
-    if (q->op == KV_PUT && !q->ino && path < PATHS && was_absent(t, path)) {
-        query_add(t, KV_STAT, path, attr->ino, q->shard);
-        query_add(t, KV_GET, path, attr->ino, q->shard);
+    if (q->op != KV_PUT || q->ino || path == PATHS || !was_absent(t, path))
+        return;
+    struct query query = {.op = KV_STAT, .path = path, .ino = attr->ino, .shard = q->shard};
+    query_add(t, query);
+    query.op = KV_GET;
+    query_add(t, query);
+    for (unsigned part = 0; attr->size == IMAGE_BYTES && part < IMAGE_PARTS; part++) {
+        query.offset = part_offset(part);
+        query_add(t, query);
     }
 }
 

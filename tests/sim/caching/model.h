@@ -14,7 +14,14 @@
  * The last two files are in the root. */
 enum path { PATH_A, PATH_B, PATH_S, PATH_T, PATH_AX, PATH_AY, PATH_SX, PATH_TX, PATH_BX, PATH_X, PATH_Y, PATHS };
 #define PATH_FIRST_FILE PATH_AX
-#define QUERIES_MAX (4 * PATHS + 16)
+#define QUERIES_MAX (4 * PATHS + 32)
+
+/* An *image* is a file that is large enough to become an extent, and that is read and patched in *parts*. A part does
+ * not begin a page, so no cache keeps it, and each read of it needs a replica or a disk. */
+#define IMAGE_PARTS 3u
+#define IMAGE_BYTES 12288u
+#define PART_BYTES 32u
+static inline uint64_t part_offset(uint64_t part) { return part * (IMAGE_BYTES / IMAGE_PARTS) + 100; }
 
 /* The store gave this answer from that revision of that shard on. */
 struct answer {
@@ -35,6 +42,9 @@ struct query {
     enum path path;
     uint64_t ino;   /* Not 0: the request is by number, and the path is a hint. */
     uint32_t shard; /* That has the file now. */
+    /* Not 0: a KV_GET of the part that begins here. Only its bytes count as the answer, because the read may pass the
+     * reader's own patch of another part, and then has the attributes from before that patch. */
+    uint64_t offset;
     struct answer *answers;
     unsigned n_answers;
     struct kernel_entry kernel[READERS_MAX];
@@ -56,6 +66,7 @@ struct edit {
     uint64_t ino;       /* As in a query. */
     uint64_t timeout_us;
     uint64_t offset; /* Of a patch. */
+    bool is_image;   /* Of a put. */
 };
 
 /* A read or a change. */
@@ -84,7 +95,7 @@ struct sim_reader {
     struct access *reads; /* In flight. */
     unsigned n_reads, n_changes;
     enum rgkv_err change_err; /* Of the last change. */
-    uint64_t hits;
+    uint64_t hits, local_reads;
     struct kernel_recall *recalls;
     uint64_t recall_us;   /* The longest time that the kernel takes for one. */
     struct query *polled; /* A scenario's reader repeats this query. NULL: it does not. */

@@ -5,7 +5,10 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "client/extents/extents.h"
 #include "kv/cache/read_lease.h"
+#include "tests/sim/extents/rig.h"
+#include "tests/sim/extents/tables.h"
 
 #define READ_TIMEOUT_US 3000000u
 #define KERNEL_TIMEOUT_US 900000u
@@ -19,6 +22,7 @@ struct sim_reader *reader_new(struct sim *s, struct cache_options options)
     r->caller = caller_add(s);
     r->caller->reader = r;
     client_cache_set(r->caller->client, &options, s->now_us);
+    caller_allow_extent_reads(s, r->caller, MAX(options.bytes_max, EXTENT_CACHE_SIZE_MIN));
     return r;
 }
 
@@ -158,6 +162,7 @@ static void read_ended(struct sim_reader *r, struct access *read, const struct c
     if (is_answer) {
         uint64_t hash = answer_hash(read->query, e->err, e->reply);
         r->hits += e->cached;
+        r->local_reads += kv_is_local_read(e->request);
         answers_check(r, read, hash, e->cached ? FROM_CACHE : FROM_CLUSTER);
         if (r->options.kernel && read->query->op == KV_STAT && !e->err)
             kernel_keep(r, read->query, hash, &e->reply->attr);
@@ -169,6 +174,7 @@ struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit e
 {
     struct sim_readers *all = r->sim->readers;
     struct access *change = mem_zalloc(sizeof(*change));
+    struct buf image = {0};
     char data[16];
     change->tree = t;
     all->changes = mem_realloc(all->changes, (all->n_changes + 1) * sizeof(struct access *));
@@ -189,11 +195,17 @@ struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit e
         q.xattr_name = bytes_str("user.x");
     if (q.op <= KV_PATCH || q.op == KV_SYMLINK || q.op == KV_XATTR_SET)
         q.data = bytes_str(data);
+    if (edit.is_image) {
+        rig_put_noise(&image, all->n_changes, IMAGE_BYTES);
+        q.data = buf_bytes(&image);
+    }
+    q.flags |= q.op == KV_PATCH && edit.ino ? KV_BASE_BEFORE : 0;
     sim_trace(r->sim, "client %u: change %llu: %s of %s (number %llx), %s", r->caller->index,
               (unsigned long long)all->n_changes, kv_op_name(q.op), t->paths[edit.path], (unsigned long long)edit.ino,
               q.key2.len ? (const char *)q.key2.data : "");
     r->n_changes++;
     submit(r, change, &q, edit.timeout_us);
+    buf_release(&image);
     return change;
 }
 

@@ -5,6 +5,8 @@
 
 #include <limits.h>
 
+#include "store/table_mem.h"
+
 #define FIRST_GROUP 100u
 #define SECOND_GROUP 101u
 #define SILENT_READER_MS 2000u /* The longest delay of a change. */
@@ -327,6 +329,148 @@ static void large_file(struct sim *s)
     end(&c);
 }
 
+/* ---- local reads (P150) ---- */
+
+struct image_cast {
+    struct cast cast;
+    struct query *parts; /* IMAGE_PARTS of them. */
+    unsigned follower;   /* The reader's machine. */
+};
+
+static struct edit patch_of(const struct query *part)
+{
+    return (struct edit){KV_PATCH, part->path, .ino = part->ino, .offset = part->offset};
+}
+
+/* Returns how many of the reader's reads in the next 50 ms are local. */
+static uint64_t count_local_reads(struct sim_reader *r)
+{
+    uint64_t before = r->local_reads;
+    pass(r->sim, 50);
+    return r->local_reads - before;
+}
+
+/* The reader has a lease on a new image, and polls its first part at a follower. */
+static struct image_cast begin_with_image(struct sim *s)
+{
+    struct image_cast i = {begin_cold(s, false)};
+    struct cast *c = &i.cast;
+    const unsigned first = c->gid == FIRST_GROUP ? 3 : 6;
+    s->network.delay_min_us = 100; /* A local node has only 5 ms. */
+    s->network.delay_max_us = 200;
+    i.follower = first + (c->leader - first + 1 + draw(s, 2)) % 3;
+    c->reader->caller->local_machines = 1u << i.follower;
+    change(c, c->writer, (struct edit){KV_PUT, PATH_AY, .is_image = true}, PROMPT_MS);
+    i.parts = &c->tree->queries[c->tree->n_queries - IMAGE_PARTS];
+    poll_begin(c->reader, i.parts);
+    pass(s, 500);
+    check(s, count_local_reads(c->reader) > 0, "the reader reads from its own machine");
+    return i;
+}
+
+/* The follower applies another client's patch while the reader has not heard of the recall. The reader's cache still
+ * has the old attributes, so the follower must not show it the new bytes. */
+static void follower_is_ahead(struct sim *s)
+{
+    struct image_cast i = begin_with_image(s);
+    struct cast *c = &i.cast;
+    await_renewal(c->reader);
+    pass(s, 5);
+    outage_cut(s, c->reader->caller, 0, 1u << c->leader);
+    reader_change(c->writer, c->tree, patch_of(i.parts));
+    pass(s, 300);
+    check(s, count_local_reads(c->reader) > 0, "the follower serves the leased version");
+    poll_begin(c->reader, i.parts - 2); /* The KV_STAT by number. */
+    end(c);
+}
+
+/* The reader's own patch is applied, and the observer sees it, but the reader gets no reply. */
+static void own_patch_unanswered(struct sim *s)
+{
+    struct image_cast i = begin_with_image(s);
+    struct cast *c = &i.cast;
+    poll_begin(c->observer, i.parts + 1);
+    await_renewal(c->reader);
+    pass(s, 5);
+    outage_cut(s, c->reader->caller, 0, 1u << c->leader);
+    reader_change(c->reader, c->tree, patch_of(i.parts + 1));
+    pass(s, 20);
+    check(s, count_local_reads(c->reader) > 0, "reads of other bytes stay local");
+    poll_begin(c->reader, i.parts + 1);
+    end(c);
+}
+
+/* The reader always has several patches in flight, so it would never get a lease again. */
+static void busy_guest(struct sim *s)
+{
+    struct image_cast i = begin_with_image(s);
+    struct cast *c = &i.cast;
+    uint64_t before = 0;
+    poll_begin(c->observer, i.parts + 1);
+    for (unsigned step = 0; step < 2000 && !s->failed; step++) {
+        while (c->reader->n_changes < 3)
+            reader_change(c->reader, c->tree, patch_of(i.parts + 1 + draw(s, 2)));
+        sim_until(s, s->now_us + 100, NULL);
+        before = step == 1000 ? c->reader->local_reads : before;
+    }
+    check(s, c->reader->local_reads > before, "a guest that keeps writing keeps its local reads");
+    poll_begin(c->reader, i.parts + 1);
+    end(c);
+}
+
+/* The follower is cut off from the other nodes, and misses the reader's own patch. */
+static void follower_is_behind(struct sim *s)
+{
+    struct image_cast i = begin_with_image(s);
+    struct cast *c = &i.cast;
+    for (unsigned m = 0; m < s->n_machines; m++)
+        s->network.cut[m][i.follower] = s->network.cut[i.follower][m] = m != i.follower;
+    change(c, c->reader, patch_of(i.parts), PROMPT_MS);
+    pass(s, 20);
+    check(s, count_local_reads(c->reader) == 0, "a follower without the version serves no read");
+    network_heal(s);
+    pass(s, 3000);
+    check(s, count_local_reads(c->reader) > 0, "local reads return with the follower");
+    end(c);
+}
+
+static bool reads_extents(struct sim_reader *r)
+{
+    uint64_t before = r->caller->extents.n_verified;
+    pass(r->sim, 100);
+    return r->caller->extents.n_verified > before;
+}
+
+/* A save may store a row whole, so the reader writes the image again until the follower has an extent. A table whose
+ * cache keeps nothing would give only empty maps. */
+static void await_extent_reads(const struct image_cast *i)
+{
+    struct sim *s = i->cast.reader->sim;
+    const struct edit put = {KV_PUT, PATH_AY, .ino = i->parts->ino, .is_image = true};
+    bool has_read = false;
+    for (unsigned tries = 0; tries < 20 && !has_read && !s->failed; tries++) {
+        table_mem_cold(s->machines[i->follower].stored[0].table, 0);
+        change(&i->cast, i->cast.reader, put, SILENT_READER_MS);
+        pass(s, 1500);
+        has_read = reads_extents(i->cast.reader);
+    }
+    check(s, has_read, "the reader reads extents");
+}
+
+/* The reader reads extents, and then it or another client patches their bytes. */
+static void extents_are_patched(struct sim *s)
+{
+    struct image_cast i = begin_with_image(s);
+    struct cast *c = &i.cast;
+    const struct cache_options small = {.bytes_max = IMAGE_BYTES / 2}; /* It keeps no page of the reader's puts. */
+    client_cache_set(c->reader->caller->client, &small, s->now_us);
+    await_extent_reads(&i);
+    change(c, c->reader, patch_of(i.parts), PROMPT_MS);
+    await_extent_reads(&i);
+    change(c, c->writer, patch_of(i.parts), PROMPT_MS);
+    end(c);
+}
+
 const struct scenario scenarios_caching[] = {
     {"D1", "A healthy reader delays neither a writer nor, once it is gone, a new leader", 9, -1, healthy_reader, true,
      true},
@@ -344,5 +488,10 @@ const struct scenario scenarios_caching[] = {
     {"D12", "A client's own change recalls the leases that it has not suspended", 9, -1, own_change_through_link, true,
      true},
     {"D13", "The cached blocks of a large file follow each change", 9, -1, large_file, true, true},
+    {"D14", "A follower shows no version that is newer than the lease", 9, -1, follower_is_ahead, true, true},
+    {"D15", "A local read passes only those own patches that miss its bytes", 9, -1, own_patch_unanswered, true, true},
+    {"D16", "A client with several patches in flight keeps its local reads", 9, -1, busy_guest, true, true},
+    {"D17", "A follower that lags only costs time", 9, -1, follower_is_behind, true, true},
+    {"D18", "Extent reads follow each change", 9, 2000, extents_are_patched, .caches = true, .has_extents = true},
     {0},
 };

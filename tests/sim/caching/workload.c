@@ -5,6 +5,7 @@
 #define READ_GAP_US 12000u
 #define POLL_GAP_US 1000u
 #define READS_MAX 3u     /* In flight, of one reader. */
+#define PATCHES_MAX 3u   /* That a reader sends beside another one. */
 #define TREE_CHANGES 14u /* With those that build it. */
 #define OUTAGE_GAP_US 2000000u
 #define OUTAGE_US 2500000u
@@ -18,6 +19,7 @@ void caching_give_cache(struct sim *s, struct sim_caller *c)
     static const uint64_t sizes[] = {0, TINY_CACHE_BYTES, LARGE_CACHE_BYTES, LARGE_CACHE_BYTES};
     struct cache_options options = {.bytes_max = sizes[sim_below(s, "cache bytes", c->index, ARRAY_LEN(sizes))]};
     client_cache_set(c->client, &options, s->now_us);
+    caller_draw_local_machines(s, c);
 }
 
 void readers_new(struct sim *s)
@@ -52,14 +54,24 @@ static void event_later(struct sim *s, uint64_t delay_us, enum readers_event wha
 
 /* ---- reads and changes ---- */
 
-static const struct edit building[] = {{KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B}, {KV_MKDIR, PATH_S}, {KV_PUT, PATH_AX},
-                                       {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},  {KV_PUT, PATH_X}};
+static const struct edit building[] = {
+    {KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B}, {KV_MKDIR, PATH_S}, {KV_PUT, PATH_AX, .is_image = true},
+    {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},  {KV_PUT, PATH_X}};
 
 /* A client with an older view follows no file to another shard. */
 static bool has_format(const struct sim_reader *r)
 {
     const struct ctrl_view *v = client_view(r->caller->client);
     return v && v->format >= FORMAT_READ_LEASES;
+}
+
+/* Prefers the parts of an image, because most local reads are theirs. */
+static struct query *draw_query(struct sim *s, struct tree *t)
+{
+    struct query *q = &t->queries[draw(s, t->n_queries)];
+    for (unsigned i = 0; i < 4 && !q->offset; i++)
+        q = &t->queries[draw(s, t->n_queries)];
+    return q;
 }
 
 /* A tree that is being built is not read, so that its inodes get leases afterwards. */
@@ -70,18 +82,18 @@ static void read_something(struct sim_reader *r)
     if (s->readers->tree_changes <= ARRAY_LEN(building) || draw(s, 16) == 0)
         t = t->next;
     if (t && r->n_reads < READS_MAX && has_format(r))
-        reader_read(r, &t->queries[draw(s, t->n_queries)]);
+        reader_read(r, draw_query(s, t));
 }
 
 static enum path draw_file(struct sim *s) { return PATH_FIRST_FILE + (enum path)draw(s, PATHS - PATH_FIRST_FILE); }
 
-static struct edit draw_edit(struct sim *s, const struct tree *t)
+static struct edit draw_edit(struct sim *s, struct tree *t)
 {
     static const enum kv_op of_files[] = {KV_PUT,       KV_PUT,          KV_APPEND,   KV_PATCH,     KV_SETATTR,
                                           KV_XATTR_SET, KV_XATTR_REMOVE, KV_DELETE,   KV_SYMLINK,   KV_RENAME,
                                           KV_RENAME,    KV_RENAME,       KV_EXCHANGE, KV_HARD_LINK, KV_HARD_LINK};
     static const enum kv_op of_dirs[] = {KV_MKDIR, KV_RMDIR, KV_RENAME, KV_RENAME, KV_SETATTR, KV_XATTR_SET};
-    const struct query *known = &t->queries[draw(s, t->n_queries)];
+    const struct query *known = draw_query(s, t);
     struct edit e = {.op = of_files[draw(s, ARRAY_LEN(of_files))]};
     e.path = draw_file(s);
     e.to = draw_file(s);
@@ -89,6 +101,8 @@ static struct edit draw_edit(struct sim *s, const struct tree *t)
         e.op = of_dirs[draw(s, ARRAY_LEN(of_dirs))];
         e.path = draw(s, 2) ? PATH_S : PATH_T;
         e.to = e.path == PATH_S ? PATH_T : PATH_S;
+    } else if (known->offset && draw(s, 2)) {
+        e = (struct edit){KV_PATCH, known->path, .ino = known->ino, .offset = known->offset};
     } else if (e.op == KV_HARD_LINK || e.op == KV_EXCHANGE) {
         e.path = draw(s, 2) ? PATH_AX : PATH_SX;
         e.to = draw(s, 2) ? PATH_AY : PATH_AX;
@@ -119,6 +133,10 @@ static uint64_t change_something(struct sim *s)
         return all->change_gap_us / 4;
     struct edit edit = builds ? building[all->tree_changes] : draw_edit(s, all->trees);
     reader_change(r, all->trees, edit);
+    for (unsigned i = 0; edit.offset && i < PATCHES_MAX && draw(s, 2); i++) { /* As a guest writes its disk. */
+        edit.offset = part_offset(draw(s, IMAGE_PARTS));
+        reader_change(r, all->trees, edit);
+    }
     all->tree_changes++;
     return builds ? 2 * READ_GAP_US : draw(s, all->change_gap_us);
 }
@@ -192,6 +210,7 @@ void readers_begin(struct sim *s)
         struct cache_options options = {.bytes_max = draw(s, 8) ? LARGE_CACHE_BYTES : TINY_CACHE_BYTES};
         options.kernel = draw(s, 3) == 0;
         struct sim_reader *r = reader_new(s, i == READERS_MAX - 1 ? (struct cache_options){0} : options);
+        caller_draw_local_machines(s, r->caller);
         r->recall_us = draw(s, 4) ? 2000 : 1500000;
         caller_drain(s, r->caller);
         reader_later(r, 0, EVENT_READ);

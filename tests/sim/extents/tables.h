@@ -26,4 +26,11 @@ MUST_USE enum rgkv_err stored_range_job(const struct sim_machine *m, struct rang
 /* True: the next step may follow at once. */
 bool stored_collect(struct sim *s, const struct sim_machine *m, struct sim_stored *st, enum table_pressure pressure);
 
+/* ---- reads.c ---- */
+
+/* Lets a new client engine read extents of files of any size, if the run has extents. */
+void caller_allow_extent_reads(const struct sim *s, struct sim_caller *c, uint64_t cache_bytes);
+/* Carries out a CLIENT_READ_EXTENTS. Some reads hang, each until the next one does. */
+void caller_read_extents(struct sim *s, struct sim_caller *c, const struct client_effect *e);
+
 #endif

@@ -379,9 +379,9 @@ static void write_noise(struct volume_mount *m, uint64_t name)
 
 static bool reads_extents(struct volume_mount *m)
 {
-    unsigned before = m->extent_reads;
+    uint64_t before = m->caller->extents.n_verified;
     read_often(m, 20, US_PER_S, "the reads end");
-    return m->extent_reads > before;
+    return m->caller->extents.n_verified > before;
 }
 
 /* A save may store the row whole, so this writes until the follower has an extent. A table whose cache keeps nothing

@@ -43,7 +43,6 @@ struct volume_mount {
     enum volume_state state;
     bool stopped;
     unsigned batches;      /* It has sent so many. */
-    unsigned extent_reads; /* Those with right checksums. */
 
     uint64_t token;    /* By the log. 0: it has never owned the volume. */
     uint64_t ended_us; /* The log has ended that token then. 0: it has not. */
@@ -133,10 +132,6 @@ void mount_take_volume_effects(struct volume_mount *m);
 void mount_run(struct volume_mount *m); /* The same, and the client engine's. */
 void mount_unmount(struct volume_mount *m);
 void mount_upgrade_in_place(struct volume_mount *m);
-
-/* ---- extent_reads.c ---- */
-
-void mount_read_extents(struct volume_mount *m, const struct volume_effect *e); /* Some reads never end. */
 
 /* ---- draw.c ---- */
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <utlist.h>
 
+#include "client/extents/extents.h"
 #include "client/handover.h"
 #include "client/volume/queue.h"
 #include "tests/sim/extents/tables.h"
@@ -133,9 +134,6 @@ static void take_effect(struct volume_mount *m, const struct volume_effect *e)
     case VOLUME_APPLIED:
         programs_applied(m);
         break;
-    case VOLUME_READ_EXTENTS:
-        mount_read_extents(m, e);
-        break;
     }
 }
 
@@ -161,19 +159,10 @@ void mount_run(struct volume_mount *m)
 
 /* ---- the process ---- */
 
-/* None, or one of each three, so that the mount still reads locally after a move. */
-static uint32_t draw_machines(struct sim *s, const struct sim_caller *c)
-{
-    uint32_t machines = 0;
-    for (uint64_t i = sim_below(s, "local machines", c->index, 4); i && i <= s->n_machines; i += 3)
-        machines |= 1u << (i - 1);
-    return machines;
-}
-
 static void process_begin(struct volume_mount *m)
 {
     m->volume = volume_new(m->caller->client, &m->options, m->sim->now_us);
-    volume_allow_extent_reads(m->volume, sim_has_extents(m->sim));
+    caller_allow_extent_reads(m->sim, m->caller, MAX(m->options.cache_bytes, EXTENT_CACHE_SIZE_MIN));
 }
 
 struct volume_mount *mount_start(struct sim *s, uint64_t wait_us)
@@ -185,13 +174,12 @@ struct volume_mount *mount_start(struct sim *s, uint64_t wait_us)
     *m = (struct volume_mount){.sim = s, .caller = caller_add(s), .started_us = s->now_us};
     m->caller->on_done = request_done;
     m->caller->key = z->key;
-    m->caller->local_machines = draw_machines(s, m->caller);
+    caller_draw_local_machines(s, m->caller);
     m->options = (struct volume_options){.name = VOLUME_NAME,
                                          .host = "sim",
                                          .mode = 0755,
                                          .now_ns = ++z->clock_ns,
                                          .wait_us = wait_us,
-                                         .maps_eagerly = true,
                                          .cache_bytes = cache_sizes[volumes_draw(z, ARRAY_LEN(cache_sizes))],
                                          .commit_each = z->syncs && !volumes_draw(z, 8)};
     sim_trace(s, "volume: client %u mounts, with a cache of %" PRIu64 " bytes%s", m->caller->index,

@@ -11,7 +11,12 @@
 #define FILE_INO (1ull << 51 | 2)
 #define DIR_KEY "/0008000000000001"
 #define PAGE 4096u
-enum { MISS = -1 };
+enum { MISS = -1, FLIGHTS_MAX = 16 };
+
+struct flight {
+    struct kv_request q;
+    struct cache_ticket ticket;
+};
 
 struct rig {
     struct cache *k;
@@ -21,11 +26,9 @@ struct rig {
     struct stream_renewal renewal; /* The last one. */
     struct buf facts, data;
     struct kv_reply reply;
-};
-
-struct flight {
-    struct kv_request q;
-    struct cache_ticket ticket;
+    struct flight flights[FLIGHTS_MAX];
+    unsigned n_flights;
+    uint64_t base_before; /* Of the next reply. */
 };
 
 /* False: none is due. */
@@ -44,12 +47,14 @@ static bool renew(struct rig *r, enum stream_verdict verdict)
     return true;
 }
 
-static struct flight begin(struct rig *r, struct kv_request q)
+/* The result stays in place, as the cache needs it, until FLIGHTS_MAX more have begun. */
+static struct flight *begin(struct rig *r, struct kv_request q)
 {
-    struct flight f = {.q = q};
+    struct flight *f = &r->flights[r->n_flights++ % FLIGHTS_MAX];
     struct buf lease = {0};
-    cache_begin(r->k, &q, &f.ticket);
-    cache_put_lease(r->k, &f.ticket, GID, r->now_us, &lease);
+    f->q = q;
+    cache_begin(r->k, &f->q, &f->ticket);
+    cache_put_lease(r->k, &f->ticket, GID, r->now_us, &lease);
     buf_release(&lease);
     return f;
 }
@@ -77,9 +82,10 @@ static void name_fact(struct rig *r, const char *name, uint64_t ino)
 }
 
 /* The reply has the facts that were collected. */
-static void finish(struct rig *r, const struct flight *f, struct kv_attr attr, struct bytes data)
+static void finish(struct rig *r, struct flight *f, struct kv_attr attr, struct bytes data)
 {
     struct kv_reply reply = {.attr = attr, .has_attr = attr.type, .data = data, .facts = buf_bytes(&r->facts)};
+    reply.base_before = r->base_before;
     cache_finish(r->k, &f->ticket, &f->q, RGKV_OK, &reply);
     buf_clear(&r->facts);
 }
@@ -112,10 +118,10 @@ static uint64_t cached_version(struct rig *r)
 
 static void read_file(struct rig *r, struct kv_attr attr, struct bytes data)
 {
-    struct flight f = begin(r, of_file(KV_GET, 0, data.len));
+    struct flight *f = begin(r, of_file(KV_GET, 0, data.len));
     name_fact(r, "f", FILE_INO);
     attr_fact(r, attr);
-    finish(r, &f, attr, data);
+    finish(r, f, attr, data);
 }
 
 static void recall_file(struct rig *r)
@@ -133,8 +139,8 @@ static void start(struct rig *r, struct cache_options options)
     renew(r, STREAM_NONE); /* Other options may have ended a stream. */
     r->stream++;
     r->number = 0;
-    struct flight f = begin(r, of_file(KV_STAT, 0, 0));
-    finish(r, &f, file_attr(1, 0), BYTES_EMPTY);
+    struct flight *f = begin(r, of_file(KV_STAT, 0, 0));
+    finish(r, f, file_attr(1, 0), BYTES_EMPTY);
     renew(r, STREAM_UNCONFIRMED);
     assert_true(renew(r, STREAM_CONFIRMED));
 }
@@ -179,10 +185,10 @@ static void a_recall_is_acknowledged_at_once_and_outdates_older_facts(void **sta
 {
     struct rig *r = *state;
     read_file(r, file_attr(5, 0), BYTES_EMPTY);
-    struct flight late = begin(r, of_file(KV_STAT, 0, 0));
+    struct flight *late = begin(r, of_file(KV_STAT, 0, 0));
     attr_fact(r, file_attr(5, 0));
     recall_file(r);
-    finish(r, &late, file_attr(5, 0), BYTES_EMPTY);
+    finish(r, late, file_attr(5, 0), BYTES_EMPTY);
     assert_int_equal(cached_version(r), 0);
     assert_true(renew(r, STREAM_CONFIRMED));
     assert_int_equal(r->renewal.acked, 1);
@@ -208,10 +214,10 @@ static void each_way_to_lose_a_lease_is_reported(void **state)
     recall_file(r);
     assert_int_equal(take_losses(r), 1);
     read_file(r, file_attr(6, 0), BYTES_EMPTY);
-    struct flight change = begin(r, of_file(KV_PATCH, 0, 0));
+    struct flight *change = begin(r, of_file(KV_PATCH, 0, 0));
     assert_int_equal(take_losses(r), 1);
     attr_fact(r, file_attr(7, 0));
-    finish(r, &change, file_attr(7, 0), BYTES_EMPTY);
+    finish(r, change, file_attr(7, 0), BYTES_EMPTY);
     assert_int_equal(take_losses(r), 1);
     for (unsigned i = 0; i < 2000; i++) {
         recall_file(r);
@@ -253,12 +259,12 @@ static void an_own_patch_suspends_the_file_and_then_updates_its_pages(void **sta
     patch.data = bytes_str("xy");
     patch.ranges = &(struct kv_range){PAGE - 1, 2};
     patch.n_ranges = 1;
-    struct flight read = begin(r, of_file(KV_STAT, 0, 0)), change = begin(r, patch);
+    struct flight *read = begin(r, of_file(KV_STAT, 0, 0)), *change = begin(r, patch);
     assert_int_equal(cached_version(r), 0);
     attr_fact(r, file_attr(6, patch.new_size));
-    finish(r, &change, file_attr(6, patch.new_size), BYTES_EMPTY);
+    finish(r, change, file_attr(6, patch.new_size), BYTES_EMPTY);
     attr_fact(r, file_attr(5, sizeof(zeros)));
-    finish(r, &read, file_attr(5, sizeof(zeros)), BYTES_EMPTY);
+    finish(r, read, file_attr(5, sizeof(zeros)), BYTES_EMPTY);
     assert_int_equal(cached_version(r), 6);
     assert_int_equal(answer(r, of_file(KV_GET, PAGE - 2, 4)), RGKV_OK);
     assert_memory_equal(r->reply.data.data, "\0xy\0", 4);
@@ -269,23 +275,84 @@ static void own_changes_that_overlap_or_bring_no_facts_drop_the_lease(void **sta
 {
     struct rig *r = *state;
     read_file(r, file_attr(5, 0), BYTES_EMPTY);
-    struct flight first = begin(r, of_file(KV_SETATTR, 0, 0)), second = begin(r, of_file(KV_SETATTR, 0, 0));
+    struct flight *first = begin(r, of_file(KV_SETATTR, 0, 0)), *second = begin(r, of_file(KV_SETATTR, 0, 0));
     attr_fact(r, file_attr(7, 0));
-    finish(r, &second, file_attr(7, 0), BYTES_EMPTY);
+    finish(r, second, file_attr(7, 0), BYTES_EMPTY);
     attr_fact(r, file_attr(6, 0));
-    finish(r, &first, file_attr(6, 0), BYTES_EMPTY);
+    finish(r, first, file_attr(6, 0), BYTES_EMPTY);
     assert_int_equal(cached_version(r), 0);
     read_file(r, file_attr(7, 0), BYTES_EMPTY);
-    struct flight recorded = begin(r, of_file(KV_SETATTR, 0, 0));
-    finish(r, &recorded, file_attr(8, 0), BYTES_EMPTY);
+    struct flight *recorded = begin(r, of_file(KV_SETATTR, 0, 0));
+    finish(r, recorded, file_attr(8, 0), BYTES_EMPTY);
     assert_int_equal(cached_version(r), 0);
+}
+
+static struct flight *begin_patch(struct rig *r, const struct kv_range *range)
+{
+    struct kv_request q = of_file(KV_PATCH, 0, 0);
+    q.n_ranges = 1;
+    q.ranges = range;
+    q.data = bytes_str("x");
+    return begin(r, q);
+}
+
+static void finish_patch(struct rig *r, struct flight *f, uint64_t version)
+{
+    r->base_before = version - 1;
+    attr_fact(r, file_attr(version, 3));
+    finish(r, f, file_attr(version, 3), BYTES_EMPTY);
+}
+
+/* The version that a local read of these bytes names, or 0. */
+static uint64_t version_for_read(struct rig *r, uint64_t offset, uint64_t length)
+{
+    const struct kv_request q = of_file(KV_GET, offset, length);
+    const struct kv_attr *a = cache_attr_for_read(r->k, &q, r->now_us);
+    return a ? a->version : 0;
+}
+
+static void own_patches_that_overlap_keep_the_lease_in_either_order(void **state)
+{
+    static const struct kv_range ranges[] = {{0, 1}, {1, 1}};
+    struct rig *r = *state;
+    for (uint64_t version = 5, is_swapped = 0; is_swapped < 2; is_swapped++, version += 10) {
+        read_file(r, file_attr(version, 3), bytes_str("abc"));
+        struct flight *patches[] = {begin_patch(r, &ranges[0]), begin_patch(r, &ranges[1])};
+        finish_patch(r, patches[is_swapped], version + 1 + is_swapped);
+        assert_int_equal(version_for_read(r, 2, 1), version + 1 + is_swapped);
+        finish_patch(r, patches[!is_swapped], version + 2 - is_swapped);
+        assert_int_equal(cached_version(r), version + 2);
+        assert_int_equal(answer(r, of_file(KV_GET, 0, 3)), is_swapped ? MISS : RGKV_OK);
+        assert_true(is_swapped || bytes_eq(r->reply.data, bytes_str("xxc")));
+    }
+}
+
+static void a_local_read_passes_only_own_patches_of_other_bytes(void **state)
+{
+    struct rig *r = *state;
+    read_file(r, file_attr(5, 3), BYTES_EMPTY);
+    assert_int_equal(version_for_read(r, 0, PAGE), 5);
+    struct flight *patch = begin_patch(r, &(struct kv_range){1, 1});
+    assert_int_equal(version_for_read(r, 0, 1), 5);
+    assert_int_equal(version_for_read(r, 2, 1), 5);
+    assert_int_equal(version_for_read(r, 0, 2), 0);
+    assert_int_equal(version_for_read(r, 2, 2), 0); /* It would see the end of the file. */
+    struct flight *other = begin(r, of_file(KV_SETATTR, 0, 0));
+    assert_int_equal(version_for_read(r, 0, 1), 0);
+    finish_patch(r, patch, 6);
+    attr_fact(r, file_attr(7, 3));
+    finish(r, other, file_attr(7, 3), BYTES_EMPTY);
+    assert_int_equal(version_for_read(r, 0, 1), 0);
+    read_file(r, file_attr(7, 3), BYTES_EMPTY);
+    r->now_us += READ_LEASE_US;
+    assert_int_equal(version_for_read(r, 0, 1), 0);
 }
 
 static void a_change_without_an_outcome_ends_the_stream(void **state)
 {
     struct rig *r = *state;
-    struct flight f = begin(r, of_file(KV_SETATTR, 0, 0));
-    cache_finish(r->k, &f.ticket, &f.q, RGKV_UNKNOWN, NULL);
+    struct flight *f = begin(r, of_file(KV_SETATTR, 0, 0));
+    cache_finish(r->k, &f->ticket, &f->q, RGKV_UNKNOWN, NULL);
     read_file(r, file_attr(5, 0), BYTES_EMPTY);
     assert_int_equal(cached_version(r), 0);
     assert_true(renew(r, STREAM_NONE));
@@ -298,12 +365,12 @@ static void a_listing_is_complete_after_its_last_page_and_follows_own_changes(vo
     struct rig *r = *state;
     struct kv_request list = named(KV_LIST, DIR_KEY), next = list;
     struct kv_attr dir = {.type = KV_DIR, .ino = DIR, .version = 1, .indexed = true};
-    struct flight f = begin(r, list);
+    struct flight *f = begin(r, list);
     attr_fact(r, dir);
     name_fact(r, "f", FILE_INO);
     attr_fact(r, file_attr(5, 0));
     fact(r, (struct fact){.kind = FACT_PAGE, .key = DIR, .name = bytes_str("f")});
-    finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
     assert_int_equal(answer(r, named(KV_STAT, DIR_KEY "/a")), RGKV_NOT_FOUND);
     assert_int_equal(answer(r, named(KV_STAT, DIR_KEY "/g")), MISS);
     next.list_after = bytes_str("g"); /* This page leaves a gap. */
@@ -311,12 +378,12 @@ static void a_listing_is_complete_after_its_last_page_and_follows_own_changes(vo
         assert_int_equal(answer(r, list), MISS);
         f = begin(r, next);
         fact(r, (struct fact){.kind = FACT_LAST_PAGE, .key = DIR});
-        finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+        finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
     }
     f = begin(r, named(KV_SYMLINK, DIR_KEY "/a"));
     name_fact(r, "a", FILE_INO + 1);
     attr_fact(r, (struct kv_attr){.type = KV_LINK, .ino = FILE_INO + 1, .version = 6});
-    finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
     list.list.names_max = 1;
     assert_int_equal(answer(r, list), RGKV_OK);
     struct reader page = reader_of(r->reply.data);
@@ -364,7 +431,7 @@ static void a_page_begins_anywhere_after_a_short_search_while_names_come_and_go(
     bool present[NAMES];
     struct prng prng;
     prng_init(&prng, 1);
-    struct flight f = begin(r, named(KV_LIST, DIR_KEY));
+    struct flight *f = begin(r, named(KV_LIST, DIR_KEY));
     attr_fact(r, (struct kv_attr){.type = KV_DIR, .ino = DIR, .version = 1, .indexed = true});
     attr_fact(r, file_attr(5, 0));
     for (unsigned i = 0; i < NAMES; i++) {
@@ -372,7 +439,7 @@ static void a_page_begins_anywhere_after_a_short_search_while_names_come_and_go(
         name_fact(r, (const char *)name_of(i).data, present[i] ? FILE_INO : 0);
     }
     fact(r, (struct fact){.kind = FACT_LAST_PAGE, .key = DIR});
-    finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
     for (unsigned step = 0; step < 2 * NAMES; step++) {
         unsigned i = (unsigned)prng_below(&prng, NAMES);
         present[i] = prng_below(&prng, 2);
@@ -456,6 +523,8 @@ int main(void)
         TEST(a_new_stream_keeps_only_the_pages),
         TEST(an_own_patch_suspends_the_file_and_then_updates_its_pages),
         TEST(own_changes_that_overlap_or_bring_no_facts_drop_the_lease),
+        TEST(own_patches_that_overlap_keep_the_lease_in_either_order),
+        TEST(a_local_read_passes_only_own_patches_of_other_bytes),
         TEST(a_change_without_an_outcome_ends_the_stream),
         TEST(a_listing_is_complete_after_its_last_page_and_follows_own_changes),
         TEST(a_page_begins_anywhere_after_a_short_search_while_names_come_and_go),

@@ -1,4 +1,5 @@
-/* When a read goes to the node on the client's machine, and when to the leader (V14). */
+/* When a read goes to the node on the client's machine, and when to the leader (V14, P150). */
+#include "client/extents/extents.h"
 #include "rows/extent_map.h"
 #include "rows/rows.h"
 #include "tests/unit/client_fake.h"
@@ -87,18 +88,57 @@ static void a_local_reply_ends_the_read_and_names_no_leader(void **state)
     fake_free(f);
 }
 
-static void a_map_waits_longer_and_reaches_the_leader_as_an_empty_read(void **state)
+/* Starts a read by inode number in a shared directory, and returns the first message for it. */
+static struct fake_sent begin_shared_read(struct fake *f, struct kv_request q)
 {
-    struct fake *f = begin(FORMAT_EXTENTS, LOCAL);
-    uint8_t key[KEY_NUMBER_BYTES];
-    const struct bytes file = key_for_ino(UINT64_C(1) << INO_SHARD_BIT | 1, key);
-    for (unsigned i = 0; i < 4; i++) {
-        fake_kv(f, &(struct kv_request){.op = KV_GET, .flags = KV_MAP, .key = file, .local = {7, 3}}, 0);
-        fake_to(f, f->now + 199 * MS);
-        assert_true(is_local(fake_last(f)) && fake_last(f)->m.kv_request.request.flags & KV_MAP);
-        fake_to(f, f->now + MS);
-        assert_false(fake_last(f)->m.kv_request.request.flags & KV_MAP);
-        fake_reply(f, expect_ordinary_copy(f), RGKV_OK, NULL);
+    q.op = KV_GET;
+    q.flags |= KV_IF_INO | KV_MUST_EXIST;
+    q.key = bytes_str(fake_key(0, 0));
+    q.ino = UINT64_C(1) << INO_SHARD_BIT | 1;
+    q.length = 1;
+    fake_forget(f);
+    fake_kv(f, &q, 0);
+    return *fake_last(f);
+}
+
+static void a_pinned_read_names_its_version_from_its_format_on(void **state)
+{
+    const struct kv_request pinned = {.flags = KV_IF_VERSION, .version = 5};
+    struct fake *f = begin(FORMAT_LOCAL_FILES, LOCAL), *older = begin(FORMAT_ABSENCES, LOCAL);
+    struct fake_sent first = begin_shared_read(f, pinned);
+    assert_string_equal(first.addr, LOCAL);
+    assert_int_equal(first.m.kv_request.request.local.version, 5);
+    assert_true(first.m.kv_request.request.omits_zeros);
+    fake_reply(f, &first, RGKV_STALE, NULL);
+    assert_int_equal(expect_ordinary_copy(f)->m.kv_request.request.version, 5);
+    begin_shared_read(older, pinned);
+    assert_false(expect_ordinary_copy(older)->m.kv_request.request.omits_zeros);
+    fake_free(f);
+    fake_free(older);
+}
+
+static void reads_without_a_lease_and_reads_of_removed_files_go_to_the_leader(void **state)
+{
+    struct fake *f = begin(FORMAT_LOCAL_FILES, LOCAL);
+    begin_shared_read(f, (struct kv_request){.hints.may_be_overtaken = true});
+    expect_ordinary_copy(f);
+    begin_shared_read(f, (struct kv_request){.flags = KV_IF_VERSION | KV_NAMELESS, .version = 5});
+    expect_ordinary_copy(f);
+    fake_free(f);
+}
+
+static void a_map_never_goes_to_the_leader(void **state)
+{
+    struct fake *f = begin(FORMAT_LOCAL_FILES, LOCAL);
+    client_extents_set(f->c, &(struct extent_options){true, true, EXTENT_CACHE_SIZE_MIN});
+    for (unsigned silent = 0; silent < 2; silent++) {
+        struct fake_sent map = begin_shared_read(f, (struct kv_request){.flags = KV_IF_VERSION, .version = 5});
+        assert_true(is_local(&map) && map.m.kv_request.request.flags & KV_MAP);
+        fake_reply(f, &f->sent[0], RGKV_OK, NULL);
+        if (!silent)
+            fake_reply(f, &map, RGKV_BUSY, NULL);
+        fake_to(f, f->now + 2000 * MS);
+        assert_int_equal(f->n_sent, 2);
     }
     fake_free(f);
 }
@@ -256,7 +296,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_local_reply_ends_the_read_and_names_no_leader),
-        TEST(a_map_waits_longer_and_reaches_the_leader_as_an_empty_read),
+        TEST(a_pinned_read_names_its_version_from_its_format_on),
+        TEST(reads_without_a_lease_and_reads_of_removed_files_go_to_the_leader),
+        TEST(a_map_never_goes_to_the_leader),
         TEST(older_clusters_and_other_machines_get_ordinary_reads),
         TEST(a_local_leader_is_preferred_and_gets_no_early_copy),
         TEST(any_local_error_sends_the_read_to_the_leader_at_once),

@@ -2,7 +2,7 @@
  * outdated piece passes its checksum and shows as wrong bytes. */
 #include "tests/unit/volume_rig.h"
 
-#include "client/volume/extent_reads.h"
+#include "client/extents/internal.h"
 #include "rows/cold.h"
 #include "rows/extent.h"
 
@@ -102,8 +102,15 @@ static void end_read(unsigned slot, bool rots)
     buffer[p->parts[prng_below(&t.prng, p->n_parts)].at] ^= rots;
     assert_int_equal(extent_plan_verify(p, buffer), !rots);
     p->n_parts = 0;
-    volume_extents_read(t.w->volume, slot, rots ? NULL : buffer, t.w->now_us);
+    client_extents_read(t.w->cluster->c, slot, rots ? NULL : buffer, t.w->now_us);
     world_take_effects(t.w);
+}
+
+/* Drops all maps, and allows or forbids extent reads. */
+static void allow(bool is_allowed, uint64_t cache_bytes)
+{
+    client_extents_set(t.w->cluster->c, &(struct extent_options){0});
+    client_extents_set(t.w->cluster->c, &(struct extent_options){is_allowed, .cache_bytes = cache_bytes});
 }
 
 static void settle(void)
@@ -203,12 +210,14 @@ static int setup(void **state)
     t.reference_ops.iter = iterate;
     t.reference_ops.iter_value = reference_of;
     t.w->rig->table->ops = &t.ops;
-    t.w->read_extents = start_read;
+    world_read_extents(t.w, start_read);
     t.w->ended = compare;
     world_mount(t.w, LARGE_CACHE);
-    volume_allow_extent_reads(t.w->volume, true);
+    allow(true, LARGE_CACHE);
     t.ino = ok((struct volume_call){VOLUME_CREATE, .ino = t.w->root, .name = bytes_str("f"), .mode = S_IFREG}).file.ino;
     fill();
+    assert_false(reads_extents(0)); /* The engine connects, and finds its local node. */
+    t.w->n_maps = 0;
     return 0;
 }
 
@@ -231,7 +240,7 @@ static int teardown(void **state)
 
 static void assert_reason_for(struct local_member member, struct extent_path path, const char *code)
 {
-    const char *reason = volume_extent_reason(t.w->volume, member, path);
+    const char *reason = client_extent_reason(t.w->cluster->c, member, path);
     if (!bytes_starts(bytes_str(reason), bytes_str(code)))
         fail_msg("the reason is \"%s\", and not %s", reason, code);
 }
@@ -245,14 +254,14 @@ static void each_obstacle_has_its_reason(void **state)
 {
     const struct local_member member = {"node"};
     assert_reason("starting:");
-    volume_allow_extent_reads(t.w->volume, false);
+    allow(false, LARGE_CACHE);
     assert_reason_for((struct local_member){0}, (struct extent_path){0}, "no_local_member:");
     assert_reason_for((struct local_member){"node", .is_avoided = true}, (struct extent_path){0}, "slow_node:");
     assert_reason_for(member, (struct extent_path){0}, "not_root:");
     assert_reason_for(member, (struct extent_path){.is_root = true}, "no_tls:");
     assert_reason_for(member, (struct extent_path){.has_tls = true, .is_root = true}, "no_local_socket:");
     assert_reason("no_rights:");
-    volume_set_cache(t.w->volume, EXTENT_CACHE_SIZE_MIN - 1);
+    allow(true, EXTENT_CACHE_SIZE_MIN - 1);
     assert_reason("small_cache:");
 }
 
@@ -316,28 +325,24 @@ static void a_clone_drops_the_maps_and_is_mapped_itself(void **state)
     write_random(0, BLOCK);
     settle();
     rig_save(r);
-    volume_allow_extent_reads(t.w->volume, true);
+    allow(true, LARGE_CACHE);
     assert_false(reads_extents(BLOCK));
     assert_true(reads_extents(0));
     assert_false(reads_extents(BLOCK));
 }
 
-static void maps_count_as_memory_and_end_with_their_file(void **state)
+static void maps_count_as_memory_and_fit_into_the_cache(void **state)
 {
     uint64_t without = world_status(t.w).memory_bytes;
     get_maps();
     assert_true(world_status(t.w).memory_bytes > without + 4096);
-    volume_set_cache(t.w->volume, 4096);
+    client_extents_set(t.w->cluster->c, &(struct extent_options){true, .cache_bytes = 4096});
     world_take_effects(t.w);
     assert_int_equal(world_status(t.w).memory_bytes, without);
     assert_false(reads_extents(0));
     assert_int_equal(t.w->n_maps, 2);
-    volume_set_cache(t.w->volume, LARGE_CACHE);
+    allow(true, LARGE_CACHE);
     get_maps();
-    ok((struct volume_call){VOLUME_UNLINK, .ino = t.w->root, .name = bytes_str("f")});
-    volume_forget(t.w->volume, t.ino, UINT64_MAX);
-    settle();
-    assert_true(world_status(t.w).memory_bytes < without);
 }
 
 static void without_extents_maps_are_rare_and_short(void **state)
@@ -387,7 +392,7 @@ static void a_malformed_map_gives_no_piece(void **state)
                                     {.from = MIB, .len = 1, .extent_len = UINT32_MAX},
                                     {.from = MIB, .len = 1, .offset = UINT32_MAX, .extent_len = 1}};
     for (unsigned i = 0; i < ARRAY_LEN(bad); i++) {
-        volume_allow_extent_reads(t.w->volume, true);
+        allow(true, LARGE_CACHE);
         begin(reads, 0, PAGE);
         flight_deliver(t.w, 0);
         flight_execute(t.w, 0);
@@ -409,21 +414,34 @@ static void a_steady_reader_renews_its_permit_until_the_node_refuses(void **stat
         world_pass(t.w, EXTENT_PERMIT_US / 4);
         assert_true(reads_extents(0));
     }
-    t.w->refuses_maps = true;
+    t.w->maps_fail = RGKV_NOT_LEADER;
     world_pass(t.w, EXTENT_PERMIT_US / 2);
     assert_true(reads_extents(0));
     assert_false(reads_extents(0));
     assert_reason("node_refuses:");
-    t.w->refuses_maps = false;
+    t.w->maps_fail = RGKV_OK;
     world_pass(t.w, SECOND);
     get_maps();
+}
+
+static void a_node_that_lags_ends_the_permit_but_keeps_the_maps(void **state)
+{
+    get_maps();
+    t.w->maps_fail = RGKV_BUSY;
+    world_pass(t.w, EXTENT_PERMIT_US / 2);
+    assert_true(reads_extents(0) && reads_extents(0));
+    world_pass(t.w, EXTENT_PERMIT_US / 2);
+    t.w->maps_fail = RGKV_OK;
+    assert_false(reads_extents(0));
+    assert_true(reads_extents(0) && reads_extents(MIB));
 }
 
 static void a_permit_counts_from_its_request(void **state)
 {
     begin(reads, 0, PAGE);
-    t.w->now_us += EXTENT_PERMIT_US;
+    t.w->now_us += LOCAL_QUEUED_US / 2;
     settle();
+    world_pass(t.w, EXTENT_PERMIT_US - LOCAL_QUEUED_US / 2);
     assert_false(reads_extents(0));
     assert_true(reads_extents(0));
 }
@@ -438,7 +456,7 @@ static void another_member_a_long_pause_or_a_lost_pass_drops_the_maps(void **sta
     world_pass(t.w, 11 * SECOND);
     get_maps();
     unsigned maps = t.w->n_maps;
-    volume_allow_extent_reads(t.w->volume, false);
+    allow(false, LARGE_CACHE);
     assert_false(reads_extents(0));
     assert_int_equal(t.w->n_maps, maps);
 }
@@ -535,7 +553,7 @@ static void step_randomly(void)
     else if (kind == 59)
         rig_save(t.w->rig);
     else if (kind == 60 && !below(16))
-        volume_allow_extent_reads(t.w->volume, true);
+        allow(true, LARGE_CACHE);
     t.w->now_us += below(MS / 2);
     world_take_effects(t.w);
 }
@@ -560,12 +578,13 @@ int main(void)
         TEST(a_file_of_unaligned_writes_is_mostly_read_from_extents),
         TEST(a_write_outdates_only_its_pieces_also_in_a_map_in_flight),
         TEST(a_clone_drops_the_maps_and_is_mapped_itself),
-        TEST(maps_count_as_memory_and_end_with_their_file),
+        TEST(maps_count_as_memory_and_fit_into_the_cache),
         TEST(without_extents_maps_are_rare_and_short),
         TEST(empty_windows_of_a_huge_file_are_seldom_mapped),
         TEST(the_prefetch_for_a_cold_map_reads_references_and_few_whole_rows),
         TEST(a_malformed_map_gives_no_piece),
         TEST(a_steady_reader_renews_its_permit_until_the_node_refuses),
+        TEST(a_node_that_lags_ends_the_permit_but_keeps_the_maps),
         TEST(a_permit_counts_from_its_request),
         TEST(another_member_a_long_pause_or_a_lost_pass_drops_the_maps),
         TEST(an_older_cluster_gets_no_request_for_a_map),

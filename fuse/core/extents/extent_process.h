@@ -5,12 +5,12 @@
  *
  * Each *slot* lies in shared memory, and has a thread. The mount fills the slot and posts `start`. The thread reads,
  * verifies, and acknowledges with the slot's number. Each byte from the mount closes all descriptors. */
-#ifndef RGKV_FUSE_VOLUME_EXTENT_PROCESS_H
-#define RGKV_FUSE_VOLUME_EXTENT_PROCESS_H
+#ifndef RGKV_FUSE_EXTENT_PROCESS_H
+#define RGKV_FUSE_EXTENT_PROCESS_H
 
 #include <semaphore.h>
 
-#include "client/volume/extent_plan.h"
+#include "client/extents/plan.h"
 #include "net/segment_socket.h"
 
 struct extent_slot {

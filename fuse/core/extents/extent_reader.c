@@ -1,19 +1,21 @@
-#include "fuse/volume/extent_reader.h"
+#include "fuse/core/extents/extent_reader.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "client/volume/extent_reason.h"
+#include "client/extents/extents.h"
+#include "fuse/core/extents/extent_process.h"
 #include "fuse/core/helper/helper.h"
-#include "fuse/volume/extent_process.h"
 #include "net/channel.h"
+#include "net/net_driver.h"
 
 #define SLOTS_BYTES (EXTENT_READS_MAX * sizeof(struct extent_slot))
 #define REPORT_BYTES_MIN (4u << 20) /* A report for each read would wake the node as often as local reads do. */
 
 struct extent_reader {
     struct mount *m;
-    struct volume *volume;
+    struct net_driver driver;
+    struct extent_options options; /* As last given to the engine. */
     struct helper *helper;
     struct extent_slot *slots; /* NULL: no process runs. */
     bool is_busy[EXTENT_READS_MAX];
@@ -48,7 +50,7 @@ static void end_read(struct extent_reader *r, unsigned slot, const uint8_t *buff
     r->is_busy[slot] = false;
     r->m->stats.extent_reads += buffer != NULL;
     r->m->stats.extent_read_failures += !buffer;
-    volume_extents_read(r->volume, slot, buffer, mount_boot_us());
+    client_extents_read(net_client_mutable_engine(r->m->client), slot, buffer, mount_boot_us());
 }
 
 static void acknowledged(void *arg, uint8_t slot)
@@ -92,44 +94,45 @@ static void start_process(struct extent_reader *r)
         (void)madvise(r->slots, SLOTS_BYTES, MADV_DONTFORK);
 }
 
-/* ---- the driver's calls ---- */
+/* ---- the driver's hooks ---- */
 
-struct extent_reader *extent_reader_new(struct mount *m, struct volume *v)
+/* Allows extent reads while the mount has a pass, and follows a remount's cache size. The end of any pass drops all
+ * maps and descriptors. */
+static void configure(struct extent_reader *r)
 {
-    struct extent_reader *r = mem_alloc(sizeof *r);
-    *r = (struct extent_reader){.m = m, .volume = v, .is_root = geteuid() == 0};
-    r->helper = helper_new(m->loop, &(struct helper_hooks){run, acknowledged, process_ended, r});
-    return r;
-}
-
-void extent_reader_free(struct extent_reader *r)
-{
-    helper_free(r->helper);
-    unmap_slots(r);
-    mem_free(r);
-}
-
-void extent_reader_follow_passes(struct extent_reader *r)
-{
-    const struct pass_counts now = net_client_channels(r->m->client)->passes, before = r->passes;
+    struct client *engine = net_client_mutable_engine(r->m->client);
+    const struct pass_counts now = net_client_channels(r->m->client)->passes;
+    const bool has_ended = now.ended != r->passes.ended;
+    const struct extent_options wanted = {.is_allowed = now.valid > 0, .cache_bytes = r->m->options->cache_bytes};
     r->passes = now;
-    if (now.ended != before.ended || now.valid != before.valid)
-        volume_allow_extent_reads(r->volume, now.valid > 0);
-    if (now.ended != before.ended && r->slots)
+    if (has_ended)
+        client_extents_set(engine, &(struct extent_options){0});
+    if (has_ended && r->slots)
         send_byte(r);
+    if (has_ended || wanted.is_allowed != r->options.is_allowed || wanted.cache_bytes != r->options.cache_bytes)
+        client_extents_set(engine, &wanted);
+    r->options = wanted;
 }
 
-void extent_reader_update_reason(struct extent_reader *r)
+static void update_reason(struct extent_reader *r)
 {
-    if (!volume_extent_reason_is_due(r->volume))
-        return;
-    const struct local_member member = volume_local_member(r->volume);
+    struct client *engine = net_client_mutable_engine(r->m->client);
+    struct local_member member;
     struct extent_path path = {.is_root = r->is_root};
+    if (!client_extent_reason_is_due(engine, &member))
+        return;
     if (member.addr) {
         path.has_tls = net_client_has_tls(r->m->client, member.addr);
         path.has_socket = channels_is_up(net_client_channels(r->m->client), member.addr);
     }
-    r->m->extent_reason = volume_extent_reason(r->volume, member, path);
+    r->m->extent_reason = client_extent_reason(engine, member, path);
+}
+
+static bool take_turn(void *arg)
+{
+    configure(arg);
+    update_reason(arg);
+    return false;
 }
 
 static const struct segment_pass *pass_for(const struct net_client *client, struct map_source source)
@@ -138,8 +141,9 @@ static const struct segment_pass *pass_for(const struct net_client *client, stru
     return member ? channels_pass(net_client_channels(client), member->addr) : NULL;
 }
 
-void extent_reader_start(struct extent_reader *r, unsigned slot, const struct extent_plan *plan)
+static void start_read(void *arg, unsigned slot, const struct extent_plan *plan)
 {
+    struct extent_reader *r = arg;
     const struct segment_pass *pass = pass_for(r->m->client, plan->source);
     if (pass && !r->slots)
         start_process(r);
@@ -151,4 +155,24 @@ void extent_reader_start(struct extent_reader *r, unsigned slot, const struct ex
     r->slots[slot].pass = *pass;
     r->slots[slot].plan = *plan;
     sem_post(&r->slots[slot].start);
+}
+
+/* ---- the mount's calls ---- */
+
+void extent_reader_start(struct mount *m)
+{
+    static const struct net_driver_hooks hooks = {.turn = take_turn, .read_extents = start_read};
+    struct extent_reader *r = m->extent_reader = mem_alloc(sizeof *r);
+    *r = (struct extent_reader){.m = m, .is_root = geteuid() == 0};
+    r->helper = helper_new(m->loop, &(struct helper_hooks){run, acknowledged, process_ended, r});
+    net_client_drive(m->client, &r->driver, &hooks, r);
+}
+
+void extent_reader_close(struct mount *m)
+{
+    struct extent_reader *r = m->extent_reader;
+    helper_free(r->helper);
+    unmap_slots(r);
+    mem_free(r);
+    m->extent_reader = NULL;
 }

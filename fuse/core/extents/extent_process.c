@@ -1,4 +1,4 @@
-#include "fuse/volume/extent_process.h"
+#include "fuse/core/extents/extent_process.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -59,7 +59,7 @@ static struct segment *segment_find(struct map_source source, uint32_t number)
     return s;
 }
 
-/* O_DIRECT saves a copy, and the kernel caches the volume's file anyway. A file system may refuse the flag. */
+/* O_DIRECT saves a copy, and the kernel or the mount caches the file anyway. A file system may refuse the flag. */
 static struct segment *segment_fetch(const struct extent_slot *slot, uint32_t number)
 {
     int fd = segment_socket_fetch(&(struct segment_request){slot->pass, slot->plan.source, number});

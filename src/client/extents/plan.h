@@ -1,13 +1,16 @@
 /* The plan of one extent read (V17): which ranges of segments go where in a buffer, and where the file's bytes lie.
  * A plan has no pointers, so another process can carry it out. Pure. */
-#ifndef RGKV_CLIENT_VOLUME_EXTENT_PLAN_H
-#define RGKV_CLIENT_VOLUME_EXTENT_PLAN_H
+#ifndef RGKV_CLIENT_EXTENTS_PLAN_H
+#define RGKV_CLIENT_EXTENTS_PLAN_H
 
 #include "rows/extent_map.h"
 
-#define EXTENT_READS_MAX 32u /* In flight. The node serves further reads. */
-#define PLAN_PARTS_MAX 64u
-#define PLAN_BUFFER_BYTES (768u << 10)
+#define EXTENT_READS_MAX 32u /* In flight, each in a *slot* with a buffer. The node serves additional reads. */
+#define PLAN_PARTS_MAX 128u
+#define PLAN_BUFFER_BYTES (1280u << 10) /* A read of DATA_BYTES_MAX, with the headers between its extents. */
+/* The other slots take only small plans, so all buffers together never use more than 24 MiB. */
+#define LARGE_SLOTS 16u
+#define SMALL_PLAN_BYTES (256u << 10)
 #define PLAN_ALIGN_BYTES 4096u /* For O_DIRECT. */
 
 /* One read from the disk. It is aligned, so it may pass the end of the segment. */
@@ -31,6 +34,7 @@ struct extent_plan {
 
 /* Appends `len` bytes of the piece, after its first `skip`. False: the plan is too large, and must be discarded. */
 MUST_USE bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len);
+uint32_t extent_plan_buffer_bytes(const struct extent_plan *p); /* The part of the buffer that the plan uses. */
 MUST_USE bool extent_plan_verify(const struct extent_plan *p, const uint8_t *buffer); /* Checks all checksums. */
 void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *to);
 

@@ -1,4 +1,4 @@
-#include "client/volume/extent_plan.h"
+#include "client/extents/plan.h"
 
 /* Neighbours in a file mostly follow each other in the log, with a header or the padding of a block between them. */
 static bool continues(const struct plan_run *run, const struct map_piece *piece)
@@ -21,7 +21,12 @@ bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint3
     run->len = MAX(run->len, end);
     p->parts[p->n_parts++] =
         (struct plan_part){run->at + start, piece->extent_len, piece->skip + skip, len, piece->checksum};
-    return run->at + run->len <= PLAN_BUFFER_BYTES;
+    return extent_plan_buffer_bytes(p) <= PLAN_BUFFER_BYTES;
+}
+
+uint32_t extent_plan_buffer_bytes(const struct extent_plan *p)
+{
+    return p->n_runs ? p->runs[p->n_runs - 1].at + p->runs[p->n_runs - 1].len : 0;
 }
 
 bool extent_plan_verify(const struct extent_plan *p, const uint8_t *buffer)

@@ -1,17 +1,14 @@
-#include "client/volume/extent_reason.h"
+/* Says why a mount makes no extent reads, for `.ctrl/mount/extent_reads`. */
+#include "client/engine.h"
 
-#include "client/volume/calls.h"
-
-bool volume_extent_reason_is_due(struct volume *v)
+bool client_extent_reason_is_due(struct client *c, struct local_member *ret_member)
 {
-    bool is_due = v->extent_reads.reason_is_due;
-    v->extent_reads.reason_is_due = false;
-    return is_due;
-}
-
-struct local_member volume_local_member(const struct volume *v)
-{
-    return client_local_member(v->engine, volume_lease_grant(v->lease).shard);
+    struct large_read *read = &c->extents.large_read;
+    if (!read->is_unreported || !read->has_happened || !c->has_view)
+        return false;
+    read->is_unreported = false;
+    *ret_member = client_local_member(c, read->shard);
+    return true;
 }
 
 static const char *reason_without_pass(struct extent_path path)
@@ -30,7 +27,7 @@ static const char *reason_without_pass(struct extent_path path)
 static const char *reason_with_pass(const struct extent_reads *x, uint64_t now_us)
 {
     const struct extent_history *h = &x->history;
-    if (h->map_refused)
+    if (h->map_failed)
         return "node_refuses: the local node does not say where the bytes lie. Its copy may be behind or damaged";
     if (h->last_read == LAST_READ_FAILED)
         return "read_failed: the mount could not read the node's file, or found a wrong checksum";
@@ -44,15 +41,20 @@ static const char *reason_with_pass(const struct extent_reads *x, uint64_t now_u
     return "starting: no read has met an extent yet";
 }
 
-const char *volume_extent_reason(const struct volume *v, struct local_member member, struct extent_path path)
+const char *client_extent_reason(const struct client *c, struct local_member member, struct extent_path path)
 {
-    if (!cluster_has_format(v, FORMAT_EXTENTS))
-        return "old_cluster: the cluster's data format has no extents. Upgrade all nodes";
-    if (v->memory.limit_bytes < EXTENT_CACHE_SIZE_MIN)
+    const struct extent_reads *x = &c->extents;
+    const struct kv_local_read *local = &x->large_read.local;
+    if (c->view.format < (local->token ? FORMAT_EXTENTS : FORMAT_LOCAL_FILES))
+        return "old_cluster: the cluster's data format has no extent reads for this kind of mount. Upgrade all nodes";
+    if (x->options.cache_bytes < EXTENT_CACHE_SIZE_MIN)
         return "small_cache: cache_size is below 512K";
+    if (!local->token && !local->version)
+        return "at_leader: only the leader could serve the last read. Another mount has changed the file in the last "
+               "10 s, the file is removed, or this mount has cache=none";
     if (!member.addr)
-        return "no_local_member: no node of the volume's group answers on this machine, in this network namespace";
+        return "no_local_member: no node of the file's group answers on this machine, in this network namespace";
     if (member.is_avoided)
         return "slow_node: local reads pause, because the leader has answered faster than the local node";
-    return v->extent_reads.is_allowed ? reason_with_pass(&v->extent_reads, v->now_us) : reason_without_pass(path);
+    return x->options.is_allowed ? reason_with_pass(x, c->now_us) : reason_without_pass(path);
 }

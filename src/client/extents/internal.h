@@ -1,0 +1,79 @@
+/* The state of extent reads in the client engine, and the engine's calls into this folder. */
+#ifndef RGKV_CLIENT_EXTENTS_INTERNAL_H
+#define RGKV_CLIENT_EXTENTS_INTERNAL_H
+
+#include "client/extents/extents.h"
+#include "client/extents/maps.h"
+#include "client/local_record.h"
+
+#define EXTENT_PERMIT_US 1000000u
+#define EXTENT_SMALL_FILE_BYTES (2u << 20) /* The reads of such a file are sent before its map could arrive. */
+
+struct group;
+struct request;
+
+/* Each map that a group's local member serves is also a *permit* to use all of its maps, for EXTENT_PERMIT_US from the
+ * request. So a member that stops serving local reads also ends the extent reads. */
+struct extent_permit {
+    struct map_source source; /* The member that has given it. */
+    uint64_t end_us;          /* 0: there is none, and no map of the group is cached. */
+    uint64_t refused_us;      /* The time of the last refusal. Maps that were requested earlier do not count. */
+    uint64_t retry_us;        /* After a request for a map has failed, no other one is sent until this time. */
+};
+
+/* What has happened since extent reads were last allowed or forbidden. */
+struct extent_history {
+    bool map_failed; /* The last request for a map has failed. */
+    bool had_map, had_pieces;
+    enum { LAST_READ_NONE, LAST_READ_GOOD, LAST_READ_FAILED } last_read;
+};
+
+struct large_read { /* The last read of a large file, for reason.c. */
+    bool has_happened;
+    bool is_unreported; /* The reason may have changed since it was last computed. */
+    uint32_t shard;
+    struct kv_local_read local;
+};
+
+struct extent_reads { /* {0} allows none. */
+    struct extent_options options;
+    struct maps maps;
+    unsigned maps_in_flight;
+    int64_t map_debt; /* Rate limit of map requests: each request raises it, and each read lowers it. */
+    struct local_record record;
+    uint64_t progress_us; /* When the disk last ended a read. */
+    unsigned n_planned;   /* The reads that are not given out yet. */
+    struct extent_read *reads[EXTENT_READS_MAX]; /* By slot. */
+    struct extent_history history;
+    struct large_read large_read;
+};
+
+/* ---- reads.c ---- */
+
+/* For a KV_GET that has just been submitted. Makes it an extent read if that is possible, and may request a map. */
+void extent_reads_route(struct client *c, struct request *r);
+bool extent_reads_next(struct client *c, struct client_effect *ret_e); /* The next CLIENT_READ_EXTENTS. */
+uint64_t extent_reads_due_us(const struct client *c, const struct request *r); /* When the node gets the read, too. */
+void extent_reads_overtaken(struct client *c, const struct request *r);        /* A node has answered an extent read. */
+/* For an own change that has ended. If it was a patch, the file's maps follow it to the new version. */
+void extent_reads_changed(struct client *c, const struct kv_request *q, const struct kv_reply *reply);
+void extent_reads_release(struct extent_reads *x);
+
+/* ---- map_requests.c ---- */
+
+/* A read of a file that may have maps. */
+struct mapped_read {
+    const struct request *request;
+    struct group *group;
+    struct mapped_file *file;
+    struct kv_span span;
+    uint64_t mapped_end; /* The maps cover the span up to this offset. */
+    bool by_extents;
+};
+void map_requests_consider(struct client *c, const struct mapped_read *read); /* Requests a map if it is worthwhile. */
+/* For a request with PURPOSE_MAP. `reply` is NULL if none came. */
+void map_requests_ended(struct client *c, const struct request *r, const struct kv_reply *reply);
+void extent_permit_end(struct client *c, struct group *g); /* Also drops the group's maps. */
+void maps_fit(struct client *c); /* Evicts maps, and then entries of the cache, until both fit into the cache's size. */
+
+#endif

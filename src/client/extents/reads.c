@@ -1,0 +1,226 @@
+/* The extent reads in flight. Each one has a slot until the disk answers, even if its request has ended before. */
+#include "base/mutant.h"
+#include "client/engine.h"
+
+#define UNPERMITTED_US 10000000u /* Maps are dropped this long after the permit ends, in case of a missed refusal. */
+#define SILENCE_US 10000u
+#define NO_SLOT EXTENT_READS_MAX
+
+struct extent_read {
+    bool is_given_out;
+    uint64_t request_id, ino;
+    struct kv_span span;
+    struct kv_attr attr; /* For the reply. Type 0: the read is a volume's, which needs none. */
+    struct extent_plan plan;
+};
+
+void client_extents_set(struct client *c, const struct extent_options *o)
+{
+    struct extent_reads *x = &c->extents;
+    if (o->is_allowed != x->options.is_allowed) {
+        x->history = (struct extent_history){0};
+        x->large_read.is_unreported |= o->is_allowed;
+        for (struct group *g = c->groups; g; g = g->hh.next)
+            g->permit.end_us = 0;
+        maps_evict(&x->maps, 0);
+    }
+    x->options = *o;
+    maps_fit(c);
+}
+
+void extent_reads_release(struct extent_reads *x)
+{
+    maps_evict(&x->maps, 0);
+    for (unsigned slot = 0; slot < EXTENT_READS_MAX; slot++)
+        mem_free(x->reads[slot]);
+}
+
+/* ---- own changes ---- */
+
+void client_maps_forget(struct client *c, uint64_t ino, struct kv_span span)
+{
+    maps_forget(&c->extents.maps, ino, span);
+}
+
+void client_maps_drop(struct client *c, uint64_t ino)
+{
+    mapped_file_free(&c->extents.maps, mapped_file_find(&c->extents.maps, ino));
+}
+
+struct kv_span client_maps_first_run(const struct client *c, uint64_t ino, struct kv_span span)
+{
+    return maps_first_run(&c->extents.maps, ino, span);
+}
+
+uint64_t client_maps_bytes(const struct client *c) { return c->extents.maps.bytes; }
+
+/* After any other change the maps stay those of the old version, until a read of a newer one drops them. */
+void extent_reads_changed(struct client *c, const struct kv_request *q, const struct kv_reply *reply)
+{
+    struct maps *m = &c->extents.maps;
+    struct mapped_file *f = m->files ? mapped_file_find(m, reply->attr.ino) : NULL;
+    if (!f || f->token || !patch_continues(q, reply, f->attr.version))
+        return;
+    for (unsigned i = 0; i < q->n_ranges && !MUTANT(maps_ignore_own_changes); i++)
+        maps_forget(m, f->ino, (struct kv_span){q->ranges[i].offset, q->ranges[i].offset + q->ranges[i].len});
+    if (q->flags & KV_TRUNCATE)
+        maps_forget(m, f->ino, (struct kv_span){q->new_size, VALUE_BYTES_MAX});
+    if (q->flags & KV_PUNCH)
+        maps_forget(m, f->ino, q->span);
+    f->attr = reply->attr;
+}
+
+/* ---- which way a read takes ---- */
+
+/* Returns the maps for the state of the file that the read names. Maps of an older state are dropped for it. NULL: the
+ * read is for an older version than the maps, and is left to the node. */
+static struct mapped_file *maps_for(struct extent_reads *x, const struct request *r)
+{
+    const struct kv_request *q = &r->kv;
+    struct mapped_file *f = mapped_file_find(&x->maps, q->ino);
+    if (f && f->gid == r->gid && f->token == q->local.token && q->local.version <= f->attr.version)
+        return q->local.version == f->attr.version ? f : NULL;
+    mapped_file_free(&x->maps, f);
+    const struct mapped_file file = {q->ino, .gid = r->gid, .token = q->local.token, .attr.version = q->local.version};
+    return mapped_file_add(&x->maps, &file, q->offset);
+}
+
+/* The lowest free slot has the warmest thread and buffer. */
+static unsigned free_slot(const struct extent_reads *x, const struct extent_plan *plan)
+{
+    const unsigned slots = extent_plan_buffer_bytes(plan) > SMALL_PLAN_BYTES ? LARGE_SLOTS : EXTENT_READS_MAX;
+    for (unsigned slot = 0; slot < slots; slot++)
+        if (!x->reads[slot])
+            return slot;
+    return NO_SLOT;
+}
+
+/* Plans the read from the file's maps, and takes the request out of the queue for the node if that succeeds. */
+static void plan_read(struct client *c, struct request *r, struct mapped_read *read)
+{
+    struct extent_reads *x = &c->extents;
+    const struct mapped_file *f = read->file;
+    struct extent_read *planned = mem_alloc(sizeof *planned);
+    planned->plan.source = read->group->permit.source;
+    planned->plan.n_runs = planned->plan.n_parts = 0;
+    read->mapped_end = maps_plan(&x->maps, f->ino, read->span, &planned->plan);
+    const unsigned slot = free_slot(x, &planned->plan);
+    read->by_extents = read->mapped_end == read->span.to && c->now_us < read->group->permit.end_us && slot != NO_SLOT;
+    if (!read->by_extents) {
+        mem_free(planned);
+        return;
+    }
+    planned->is_given_out = false;
+    planned->request_id = r->id;
+    planned->ino = f->ino;
+    planned->span = read->span;
+    planned->attr = f->attr;
+    x->reads[slot] = planned;
+    x->n_planned++;
+    r->extents_us = MAX(c->now_us, 1);
+    request_move(c, r, REQUEST_AT_DISK, NULL);
+    request_wake_at(c, r, extent_reads_due_us(c, r));
+}
+
+/* Returns the group of a local read whose member may serve maps, or NULL. */
+static struct group *group_with_maps(struct client *c, const struct request *r)
+{
+    const struct extent_reads *x = &c->extents;
+    if (!x->options.is_allowed || x->options.cache_bytes < EXTENT_CACHE_SIZE_MIN || c->view.format < FORMAT_EXTENTS)
+        return NULL;
+    if (r->state != REQUEST_READY || !kv_is_local_read(&r->kv) || c->now_us < x->record.paused_until_us)
+        return NULL;
+    struct group *g = group_known(c, route_shard(c, r->kv.shard)->holder);
+    return g && g->gid && group_local_link(c, g) ? g : NULL;
+}
+
+/* The read is routed at once, because a volume's maps are right only for the batch that is the newest one now. */
+void extent_reads_route(struct client *c, struct request *r)
+{
+    struct extent_reads *x = &c->extents;
+    const struct kv_request *q = &r->kv;
+    if (!q->length || q->offset >= VALUE_BYTES_MAX || q->flags & KV_EXTENT || !kv_by_number(q) || q->fs_snapshot)
+        return;
+    struct mapped_read read = {r, .span = {q->offset, q->offset + MIN(q->length, DATA_BYTES_MAX)}};
+    const bool is_large = MAX(q->hints.file_bytes, q->offset) > EXTENT_SMALL_FILE_BYTES;
+    if (is_large && (kv_is_local_read(q) || q->flags & KV_IF_VERSION || q->hints.may_be_overtaken))
+        x->large_read = (struct large_read){true, true, q->shard, q->local};
+    if ((!is_large && !x->options.is_eager) || !(read.group = group_with_maps(c, r)))
+        return;
+    r->gid = read.group->gid;
+    if (read.group->permit.end_us && c->now_us >= read.group->permit.end_us + UNPERMITTED_US)
+        extent_permit_end(c, read.group);
+    if (!(read.file = maps_for(x, r)))
+        return;
+    if (read.file->attr.type)
+        read.span.to = MIN(read.span.to, read.file->attr.size);
+    if (read.span.from < read.span.to) {
+        plan_read(c, r, &read);
+        map_requests_consider(c, &read);
+    }
+    maps_fit(c);
+}
+
+/* ---- reads in flight ---- */
+
+bool extent_reads_next(struct client *c, struct client_effect *ret_e)
+{
+    struct extent_reads *x = &c->extents;
+    for (unsigned slot = 0; x->n_planned; slot++) {
+        struct extent_read *read = x->reads[slot];
+        if (!read || read->is_given_out)
+            continue;
+        read->is_given_out = true;
+        x->n_planned--;
+        *ret_e = (struct client_effect){.kind = CLIENT_READ_EXTENTS, .slot = slot, .plan = &read->plan, .why = ""};
+        return true;
+    }
+    return false;
+}
+
+/* A disk that ends reads is working through its queue, so the timeout counts from its last read. */
+uint64_t extent_reads_due_us(const struct client *c, const struct request *r)
+{
+    uint64_t timeout_us = SILENCE_US + MIN(r->kv.length, DATA_BYTES_MAX) / LOCAL_BYTES_PER_US;
+    return MIN(MAX(r->extents_us, c->extents.progress_us) + timeout_us, r->extents_us + LOCAL_QUEUED_US);
+}
+
+void extent_reads_overtaken(struct client *c, const struct request *r)
+{
+    local_record_loss(&c->extents.record, r->extents_us, c->now_us);
+}
+
+/* Ends the request with the bytes from the disk, and with the reply that the node would have given. */
+static void answer(struct client *c, struct request *r, const struct extent_read *read, const uint8_t *buffer)
+{
+    r->data_len = read->span.to - read->span.from;
+    r->data = mem_alloc(r->data_len);
+    extent_plan_gather(&read->plan, buffer, r->data);
+    r->reply = (struct kv_reply){.has_attr = read->attr.type != 0,
+                                 .attr = read->attr,
+                                 .more = read->span.to < read->attr.size,
+                                 .data = bytes_of(r->data, r->data_len)};
+    r->answered = true;
+    local_record_win(&c->extents.record);
+    outcome_finish(c, r, RGKV_OK, NULL);
+}
+
+void client_extents_read(struct client *c, unsigned slot, const uint8_t *buffer, uint64_t now_us)
+{
+    struct extent_reads *x = &c->extents;
+    struct extent_read *read = x->reads[slot];
+    struct request *r;
+    ASSERT(read && read->is_given_out);
+    c->now_us = x->progress_us = MAX(c->now_us, now_us);
+    x->history.last_read = buffer ? LAST_READ_GOOD : LAST_READ_FAILED;
+    x->large_read.is_unreported = true;
+    HASH_FIND(hh, c->requests, &read->request_id, sizeof read->request_id, r);
+    if (!buffer)
+        maps_forget(&x->maps, read->ino, read->span);
+    if (r && buffer)
+        answer(c, r, read, buffer);
+    else if (r && r->state == REQUEST_AT_DISK)
+        request_ready(c, r);
+    mem_free(read);
+    x->reads[slot] = NULL;
+}
