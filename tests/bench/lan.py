@@ -11,7 +11,7 @@ rows:
   idle     the processor time of 30 idle volumes
   fsync    a small fsync alone, and beside a copy
   pgbench  new, and after --minutes; it runs only by name, and alone
-  guest    a guest's disk: reads and writes in a large image; it runs only by name, and alone
+  guest    a guest's disk: reads and writes in large images (--images); it runs only by name, and alone
 
 systems:
   ext4, volume, moosefs, gluster
@@ -65,8 +65,10 @@ def written(f: rows.Figures) -> list[float]:
     return [f["ageing_written0"]] + [f[name] for name in ("ageing_written1", "ageing_written2") if name in f]
 
 
-def guest_lines(name: str) -> list[Line]:
-    return [(f"{guest.LOADS[name].title}, a second", "shared: ahead of both peers", lambda f, e: f"{f[name]:,.0f}"),
+def guest_lines(image: str, load: str) -> list[Line]:
+    name = f"{image}_{load}"
+    return [(f"{guest.IMAGES[image].title}: {guest.LOADS[load].title}, a second", f"shared: {guest.IMAGES[image].aim}",
+             lambda f, e: f"{f[name]:,.0f}"),
             ("for each: processor µs · KiB from all disks · KiB to the busiest disk", "",
              lambda f, e: f"{1e6 * f[f'{name}_processor']:,.0f} · {f[f'{name}_read'] / 1024:,.0f}"
                           f" · {f[f'{name}_written'] / 1024:,.0f}")]
@@ -113,7 +115,7 @@ LINES: list[Line] = [
      lambda f, e: " · ".join(f"{n / 1024:.0f}" for n in written(f))),
     ("TB a year on the busiest disk, at 100 transactions a second", "",
      lambda f, e: f"{max(written(f)) * 100 * SECONDS_PER_YEAR / 1e12:.0f}"),
-    *(line for name in guest.LOADS for line in guest_lines(name)),
+    *(line for image in guest.IMAGES for load in guest.IMAGES[image].loads for line in guest_lines(image, load)),
 ]
 
 
@@ -181,12 +183,13 @@ def run(systems: list[System], options: argparse.Namespace) -> None:
         measure(system, rows.space, options)
 
     if "guest" in options.rows:
-        for system in systems:
-            measure(system, guest.fill_image, options)
-        for name in guest.LOADS:
-            in_turns(guest.use_image, name)
-        for system in systems:
-            measure(system, guest.verify_image, options)
+        for image in (image for image in guest.IMAGES if image in options.images):
+            for system in systems:
+                measure(system, guest.fill_image, options, image)
+            for name in guest.IMAGES[image].loads:
+                in_turns(guest.use_image, image, name)
+            for system in systems:
+                measure(system, guest.verify_image, options, image)
     if options.rows & {"write", "read", "pages", "aged"}:
         in_turns(rows.write)
     systems = [system for system in systems if not isinstance(system, Shared)]
@@ -236,7 +239,9 @@ def parse_options() -> argparse.Namespace:
     add("--rows", type=lambda text: set(text.split(",")), default=set(ROWS))
     add("--quick", action="store_true", help="small sizes and short times, to try the script")
     add("--mib", type=int, default=256, help="size of the file; a copy has half of it (%(default)s)")
-    add("--image-mib", type=int, default=2048, help="size of the guest's image, a multiple of 8 (%(default)s)")
+    add("--image-mib", type=int, default=1024, help="size of each guest image, a multiple of 8 (%(default)s)")
+    add("--images", type=lambda text: set(text.split(",")), default=set(guest.IMAGES),
+        help=f"of the guest, some of {','.join(guest.IMAGES)} (all)")
     add("--engine", choices=["libaio", "io_uring"], default="libaio", help="of the guest; libaio is QEMU's io=native")
     add("--seconds", type=int, default=4, help="limit of a cold read; pgbench is timed for five times that (4)")
     add("--rounds", type=int, default=3, help="of each rate, in alternating order; a figure is the median (3)")
@@ -256,6 +261,8 @@ def parse_options() -> argparse.Namespace:
         parser.error("sizes and times must be positive, and the file needs 2 MiB")
     if options.image_mib <= 0 or options.image_mib % 8:
         parser.error("--image-mib is a positive multiple of 8")
+    if not options.images <= set(guest.IMAGES):
+        parser.error(f"--images is some of {','.join(guest.IMAGES)}")
     if options.mbit <= 0 or options.tps < 0:
         parser.error("rates must be positive")
     for name in options.systems:

@@ -4,7 +4,7 @@
 #
 #     lan.sh [--quick] [--rows ROW,ROW…] [OPTION…] [SYSTEM…]       `lan.sh --help` lists rows, systems and options
 #
-# It needs root, loop devices, and 40 GB in $TMPDIR: apt-get install fio postgresql, and the peers of everyday.sh.
+# It needs root, loop devices, and 50 GB in $TMPDIR: apt-get install fio postgresql, and the peers of everyday.sh.
 # The machines share this host's processors and its disk, so compare only figures of one run.
 #
 # The nodes have the command line and the environment of rgkvd.service, and a user of their own, but not the unit's
@@ -21,6 +21,14 @@
 # Bytes hardly depend on the load of the host, but rates and processor times do. The bytes for a transaction depend on
 # pgbench's rate, so --tps gives all systems the same rate. PostgreSQL gets only 16 MB of buffers, and its tables and
 # the servers' files leave the page cache every two seconds.
+#
+# `--rows guest` uses four images, and compares each with a local file afterwards. The first three get the three kinds
+# of reads, and then the mixed load. `--images` selects some: `lan.sh --rows guest --images aged shared gluster`.
+#
+#     fresh            Written once, in sequence. Each round of the mixed load then overwrites 0.5 % of its blocks.
+#     aged             A third of its blocks of 4 KiB are overwritten at random before the first read.
+#     compressible     Like fresh, but its data compress to about half, like a guest's system files.
+#     writes           Begins like fresh, and gets the loads that only write.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 

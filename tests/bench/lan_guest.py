@@ -1,6 +1,6 @@
 """The rows of a guest's disk for lan.sh. fio uses an image as QEMU does with cache=none: O_RDWR, O_DIRECT, and locks.
 
-Each system gets the same requests with the same data, so all images must end up equal to one local file.
+Each system gets the same requests with the same data, so each image must end up equal to a local file.
 """
 import contextlib
 import fcntl
@@ -10,11 +10,12 @@ from argparse import Namespace
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from lan_rows import Figures, copy, copy_job, fio_job, verify
+from lan_rows import Figures, copy_job, fio_job, verify
 from lan_systems import MIB, Costs, System, drop_pages
 
 BLOCK = 4096
 QEMU_LOCKS = (100, 101, 201, 203)  # It reads and writes the image, and lets nobody else write or resize it.
+AGEING_SEED = 1 << 30  # With the seed of a load, that load would read only overwritten blocks.
 
 
 class Load(NamedTuple):
@@ -27,7 +28,14 @@ class Load(NamedTuple):
     clustered: bool = False  # The blocks are every second one of a range.
 
 
-# The sequential writes come before the random ones, because they would hide the loss of those.
+class Image(NamedTuple):
+    title: str
+    loads: list[str]
+    aim: str = "ahead of both peers"
+    aged: bool = False
+    data: str = ""  # The options of fio for the data of all writes. By default they do not compress.
+
+
 LOADS = {
     "guest_read1": Load("random reads of 4 KiB, depth 1", BLOCK, 1, 100, 128),
     "guest_read16": Load("random reads of 4 KiB, depth 16", BLOCK, 16, 100, 64),
@@ -39,9 +47,29 @@ LOADS = {
     "guest_flush": Load("random writes of 4 KiB, each with a flush", BLOCK, 1, 0, 256, flushes=True),
     "guest_mixed": Load("70 % reads and 30 % writes of 4 KiB, depth 16", BLOCK, 16, 70, 64),
 }
+# The mixed load comes last, because its writes age the image.
+READS = ["guest_read1", "guest_read16", "guest_scan", "guest_mixed"]
+# The sequential writes come before the random ones, because they would hide the loss of those.
+WRITES = ["guest_stream", "guest_near", "guest_write1", "guest_write16", "guest_flush"]
+IMAGES = {
+    "fresh": Image("fresh image", READS, aim="1.3 times the faster peer"),
+    "aged": Image("aged image", READS, aged=True),
+    "compressible": Image("compressible image", READS, data="--buffer_compress_percentage=50"),
+    "writes": Image("image for writes", WRITES),
+}
 
 
-def job_of(options: Namespace, name: str, turn: int) -> str:
+def filling_jobs(options: Namespace, image: str) -> list[str]:
+    """The jobs of fio that make the image. When fio ages it, its map of blocks keeps it from writing one twice."""
+    jobs = [copy_job(options.image_mib)]
+    if IMAGES[image].aged:
+        amount = options.image_mib * MIB // BLOCK // 3 * BLOCK
+        jobs.append(f"--rw=randwrite --size={options.image_mib}M --io_size={amount} --bs={BLOCK} --randrepeat=0"
+                    f" --randseed={AGEING_SEED} --direct=1 --ioengine=libaio --iodepth=16")
+    return [f"{job} {IMAGES[image].data}" for job in jobs]
+
+
+def job_of(options: Namespace, image: str, name: str, turn: int) -> str:
     """The options of fio that decide the requests and their data. A mix of 100 % reads opens the file with O_RDWR."""
     load = LOADS[name]
     amount = options.image_mib * MIB // load.parts
@@ -55,7 +83,7 @@ def job_of(options: Namespace, name: str, turn: int) -> str:
     seed = 1 + turn * len(LOADS) + list(LOADS).index(name)
     engine = "psync --fdatasync=1" if load.flushes else f"{options.engine} --iodepth={load.depth}"
     return (f"{places} --bs={load.size} --rwmixread={load.read_percent} --randrepeat=0 --randseed={seed}"
-            f" --ioengine={engine}")
+            f" --ioengine={engine} {IMAGES[image].data}")
 
 
 @contextlib.contextmanager
@@ -67,26 +95,27 @@ def locked(path: str) -> Iterator[None]:
         yield
 
 
-def fill_image(system: System, options: Namespace) -> Figures:
-    copy(f"{system.top}/image", options.image_mib)
+def fill_image(system: System, options: Namespace, image: str) -> Figures:
+    for job in filling_jobs(options, image):
+        fio_job(f"--filename={system.top}/{image} {job} --end_fsync=1")
     return {}
 
 
-def use_image(system: System, options: Namespace, name: str) -> Figures:
+def use_image(system: System, options: Namespace, image: str, name: str) -> Figures:
     """Requests per second, with a last flush. The costs are for each request, and include the servers' later work."""
-    path = f"{system.top}/image"
-    job = job_of(options, name, len(system.samples.get(name, [])))
+    path, row = f"{system.top}/{image}", f"{image}_{name}"
+    job = job_of(options, image, name, len(system.samples.get(row, [])))
     drop_pages(path, *(disk.path for disk in system.disks))
     with locked(path), Costs(system) as costs:
         result = fio_job(f"--filename={path} {job} --direct=1 --end_fsync=1")
         system.settle()
     count, rate = (result["read"][key] + result["write"][key] for key in ("total_ios", "iops"))
-    return {name: rate, f"{name}_processor": costs.processor_seconds / count,
-            f"{name}_read": sum(costs.read) / count, f"{name}_written": max(costs.written) / count}
+    return {row: rate, f"{row}_processor": costs.processor_seconds / count,
+            f"{row}_read": sum(costs.read) / count, f"{row}_written": max(costs.written) / count}
 
 
-def verify_image(system: System, options: Namespace) -> Figures:
-    jobs = [job_of(options, name, turn) for name, load in LOADS.items() if load.read_percent < 100
+def verify_image(system: System, options: Namespace, image: str) -> Figures:
+    jobs = [job_of(options, image, name, turn) for name in IMAGES[image].loads if LOADS[name].read_percent < 100
             for turn in range(options.rounds)]
-    verify(f"{system.top}/image", options, copy_job(options.image_mib), *jobs)
+    verify(f"{system.top}/{image}", options, *filling_jobs(options, image), *jobs)
     return {}
