@@ -318,10 +318,13 @@ class Gluster(System):
                               " /var/log/glusterfs; do mount -t tmpfs tmpfs $d; done; echo private;"
                               " exec glusterd --no-daemon'") for i in range(3)]
         until("servers", lambda: all("private" in self.log(f"server{i}") for i in range(3)))
-        gluster = f"nsenter --net --mount -t {servers[0].pid} gluster --mode=script"
+        commands = [f"nsenter --net --mount -t {server.pid} gluster --mode=script" for server in servers]
+        gluster = commands[0]
         for host in HOSTS[1:]:
             until("peer", lambda: sh(f"{gluster} peer probe {host}"))
-        until("peers", lambda: sh(f"{gluster} peer status").count("Peer in Cluster (Connected)") == 2)
+        # Ask each server, because any of them refuses the volume until it is connected to both others.
+        for command in commands:
+            until("peers", lambda: sh(f"{command} peer status").count("Peer in Cluster (Connected)") == 2)
         bricks = " ".join(f"{host}:{disk.path}/brick" for host, disk in zip(HOSTS, self.disks))
         sh(f"{gluster} volume create bench replica 3 {bricks} force && {gluster} volume start bench")
         super().start()
