@@ -2,7 +2,9 @@
 # Measures puts and gets a second with etcd, ZooKeeper, Redis and rgkvfs on this machine. It prints a table, and is no
 # part of `make check`.
 #
-#     compare.sh [ROUNDS [SECONDS]]     default: the median of 3 rounds of 5 s for each figure; whole seconds
+#     compare.sh [ROUNDS [SECONDS [PEER…]]]     default: the median of 3 rounds of 5 s for each figure; whole seconds
+#
+#     PEER     etcd, zookeeper or redis. Default: all.
 #
 # The systems take turns, and each gets the same three forms of load: one request at a time, 256 in flight on one
 # connection, and one in flight on each of 256 connections. Values have 256 bytes, and are read back after each run.
@@ -23,6 +25,11 @@
 . "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
 rounds=${1:-3}
 seconds=${2:-5}
+peers=("${@:3}")
+[ ${#peers[@]} != 0 ] || peers=(etcd zookeeper redis)
+for peer in "${peers[@]}"; do
+    [[ $peer =~ ^(etcd|zookeeper|redis)$ ]] || die "$peer is not a peer: etcd, zookeeper or redis"
+done
 limit $((rounds * (seconds + 8) * 24 + 200))
 forms=("1 1" "1 256" "256 1") # Connections, and requests in flight on each.
 value_bytes=256
@@ -121,12 +128,15 @@ median() { # SYSTEM OP CONNECTIONS DEPTH
         sed ':a; s/\([0-9]\)\([0-9]\{3\}\)\($\|,\)/\1,\2\3/; ta'
 }
 
+is_chosen() { [[ " ${peers[*]} " == *" $1 "* ]]; }
+
 systems=()
 declare -A title
-etcd_begin && systems+=(etcd) && title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
-zookeeper_start && systems+=(zookeeper) &&
+is_chosen etcd && etcd_begin && systems+=(etcd) &&
+    title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
+is_chosen zookeeper && zookeeper_start && systems+=(zookeeper) &&
     title[zookeeper]="ZooKeeper $(sed -n 's/^Zookeeper version: \([0-9.]*\).*/\1/p' "$work/zookeeper.srvr")"
-redis_start && systems+=(redis) &&
+is_chosen redis && redis_start && systems+=(redis) &&
     title[redis]="Redis $(redis-server --version | sed 's/.* v=\([^ ]*\).*/\1/'), AOF always, no quorum"
 rgkvfs_start
 systems+=(rgkvfs)
