@@ -6,6 +6,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/hash_avx2.h"
+
+#define HASH_SCALAR_BYTES_MAX 240u
+
 int bytes_cmp(struct bytes a, struct bytes b)
 {
     size_t shared = MIN(a.len, b.len);
@@ -106,9 +110,15 @@ char *buf_string(struct buf *b)
     return (char *)b->data;
 }
 
-uint64_t hash64(struct bytes b) { return XXH3_64bits(b.len ? b.data : (const uint8_t *)"", b.len); }
-
+/* Hashes with AVX2 if this processor has it. XXH3 uses no vector instructions for short inputs. */
 uint64_t hash64_seeded(struct bytes b, uint64_t seed)
 {
+#ifdef __x86_64__
+    if (b.len > HASH_SCALAR_BYTES_MAX && __builtin_cpu_supports("avx2"))
+        return hash64_avx2(b, seed);
+#endif
     return XXH3_64bits_withSeed(b.len ? b.data : (const uint8_t *)"", b.len, seed);
 }
+
+/* XXH3 defines the hash without a seed as the hash with the seed 0. */
+uint64_t hash64(struct bytes b) { return hash64_seeded(b, 0); }

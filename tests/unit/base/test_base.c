@@ -1,6 +1,10 @@
 /* Bytes, readers, errors: the bottom of everything. */
 #include "tests/unit/unit.h"
 
+#define XXH_INLINE_ALL
+#define XXH_VECTOR XXH_SCALAR
+#include <xxhash.h>
+
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/prng.h"
@@ -77,6 +81,22 @@ static void the_same_seed_gives_the_same_numbers(void **state)
     }
 }
 
+/* Stored checksums must not depend on the processor. This file compiles XXH3 without vector instructions. */
+static void hashes_equal_those_of_scalar_code_at_any_length_and_alignment(void **state)
+{
+    static uint8_t data[1 << 20];
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (size_t i = 0; i < sizeof(data); i++)
+        data[i] = (uint8_t)prng_next(&prng);
+    for (size_t len = 0; len < sizeof(data) - 64; len += len < 2200 ? 1 : len / 2) {
+        struct bytes b = bytes_of(data + prng_between(&prng, 0, 63), len);
+        uint64_t seed = prng_next(&prng);
+        assert_int_equal(hash64(b), XXH3_64bits(b.data, b.len));
+        assert_int_equal(hash64_seeded(b, seed), XXH3_64bits_withSeed(b.data, b.len, seed));
+    }
+}
+
 #define N_NAMES 1000u
 
 static unsigned longest_chain_of_colliding_names(void)
@@ -119,6 +139,7 @@ int main(void)
         cmocka_unit_test(text_is_appended_without_its_nul),
         cmocka_unit_test(every_error_has_a_name_and_a_sentence),
         cmocka_unit_test(the_same_seed_gives_the_same_numbers),
+        cmocka_unit_test(hashes_equal_those_of_scalar_code_at_any_length_and_alignment),
         cmocka_unit_test(a_secret_spreads_colliding_names_over_a_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
