@@ -411,6 +411,7 @@ static void take_hello(struct conn *c, const struct msg *m)
 {
     c->node = m->hello.node != 0;
     c->client = m->hello.client;
+    c->in.trusted = conn_is_encrypted(c); /* Under TLS only a peer with a valid key gets this far. */
     if (take_place(c))
         c->events->hello(c->owner, c, m);
 }

@@ -12,7 +12,13 @@ void frame_in_release(struct frame_in *f)
 
 static bool fits_scratch(const struct frame_in *f) { return f->need <= FRAME_SCRATCH_BYTES; }
 
-/* Twice what has come so far at most, never beyond the frame: a peer that announces much and sends little gets little. */
+size_t frame_in_held(const struct frame_in *f)
+{
+    return f->trusted && !fits_scratch(f) ? MAX(f->partial.cap, f->need) : f->partial.cap;
+}
+
+/* Makes room for the rest of a large frame. For an untrusted peer the room at most doubles what has arrived, so a peer
+ * that announces much and sends little gets little. */
 static uint8_t *room_of_its_own(struct frame_in *f, size_t *ret_len)
 {
     size_t want = MIN(f->need - f->partial.len, f->trusted ? SIZE_MAX : MAX(f->partial.len, PARTIAL_GROW_BYTES));

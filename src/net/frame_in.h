@@ -6,8 +6,8 @@
  *     frame_in_keep(f)                        always last: remembers the beginning of the next frame
  *
  * Small frames are taken from the scratch block that all connections of a loop share, so that an idle connection costs no
- * memory; a frame larger than the scratch grows in memory of its own, only as its bytes really arrive. A frame's
- * announced size is checked (frame_size) before a byte is stored for it. */
+ * memory. A frame larger than the scratch gets memory of its own, which grows only as its bytes really arrive, unless
+ * the peer is trusted. A frame's announced size is checked (frame_size) before a byte is stored for it. */
 #ifndef RGKV_NET_FRAME_IN_H
 #define RGKV_NET_FRAME_IN_H
 
@@ -23,7 +23,7 @@ struct frame_in {
     struct buf partial;  /* a frame that is not whole yet */
     size_t need;         /* its size, 0 while its header is not whole */
     struct bytes view;   /* between filled and keep: what was not taken yet */
-    bool trusted;        /* The peer is our own node: a large frame gets all its memory at once, and is read there. */
+    bool trusted;        /* The peer is authenticated: a large frame gets all its memory at once, and is read there. */
 };
 
 void frame_in_release(struct frame_in *f);
@@ -32,8 +32,8 @@ void frame_in_filled(struct frame_in *f, struct frame_scratch *scratch, size_t n
 /* PROTOCOL: what begins here is no frame of ours; the connection is lost. */
 MUST_USE enum rgkv_err frame_in_next(struct frame_in *f, struct bytes *ret_frame);
 void frame_in_keep(struct frame_in *f);
-/* Bytes of memory held. */
-static inline size_t frame_in_held(const struct frame_in *f) { return f->partial.cap; }
+/* Returns the bytes of memory held, including those that frame_in_room() will allocate for a trusted peer's frame. */
+size_t frame_in_held(const struct frame_in *f);
 static inline bool frame_in_started(const struct frame_in *f) { return f->partial.len > 0; }
 
 #endif

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "net/addr.h"
-#include "net/conn.h"
+#include "net/conn_internal.h"
 #include "net/listener.h"
 #include "net/local.h"
 
@@ -249,6 +249,27 @@ static void frames_right_behind_the_handshake_do_not_count_as_unauthenticated(vo
     assert_int_equal(w->in.closed, 0);
 }
 
+/* Sends the first bytes of a large frame, and returns the memory that the accepting set then counts for its input. */
+static size_t memory_for_a_begun_frame(struct world *w)
+{
+    static uint8_t data[LARGE];
+    struct buf frame = {0};
+    msg_encode(&(struct msg){.kind = MSG_KV_REPLY, .kv_reply.data = bytes_of(data, LARGE)}, &frame);
+    conn_send(w->out.conn, bytes_first(buf_bytes(&frame), 1000));
+    buf_release(&frame);
+    UNTIL(w, w->in.conn->in.need > LARGE);
+    return w->in.conns->in_bytes;
+}
+
+static void a_large_frame_of_a_peer_with_the_key_is_allocated_and_counted_at_once(void **state)
+{
+    struct world *w = *state;
+    connect_out(w);
+    UNTIL(w, w->in.hellos == 1);
+    assert_in_range(memory_for_a_begun_frame(w), LARGE, LARGE + 4096);
+    assert_in_range(w->in.conn->in.partial.cap, LARGE, LARGE + 4096);
+}
+
 static void a_node_id_must_match_the_key(void **state)
 {
     struct world *w = *state;
@@ -293,6 +314,33 @@ static void a_peer_in_clear_text_gets_only_refusals(void **state)
         round_of(w);
     }
     UNTIL(w, w->out.closed == 1); /* it exceeded CONN_UNAUTHENTICATED_BYTES */
+}
+
+static void a_peer_without_a_key_gets_little_memory_even_from_an_open_set(void **state)
+{
+    static const struct conns_handshake open = {identity, .local_addr = "", .open = true};
+    struct world *w = *state;
+    conns_guard(w->in.conns, &open, &w->in);
+    tls_identity_unref(w->out.identity);
+    w->out.identity = NULL;
+    connect_out(w);
+    UNTIL(w, w->in.hellos == 1);
+    assert_true(memory_for_a_begun_frame(w) < LARGE / 8);
+}
+
+static void a_peer_whose_key_is_refused_gets_little_memory(void **state)
+{
+    struct world *w = *state;
+    struct key_secret own;
+    uint8_t cluster_key[ED25519_BYTES];
+    key_new(&own);
+    key_public(&w->cluster, cluster_key);
+    tls_identity_unref(w->out.identity);
+    w->out.identity = tls_identity_of_mount(cluster_key, &own);
+    connect_out(w);
+    UNTIL(w, w->out.hellos == 1);
+    assert_true(w->in.conn->rejected && conn_is_encrypted(w->in.conn));
+    assert_true(memory_for_a_begun_frame(w) < LARGE / 8);
 }
 
 static void the_connecting_side_reports_a_node_without_a_key(void **state)
@@ -433,9 +481,12 @@ int main(void)
         TEST(large_and_small_messages_arrive_whole_and_in_order_both_ways),
         TEST(encoded_frames_arrive_whole_when_the_socket_takes_only_a_part),
         TEST(frames_right_behind_the_handshake_do_not_count_as_unauthenticated),
+        TEST(a_large_frame_of_a_peer_with_the_key_is_allocated_and_counted_at_once),
         TEST(a_node_id_must_match_the_key),
         TEST(the_connecting_side_reports_another_clusters_key),
         TEST(a_peer_in_clear_text_gets_only_refusals),
+        TEST(a_peer_without_a_key_gets_little_memory_even_from_an_open_set),
+        TEST(a_peer_whose_key_is_refused_gets_little_memory),
         TEST(the_connecting_side_reports_a_node_without_a_key),
         TEST(unauthenticated_peers_are_limited_in_number_bytes_and_time),
         TEST(processes_of_one_user_need_no_key),
