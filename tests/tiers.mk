@@ -16,6 +16,7 @@ unit_libs = libunit.a libnet.a libnode.a libclient.a libwire.a libctrl.a libkv.a
 test_kv_depth: private unit_ldflags = -Wl,--wrap=overlay_get,--wrap=kv_apply
 test_net_crowd: private unit_ldflags = -Wl,--wrap=uv_hrtime
 test_node_import_room: private unit_ldflags = -Wl,--wrap=kv_shard_status
+test_wal_direct: private unit_ldflags = -Wl,--wrap=pwrite,--wrap=fcntl
 test_table_full: private unit_ldflags = -rdynamic
 
 # With -O2 a unit test takes three times as long to compile, and runs no faster. The libraries keep their CFLAGS.

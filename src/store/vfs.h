@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 
 #define VFS_PATH_BYTES 4096u
+#define VFS_DIRECT_BYTES 4096u /* The alignment for reads and writes that bypass the page cache. */
 
 struct vfs;
 struct vfs_file;
@@ -21,6 +22,8 @@ struct vfs_ops {
     /* As read, but past the kernel's page cache if the file system allows that. */
     enum rgkv_err (*read_uncached)(struct vfs_file *f, uint64_t offset, size_t len, struct buf *out);
     enum rgkv_err (*append)(struct vfs_file *f, struct bytes data);   /* all or an error; after an error the tail is undefined */
+    /* A large write may bypass the page cache if the address of `data` equals `offset` modulo VFS_DIRECT_BYTES. It
+     * needs a sync like any other. */
     enum rgkv_err (*write_at)(struct vfs_file *f, uint64_t offset, struct bytes data);
     enum rgkv_err (*truncate)(struct vfs_file *f, uint64_t len);      /* The size may change in spite of an error. */
     enum rgkv_err (*sync)(struct vfs_file *f);                         /* fdatasync */

@@ -17,7 +17,7 @@
 #include "store/disk_errors.h"
 
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
-#define DIRECT_BLOCK_BYTES 4096u
+#define DIRECT_BLOCK_BYTES VFS_DIRECT_BYTES
 #define CACHED_BYTES (1u << 20)    /* of the end of a log */
 #define LARGE_WRITE_BYTES (256u << 10) /* The journal adds little to the sync of such a write. */
 #define STREAM_WRITE_BYTES (100u << 10) /* Two in a row count as large: a slow link delivers a stream in such parts. */
@@ -60,6 +60,8 @@ static uint32_t type_of(const struct vfs_file *f)
 }
 
 static bool copies_on_write(uint32_t type) { return type == BTRFS_SUPER_MAGIC || type == OPENZFS_MAGIC; }
+
+static bool overwrites_in_place(uint32_t type) { return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC; }
 
 bool vfs_posix_copies_on_write(const char *path)
 {
@@ -162,11 +164,39 @@ static enum rgkv_err posix_read_uncached(struct vfs_file *f, uint64_t offset, si
     return RGKV_OK;
 }
 
+/* Returns what pwrite() does with O_DIRECT. */
+static ssize_t write_direct(int fd, const void *from, size_t len, uint64_t offset)
+{
+    int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0)
+        return -1;
+    ssize_t n = pwrite(fd, from, len, (off_t)offset);
+    return fcntl(fd, F_SETFL, flags) == 0 ? n : -1;
+}
+
+/* Writes a first part of the bytes, and returns what pwrite() does. The whole blocks of a large write bypass the page
+ * cache, which halves the processor time. The last block is always cached, because the next append would otherwise
+ * read it from the disk. Only ext4 and XFS get direct writes: on btrfs, for example, they would disable compression.
+ *
+ * If a direct write is refused or fails, the same bytes go to the page cache. A failing disk therefore shows at the
+ * sync, whatever the size of the write (P116). */
+static ssize_t write_part(struct vfs_file *f, const uint8_t *from, size_t len, uint64_t offset)
+{
+    bool is_aligned = ((uintptr_t)from - offset) % DIRECT_BLOCK_BYTES == 0;
+    if (len < LARGE_WRITE_BYTES || !is_aligned || !overwrites_in_place(type_of(f)))
+        return pwrite(f->fd, from, len, (off_t)offset);
+    size_t head_bytes = (0 - offset) % DIRECT_BLOCK_BYTES;
+    if (head_bytes)
+        return pwrite(f->fd, from, head_bytes, (off_t)offset);
+    ssize_t n = write_direct(f->fd, from, (len - 1) / DIRECT_BLOCK_BYTES * DIRECT_BLOCK_BYTES, offset);
+    return n > 0 ? n : pwrite(f->fd, from, len, (off_t)offset);
+}
+
 static enum rgkv_err posix_write_at(struct vfs_file *f, uint64_t offset, struct bytes data)
 {
     size_t done = 0;
     while (done < data.len) {
-        ssize_t n = pwrite(f->fd, data.data + done, MIN(data.len - done, WRITE_BYTES_MAX), (off_t)(offset + done));
+        ssize_t n = write_part(f, data.data + done, MIN(data.len - done, WRITE_BYTES_MAX), offset + done);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
@@ -270,9 +300,8 @@ static uint64_t posix_size(struct vfs_file *f) { return f->size; }
  * would hold memory for no gain. A copied file may have holes. */
 static bool posix_can_overwrite(struct vfs_file *f)
 {
-    uint32_t type = type_of(f);
     struct stat st;
-    if (type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC)
+    if (!overwrites_in_place(type_of(f)))
         return false;
     return fstat(f->fd, &st) == 0 && st.st_nlink == 1 && st.st_size && st.st_blocks * S_BLKSIZE >= st.st_size;
 }

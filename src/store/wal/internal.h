@@ -48,6 +48,7 @@ struct wal {
     struct raft_hard_state hard_state; /* its commit may be ahead of what is written */
     struct wal_terms terms;
     struct buf encoded;           /* the batch that is being written: a header, records */
+    struct buf encoded_memory;    /* Owns the bytes of `encoded`, which therefore must not outgrow its capacity. */
     struct wal_reading reading;
     bool overwrites;              /* The last segment is a reused file, so writes are padded. */
     bool broken;                  /* a sync or a write failed: for ever */

@@ -1,4 +1,4 @@
-/* Writing the log. One batch is one write and one sync; the next is written only after that sync has returned (P22).
+/* Writing the log. One batch is one write_at() and one sync; the next is written only after that sync (P22).
  *
  * What can go wrong, and what then:
  *   no space to reserve or write     nothing has changed, NO_SPACE; without entries the segment's reserve is used
@@ -110,15 +110,36 @@ void wal_batch_release(struct wal_batch *b)
     *b = (struct wal_batch){0};
 }
 
+/* The size at which the next segment starts. A reused file of nearly the full size ends early, so that its reserve
+ * still fits into the file: any added blocks would have to be filled with zeros. */
+static uint64_t segment_limit(const struct wal *w, const struct wal_segment *s)
+{
+    uint64_t file_bytes = s->bytes + s->slack_bytes;
+    if (!s->slack_bytes || file_bytes < w->segment_bytes / 4 * 3 + WAL_RESERVE_BYTES)
+        return w->segment_bytes;
+    return MIN(w->segment_bytes, file_bytes - WAL_RESERVE_BYTES);
+}
+
+/* True if a batch of this size should start a new segment. */
+static bool overflows_segment(struct wal *w, size_t batch_bytes)
+{
+    const struct wal_segment *s = wal_last_segment(w);
+    return s->bytes > WAL_SEGMENT_HEADER_BYTES && s->bytes + batch_bytes > segment_limit(w, s);
+}
+
+/* Encodes the batch into w->encoded. Its address is aligned like its expected offset in the file, so that a large batch
+ * can bypass the page cache (vfs.h). A batch that lands elsewhere only loses that gain. */
 static void encode(struct wal *w, const struct wal_batch *b)
 {
     size_t bytes = WAL_BATCH_HEADER_BYTES;
     for (unsigned i = 0; i < b->n_entries; i++)
         bytes += wal_record_bytes(&b->entries[i]);
-    buf_clear(&w->encoded);
-    /* One more block is allocated, so that wal_write_padded() can append the padding without copying the batch. */
-    buf_grow(&w->encoded, bytes + WAL_BLOCK_BYTES);
-    w->encoded.len = WAL_BATCH_HEADER_BYTES;
+    uint64_t offset = w->file && !overflows_segment(w, bytes) ? wal_last_segment(w)->bytes : WAL_SEGMENT_HEADER_BYTES;
+    size_t cap = bytes + WAL_BLOCK_BYTES; /* wal_write_padded() appends up to one block. */
+    buf_clear(&w->encoded_memory);
+    uint8_t *memory = buf_grow(&w->encoded_memory, VFS_DIRECT_BYTES + cap);
+    uint8_t *aligned = memory + (offset - (uintptr_t)memory) % VFS_DIRECT_BYTES;
+    w->encoded = (struct buf){.data = aligned, .len = WAL_BATCH_HEADER_BYTES, .cap = cap};
     memset(w->encoded.data, 0, WAL_BATCH_HEADER_BYTES);
     for (unsigned i = 0; i < b->n_entries; i++)
         wal_record_encode(&b->entries[i], &w->encoded);
@@ -127,8 +148,9 @@ static void encode(struct wal *w, const struct wal_batch *b)
 
 static void encoded_done(struct wal *w)
 {
-    if (w->encoded.cap > WAL_ENCODED_KEEP_BYTES)
-        buf_release(&w->encoded);
+    w->encoded = (struct buf){0};
+    if (w->encoded_memory.cap > WAL_ENCODED_KEEP_BYTES)
+        buf_release(&w->encoded_memory);
 }
 
 /* The lowest index in the batch, 0 without entries. On the way: does it fit to the log? If not, the caller has a bug. */
@@ -249,23 +271,13 @@ static enum rgkv_err write_in_new(struct wal *w, const struct wal_batch *b, uint
     return must ? start_squeezing(w, &start) : wal_segment_start(w, &start);
 }
 
-/* The size at which the next segment starts. A reused file of nearly the full size ends early, so that its reserve
- * still fits into the file: any added blocks would have to be filled with zeros. */
-static uint64_t segment_limit(const struct wal *w, const struct wal_segment *s)
-{
-    uint64_t file_bytes = s->bytes + s->slack_bytes;
-    if (!s->slack_bytes || file_bytes < w->segment_bytes / 4 * 3 + WAL_RESERVE_BYTES)
-        return w->segment_bytes;
-    return MIN(w->segment_bytes, file_bytes - WAL_RESERVE_BYTES);
-}
-
 static enum rgkv_err write_batch(struct wal *w, const struct wal_batch *b, uint64_t lowest, const struct raft_hard_state *after)
 {
     const struct wal_segment *s = wal_last_segment(w);
     uint64_t base = lowest ? lowest - 1 : w->terms.last_index;
     if (base < s->base_index || !w->file)
         return write_in_new(w, b, base, true, after);
-    if (s->bytes > WAL_SEGMENT_HEADER_BYTES && s->bytes + w->encoded.len > segment_limit(w, s)) {
+    if (overflows_segment(w, w->encoded.len)) {
         enum rgkv_err err = write_in_new(w, b, base, false, after);
         if (err != RGKV_NO_SPACE || w->broken)
             return err; /* else there may be room in the old one yet */
@@ -436,7 +448,7 @@ void wal_close(struct wal *w)
     wal_terms_release(&w->terms);
     buf_release(&w->reading.batch);
     buf_release(&w->why);
-    buf_release(&w->encoded);
+    buf_release(&w->encoded_memory);
     mem_free(w->segments);
     mem_free(w->dir);
     mem_free(w);
