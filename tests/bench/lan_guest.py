@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from lan_rows import Figures, copy_job, fio_job, verify
-from lan_systems import MIB, Costs, System, drop_pages
+from lan_systems import CLIENT, MIB, Costs, System, drop_pages
 
 BLOCK = 4096
 QEMU_LOCKS = (100, 101, 201, 203)  # It reads and writes the image, and lets nobody else write or resize it.
@@ -96,8 +96,11 @@ def locked(path: str) -> Iterator[None]:
 
 
 def fill_image(system: System, options: Namespace, image: str) -> Figures:
+    """Makes the image, and mounts the client again, so that no read finds the written blocks in the client's cache."""
     for job in filling_jobs(options, image):
         fio_job(f"--filename={system.top}/{image} {job} --end_fsync=1")
+    system.unmount("bench")
+    system.mount("bench", CLIENT)
     return {}
 
 
