@@ -231,9 +231,21 @@ static bool next_done(struct client *c, struct client_effect *ret_e)
     ret_e->why = r->why ? r->why : rgkv_err_sentence(r->err);
     ret_e->text = r->kind == CLIENT_READ ? bytes_of(r->data, r->data_len) : BYTES_EMPTY;
     ret_e->reply = r->answered && r->kind == CLIENT_KV ? &r->reply : NULL;
+    ret_e->reply_memory = &r->data;
     ret_e->result = r->answered && r->kind == CLIENT_ADMIN ? &r->result : NULL;
     ret_e->view = r->answered && r->kind == CLIENT_VIEW ? &c->view : NULL;
     return true;
+}
+
+/* An effect that the engine has not made has no such memory, so its data is copied. */
+uint8_t *client_take_reply_data(const struct client_effect *done)
+{
+    const struct bytes data = done->reply->data;
+    if (!done->reply_memory || *done->reply_memory != data.data)
+        return memcpy(mem_alloc(data.len), data.data, data.len);
+    uint8_t *taken = *done->reply_memory;
+    *done->reply_memory = NULL;
+    return taken;
 }
 
 /* The bytes stay where they are until the next input. */

@@ -85,6 +85,7 @@ struct client_effect {
     enum rgkv_err err;            /* DONE: OK = an answer came (for KV its own errno is in reply->err too and is copied here) */
     const char *why;              /* a sentence for a person; never NULL */
     const struct kv_reply *reply; /* CLIENT_KV; NULL if no answer came */
+    uint8_t **reply_memory;       /* CLIENT_KV: see client_take_reply_data() */
     const struct ctrl_result *result; /* CLIENT_ADMIN */
     enum kv_op op;                /* CLIENT_KV */
     const struct kv_request *request; /* CLIENT_KV: as it was routed last */
@@ -99,6 +100,9 @@ struct client_effect {
     const struct extent_plan *plan;
 };
 bool client_next(struct client *c, struct client_effect *ret_e);
+/* Returns the data of a CLIENT_DONE's reply in memory that the caller frees, which saves a copy. Call it at most once,
+ * and only if the reply has data. */
+uint8_t *client_take_reply_data(const struct client_effect *done);
 
 uint64_t client_id(const struct client *c);
 /* The placement as cached (may be stale), NULL before the first contact. */

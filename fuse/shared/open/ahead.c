@@ -144,6 +144,19 @@ static void waiter_add(struct ahead_cache *a, struct call *c, uint64_t offset, u
 
 /* ---- prefetching ---- */
 
+/* A full block takes the reply's memory. A shorter one is cut to `room`, because the reply also has the bytes that were
+ * appended since the open. */
+static void block_fill(struct block *b, const struct client_effect *e, uint64_t room)
+{
+    const struct bytes data = e->reply->data;
+    if (data.len < AHEAD_BLOCK_BYTES || data.len > room) {
+        buf_put(&b->data, bytes_first(data, MIN(data.len, room)));
+        return;
+    }
+    buf_release(&b->data);
+    b->data = (struct buf){.data = client_take_reply_data(e), .len = data.len, .cap = data.len};
+}
+
 static void block_done(struct call *call, const struct client_effect *e)
 {
     struct block_call *c = (struct block_call *)call;
@@ -152,8 +165,8 @@ static void block_done(struct call *call, const struct client_effect *e)
     if (b) {
         b->ready = true;
         b->err = e->err == RGKV_CANCELLED ? RGKV_STALE : e->err; /* The readers were not cancelled. */
-        if (!e->err) /* The reply also has the bytes that were appended since the open. */
-            buf_put(&b->data, bytes_first(e->reply->data, MIN(e->reply->data.len, a->room)));
+        if (!e->err)
+            block_fill(b, e, a->room);
         wake_waiters(a);
     }
     call_end(call);

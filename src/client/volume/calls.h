@@ -75,8 +75,8 @@ struct volume {
     uint64_t space_retry_us;     /* Next retry of the calls that wait for space, or 0. */
     struct load *loads, *unsent; /* The reads from the store, oldest first; and the first that is not sent yet. */
     uint64_t last_load;
-    struct buf out;          /* The bytes to which the last result points. */
-    struct block *out_block; /* The block to which the result of the last read points instead, or NULL. */
+    struct buf out;     /* The bytes to which the last result points. */
+    uint8_t *out_block; /* The block's data to which the result of the last read points instead, or NULL. */
 };
 
 static inline bool cluster_has_format(const struct volume *v, enum format format)

@@ -74,7 +74,7 @@ static struct bytes bytes_of_span(struct volume *v, struct file *f, struct kv_sp
     mem_free(v->out_block);
     v->out_block = contents_take_block(&v->memory, f, span);
     if (v->out_block)
-        return bytes_of(v->out_block->data, span.to - span.from);
+        return bytes_of(v->out_block, span.to - span.from);
     buf_clear(&v->out);
     contents_read(&v->memory, f, span, buf_grow(&v->out, span.to - span.from));
     return buf_bytes(&v->out);

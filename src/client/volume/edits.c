@@ -90,7 +90,7 @@ static uint64_t block_cost(const struct block *b) { return sizeof *b + (b->span.
 
 struct block *block_new(struct memory *m, struct file *f, struct kv_span span)
 {
-    struct block *b = mem_alloc(sizeof *b + (span.to - span.from));
+    struct block *b = mem_alloc(sizeof *b);
     *b = (struct block){.file = f, .span = span, .unread_bytes = span.to - span.from, .pass = m->pass};
     DL_APPEND(m->blocks, b);
     DL_APPEND2(f->contents.blocks, b, prev_of_file, next_of_file);
@@ -115,27 +115,25 @@ void block_touch(struct memory *m, struct block *b)
     DL_APPEND(m->blocks, b);
 }
 
-static void block_detach(struct memory *m, struct block *b)
+void block_free(struct memory *m, struct block *b)
 {
     m->bytes -= block_cost(b);
     m->block_bytes -= block_cost(b);
     DL_DELETE(m->blocks, b);
     DL_DELETE2(b->file->contents.blocks, b, prev_of_file, next_of_file);
-}
-
-void block_free(struct memory *m, struct block *b)
-{
-    block_detach(m, b);
+    mem_free(b->data);
     mem_free(b);
 }
 
-struct block *contents_take_block(struct memory *m, struct file *f, struct kv_span span)
+uint8_t *contents_take_block(struct memory *m, struct file *f, struct kv_span span)
 {
     struct block *b = f->contents.edits ? NULL : block_from(f, span.from);
     if (!b || b->load || b->span.from != span.from || b->span.to != span.to)
         return NULL;
-    block_detach(m, b);
-    return b;
+    uint8_t *data = b->data;
+    b->data = NULL;
+    block_free(m, b);
+    return data;
 }
 
 void blocks_drop(struct memory *m, struct file *f)

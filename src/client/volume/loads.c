@@ -333,14 +333,16 @@ static bool absorb_target(struct memory *m, struct file *f, struct bytes target)
 }
 
 /* The reply is short if an unsettled change has truncated the file. */
-static bool absorb_block(struct block *b, struct bytes data)
+static bool absorb_block(struct block *b, const struct client_effect *done)
 {
-    uint64_t len = b->span.to - b->span.from;
-    if (data.len > len)
+    const uint64_t len = b->span.to - b->span.from, got = done->reply->data.len;
+    if (got > len)
         return false;
-    if (data.len)
-        memcpy(b->data, data.data, data.len);
-    memset(b->data + data.len, 0, len - data.len);
+    b->data = got ? client_take_reply_data(done) : NULL;
+    if (got < len) {
+        b->data = mem_realloc(b->data, len);
+        memset(b->data + got, 0, len - got);
+    }
     b->load = 0;
     return true;
 }
@@ -352,8 +354,9 @@ static bool absorb_page(struct memory *m, const struct load *l, const struct kv_
     return dir_absorb(m, l->file, load_name(l), r->data, r->more);
 }
 
-static bool absorb(struct volume *v, const struct load *l, const struct kv_reply *r)
+static bool absorb(struct volume *v, const struct load *l, const struct client_effect *done)
 {
+    const struct kv_reply *r = done->reply;
     struct memory *m = &v->memory;
     switch (l->kind) {
     case LOAD_ATTRS:
@@ -367,7 +370,7 @@ static bool absorb(struct volume *v, const struct load *l, const struct kv_reply
     case LOAD_PAGE:
         return absorb_page(m, l, r);
     case LOAD_BLOCK:
-        return absorb_block(l->block, r->data);
+        return absorb_block(l->block, done);
     case LOAD_HOLE_MAP: /* Ignored while a change is being checked: the reply may show it, but memory does not. */
         return is_being_checked(v, l->file) || allocation_absorb(m, l->file, l->request.offset, r->data);
     case LOAD_FILE:
@@ -431,7 +434,7 @@ static enum rgkv_err outcome_of(struct volume *v, const struct load *l, const st
         return RGKV_STALE;
     if (done->err)
         return done->err == RGKV_PENDING ? RGKV_UNKNOWN : done->err;
-    return done->reply && absorb(v, l, done->reply) ? RGKV_OK : RGKV_PROTOCOL;
+    return done->reply && absorb(v, l, done) ? RGKV_OK : RGKV_PROTOCOL;
 }
 
 static struct load *load_find(const struct volume *v, uint64_t id)

@@ -62,7 +62,7 @@ struct block {
     uint64_t load; /* The id of the load that fetches the block; 0 once the bytes have come. */
     uint64_t unread_bytes;
     uint32_t pass;
-    uint8_t data[];
+    uint8_t *data; /* NULL until the bytes have come. */
 };
 
 struct hole_region {
@@ -167,8 +167,9 @@ struct file *edit_settle_oldest(struct memory *m); /* Returns the file of the se
 struct kv_span contents_needed(const struct file *f, struct kv_span span);
 /* Copies `span` into `to`. Loaded blocks must cover contents_needed(). It frees the blocks that are fully read. */
 void contents_read(struct memory *m, struct file *f, struct kv_span span, uint8_t *to);
-/* If one block is exactly `span`, and no edit is left to replay, the caller takes it for mem_free(). Otherwise NULL. */
-struct block *contents_take_block(struct memory *m, struct file *f, struct kv_span span);
+/* If one block is exactly `span`, and no edit is left to replay, frees it and returns its data, which the caller
+ * frees. Otherwise NULL. */
+uint8_t *contents_take_block(struct memory *m, struct file *f, struct kv_span span);
 struct block *block_new(struct memory *m, struct file *f, struct kv_span span);
 struct block *block_from(const struct file *f, uint64_t offset); /* The first block ending after `offset`, or NULL. */
 void block_touch(struct memory *m, struct block *b);
