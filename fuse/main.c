@@ -16,6 +16,7 @@
 #include "fuse/cli/command/command.h"
 #include "fuse/cli/command/umount_helper.h"
 #include "fuse/cli/setup/take_over.h"
+#include "fuse/core/extents/extent_process.h"
 #include "fuse/core/extents/extent_reader.h"
 #include "fuse/mount/boot.h"
 #include "fuse/mount/config.h"
@@ -655,6 +656,8 @@ int main(int argc, char **argv)
 {
     struct program *p = mem_zalloc(sizeof *p);
     int code = 0;
+    if (argc && !strcmp(argv[0], EXTENT_PROCESS_NAME))
+        extent_process_main();
     standard_streams_reserve();
     clock_seed_hash_tables();
     p->argv = argv;

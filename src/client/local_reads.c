@@ -23,7 +23,7 @@
 
 static uint64_t silence_us(const struct client *c, const struct group *g, const struct kv_request *q)
 {
-    if (q->flags & KV_MAP) /* No call waits for a map, and the leader cannot serve it. */
+    if (q->flags & KV_MAP) /* The leader cannot serve a map. */
         return LOCAL_QUEUED_US;
     uint64_t bytes = q->op == KV_GET ? MIN(q->length, DATA_BYTES_MAX) : q->op == KV_LIST ? DATA_BYTES_MAX / 8 : 0;
     return (SILENCE_US + bytes / LOCAL_BYTES_PER_US) * (c->now_us < g->local_patient_until_us ? PATIENCE_FACTOR : 1);

@@ -27,7 +27,7 @@ void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char
     else
         cache_finish(c->cache, &r->cache, &r->kv, err, reply);
     if (reply && r->kv.op == KV_PATCH)
-        extent_reads_changed(c, &r->kv, reply);
+        maps_follow_patch(c, &r->kv, reply);
     r->reply.facts = BYTES_EMPTY; /* They were borrowed from the message. */
     r->err = err;
     r->why = why;
@@ -49,8 +49,8 @@ static void keep_data(struct request *r, struct bytes data)
 
 void outcome_answer_kv(struct client *c, struct request *r, const struct kv_reply *reply)
 {
-    if (r->extents_us)
-        extent_reads_overtaken(c, r);
+    if (r->extents_us) /* A node has answered an extent read before the disk. */
+        local_record_loss(&c->extents.record, r->extents_us, c->now_us);
     keep_data(r, reply->data);
     r->reply = *reply;
     r->reply.data = bytes_of(r->data, r->data_len);

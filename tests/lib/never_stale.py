@@ -108,6 +108,7 @@ SCENES = [
     ("t/f", "*t/f", (utime, "t/f"), (append, "t/f")),
     ("t/f", "*t/f", (overwrite, "t/f"), (utime, "t/f")),
     ("t/large", "*t/large", (truncate, "t/large"), (patch_far, "t/large")),
+    ("t/large", "*t/large", (utime, "t/large"), (patch_far, "t/large")),
     ("t/f", "*t/f", (chown, "t/f"), (os.link, "t/f", "t/g")),
     ("t/f t/g=t/f", "*t/f", (os.unlink, "t/g"), (append, "t/f")),
     ("t/f", "*t/f", (os.rename, "t/f", "t/g"), (append, "t/g")),
@@ -150,9 +151,11 @@ def fstat(fd): return summary(os.fstat(fd))
 def fstat_of_o_path(fd): return summary(os.fstat(fd))
 def stat_of_dot(fd): return summary(os.stat(".", dir_fd=fd))
 def seek_end(fd): return os.lseek(fd, 0, os.SEEK_END)
+def far_bytes(fd): return os.pread(fd, 2, 70000)  # The cache keeps no part of a page, so this is a local read.
 
 
-HELD = {fstat: os.O_RDONLY, fstat_of_o_path: os.O_PATH, stat_of_dot: os.O_PATH, seek_end: os.O_RDONLY}
+HELD = {fstat: os.O_RDONLY, fstat_of_o_path: os.O_PATH, stat_of_dot: os.O_PATH, seek_end: os.O_RDONLY,
+        far_bytes: os.O_RDWR}
 
 
 def answer_of(read, target):
@@ -172,6 +175,7 @@ class Scene:
             reads = fstat, fstat_of_o_path, stat_of_dot if name.endswith("/d") else seek_end
             replaces = any(action in REPLACING for action, *_ in self.changes)
             self.reads = [(read, name) for read in reads if HELD[read] == os.O_PATH or not replaces]
+            if [action for action, *_ in self.changes] == [utime, patch_far]: self.reads.append((far_bytes, name))
         self.descriptors = {}
         self.states = mmap.mmap(-1, 3)
 

@@ -17,10 +17,10 @@ fuse_order=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/set
     plugin plugin/kubernetes plugin/docker plugin/attach mount mount/handover mount/route catalog
     volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open
-    core/call core/state core/inode core/caller core/helper host"
+    core/call core/extents core/state core/inode core/caller core/helper host"
 src_order="rgkvd http server net loop auth node $node_folders store/extents store/rocks store/wal store tls
     client/mirror client/volume client/volume_list client/shutdown client/lock client/owner client/pin client/watch
-    client/damage_list client/recover client client/cache wire raft ctrl/text ctrl/status ctrl/* kv/* rows base"
+    client/damage_list client/recover client+client/extents client/cache wire raft ctrl/text ctrl/status ctrl/* kv/* rows base"
 
 # What an order cannot say: of the folders below it, each of these parts knows only the ones in its row. The mount and
 # the commands are clients, so they know the node only through the network.

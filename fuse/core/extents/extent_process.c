@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "fuse/core/helper/helper.h"
@@ -12,6 +13,8 @@
 #define SWEEP_MS 3000 /* How often all cached descriptors are dropped, because their files may have been deleted. */
 #define IDLE_SWEEPS_MAX 20u
 #define STACK_BYTES (256u << 10)
+
+enum { SOCKET_FD = STDERR_FILENO + 1, SLOTS_FD }; /* The descriptors that the helper inherits. */
 
 struct segment {
     struct map_source source;
@@ -22,7 +25,6 @@ struct segment {
 
 static struct {
     struct extent_slot *slots;
-    int socket;
     atomic_uint idle_sweeps;
     pthread_mutex_t lock;                   /* Guards `segments`. No system call runs under it. */
     struct segment *segments[SEGMENTS_MAX]; /* By their number, modulo the size. */
@@ -101,7 +103,7 @@ static void *serve_slot(void *arg)
             ;
         process.idle_sweeps = 0;
         slot->is_verified = read_plan(slot);
-    } while (send(process.socket, &number, 1, MSG_NOSIGNAL) == 1);
+    } while (send(SOCKET_FD, &number, 1, MSG_NOSIGNAL) == 1);
     return NULL;
 }
 
@@ -116,22 +118,37 @@ static bool start_threads(void)
     return started;
 }
 
+/* ---- the process ---- */
+
 /* The cached descriptors are also closed before the exit, because a thread that hangs in a read would keep them
  * open. */
-void extent_process_run(struct extent_slot slots[static EXTENT_READS_MAX], int socket)
+void extent_process_main(void)
 {
     uint8_t byte;
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, NULL);
-    helper_close_others(socket, socket);
-    pthread_setname_np(pthread_self(), "rgkv-extents");
-    process.slots = slots;
-    process.socket = socket;
-    for (bool runs = helper_receive(socket, &byte, 1) && start_threads(); runs;) {
-        bool has_input = poll(&(struct pollfd){socket, POLLIN}, 1, SWEEP_MS) > 0;
-        runs = has_input ? helper_receive(socket, &byte, 1) : ++process.idle_sweeps < IDLE_SWEEPS_MAX;
+    pthread_setname_np(pthread_self(), EXTENT_PROCESS_NAME);
+    process.slots = mmap(NULL, EXTENT_SLOTS_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, SLOTS_FD, 0);
+    bool runs = process.slots != MAP_FAILED && helper_receive(SOCKET_FD, &byte, 1) && start_threads();
+    while (runs) {
+        bool has_input = poll(&(struct pollfd){SOCKET_FD, POLLIN}, 1, SWEEP_MS) > 0;
+        runs = has_input ? helper_receive(SOCKET_FD, &byte, 1) : ++process.idle_sweeps < IDLE_SWEEPS_MAX;
         for (uint32_t i = 0; i < SEGMENTS_MAX; i++)
             segment_replace(i, NULL);
     }
+    _exit(0);
+}
+
+/* If the program cannot be executed, as without /proc, the forked copy does the work. */
+void extent_process_start(int socket, int slots_fd, const char *mount_point)
+{
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, NULL);
+    helper_close_others(socket, slots_fd);
+    socket = fcntl(socket, F_DUPFD_CLOEXEC, SLOTS_FD + 1);
+    slots_fd = fcntl(slots_fd, F_DUPFD_CLOEXEC, SLOTS_FD + 1);
+    if (dup2(socket, SOCKET_FD) < 0 || dup2(slots_fd, SLOTS_FD) < 0)
+        _exit(1);
+    helper_close_others(SOCKET_FD, SLOTS_FD);
+    execl("/proc/self/exe", EXTENT_PROCESS_NAME, mount_point, "(helper)", NULL);
+    extent_process_main();
 }

@@ -4,7 +4,10 @@
  * would delay the mount's exit and its execve(2) for as long as the disk hangs.
  *
  * Each *slot* lies in shared memory, and has a thread. The mount fills the slot and posts `start`. The thread reads,
- * verifies, and acknowledges with the slot's number. Each byte from the mount closes all descriptors. */
+ * verifies, and acknowledges with the slot's number. Each byte from the mount closes all descriptors.
+ *
+ * The helper can live as long as the mount, and a forked process would keep a copy of the mount's caches. So it
+ * executes the mount's program again, under the name EXTENT_PROCESS_NAME. */
 #ifndef RGKV_FUSE_EXTENT_PROCESS_H
 #define RGKV_FUSE_EXTENT_PROCESS_H
 
@@ -21,7 +24,12 @@ struct extent_slot {
     bool is_verified;
 };
 
-/* Returns when the socket ends, or after a minute without reads. */
-void extent_process_run(struct extent_slot slots[static EXTENT_READS_MAX], int socket);
+#define EXTENT_PROCESS_NAME "rgkv-extents"
+#define EXTENT_SLOTS_BYTES (EXTENT_READS_MAX * sizeof(struct extent_slot))
+
+/* Turns a forked copy of the mount into the helper. `slots_fd` is a file with the slots. The mount point only shows in
+ * ps(1). The helper ends when the socket ends, or after a minute without reads. */
+_Noreturn void extent_process_start(int socket, int slots_fd, const char *mount_point);
+_Noreturn void extent_process_main(void); /* For main(), if the program runs under EXTENT_PROCESS_NAME. */
 
 #endif

@@ -9,7 +9,6 @@
 #include "net/channel.h"
 #include "net/net_driver.h"
 
-#define SLOTS_BYTES (EXTENT_READS_MAX * sizeof(struct extent_slot))
 #define REPORT_BYTES_MIN (4u << 20) /* A report for each read would wake the node as often as local reads do. */
 
 struct extent_reader {
@@ -18,6 +17,7 @@ struct extent_reader {
     struct extent_options options; /* As last given to the engine. */
     struct helper *helper;
     struct extent_slot *slots; /* NULL: no process runs. */
+    int slots_fd;              /* Only while the process starts. */
     bool is_busy[EXTENT_READS_MAX];
     struct pass_counts passes; /* As last seen. */
     uint64_t unreported_bytes;
@@ -43,7 +43,11 @@ static void count_bytes(struct extent_reader *r, const struct extent_plan *plan)
 
 /* ---- the process ---- */
 
-static void run(void *arg, int socket) { extent_process_run(((struct extent_reader *)arg)->slots, socket); }
+static void run(void *arg, int socket)
+{
+    const struct extent_reader *r = arg;
+    extent_process_start(socket, r->slots_fd, r->m->options->mountpoint);
+}
 
 static void end_read(struct extent_reader *r, unsigned slot, const uint8_t *buffer)
 {
@@ -65,7 +69,7 @@ static void acknowledged(void *arg, uint8_t slot)
 static void unmap_slots(struct extent_reader *r)
 {
     if (r->slots)
-        munmap(r->slots, SLOTS_BYTES);
+        munmap(r->slots, EXTENT_SLOTS_BYTES);
     r->slots = NULL;
 }
 
@@ -80,18 +84,30 @@ static void process_ended(void *arg)
 
 static void send_byte(struct extent_reader *r) { helper_send(r->helper, bytes_of("", 1)); }
 
-/* The first byte sent forks the helper. MADV_DONTFORK then stops later children from keeping the slots allocated. */
+/* Maps the slots of a new file. MADV_DONTFORK stops other children of the mount from keeping them allocated. */
+static struct extent_slot *map_slots(int fd)
+{
+    if (ftruncate(fd, EXTENT_SLOTS_BYTES))
+        return NULL;
+    struct extent_slot *slots = mmap(NULL, EXTENT_SLOTS_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (slots == MAP_FAILED)
+        return NULL;
+    (void)madvise(slots, EXTENT_SLOTS_BYTES, MADV_DONTFORK);
+    for (unsigned slot = 0; slot < EXTENT_READS_MAX; slot++)
+        sem_init(&slots[slot].start, true, 0);
+    return slots;
+}
+
+/* The first byte sent forks the helper. */
 static void start_process(struct extent_reader *r)
 {
-    void *memory = mmap(NULL, SLOTS_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (memory == MAP_FAILED)
+    r->slots_fd = memfd_create(EXTENT_PROCESS_NAME, MFD_CLOEXEC);
+    if (r->slots_fd < 0)
         return;
-    r->slots = memory;
-    for (unsigned slot = 0; slot < EXTENT_READS_MAX; slot++)
-        sem_init(&r->slots[slot].start, true, 0);
-    send_byte(r);
+    r->slots = map_slots(r->slots_fd);
     if (r->slots)
-        (void)madvise(r->slots, SLOTS_BYTES, MADV_DONTFORK);
+        send_byte(r);
+    close(r->slots_fd);
 }
 
 /* ---- the driver's hooks ---- */

@@ -5,10 +5,11 @@
  *     a local read ──mapped──▶ the disk ──right checksums──▶ done
  *          │                      │ failure, timeout                   the first success wins
  *          │ not mapped           ▼
- *          └────────────────▶ the local node ──▶ done                  a map is requested beside it, for later reads
+ *          └────────────────▶ the local node ──▶ done                  a map is requested, too; a large read waits for it
  *
  *     reads.c          the reads in flight
  *     map_requests.c   when a map is requested, and how long the node permits the use of maps
+ *     own_changes.c    removes the changed bytes from the maps
  *     maps.c           the cached maps
  *     plan.c           what one read takes from the disk
  *     reason.c         why there are no extent reads */

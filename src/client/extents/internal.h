@@ -39,6 +39,8 @@ struct extent_reads { /* {0} allows none. */
     struct extent_options options;
     struct maps maps;
     unsigned maps_in_flight;
+    struct request *waiting; /* The large reads that wait for a map in flight. */
+    bool has_map_ended;      /* Since those reads were last routed. */
     int64_t map_debt; /* Rate limit of map requests: each request raises it, and each read lowers it. */
     struct local_record record;
     uint64_t progress_us; /* When the disk last ended a read. */
@@ -54,10 +56,11 @@ struct extent_reads { /* {0} allows none. */
 void extent_reads_route(struct client *c, struct request *r);
 bool extent_reads_next(struct client *c, struct client_effect *ret_e); /* The next CLIENT_READ_EXTENTS. */
 uint64_t extent_reads_due_us(const struct client *c, const struct request *r); /* When the node gets the read, too. */
-void extent_reads_overtaken(struct client *c, const struct request *r);        /* A node has answered an extent read. */
-/* For an own change that has ended. If it was a patch, the file's maps follow it to the new version. */
-void extent_reads_changed(struct client *c, const struct kv_request *q, const struct kv_reply *reply);
 void extent_reads_release(struct extent_reads *x);
+
+/* ---- own_changes.c ---- */
+
+void maps_follow_patch(struct client *c, const struct kv_request *q, const struct kv_reply *reply); /* It has ended. */
 
 /* ---- map_requests.c ---- */
 

@@ -154,6 +154,7 @@ void map_requests_ended(struct client *c, const struct request *r, const struct 
     struct extent_reads *x = &c->extents;
     struct reader data = reader_of(reply ? reply->data : BYTES_EMPTY);
     x->maps_in_flight--;
+    x->has_map_ended = true;
     x->large_read.is_unreported = true;
     const bool is_usable = update_permit(c, r, reply ? reply->err : RGKV_UNREACHABLE, &data) && reply;
     struct window *w = window_find(&x->maps, r->kv.ino, r->kv.offset);

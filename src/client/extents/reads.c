@@ -1,9 +1,10 @@
 /* The extent reads in flight. Each one has a slot until the disk answers, even if its request has ended before. */
-#include "base/mutant.h"
 #include "client/engine.h"
 
 #define UNPERMITTED_US 10000000u /* Maps are dropped this long after the permit ends, in case of a missed refusal. */
 #define SILENCE_US 10000u
+#define MAP_WAIT_US 5000u
+#define MAP_WAIT_BYTES_MIN (256u << 10)
 #define NO_SLOT EXTENT_READS_MAX
 
 struct extent_read {
@@ -35,17 +36,7 @@ void extent_reads_release(struct extent_reads *x)
         mem_free(x->reads[slot]);
 }
 
-/* ---- own changes ---- */
-
-void client_maps_forget(struct client *c, uint64_t ino, struct kv_span span)
-{
-    maps_forget(&c->extents.maps, ino, span);
-}
-
-void client_maps_drop(struct client *c, uint64_t ino)
-{
-    mapped_file_free(&c->extents.maps, mapped_file_find(&c->extents.maps, ino));
-}
+/* ---- which way a read takes ---- */
 
 struct kv_span client_maps_first_run(const struct client *c, uint64_t ino, struct kv_span span)
 {
@@ -53,24 +44,6 @@ struct kv_span client_maps_first_run(const struct client *c, uint64_t ino, struc
 }
 
 uint64_t client_maps_bytes(const struct client *c) { return c->extents.maps.bytes; }
-
-/* After any other change the maps stay those of the old version, until a read of a newer one drops them. */
-void extent_reads_changed(struct client *c, const struct kv_request *q, const struct kv_reply *reply)
-{
-    struct maps *m = &c->extents.maps;
-    struct mapped_file *f = m->files ? mapped_file_find(m, reply->attr.ino) : NULL;
-    if (!f || f->token || !patch_continues(q, reply, f->attr.version))
-        return;
-    for (unsigned i = 0; i < q->n_ranges && !MUTANT(maps_ignore_own_changes); i++)
-        maps_forget(m, f->ino, (struct kv_span){q->ranges[i].offset, q->ranges[i].offset + q->ranges[i].len});
-    if (q->flags & KV_TRUNCATE)
-        maps_forget(m, f->ino, (struct kv_span){q->new_size, VALUE_BYTES_MAX});
-    if (q->flags & KV_PUNCH)
-        maps_forget(m, f->ino, q->span);
-    f->attr = reply->attr;
-}
-
-/* ---- which way a read takes ---- */
 
 /* Returns the maps for the state of the file that the read names. Maps of an older state are dropped for it. NULL: the
  * read is for an older version than the maps, and is left to the node. */
@@ -134,30 +107,76 @@ static struct group *group_with_maps(struct client *c, const struct request *r)
     return g && g->gid && group_local_link(c, g) ? g : NULL;
 }
 
-/* The read is routed at once, because a volume's maps are right only for the batch that is the newest one now. */
+/* Makes the request an extent read if its maps allow that. False: the maps of its file are not for this read. */
+static bool try_maps(struct client *c, struct request *r, struct mapped_read *ret_read)
+{
+    const struct kv_request *q = &r->kv;
+    struct group *g = group_with_maps(c, r);
+    if (!g)
+        return false;
+    r->gid = g->gid;
+    if (g->permit.end_us && c->now_us >= g->permit.end_us + UNPERMITTED_US)
+        extent_permit_end(c, g);
+    struct mapped_file *f = maps_for(&c->extents, r);
+    if (!f || (f->attr.type && q->offset >= f->attr.size))
+        return false;
+    const uint64_t end = q->offset + MIN(q->length, DATA_BYTES_MAX);
+    *ret_read = (struct mapped_read){r, g, f, {q->offset, f->attr.type ? MIN(end, f->attr.size) : end}};
+    plan_read(c, r, ret_read);
+    return true;
+}
+
+/* True if a large read should wait for a map or a permit in flight. The node would need longer for the read than for
+ * the map, and a program's first reads of a file would otherwise all go to the node. */
+static bool is_worth_waiting(const struct client *c, const struct mapped_read *read)
+{
+    if (read->by_extents || read->span.to - read->span.from < MAP_WAIT_BYTES_MIN)
+        return false;
+    if (read->mapped_end == read->span.to)
+        return c->now_us >= read->group->permit.end_us && c->extents.maps_in_flight;
+    const struct window *w = window_find(&c->extents.maps, read->file->ino, read->mapped_end);
+    return w && w->awaited && !w->requests.futile;
+}
+
+static void wait_for_map(struct client *c, struct request *r)
+{
+    request_move(c, r, REQUEST_WAITING, &c->extents.waiting);
+    request_wake_at(c, r, r->asked_us + MAP_WAIT_US);
+}
+
+/* Maps are requested only here, at once, because a volume's map must name the batch that is the newest one now. */
 void extent_reads_route(struct client *c, struct request *r)
 {
     struct extent_reads *x = &c->extents;
     const struct kv_request *q = &r->kv;
+    struct mapped_read read;
     if (!q->length || q->offset >= VALUE_BYTES_MAX || q->flags & KV_EXTENT || !kv_by_number(q) || q->fs_snapshot)
         return;
-    struct mapped_read read = {r, .span = {q->offset, q->offset + MIN(q->length, DATA_BYTES_MAX)}};
     const bool is_large = MAX(q->hints.file_bytes, q->offset) > EXTENT_SMALL_FILE_BYTES;
     if (is_large && (kv_is_local_read(q) || q->flags & KV_IF_VERSION || q->hints.may_be_overtaken))
         x->large_read = (struct large_read){true, true, q->shard, q->local};
-    if ((!is_large && !x->options.is_eager) || !(read.group = group_with_maps(c, r)))
+    if (!is_large && !x->options.is_eager)
         return;
-    r->gid = read.group->gid;
-    if (read.group->permit.end_us && c->now_us >= read.group->permit.end_us + UNPERMITTED_US)
-        extent_permit_end(c, read.group);
-    if (!(read.file = maps_for(x, r)))
-        return;
-    if (read.file->attr.type)
-        read.span.to = MIN(read.span.to, read.file->attr.size);
-    if (read.span.from < read.span.to) {
-        plan_read(c, r, &read);
+    if (try_maps(c, r, &read)) {
         map_requests_consider(c, &read);
+        if (is_worth_waiting(c, &read))
+            wait_for_map(c, r);
     }
+    maps_fit(c);
+}
+
+/* After a request for a map has ended, each waiting read goes to the disk or to the node, or waits for another map. */
+static void route_waiting_reads(struct client *c)
+{
+    struct extent_reads *x = &c->extents;
+    struct request *last = x->waiting ? x->waiting->prev : NULL;
+    for (struct request *r = NULL; r != last;) {
+        struct mapped_read read;
+        request_ready(c, r = x->waiting);
+        if (try_maps(c, r, &read) && is_worth_waiting(c, &read))
+            wait_for_map(c, r);
+    }
+    x->has_map_ended = false;
     maps_fit(c);
 }
 
@@ -166,6 +185,8 @@ void extent_reads_route(struct client *c, struct request *r)
 bool extent_reads_next(struct client *c, struct client_effect *ret_e)
 {
     struct extent_reads *x = &c->extents;
+    if (x->has_map_ended)
+        route_waiting_reads(c);
     for (unsigned slot = 0; x->n_planned; slot++) {
         struct extent_read *read = x->reads[slot];
         if (!read || read->is_given_out)
@@ -183,11 +204,6 @@ uint64_t extent_reads_due_us(const struct client *c, const struct request *r)
 {
     uint64_t timeout_us = SILENCE_US + MIN(r->kv.length, DATA_BYTES_MAX) / LOCAL_BYTES_PER_US;
     return MIN(MAX(r->extents_us, c->extents.progress_us) + timeout_us, r->extents_us + LOCAL_QUEUED_US);
-}
-
-void extent_reads_overtaken(struct client *c, const struct request *r)
-{
-    local_record_loss(&c->extents.record, r->extents_us, c->now_us);
 }
 
 /* Ends the request with the bytes from the disk, and with the reply that the node would have given. */

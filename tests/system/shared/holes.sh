@@ -127,4 +127,20 @@ def the_changed_pages_of_a_mapping_are_no_hole(a, b):
     mapping[5 * MIB] = 1
     assert used(f"{a}/f") and any(start <= 5 * MIB < end for start, end in extents(os.open(f"{a}/f", os.O_RDONLY)))
 PY
+
+# reads_thin_image MOUNT PATH: true if the image is right, and the mount has received less than an eighth of its size.
+# `rchar` counts the bytes from all sockets, also from the local one.
+reads_thin_image() {
+    local io before
+    io=/proc/$(mount_pid "$1")/io
+    before=$(awk '/^rchar/ { print $2 }' "$io")
+    cmp "$work/$1/$2" "$work/thin" && (($(awk '/^rchar/ { print $2 }' "$io") - before < 16 << 20))
+}
+
+head -c 1M /dev/urandom | dd of="$work/thin" bs=1M seek=127 iflag=fullblock status=none
+mkdir "$m/images" && cp --sparse=always "$work/thin" "$m/images/thin" && mkdir "$m/.snapshots/night" || die "no image"
+check "the holes of a file are not transferred" reads_thin_image b images/thin
+check "nor are those of a snapshot" reads_thin_image b .snapshots/night/images/thin
+mount_start v volume=images || exit 1
+check "nor those of a volume" reads_thin_image v thin
 done_testing

@@ -27,6 +27,7 @@ quiet() {
     echo "the reader had $hits hits and $recalls recalls"
     check "the reader answers from its cache" test "$hits" -gt "$hits_min"
     check "and gets recalls" test "$recalls" -gt "$recalls_min"
+    check "local reads are among the reads" grep -q '^rgkv_node_local_reads_total.* [1-9]' "$work/oracle/.ctrl/metrics"
 }
 
 frozen() {

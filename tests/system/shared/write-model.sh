@@ -19,7 +19,7 @@ echo "101 ${node_addr[*]}" >"$work/a/.ctrl/join" && settled a || exit 1
 
 prepare_shared() {
     local option
-    for option in commit=auto commit=close cache=60 nfs; do
+    for option in commit=auto cache_size=64K commit=close cache=60 nfs; do
         mount_start "$option.0" "hard,$option" && mount_start "$option.1" "hard,$option" || exit 1
     done
 }
@@ -52,5 +52,7 @@ must mkfifo "$work/requests" "$work/answers"
 for target in ${TARGETS:-shared volume ext4}; do
     "prepare_$target"
     check "the model holds: $target" model "$target"
+    [ "$target" != shared ] ||
+        check "it has made local reads" grep -q '^rgkv_node_local_reads_total.* [1-9]' "$work/a/.ctrl/metrics"
 done
 done_testing

@@ -13,7 +13,8 @@ from random import Random
 from free_space import dictated_free
 
 MIB = 1 << 20
-OPTIONS = ["commit=auto", "commit=auto", "commit=close", "cache=60", "nfs"]
+# With the small cache most reads are local reads.
+OPTIONS = ["commit=auto", "cache_size=64K", "commit=close", "cache=60", "nfs"]
 SPACE_LEFT = [0, 0, 5000, 70_000, 300_000]
 
 

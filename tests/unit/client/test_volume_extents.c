@@ -275,6 +275,24 @@ static void mapped_blocks_need_no_request_and_few_reads_of_the_disk(void **state
     assert_int_equal(t.w->n_sent[KV_GET], sent);
 }
 
+static void a_large_read_waits_for_its_map_but_only_briefly(void **state)
+{
+    unsigned sent = t.w->n_sent[KV_GET];
+    assert_false(begin(reads, 0, BLOCK));
+    assert_int_equal(t.w->n_sent[KV_GET], sent + 1);
+    flight_deliver(t.w, 0);
+    assert_int_equal(t.n_started, 1);
+    settle();
+    assert_true(reads->outcome.done);
+
+    assert_false(begin(reads, 2 * MIB, BLOCK));
+    assert_int_equal(t.w->n_flights, 1);
+    t.w->now_us += 5 * MS;
+    world_take_effects(t.w);
+    flight_deliver(t.w, 1);
+    assert_true(reads->outcome.done);
+}
+
 /* As after `tar x`: the rows at the ends of each batch are too short for extents. */
 static void a_file_of_unaligned_writes_is_mostly_read_from_extents(void **state)
 {
@@ -543,7 +561,7 @@ static void step_randomly(void)
 {
     unsigned kind = (unsigned)below(64), slot = (unsigned)below(4);
     if (kind < 16 && reads[slot].outcome.done)
-        begin(&reads[slot], below(FILE_BYTES), 1 + below(below(4) ? PAGE : BLOCK / 4));
+        begin(&reads[slot], below(FILE_BYTES), 1 + below(below(4) ? PAGE : BLOCK));
     else if (kind < 40 && t.plans[slot].n_parts)
         end_read(slot, !below(32));
     else if (kind >= 40 && kind < 58 && t.w->n_flights)
@@ -575,6 +593,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(each_obstacle_has_its_reason),
         TEST(mapped_blocks_need_no_request_and_few_reads_of_the_disk),
+        TEST(a_large_read_waits_for_its_map_but_only_briefly),
         TEST(a_file_of_unaligned_writes_is_mostly_read_from_extents),
         TEST(a_write_outdates_only_its_pieces_also_in_a_map_in_flight),
         TEST(a_clone_drops_the_maps_and_is_mapped_itself),
