@@ -40,7 +40,6 @@
 #include "fuse/host/mountpoint.h"
 #include "fuse/host/private_store.h"
 #include "fuse/core/call/root.h"
-#include "fuse/core/extents/extent_reader.h"
 #include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/state.h"

@@ -237,7 +237,7 @@ static bool next_done(struct client *c, struct client_effect *ret_e)
     return true;
 }
 
-/* An effect that the engine has not made has no such memory, so its data is copied. */
+/* Copies the data if the engine does not own it, as in an effect that another module has constructed. */
 uint8_t *client_take_reply_data(const struct client_effect *done)
 {
     const struct bytes data = done->reply->data;

@@ -100,8 +100,8 @@ struct client_effect {
     const struct extent_plan *plan;
 };
 bool client_next(struct client *c, struct client_effect *ret_e);
-/* Returns the data of a CLIENT_DONE's reply in memory that the caller frees, which saves a copy. Call it at most once,
- * and only if the reply has data. */
+/* Takes ownership of the data of a CLIENT_DONE's reply, normally without copying it. The caller frees the result.
+ * Call it at most once, and only if the reply has data. */
 uint8_t *client_take_reply_data(const struct client_effect *done);
 
 uint64_t client_id(const struct client *c);

@@ -29,8 +29,8 @@ static uint64_t silence_us(const struct client *c, const struct group *g, const 
     return (SILENCE_US + bytes / LOCAL_BYTES_PER_US) * (c->now_us < g->local_patient_until_us ? PATIENCE_FACTOR : 1);
 }
 
-/* A pinned read names its version itself. If the lease shows that the file has only grown since, the replicas have
- * the leased version in its place, and the leader would answer with that one, too. */
+/* Chooses the version that the local node must serve. A pinned read normally names its pinned version. If the file has
+ * only grown since, the read names the leased version, because that version has replaced the pinned one. */
 void local_reads_name_version(struct client *c, struct request *r)
 {
     struct kv_request *q = &r->kv;

@@ -49,7 +49,7 @@ static void keep_data(struct request *r, struct bytes data)
 
 void outcome_answer_kv(struct client *c, struct request *r, const struct kv_reply *reply)
 {
-    if (r->extents_us) /* A node has answered an extent read before the disk. */
+    if (r->extents_us) /* The extent read was slow or has failed, and a node has answered instead. */
         local_record_loss(&c->extents.record, r->extents_us, c->now_us);
     keep_data(r, reply->data);
     r->reply = *reply;

@@ -69,7 +69,7 @@ enum ctrl_metric_label {
     X(NEAR_LIMIT,      gauge,   PRIVATE, NULL, NULL) \
     X(NEAR_LIMIT_NAME, gauge,   PRIVATE, NULL, NULL) \
     X(COPY_TOTAL,      gauge,   SHARD,   "rgkv_shard_copy_total_bytes", "Estimate of the bytes that a moving shard sends in all, with old versions and changes.") \
-    X(LOCAL_READS,     counter, NONE,    "rgkv_node_local_reads_total", "Reads that the node has served to owners of volumes on its own machine.") \
+    X(LOCAL_READS,     counter, NONE,    "rgkv_node_local_reads_total", "Reads that the node has served to mounts on its own machine.") \
     X(ROLLBACK,        gauge,   PRIVATE, NULL, NULL) \
     X(DISK_FLAGS,      gauge,   PRIVATE, NULL, NULL) \
     X(DISK_WAIT_READS, gauge,   PRIVATE, NULL, NULL) \

@@ -102,7 +102,7 @@ static bool local_fields_fit(const struct kv_request *q)
                    q->op == KV_XATTR_GET;
     if (q->data.len || q->lease.len || q->fs_snapshot)
         return false;
-    if (q->local.version) /* With KV_HERE the gate has confined a request by number. */
+    if (q->local.version) /* The key may be a path, and the gate may have added KV_HERE. */
         return q->op == KV_GET && q->flags & KV_IF_INO && !q->local.token;
     return of_file && q->local.batch && by_number(q->key) && !q->fence.len;
 }

@@ -5,6 +5,7 @@
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/netns-lib.sh" || exit 1
 
+# Runs rgkvd as another user, in the network namespace of its node.
 # The sick disk gives all files to root, so links need CAP_FOWNER. A short log makes the nodes store the extents soon.
 as_other_user() {
     local machine=${2#10.77.}
@@ -35,6 +36,7 @@ open_segments() {
 }
 has_no_segments() { [ -z "$(open_segments)" ]; }
 
+# Reads 4 MiB through the mount $1, and aborts the test if a byte differs.
 reads_right() {
     timeout 60 dd if="$work/$1/file" iflag=direct bs=512k count=8 status=none | cmp -n 4M - "$work/data" ||
         die "the mount does not give what was written"
@@ -64,7 +66,8 @@ reads_by_safe_descriptors() {
     reads_extents && flags=$(open_segments) && (((flags & (cloexec | access_mode)) == cloexec))
 }
 
-# True if a thread of the helper is stuck in a system call whose buffer and length are whole pages.
+# Makes the disk hang, and reads the file. True if a thread of the helper is then stuck in a direct read, that is, in a
+# system call whose buffer and length are whole pages.
 hang_in_a_read() {
     rm -f "$work/disk/hang"
     reads_extents || return 1

@@ -27,8 +27,8 @@ struct extent_slot {
 #define EXTENT_PROCESS_NAME "rgkv-extents"
 #define EXTENT_SLOTS_BYTES (EXTENT_READS_MAX * sizeof(struct extent_slot))
 
-/* Turns a forked copy of the mount into the helper. `slots_fd` is a file with the slots. The mount point only shows in
- * ps(1). The helper ends when the socket ends, or after a minute without reads. */
+/* Turns a forked copy of the mount into the helper. `slots_fd` is a file with the slots. `mount_point` is used only for
+ * the command line that ps(1) shows. The helper ends when the socket ends, or after a minute without reads. */
 _Noreturn void extent_process_start(int socket, int slots_fd, const char *mount_point);
 _Noreturn void extent_process_main(void); /* For main(), if the program runs under EXTENT_PROCESS_NAME. */
 

@@ -84,7 +84,8 @@ static void process_ended(void *arg)
 
 static void send_byte(struct extent_reader *r) { helper_send(r->helper, bytes_of("", 1)); }
 
-/* Maps the slots of a new file. MADV_DONTFORK stops other children of the mount from keeping them allocated. */
+/* Sizes the memfd, maps it into memory and initializes its slots. MADV_DONTFORK stops other children of the mount from
+ * keeping them allocated. */
 static struct extent_slot *map_slots(int fd)
 {
     if (ftruncate(fd, EXTENT_SLOTS_BYTES))
@@ -112,8 +113,8 @@ static void start_process(struct extent_reader *r)
 
 /* ---- the driver's hooks ---- */
 
-/* Allows extent reads while the mount has a pass, and follows a remount's cache size. The end of any pass drops all
- * maps and descriptors. */
+/* Allows extent reads while the mount has a *pass*, which is a node's permission to open its segments. The end of any
+ * pass drops all maps and descriptors. It also passes on the cache size of a remount. */
 static void configure(struct extent_reader *r)
 {
     struct client *engine = net_client_mutable_engine(r->m->client);

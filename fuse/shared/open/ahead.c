@@ -144,8 +144,8 @@ static void waiter_add(struct ahead_cache *a, struct call *c, uint64_t offset, u
 
 /* ---- prefetching ---- */
 
-/* A full block takes the reply's memory. A shorter one is cut to `room`, because the reply also has the bytes that were
- * appended since the open. */
+/* Stores at most `room` bytes of the reply, which may include bytes that were appended since the open. A full block
+ * takes over the reply's memory instead of copying it. */
 static void block_fill(struct block *b, const struct client_effect *e, uint64_t room)
 {
     const struct bytes data = e->reply->data;

@@ -186,16 +186,16 @@ static void use_newest(struct read_call *c, const struct kv_attr *a, uint64_t fr
     reply(c, bytes_from(data, MIN(data.len, c->offset - from)));
 }
 
-/* True if the local node may serve the newest version (P150). Its reply can be overtaken, which must not happen to a
- * read that decides about the kernel's pages. */
+/* True if the local node may serve this read of the newest version (P150). A local reply can arrive after a reply with
+ * a newer version. Reads for the page cache, reads after a lock, lseek and repeated reads therefore use the leader. */
 static bool may_be_overtaken(const struct read_call *c)
 {
     return !c->overtaken && !c->of_page && !c->last_lock && !c->seek.whence;
 }
 
-/* Handles a reply that is older than a version that the mount has seen meanwhile. Its bytes were the newest ones during
- * the call. If only this mount's changes in place have followed, they are used, but neither the node nor the pin goes
- * back. After any other change the read is repeated, so that the descriptor gets the version that fstat has shown. */
+/* Handles a reply whose version is older than one that the mount has seen meanwhile. Its bytes were current at some
+ * time during the call. If only this mount's writes in place came later, the bytes are returned, but the inode and the
+ * pin are not set back. Otherwise the read is repeated, so that it is not older than what fstat has shown. */
 static void use_overtaken(struct read_call *c, const struct kv_reply *r)
 {
     const struct inode *n = c->h->node;

@@ -90,8 +90,8 @@ static bool may_take(struct intake *in, uint64_t key)
     return in->newest && s->n_in_flight == 0 && (s->changed < t->began || MUTANT(ownlate));
 }
 
-/* Takes the attributes of a fact. If other own patches were in flight, the reply to a later one may have come first,
- * or the reply to an earlier one may be missing. In the second case entry_set_attr() drops the pages. */
+/* Stores a fact's attributes in the entry. Replies to concurrent own patches can arrive out of order. A reply that is
+ * older than the entry is ignored. If an earlier reply is still missing, entry_set_attr() drops the cached pages. */
 static void take_attr(struct intake *in, struct cache_entry *e, const struct kv_attr *a)
 {
     const struct kv_reply *r = in->reply;

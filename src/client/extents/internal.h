@@ -7,7 +7,7 @@
 #include "client/local_record.h"
 
 #define EXTENT_PERMIT_US 1000000u
-#define EXTENT_SMALL_FILE_BYTES (2u << 20) /* The reads of such a file are sent before its map could arrive. */
+#define EXTENT_SMALL_FILE_BYTES (2u << 20) /* Files up to this size get no maps, which would serve few reads. */
 
 struct group;
 struct request;
@@ -60,7 +60,8 @@ void extent_reads_release(struct extent_reads *x);
 
 /* ---- own_changes.c ---- */
 
-void maps_follow_patch(struct client *c, const struct kv_request *q, const struct kv_reply *reply); /* It has ended. */
+/* After the reply to an own patch: removes the patched bytes from the maps, and advances their version. */
+void maps_follow_patch(struct client *c, const struct kv_request *q, const struct kv_reply *reply);
 
 /* ---- map_requests.c ---- */
 

@@ -127,7 +127,7 @@ static void absorb_map(struct extent_reads *x, struct window *w, struct bytes pi
 /* Updates the group's permit by the outcome of a request for a map, and takes the source from `data`. True: the pieces
  * that follow may be used.
  *
- * A member that refuses may be damaged, so all its maps are dropped. One that only lags keeps them. */
+ * A member that refuses may be damaged, so all its maps are dropped. If the member only lags, the maps are kept. */
 static bool update_permit(struct client *c, const struct request *r, enum rgkv_err err, struct reader *data)
 {
     struct group *g = group_known(c, r->gid);

@@ -1,5 +1,5 @@
-/* Keeps the maps right when the store confirms a change of this client. The owner of a volume reports its changes. The
- * patches of any other client pass through the engine, which sees their replies. */
+/* Updates the maps when the store confirms a change that this client has made. A volume's owner reports its changes
+ * explicitly. On a shared mount the engine learns of them from the replies to its own patches. */
 #include "base/mutant.h"
 #include "client/engine.h"
 
@@ -13,8 +13,7 @@ void client_maps_drop(struct client *c, uint64_t ino)
     mapped_file_free(&c->extents.maps, mapped_file_find(&c->extents.maps, ino));
 }
 
-/* Moves the maps on to the version that the patch has made. After any other change they stay those of the old version,
- * until a read of a newer one drops them. */
+/* After any other kind of change the maps stay those of the old version, until a read of a newer one drops them. */
 void maps_follow_patch(struct client *c, const struct kv_request *q, const struct kv_reply *reply)
 {
     struct maps *m = &c->extents.maps;

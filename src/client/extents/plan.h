@@ -8,7 +8,7 @@
 #define EXTENT_READS_MAX 32u /* In flight, each in a *slot* with a buffer. The node serves additional reads. */
 #define PLAN_PARTS_MAX 128u
 #define PLAN_BUFFER_BYTES (1280u << 10) /* A read of DATA_BYTES_MAX, with the headers between its extents. */
-/* The other slots take only small plans, so all buffers together never use more than 24 MiB. */
+/* Only the first LARGE_SLOTS slots take plans above SMALL_PLAN_BYTES, so the buffers use at most 24 MiB. */
 #define LARGE_SLOTS 16u
 #define SMALL_PLAN_BYTES (256u << 10)
 #define PLAN_ALIGN_BYTES 4096u /* For O_DIRECT. */

@@ -107,7 +107,8 @@ static struct group *group_with_maps(struct client *c, const struct request *r)
     return g && g->gid && group_local_link(c, g) ? g : NULL;
 }
 
-/* Makes the request an extent read if its maps allow that. False: the maps of its file are not for this read. */
+/* Fills *ret_read, and starts an extent read if the maps cover the request (see `by_extents`). False: this request
+ * cannot use maps at all. */
 static bool try_maps(struct client *c, struct request *r, struct mapped_read *ret_read)
 {
     const struct kv_request *q = &r->kv;
@@ -144,7 +145,8 @@ static void wait_for_map(struct client *c, struct request *r)
     request_wake_at(c, r, r->asked_us + MAP_WAIT_US);
 }
 
-/* Maps are requested only here, at once, because a volume's map must name the batch that is the newest one now. */
+/* Routes a new read to the disk or the node, or lets it wait for a map. Maps are requested only here, at submission,
+ * because a volume's map must name the newest confirmed batch. */
 void extent_reads_route(struct client *c, struct request *r)
 {
     struct extent_reads *x = &c->extents;

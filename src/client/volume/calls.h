@@ -9,7 +9,6 @@
 #include "client/extents/extents.h"
 #include "client/volume/memory.h"
 #include "client/volume/lease.h"
-#include "client/volume/memory.h"
 #include "client/volume/queue.h"
 #include "client/volume/write_back.h"
 #include "kv/rights.h"
@@ -113,7 +112,8 @@ enum rgkv_err need_stored(struct volume *v, struct call *c, uint64_t serial);
 
 bool loads_next(struct volume *v, uint64_t *ret_id, struct kv_request *ret_q);
 void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done);
-void loads_report_edits(struct volume *v); /* Call it before edits are settled. */
+/* Removes the bytes of confirmed edits from the engine's maps. It must run before memory_settle(). */
+void loads_report_edits(struct volume *v);
 uint64_t loads_settled_serial(const struct volume *v);
 void loads_release(struct volume *v);
 

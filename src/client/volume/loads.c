@@ -461,8 +461,8 @@ void loads_replied(struct volume *v, uint64_t id, const struct client_effect *do
         load_end(v, l, outcome_of(v, l, done), done->reply);
 }
 
-/* Removes the bytes of confirmed edits from the engine's maps. Until an edit is confirmed, a map may lack it, like any
- * other reply, because the edit stays in memory until the loads that began before its confirmation have ended. */
+/* Unconfirmed edits need not be reported: each one is overlaid on the bytes that are read, until all loads that began
+ * before its confirmation have ended. */
 void loads_report_edits(struct volume *v)
 {
     struct memory *m = &v->memory;

@@ -32,7 +32,7 @@ static bool is_sound(const struct node *n, const struct replica *r)
 
 static bool keeps_table(const struct replica *r) { return !r->install.incoming && r->rebuild.phase == REBUILD_NONE; }
 
-/* A version is a revision of the shard. Whether the file has that version shows only when it is read. */
+/* Checks that the replica has applied the named version, which is a revision of the shard. serve() checks the file. */
 static enum verdict verdict_of_version(const struct replica *r, const struct kv_request *q)
 {
     struct kv_shard_status shard;
@@ -83,8 +83,8 @@ static enum rgkv_err read_map(struct node *n, struct replica *r, const struct kv
     return err;
 }
 
-/* A read of a version also finds a newer one, if the file has only grown since. This replica may have applied that
- * change before its recalls have ended (P44), so only the leader may show it. */
+/* True if the reply shows exactly the named version. KV_IF_VERSION also accepts a file that has only grown since, but
+ * the recalls for that append may still be running (P44), so only the leader may show the appended bytes. */
 static bool shows_named_version(const struct kv_request *q, const struct kv_reply *reply)
 {
     return !q->local.version || reply->attr.version == q->local.version || MUTANT(local_newer_version);
@@ -121,7 +121,7 @@ static bool try_reply(struct node *n, struct replica *r, struct pending *p)
         return !reads_must_wait(n, r, &l->wait) && serve(n, r, l);
     if (verdict == VERDICT_LAGS && n->now_us < p->deadline_us)
         return false;
-    if (verdict == VERDICT_LAGS) /* The client keeps its maps then, and drops them after a refusal. */
+    if (verdict == VERDICT_LAGS) /* BUSY, because a refusal would make the client drop its maps. */
         replica_refuse(n, NULL, p->conn, p->request_id, RGKV_BUSY);
     else
         refuse(n, r, p);

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A shared directory reads from its own machine (P150), through the node or from its extents (V17). The reads stay right
-# beside own writes and those of another mount, and when the node or its disk fails.
+# A shared directory reads from its own machine (P150), through the node or from its extents (V17). The reads stay
+# correct during writes by this and another mount, and when the node or its disk fails.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/extent-reads-lib.sh" || exit 1
 limit 240
@@ -29,7 +29,7 @@ check "root's mount with the secret reads extents" wait_until 30 reads_extents
 check "the control file says so" wait_until 30 has_reason v on
 check "the metric shows extent reads" grep -q '^rgkv_mount_extent_reads_total.* [1-9]' "$work/v/.ctrl/metrics"
 check "the nodes' metrics include those bytes" nodes_count_reads
-check "the cache with its maps keeps its size" test "$(counter v cache_bytes)" -le $((1 << 20))
+check "the cache and the maps together stay within cache_size" test "$(counter v cache_bytes)" -le $((1 << 20))
 overwrite "$work/v" 1
 check "an own overwrite replaces mapped bytes" reads_right v
 check "a guest that keeps writing reads the right bytes, and reads extents" guest
@@ -48,7 +48,7 @@ check "extent reads return with the node" wait_until 60 reads_extents
 
 failed=$(counter v extent_read_failures)
 touch "$work/disk/garbled"
-check "the checksums send the reads elsewhere" wait_until 40 fails_more_than "$failed"
+check "after a checksum error the read falls back to a node" wait_until 40 fails_more_than "$failed"
 rm "$work/disk/garbled"
 mount_stop v
 

@@ -2,7 +2,7 @@
 
 MOUNT/file and the local file COPY are equal before and afterwards. The writers always have several large writes in
 flight. Each of them reads its own writes back, and a reader checks bytes that nobody writes. The exit status is 1 if a
-byte is wrong, or if fewer than half of the reader's reads are extent reads.
+byte is wrong, if the writers make no progress, or if the mount counts fewer than READS / 2 extent reads.
 """
 import mmap
 import os
@@ -14,7 +14,7 @@ from random import Random
 
 PAGE, MIB = 4096, 1 << 20
 WRITE_BYTES, WRITERS, READS = 128 << 10, 4, 1500
-UNWRITTEN = range(4 * MIB, 8 * MIB, PAGE)  # The writers use the bytes behind these.
+UNWRITTEN = range(4 * MIB, 8 * MIB, PAGE)  # The writers use the bytes after this range.
 
 mount, copy = sys.argv[1:]
 disk, model = os.open(f"{mount}/file", os.O_RDWR | os.O_DIRECT), os.open(copy, os.O_RDWR)
