@@ -67,7 +67,7 @@
     X(SURVEY, "0.15.0", "finding closed ports; counting all bytes that volumes read; waiting for slower disks")        \
     X(MARGINS, "0.16.0", "buffered writes in place that are safe from limits and full disks")                          \
     X(GUIDED, "0.16.0", "comparing old copies with the survivor of a recovery")                                        \
-    X(ABSENCES, "0.16.0", "locks and uploads that outlast an absence; exact block counts; unique file handles")  \
+    X(ABSENCES, "0.16.0", "locks and uploads that outlast an absence; exact block counts; unique file handles")        \
     X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")
 
 enum format {

@@ -1,7 +1,7 @@
 /* A *map* says which extents (extent.h) of one member hold the bytes of a part of a file (V17).
  *
- * The request is a local read (V14, P150): a KV_GET with KV_MAP and the length 0. The map begins at `offset`, and ends with
- * that offset's *window* at the latest. It may leave out any bytes. The request never goes to the leader.
+ * The request is a local read (V14, P150): a KV_GET with KV_MAP and the length 0. It never goes to the leader. The map
+ * begins at `offset`, and ends with that offset's *window* at the latest. It may leave out any bytes.
  *
  *     reply    le64 group, le64 member, and the pieces in any order
  *     piece    the fields of struct map_piece, little-endian */

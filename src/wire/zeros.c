@@ -6,7 +6,10 @@ static size_t slice_bytes(size_t total_bytes, size_t at) { return MIN(ZEROS_SLIC
 static uint64_t slice_bit(size_t at) { return UINT64_C(1) << at / ZEROS_SLICE_BYTES; }
 
 /* True if the first byte is zero, and each byte equals the next. memcmp() stops early at a slice with data. */
-static bool is_zeros(struct bytes slice) { return !slice.data[0] && !memcmp(slice.data, slice.data + 1, slice.len - 1); }
+static bool is_zeros(struct bytes slice)
+{
+    return !slice.data[0] && !memcmp(slice.data, slice.data + 1, slice.len - 1);
+}
 
 uint64_t zeros_find(struct bytes data)
 {

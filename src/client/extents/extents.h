@@ -5,7 +5,7 @@
  *     a local read ──mapped──▶ the disk ──right checksums──▶ done
  *          │                      │ failure, timeout                   the first success wins
  *          │ not mapped           ▼
- *          └────────────────▶ the local node ──▶ done                  a map is requested, too; a large read waits for it
+ *          └────────────────▶ the local node ──▶ done                  a large read first waits for a map
  *
  *     reads.c          the reads in flight
  *     map_requests.c   when a map is requested, and how long the node permits the use of maps
@@ -36,7 +36,7 @@ void client_extents_read(struct client *c, unsigned slot, const uint8_t *buffer,
 /* Reports that the store has confirmed a change of these bytes. The owner calls it before it submits another read. */
 void client_maps_forget(struct client *c, uint64_t ino, struct kv_span span);
 void client_maps_drop(struct client *c, uint64_t ino); /* The same for a change of the whole file. */
-/* Returns the first run of mapped bytes in `span` that is worth a read of its own, or else the empty span at its end. */
+/* Returns the first run of mapped bytes in `span` that is worth a separate read, or else the empty span at its end. */
 struct kv_span client_maps_first_run(const struct client *c, uint64_t ino, struct kv_span span);
 uint64_t client_maps_bytes(const struct client *c); /* The memory of the maps, which counts against the cache's size. */
 

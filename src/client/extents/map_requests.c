@@ -158,7 +158,7 @@ void map_requests_ended(struct client *c, const struct request *r, const struct 
     x->large_read.is_unreported = true;
     const bool is_usable = update_permit(c, r, reply ? reply->err : RGKV_UNREACHABLE, &data) && reply;
     struct window *w = window_find(&x->maps, r->kv.ino, r->kv.offset);
-    if (!w || w->awaited != r->id) /* The window was dropped, and with it the record of the changes since the request. */
+    if (w && w->awaited != r->id) /* The window was dropped, and with it the record of the changes meanwhile. */
         w = NULL;
     if (w && is_usable && w->file->gid == r->gid) {
         if (!w->file->token && reply->attr.version == w->file->attr.version)

@@ -54,9 +54,10 @@ static void event_later(struct sim *s, uint64_t delay_us, enum readers_event wha
 
 /* ---- reads and changes ---- */
 
-static const struct edit building[] = {
-    {KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B}, {KV_MKDIR, PATH_S}, {KV_PUT, PATH_AX, .is_image = true},
-    {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},  {KV_PUT, PATH_X}};
+static const struct edit building[] = {{KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B},
+                                       {KV_MKDIR, PATH_S}, {KV_PUT, PATH_AX, .is_image = true},
+                                       {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},
+                                       {KV_PUT, PATH_X}};
 
 /* A client with an older view follows no file to another shard. */
 static bool has_format(const struct sim_reader *r)
