@@ -1,7 +1,8 @@
-/* Local reads (V14). A *probe* is one local read that bypasses the client engine, so the test chooses the machine. */
+/* Local reads (V14, P150). A *probe* is one local read that bypasses the client engine, so the test chooses the machine. */
 #include <limits.h>
 
 #include "ctrl/verify/record.h"
+#include "kv/lock/fence.h"
 #include "kv/volume/batch.h"
 #include "rows/rows.h"
 #include "store/table_mem.h"
@@ -65,13 +66,10 @@ static void prober_new(struct sim *s, const uint8_t *key)
     prober.caller->on_frame = probe_replied;
 }
 
-static bool is_served(struct sim *s, unsigned machine, const struct owner *o)
+static enum rgkv_err probe(struct sim *s, unsigned machine, uint64_t gid, const struct kv_request *q)
 {
-    uint8_t key[KEY_NUMBER_BYTES];
     struct buf frame = {0};
-    struct msg m = {.kind = MSG_KV_REQUEST, .id = ++prober.id, .kv_request.gid = o->gid};
-    m.kv_request.request = (struct kv_request){
-        .op = KV_LIST, .client = o->client, .shard = o->shard, .key = key_for_ino(o->dir, key), .local = o->local};
+    struct msg m = {.kind = MSG_KV_REQUEST, .id = ++prober.id, .kv_request = {gid, *q}};
     msg_encode(&m, &frame);
     prober.err = RGKV_PENDING;
     network_send(s, SIM_MACHINES_MAX + prober.caller->index, machine, buf_bytes(&frame));
@@ -79,7 +77,15 @@ static bool is_served(struct sim *s, unsigned machine, const struct owner *o)
     for (unsigned i = 0; i < 2000 && !s->failed && prober.err == RGKV_PENDING; i++)
         sim_until(s, s->now_us + DELAY_US / 4, NULL);
     check(s, prober.err != RGKV_PENDING, "a local read gets a reply within 100 ms");
-    return !prober.err;
+    return prober.err;
+}
+
+static bool is_served(struct sim *s, unsigned machine, const struct owner *o)
+{
+    uint8_t key[KEY_NUMBER_BYTES];
+    const struct kv_request q = {
+        .op = KV_LIST, .client = o->client, .shard = o->shard, .key = key_for_ino(o->dir, key), .local = o->local};
+    return !probe(s, machine, o->gid, &q);
 }
 
 /* Unlike bed_request(), this returns right after the reply, before a heartbeat can have told the followers of the
@@ -279,6 +285,60 @@ static void majority_is_lost(struct sim *s)
     check(s, next.local.token != old.local.token && is_served(s, survivor, &next), "a new owner is served");
 }
 
+/* ---- reads that name a version ---- */
+
+#define SHARED_DIR "shared"
+#define SHARED_FILE SHARED_DIR "/file"
+
+/* Changes SHARED_FILE, and returns a local read of the new version. The store keeps no old versions of an inline value,
+ * so the file is larger than that. */
+static struct kv_request change_shared_file(struct sim *s, const struct owner *o, enum kv_op op)
+{
+    static const uint8_t data[VALUE_INLINE_BYTES + 1];
+    const struct bytes key = bytes_str(SHARED_FILE);
+    const struct kv_request change = {.op = op, .key = key, .data = bytes_of(data, sizeof data)};
+    const struct kv_attr a = request(s, o, &change, "a file is written");
+    return (struct kv_request){.op = KV_GET,
+                               .flags = KV_IF_INO | KV_MUST_EXIST,
+                               .shard = kv_key_shard(key, s->nshards),
+                               .key = key,
+                               .ino = a.ino,
+                               .length = 1,
+                               .local.version = a.version};
+}
+
+static struct owner begin_with_shared_dir(struct sim *s)
+{
+    const struct owner o = begin_with_probes(s);
+    request(s, &o, &(struct kv_request){.op = KV_MKDIR, .key = bytes_str(SHARED_DIR)}, "the shared directory is made");
+    return o;
+}
+
+static void version_is_exact(struct sim *s)
+{
+    const struct owner o = begin_with_shared_dir(s);
+    const unsigned follower = follower_of(s, GROUP);
+    const struct kv_request replaced = change_shared_file(s, &o, KV_PUT);
+    check(s, !probe(s, follower, GROUP, &replaced), "a follower learns of a commit without waiting for a heartbeat");
+    const struct kv_request extended = change_shared_file(s, &o, KV_PUT), newest = change_shared_file(s, &o, KV_APPEND);
+    check(s, !probe(s, follower, GROUP, &newest), "it serves the newest version");
+    check(s, !probe(s, follower, GROUP, &replaced), "it serves a replaced version");
+    check(s, probe(s, follower, GROUP, &extended) == RGKV_STALE, "it does not serve a longer version instead");
+
+    struct buf fence = {0};
+    struct kv_request fenced = newest;
+    fence_put(&fence, &(struct fence){.client = o.client, .file_token = 1});
+    fenced.fence = buf_bytes(&fence);
+    check(s, probe(s, follower, GROUP, &fenced) == RGKV_FENCED, "it refuses a read under a lock that it does not know");
+    buf_release(&fence);
+
+    cut_from_nodes(s, follower, true);
+    const struct kv_request missed = change_shared_file(s, &o, KV_PUT);
+    check(s, probe(s, follower, GROUP, &missed) == RGKV_BUSY, "a follower that lags says so");
+    check(s, !probe(s, follower, GROUP, &newest), "it still serves the versions that it has");
+    cut_from_nodes(s, follower, false);
+}
+
 /* ---- credentials ---- */
 
 static void prober_connects(struct sim *s, unsigned machine, const uint8_t *key)
@@ -291,7 +351,8 @@ static void prober_connects(struct sim *s, unsigned machine, const uint8_t *key)
 
 static void gate_of_follower(struct sim *s)
 {
-    struct owner o = begin_with_probes(s);
+    struct owner o = begin_with_shared_dir(s);
+    const struct kv_request versioned = change_shared_file(s, &o, KV_PUT);
     struct sim_caller *of_nodes = &s->callers[s->n_callers];
     credentials_begin(s);
     struct sim_credentials *z = s->credentials;
@@ -302,11 +363,13 @@ static void gate_of_follower(struct sim *s)
     prober_connects(s, follower, z->tenants[WRITER].key);
     for (unsigned i = 0; i < 3; i++) { /* The first read only starts the search for the credential's directory. */
         check(s, !is_served(s, follower, &o), "a follower confines a credential to its directory");
+        check(s, probe(s, follower, GROUP, &versioned), "it also confines a read that names a version");
         pass(s, 100);
     }
     prober_connects(s, follower, credentials_key_for_all(s));
     pass(s, 3000);
     check(s, is_served(s, follower, &o), "a credential reads locally");
+    check(s, !probe(s, follower, GROUP, &versioned), "it also reads a version locally");
     outage_cut(s, &of_nodes[follower], ALL_MACHINES, ALL_MACHINES);
     pass(s, 1001);
     check(s, !is_served(s, follower, &o), "a node that cannot read the list of keys refuses");
@@ -434,6 +497,7 @@ const struct scenario scenarios_local_reads[] = {
     {"W-local-rebuild", "a replica that is rebuilt serves no local read", 6, 2000, replica_is_rebuilt},
     {"W-local-faulty", "a replica that has failed verification serves no local read", 6, -1, replica_is_faulty},
     {"W-local-lost", "a new life of the shard ends local reads", 6, -1, majority_is_lost},
+    {"W-local-version", "a replica serves exactly the named version, within the fence", 6, -1, version_is_exact},
     {"W-local-keys", "a follower confines local reads, and needs a new list of keys", 6, -1, gate_of_follower, true},
     {"W-local-slow", "a local node that is frozen, lags or refuses holds no read up", 6, -1, local_node_fails},
     {"W-local-extents", "extent reads end with local reads", 6, 2000, extent_reads_end, .has_extents = true},
