@@ -219,6 +219,8 @@ static bool next_done(struct client *c, struct client_effect *ret_e)
     struct request *r;
     while ((r = c->done) && r->purpose != PURPOSE_CALLER) {
         DL_DELETE(c->done, r);
+        if (request_serves_extents(r))
+            extent_reads_take_reply(c, r);
         request_free(r);
     }
     if (!r)

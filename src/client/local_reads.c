@@ -21,9 +21,10 @@
 #define PAUSE_MIN_US 1000000u
 #define PAUSE_MAX_US 16000000u
 
-static uint64_t silence_us(const struct client *c, const struct group *g, const struct kv_request *q)
+static uint64_t silence_us(const struct client *c, const struct group *g, const struct request *r)
 {
-    if (q->flags & KV_MAP) /* The leader cannot serve a map. */
+    const struct kv_request *q = &r->kv;
+    if (request_serves_extents(r)) /* The leader never gets it. */
         return LOCAL_QUEUED_US;
     uint64_t bytes = q->op == KV_GET ? MIN(q->length, DATA_BYTES_MAX) : q->op == KV_LIST ? DATA_BYTES_MAX / 8 : 0;
     return (SILENCE_US + bytes / LOCAL_BYTES_PER_US) * (c->now_us < g->local_patient_until_us ? PATIENCE_FACTOR : 1);
@@ -50,10 +51,10 @@ struct link *local_reads_route(struct client *c, struct group *g, struct request
     bool may = !r->copies && c->view.format >= FORMAT_PAGES && c->now_us >= g->local.paused_until_us;
     struct link *l = may && (r->kv.local.version || !r->cache.began) ? group_local_link(c, g) : NULL;
     bool races = l && !(g->led && l == g->target) && !MUTANT(local_awaited);
-    r->local_silence_us = races ? silence_us(c, g, &r->kv) : 0;
+    r->local_silence_us = races ? silence_us(c, g, r) : 0;
     if (l)
         r->local_us = MAX(c->now_us, 1);
-    else if (r->purpose != PURPOSE_MAP)
+    else if (!request_serves_extents(r))
         r->kv.local = (struct kv_local_read){0};
     return l;
 }

@@ -22,8 +22,6 @@ void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char
     ASSERT(request_has_outcome(r) && r->state != REQUEST_DONE);
     if (r->purpose == PURPOSE_RENEWAL)
         cache_renewed(c->cache, &r->kv, reply, c->now_us);
-    else if (r->purpose == PURPOSE_MAP)
-        map_requests_ended(c, r, reply);
     else
         cache_finish(c->cache, &r->cache, &r->kv, err, reply);
     if (reply && r->kv.op == KV_PATCH)
@@ -49,8 +47,8 @@ static void keep_data(struct request *r, struct bytes data)
 
 void outcome_answer_kv(struct client *c, struct request *r, const struct kv_reply *reply)
 {
-    if (r->extents_us) /* The extent read was slow or has failed, and a node has answered instead. */
-        local_record_loss(&c->extents.record, r->extents_us, c->now_us);
+    if (r->extents.began_us) /* The extent read was slow or has failed, and a node has answered instead. */
+        local_record_loss(&c->extents.record, r->extents.began_us, c->now_us);
     keep_data(r, reply->data);
     r->reply = *reply;
     r->reply.data = bytes_of(r->data, r->data_len);

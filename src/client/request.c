@@ -83,6 +83,7 @@ void request_free(struct request *r)
     mem_free(r->why);
     mem_free(r->refusal_why);
     mem_free(r->data);
+    mem_free(r->extents.data);
     mem_free(r);
 }
 

@@ -7,6 +7,8 @@
  *          │ not mapped           ▼
  *          └────────────────▶ the local node ──▶ done                  a large read first waits for a map
  *
+ * If the maps cover most of a read, the local node serves only the gaps, at the same time as the disk.
+ *
  *     reads.c          the reads in flight
  *     map_requests.c   when a map is requested, and how long the node permits the use of maps
  *     own_changes.c    removes the changed bytes from the maps
@@ -20,7 +22,7 @@
 
 #define EXTENT_CACHE_SIZE_MIN (512u << 10) /* A smaller cache would evict the maps before their use. */
 
-struct extent_options { /* All 0 at first. */
+struct extent_options {   /* All 0 at first. */
     bool is_allowed;      /* The user can read segments. */
     bool is_eager;        /* For the simulator's small files: each read without a map requests one. */
     uint64_t cache_bytes; /* The size of the user's cache. Maps take at most an eighth of it. */
@@ -36,8 +38,6 @@ void client_extents_read(struct client *c, unsigned slot, const uint8_t *buffer,
 /* Reports that the store has confirmed a change of these bytes. The owner calls it before it submits another read. */
 void client_maps_forget(struct client *c, uint64_t ino, struct kv_span span);
 void client_maps_drop(struct client *c, uint64_t ino); /* The same for a change of the whole file. */
-/* Returns the first run of mapped bytes in `span` that is worth a separate read, or else the empty span at its end. */
-struct kv_span client_maps_first_run(const struct client *c, uint64_t ino, struct kv_span span);
 uint64_t client_maps_bytes(const struct client *c); /* The memory of the maps, which counts against the cache's size. */
 
 /* ---- for `.ctrl/mount/extent_reads`; no read depends on these results ---- */

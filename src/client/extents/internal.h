@@ -35,16 +35,23 @@ struct large_read { /* The last read of a large file, for reason.c. */
     struct kv_local_read local;
 };
 
+/* The result of one extent read, while its parts arrive. */
+struct extent_result {
+    uint64_t began_us; /* 0: the request is no extent read. */
+    unsigned parts_left;
+    uint8_t *data;
+    size_t len;
+};
+
 struct extent_reads { /* {0} allows none. */
     struct extent_options options;
     struct maps maps;
     unsigned maps_in_flight;
     struct request *waiting; /* The large reads that wait for a map in flight. */
-    bool has_map_ended;      /* Since those reads were last routed. */
-    int64_t map_debt; /* Rate limit of map requests: each request raises it, and each read lowers it. */
+    int64_t map_debt;        /* Rate limit of map requests: each request raises it, and each read lowers it. */
     struct local_record record;
-    uint64_t progress_us; /* When the disk last ended a read. */
-    unsigned n_planned;   /* The reads that are not given out yet. */
+    uint64_t progress_us;                        /* When the disk last ended a read. */
+    unsigned n_planned;                          /* The reads that are not given out yet. */
     struct extent_read *reads[EXTENT_READS_MAX]; /* By slot. */
     struct extent_history history;
     struct large_read large_read;
@@ -54,8 +61,10 @@ struct extent_reads { /* {0} allows none. */
 
 /* For a KV_GET that has just been submitted. Makes it an extent read if that is possible, and may request a map. */
 void extent_reads_route(struct client *c, struct request *r);
-bool extent_reads_next(struct client *c, struct client_effect *ret_e); /* The next CLIENT_READ_EXTENTS. */
+bool extent_reads_next(struct client *c, struct client_effect *ret_e);         /* The next CLIENT_READ_EXTENTS. */
 uint64_t extent_reads_due_us(const struct client *c, const struct request *r); /* When the node gets the read, too. */
+/* For a request with PURPOSE_MAP or PURPOSE_GAP that has ended. It may end the read that it belongs to. */
+void extent_reads_take_reply(struct client *c, const struct request *r);
 void extent_reads_release(struct extent_reads *x);
 
 /* ---- own_changes.c ---- */
@@ -72,11 +81,13 @@ struct mapped_read {
     struct mapped_file *file;
     struct kv_span span;
     uint64_t mapped_end; /* The maps cover the span up to this offset. */
-    bool by_extents;
+    bool has_plan;       /* The maps cover enough of the span for an extent read. */
+    bool by_extents;     /* It has become one, because there is also a permit and a free slot. */
 };
 void map_requests_consider(struct client *c, const struct mapped_read *read); /* Requests a map if it is worthwhile. */
-/* For a request with PURPOSE_MAP. `reply` is NULL if none came. */
-void map_requests_ended(struct client *c, const struct request *r, const struct kv_reply *reply);
+void map_requests_ended(struct client *c, const struct request *r);           /* For a request with PURPOSE_MAP. */
+/* Sends `q` to the local node of the read, and never to the leader. It is a request for a map, or else for a gap. */
+struct request *ask_local_node(struct client *c, const struct request *read, const struct kv_request *q);
 void extent_permit_end(struct client *c, struct group *g); /* Also drops the group's maps. */
 void maps_fit(struct client *c); /* Evicts maps, and then entries of the cache, until both fit into the cache's size. */
 

@@ -37,6 +37,18 @@ void extent_permit_end(struct client *c, struct group *g)
 
 /* ---- requests ---- */
 
+struct request *ask_local_node(struct client *c, const struct request *read, const struct kv_request *q)
+{
+    const struct client_request request = {.kind = CLIENT_KV, .kv = q, .deadline_us = c->now_us + LOCAL_QUEUED_US};
+    struct request *r = request_new(c, &request);
+    r->purpose = q->flags & KV_MAP ? PURPOSE_MAP : PURPOSE_GAP;
+    r->started = true;
+    r->gid = read->gid;
+    request_ready(c, r);
+    request_wake_at(c, r, UINT64_MAX);
+    return r;
+}
+
 /* Requests the map from `offset` on, of the same state of the file as the read. Returns the id of the request. */
 static uint64_t request_map(struct client *c, const struct request *read, uint64_t offset)
 {
@@ -45,15 +57,8 @@ static uint64_t request_map(struct client *c, const struct request *read, uint64
     q.fence = BYTES_EMPTY;
     q.offset = offset;
     q.length = 0;
-    const struct client_request request = {.kind = CLIENT_KV, .kv = &q, .deadline_us = c->now_us + LOCAL_QUEUED_US};
-    struct request *r = request_new(c, &request);
-    r->purpose = PURPOSE_MAP;
-    r->started = true;
-    r->gid = read->gid;
     c->extents.maps_in_flight++;
-    request_ready(c, r);
-    request_wake_at(c, r, UINT64_MAX);
-    return r->id;
+    return ask_local_node(c, read, &q)->id;
 }
 
 /* Requests the map for bytes that have none, unless a rate limit forbids it. A window's first map may have ended early,
@@ -103,10 +108,10 @@ void map_requests_consider(struct client *c, const struct mapped_read *read)
     x->map_debt -= MIN(x->map_debt, read->by_extents ? EXTENT_READ_PAYS * work : work);
     if (c->now_us < MAX(read->group->permit.retry_us, read->group->local.paused_until_us))
         return;
-    if (read->mapped_end == read->span.to || is_short_gap(&x->maps, f->ino, read->mapped_end))
-        map_ahead(c, read);
-    else
+    if (read->mapped_end < read->span.to && !is_short_gap(&x->maps, f->ino, read->mapped_end))
         map_missing_bytes(c, read, read->mapped_end, work);
+    if (read->has_plan)
+        map_ahead(c, read);
 }
 
 /* ---- replies ---- */
@@ -149,12 +154,12 @@ static bool update_permit(struct client *c, const struct request *r, enum rgkv_e
     return true;
 }
 
-void map_requests_ended(struct client *c, const struct request *r, const struct kv_reply *reply)
+void map_requests_ended(struct client *c, const struct request *r)
 {
     struct extent_reads *x = &c->extents;
+    const struct kv_reply *reply = r->answered ? &r->reply : NULL;
     struct reader data = reader_of(reply ? reply->data : BYTES_EMPTY);
     x->maps_in_flight--;
-    x->has_map_ended = true;
     x->large_read.is_unreported = true;
     const bool is_usable = update_permit(c, r, reply ? reply->err : RGKV_UNREACHABLE, &data) && reply;
     struct window *w = window_find(&x->maps, r->kv.ino, r->kv.offset);

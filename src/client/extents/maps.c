@@ -240,27 +240,53 @@ struct kv_span maps_first_run(const struct maps *m, uint64_t ino, struct kv_span
     return run.to - run.from >= RUN_BYTES_MIN ? run : (struct kv_span){span.to, span.to};
 }
 
-static uint64_t window_plan(const struct window *w, struct kv_span span, struct extent_plan *plan)
+/* ---- plans ---- */
+
+/* Adds the window's pieces for `span` to the plan of a read that begins at `start`. Returns the first offset that could
+ * not be added. */
+static uint64_t window_plan(const struct window *w, struct kv_span span, uint64_t start, struct extent_plan *plan)
 {
     for (unsigned i = first_ending_after(w, span.from); i < w->n_pieces && span.from < span.to; i++) {
         const struct kv_span piece = span_of(w, &w->pieces[i]);
         uint64_t to = MIN(piece.to, span.to);
-        if (piece.from > span.from ||
-            !extent_plan_add(plan, &w->pieces[i], (uint32_t)(span.from - piece.from), (uint32_t)(to - span.from)))
+        if (piece.from > span.from || !extent_plan_add(plan, &w->pieces[i], (uint32_t)(span.from - piece.from),
+                                                       (uint32_t)(to - span.from), (uint32_t)(span.from - start)))
             break;
         span.from = to;
     }
     return span.from;
 }
 
-uint64_t maps_plan(struct maps *m, uint64_t ino, struct kv_span span, struct extent_plan *plan)
+/* The same for all windows of `span`. */
+static uint64_t plan_span(struct maps *m, uint64_t ino, struct kv_span span, uint64_t start, struct extent_plan *plan)
 {
     for (struct window *w; span.from < span.to && (w = window_find(m, ino, span.from));) {
         DL_DELETE(m->by_use, w);
         DL_APPEND(m->by_use, w);
-        span.from = window_plan(w, span, plan);
+        span.from = window_plan(w, span, start, plan);
         if (span.from < w->key.start + MAP_WINDOW_BYTES)
             break;
     }
     return span.from;
+}
+
+bool maps_plan(struct maps *m, uint64_t ino, struct kv_span span, struct read_plan *plan)
+{
+    plan->disk.n_runs = plan->disk.n_parts = plan->n_gaps = 0;
+    plan->mapped_end = plan_span(m, ino, span, span.from, &plan->disk);
+    if (plan->mapped_end == span.to)
+        return true;
+    plan->disk.n_runs = plan->disk.n_parts = 0;
+    for (uint64_t at = span.from; at < span.to;) {
+        const uint64_t end = MIN(span.to, key_of(ino, at).start + MAP_WINDOW_BYTES);
+        const struct kv_span run = maps_first_run(m, ino, (struct kv_span){at, end});
+        if (run.from > at && plan->n_gaps == READ_GAPS_MAX)
+            return false;
+        if (run.from > at)
+            plan->gaps[plan->n_gaps++] = (struct kv_span){at, run.from};
+        if (plan_span(m, ino, run, span.from, &plan->disk) != run.to)
+            return false;
+        at = run.to;
+    }
+    return plan->disk.n_parts > 0;
 }

@@ -11,6 +11,7 @@
 #include "kv/request.h"
 
 #define MAP_PAGE_BYTES 4096u
+#define READ_GAPS_MAX 8u
 
 struct mapped_file {
     uint64_t ino;
@@ -56,18 +57,28 @@ struct mapped_file *mapped_file_find(const struct maps *m, uint64_t ino); /* Or 
 struct mapped_file *mapped_file_add(struct maps *m, const struct mapped_file *f, uint64_t offset);
 void mapped_file_free(struct maps *m, struct mapped_file *f); /* NULL is allowed. */
 
-struct window *window_find(const struct maps *m, uint64_t ino, uint64_t offset);  /* Or NULL. */
+struct window *window_find(const struct maps *m, uint64_t ino, uint64_t offset);   /* Or NULL. */
 struct window *window_get(struct maps *m, struct mapped_file *f, uint64_t offset); /* Adds an empty one if needed. */
 uint64_t window_mapped_bytes(const struct window *w);
 void window_await(struct maps *m, struct window *w, uint64_t request_id);
 /* Ends the wait, and adds those of the encoded pieces that have not changed meanwhile. Ignores a malformed map. */
 void window_absorb(struct maps *m, struct window *w, struct bytes pieces);
 
-/* Returns the first run of mapped bytes in `span` that is worth a read of its own, or else the empty span at its end.
- * Only the window of span.from is searched. */
+/* Returns the first run of mapped bytes in `span` that is worth a read from the disk, or else the empty span at its
+ * end. Only the window of span.from is searched. */
 struct kv_span maps_first_run(const struct maps *m, uint64_t ino, struct kv_span span);
-/* Adds `span` to the plan. Returns the first offset that could not be added, or the end of the span. */
-uint64_t maps_plan(struct maps *m, uint64_t ino, struct kv_span span, struct extent_plan *plan);
+
+/* How one read gets its bytes: most from the disk, and the *gaps* between them from the node. Unaligned writes leave
+ * such gaps, because their ends are too short for extents. */
+struct read_plan {
+    struct extent_plan disk;
+    unsigned n_gaps;
+    struct kv_span gaps[READ_GAPS_MAX];
+    uint64_t mapped_end; /* The maps cover the read without a gap up to this offset. */
+};
+/* Plans the read of `span`, but leaves disk.source alone. False: the node must serve all of it; only `mapped_end` is
+ * valid then. */
+bool maps_plan(struct maps *m, uint64_t ino, struct kv_span span, struct read_plan *plan);
 void maps_forget(const struct maps *m, uint64_t ino, struct kv_span span);
 void maps_drop_group(struct maps *m, uint64_t gid);
 void maps_evict(struct maps *m, uint64_t bytes_max); /* Frees the least recently used windows. */

@@ -7,7 +7,7 @@ static bool continues(const struct plan_run *run, const struct map_piece *piece)
            piece->offset <= run->offset + run->len + PLAN_ALIGN_BYTES;
 }
 
-bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len)
+bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len, uint32_t to)
 {
     struct plan_run *run = p->n_runs ? &p->runs[p->n_runs - 1] : NULL;
     if (p->n_parts == PLAN_PARTS_MAX)
@@ -20,7 +20,7 @@ bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint3
     uint32_t start = piece->offset - run->offset, end = roundup(start + piece->extent_len, PLAN_ALIGN_BYTES);
     run->len = MAX(run->len, end);
     p->parts[p->n_parts++] =
-        (struct plan_part){run->at + start, piece->extent_len, piece->skip + skip, len, piece->checksum};
+        (struct plan_part){run->at + start, piece->extent_len, piece->skip + skip, len, to, piece->checksum};
     return extent_plan_buffer_bytes(p) <= PLAN_BUFFER_BYTES;
 }
 
@@ -37,10 +37,8 @@ bool extent_plan_verify(const struct extent_plan *p, const uint8_t *buffer)
     return true;
 }
 
-void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *to)
+void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *result)
 {
-    for (const struct plan_part *part = p->parts; part < p->parts + p->n_parts; part++) {
-        memcpy(to, buffer + part->at + part->skip, part->len);
-        to += part->len;
-    }
+    for (const struct plan_part *part = p->parts; part < p->parts + p->n_parts; part++)
+        memcpy(result + part->to, buffer + part->at + part->skip, part->len);
 }

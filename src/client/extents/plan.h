@@ -22,6 +22,7 @@ struct plan_run {
 struct plan_part {
     uint32_t at, extent_len; /* An extent in the buffer. */
     uint32_t skip, len;      /* The wanted bytes of that extent. */
+    uint32_t to;             /* Where those bytes go in the result of the read. */
     uint64_t checksum;
 };
 
@@ -32,10 +33,12 @@ struct extent_plan {
     struct plan_part parts[PLAN_PARTS_MAX]; /* In the order of the file. */
 };
 
-/* Appends `len` bytes of the piece, after its first `skip`. False: the plan is too large, and must be discarded. */
-MUST_USE bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len);
+/* Appends `len` bytes of the piece, after its first `skip`, for the offset `to` of the result. False: the plan is too
+ * large, and must be discarded. */
+MUST_USE bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len,
+                              uint32_t to);
 uint32_t extent_plan_buffer_bytes(const struct extent_plan *p); /* The part of the buffer that the plan uses. */
 MUST_USE bool extent_plan_verify(const struct extent_plan *p, const uint8_t *buffer); /* Checks all checksums. */
-void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *to);
+void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *result);
 
 #endif

@@ -11,8 +11,7 @@ struct extent_read {
     bool is_given_out;
     uint64_t request_id, ino;
     struct kv_span span;
-    struct kv_attr attr; /* For the reply. Type 0: the read is a volume's, which needs none. */
-    struct extent_plan plan;
+    struct read_plan plan;
 };
 
 void client_extents_set(struct client *c, const struct extent_options *o)
@@ -37,11 +36,6 @@ void extent_reads_release(struct extent_reads *x)
 }
 
 /* ---- which way a read takes ---- */
-
-struct kv_span client_maps_first_run(const struct client *c, uint64_t ino, struct kv_span span)
-{
-    return maps_first_run(&c->extents.maps, ino, span);
-}
 
 uint64_t client_maps_bytes(const struct client *c) { return c->extents.maps.bytes; }
 
@@ -68,29 +62,45 @@ static unsigned free_slot(const struct extent_reads *x, const struct extent_plan
     return NO_SLOT;
 }
 
+/* Prepares the reply that the node would have given, and requests the gaps. A volume's reply has no attributes. */
+static void begin_result(struct client *c, struct request *r, const struct mapped_read *read,
+                         const struct read_plan *plan)
+{
+    const struct kv_attr *a = &read->file->attr;
+    const size_t len = read->span.to - read->span.from;
+    r->extents = (struct extent_result){MAX(c->now_us, 1), 1 + plan->n_gaps, mem_alloc(len), len};
+    r->reply = (struct kv_reply){.has_attr = a->type != 0, .attr = *a, .more = read->span.to < a->size};
+    for (const struct kv_span *gap = plan->gaps; gap < plan->gaps + plan->n_gaps; gap++) {
+        struct kv_request q = r->kv;
+        q.offset = gap->from;
+        q.length = gap->to - gap->from;
+        ask_local_node(c, r, &q)->gap_of = r->id;
+    }
+}
+
 /* Plans the read from the file's maps, and takes the request out of the queue for the node if that succeeds. */
 static void plan_read(struct client *c, struct request *r, struct mapped_read *read)
 {
     struct extent_reads *x = &c->extents;
-    const struct mapped_file *f = read->file;
+    const struct group *g = read->group;
     struct extent_read *planned = mem_alloc(sizeof *planned);
-    planned->plan.source = read->group->permit.source;
-    planned->plan.n_runs = planned->plan.n_parts = 0;
-    read->mapped_end = maps_plan(&x->maps, f->ino, read->span, &planned->plan);
-    const unsigned slot = free_slot(x, &planned->plan);
-    read->by_extents = read->mapped_end == read->span.to && c->now_us < read->group->permit.end_us && slot != NO_SLOT;
+    read->has_plan = maps_plan(&x->maps, read->file->ino, read->span, &planned->plan);
+    read->mapped_end = planned->plan.mapped_end;
+    const unsigned slot = read->has_plan ? free_slot(x, &planned->plan.disk) : NO_SLOT;
+    read->by_extents = slot != NO_SLOT && c->now_us < g->permit.end_us &&
+                       (!planned->plan.n_gaps || c->now_us >= g->local.paused_until_us);
     if (!read->by_extents) {
         mem_free(planned);
         return;
     }
     planned->is_given_out = false;
     planned->request_id = r->id;
-    planned->ino = f->ino;
+    planned->ino = read->file->ino;
     planned->span = read->span;
-    planned->attr = f->attr;
+    planned->plan.disk.source = g->permit.source;
     x->reads[slot] = planned;
     x->n_planned++;
-    r->extents_us = MAX(c->now_us, 1);
+    begin_result(c, r, read, &planned->plan);
     request_move(c, r, REQUEST_AT_DISK, NULL);
     request_wake_at(c, r, extent_reads_due_us(c, r));
 }
@@ -133,7 +143,7 @@ static bool is_worth_waiting(const struct client *c, const struct mapped_read *r
 {
     if (read->by_extents || read->span.to - read->span.from < MAP_WAIT_BYTES_MIN)
         return false;
-    if (read->mapped_end == read->span.to)
+    if (read->has_plan)
         return c->now_us >= read->group->permit.end_us && c->extents.maps_in_flight;
     const struct window *w = window_find(&c->extents.maps, read->file->ino, read->mapped_end);
     return w && w->awaited && !w->requests.futile;
@@ -178,7 +188,6 @@ static void route_waiting_reads(struct client *c)
         if (try_maps(c, r, &read) && is_worth_waiting(c, &read))
             wait_for_map(c, r);
     }
-    x->has_map_ended = false;
     maps_fit(c);
 }
 
@@ -187,15 +196,14 @@ static void route_waiting_reads(struct client *c)
 bool extent_reads_next(struct client *c, struct client_effect *ret_e)
 {
     struct extent_reads *x = &c->extents;
-    if (x->has_map_ended)
-        route_waiting_reads(c);
     for (unsigned slot = 0; x->n_planned; slot++) {
         struct extent_read *read = x->reads[slot];
         if (!read || read->is_given_out)
             continue;
         read->is_given_out = true;
         x->n_planned--;
-        *ret_e = (struct client_effect){.kind = CLIENT_READ_EXTENTS, .slot = slot, .plan = &read->plan, .why = ""};
+        *ret_e = (struct client_effect){.kind = CLIENT_READ_EXTENTS, .slot = slot, .why = ""};
+        ret_e->plan = &read->plan.disk;
         return true;
     }
     return false;
@@ -205,19 +213,28 @@ bool extent_reads_next(struct client *c, struct client_effect *ret_e)
 uint64_t extent_reads_due_us(const struct client *c, const struct request *r)
 {
     uint64_t timeout_us = SILENCE_US + MIN(r->kv.length, DATA_BYTES_MAX) / LOCAL_BYTES_PER_US;
-    return MIN(MAX(r->extents_us, c->extents.progress_us) + timeout_us, r->extents_us + LOCAL_QUEUED_US);
+    return MIN(MAX(r->extents.began_us, c->extents.progress_us) + timeout_us, r->extents.began_us + LOCAL_QUEUED_US);
 }
 
-/* Ends the request with the bytes from the disk, and with the reply that the node would have given. */
-static void answer(struct client *c, struct request *r, const struct extent_read *read, const uint8_t *buffer)
+static struct request *request_of(const struct client *c, uint64_t id)
 {
-    r->data_len = read->span.to - read->span.from;
-    r->data = mem_alloc(r->data_len);
-    extent_plan_gather(&read->plan, buffer, r->data);
-    r->reply = (struct kv_reply){.has_attr = read->attr.type != 0,
-                                 .attr = read->attr,
-                                 .more = read->span.to < read->attr.size,
-                                 .data = bytes_of(r->data, r->data_len)};
+    struct request *r;
+    HASH_FIND(hh, c->requests, &id, sizeof id, r);
+    return r;
+}
+
+/* Counts a part of the result: the bytes from the disk, or one gap. The last part ends the request, even if that has
+ * gone to the node meanwhile. After a failed part the node must serve the whole read. */
+static void end_part(struct client *c, struct request *r, bool has_succeeded)
+{
+    if (!has_succeeded && r->state == REQUEST_AT_DISK)
+        request_ready(c, r);
+    if (!has_succeeded || --r->extents.parts_left)
+        return;
+    r->data = r->extents.data;
+    r->data_len = r->extents.len;
+    r->extents.data = NULL;
+    r->reply.data = bytes_of(r->data, r->data_len);
     r->answered = true;
     local_record_win(&c->extents.record);
     outcome_finish(c, r, RGKV_OK, NULL);
@@ -227,18 +244,38 @@ void client_extents_read(struct client *c, unsigned slot, const uint8_t *buffer,
 {
     struct extent_reads *x = &c->extents;
     struct extent_read *read = x->reads[slot];
-    struct request *r;
     ASSERT(read && read->is_given_out);
+    struct request *r = request_of(c, read->request_id);
     c->now_us = x->progress_us = MAX(c->now_us, now_us);
     x->history.last_read = buffer ? LAST_READ_GOOD : LAST_READ_FAILED;
     x->large_read.is_unreported = true;
-    HASH_FIND(hh, c->requests, &read->request_id, sizeof read->request_id, r);
     if (!buffer)
         maps_forget(&x->maps, read->ino, read->span);
     if (r && buffer)
-        answer(c, r, read, buffer);
-    else if (r && r->state == REQUEST_AT_DISK)
-        request_ready(c, r);
+        extent_plan_gather(&read->plan.disk, buffer, r->extents.data);
+    if (r)
+        end_part(c, r, buffer != NULL);
     mem_free(read);
     x->reads[slot] = NULL;
+}
+
+/* A short reply counts as a failure. Only a volume's reads get one, beside a truncation. */
+static void take_gap(struct client *c, const struct request *gap)
+{
+    struct request *r = request_of(c, gap->gap_of);
+    const bool has_succeeded = !gap->err && gap->data_len == gap->kv.length;
+    if (r && has_succeeded)
+        memcpy(r->extents.data + (gap->kv.offset - r->kv.offset), gap->data, gap->data_len);
+    if (r)
+        end_part(c, r, has_succeeded);
+}
+
+void extent_reads_take_reply(struct client *c, const struct request *r)
+{
+    if (r->purpose == PURPOSE_GAP) {
+        take_gap(c, r);
+        return;
+    }
+    map_requests_ended(c, r);
+    route_waiting_reads(c);
 }

@@ -224,16 +224,13 @@ enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f)
     return need(v, c, name.len ? LOAD_XATTR : LOAD_XATTR_NAMES, f, &q);
 }
 
-/* The block that has the first byte of `span`. A new one ends where the next one begins. It also ends where a run of
- * extents begins or ends, so that the node serves only the gaps between the runs. */
+/* The block that has the first byte of `span`. A new one ends where the next one begins. */
 static struct block *block_for(struct volume *v, struct file *f, struct kv_span span)
 {
     struct block *b = block_from(f, span.from);
     if (b && b->span.from <= span.from)
         return b;
     span.to = MIN(MIN(span.to, span.from + BLOCK_BYTES_MAX), b ? b->span.from : UINT64_MAX);
-    const struct kv_span run = client_maps_first_run(v->engine, f->stat.ino, span);
-    span.to = run.from > span.from ? run.from : run.to;
     struct kv_request q = {.op = KV_GET, .offset = span.from, .length = span.to - span.from};
     q.hints.file_bytes = f->contents.settled_size;
     struct load *l = load_new(v, LOAD_BLOCK, f, &q);

@@ -15,6 +15,13 @@ overwrite() { # MOUNT_DIRECTORY MIB
     head -c 64K /dev/urandom >"$work/block"
     for file in "$work/data" "$1/file"; do dd if="$work/block" of="$file" bs=1M seek="$2" conv=notrunc status=none; done
 }
+# True if at least half of the 16 reads are extent reads. Each of them has a gap, which the node must serve.
+reads_unaligned_from_extents() {
+    local before
+    before=$(counter v extent_reads)
+    cmp "$work/v/unaligned" "$work/data" || die "the file of unaligned writes has wrong bytes"
+    (($(counter v extent_reads) >= before + 8))
+}
 helper_memory_kib() { awk '/^RssAnon/ { print $2 }' "/proc/$(helpers v | head -n 1)/status"; }
 guest() { python3 -B "$top_srcdir/tests/system/shared/local_reads.py" "$work/v" "$work/data"; }
 
@@ -33,6 +40,9 @@ check "the cache and the maps together stay within cache_size" test "$(counter v
 overwrite "$work/v" 1
 check "an own overwrite replaces mapped bytes" reads_right v
 check "a guest that keeps writing reads the right bytes, and reads extents" guest
+
+dd if="$work/data" of="$work/v/unaligned" bs=1000000 conv=fsync status=none
+check "a file of unaligned writes is read from extents, too" wait_until 40 reads_unaligned_from_extents
 
 check "the mount is upgraded in place" "${mount_env[@]}" "$rgkvfs" upgrade "$work/v"
 check "it reads extents again" wait_until 40 reads_extents

@@ -312,6 +312,24 @@ static void a_file_of_unaligned_writes_is_mostly_read_from_extents(void **state)
     assert_int_equal(t.w->n_maps, 2);
 }
 
+static void a_failed_gap_sends_the_whole_read_to_the_node(void **state)
+{
+    get_maps();
+    write_random(MIB + BLOCK / 2, 1);
+    settle();
+    assert_true(begin(reads, MIB, BLOCK));
+    struct flight *gap = t.w->flights[flight_of(t.w, KV_GET)];
+    assert_in_range(gap->request.length, 1, VALUE_CHUNK_BYTES);
+    gap->executed = true;
+    gap->reply.err = RGKV_IO;
+    flight_deliver(t.w, flight_of(t.w, KV_GET));
+    end_read(0, false);
+    assert_false(reads->outcome.done);
+    assert_int_equal(t.w->flights[t.w->n_flights - 1]->request.length, BLOCK);
+    settle();
+    assert_true(reads->outcome.done);
+}
+
 static void a_write_outdates_only_its_pieces_also_in_a_map_in_flight(void **state)
 {
     begin(reads, 0, PAGE);
@@ -595,6 +613,7 @@ int main(void)
         TEST(mapped_blocks_need_no_request_and_few_reads_of_the_disk),
         TEST(a_large_read_waits_for_its_map_but_only_briefly),
         TEST(a_file_of_unaligned_writes_is_mostly_read_from_extents),
+        TEST(a_failed_gap_sends_the_whole_read_to_the_node),
         TEST(a_write_outdates_only_its_pieces_also_in_a_map_in_flight),
         TEST(a_clone_drops_the_maps_and_is_mapped_itself),
         TEST(maps_count_as_memory_and_fit_into_the_cache),
