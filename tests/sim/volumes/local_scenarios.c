@@ -1,4 +1,5 @@
-/* Local reads (V14, P150). A *probe* is one local read that bypasses the client engine, so the test chooses the machine. */
+/* Local reads (V14, P150). A *probe* is one local read that bypasses the client engine, so the test chooses the
+ * machine. */
 #include <limits.h>
 
 #include "ctrl/verify/record.h"

@@ -1,19 +1,21 @@
 """A guest that reads and writes its disk with several threads: local_reads.py MOUNT COPY
 
 MOUNT/file and the local file COPY are equal before and afterwards. The writers always have several large writes in
-flight. Each of them reads its own writes back, and a reader checks bytes that nobody writes. The exit status is 1 if a
-byte is wrong, if the writers make no progress, or if the mount counts fewer than READS / 2 extent reads.
+flight. Each of them reads its own writes back, and a reader checks bytes that nobody writes. The reader goes on until
+the mount has counted EXTENT_READS, because extent reads pause on a busy machine. The exit status is 1 if a byte is
+wrong, if the writers make no progress, or if that count takes more than a minute.
 """
 import mmap
 import os
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import Random
 
 PAGE, MIB = 4096, 1 << 20
-WRITE_BYTES, WRITERS, READS = 128 << 10, 4, 1500
+WRITE_BYTES, WRITERS, EXTENT_READS = 128 << 10, 4, 1500
 UNWRITTEN = range(4 * MIB, 8 * MIB, PAGE)  # The writers use the bytes after this range.
 
 mount, copy = sys.argv[1:]
@@ -47,19 +49,19 @@ def write(number: int) -> int:
 
 
 def main() -> bool:
-    random, before = Random(0), extent_reads()
+    random, wanted, deadline = Random(0), extent_reads() + EXTENT_READS, time.monotonic() + 60
     with ThreadPoolExecutor(WRITERS) as pool:
         writers = [pool.submit(write, number) for number in range(WRITERS)]
         try:
-            for _ in range(READS):
-                check(random.choice(UNWRITTEN))
+            while extent_reads() < wanted and time.monotonic() < deadline:
+                for _ in range(100):
+                    check(random.choice(UNWRITTEN))
         finally:
             reader_is_done.set()
         writes = sum(writer.result() for writer in writers)
     os.close(disk)
-    by_extents = extent_reads() - before
-    print(f"{READS} reads beside {writes} writes: {by_extents} extent reads")
-    return writes > WRITERS and by_extents >= READS // 2
+    print(f"{writes} writes beside the reads")
+    return writes > WRITERS and extent_reads() >= wanted
 
 
 sys.exit(not main())
