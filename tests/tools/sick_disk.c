@@ -194,6 +194,10 @@ static const struct fuse_operations operations = {
     .chown = disk_chown,
 };
 
+/* Turns LeakSanitizer off for this program, because libfuse does not free all its memory after a lazy unmount. */
+int __lsan_is_turned_off(void);
+int __lsan_is_turned_off(void) { return 1; }
+
 int main(int argc, char **argv)
 {
     if (argc != 4) {
