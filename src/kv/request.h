@@ -121,7 +121,7 @@ struct kv_local_read {
     uint64_t version; /* GET with kv_by_number: the reply shows exactly this version of the file, or is an error. */
 };
 
-/* What the caller of a GET tells its client engine. It is never sent. */
+/* Hints from the caller of a GET to the client engine. They are never sent. */
 struct kv_read_hints {
     uint64_t file_bytes; /* The size of the file, or 0 if the caller does not know it. */
     /* The caller can handle a reply that arrives after another reply with a newer version of the file. Only then may

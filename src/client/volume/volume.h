@@ -36,7 +36,7 @@ struct volume_options {
 };
 
 /* Begins to take ownership of the volume. `engine` must outlive the result. The volume submits nothing to it, and only
- * tells it which bytes have changed (extents/extents.h). */
+ * reports which bytes have changed (extents/extents.h). */
 struct volume *volume_new(struct client *engine, const struct volume_options *o, uint64_t now_us);
 void volume_free(struct volume *v); /* Waiting calls and requests in flight are forgotten. */
 void volume_set_cache(struct volume *v, uint64_t cache_bytes);
