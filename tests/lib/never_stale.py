@@ -7,8 +7,8 @@ A scene's state is the number of its changes. Shared memory has the newest state
 and that any reader has seen. No read may show an older state than was acknowledged or seen before the read began.
 
 The round prints "warm" when all readers have read everything, and "changed" after the changes. Each time it then waits
-for a line of input. In between the victim may be frozen, cut off or killed. SCENES=N picks N scenes at random, and
-PART=I/N the Ith of N parts."""
+for a line of input. In between the victim may be frozen, cut off or killed. SCENES=N picks N scenes at random,
+PART=I/N the Ith of N parts, and READ=NAME the scenes that have that kind of read."""
 import argparse, ctypes, errno, mmap, os, pickle, random, signal, stat, sys, threading, traceback
 
 libc = ctypes.CDLL(None, use_errno=True)
@@ -151,7 +151,7 @@ def fstat(fd): return summary(os.fstat(fd))
 def fstat_of_o_path(fd): return summary(os.fstat(fd))
 def stat_of_dot(fd): return summary(os.stat(".", dir_fd=fd))
 def seek_end(fd): return os.lseek(fd, 0, os.SEEK_END)
-def far_bytes(fd): return os.pread(fd, 2, 70000)  # The cache keeps no part of a page, so this is a local read.
+def far_bytes(fd): return os.pread(fd, len(LARGE), 0)[70000:70002]  # A local read if the file exceeds the cache.
 
 
 HELD = {fstat: os.O_RDONLY, fstat_of_o_path: os.O_PATH, stat_of_dot: os.O_PATH, seek_end: os.O_RDONLY,
@@ -320,6 +320,7 @@ everyone = args.readers + [args.victim] * bool(args.victim)
 RIGHT = load_right_answers()
 part, parts = map(int, os.environ.get("PART", "1/1").split("/"))
 scenes = [Scene(number, f"r{os.getpid()}") for number in range(part - 1, len(SCENES), parts)]
+if name := os.environ.get("READ"): scenes = [s for s in scenes if any(read.__name__ == name for read, _ in s.reads)]
 scenes = random.sample(scenes, int(os.environ.get("SCENES") or len(scenes)))
 for scene in scenes: scene.build(args.writer)
 for scene in reversed(scenes):

@@ -27,7 +27,24 @@ quiet() {
     echo "the reader had $hits hits and $recalls recalls"
     check "the reader answers from its cache" test "$hits" -gt "$hits_min"
     check "and gets recalls" test "$recalls" -gt "$recalls_min"
-    check "local reads are among the reads" grep -q '^rgkv_node_local_reads_total.* [1-9]' "$work/oracle/.ctrl/metrics"
+}
+
+local_reads() { awk '/^rgkv_node_local_reads_total/ { n += $2 } END { print n + 0 }' "$work/oracle/.ctrl/metrics"; }
+local_reads_exceed() { (($(local_reads) > $1)); }
+
+# A local read needs a lease, which the leader does not grant for a file that has just been recalled. So the changes
+# begin only when the reader, which keeps reading, is served by the local node. The reader's cache is too small for
+# the file, so that each read needs a node.
+reading_locally() {
+    local before
+    before=$(local_reads)
+    mount_start local timeout=60,cache=0,cache_size=64K || exit 1
+    SCENES='' READ=far_bytes round_begin a local
+    check "the reader makes local reads" wait_until 100 local_reads_exceed $((before + 20))
+    round_go
+    round_changed
+    round_end "the reader reads from its own machine"
+    mount_stop local
 }
 
 frozen() {
@@ -106,6 +123,6 @@ join_all 101 || exit 1
 for name in a victim; do mount_start $name "timeout=60,cache=${CACHE:-0}" || exit 1; done
 start_b
 for ((repeat = 0; repeat < repeats; repeat++)); do
-    for fault in ${ONLY:-quiet frozen cut_off leader_killed moved mount_killed}; do "$fault"; done
+    for fault in ${ONLY:-quiet reading_locally frozen cut_off leader_killed moved mount_killed}; do "$fault"; done
 done
 done_testing
