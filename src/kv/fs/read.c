@@ -173,7 +173,7 @@ static bool is_version(const struct meta *m, const struct kv_request *q)
 {
     if (!(q->flags & KV_IF_INO))
         return q->version == m->attr.version;
-    return q->ino == m->attr.ino && m->attr.base <= q->version && q->version <= m->attr.version;
+    return q->ino == m->attr.ino && kv_attr_continues(&m->attr, q->version);
 }
 
 /* The history row that held at `version`: the first that ended at or after it, if it had begun by then. Another file that had the name

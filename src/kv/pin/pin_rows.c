@@ -339,7 +339,7 @@ bool pinned_version_find(struct op *o, bool reached, struct meta *ret_m)
         if (!row_get(o->k, row_pin(q->shard, PIN, p->id, BYTES_EMPTY)) ||
             !pin_decode(buf_bytes(&o->k->row), &stored, ret_m))
             return false;
-        if (ret_m->attr.base <= q->version && q->version <= ret_m->attr.version)
+        if (kv_attr_continues(&ret_m->attr, q->version))
             return true;
     }
     return false;
