@@ -78,4 +78,14 @@ check "a mount with a credential reads from the local node" wait_until 40 reads_
 check "but reads no extents" has_no_helper web
 check "and says why" wait_until 40 has_reason web no_rights
 mount_stop web
+
+mount_reader v
+exec 5<"$work/v/file"
+dd bs=4k count=1 status=none <&5 >"$work/got"
+wait_until 40 reads_extents || die "the mount does not read locally"
+node_kill 2
+node_kill 3
+timeout 60 dd bs=4k count=4095 status=none <&5 >>"$work/got"
+check "an open file is read to its end while its group has no quorum" cmp "$work/got" "$work/data"
+exec 5<&-
 done_testing
