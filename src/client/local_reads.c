@@ -30,8 +30,9 @@ static uint64_t silence_us(const struct client *c, const struct group *g, const 
     return (SILENCE_US + bytes / LOCAL_BYTES_PER_US) * (c->now_us < g->local_patient_until_us ? PATIENCE_FACTOR : 1);
 }
 
-/* Chooses the version that the local node must serve. A pinned read normally names its pinned version. If the file has
- * only grown since, the read names the leased version, because that version has replaced the pinned one. */
+/* Chooses the version that the local node must serve. A read with KV_IF_VERSION names the version that it asks for, or
+ * the leased version if the file has only grown since. Any other read names the leased version if `may_be_overtaken`
+ * is set, and otherwise no version. */
 void local_reads_name_version(struct client *c, struct request *r)
 {
     struct kv_request *q = &r->kv;

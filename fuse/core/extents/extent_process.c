@@ -61,7 +61,8 @@ static struct segment *segment_find(struct map_source source, uint32_t number)
     return s;
 }
 
-/* O_DIRECT saves a copy, and the kernel or the mount caches the file anyway. A file system may refuse the flag. */
+/* Fetches a segment's descriptor from the node, and caches it. O_DIRECT avoids copying through the page cache: the
+ * kernel or the mount caches the user's file anyway. If the file system refuses the flag, the reads are buffered. */
 static struct segment *segment_fetch(const struct extent_slot *slot, uint32_t number)
 {
     int fd = segment_socket_fetch(&(struct segment_request){slot->pass, slot->plan.source, number});

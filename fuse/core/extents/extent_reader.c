@@ -113,8 +113,8 @@ static void start_process(struct extent_reader *r)
 
 /* ---- the driver's hooks ---- */
 
-/* Allows extent reads while the mount has a *pass*, which is a node's permission to open its segments. The end of any
- * pass drops all maps and descriptors. It also passes on the cache size of a remount. */
+/* Gives the engine its options, including a cache size that a remount has changed. Extent reads are allowed while the
+ * mount has a *pass*: a node's permission to open its segments. When any pass ends, drops all maps and descriptors. */
 static void configure(struct extent_reader *r)
 {
     struct client *engine = net_client_mutable_engine(r->m->client);

@@ -7,7 +7,7 @@
  *          │ not mapped           ▼
  *          └────────────────▶ the local node ──▶ done                  a large read first waits for a map
  *
- * If the maps cover most of a read, the local node serves only the gaps, at the same time as the disk.
+ * If the maps cover only parts of a read, the disk serves those parts while the local node serves the gaps.
  *
  *     reads.c          the reads in flight
  *     map_requests.c   when a map is requested, and how long the node permits the use of maps
@@ -47,8 +47,8 @@ struct extent_path {
     bool has_tls, has_socket, is_root;
 };
 
-/* True if a large file was read since the last call, and *ret_member is then the local member for the last such file.
- * Compute the reason only then, because idle connections close. */
+/* True if the reason may have changed since the last call. *ret_member is then the local member for the last large
+ * read. Compute the reason only then: later, an idle connection may have closed, which would give a false reason. */
 bool client_extent_reason_is_due(struct client *c, struct local_member *ret_member);
 /* Says why the last large read was an extent read, or was not. Returns a literal of the form "CODE: SENTENCE". Scripts
  * may compare the code. */

@@ -12,8 +12,8 @@
 struct group;
 struct request;
 
-/* Each map that a group's local member serves is also a *permit* to use all of its maps, for EXTENT_PERMIT_US from the
- * request. So a member that stops serving local reads also ends the extent reads. */
+/* Each map from a group's local member is also a *permit* to use all of that member's maps. The permit expires
+ * EXTENT_PERMIT_US after the map was requested, so extent reads end when the member stops serving local reads. */
 struct extent_permit {
     struct map_source source; /* The member that has given it. */
     uint64_t end_us;          /* 0: there is none, and no map of the group is cached. */
@@ -61,8 +61,9 @@ struct extent_reads { /* {0} allows none. */
 
 /* For a KV_GET that has just been submitted. Makes it an extent read if that is possible, and may request a map. */
 void extent_reads_route(struct client *c, struct request *r);
-bool extent_reads_next(struct client *c, struct client_effect *ret_e);         /* The next CLIENT_READ_EXTENTS. */
-uint64_t extent_reads_due_us(const struct client *c, const struct request *r); /* When the node gets the read, too. */
+bool extent_reads_next(struct client *c, struct client_effect *ret_e); /* The next CLIENT_READ_EXTENTS. */
+/* Returns the time at which a read that still waits for the disk is also sent to the node. */
+uint64_t extent_reads_due_us(const struct client *c, const struct request *r);
 /* For a request with PURPOSE_MAP or PURPOSE_GAP that has ended. It may end the read that it belongs to. */
 void extent_reads_take_reply(struct client *c, const struct request *r);
 void extent_reads_release(struct extent_reads *x);

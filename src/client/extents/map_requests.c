@@ -61,8 +61,8 @@ static uint64_t request_map(struct client *c, const struct request *read, uint64
     return ask_local_node(c, read, &q)->id;
 }
 
-/* Requests the map for bytes that have none, unless a rate limit forbids it. A window's first map may have ended early,
- * so later ones begin at the missing bytes. */
+/* Requests a map for unmapped bytes, unless a rate limit forbids it. A window's first map begins at the window's start.
+ * That map may cover only a part of the window, so later maps begin at the chunk that holds `offset`. */
 static void map_missing_bytes(struct client *c, const struct mapped_read *read, uint64_t offset, int64_t work)
 {
     struct extent_reads *x = &c->extents;

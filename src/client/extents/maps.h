@@ -20,12 +20,12 @@ struct mapped_file {
     /* The state of the file that the pieces belong to. In a volume that is the newest confirmed state under `token`.
      * Otherwise `token` is 0, and it is the version `attr.version`. */
     uint64_t token;
-    struct kv_attr attr;          /* Of that version. Only `version` is set until a map has arrived. */
+    struct kv_attr attr;          /* Only `version` is set until a map or a patch's reply arrives. 0 in a volume. */
     uint64_t read_end, run_bytes; /* The end and the length of the current run of sequential reads. */
-    struct window *windows;       /* Never empty for long: the file is freed with its last window. */
+    struct window *windows;       /* Never empty: the file is freed with its last window. */
 };
 
-/* When a window's map is requested again (map_requests.c). A small read costs the node one unit of work. */
+/* The backoff between requests for a window's map (map_requests.c). It counts *work*: one unit is a small read. */
 struct window_requests {
     bool was_requested;
     unsigned futile;   /* Replies in a row that have added little. */
@@ -68,8 +68,8 @@ void window_absorb(struct maps *m, struct window *w, struct bytes pieces);
  * end. Only the window of span.from is searched. */
 struct kv_span maps_first_run(const struct maps *m, uint64_t ino, struct kv_span span);
 
-/* How one read gets its bytes: most from the disk, and the *gaps* between them from the node. Unaligned writes leave
- * such gaps, because their ends are too short for extents. */
+/* How one read gets its bytes: the mapped runs from the disk, and the remaining *gaps* from the node. Unaligned writes
+ * leave such gaps, because their ends are too short for extents. */
 struct read_plan {
     struct extent_plan disk;
     unsigned n_gaps;

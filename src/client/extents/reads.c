@@ -209,7 +209,8 @@ bool extent_reads_next(struct client *c, struct client_effect *ret_e)
     return false;
 }
 
-/* A disk that ends reads is working through its queue, so the timeout counts from its last read. */
+/* A disk that completes reads is working through its queue, so the timeout counts from its last completion. No read
+ * waits longer than LOCAL_QUEUED_US in total. */
 uint64_t extent_reads_due_us(const struct client *c, const struct request *r)
 {
     uint64_t timeout_us = SILENCE_US + MIN(r->kv.length, DATA_BYTES_MAX) / LOCAL_BYTES_PER_US;
@@ -259,7 +260,8 @@ void client_extents_read(struct client *c, unsigned slot, const uint8_t *buffer,
     x->reads[slot] = NULL;
 }
 
-/* A short reply counts as a failure. Only a volume's reads get one, beside a truncation. */
+/* Copies the reply for a gap into the result. A short reply counts as a failure; it occurs only when a read of a volume
+ * races with a truncation. */
 static void take_gap(struct client *c, const struct request *gap)
 {
     struct request *r = request_of(c, gap->gap_of);
