@@ -28,7 +28,8 @@ static const char *reason_with_pass(const struct extent_reads *x, uint64_t now_u
 {
     const struct extent_history *h = &x->history;
     if (h->map_failed)
-        return "node_refuses: the local node does not say where the bytes lie. Its copy may be behind or damaged";
+        return "node_refuses: the local node does not say where the bytes lie. It may be busy, or its copy may be "
+               "behind or damaged";
     if (h->last_read == LAST_READ_FAILED)
         return "read_failed: the mount could not read the node's file, or found a wrong checksum";
     if (now_us < x->record.paused_until_us)
@@ -55,6 +56,7 @@ const char *client_extent_reason(const struct client *c, struct local_member mem
     if (!member.addr)
         return "no_local_member: no node of the file's group answers on this machine, in this network namespace";
     if (member.is_avoided)
-        return "slow_node: local reads pause, because the leader has answered faster than the local node";
+        return "slow_node: local reads pause, because the leader has answered faster than the local node. That node "
+               "may be busy or behind, or its disk may be full or failing";
     return x->options.is_allowed ? reason_with_pass(x, c->now_us) : reason_without_pass(path);
 }

@@ -11,6 +11,7 @@ local_reads() {
     sed -n "s/^rgkv_node_local_reads_total{node=\"${node_addr[1]}\".* //p" "$work/a/.ctrl/metrics" | grep . || echo 0
 }
 reads_from_node() { reads_right "$1" && (($(local_reads) > $2)); }
+continues_from_node() { head -c 16K <&5 >>"$work/got" && (($(local_reads) > $1)); }
 overwrite() { # MOUNT_DIRECTORY MIB
     head -c 64K /dev/urandom >"$work/block"
     for file in "$work/data" "$1/file"; do dd if="$work/block" of="$file" bs=1M seek="$2" conv=notrunc status=none; done
@@ -79,13 +80,14 @@ check "but reads no extents" has_no_helper web
 check "and says why" wait_until 40 has_reason web no_rights
 mount_stop web
 
-mount_reader v
+# The mount is new, and reads little before the outage, so that a slow node has not made it pause its local reads.
+mount_reader v timeout=60
 exec 5<"$work/v/file"
-dd bs=4k count=1 status=none <&5 >"$work/got"
-wait_until 40 reads_extents || die "the mount does not read locally"
+wait_until 40 continues_from_node "$(local_reads)" || die "the mount does not read locally"
 node_kill 2
 node_kill 3
-timeout 60 dd bs=4k count=4095 status=none <&5 >>"$work/got"
+# An fstat, or a read at the end of the file, would need the leader.
+timeout 90 dd bs=16K count=$((1024 - $(stat -c %s "$work/got") / 16384)) status=none <&5 >>"$work/got"
 check "an open file is read to its end while its group has no quorum" cmp "$work/got" "$work/data"
 exec 5<&-
 done_testing
