@@ -345,15 +345,13 @@ enum rgkv_err replica_table_collect(struct table *t, enum table_pressure pressur
     return err ? err : trimmed;
 }
 
-enum rgkv_err replica_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
-                                  struct buf *why)
+enum rgkv_err replica_table_scrub(struct table *t, struct bytes from, struct bytes to, struct buf *why)
 {
     struct table *inner = extent_table_inner(t);
-    struct table_snapshot *inner_snapshot = extent_table_inner_snapshot(s);
     struct buf first = {0}, end = {0};
     extent_index_stripes(from, to, &first, &end);
-    enum rgkv_err err = table_rocks_scrub(inner, inner_snapshot, from, to, why);
-    err = err ? err : table_rocks_scrub(inner, inner_snapshot, buf_bytes(&first), buf_bytes(&end), why);
+    enum rgkv_err err = table_rocks_scrub(inner, from, to, why);
+    err = err ? err : table_rocks_scrub(inner, buf_bytes(&first), buf_bytes(&end), why);
     buf_release(&first);
     buf_release(&end);
     return err;

@@ -63,8 +63,7 @@ MUST_USE enum rgkv_err replica_files_delete(struct replica_files *f, struct buf 
 MUST_USE enum rgkv_err replica_table_collect(struct table *t, enum table_pressure pressure, uint64_t now_us, bool *ret_more,
                                              struct buf *why);
 /* As table_rocks_scrub(), and also for the range's part of the index of the extents. */
-MUST_USE enum rgkv_err replica_table_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
-                                           struct buf *why);
+MUST_USE enum rgkv_err replica_table_scrub(struct table *t, struct bytes from, struct bytes to, struct buf *why);
 
 /* A blank table beside the real one; an older such is discarded. */
 MUST_USE enum rgkv_err replica_files_incoming(struct replica_files *f, struct buf *why);

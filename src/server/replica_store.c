@@ -12,6 +12,7 @@
 #include "store/disk_errors.h"
 
 #define SPACE_CHECK_BYTES (1u << 20) /* A fast writer would pass the low-water mark between two of the periodic checks. */
+#define SCRUB_IDLE_US 5000000u        /* The files of a scrub are closed after so long without a step. */
 #define EXTENT_CACHE_PARTS 16u        /* Of the tables' budget. */
 #define EXTENT_CACHE_BYTES_MIN (4u << 20)
 
@@ -40,6 +41,7 @@ struct store {
         uint64_t grown_us;        /* When the log last reused a segment. */
         bool is_releasing;
     } slack;
+    uint64_t scrub_ends_us;       /* When the files of a scrub are closed. 0: none are open, or a step uses them. */
     bool dying, deleted;
     bool ended;                   /* dying, and something could not be done: what was to come after that is not done either */
     uint64_t retry_us;            /* the lane is held until then; 0: it is not */
@@ -216,7 +218,7 @@ static enum rgkv_err range_work(struct job *j)
 
 static enum rgkv_err scrub_files(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
 {
-    return replica_table_scrub(d->table, d->snapshot, from, to, why);
+    return replica_table_scrub(d->table, from, to, why);
 }
 
 static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
@@ -224,14 +226,21 @@ static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct b
     return extent_table_scrub(d->table, d->snapshot, from, to, d->check.budget ? &d->bad_rows : NULL, why);
 }
 
+static enum rgkv_err scrub_end_work(struct job *j)
+{
+    if (j->store->files.table)
+        table_rocks_scrub_end(extent_table_inner(j->store->files.table));
+    return RGKV_OK;
+}
+
 static enum rgkv_err digest_work(struct job *j)
 {
     struct digest *d = j->digest;
+    if (digest_needs_fresh_files(d))
+        table_rocks_scrub_end(extent_table_inner(d->table));
     enum rgkv_err err = digest_step(d, &(struct digest_disk){scrub_files, scrub_extents}, &j->why);
-    if (d->stage != DIGEST_ROWS && d->snapshot) {
+    if (d->stage != DIGEST_ROWS && d->snapshot)
         d->disk_bytes += SCRUB_OPENING_BYTES;
-        table_rocks_scrub_end(extent_table_inner_snapshot(d->snapshot)); /* The loop would wait for it. */
-    }
     return err;
 }
 
@@ -326,6 +335,7 @@ static const struct row {
 static const struct row retire_row = {0, DISK_ALONE, 0, retire_work};
 static const struct row unlink_row = {0, DISK_BESIDE, 0, unlink_work};
 static const struct row slack_row = {0, DISK_ORDERED, 0, slack_work};
+static const struct row scrub_end_row = {0, DISK_BESIDE, 0, scrub_end_work};
 
 static const struct row *row_of(enum node_effect_kind kind)
 {
@@ -500,6 +510,14 @@ static void sweep_slack(struct store *s, uint64_t now_us)
         job_start(s, (struct job){.row = &slack_row});
 }
 
+static void sweep_scrub(struct store *s, uint64_t now_us)
+{
+    if (!s->scrub_ends_us || now_us < s->scrub_ends_us || s->dying || s->set->closing)
+        return;
+    s->scrub_ends_us = 0;
+    job_start(s, (struct job){.row = &scrub_end_row});
+}
+
 static void on_done(struct disk_job *d)
 {
     struct job *j = (struct job *)d;
@@ -514,6 +532,8 @@ static void on_done(struct disk_job *d)
         job_start(s, (struct job){.row = &unlink_row, .names = j->names});
         j->names = (struct buf){0};
     }
+    if (j->digest)
+        s->scrub_ends_us = clock_now_us() + SCRUB_IDLE_US;
     tell(j);
     if (j->row->effect == NODE_SNAPSHOT_INSTALL && s->files.old)
         job_start(s, (struct job){.row = &retire_row});
@@ -588,6 +608,8 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     job.allows_own_segments = s->format >= FORMAT_MENDING;
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
+    if (e->kind == NODE_DIGEST)
+        t->scrub_ends_us = 0;
     t->dying |= e->kind == NODE_DELETE_REPLICA;
     job_start(t, job);
     if (t->dying)
@@ -609,6 +631,7 @@ void replica_stores_sweep(struct replica_stores *s, uint64_t now_us)
         if (now_us >= t->retry_us)
             wait_no_more(t);
         sweep_slack(t, now_us);
+        sweep_scrub(t, now_us);
         if (t->deleted && disk_lane_idle(&t->lane))
             store_free(t);
     }

@@ -175,7 +175,7 @@ static void compare(void)
 
 static enum rgkv_err scrub_files(struct digest *d, struct bytes from, struct bytes to, struct buf *cause)
 {
-    return replica_table_scrub(d->table, d->snapshot, from, to, cause);
+    return replica_table_scrub(d->table, from, to, cause);
 }
 
 static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct bytes to, struct buf *cause)

@@ -340,6 +340,11 @@ static void read_controller(struct step *s)
     s->d->stage = DIGEST_ENDED;
 }
 
+bool digest_needs_fresh_files(const struct digest *d)
+{
+    return d->stage == DIGEST_ROWS && !d->next.len && (!continues_shard(d) || d->disk_is_short);
+}
+
 enum rgkv_err digest_step(struct digest *d, const struct digest_disk *disk, struct buf *why)
 {
     struct step s = {d, disk, d->table, d->snapshot, d->bytes + d->step_bytes, .why = why};

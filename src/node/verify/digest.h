@@ -24,6 +24,7 @@ struct digest {
     bool of_controller;        /* The table is the controller's. All its rows count as one shard. */
     struct verify_check check; /* Before the first step. */
     uint64_t step_bytes;       /* A step ends after about so many bytes of rows. */
+    bool disk_is_short;        /* The member's disk is nearly full. */
     /* The results so far: */
     enum digest_stage stage;
     bool is_stuck; /* An error has ended the digest, and `end` means nothing. */
@@ -52,6 +53,10 @@ struct digest *digest_new(struct table *t); /* Takes the snapshots. */
 void digest_free(struct digest *d);         /* Before the table is closed. NULL is fine. */
 /* Errors are the table's and the disk's. Further steps may follow an error, until DIGEST_ENDED. */
 MUST_USE enum rgkv_err digest_step(struct digest *d, const struct digest_disk *disk, struct buf *why);
+/* True if `scrub_files` must look for the table's files again before the next step. That costs as much as the table has
+ * files, so the later checks of a shard keep the files of its first check: newer rows are left to the next run anyway.
+ * But open files keep their space after a compaction, which a nearly full disk cannot afford. */
+bool digest_needs_fresh_files(const struct digest *d);
 void digest_release_extents(struct digest *d); /* After DIGEST_ROWS. It may be repeated. */
 
 #endif

@@ -150,6 +150,7 @@ static void step(struct node *n, struct replica *r)
     if (!d->check.id)
         d->check = g->request;
     d->step_bytes = step_bytes(g->request.rate);
+    d->disk_is_short = is_short(n, r);
     g->next_step_us = n->now_us;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DIGEST, .replica = r->id, .digest = d});
 }

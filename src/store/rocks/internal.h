@@ -69,6 +69,8 @@ struct table_rocks {
     struct table_rocks_readers readers;
     struct table_rocks_garbage *garbage;
     struct table_rocks_error *_Atomic read_error; /* Of the first read that has failed since it was taken, or NULL. */
+    pthread_mutex_t scrubbing;   /* Protects `scrub`. */
+    rocksdb_t *scrub;            /* The second database of scrub.c, or NULL. */
     char *dir;
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read, *read_now;
@@ -81,7 +83,6 @@ struct table_snapshot {
     const rocksdb_snapshot_t *snapshot; /* NULL: its database was closed. */
     rocksdb_readoptions_t *read;
     struct table_iter *iters;
-    rocksdb_t *scrub; /* The second database of scrub.c, or NULL. */
     struct table_snapshot *prev, *next;
 };
 

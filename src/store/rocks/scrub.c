@@ -3,8 +3,8 @@
  * the checksums of the manifest, and of each index and data block that it reads. Bloom filters are not read: RocksDB
  * does without a damaged one, and reports nothing.
  *
- * Opening costs as much as the table has files. So the second database stays open from step to step, as long as the
- * snapshot that is being verified. It is opened anew only after an error, mostly because a compaction took a file. */
+ * Opening costs as much as the table has files. So the second database stays open until the caller ends the scrub. It
+ * is also opened again after an error, mostly because a compaction has deleted a file. */
 #include "store/rocks/internal.h"
 
 #define SCRUB_CACHE_BYTES (8u << 20)
@@ -53,31 +53,41 @@ static void read_range(rocksdb_t *db, struct bytes from, struct bytes to, char *
     rocksdb_readoptions_destroy(read);
 }
 
-void table_rocks_scrub_end(struct table_snapshot *s)
+static void close_files(struct table_rocks *t)
 {
-    if (s->scrub)
-        rocksdb_close(s->scrub);
-    s->scrub = NULL;
+    if (t->scrub)
+        rocksdb_close(t->scrub);
+    t->scrub = NULL;
 }
 
-static void open_files(const struct table_rocks *t, struct table_snapshot *s, enum attempt attempt, char **ret_error)
+void table_rocks_scrub_end(struct table *table)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    pthread_mutex_lock(&t->scrubbing);
+    close_files(t);
+    pthread_mutex_unlock(&t->scrubbing);
+}
+
+static void open_files(struct table_rocks *t, enum attempt attempt, char **ret_error)
 {
     rocksdb_options_t *o = options_new(t, attempt);
-    s->scrub = rocksdb_open_for_read_only(o, t->dir, 0, ret_error);
+    t->scrub = rocksdb_open_for_read_only(o, t->dir, 0, ret_error);
     rocksdb_options_destroy(o);
 }
 
 /* An error closes the second database. NOT_PERMITTED: the file system has no O_DIRECT. */
-static enum rgkv_err read_files(const struct table_rocks *t, struct table_snapshot *s, struct bytes from,
-                                struct bytes to, enum attempt attempt, struct buf *why)
+static enum rgkv_err read_files(struct table_rocks *t, struct bytes from, struct bytes to, enum attempt attempt,
+                                struct buf *why)
 {
     char *error = NULL;
-    if (!s->scrub)
-        open_files(t, s, attempt, &error);
+    pthread_mutex_lock(&t->scrubbing);
+    if (!t->scrub)
+        open_files(t, attempt, &error);
     if (!error)
-        read_range(s->scrub, from, to, &error);
+        read_range(t->scrub, from, to, &error);
     if (error)
-        table_rocks_scrub_end(s);
+        close_files(t);
+    pthread_mutex_unlock(&t->scrubbing);
     bool is_refused = error && (strstr(error, strerror(EINVAL)) || strstr(error, "not supported"));
     enum rgkv_err err = table_rocks_failed(error, why);
     return is_refused && attempt == ATTEMPT_DIRECT && err == RGKV_IO ? RGKV_NOT_PERMITTED : err;
@@ -85,12 +95,11 @@ static enum rgkv_err read_files(const struct table_rocks *t, struct table_snapsh
 
 /* The first attempt may meet a manifest that is being written. The second attempt uses the page cache only if the
  * file system lacks O_DIRECT, because the cache would hide a bad sector. */
-static enum rgkv_err read_twice(const struct table_rocks *t, struct table_snapshot *s, struct bytes from,
-                                struct bytes to, struct buf *why)
+static enum rgkv_err read_twice(struct table_rocks *t, struct bytes from, struct bytes to, struct buf *why)
 {
-    enum rgkv_err err = read_files(t, s, from, to, ATTEMPT_DIRECT, NULL);
+    enum rgkv_err err = read_files(t, from, to, ATTEMPT_DIRECT, NULL);
     enum attempt second = err == RGKV_NOT_PERMITTED ? ATTEMPT_BUFFERED : ATTEMPT_DIRECT;
-    return err ? read_files(t, s, from, to, second, why) : RGKV_OK;
+    return err ? read_files(t, from, to, second, why) : RGKV_OK;
 }
 
 /* RocksDB counts the calls, so that deletions begin again only after the last scrub. */
@@ -104,14 +113,13 @@ static void enable_file_deletions(rocksdb_t *db, char **ret_error)
 }
 
 /* An error counts only if no compaction could delete the files that the second database was about to read. */
-enum rgkv_err table_rocks_scrub(struct table *table, struct table_snapshot *s, struct bytes from, struct bytes to,
-                                struct buf *why)
+enum rgkv_err table_rocks_scrub(struct table *table, struct bytes from, struct bytes to, struct buf *why)
 {
     struct table_rocks *t = table_rocks_of(table);
     char *error = NULL;
     enum rgkv_err err = RGKV_IO;
     table_rocks_count_nothing();
-    if (!read_files(t, s, from, to, ATTEMPT_QUICK, NULL))
+    if (!read_files(t, from, to, ATTEMPT_QUICK, NULL))
         return RGKV_OK;
     pthread_rwlock_rdlock(&t->in_use);
     if (t->db) {
@@ -119,7 +127,7 @@ enum rgkv_err table_rocks_scrub(struct table *table, struct table_snapshot *s, s
         err = table_rocks_failed(error, why);
     }
     if (!err) {
-        err = read_twice(t, s, from, to, why);
+        err = read_twice(t, from, to, why);
         enable_file_deletions(t->db, &error);
         enum rgkv_err enabled = table_rocks_failed(error, why);
         err = err ? err : enabled;

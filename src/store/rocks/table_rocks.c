@@ -272,6 +272,7 @@ static void rocks_free(struct table *table)
     if (t->db && !t->is_read_only)
         table_rocks_shared_remove(t);
     table_rocks_garbage_close(t);
+    table_rocks_scrub_end(table);
     if (t->db)
         rocksdb_close(t->db);
     rocksdb_writebatch_destroy(t->batch);
@@ -284,15 +285,9 @@ static void rocks_free(struct table *table)
     pthread_rwlock_destroy(&t->in_use);
     pthread_mutex_destroy(&t->snapshots_lock);
     pthread_mutex_destroy(&t->writing);
+    pthread_mutex_destroy(&t->scrubbing);
     mem_free(t->dir);
     mem_free(t);
-}
-
-static void rocks_snapshot_free(struct table *table, struct table_snapshot *s)
-{
-    if (s)
-        table_rocks_scrub_end(s);
-    table_rocks_snapshot_free(table, s);
 }
 
 static const struct table_ops rocks_ops = {
@@ -300,7 +295,7 @@ static const struct table_ops rocks_ops = {
     .get = table_rocks_get,
     .write = rocks_write,
     .snapshot = table_rocks_snapshot,
-    .snapshot_free = rocks_snapshot_free,
+    .snapshot_free = table_rocks_snapshot_free,
     .iter = table_rocks_iter,
     .iter_next = table_rocks_iter_next,
     .iter_seek = table_rocks_iter_seek,
@@ -333,6 +328,7 @@ static struct table_rocks *closed_table_new(const char *dir, struct table_rocks_
     pthread_rwlock_init(&t->in_use, NULL);
     pthread_mutex_init(&t->snapshots_lock, NULL);
     pthread_mutex_init(&t->writing, NULL);
+    pthread_mutex_init(&t->scrubbing, NULL);
     t->table.ops = &rocks_ops;
     t->shared = shared;
     t->options = table_rocks_options_new(shared, dir);

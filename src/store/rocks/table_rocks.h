@@ -50,11 +50,10 @@ struct table_rocks_returning table_rocks_returning(struct table_rocks_shared *s)
 void table_rocks_add_buffered(struct table *t, uint32_t nshards, uint64_t *shards);
 /* Reads the files' blocks of [from, to) from the disk itself, and verifies their checksums. DAMAGED: one is wrong, or
  * the disk cannot read it. Other errors say nothing about the files.
- * Blocks; any thread, but one at a time for each snapshot. */
-MUST_USE enum rgkv_err table_rocks_scrub(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to,
-                                         struct buf *why);
-/* Closes the files that those calls keep open for the next one. May block. Freeing the snapshot does it, too. */
-void table_rocks_scrub_end(struct table_snapshot *s);
+ * It covers the files that the table had at the first call after table_rocks_scrub_end(). Blocks; any thread. */
+MUST_USE enum rgkv_err table_rocks_scrub(struct table *t, struct bytes from, struct bytes to, struct buf *why);
+/* Closes the files that those calls keep open for the next one. May block. Freeing the table does it, too. */
+void table_rocks_scrub_end(struct table *t);
 /* No trim goes on, nor begins: for who is to end soon. What was rewritten so far stays so. Any thread; waits until those that run have noticed
  * (RocksDB 7.8: one that waits for an ordinary compaction notices when that has ended). */
 void table_rocks_trims_end(struct table_rocks_shared *s);

@@ -13,13 +13,23 @@ with_dictated_space nodes_start 2
 mount_start a || exit 1
 join_all 101 || exit 1
 kv=$work/a
+run() { out=$(timeout 100 "$rgkvfs" "$@" "$kv" 2>&1); code=$?; }
+
+# RocksDB reads CURRENT whenever it opens a table's files, which costs as much as there are files.
+current=$(find "$work"/node1/replicas/101-* -name CURRENT)
+inotifywait -m -e open -e close_nowrite "$current" >"$work/events" 2>"$work/watch" &
+echo $! >>"$work/pids"
+must wait_until 30 grep -qs established "$work/watch"
+opens() { grep -c OPEN "$work/events"; }
+run verify
+opens_of_one_check=$(opens)
+
 mkdir "$kv/photos"
 for i in $(seq 12); do
     head -c 4M /dev/urandom >"$work/photo$i"
     must cp "$work/photo$i" "$kv/photos/$i"
 done
 
-run() { out=$(timeout 100 "$rgkvfs" "$@" "$kv" 2>&1); code=$?; }
 ended_with() { same "$code" "$1" && grep -q -- "$2" <<<"$out" || { echo "$out"; return 1; }; }
 read_kib() { awk '/^rchar/ { print int($2 / 1024) }' "/proc/${node_pid[1]}/io"; }
 extents_are_freed() { [ "$(du -sm "$work"/node1/replicas/101-* | cut -f 1)" -lt 20 ]; }
@@ -30,6 +40,8 @@ run verify
 check "the replicas agree" ended_with 0 "agree"
 bytes=$(($(read_kib) - before))
 check "48 MiB are read once: $bytes KiB" test "$bytes" -gt 44000 -a "$bytes" -lt 56000
+check "the checks within the directory's shard open the table once, and so does the check of the later shards" \
+    test "$opens_of_one_check" -gt 0 -a $(($(opens) - opens_of_one_check)) -le $((2 * opens_of_one_check))
 
 for photo in 1 2 7; do must wait_until 30 rot "$photo"; done
 run verify

@@ -84,9 +84,8 @@ static enum rgkv_err get(void)
 
 static enum rgkv_err scrub(void)
 {
-    struct table_snapshot *s = table_snapshot(t);
-    enum rgkv_err err = table_rocks_scrub(t, s, bytes_str("a"), bytes_str("z"), NULL);
-    table_snapshot_free(t, s);
+    enum rgkv_err err = table_rocks_scrub(t, bytes_str("a"), bytes_str("z"), NULL);
+    table_rocks_scrub_end(t);
     return err;
 }
 

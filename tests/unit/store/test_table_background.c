@@ -339,24 +339,22 @@ static void a_table_with_more_files_is_walked_less_often(void **state)
 
 /* ---- verification ---- */
 
-static enum rgkv_err scrub(struct table_snapshot *s, uint32_t first_chunk, uint32_t end_chunk)
+static enum rgkv_err scrub(uint32_t first_chunk, uint32_t end_chunk)
 {
     struct rowkey from = row_data(1, 1, first_chunk, 1), to = row_data(1, 1, end_chunk, 1);
-    return table_rocks_scrub(t, s, rowkey_bytes(&from), rowkey_bytes(&to), NULL);
+    return table_rocks_scrub(t, rowkey_bytes(&from), rowkey_bytes(&to), NULL);
 }
 
 /* The key ranges of these steps have no rows, so any bytes that a step reads belong to the list of files. */
 static void only_the_first_step_of_a_scrub_reads_the_list_of_files(void **state)
 {
     write_chunks(0, BATCH_ROWS);
-    struct table_snapshot *s = table_snapshot(t);
     uint64_t before = io_so_far().read_bytes;
-    assert_int_equal(scrub(s, 1000, 1001), RGKV_OK);
+    assert_int_equal(scrub(1000, 1001), RGKV_OK);
     uint64_t first = io_so_far().read_bytes - before;
     for (uint32_t i = 1001; i < 1100; i++)
-        assert_int_equal(scrub(s, i, i + 1), RGKV_OK);
+        assert_int_equal(scrub(i, i + 1), RGKV_OK);
     assert_in_range(io_so_far().read_bytes - before, first, 2 * first);
-    table_snapshot_free(t, s);
 }
 
 static void a_scrub_goes_on_after_a_compaction_took_its_files(void **state)
@@ -368,32 +366,28 @@ static void a_scrub_goes_on_after_a_compaction_took_its_files(void **state)
         struct rowkey from = row_data(1, 1, i * 16, 1), to = row_data(1, 1, i * 16 + 16, 1);
         assert_int_equal(table_rocks_trim(t, rowkey_bytes(&from), rowkey_bytes(&to)), RGKV_OK);
     }
-    struct table_snapshot *s = table_snapshot(t);
-    assert_int_equal(scrub(s, 0, 1), RGKV_OK);
+    assert_int_equal(scrub(0, 1), RGKV_OK);
     assert_int_equal(table_rocks_trim(t, bytes_of("\0", 1), bytes_str("\xff")), RGKV_OK);
-    assert_int_equal(scrub(s, 1, files * 16), RGKV_OK);
-    table_snapshot_free(t, s);
+    assert_int_equal(scrub(1, files * 16), RGKV_OK);
 }
 
 static void a_later_step_finds_damage_in_a_block_that_the_cache_has(void **state)
 {
     struct buf row = {0}, path = {0};
     write_chunks(0, BATCH_ROWS);
-    struct table_snapshot *s = table_snapshot(t);
     for (uint32_t i = 0; i < BATCH_ROWS; i++) {
         struct rowkey key = row_data(1, 1, i, 1);
         assert_int_equal(table_get(t, NULL, rowkey_bytes(&key), &row), RGKV_OK);
     }
-    assert_int_equal(scrub(s, 0, BATCH_ROWS), RGKV_OK);
+    assert_int_equal(scrub(0, BATCH_ROWS), RGKV_OK);
     const rocksdb_livefiles_t *files = rocksdb_livefiles(table_rocks_of(t)->db);
     buf_printf(&path, "%s%s", in_store_dir("t"), rocksdb_livefiles_name(files, 0));
     rocksdb_livefiles_destroy(files);
     int fd = open(buf_string(&path), O_WRONLY);
     assert_int_equal(pwrite(fd, "rot", 3, 6 * MIB + VALUE_CHUNK_BYTES / 2), 3);
     close(fd);
-    assert_int_equal(scrub(s, 0, BATCH_ROWS / 2), RGKV_OK);
-    assert_int_equal(scrub(s, BATCH_ROWS / 2, BATCH_ROWS), RGKV_DAMAGED);
-    table_snapshot_free(t, s);
+    assert_int_equal(scrub(0, BATCH_ROWS / 2), RGKV_OK);
+    assert_int_equal(scrub(BATCH_ROWS / 2, BATCH_ROWS), RGKV_DAMAGED);
     buf_release(&row);
     buf_release(&path);
 }
