@@ -370,7 +370,7 @@ struct msg_retire {
     uint64_t gid, incarnation, member;
 };
 
-/* A node takes a higher number at each start, and at intervals while it runs (node/core/boot_epoch.c). */
+/* A node takes a higher number at each start, and after it has logged entries (node/core/boot_epoch.c). */
 struct boot_epoch {
     uint64_t node, number;
     uint64_t boot;                /* of its process; 0: the node is lost for ever, an administrator said so */

@@ -11,8 +11,10 @@
  *         ──▶ the sender replies with its own, newer epoch; or it finds a newer epoch of itself in the list
  *           ──▶ in that case it marks its replicas as old and restarts, and the controller replaces them
  *
- * Two cases go unnoticed: a copy that was made during the last epoch (hence a new epoch every RENEW_US), and a copy
- * whose later epochs no surviving node knows.
+ * Two cases go unnoticed: a copy that was made during the last epoch, and a copy whose later epochs no surviving node
+ * knows. To keep the first case small, a running node renews its epoch after it has logged entries or votes: as soon as
+ * its logs pause, and otherwise after RENEW_US. A node that logs nothing promises nothing that a copy could lack. So it
+ * keeps its epoch, and its disk may sleep.
  *
  * A second process with the same node id would answer each such restart with its own. identity.c prevents that: it
  * decides whether the epoch of an unknown process is accepted.
@@ -22,6 +24,7 @@
 #include "node/internal.h"
 
 #define RENEW_US (600u * 1000000u)
+#define PAUSE_US 30000000u        /* A hard disk still spins after such a pause. */
 #define PREVIOUS_TAG_US 10000000u /* The old tag outlives a renewal: messages may wait for a disk. */
 #define QUERY_GAP_US 20000u
 #define ANNOUNCE_GAP_US 500000u
@@ -65,10 +68,25 @@ static void advance(struct node *n, uint64_t above)
     memcpy(s->addr, m->addr, sizeof(s->addr));
     m->n_epochs = MAX(m->n_epochs, 1u);
     n->epochs.peers[0].node = m->node;
-    n->epochs.renew_us = n->now_us + RENEW_US;
+    n->epochs.first_logged_us = 0;
     n->epochs.saving = true;
     node_save_manifest(n);
 }
+
+void boot_epoch_note_logged(struct node *n)
+{
+    n->epochs.last_logged_us = n->now_us;
+    if (!n->epochs.first_logged_us)
+        n->epochs.first_logged_us = n->now_us;
+}
+
+static bool renewal_is_due(const struct node *n)
+{
+    const struct boot_epochs *e = &n->epochs;
+    return e->first_logged_us && n->now_us >= MIN(e->last_logged_us + PAUSE_US, e->first_logged_us + RENEW_US);
+}
+
+static bool is_idle(const struct node *n) { return n->now_us >= n->epochs.last_logged_us + 2ull * PAUSE_US; }
 
 void boot_epoch_begin(struct node *n)
 {
@@ -173,7 +191,7 @@ void boot_epoch_tick(struct node *n)
         restart(n);
         return;
     }
-    if (n->now_us >= n->epochs.renew_us && !n->epochs.saving)
+    if (renewal_is_due(n) && !n->epochs.saving)
         advance(n, 0);
     if (!may_announce(n) || n->now_us < n->epochs.announce_next_us)
         return;
@@ -228,6 +246,8 @@ static void follow_controller(struct manifest *m, const struct boot_epoch *known
     memcpy(m->controllers[at], addr, ADDR_BYTES_MAX);
 }
 
+/* An idle node keeps a peer's renewal in memory until it saves its manifest for another reason. The renewal covers
+ * entries of groups that the idle node is not in, and the members of those groups store it. */
 static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
 {
     unsigned at = index_of(n, s->node);
@@ -250,7 +270,8 @@ static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
             follow_controller(&n->manifest, k, addr);
         *k = *s;
         memcpy(k->addr, addr, sizeof(addr));
-        node_save_manifest(n);
+        if (!renewed || !is_idle(n))
+            node_save_manifest(n);
     }
     n->epochs.peers[at].addr_fresh |= first_hand && k->number == s->number && k->boot == s->boot;
 }

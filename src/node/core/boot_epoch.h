@@ -20,12 +20,15 @@ struct boot_epochs {
     bool accepted; /* A peer has accepted this process, and none has known a newer epoch of this node. */
     bool outdated; /* A peer has known a newer epoch of this node. */
     uint64_t restart_us;
-    uint64_t renew_us, announce_next_us, query_next_us;
+    uint64_t first_logged_us; /* The first write to a log in this epoch. 0: there was none. */
+    uint64_t last_logged_us;  /* The last one in any epoch. */
+    uint64_t announce_next_us, query_next_us;
     struct peer_epoch peers[BOOT_EPOCHS_MAX + 1]; /* The entry after the last peer absorbs writes for unknown nodes. */
 };
 
 void boot_epoch_begin(struct node *n); /* Does nothing if the manifest's format has no boot epochs. */
 void boot_epoch_manifest_saved(struct node *n);
+void boot_epoch_note_logged(struct node *n); /* A replica has written entries or a vote. */
 void boot_epoch_tick(struct node *n);
 /* The sender's own epoch counts only if it is `trusted`. Otherwise boot_epoch_accept() may follow (identity.c). */
 void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *m, bool trusted);

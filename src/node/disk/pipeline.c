@@ -141,6 +141,8 @@ void pipeline_commit(struct node *n, struct replica *r)
 
 static void persisted(struct node *n, struct replica *r, struct batch *b)
 {
+    if (b->wal.must_sync)
+        boot_epoch_note_logged(n);
     release_held(n, r, b);
     uint64_t index = b->wal.last_index, term = b->wal.last_term;
     b->wal = (struct wal_batch){0};

@@ -279,12 +279,12 @@ static void deleted_during_read(struct sim *s)
 static void idle_disks(struct sim *s)
 {
     group_with_keys(s);
-    pass(s, 20000);
+    pass(s, 40000); /* Each node renews its boot epoch once after its last entry. */
     for (unsigned i = 0; i < s->n_machines; i++) {
         sickness_delay_reads(s, &s->machines[i], 1);
         sickness_delay_writes(s, &s->machines[i], 1);
     }
-    pass(s, 60000);
+    pass(s, 660000);
     for (unsigned i = 0; i < s->n_machines; i++)
         if (s->machines[i].sickness.met_us)
             sim_fail(s, "the idle %s used its disk at %.6f s", s->machines[i].addr,
@@ -303,7 +303,7 @@ const struct scenario scenarios_sick[] = {
     {"I8", "Rows that are damaged on different members are read", 6, 2000, different_rows_damaged},
     {"I9", "A read waits for the silent member that may have the row", 6, 2000, silent_member_may_have_the_row},
     {"I10", "Equally slow disks make nobody sick", 6, 2000, equally_slow_disks},
-    {"I11", "An idle cluster leaves its disks alone", 6, 2000, idle_disks},
+    {"I11", "An idle cluster leaves its disks alone", 6, 2000, idle_disks, .extra_s = 700},
     {"I12", "A bit that flips in a log's last write loses no acknowledged write", 6, 2000, damaged_last_header},
     {"I13", "A bit that flips in the value of a log's last write is found", 6, 2000, damaged_last_value},
     {"I14", "The read of a deleted replica is no sign of a hanging disk", 9, 2000, deleted_during_read},
