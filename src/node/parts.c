@@ -40,7 +40,6 @@ struct part {
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
     PART(precheck_elected, NULL, NULL, NULL, NULL, precheck_step_down, NULL),
-    PART(NULL, demand_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, duty_cycle_tick, NULL, duty_cycle_deadline_us, NULL, NULL, NULL), /* After backlog. */
     PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After duty_cycle. */
     PART(NULL, relays_tick, NULL, NULL, NULL, NULL, NULL),

@@ -39,7 +39,7 @@ static bool try_send(struct node *n, struct replica *r, struct pending *p)
     if (replica_is_leader(r) && !holdback_has_passed(&r->holdback, held->shard, held->serial))
         return false;
     if (replica_is_leader(r) || MUTANT(deposed)) {
-        stopwatch_stop(&n->metrics.stopwatch, p->conn, p->request_id, n->now_us);
+        node_note_reply(n, p->conn, p->request_id);
         buf_put(out_to_conn(&n->out, p->conn), buf_bytes(&held->frame));
     } else if (held->kind != HELD_NOTICE) {
         replica_refuse(n, NULL, p->conn, p->request_id, held->kind == HELD_READ ? RGKV_NOT_LEADER : RGKV_UNKNOWN);

@@ -252,11 +252,18 @@ void node_encode_reply(struct node *n, uint64_t request_id, struct msg *m, struc
     msg_encode(m, out);
 }
 
+void node_note_reply(struct node *n, uint64_t conn, uint64_t request_id)
+{
+    uint64_t took_us;
+    if (stopwatch_stop(&n->metrics.stopwatch, conn, request_id, n->now_us, &took_us))
+        demand_note_wait(n, took_us);
+}
+
 void node_reply(struct node *n, uint64_t conn, uint64_t request_id, struct msg *m)
 {
     if (conn == 0)
         return;
-    stopwatch_stop(&n->metrics.stopwatch, conn, request_id, n->now_us);
+    node_note_reply(n, conn, request_id);
     struct buf *to = out_to_conn(&n->out, conn);
     size_t before = to->len;
     if (before > CONN_OUT_BYTES_MAX)

@@ -35,6 +35,7 @@ void node_event(struct node *n, const char *format, ...) PRINTF(2, 3);
 void node_fail(struct node *n, const char *format, ...) PRINTF(2, 3);
 void node_send(struct node *n, const char *addr, struct msg *m);                    /* Fills in the cluster. */
 void node_reply(struct node *n, uint64_t conn, uint64_t request_id, struct msg *m); /* Does nothing if conn is 0. */
+void node_note_reply(struct node *n, uint64_t conn, uint64_t request_id); /* For a reply that is sent in another way. */
 void node_encode_reply(struct node *n, uint64_t request_id, struct msg *m, struct buf *out); /* To be sent later. */
 void node_save_manifest(struct node *n); /* One save runs at a time. Calls during it share the next one. */
 void node_report_soon(struct node *n);   /* The controller waits to hear of a change. */

@@ -1,7 +1,11 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-#define LOOKUP_LASTS_US 20000u /* So a monitor's occasional lookups delay no copy, but a walk of a tree does. */
+#define TRANSIT_US 5000u       /* The part of a wait that the node does not see: the way from the mount and back. */
+#define BUSY_CREDIT_US 500000u /* Programs are busy above this credit. */
+#define LONG_WAIT_US 100000u
+#define TRIAL_GAP_US 10000000u
+#define TRIAL_US_MAX 3000000u
 #define REST_FACTOR 2u
 #define REST_US_MAX 1000000u
 #define DOUBLINGS_MAX 4u
@@ -10,12 +14,26 @@
 
 /* ---- are programs at work? ---- */
 
-void demand_note_request(struct node *n, const struct kv_request *q)
+/* On a thin link a copy delays each request so much that a busy program looks like a trickle. Only a rest can tell them
+ * apart. So a long wait begins a *trial*: a short rest, in which a busy program speeds up and earns its credit. Trials
+ * are rare, so that a trickle costs the copy little, unless programs wait for seconds. */
+static void begin_trial(struct demand *d, uint64_t waited_us, uint64_t now_us)
 {
-    if (!kv_op_info(q->op)->load)
+    if (now_us < d->next_trial_us && waited_us < DEMAND_LASTS_US)
         return;
-    uint64_t lasts_us = kv_op_reads(q->op) && q->op != KV_GET ? LOOKUP_LASTS_US : DEMAND_LASTS_US;
-    n->demand.own_until_us = MIN(MAX(n->demand.own_until_us, n->now_us) + lasts_us, n->now_us + DEMAND_LASTS_US);
+    d->trial_until_us = now_us + MIN(2 * waited_us, TRIAL_US_MAX);
+    d->next_trial_us = now_us + TRIAL_GAP_US;
+}
+
+/* The credit runs down with the clock, and each wait adds twice its length. So the credit grows while programs wait for
+ * more than half of the time. */
+void demand_note_wait(struct node *n, uint64_t waited_us)
+{
+    struct demand *d = &n->demand;
+    uint64_t ends_us = MAX(d->credit_ends_us, n->now_us) + 2 * (MIN(waited_us, LONG_WAIT_US) + TRANSIT_US);
+    d->credit_ends_us = MIN(ends_us, n->now_us + BUSY_CREDIT_US + DEMAND_LASTS_US);
+    if (waited_us > LONG_WAIT_US)
+        begin_trial(d, waited_us, n->now_us);
 }
 
 void demand_heard(struct node *n, const struct msg_raft *m)
@@ -24,15 +42,10 @@ void demand_heard(struct node *n, const struct msg_raft *m)
         n->demand.peers_until_us = n->now_us + DEMAND_LASTS_US / 4;
 }
 
-/* On a thin link a change may wait behind a full window for longer than DEMAND_LASTS_US. So a waiting change renews the
- * demand. */
-void demand_tick(struct node *n, struct replica *r)
+bool demand_is_here(const struct node *n)
 {
-    if (r->waiters.n && demand_is_here(n))
-        n->demand.own_until_us = n->now_us + DEMAND_LASTS_US;
+    return n->demand.credit_ends_us > n->now_us + BUSY_CREDIT_US || n->now_us < n->demand.trial_until_us;
 }
-
-bool demand_is_here(const struct node *n) { return n->demand.own_until_us > n->now_us + 4ull * LOOKUP_LASTS_US; }
 
 bool demand_is_near(const struct node *n)
 {

@@ -6,20 +6,23 @@
 
 #include "node/node.h"
 
-/* ---- are programs at work? ---- */
+/* ---- are programs at work? ----
+ *
+ * Programs are *busy* at a node while their requests wait for it more than half of the time. A copy can only lengthen
+ * those waits, so programs that wait less keep at least half of their speed beside a copy that never rests. */
 
-#define DEMAND_LASTS_US 1000000u /* A program counts as busy for this long after a change or a read of data. */
+#define DEMAND_LASTS_US 1000000u /* Programs count as busy for this long after their last request. */
 
 struct demand {              /* One for each node. */
-    uint64_t own_until_us;   /* Programs use this node until then. */
-    uint64_t peers_until_us; /* Likewise another node of one of its shard groups. */
+    uint64_t credit_ends_us; /* When the credit from the waits at this node has run down. */
+    uint64_t trial_until_us, next_trial_us;
+    uint64_t peers_until_us; /* Programs are busy at another node of one of its shard groups until then. */
 };
 
-void demand_note_request(struct node *n, const struct kv_request *q);
+void demand_note_wait(struct node *n, uint64_t waited_us); /* A program's read or write gets its reply now. */
 void demand_heard(struct node *n, const struct msg_raft *m);
-void demand_tick(struct node *n, struct replica *r);
-bool demand_is_here(const struct node *n); /* Programs use this node. */
-bool demand_is_near(const struct node *n); /* Programs use this node, or a node that shares a group with it. */
+bool demand_is_here(const struct node *n); /* Programs are busy at this node. */
+bool demand_is_near(const struct node *n); /* Programs are busy at this node, or at one that shares a group with it. */
 
 /* ---- one copy ---- */
 

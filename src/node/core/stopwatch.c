@@ -15,11 +15,13 @@ void stopwatch_start(struct stopwatch *s, uint64_t conn, uint64_t request_id, ui
         *slot = (struct stopwatch_slot){.conn = conn, .request_id = request_id, .arrived_us = now_us, .kind = kind};
 }
 
-void stopwatch_stop(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t now_us)
+bool stopwatch_stop(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t now_us, uint64_t *ret_took_us)
 {
     struct stopwatch_slot *slot = slot_of(s, conn, request_id);
     if (!conn || slot->conn != conn || slot->request_id != request_id)
-        return;
-    latency_add(&s->latency[slot->kind], now_us - slot->arrived_us);
+        return false;
+    *ret_took_us = now_us - slot->arrived_us;
+    latency_add(&s->latency[slot->kind], *ret_took_us);
     slot->conn = 0;
+    return true;
 }

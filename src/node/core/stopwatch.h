@@ -1,4 +1,4 @@
-/* Times requests from their arrival to their reply, for the node's latency histograms.
+/* Times requests from their arrival to their reply, for the node's latency histograms and for the pacing of copies.
  *
  * A request is timed only if its slot is free. That does not depend on how long the request will take, so the sample
  * is fair, and the memory is fixed. */
@@ -22,6 +22,7 @@ struct stopwatch {
 };
 
 void stopwatch_start(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t op, uint64_t now_us);
-void stopwatch_stop(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t now_us); /* Of any reply. */
+/* Takes any reply. False: its request was not timed. */
+bool stopwatch_stop(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t now_us, uint64_t *ret_took_us);
 
 #endif

@@ -122,7 +122,6 @@ void serve_kv(struct node *n, uint64_t conn, const struct msg *m)
     struct replica *r = node_group(n, m->kv_request.gid);
     enum rgkv_err err;
     metrics_count_request(n, q->op);
-    demand_note_request(n, q);
     if (kv_op_is_volume(q->op))
         shutdowns_note_renewal(n, q->client);
     if (kv_is_local_read(q))

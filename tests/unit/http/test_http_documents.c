@@ -32,10 +32,10 @@ static void a_request_is_timed_from_its_arrival_to_its_own_reply(void **state)
     stopwatch_start(&s, 1, 7, KV_PUT, 1000);
     stopwatch_start(&s, 1, 7 + STOPWATCH_SLOTS, KV_PUT, 1500); /* Its slot is taken. */
     stopwatch_start(&s, 1, 8, KV_CACHE_RENEW, 1500);
-    stopwatch_stop(&s, 1, 7 + STOPWATCH_SLOTS, 1600);
-    stopwatch_stop(&s, 1, 8, 1600);
-    stopwatch_stop(&s, 1, 7, 4000);
-    stopwatch_stop(&s, 1, 7, 9000);
+    stopwatch_stop(&s, 1, 7 + STOPWATCH_SLOTS, 1600, &(uint64_t){0});
+    stopwatch_stop(&s, 1, 8, 1600, &(uint64_t){0});
+    stopwatch_stop(&s, 1, 7, 4000, &(uint64_t){0});
+    stopwatch_stop(&s, 1, 7, 9000, &(uint64_t){0});
     assert_int_equal(latency_count(&s.latency[TRAFFIC_READ]), 0);
     assert_int_equal(latency_count(&s.latency[TRAFFIC_WRITE]), 1);
     assert_int_equal(s.latency[TRAFFIC_WRITE].sum_us, 3000);
@@ -46,7 +46,7 @@ static void a_request_without_a_reply_does_not_keep_its_slot(void **state)
     struct stopwatch s = {0};
     stopwatch_start(&s, 1, 7, KV_GET, 0);
     stopwatch_start(&s, 1, 7 + STOPWATCH_SLOTS, KV_GET, STOPWATCH_ABANDONED_US);
-    stopwatch_stop(&s, 1, 7 + STOPWATCH_SLOTS, STOPWATCH_ABANDONED_US + 5);
+    stopwatch_stop(&s, 1, 7 + STOPWATCH_SLOTS, STOPWATCH_ABANDONED_US + 5, &(uint64_t){0});
     assert_int_equal(s.latency[TRAFFIC_READ].sum_us, 5);
 }
 

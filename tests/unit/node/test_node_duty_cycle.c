@@ -63,7 +63,7 @@ static struct learner next_tick(unsigned ticks)
 {
     in_flight[ticks % ROUND_TICKS] = learner;
     if (!is_idle)
-        demand_note_request(node.n, &(struct kv_request){.op = KV_PUT});
+        demand_note_wait(node.n, DEMAND_LASTS_US);
     tick(&node, TICK_US);
     return in_flight[(ticks + 1) % ROUND_TICKS];
 }
