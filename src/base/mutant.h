@@ -142,6 +142,7 @@
     X(round_asked_early,     "the next round is requested before the last one is applied")                       \
     X(relay_is_source,       "the source of a move also relays its pieces")                                      \
     X(copy_rests_idle,       "a copy rests although no program waits")                                           \
+    X(throttle_from_start,   "a move slows its writers although its rounds get shorter")                         \
     X(copy_never_yields,     "a copy keeps its whole window beside busy programs")                               \
     X(chunk_twice,           "a piece of a shard is taken at any place")                                         \
     X(chunk_lost,            "an import is prepared without its last rows")                                      \
@@ -362,6 +363,8 @@
     X(move_never_waits, "P137: a stalled move is aborted although its shard is served")                          \
     X(drain_cancels_step, "P137: a drain cannot run beside a step")                                              \
     X(joiner_not_redirected, "P137: a new member replaces a healthy member beside a dead one")                   \
+    X(move_outruns_voter, "P137: a balancing move ends before each voter has its rows")                          \
+    X(dead_joiner_blocks, "P137: a step whose new machine is dead keeps other machines unused")                  \
     X(move_ignores_voter, "P137: balancing moves a shard into a group that lacks a voter")                       \
     X(silence_unlogged, "P137: an election shortens the silence of a machine")                                   \
     X(growth_undoes_command, "P102: balancing goes on after a command by hand")                                  \

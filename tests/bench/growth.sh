@@ -12,7 +12,7 @@
 # The disks are tmpfs. Each writer owns a volume on one of the machines, and appends and syncs blocks. Only new volumes
 # gain from further machines, because the earlier ones stay in their group.
 #
-# A writer in the moving shard may write only half as fast as the copy advances, or the move would never end. So on
+# If the rounds of a move fail to get shorter, a writer in the moving shard is held to half the rate of the copy. So on
 # overloaded processors that writer keeps less than half of its speed. No such limit protects a new member: it catches
 # up only while the writers leave it the larger share of the leader's link.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"

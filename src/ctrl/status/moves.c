@@ -89,6 +89,13 @@ static uint64_t stalled_us(const struct ctrl_view *v, const struct ctrl_plan *p,
     return p && plan_move_has_progress(p, v, shard) ? now_us - MIN(now_us, p->tracks[shard].progress_us) : 0;
 }
 
+static bool slows_writers(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us)
+{
+    struct plan_leader from =
+        v->shards[shard].target ? leader_of(v, p, v->shards[shard].holder, now_us) : (struct plan_leader){0};
+    return from.replica && plan_member_metric(&from, CTRL_METRIC_WRITERS_SLOWED, shard);
+}
+
 static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us,
                               struct buf *why)
 {
@@ -193,12 +200,23 @@ void status_move_init(struct status_move *m, const struct ctrl_view *v, const st
         m->bytes = t->bytes;
         m->age_us = now_us - MIN(now_us, t->since_us);
     }
+    m->slows_writers = slows_writers(v, p, shard, now_us);
     m->aborts = aborts_of(v, p, shard);
     m->reason = abort_words[t && m->aborts ? t->aborts.reason : PLAN_ABORT_NONE];
     m->has_progress = plan_progress_of_shard(p, v, shard, &m->progress);
 }
 
 void status_move_release(struct status_move *m) { buf_release(&m->why); }
+
+void moves_print_slowed(const struct status *s, struct buf *out)
+{
+    for (uint32_t shard = 0; s->shards_moving && shard < s->view->nshards; shard++) {
+        if (!slows_writers(s->view, s->plan, shard, s->now_us))
+            continue;
+        buf_printf(out, "slowed  writes into shard %u must wait, so that its move can end\n", shard);
+        return;
+    }
+}
 
 /* A missing or sick member explains a stall, and is a problem of its own. */
 static bool stalls_without_cause(const struct status *s, uint32_t shard)

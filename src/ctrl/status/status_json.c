@@ -275,6 +275,8 @@ static json_t *move_json(const struct status *s, uint32_t shard)
         json_put(o, "aborts", json_count(m.aborts));
         json_put(o, "reason", json_string(m.reason));
     }
+    if (m.slows_writers)
+        json_put(o, "slows_writers", json_count(1));
     if (m.has_progress)
         json_put(o, "progress", progress_json(true, &m.progress));
     status_move_release(&m);

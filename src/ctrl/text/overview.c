@@ -8,6 +8,7 @@
 #include "ctrl/status/backups.h"
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge_growth.h"
+#include "ctrl/status/moves.h"
 #include "ctrl/status/room.h"
 #include "ctrl/status/roster.h"
 #include "ctrl/status/verification.h"
@@ -239,6 +240,7 @@ static void print_moves(const struct status *s, struct buf *out)
 static void print_work_and_risks(const struct status *s, bool has_local_locks, unsigned lines_max, struct buf *out)
 {
     struct buf lines = {0};
+    moves_print_slowed(s, &lines);
     room_print_work(s, &lines);
     verification_print_work(s, &lines);
     print_moves(s, &lines);

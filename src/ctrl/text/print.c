@@ -47,6 +47,8 @@ static void print_move(const struct ctrl_view *v, const struct ctrl_plan *p, uin
                m.age_us, buf_string(&m.why));
     if (m.has_progress)
         progress_print_fields(&m.progress, out);
+    if (m.slows_writers)
+        buf_printf(out, " slows_writers=1");
     if (m.aborts)
         buf_printf(out, " aborts=%u reason=%s", m.aborts, m.reason);
     buf_printf(out, "\n");

@@ -68,6 +68,7 @@ static void print_placement(const struct status *s, struct buf *out)
         progress_print(&progress, out);
     }
     buf_printf(out, "\n");
+    moves_print_slowed(s, out);
 }
 
 /* Counts the machines in [from, to) that are up and run this release. */

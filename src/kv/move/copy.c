@@ -66,7 +66,7 @@ void copy_end(struct kv *k, uint32_t shard)
     changed_forget(k, row_changed(shard, 0, BYTES_EMPTY));
     copy_scan_free(s);
     s->copying = (struct copying){0};
-    s->copy_counted_bytes = s->copy_changed_bytes = 0;
+    s->copy_counted_bytes = s->copy_changed_bytes = s->copy_freed_bytes = 0;
     k->n_copying--;
     kv_shard_changed(k, shard);
 }
@@ -135,6 +135,8 @@ static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r
     if (overlay_below(&k->rows, key, g->collects, &k->row)) {
         change.count--;
         change.hash -= copy_row_hash(g->collects, key, buf_bytes(&k->row));
+        size_t freed_bytes = PIECE_ROW_HEAD_BYTES + key.len + row_summary_of(key, buf_bytes(&k->row)).len;
+        k->shards[shard].copy_freed_bytes += freed_bytes;
     }
     g->count += change.count;
     g->hash += change.hash;
@@ -309,5 +311,6 @@ uint64_t copy_sum_steps(const struct shard *s) { return s->scan ? s->scan->steps
 
 struct kv_copy_size kv_copy_size(const struct kv *k, uint32_t shard)
 {
-    return (struct kv_copy_size){k->shards[shard].copy_counted_bytes, k->shards[shard].copy_changed_bytes};
+    const struct shard *s = &k->shards[shard];
+    return (struct kv_copy_size){s->copy_counted_bytes, s->copy_changed_bytes, s->copy_freed_bytes};
 }

@@ -181,8 +181,11 @@ static void put_replica(const struct node *n, const struct replica *r, uint32_t 
             put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i]->shard, r->moves.pulls[i]->refusal);
     for (uint32_t shard = 0; r->kv && r->role == RAFT_LEADER && shard < kv_nshards(r->kv); shard++) {
         struct kv_copy_size size = kv_copy_size(r->kv, shard);
-        if (size.counted_bytes || size.changed_bytes)
-            put(to, scope, CTRL_METRIC_COPY_TOTAL, shard, size.counted_bytes + size.changed_bytes);
+        if (!size.counted_bytes && !size.changed_bytes)
+            continue;
+        put(to, scope, CTRL_METRIC_COPY_TOTAL, shard, size.counted_bytes + size.changed_bytes);
+        if (throttle_is_reported(n, r, shard))
+            put(to, scope, CTRL_METRIC_WRITERS_SLOWED, shard, 1);
     }
     for (unsigned i = 0; i < r->backlogs.n; i++) {
         const struct backlog *b = &r->backlogs.items[i];

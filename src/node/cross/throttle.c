@@ -1,6 +1,7 @@
 #include "node/cross/throttle.h"
 
 #include "base/array.h"
+#include "base/mutant.h"
 #include "kv/move/size.h"
 #include "node/internal.h"
 
@@ -9,6 +10,7 @@
 #define REFUSED_MAX 4096u
 #define RETURN_US 2000000u /* A refused change keeps its turn for this long after THROTTLE_WAIT_US_MAX. */
 #define LATELY_US 1000000u
+#define REPORTED_US 10000000u /* The status names slowed writers for this long, so that it does not flicker. */
 
 struct turn {
     uint64_t client, seq;
@@ -21,9 +23,13 @@ struct throttle {
     uint64_t epoch, round, position; /* Of the last piece. */
     size_t piece_bytes;
     uint64_t advanced_us;
-    uint64_t slowed_us; /* 0: no change has waited. */
+    uint64_t slowed_us;           /* 0: no change has waited. */
+    uint64_t first_changed_bytes; /* When this leader sent its first piece of the copy. */
+    uint64_t shard_bytes;         /* The shard's size at that time, as far as it is counted. */
+    uint64_t round_sent_bytes;
+    int64_t round_growth_bytes; /* growth_bytes() at the round's first piece. */
     uint64_t earned_bytes, spent_bytes;
-    uint64_t round_spent_bytes, round_changed_bytes; /* At the start of the round. */
+    uint64_t round_spent_bytes, round_changed_bytes; /* At the start of the round's budget. */
     struct turn *refused;
     unsigned n_refused, refused_room;
 };
@@ -36,6 +42,35 @@ struct held_change {
     throttle_proposer *propose;
 };
 
+/* ---- the allowance of a round ---- */
+
+static int64_t growth_bytes(struct kv_copy_size size) { return (int64_t)(size.changed_bytes - size.freed_bytes); }
+
+/* A round sends what the one before has left, so it may send twice as much as it may leave to the next. */
+static bool exceeds_allowance(const struct throttle *t, struct kv_copy_size size)
+{
+    const uint64_t allowed_bytes = t->shard_bytes >> MIN(t->round, 63);
+    const int64_t grown_bytes = growth_bytes(size) - t->round_growth_bytes;
+    return grown_bytes >= (int64_t)allowed_bytes || t->round_sent_bytes >= 2 * allowed_bytes ||
+           MUTANT(throttle_from_start);
+}
+
+/* The count also meets rows that were written after the copy began. Those must not raise the allowances. */
+static void note_piece(struct throttle *t, const struct kv_pull *q, struct kv_copy_size size, size_t bytes)
+{
+    if (t->epoch != q->epoch) {
+        t->first_changed_bytes = size.changed_bytes;
+        t->shard_bytes = 0;
+    }
+    if (t->epoch != q->epoch || t->round != q->round) {
+        t->round_sent_bytes = 0;
+        t->round_growth_bytes = growth_bytes(size);
+    }
+    uint64_t changed_bytes = size.changed_bytes - MIN(size.changed_bytes, t->first_changed_bytes);
+    t->shard_bytes = MAX(t->shard_bytes, size.counted_bytes - MIN(size.counted_bytes, changed_bytes));
+    t->round_sent_bytes += bytes;
+}
+
 /* ---- the writers' budget ---- */
 
 static bool is_in_force(const struct node *n, const struct replica *r, uint32_t shard)
@@ -45,7 +80,7 @@ static bool is_in_force(const struct node *n, const struct replica *r, uint32_t 
     if (!t->epoch || n->now_us >= t->advanced_us + THROTTLE_STALL_US)
         return false;
     kv_shard_status(r->kv, shard, &st);
-    return st.state == KV_SERVING && st.copy_epoch == t->epoch;
+    return st.state == KV_SERVING && st.copy_epoch == t->epoch && exceeds_allowance(t, kv_copy_size(r->kv, shard));
 }
 
 /* A small request may change large rows, which shows only when the rows are saved. So the excess is charged then. */
@@ -75,14 +110,15 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
     if (!all->shards)
         all->shards = mem_zalloc(kv_nshards(r->kv) * sizeof(*all->shards));
     struct throttle *t = &all->shards[q->shard];
-    uint64_t changed_bytes = kv_copy_size(r->kv, q->shard).changed_bytes;
+    const struct kv_copy_size size = kv_copy_size(r->kv, q->shard);
     if (t->epoch == q->epoch && t->position == position)
         return; /* A repeated piece earns nothing: the destination could not take it the first time. */
-    charge_rows(t, changed_bytes);
+    charge_rows(t, size.changed_bytes);
     if (!is_in_force(n, r, q->shard))
-        round_begin(t, changed_bytes, t->spent_bytes + scaled_bytes(q, THROTTLE_FIRST_BYTES));
+        round_begin(t, size.changed_bytes, t->spent_bytes + scaled_bytes(q, THROTTLE_FIRST_BYTES));
     else if (q->round != t->round)
-        round_begin(t, changed_bytes, MIN(t->earned_bytes, t->spent_bytes + q->bytes_max));
+        round_begin(t, size.changed_bytes, MIN(t->earned_bytes, t->spent_bytes + q->bytes_max));
+    note_piece(t, q, size, bytes);
     t->earned_bytes += bytes / 2;
     t->epoch = q->epoch;
     t->round = q->round;
@@ -99,10 +135,20 @@ size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, c
     return same && n->now_us < t->advanced_us + LATELY_US ? t->piece_bytes : 0;
 }
 
-bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard)
+static bool has_slowed(const struct node *n, const struct replica *r, uint32_t shard, uint64_t within_us)
 {
     const struct throttle *t = r->moves.throttles.shards ? &r->moves.throttles.shards[shard] : NULL;
-    return t && t->slowed_us && n->now_us < t->slowed_us + LATELY_US;
+    return t && t->slowed_us && n->now_us < t->slowed_us + within_us;
+}
+
+bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard)
+{
+    return has_slowed(n, r, shard, LATELY_US);
+}
+
+bool throttle_is_reported(const struct node *n, const struct replica *r, uint32_t shard)
+{
+    return has_slowed(n, r, shard, REPORTED_US);
 }
 
 /* ---- turns ---- */

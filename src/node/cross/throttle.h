@@ -1,7 +1,11 @@
 /* The writers of a shard that is being copied must not outrun the copy (P16).
  *
- * Each byte that the destination fetches lets the writers change half a byte. So each round of the copy is at most
- * about half as long as the one before. A writer that needs less never waits. A stalled copy throttles no writer.
+ * A copy ends only if its rounds get shorter. They do so by themselves if the writers are slow, or mostly overwrite
+ * the same data. So round r has an *allowance* of 1/2^r of the shard's size. No writer is slowed until the shard has
+ * grown by the allowance during the round, or the round has sent twice the allowance.
+ *
+ * From then on, each byte that the destination fetches lets the writers change half a byte, so the rounds keep halving.
+ * A writer that needs less never waits. A stalled copy throttles no writer.
  *
  * Changes wait for their turn in the order of arrival, before they are logged. Clients take a long silence for a dead
  * node, so after THROTTLE_HOLD_US a change is refused with BUSY. It keeps its turn when it is sent again. */
@@ -10,7 +14,7 @@
 
 #include "node/core/pending.h"
 
-#define THROTTLE_FIRST_BYTES (4u << 20) /* Writers may change this much before the copy has sent anything. */
+#define THROTTLE_FIRST_BYTES (4u << 20) /* Writers may change this much when the throttle comes into force. */
 #define THROTTLE_HOLD_US 100000u        /* A waiting change is refused after this long. */
 #define THROTTLE_WAIT_US_MAX 3000000u   /* After this total wait a change is logged, so that no call times out. */
 #define THROTTLE_STALL_US 2000000u      /* A copy that has not advanced for this long counts as stalled. */
@@ -33,6 +37,7 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
 size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q,
                                 uint64_t position); /* 0 unless the last piece sent was at `position`. */
 bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard);
+bool throttle_is_reported(const struct node *n, const struct replica *r, uint32_t shard); /* As slowing writers. */
 void throttle_tick(struct node *n, struct replica *r);
 void throttle_release(struct replica *r);
 

@@ -6,6 +6,7 @@
 
 #define TARGET (GROUP + 1)
 #define FIRST 3u
+#define SLOWED "slowed  writes into shard 0 must wait"
 #define FILE_BYTES (512u << 10)
 #define LINK_BYTES_PER_SECOND 25000000u
 #define MEASURED_BYTES (9u << 20) /* A leader sends directly until it has measured its followers (P108). */
@@ -18,6 +19,7 @@ static struct run {
     unsigned pieces, lost_piece;
     unsigned cut_leader; /* 0: none. */
     struct sim_caller *writer;
+    size_t commit_bytes;
     bool is_committed;
 } run;
 
@@ -64,7 +66,7 @@ static void begin(struct sim *s, unsigned mib)
     settled(s);
     name_in_shard(s, 0, dir);
     expect_op(s, 1, KV_MKDIR, dir, "", RGKV_OK);
-    run = (struct run){.shard_bytes = (uint64_t)mib << 20};
+    run = (struct run){.shard_bytes = (uint64_t)mib << 20, .commit_bytes = 4096};
     for (unsigned i = 0; i < run.shard_bytes / FILE_BYTES; i++) {
         snprintf(path, sizeof(path), "%s/f%u", dir, i);
         put(s, path);
@@ -155,8 +157,8 @@ static void commit_done(struct sim *s, const struct client_effect *e)
 /* bed_request() would notice the reply too late for a measurement. */
 static void commit(struct sim *s, const char *key)
 {
-    static const uint8_t data[4096];
-    struct kv_request q = {.op = KV_PUT, .key = bytes_str(key), .mode = 0644, .data = bytes_of(data, sizeof(data))};
+    static const uint8_t zeros[FILE_BYTES];
+    struct kv_request q = {.op = KV_PUT, .key = bytes_str(key), .mode = 0644, .data = {zeros, run.commit_bytes}};
     const uint64_t deadline_us = s->now_us + BED_WAIT_US;
     run.is_committed = false;
     client_submit(run.writer->client, &(struct client_request){.kind = CLIENT_KV, .tag = &run, .kv = &q}, s->now_us);
@@ -165,6 +167,13 @@ static void commit(struct sim *s, const char *key)
         check(s, s->now_us < deadline_us, "a commit ends");
         sim_until(s, s->now_us + 100, NULL);
     }
+}
+
+static void writer_begin(struct sim *s, const char *key)
+{
+    run.writer = &s->callers[caller_new(s, LIE_NONE)];
+    run.writer->on_done = commit_done;
+    commit(s, key);
 }
 
 static uint64_t mean_commit_us(struct sim *s, const char *key, uint64_t for_us)
@@ -182,9 +191,7 @@ static void yields_to_a_program(struct sim *s)
     char key[NAME_BYTES];
     begin(s, 16);
     name_in_shard(s, s->seed % 2 ? 1 : s->nshards - 1, key); /* At the source, or at the destination. */
-    run.writer = &s->callers[caller_new(s, LIE_NONE)];
-    run.writer->on_done = commit_done;
-    commit(s, key);
+    writer_begin(s, key);
     const uint64_t alone_us = mean_commit_us(s, key, 100000);
     move(s, 0, TARGET);
     for (unsigned i = 0; i < 10000 && !run.pieces && !s->failed; i++)
@@ -195,6 +202,47 @@ static void yields_to_a_program(struct sim *s)
     check(s, beside_us < 2 * alone_us, "the program keeps half of its speed");
     settled(s);
     check(s, run.last_piece_us < stopped_us + 2200000, "the rests end soon after the program");
+}
+
+static void ignores_a_trickle(struct sim *s)
+{
+    char key[NAME_BYTES];
+    begin(s, 36);
+    name_in_shard(s, s->seed % 2 ? 1 : s->nshards - 1, key);
+    writer_begin(s, key);
+    move(s, 0, TARGET);
+    for (unsigned i = 0; i < 50 && run.piece_bytes < run.shard_bytes && !s->failed; i++) {
+        commit(s, key);
+        pass(s, 200);
+    }
+    settled(s);
+    check_full_speed(s);
+}
+
+/* The writer changes more bytes than the copy sends, so only the last rounds must slow it. */
+static void lets_an_overwriter_run(struct sim *s)
+{
+    char dir[NAME_BYTES], key[2 * NAME_BYTES];
+    bool was_slowed = false;
+    begin(s, 16);
+    name_in_shard(s, 0, dir);
+    snprintf(key, sizeof(key), "%s/table", dir);
+    run.commit_bytes = FILE_BYTES / 16;
+    writer_begin(s, key);
+    const uint64_t alone_us = mean_commit_us(s, key, 300000);
+    move(s, 0, TARGET);
+    while (!run.pieces && !s->failed)
+        commit(s, key);
+    const uint64_t beside_us = mean_commit_us(s, key, 2000000);
+    sim_trace(s, "figures: a commit takes %lu us, and %lu us beside the first round", alone_us, beside_us);
+    check(s, beside_us < 2 * alone_us, "the writer keeps half of its speed");
+    check(s, !text_has(s, CTRL_READ_STATUS, SLOWED), "the status names no slowed writer");
+    for (unsigned i = 0; i < 200 && caller_newest_view(s)->shards[0].target && !s->failed; i++) {
+        mean_commit_us(s, key, 300000);
+        was_slowed |= text_has(s, CTRL_READ_STATUS, SLOWED);
+    }
+    check(s, was_slowed, "the status says when the writer is slowed");
+    check(s, caller_newest_view(s)->shards[0].holder == TARGET, "the move ends beside the writer");
 }
 
 /* ---- a new leader ---- */
@@ -228,5 +276,8 @@ const struct scenario scenarios_move_speed[] = {
     {"MS4", "A lost piece costs only the pieces in flight", 9, -1, loses_a_piece, true},
     {"MS5", "A move yields to a program at either end", 9, -1, yields_to_a_program, true},
     {"MS6", "A new leader continues behind the committed pieces", 9, -1, leader_loses_its_window, true},
+    {"MS7", "A trickle of writes does not slow a move", 9, -1, ignores_a_trickle, true},
+    {"MS8", "A writer in the moving shard is slowed only when the rounds fail to shrink", 9, -1, lets_an_overwriter_run,
+     true},
     {0},
 };

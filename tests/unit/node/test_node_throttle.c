@@ -110,6 +110,19 @@ static int setup(void **state)
     return 0;
 }
 
+/* A writer doubles the shard, so round 0 exceeds its allowance. The first piece after a stall begins a new budget. */
+static int setup_throttled(void **state)
+{
+    setup(state);
+    struct site *s = *state;
+    while (kv_copy_size(site_replica(s)->kv, shard()).counted_bytes < FILE_BYTES)
+        pull(s);
+    assert_true(write_until_slowed(s, CAROL) < 100);
+    site_wait(s, THROTTLE_STALL_US);
+    pull(s);
+    return 0;
+}
+
 static int teardown(void **state)
 {
     site_teardown(state);
@@ -130,13 +143,25 @@ static void P16_a_move_ends_under_writers_that_never_rest(void **state)
                 write_to(s, client, "f");
         }
         pull(s);
-        assert_true(destination.bytes < 3 * (FILE_BYTES + THROTTLE_FIRST_BYTES));
+        assert_true(destination.bytes < 6ull * (FILE_BYTES + THROTTLE_FIRST_BYTES));
         struct kv_copy_size size = kv_copy_size(site_replica(s)->kv, shard());
         estimate = size.counted_bytes + size.changed_bytes;
     }
     assert_true(destination.bytes > 2 * FILE_BYTES); /* The writers were served. */
     assert_in_range(destination.frozen_bytes, 0, PULL_CHUNK_BYTES + 2 * WRITE_BYTES);
     assert_in_range(estimate, destination.bytes * 3 / 4, destination.bytes * 5 / 4);
+}
+
+static void P16_no_writer_waits_until_the_shard_has_grown_too_much(void **state)
+{
+    struct site *s = *state;
+    for (unsigned i = 0; i < 10; i++)
+        pull(s);
+    for (unsigned i = 0; i < FILE_BYTES / WRITE_BYTES; i++)
+        assert_int_equal(write_to(s, ALICE, "f"), RGKV_OK);
+    assert_false(throttle_is_reported(s->w.n, site_replica(s), shard()));
+    assert_true(write_until_slowed(s, ALICE) < 100);
+    assert_true(throttle_is_reported(s->w.n, site_replica(s), shard()));
 }
 
 static void other_shards_and_locks_do_not_wait(void **state)
@@ -181,6 +206,9 @@ static void P141_writers_go_on_while_the_pieces_carry_only_deletions(void **stat
     const uint64_t bytes = destination.bytes;
     while (destination.bytes == bytes)
         pull(s);
+    write_until_slowed(s, BOB); /* The round exceeds its allowance. */
+    site_wait(s, THROTTLE_STALL_US);
+    pull(s);
     assert_in_range(write_until_slowed(s, ALICE), 1, 20);
     pull(s);
     assert_in_range(destination.bytes - bytes, 1, PULL_CHUNK_BYTES);
@@ -242,6 +270,9 @@ static void a_large_piece_is_not_sent_again_at_once(void **state)
 static void an_abort_frees_the_writers(void **state)
 {
     struct site *s = *state;
+    while (!s->w.n->poll.id)
+        pull(s);
+    s->w.n->poll.deadline_us = UINT64_MAX; /* The view must come as the reply to that poll. */
     write_until_slowed(s, ALICE);
     assert_int_equal(s->mounts[ALICE].err, NO_REPLY);
     site_take_view(s, (struct ctrl_shard){.holder = 3, .epoch = EPOCH + 1});
@@ -318,20 +349,22 @@ static void P125_a_hanging_read_is_started_once_and_reported(void **state)
 }
 
 #define MOVE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define THROTTLED_TEST(name) cmocka_unit_test_setup_teardown(name, setup_throttled, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         MOVE_TEST(P16_a_move_ends_under_writers_that_never_rest),
-        MOVE_TEST(other_shards_and_locks_do_not_wait),
-        MOVE_TEST(smaller_pieces_give_writers_a_smaller_head_start),
+        MOVE_TEST(P16_no_writer_waits_until_the_shard_has_grown_too_much),
+        THROTTLED_TEST(other_shards_and_locks_do_not_wait),
+        THROTTLED_TEST(smaller_pieces_give_writers_a_smaller_head_start),
         MOVE_TEST(P141_writers_go_on_while_the_pieces_carry_only_deletions),
-        MOVE_TEST(a_refused_change_keeps_its_turn),
-        MOVE_TEST(no_change_waits_beyond_the_bound),
-        MOVE_TEST(a_destination_that_takes_nothing_slows_nobody),
-        MOVE_TEST(a_large_piece_is_not_sent_again_at_once),
-        MOVE_TEST(an_abort_frees_the_writers),
-        MOVE_TEST(a_deposed_leader_refuses_what_waits),
+        THROTTLED_TEST(a_refused_change_keeps_its_turn),
+        THROTTLED_TEST(no_change_waits_beyond_the_bound),
+        THROTTLED_TEST(a_destination_that_takes_nothing_slows_nobody),
+        THROTTLED_TEST(a_large_piece_is_not_sent_again_at_once),
+        THROTTLED_TEST(an_abort_frees_the_writers),
+        THROTTLED_TEST(a_deposed_leader_refuses_what_waits),
         MOVE_TEST(P125_the_loop_reads_no_cold_row_for_pieces_counts_or_saves),
         MOVE_TEST(P125_a_hanging_read_is_started_once_and_reported),
     };
