@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "ctrl/growth/drain.h"
 #include "ctrl/growth/input.h"
+#include "ctrl/growth/planner.h"
 #include "ctrl/growth/wait.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_room.h"
@@ -220,6 +221,33 @@ static bool blocks_drain(const struct fleet *f, const struct layout *l, enum ste
     return next_drain(f, l, s, INSTEAD).kind;
 }
 
+/* ---- steps in the way of balancing ---- */
+
+/* Without a healing time, a machine counts as dead once healing would no longer rely on its step. */
+static bool new_machine_is_dead(const struct fleet *f, const struct step_timers *t)
+{
+    const struct ctrl_member *joiner = growth_step_joiner(f->view, &t->step);
+    if (!joiner || fleet_report(f, joiner->node))
+        return false;
+    return f->stored->policy.heal_s ? fleet_is_overdue(f, joiner->node) : t->is_stuck;
+}
+
+/* True if the step waits for a dead machine, and balancing could use the living machines without it. No balancing
+ * begins beside such a step. With nothing else to do, the step keeps its progress for the machine's return. */
+static bool blocks_balancing(const struct fleet *f, const struct layout *l, const struct step_timers *t)
+{
+    if (t->step.reason == REASON_DRAIN || f->growth->mode != GROWTH_ON || !new_machine_is_dead(f, t) ||
+        growth_obstacle(f) || MUTANT(dead_joiner_blocks))
+        return false;
+    struct layout trial = layout_copy(l);
+    undo(f, &t->step, &trial);
+    struct growth_step next = planner_new_machine(&trial);
+    if (!next.kind)
+        next = planner_balance(&trial);
+    layout_release(&trial);
+    return next.kind && next.reason != REASON_FEWER_GROUPS; /* Merging groups makes no room. */
+}
+
 /* ---- the verdict ---- */
 
 /* True if a recovery runs, or a command removes a machine of the group. The removal of the replaced member's machine
@@ -248,6 +276,7 @@ enum step_verdict step_judge(const struct fleet *f, const struct layout *l, enum
     if (s->reason != REASON_DRAIN && is_overruled(f, s, g))
         return STEP_GIVES_WAY;
     bool is_in_the_way = (t->is_stuck || !heals(f, s, g)) && (blocks_member(f, t, g) || blocks_drain(f, l, slot));
+    is_in_the_way |= blocks_balancing(f, l, t);
     if (!is_in_the_way || !t->in_the_way_since_us)
         t->in_the_way_since_us = is_in_the_way ? f->now_us : 0;
     return is_in_the_way && f->now_us >= t->in_the_way_since_us + STALLED_US ? STEP_GIVES_WAY : STEP_GOES_ON;

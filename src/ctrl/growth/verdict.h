@@ -11,7 +11,7 @@ enum step_verdict {
     STEP_GOES_ON,
     STEP_IS_COMPLETE,
     STEP_HAS_FAILED, /* The step cannot end, or programs need its room. */
-    STEP_GIVES_WAY,  /* To a command, a recovery or healing. */
+    STEP_GIVES_WAY,  /* To a command, a recovery or healing; or to balancing, if its new machine is dead. */
 };
 
 /* The timers of one step, by the clock of the controller's leader. {0} is valid. */
@@ -19,7 +19,7 @@ struct step_timers {
     struct growth_step step;      /* The timers restart when the slot has another step. */
     uint64_t timeout_us;          /* How long the present wait may last. 0: the step does not wait. */
     uint64_t waits_since_us;      /* When `timeout_us` last changed. */
-    uint64_t in_the_way_since_us; /* 0: healing does not wait for the step. */
+    uint64_t in_the_way_since_us; /* 0: no other work waits for the step. */
     bool is_stuck;                /* The step has waited so long that healing no longer relies on it. */
 };
 

@@ -102,6 +102,11 @@ unsigned fleet_seats_of_steps(const struct fleet *f, uint64_t node)
     return seats;
 }
 
+bool fleet_has_own_seats(const struct fleet *f, uint64_t node)
+{
+    return fleet_seats(f, node).all > fleet_seats_of_steps(f, node);
+}
+
 bool fleet_departs(const struct fleet *f, uint64_t node) { return machine_departs(machines_record(f->stored, node)); }
 
 bool fleet_hears(const struct fleet *f, uint64_t node)

@@ -29,6 +29,7 @@ struct seat_counts fleet_seats(const struct fleet *f, uint64_t node);
 /* The seats in which the node joins for a step of growth. Healing leaves those seats to growth/verdict.h, so that the
  * copy outlives the node's absence (P137). 0 for a node that is being removed. */
 unsigned fleet_seats_of_steps(const struct fleet *f, uint64_t node);
+bool fleet_has_own_seats(const struct fleet *f, uint64_t node); /* It has other seats, which healing would replace. */
 
 const struct plan_node *fleet_report(const struct fleet *f, uint64_t node); /* NULL: the node is silent. */
 enum machine_phase fleet_phase(const struct fleet *f, uint64_t node);

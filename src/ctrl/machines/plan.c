@@ -112,7 +112,7 @@ static struct ctrl_command follow_departure(const struct fleet *f, const struct 
 
 static struct ctrl_command machine_step(const struct fleet *f, const struct machine_record *m)
 {
-    if (fleet_seats(f, m->node).all > fleet_seats_of_steps(f, m->node) && m->phase != MACHINE_REMOVED)
+    if (fleet_has_own_seats(f, m->node) && m->phase != MACHINE_REMOVED)
         return machine_departs(m) ? follow_departure(f, m) : begin_healing(f, m->node);
     if (machine_departs(m))
         return fleet_step(f, MACHINES_FINISH, m->node);

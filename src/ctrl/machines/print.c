@@ -115,7 +115,7 @@ static void say_admission(const struct fleet *f, uint64_t node, struct outlook *
         return;
     for (uint64_t old = fleet_next(f, 0); old && !is_said(o); old = fleet_next(f, old)) {
         bool same_addr = !strcmp(fleet_addr(f, old), fleet_addr(f, node));
-        if ((!same_addr && !fleet_is_overdue(f, old)) || fleet_departs(f, old) || !fleet_seats(f, old).all ||
+        if ((!same_addr && !fleet_is_overdue(f, old)) || fleet_departs(f, old) || !fleet_has_own_seats(f, old) ||
             fleet_would_double(f, old, node))
             continue;
         if (fleet_has_majorities(f, old))

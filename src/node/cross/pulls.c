@@ -41,6 +41,7 @@ static struct pulling *pull_begin(struct node *n, struct replica *r, uint32_t sh
         return NULL;
     struct pulling *p = r->moves.pulls[r->moves.n_pulls++] = mem_alloc(sizeof(*p));
     *p = (struct pulling){.shard = shard, .epoch = st->epoch, .term = r->role_term, .source = st->from, .singles = 1};
+    p->first_index = r->applied.index;
     p->window = (struct pull_window){.limit = WINDOW_PIECES_MIN, .shortest_us = UINT64_MAX};
     return p;
 }
@@ -147,24 +148,44 @@ static bool yields_room(const struct node *n, const struct replica *r, const str
     return st->import_round == 0 && st->import_bytes > DISK_IMPORT_MARGIN_BYTES && lacks_room(n, r, 0);
 }
 
-/* True if balancing must pause, because the shard would arrive with fewer copies than it has (P137). As above, only the
- * first round pauses. */
-static bool awaits_voter(const struct node *n, const struct replica *r, const struct kv_shard_status *st)
+/* Balancing is never urgent, so it must not bring a shard to a group in which a voter lacks it (P137). */
+static bool needs_all_voters(const struct node *n, const struct replica *r)
+{
+    return n->view.balancing_target == r->desc.gid;
+}
+
+/* The index up to which the pieces count as stored. A balancing move waits for each voter, not only for a quorum. */
+static uint64_t stored_index(const struct node *n, const struct replica *r)
 {
     const struct raft_config *c = raft_config(r->raft);
-    if (n->view.balancing_target != r->desc.gid || st->import_round || !st->import_rows || MUTANT(move_ignores_voter))
+    struct raft_peer_status peer;
+    uint64_t index = r->applied.index;
+    if (!needs_all_voters(n, r) || MUTANT(move_outruns_voter))
+        return index;
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
+        if (m->voter && m->id != r->desc.member && raft_peer_status(r->raft, m->id, &peer))
+            index = MIN(index, peer.match);
+    return index;
+}
+
+/* True if a balancing move must pause, because any request may freeze the shard and end the move. The window covers
+ * only this leader's pieces, so the voters must also have all earlier entries. */
+static bool awaits_voter(const struct node *n, const struct replica *r, const struct pulling *p)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    if (!needs_all_voters(n, r))
         return false;
-    for (unsigned i = 0; i < c->n; i++)
-        if (c->members[i].voter && !member_health(n, r, c->members[i].id).stores)
+    ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
+        if (m->voter && !member_health(n, r, m->id).stores && !MUTANT(move_ignores_voter))
             return true;
-    return false;
+    return stored_index(n, r) < p->first_index;
 }
 
 static bool must_pause(const struct node *n, const struct replica *r, const struct pulling *p)
 {
     struct kv_shard_status st;
     kv_shard_status(r->kv, p->shard, &st);
-    return yields_room(n, r, &st) || awaits_voter(n, r, &st);
+    return yields_room(n, r, &st) || awaits_voter(n, r, p);
 }
 
 /* The last rounds have no rests, because the freeze waits for a short round. Near the mark of P103 the copy is slow, so
@@ -213,17 +234,18 @@ static void window_resize(struct pull_window *w, unsigned open, uint64_t took_us
         w->limit = MIN(w->limit + 1, PULL_WINDOW_PIECES);
 }
 
-/* Once all pieces are applied, the import's own cursor counts. That cursor differs from the window's at the start, at
+/* Once all pieces are stored, the import's own cursor counts. That cursor differs from the window's at the start, at
  * the end of a round, and after a refused piece. */
 static void window_follow(const struct node *n, const struct replica *r, struct pulling *p, uint64_t round)
 {
     struct pull_window *w = &p->window;
     const struct bytes cursor = kv_import_cursor(r->kv, p->shard);
-    unsigned applied = 0;
-    while (applied < w->n && w->pieces[applied].index <= r->applied.index)
-        window_resize(w, on_link(p) + w->n, n->now_us - w->pieces[applied++].at_us);
-    w->n -= applied;
-    memmove(w->pieces, w->pieces + applied, w->n * sizeof(*w->pieces));
+    const uint64_t index = stored_index(n, r);
+    unsigned stored = 0;
+    while (stored < w->n && w->pieces[stored].index <= index)
+        window_resize(w, on_link(p) + w->n, n->now_us - w->pieces[stored++].at_us);
+    w->n -= stored;
+    memmove(w->pieces, w->pieces + stored, w->n * sizeof(*w->pieces));
     if (w->n || (!w->ends_round && w->round == round && bytes_eq(buf_bytes(&w->cursor), cursor)))
         return;
     stream_end(p);

@@ -17,7 +17,7 @@
 #include "node/core/remote.h"
 
 #define PULLS_MAX 64u          /* In one replica, including those whose source is silent. */
-#define PULL_WINDOW_PIECES 48u /* Granted or proposed, and not applied. The pulls of a node share this window. */
+#define PULL_WINDOW_PIECES 48u /* Granted or proposed, and not stored. The pulls of a node share this window. */
 
 struct pull_route {            /* The search for the source's leader. */
     char addr[ADDR_BYTES_MAX]; /* Hint at that leader. "": a request goes to all members. */
@@ -26,7 +26,7 @@ struct pull_route {            /* The search for the source's leader. */
     bool heard;                /* A member replied, but not as the leader. */
 };
 
-struct pull_window {       /* The pieces that are proposed and not applied. */
+struct pull_window {       /* The pieces that are proposed and not stored yet. */
     uint64_t round;        /* The import's round … */
     struct buf cursor;     /* … and cursor behind those pieces. */
     bool ends_round;       /* The last of the pieces ends the round. */
@@ -36,13 +36,14 @@ struct pull_window {       /* The pieces that are proposed and not applied. */
         uint64_t index, at_us;
     } pieces[PULL_WINDOW_PIECES]; /* Oldest first. */
     unsigned limit;               /* The present size of the window. */
-    uint64_t shortest_us;         /* From the proposal of a piece until it was applied. */
+    uint64_t shortest_us;         /* From the proposal of a piece until it was stored. */
 };
 
 /* One shard that this group imports. Each is allocated alone, because its call must stay in place. */
 struct pulling {
     uint32_t shard;
     uint64_t epoch, term, source;
+    uint64_t first_index;       /* What this leader had applied when it began to pull. */
     struct remote_call call;    /* Of the stream. It is due when the request must be repeated. */
     uint64_t granted, received; /* Pieces of the stream. */
     bool is_numbered;           /* The stream began with FORMAT_UPKEEP. */

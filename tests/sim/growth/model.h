@@ -36,6 +36,7 @@ struct sim_growth {
         bool wants_move;
         struct growth_step step;
         uint64_t attempt; /* The epoch of the move, or the id of the new member. */
+        unsigned lagging_machine;
     } held;
 };
 

@@ -239,12 +239,14 @@ static void move_outlives_a_night(struct sim *s)
     cluster_end(s);
 }
 
-/* The absent machine has the old member, the new one, a member that stays, or no member of the group. */
+/* The absent machine has the old member, the new one, a member that stays, or no member of the group. The new one is
+ * awaited only while no other machine could be used. */
 static void copy_outlives_a_night(struct sim *s)
 {
     const unsigned absent = s->seed % s->n_machines;
     begin_replacement(s);
-    cluster_add(s, 4, LARGE_MIB);
+    if (absent != 3)
+        cluster_add(s, 4, LARGE_MIB);
     goes_on(s, absent == 4 || draw(s, 2) ? 15000 : 0); /* Without a group of its own, machine 4 is a spare. */
     dies(s, absent);
     goes_on(s, NAP_MS);
@@ -265,6 +267,48 @@ static void step_waits_for_its_receiver(struct sim *s)
     goes_on(s, NIGHT_MS);
     shows(s, " is missing\nleft    ");
     fleet_connect(s, absent);
+    ends_well(s);
+    cluster_end(s);
+}
+
+static bool withholds_later_rounds(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return p->msg.kind != MSG_PULL || !p->msg.pull.round;
+}
+
+static void move_waits_after_its_first_round(struct sim *s)
+{
+    begin_move(s);
+    const unsigned absent = receiver(s);
+    s->bed->late.passes = withholds_later_rounds;
+    goes_on(s, 10000);
+    fleet_unplug(s, absent);
+    goes_on(s, 5000);
+    s->bed->late.passes = NULL;
+    goes_on(s, 30000);
+    fleet_connect(s, absent);
+    ends_well(s);
+    cluster_end(s);
+}
+
+static bool withholds_entries(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    const struct held_step *h = &s->growth->held;
+    const struct msg *m = &p->msg;
+    return to != h->lagging_machine || m->kind != MSG_RAFT || m->raft.envelope.gid != h->step.gid ||
+           !m->raft.message.n_entries;
+}
+
+/* The voter answers heartbeats, so it counts as healthy. */
+static void move_waits_for_a_lagging_voter(struct sim *s)
+{
+    begin_move(s);
+    struct held_step *h = &s->growth->held;
+    do
+        h->lagging_machine = receiver(s);
+    while (!s->failed && h->lagging_machine == leader_machine(s, h->step.gid));
+    s->bed->late.passes = withholds_entries;
+    goes_on(s, 30000);
     ends_well(s);
     cluster_end(s);
 }
@@ -349,6 +393,23 @@ static void stuck_healing_gives_way(struct sim *s)
     cluster_end(s);
 }
 
+static bool machine_4_has_copies(struct sim *s) { return votes_in_data_groups(s, 4) > 0; }
+
+static void dead_receiver_gives_way(struct sim *s)
+{
+    begin_replacement(s);
+    dies(s, 3);
+    goes_on(s, NAP_MS);
+    cluster_add(s, 4, LARGE_MIB);
+    for (unsigned i = 0; i < 20; i++) {
+        pass(s, 500);
+        check(s, !text_has(s, CTRL_READ_MACHINES, "about to become"), "`connect` waits for no seat of the step");
+    }
+    gets_cancelled(s, "the step gives way to the machine that works");
+    within(s, WAIT_MS, machine_4_has_copies, "that machine is used");
+    cluster_end(s);
+}
+
 static void old_format_has_one_slot(struct sim *s)
 {
     begin_replacement(s);
@@ -395,5 +456,9 @@ const struct scenario scenarios_progress[] = {
      .release_0_14 = true},
     {"KP13", "the length of a silence outlives elections", 4, 20000, silence_outlives_elections, GROWS},
     {"KP14", "a move that stalls without a cause is a problem", 6, 20000, unexplained_stall_is_a_problem, GROWS},
+    {"KP15", "a move waits for a voter that dies after the first round", 6, 20000, move_waits_after_its_first_round,
+     GROWS},
+    {"KP16", "a move waits for a voter that lags", 6, 20000, move_waits_for_a_lagging_voter, GROWS},
+    {"KP17", "a step for a dead machine gives way to another machine", 5, 20000, dead_receiver_gives_way, GROWS},
     {0},
 };
