@@ -9,6 +9,7 @@
 #include "base/size.h"
 #include "base/suggest.h"
 #include "ctrl/text/text.h"
+#include "fuse/cli/frame/cluster_mount.h"
 #include "fuse/cli/frame/find_mount.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
@@ -64,7 +65,8 @@ static int print_help(const struct command *c, const char *word)
         printf("\nWithout a mount it asks the cluster that /etc/default names, prints the state and exits with 3.\n"
                "With --cluster it needs no mount, and has its usual exit status.\n");
     if (!c->own_operands)
-        printf("\nMOUNTPOINT can be left out inside a mount, or if there is only one. More: man rgkvfs\n");
+        printf("\nMOUNTPOINT can be left out inside a mount, or if %s. More: man rgkvfs\n",
+               c->subject == SUBJECT_MOUNT ? "there is only one" : "all mounts have one cluster and key");
     return COMMAND_OK;
 }
 
@@ -234,6 +236,13 @@ static int run_without_mount(const struct command *c, const struct invocation *i
 
 /* ---- running ---- */
 
+static bool find_mount(const struct command *c, char ret_path[static PATH_MAX], struct buf *why)
+{
+    if (c->subject == SUBJECT_MOUNT)
+        return command_mount_find(ret_path, !c->without_ctrl, why);
+    return cluster_mount_find(ret_path, c->subject == SUBJECT_ALL_FILES, why);
+}
+
 /* The caller prints `why` if the result is COMMAND_WRONG. */
 static int run_on_mount(const struct command *c, struct invocation in, struct buf *why)
 {
@@ -251,7 +260,7 @@ static int run_on_mount(const struct command *c, struct invocation in, struct bu
         return COMMAND_WRONG;
     if (is_help && in.n_words)
         return help_without_mount(in.words[0], why);
-    if (!in.mount && command_mount_find(found, !c->without_ctrl, why))
+    if (!in.mount && find_mount(c, found, why))
         in.mount = found;
     if (!in.mount && in.n_words)
         buf_printf(why, "; after other arguments a mount point needs a slash, as in ./kv");

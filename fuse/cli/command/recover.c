@@ -9,6 +9,7 @@
 #include "ctrl/text/text.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/cli/frame/cluster_mount.h"
 #include "fuse/cli/frame/find_mount.h"
 #include "fuse/cli/frame/mount_origin.h"
 #include "fuse/cli/setup/host.h"
@@ -285,7 +286,7 @@ static enum rgkv_err find_target(const struct invocation *in, struct target *t, 
         return target_of_mount(word, t, why);
     if (word)
         return ctrl_parse_addrs(bytes_str(word), t->addrs, MEMBERS_MAX, &t->n, why);
-    bool has_mount = !t->n && command_mount_find(mount, true, why);
+    bool has_mount = !t->n && cluster_mount_find(mount, false, why);
     buf_clear(why);
     return has_mount ? target_of_mount(mount, t, why) : RGKV_OK;
 }

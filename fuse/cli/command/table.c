@@ -326,6 +326,7 @@ const struct command commands[] = {
         .topic = "Coordinate programs",
         .summary = "list the locks of all mounts",
         .syntax = ARG_JSON,
+        .subject = SUBJECT_ALL_FILES,
         .run = command_list,
     },
     {
@@ -354,6 +355,7 @@ const struct command commands[] = {
                    "  printf 'if app/owner absent\\nput app/owner = me\\ncommit\\n' | rgkvfs txn\n\n"
                    "Exit status: 0 committed, 1 a condition is false, 2 the cluster does not answer,\n"
                    "3 any other error, 4 the outcome is unknown.\n",
+        .subject = SUBJECT_MOUNT,
         .run = command_txn,
     },
     {
@@ -392,6 +394,7 @@ const struct command commands[] = {
                    "Exit status: 0 success, 1 it is busy, or the volume was not stored and released.\n",
         .dead_mount = true,
         .without_ctrl = true,
+        .subject = SUBJECT_MOUNT,
         .run = command_unmount,
     },
     {
@@ -407,6 +410,7 @@ const struct command commands[] = {
         .topic = "Learn more",
         .operands = "[COMMAND | options]",
         .summary = "explain a command, the options of a mount, or the control files in MOUNTPOINT/.ctrl",
+        .subject = SUBJECT_MOUNT,
         .run = command_show,
     },
 };

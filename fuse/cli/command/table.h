@@ -6,6 +6,13 @@
 
 struct target;
 
+/* What a command concerns. That decides whether it may choose among several mounts. */
+enum command_subject {
+    SUBJECT_CLUSTER,   /* Any mount of the cluster gives the same result. */
+    SUBJECT_ALL_FILES, /* So does any mount without a prefix. */
+    SUBJECT_MOUNT,     /* The command concerns one mount or its paths. */
+};
+
 struct command {
     const char *name;
     const char *topic;    /* The heading in rgkvfs --help of this command and the following ones, or NULL. */
@@ -17,6 +24,7 @@ struct command {
     bool own_operands;    /* The command gets no mount, and checks its operands. `operands` is the whole synopsis. */
     bool dead_mount;      /* The command also works on a mount whose process has ended. */
     bool without_ctrl;    /* The command also works on a mount with -o ctrl=none. */
+    enum command_subject subject;
 
     /* Prints the help instead of `operands`, `summary` and `details`; or NULL. `word` is the next word, or NULL. */
     void (*help)(const char *word);

@@ -20,6 +20,12 @@ static void take_line(struct bytes line, struct mount_origin *o)
         (void)snprintf(o->key, sizeof o->key, "%s", text);
     else if (bytes_eq(label, bytes_str("cluster")))
         o->cluster = strtoull(text, NULL, 16);
+    else if (bytes_eq(label, bytes_str("prefix")))
+        o->has_prefix = strcmp(text, "/") != 0;
+    else if (bytes_eq(label, bytes_str("ro")))
+        o->is_read_only |= !strcmp(text, "1");
+    else if (bytes_eq(label, bytes_str("ctrl")))
+        o->is_read_only |= !strcmp(text, "ro");
     buf_release(&value);
 }
 

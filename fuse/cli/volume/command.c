@@ -34,8 +34,8 @@ void volume_command_help(const char *word)
             printf("  %-10s %s\n", verbs[i]->name, verbs[i]->summary);
         printf("\nrgkvfs volume VERB --help explains a verb.\n");
     }
-    printf("\nMOUNTPOINT names the cluster. It can be left out inside a mount, if there is only one, or if\n"
-           "there is none: /etc/default names the cluster then. More: man rgkvfs\n");
+    printf("\nMOUNTPOINT names the cluster. It can be left out inside a mount, if all mounts have one cluster\n"
+           "and key, or if there is none: /etc/default names the cluster then. More: man rgkvfs\n");
 }
 
 static enum rgkv_err refuse_verb(const char *word, struct buf *why)
