@@ -44,13 +44,13 @@ _rgkvfs_volume() {
         offers=$("${COMP_WORDS[0]}" volume --help 2>/dev/null | grep -oE '^  [a-z]+')
     elif [[ $word == -* ]]; then
         offers="--help $("${COMP_WORDS[0]}" volume "$verb" --help 2>/dev/null | sed 1q | grep -oE -- '--[a-z-]+')"
-    elif [[ $word != *=* && ($word == */* || $verb$place == import0) ]]; then
+    elif [[ $word != *=* && ($word == */* || $verb$place =~ ^(import0|mount1)$) ]]; then
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
     elif [[ $place -gt 0 && $verb =~ ^(create|set)$ || $place -gt 1 && $verb =~ ^(import|clone)$ ]]; then
         offers="size= private= snapshots= shared="
         [[ $word != *=* ]] || offers="size=none {private,shared}={true,false} snapshots={on,off}"
-    elif [[ $place = 0 && $word == *@* && $verb =~ ^(remove|rollback|clone)$ ]]; then
+    elif [[ $place = 0 && $word == *@* && $verb =~ ^(remove|rm|rollback|clone)$ ]]; then
         offers=$(_rgkvfs_listed SNAPSHOT "${word%@*}")
         [ -n "$offers" ] || offers=$(_rgkvfs_listed SNAPSHOT "${word%%@*}")
     elif [[ $place = 0 && $verb != create ]]; then

@@ -13,6 +13,7 @@
 #include "fuse/cli/frame/find_mount.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/cli/frame/hints.h"
 #include "fuse/cli/frame/reply.h"
 #include "fuse/virtual/control/control_tree.h"
 #include "fuse/host/target.h"
@@ -34,9 +35,10 @@ void command_print_usage(void)
     printf("usage: rgkvfs [CONTROLLER,CONTROLLER,...] MOUNTPOINT [-o OPTIONS] [-f] [-d]\n"
            "       rgkvfs COMMAND [ARGUMENT...] [MOUNTPOINT]\n\n"
            "Mounts a replicated key/value store. CONTROLLER is HOST:PORT. Without\n"
-           "controllers it starts a node of its own, which ends with the mount.\n\n"
-           "Commands:");
+           "controllers it starts a node of its own, which ends with the mount.\n");
     ARRAY_FOR_EACH(const struct command, c, commands, n_commands) {
+        if (c->heading)
+            printf("\n%s:", c->heading);
         if (c->topic)
             printf("\n  %-21s", c->topic);
         printf(" %s", c->name);
@@ -81,19 +83,20 @@ static bool wants_help(int argc, char *const *argv)
 
 /* ---- words that are no command ---- */
 
-/* Returns false if the word resembles neither a command nor a control file. */
+/* Returns false if the word resembles neither a command nor a control file, and has no hint. */
 static bool explain_unknown(const char *word, struct buf *why)
 {
     struct suggestion s = suggestion_for(bytes_str(word));
     for (size_t i = 0; i < n_commands; i++)
         suggestion_consider(&s, commands[i].name);
     quote_name(why, bytes_str(word));
-    if (control_child(control_id(CONTROL_TOP, 0), word)) {
-        buf_printf(why, " is not a command, but the file MOUNTPOINT/.ctrl/%s: rgkvfs help has an example", word);
+    bool is_file = control_child(control_id(CONTROL_TOP, 0), word);
+    buf_printf(why, is_file ? " is not a command" : " is neither a command nor a directory");
+    if (hints_for_unknown("", word, why))
         return true;
-    }
-    buf_printf(why, " is neither a command nor a directory");
-    return suggestion_print(&s, why);
+    if (is_file)
+        buf_printf(why, ", but the file MOUNTPOINT/.ctrl/%s: rgkvfs help has an example", word);
+    return is_file || suggestion_print(&s, why);
 }
 
 static bool is_mount_option(const char *word)
@@ -300,4 +303,11 @@ static int run(int argc, char **argv)
     return code;
 }
 
-int command_run(int argc, char **argv) { return command_finish(run(argc, argv)); }
+int command_run(int argc, char **argv)
+{
+    const char *hint = hints_for_misuse(argv[1], argv[2]); /* The parser reorders the words. */
+    int code = run(argc, argv);
+    if (hint && (code == COMMAND_REFUSED || code == COMMAND_WRONG))
+        fprintf(stderr, "rgkvfs: %s\n", hint);
+    return command_finish(code);
+}

@@ -2,11 +2,13 @@
 #include "fuse/cli/command/machines.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/format.h"
 #include "ctrl/machines/admin.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/cli/command/growth_text.h"
+#include "fuse/cli/command/machines_table.h"
 #include "fuse/cli/frame/progress_bar.h"
 #include "loop/clock.h"
 
@@ -242,10 +244,14 @@ static int read_machines(const char *mount, struct buf *text)
 
 int command_machines(const struct invocation *in)
 {
-    struct buf text = {0};
+    struct buf text = {0}, table = {0};
     int code = read_machines(in->mount, &text);
-    fputs(buf_string(&text), stdout);
+    bool is_for_people = !code && isatty(STDOUT_FILENO);
+    if (is_for_people)
+        machines_table_print(buf_bytes(&text), &table);
+    fputs(buf_string(is_for_people ? &table : &text), stdout);
     buf_release(&text);
+    buf_release(&table);
     return code;
 }
 

@@ -6,6 +6,7 @@
 #include "fuse/catalog/spec.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/cli/frame/hints.h"
 #include "fuse/cli/setup/engines.h"
 #include "fuse/cli/volume/verb.h"
 #include "fuse/plugin/attach/settings.h"
@@ -123,17 +124,18 @@ static const struct action {
     {"clear-up", 1, 1, clear_up},
 };
 
-/* A host may have any name, so only a word that resembles an action is taken for a mistake. */
+/* Refuses an unknown action. As for a mount, a list of controllers has a dot, a comma, a colon or a bracket. */
 static enum rgkv_err check_controllers(const char *word, struct buf *why)
 {
     struct suggestion s = suggestion_for(bytes_str(word));
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
         suggestion_consider(&s, actions[i].name);
-    if (!s.best)
+    if (!s.best && (!*word || strpbrk(word, ".,:[")))
         return RGKV_OK;
     buf_printf(why, "plugin has no action ");
     quote_name(why, bytes_str(word));
-    suggestion_print(&s, why);
+    if (!hints_for_unknown("plugin", word, why) && !suggestion_print(&s, why))
+        buf_printf(why, "; a controller is written HOST:PORT; see rgkvfs plugin --help");
     return RGKV_INVALID;
 }
 

@@ -1,5 +1,6 @@
 #include "fuse/cli/command/table.h"
 
+#include <stdio.h>
 #include <sysexits.h>
 
 #include "fuse/cli/backup/backup_command.h"
@@ -19,61 +20,22 @@ static int command_volume(const struct invocation *in)
     return command_end(volume_command_run(in, &why), &why);
 }
 
+static int command_version(const struct invocation *in)
+{
+    struct buf why = {0};
+    if (in->n_words)
+        return command_end(
+            FAILURE(&why, RGKV_INVALID,
+                    "version takes no arguments; MOUNTPOINT/.ctrl/version has the release of a running mount"),
+            &why);
+    printf("rgkvfs %s\n", PACKAGE_VERSION);
+    return COMMAND_OK;
+}
+
 const struct command commands[] = {
     {
-        .name = "init",
-        .topic = "Set up a machine",
-        .operands = "[--data DIR] [--address HOST[:PORT]] [--take-over[=DIR]] MOUNTPOINT",
-        .summary = "begin a cluster on this machine, and mount it",
-        .details = "It needs root, can be repeated, and prints the command for the other machines.\n\n"
-                   "  --data DIR              keep the node's data in this new or empty directory\n"
-                   "  --address HOST[:PORT]   the address at which the others reach this machine\n"
-                   "  --take-over[=DIR]       copy the files of a private store, such as the quick start's\n\n"
-                   "  rgkvfs init /mnt/kv\n",
-        .syntax = ARG_DATA | ARG_ADDRESS | ARG_TAKE_OVER | SYNTAX_DASH,
-        .own_operands = true,
-        .run = command_init,
-    },
-    {
-        .name = "connect",
-        .operands = "[--client|--spare] [--fresh] [--data DIR] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
-        .summary = "add this machine to a cluster, and mount it",
-        .details =
-            "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n"
-            "It reuses the data of an earlier node while the cluster still lists that node.\n\n"
-            "  --client                only mount, with a credential instead of the cluster secret\n"
-            "  --spare                 keep the machine free for healing, even if growth is on\n"
-            "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
-            "  --data DIR              keep the node's data in this directory: an empty one, or its earlier one\n"
-            "  --address HOST[:PORT]   the address at which the others reach this machine\n",
-        .syntax = ARG_CLIENT | ARG_SPARE | ARG_FRESH | ARG_DATA | ARG_ADDRESS | SYNTAX_DASH,
-        .own_operands = true,
-        .run = command_connect,
-    },
-    {
-        .name = "resume",
-        .operands = "[--data DIR] MOUNTPOINT",
-        .summary = "set a purged or reinstalled machine up again from its data",
-        .details = "It needs root, but no token and no running cluster, and can be repeated. Begin with the machines\n"
-                   "that ran last. While the cluster runs, use connect.\n\n"
-                   "  --data DIR   the directory that has the node's data\n",
-        .syntax = ARG_DATA | SYNTAX_DASH,
-        .own_operands = true,
-        .run = command_resume,
-    },
-    {
-        .name = "token",
-        .operands = "[--client] [--ttl SECONDS] | list | revoke ID|TOKEN|all",
-        .summary = "print a new token for connect, or list or revoke tokens",
-        .details = "It needs the cluster secret. A token serves any number of machines. See rgkv-security(7).\n\n"
-                   "  --client        the token works only with connect --client\n"
-                   "  --ttl SECONDS   the token ends after this time, and not after an hour\n",
-        .syntax = ARG_CLIENT | ARG_TTL | SYNTAX_DASH,
-        .own_operands = true,
-        .run = command_token,
-    },
-    {
         .name = "status",
+        .heading = "Commands for every day",
         .topic = "See the state",
         .summary = "show the state of the cluster, and what to do",
         .details = "  --verbose   also show all notices, the groups, the mounts and the latest events\n",
@@ -93,41 +55,51 @@ const struct command commands[] = {
         .run = command_check,
     },
     {
-        .name = "health",
-        .summary = "say at once whether the cluster serves: ok, degraded or down",
-        .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
-        .syntax = ARG_JSON,
-        .run = command_health,
-    },
-    {
-        .name = "page",
-        .operands = "[on [ADDRESS] | off]",
-        .summary = "show or set whether this machine's node serves the cluster's web page",
-        .details = "ADDRESS is PORT, HOST or HOST:PORT, by default 127.0.0.1:7480. The page has no password.\n"
-                   "A change needs root, restarts nothing, and outlasts reboots. See rgkv-monitoring(7).\n\n"
-                   "  rgkvfs page on           for this machine, and for ssh -L\n"
-                   "  rgkvfs page on 0.0.0.0   for everyone who reaches this machine\n\n"
-                   "Exit status: 0 success, 1 refused, 2 the page does not answer, 3 wrong usage.\n",
-        .own_operands = true,
-        .run = command_page,
-    },
-    {
-        .name = "notify",
-        .operands = "MOUNTPOINT -- COMMAND... | --config FILE",
-        .summary = "run a command if the state or the warnings have changed since the last run",
-        .details = "COMMAND reads the report as its input. rgkvfs-notify.timer runs this. See rgkv-notify(7).\n\n"
-                   "  --config FILE   take the mount point and the command from FILE, as the timer does\n\n"
-                   "  rgkvfs notify /mnt/kv -- mail -s rgkvfs root\n\n"
-                   "Exit status: 0 reported or unchanged, 1 not reported, 3 wrong usage.\n",
-        .syntax = ARG_CONFIG,
-        .own_operands = true,
-        .run = command_notify,
-    },
-    {
         .name = "machines",
-        .topic = "Change machines",
         .summary = "list the machines with their roles, and say how many may fail",
+        .details = "On a terminal it prints a table. Scripts get the lines of MOUNTPOINT/.ctrl/machines.\n",
         .run = command_machines,
+    },
+    {
+        .name = "init",
+        .topic = "Set up machines",
+        .operands = "[--data DIR] [--address HOST[:PORT]] [--take-over[=DIR]] MOUNTPOINT",
+        .summary = "begin a cluster on this machine, and mount it",
+        .details = "It needs root, can be repeated, and prints the command for the other machines.\n\n"
+                   "  --data DIR              keep the node's data in this new or empty directory\n"
+                   "  --address HOST[:PORT]   the address at which the others reach this machine\n"
+                   "  --take-over[=DIR]       copy the files of a private store, such as the quick start's\n\n"
+                   "  rgkvfs init /mnt/kv\n",
+        .syntax = ARG_DATA | ARG_ADDRESS | ARG_TAKE_OVER | SYNTAX_DASH,
+        .own_operands = true,
+        .run = command_init,
+    },
+    {
+        .name = "token",
+        .operands = "[--client] [--ttl SECONDS] | list | revoke ID|TOKEN|all",
+        .summary = "print a new token for connect, or list or revoke tokens",
+        .details = "It needs the cluster secret. A token serves any number of machines. See rgkv-security(7).\n\n"
+                   "  --client        the token works only with connect --client\n"
+                   "  --ttl SECONDS   the token ends after this time, and not after an hour\n",
+        .syntax = ARG_CLIENT | ARG_TTL | SYNTAX_DASH,
+        .own_operands = true,
+        .run = command_token,
+    },
+    {
+        .name = "connect",
+        .operands = "[--client|--spare] [--fresh] [--data DIR] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
+        .summary = "add this machine to a cluster, and mount it",
+        .details =
+            "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n"
+            "It reuses the data of an earlier node while the cluster still lists that node.\n\n"
+            "  --client                only mount, with a credential instead of the cluster secret\n"
+            "  --spare                 keep the machine free for healing, even if growth is on\n"
+            "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
+            "  --data DIR              keep the node's data in this directory: an empty one, or its earlier one\n"
+            "  --address HOST[:PORT]   the address at which the others reach this machine\n",
+        .syntax = ARG_CLIENT | ARG_SPARE | ARG_FRESH | ARG_DATA | ARG_ADDRESS | SYNTAX_DASH,
+        .own_operands = true,
+        .run = command_connect,
     },
     {
         .name = "remove",
@@ -148,7 +120,50 @@ const struct command commands[] = {
         .run = command_replace,
     },
     {
+        .name = "volume",
+        .topic = "Volumes and backups",
+        .help = volume_command_help,
+        .syntax = SYNTAX_RAW, /* Each verb has its own. */
+        .own_operands = true,
+        .run = command_volume,
+    },
+    {
+        .name = "umount",
+        .summary = "unmount, and wait until a volume is stored and released",
+        .details = "umount(8) waits for at most 30 seconds, and not for the release. See rgkv-volumes(7).\n"
+                   "Exit status: 0 success, 1 it is busy, or the volume was not stored and released.\n",
+        .dead_mount = true,
+        .without_ctrl = true,
+        .subject = SUBJECT_MOUNT,
+        .run = command_unmount,
+    },
+    {
+        .name = "snapshots",
+        .summary = "list the snapshots with their time and the space that they hold",
+        .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-backup(7).\n\n"
+                   "  mkdir /mnt/kv/.snapshots/before-upgrade\n",
+        .syntax = ARG_JSON,
+        .run = command_snapshots,
+    },
+    {
+        .name = "backup",
+        .operands = "[--every PERIOD] MOUNTPOINT -- COMMAND...",
+        .summary = "run a command in a new snapshot, on one machine at a time",
+        .details = "status shows the age of the last success. rgkvfs-backup.timer runs this. See rgkv-backup(7).\n\n"
+                   "  --every PERIOD   do nothing if this period, such as 1d, has its backup, or one is running\n"
+                   "  --config FILE    take all other arguments from FILE, as the timer does\n\n"
+                   "  rgkvfs backup /mnt/kv -- rsync -aAXH --delete . far:/backups/kv\n\n"
+                   "Exit status: that of COMMAND; 64 wrong usage; 69 COMMAND cannot be run; 75 another backup is\n"
+                   "running, or the cluster has failed this one; 77 not permitted; 78 no mount of all files.\n",
+        .syntax = ARG_EVERY | ARG_CONFIG,
+        .usage_status = EX_USAGE,
+        .own_operands = true,
+        .run = backup_command_run,
+    },
+    {
         .name = "heal",
+        .heading = "More commands",
+        .topic = "Copies and repairs",
         .operands = "[TIME|on|off]",
         .summary = "show or set how soon a silent machine is replaced",
         .details = "TIME is like 90s, 30m or 2h; on means 30m. Use off during maintenance.\n",
@@ -173,58 +188,7 @@ const struct command commands[] = {
         .run = command_grow,
     },
     {
-        .name = "nodes",
-        .topic = "Groups and shards",
-        .summary = "list the nodes with address, state and load",
-        .syntax = ARG_JSON,
-        .run = command_rows,
-    },
-    {
-        .name = "shards",
-        .summary = "list the shards with their groups",
-        .syntax = ARG_JSON,
-        .run = command_rows,
-    },
-    {
-        .name = "moves",
-        .summary = "list the shards that are moving",
-        .syntax = ARG_JSON,
-        .run = command_rows,
-    },
-    {
-        .name = "settled",
-        .summary = "wait until every shard is where it should be",
-        .details = "On a terminal it shows what it waits for, and a progress bar.\n",
-        .syntax = ARG_JSON,
-        .run = command_settled,
-    },
-    {
-        .name = "join",
-        .operands = "GROUP HOST[:PORT]...",
-        .summary = "add a group of nodes, which takes its share of the files",
-        .details = "GROUP is a new number of your choice. Name one, three or five machines that run rgkvd.\n"
-                   "The default port is 7400.\n\n"
-                   "  rgkvfs join 101 10.0.0.1 10.0.0.2 10.0.0.3\n",
-        .run = command_write,
-    },
-    {
-        .name = "leave",
-        .operands = "GROUP...",
-        .summary = "remove a group; its files move to the others",
-        .details = "Keep its machines running until rgkvfs settled returns.\n\n"
-                   "  rgkvfs leave 101\n",
-        .run = command_write,
-    },
-    {
-        .name = "move",
-        .operands = "SHARD GROUP",
-        .summary = "move one shard to a group",
-        .details = "  rgkvfs move 7 101\n",
-        .run = command_write,
-    },
-    {
         .name = "verify",
-        .topic = "Protect the data",
         .operands = "[RATE]",
         .summary = "compare the copies, and read their checksums from disk",
         .details = "RATE limits the bytes per second that each machine reads, such as 20M.\n"
@@ -257,54 +221,51 @@ const struct command commands[] = {
         .run = command_recover,
     },
     {
-        .name = "snapshots",
-        .summary = "list the snapshots with their time and the space that they hold",
-        .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-backup(7).\n\n"
-                   "  mkdir /mnt/kv/.snapshots/before-upgrade\n",
-        .syntax = ARG_JSON,
-        .run = command_snapshots,
-    },
-    {
-        .name = "backup",
-        .operands = "[--every PERIOD] MOUNTPOINT -- COMMAND...",
-        .summary = "run a command in a new snapshot, on one machine at a time",
-        .details = "status shows the age of the last success. rgkvfs-backup.timer runs this. See rgkv-backup(7).\n\n"
-                   "  --every PERIOD   do nothing if this period, such as 1d, has its backup, or one is running\n"
-                   "  --config FILE    take all other arguments from FILE, as the timer does\n\n"
-                   "  rgkvfs backup /mnt/kv -- rsync -aAXH --delete . far:/backups/kv\n\n"
-                   "Exit status: that of COMMAND; 64 wrong usage; 69 COMMAND cannot be run; 75 another backup is\n"
-                   "running, or the cluster has failed this one; 77 not permitted; 78 no mount of all files.\n",
-        .syntax = ARG_EVERY | ARG_CONFIG,
-        .usage_status = EX_USAGE,
+        .name = "resume",
+        .operands = "[--data DIR] MOUNTPOINT",
+        .summary = "set a purged or reinstalled machine up again from its data",
+        .details = "It needs root, but no token and no running cluster, and can be repeated. Begin with the machines\n"
+                   "that ran last. While the cluster runs, use connect.\n\n"
+                   "  --data DIR   the directory that has the node's data\n",
+        .syntax = ARG_DATA | SYNTAX_DASH,
         .own_operands = true,
-        .run = backup_command_run,
+        .run = command_resume,
     },
     {
-        .name = "volume",
-        .topic = "Volumes, containers",
-        .help = volume_command_help,
-        .syntax = SYNTAX_RAW, /* Each verb has its own. */
-        .own_operands = true,
-        .run = command_volume,
-    },
-    {
-        .name = "volumes",
-        .summary = "list the top-level directories with owner, files, bytes and limit",
-        .details = "This older form stays for scripts. rgkvfs volume list shows more. See rgkv-volumes(7).\n",
+        .name = "health",
+        .topic = "Monitoring",
+        .summary = "say at once whether the cluster serves: ok, degraded or down",
+        .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
         .syntax = ARG_JSON,
-        .run = command_list,
+        .run = command_health,
     },
     {
-        .name = "evict",
-        .operands = "VOLUME",
-        .summary = "take a volume away from a machine that cannot be reached",
-        .details = "The owner loses the changes that it has not stored, and all its later calls fail.\n"
-                   "A dead owner needs no command: the next mount gets the volume within 10 s.\n\n"
-                   "  rgkvfs evict db\n",
-        .run = command_evict,
+        .name = "page",
+        .operands = "[on [ADDRESS] | off]",
+        .summary = "show or set whether this machine's node serves the cluster's web page",
+        .details = "ADDRESS is PORT, HOST or HOST:PORT, by default 127.0.0.1:7480. The page has no password.\n"
+                   "A change needs root, restarts nothing, and outlasts reboots. See rgkv-monitoring(7).\n\n"
+                   "  rgkvfs page on           for this machine, and for ssh -L\n"
+                   "  rgkvfs page on 0.0.0.0   for everyone who reaches this machine\n\n"
+                   "Exit status: 0 success, 1 refused, 2 the page does not answer, 3 wrong usage.\n",
+        .own_operands = true,
+        .run = command_page,
+    },
+    {
+        .name = "notify",
+        .operands = "MOUNTPOINT -- COMMAND... | --config FILE",
+        .summary = "run a command if the state or the warnings have changed since the last run",
+        .details = "COMMAND reads the report as its input. rgkvfs-notify.timer runs this. See rgkv-notify(7).\n\n"
+                   "  --config FILE   take the mount point and the command from FILE, as the timer does\n\n"
+                   "  rgkvfs notify /mnt/kv -- mail -s rgkvfs root\n\n"
+                   "Exit status: 0 reported or unchanged, 1 not reported, 3 wrong usage.\n",
+        .syntax = ARG_CONFIG,
+        .own_operands = true,
+        .run = command_notify,
     },
     {
         .name = "plugin",
+        .topic = "Containers, owners",
         .operands = "[CONTROLLER,...] [-o OPTIONS] | ACTION [ARGUMENT...]",
         .summary = "give Docker, Podman, k3s and Nomad volumes that exist on all machines",
         .details = "Without an action it serves the engines on /run/docker/plugins/rgkvfs.sock, and gives each mount\n"
@@ -320,6 +281,22 @@ const struct command commands[] = {
         .syntax = SYNTAX_RAW, /* Each action has its own. */
         .own_operands = true,
         .run = command_plugin,
+    },
+    {
+        .name = "evict",
+        .operands = "VOLUME",
+        .summary = "take a volume away from a machine that cannot be reached",
+        .details = "The owner loses the changes that it has not stored, and all its later calls fail.\n"
+                   "A dead owner needs no command: the next mount gets the volume within 10 s.\n\n"
+                   "  rgkvfs evict db\n",
+        .run = command_evict,
+    },
+    {
+        .name = "volumes",
+        .summary = "list the top-level directories with owner, files, bytes and limit",
+        .details = "This older form stays for scripts. rgkvfs volume list shows more. See rgkv-volumes(7).\n",
+        .syntax = ARG_JSON,
+        .run = command_list,
     },
     {
         .name = "locks",
@@ -373,8 +350,21 @@ const struct command commands[] = {
         .run = command_watch,
     },
     {
+        .name = "help",
+        .topic = "This program",
+        .operands = "[COMMAND | options]",
+        .summary = "explain a command, the options of a mount, or the control files in MOUNTPOINT/.ctrl",
+        .subject = SUBJECT_MOUNT,
+        .run = command_show,
+    },
+    {
+        .name = "version",
+        .summary = "print the release of this program, like rgkvfs --version",
+        .own_operands = true,
+        .run = command_version,
+    },
+    {
         .name = "upgrade",
-        .topic = "Running mounts",
         .operands = "[--program FILE] [--same-path] [--outdated] [MOUNTPOINT]",
         .summary = "let running mounts continue with this version",
         .details = "Programs keep open files, unsent writes and locks. Without MOUNTPOINT all mounts are upgraded.\n"
@@ -388,16 +378,6 @@ const struct command commands[] = {
         .run = command_upgrade,
     },
     {
-        .name = "umount",
-        .summary = "unmount, and wait until a volume is stored and released",
-        .details = "umount(8) waits for at most 30 seconds, and not for the release. See rgkv-volumes(7).\n"
-                   "Exit status: 0 success, 1 it is busy, or the volume was not stored and released.\n",
-        .dead_mount = true,
-        .without_ctrl = true,
-        .subject = SUBJECT_MOUNT,
-        .run = command_unmount,
-    },
-    {
         .name = "going-down",
         .operands = "",
         .summary = "tell the nodes that this machine shuts down, and has not unmounted",
@@ -406,12 +386,54 @@ const struct command commands[] = {
         .run = command_going_down,
     },
     {
-        .name = "help",
-        .topic = "Learn more",
-        .operands = "[COMMAND | options]",
-        .summary = "explain a command, the options of a mount, or the control files in MOUNTPOINT/.ctrl",
-        .subject = SUBJECT_MOUNT,
-        .run = command_show,
+        .name = "nodes",
+        .topic = "Groups and shards",
+        .summary = "list the nodes with address, state and load",
+        .syntax = ARG_JSON,
+        .run = command_rows,
+    },
+    {
+        .name = "shards",
+        .summary = "list the shards with their groups",
+        .syntax = ARG_JSON,
+        .run = command_rows,
+    },
+    {
+        .name = "moves",
+        .summary = "list the shards that are moving",
+        .syntax = ARG_JSON,
+        .run = command_rows,
+    },
+    {
+        .name = "settled",
+        .summary = "wait until every shard is where it should be",
+        .details = "On a terminal it shows what it waits for, and a progress bar.\n",
+        .syntax = ARG_JSON,
+        .run = command_settled,
+    },
+    {
+        .name = "join",
+        .operands = "GROUP HOST[:PORT]...",
+        .summary = "add a group of nodes, which takes its share of the files",
+        .details = "GROUP is a new number of your choice. Name one, three or five machines that run rgkvd.\n"
+                   "The default port is 7400.\n\n"
+                   "  rgkvfs join 101 10.0.0.1 10.0.0.2 10.0.0.3\n",
+        .run = command_write,
+    },
+    {
+        .name = "leave",
+        .operands = "GROUP...",
+        .summary = "remove a group; its files move to the others",
+        .details = "Keep its machines running until rgkvfs settled returns.\n\n"
+                   "  rgkvfs leave 101\n",
+        .run = command_write,
+    },
+    {
+        .name = "move",
+        .operands = "SHARD GROUP",
+        .summary = "move one shard to a group",
+        .details = "  rgkvfs move 7 101\n",
+        .run = command_write,
     },
 };
 

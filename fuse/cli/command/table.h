@@ -15,7 +15,8 @@ enum command_subject {
 
 struct command {
     const char *name;
-    const char *topic;    /* The heading in rgkvfs --help of this command and the following ones, or NULL. */
+    const char *heading;  /* In rgkvfs --help, a part with this heading begins at this command; or NULL. */
+    const char *topic;    /* In rgkvfs --help, a line with this label begins at this command; or NULL. */
     const char *operands; /* The words before MOUNTPOINT. NULL: there are none. They are optional if "[" comes first. */
     const char *summary;  /* One short line for rgkvfs NAME --help. */
     const char *details;  /* Further lines for it, or NULL. */

@@ -22,6 +22,8 @@ static void take_line(struct bytes line, struct mount_origin *o)
         o->cluster = strtoull(text, NULL, 16);
     else if (bytes_eq(label, bytes_str("prefix")))
         o->has_prefix = strcmp(text, "/") != 0;
+    else if (bytes_eq(label, bytes_str("embedded")))
+        o->has_embedded_node = !strcmp(text, "1");
     else if (bytes_eq(label, bytes_str("ro")))
         o->is_read_only |= !strcmp(text, "1");
     else if (bytes_eq(label, bytes_str("ctrl")))

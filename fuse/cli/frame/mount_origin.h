@@ -10,6 +10,7 @@ struct mount_origin {
     uint64_t cluster;         /* 0: the mount is of an older release, or has never reached its cluster. */
     bool has_prefix;          /* It shows one directory, such as a volume. */
     bool is_read_only;        /* It has the option ro or ctrl=ro, so its control files take no commands. */
+    bool has_embedded_node;   /* It runs the node of a private store. */
 };
 
 /* Reads the controllers, the key and the cluster's id of `mount`. Fails with INVALID or UNREACHABLE, and a sentence. */

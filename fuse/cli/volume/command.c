@@ -5,17 +5,18 @@
 
 #include "base/quote.h"
 #include "base/suggest.h"
+#include "fuse/cli/frame/hints.h"
 #include "fuse/cli/volume/verb.h"
 
 static const struct verb *const verbs[] = {
-    &verb_list,    &verb_create, &verb_set,      &verb_rename,   &verb_remove,
-    &verb_restore, &verb_import, &verb_snapshot, &verb_rollback, &verb_clone,
+    &verb_list,   &verb_inspect, &verb_create, &verb_mount,    &verb_set,      &verb_rename,
+    &verb_remove, &verb_restore, &verb_import, &verb_snapshot, &verb_rollback, &verb_clone,
 };
 
 static const struct verb *verb_named(const char *word)
 {
     for (size_t i = 0; word && i < ARRAY_LEN(verbs); i++)
-        if (!strcmp(verbs[i]->name, word))
+        if (!strcmp(verbs[i]->name, word) || (verbs[i]->alias && !strcmp(verbs[i]->alias, word)))
             return verbs[i];
     return NULL;
 }
@@ -32,7 +33,11 @@ void volume_command_help(const char *word)
         printf("usage: rgkvfs volume VERB ARGUMENT... [MOUNTPOINT]\n\nManage volumes. The verbs are:\n\n");
         for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
             printf("  %-10s %s\n", verbs[i]->name, verbs[i]->summary);
-        printf("\nrgkvfs volume VERB --help explains a verb.\n");
+        printf("\nrgkvfs volume VERB --help explains a verb.");
+        for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
+            if (verbs[i]->alias)
+                printf(" %s means %s.", verbs[i]->alias, verbs[i]->name);
+        putchar('\n');
     }
     printf("\nMOUNTPOINT names the cluster. It can be left out inside a mount, if all mounts have one cluster\n"
            "and key, or if there is none: /etc/default names the cluster then. More: man rgkvfs\n");
@@ -46,7 +51,7 @@ static enum rgkv_err refuse_verb(const char *word, struct buf *why)
     buf_printf(why, word ? "volume has no verb " : "volume needs a verb");
     if (word)
         quote_name(why, bytes_str(word));
-    if (!suggestion_print(&s, why))
+    if (!hints_for_unknown("volume", word ? word : "", why) && !suggestion_print(&s, why))
         for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
             buf_printf(why, "%s %s", i ? "," : "; its verbs are", verbs[i]->name);
     return RGKV_INVALID;
@@ -57,10 +62,19 @@ static void take_mount(const struct verb *v, struct invocation *in)
 {
     const char *last = in->n_words ? in->words[in->n_words - 1] : "";
     bool is_path = last[strcspn(last, "/=")] == '/' || !strcmp(last, ".") || !strcmp(last, "..");
-    if (is_path && (in->n_words > v->words_min || *last == '/')) {
+    if (is_path && (in->n_words > v->words_min || (*last == '/' && !v->ends_with_path))) {
         in->mount = last;
         in->words[--in->n_words] = NULL;
     }
+}
+
+static enum rgkv_err run_verb(const struct verb *v, struct verb_call *call, struct buf *why)
+{
+    take_mount(v, &call->in);
+    if (call->in.n_words < v->words_min || call->in.n_words > v->words_max)
+        return FAILURE(why, RGKV_INVALID, "write: rgkvfs %s %s [MOUNTPOINT]%s", call->in.name, v->operands,
+                       call->in.n_words > v->words_max ? "; a mount point needs a slash, as in ./kv" : "");
+    return v->run(call, why);
 }
 
 enum rgkv_err volume_command_run(const struct invocation *in, struct buf *why)
@@ -71,14 +85,9 @@ enum rgkv_err volume_command_run(const struct invocation *in, struct buf *why)
     if (!v)
         return refuse_verb(in->words[0], why);
     (void)snprintf(name, sizeof name, "volume %s", v->name);
-    if (args_parse(name, in->words, v->syntax, &call.in, why))
-        return RGKV_INVALID;
-    take_mount(v, &call.in);
-    if (call.in.n_words < v->words_min || call.in.n_words > v->words_max)
-        return FAILURE(why, RGKV_INVALID, "write: rgkvfs %s %s [MOUNTPOINT]%s", name, v->operands,
-                       call.in.n_words > v->words_max ? "; a mount point needs a slash, as in ./kv" : "");
-    enum rgkv_err err = v->run(&call, why);
+    enum rgkv_err err = args_parse(name, in->words, v->syntax, &call.in, why) ? RGKV_INVALID : run_verb(v, &call, why);
     progress_bar_clear(&call.bar);
     cluster_close(&call.cluster);
+    buf_release(&call.in.mount_options);
     return err;
 }

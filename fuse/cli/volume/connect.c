@@ -23,31 +23,46 @@ static void explain_refusal(const struct mount_origin *o, struct buf *why)
     buf_printf(why, ": run it as the owner of that file, or set RGKVFS_KEY");
 }
 
-static enum rgkv_err connect_like(const char *mount, struct cluster *c, struct buf *why)
+static enum rgkv_err open_cluster(struct verb_call *call, const char *key, struct buf *why)
+{
+    (void)snprintf(call->key, sizeof call->key, "%s", key);
+    return cluster_open_within(&call->cluster, &call->controllers, key[0] ? key : NULL, SETTINGS_REQUEST_US, why);
+}
+
+static enum rgkv_err connect_like(const char *mount, struct verb_call *call, struct buf *why)
 {
     struct mount_origin o;
-    struct addr_list controllers = {0};
     const char *key = o.target.key;
     enum rgkv_err err = mount_origin_read(mount, &o, why);
     if (err)
         return err;
-    addr_list_add_all(&controllers, o.target.addrs, o.target.n);
-    err = cluster_open_within(c, &controllers, key[0] ? key : NULL, SETTINGS_REQUEST_US, why);
+    call->has_embedded_node = o.has_embedded_node;
+    addr_list_add_all(&call->controllers, o.target.addrs, o.target.n);
+    err = open_cluster(call, key, why);
     if (err == RGKV_NOT_PERMITTED && (!key[0] || strcmp(key, o.key) != 0))
         explain_refusal(&o, why);
-    if (!err && o.cluster && c->view.cluster != o.cluster)
+    if (!err && o.cluster && call->cluster.view.cluster != o.cluster)
         return FAILURE(why, RGKV_NOT_PERMITTED, "another cluster than the mount's answers at its controllers' address");
-    return err ? err : cluster_check_format(c, FORMAT_VOLUMES, "volumes", why);
+    return err;
+}
+
+static enum rgkv_err connect_like_plugin(struct verb_call *call, struct buf *why)
+{
+    struct settings s;
+    enum rgkv_err err = settings_load(&s, why);
+    call->controllers = s.controllers;
+    return err ? err : open_cluster(call, s.key, why);
 }
 
 enum rgkv_err verb_connect(struct verb_call *call, struct buf *why)
 {
     char found[PATH_MAX];
+    enum rgkv_err err;
     if (call->in.mount)
-        return connect_like(call->in.mount, &call->cluster, why);
-    if (!command_mount_any())
-        return settings_connect(&call->cluster, SETTINGS_REQUEST_US, why);
-    if (!cluster_mount_find(found, false, why))
-        return RGKV_INVALID;
-    return connect_like(found, &call->cluster, why);
+        err = connect_like(call->in.mount, call, why);
+    else if (!command_mount_any())
+        err = connect_like_plugin(call, why);
+    else
+        err = cluster_mount_find(found, false, why) ? connect_like(found, call, why) : RGKV_INVALID;
+    return err ? err : cluster_check_format(&call->cluster, FORMAT_VOLUMES, "volumes", why);
 }

@@ -1,4 +1,4 @@
-/* The verb list. Its tables are for people, and may change; the JSON only gains fields. */
+/* The verbs list and inspect. The tables are for people, and may change; the JSON only gains fields. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,38 +7,18 @@
 #include "base/size.h"
 #include "base/staging_name.h"
 #include "fuse/catalog/overview.h"
+#include "fuse/cli/frame/columns.h"
 #include "fuse/cli/volume/verb.h"
 
-#define COLUMNS_MAX 7u
-#define WIDTH_MAX 120 /* A wider cell shifts only its own row. The names that Kubernetes gives to snapshots fit. */
-
 /* ---- tables. No cell has a tab or a newline, because names are quoted. ---- */
-
-static int width_of(struct bytes cell)
-{
-    int width = 0;
-    for (size_t i = 0; i < cell.len; i++)
-        width += (cell.data[i] & 0xc0) != 0x80;
-    return width;
-}
 
 /* Prints and releases `lines`, whose cells are separated by tabs. A table without rows is not printed. */
 static void print_table(struct buf *lines, size_t n_rows, struct buf *out)
 {
-    int widths[COLUMNS_MAX] = {0};
-    for (struct bytes rest = buf_bytes(lines), line; (line = bytes_take_word(&rest, "\n")).len;)
-        for (unsigned i = 0; line.len; i++) {
-            int width = width_of(bytes_take_field(&line, '\t'));
-            widths[i] = MAX(widths[i], width > WIDTH_MAX ? 0 : width);
-        }
     if (n_rows && out->len)
         buf_put_u8(out, '\n');
-    for (struct bytes rest = buf_bytes(lines), line; n_rows && (line = bytes_take_word(&rest, "\n")).len;)
-        for (unsigned i = 0; line.len; i++) {
-            struct bytes cell = bytes_take_field(&line, '\t');
-            buf_put(out, cell);
-            buf_printf(out, "%*s", line.len ? MAX(widths[i] - width_of(cell), 0) + 2 : 0, line.len ? "" : "\n");
-        }
+    if (n_rows)
+        columns_print(buf_bytes(lines), out);
     buf_release(lines);
 }
 
@@ -280,6 +260,7 @@ static enum rgkv_err run(struct verb_call *call, struct buf *why)
 
 const struct verb verb_list = {
     .name = "list",
+    .alias = "ls",
     .operands = "[--json] [NAME]",
     .summary = "list the volumes and other top-level directories, or one with its snapshots",
     .details = "USED counts against the limit: the bytes, and 1 KiB for each name. SNAPSHOTS is the removed and\n"
@@ -288,4 +269,19 @@ const struct verb verb_list = {
     .words_max = 1,
     .syntax = ARG_JSON,
     .run = run,
+};
+
+static enum rgkv_err inspect(struct verb_call *call, struct buf *why)
+{
+    call->in.json = true;
+    return run(call, why);
+}
+
+const struct verb verb_inspect = {
+    .name = "inspect",
+    .operands = "NAME",
+    .summary = "print one volume with its snapshots as JSON, like list --json NAME",
+    .words_min = 1,
+    .words_max = 1,
+    .run = inspect,
 };

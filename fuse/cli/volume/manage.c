@@ -138,6 +138,7 @@ static enum rgkv_err remove_volume(struct verb_call *call, struct buf *why)
 
 const struct verb verb_remove = {
     .name = "remove",
+    .alias = "rm",
     .operands = "[--force] NAME[@SNAPSHOT]",
     .summary = "move a volume aside for seven days, or drop a snapshot at once",
     .words_min = 1,

@@ -5,6 +5,7 @@
 #include "fuse/cli/frame/args.h"
 #include "fuse/cli/frame/progress_bar.h"
 #include "fuse/host/cluster.h"
+#include "fuse/host/options.h"
 
 /* One run of a verb. The command closes the cluster and clears the bar afterwards. */
 struct verb_call {
@@ -12,21 +13,28 @@ struct verb_call {
     struct cluster cluster; /* It is open after verb_connect(). */
     const char *title;      /* The line above the bar, borrowed. The verb sets it before long work. */
     struct progress_bar bar;
+
+    /* verb_connect() sets these, and opens the cluster with them. */
+    struct addr_list controllers;
+    char key[OPTION_BYTES_MAX]; /* "": the default file. */
+    bool has_embedded_node;     /* The cluster is the private store of a mount. */
 };
 
 struct verb {
     const char *name;
+    const char *alias;    /* The name that Docker has for the verb, or NULL. */
     const char *operands; /* The options and words before MOUNTPOINT. */
     const char *summary;  /* One short line that begins with a small letter. */
     const char *details;  /* Further lines for --help, or NULL. */
     int words_min, words_max;
-    unsigned syntax; /* The options (frame/args.h). */
+    bool ends_with_path; /* Its last word is a path, which is not MOUNTPOINT. */
+    unsigned syntax;     /* The options (frame/args.h). */
     /* An error comes with a sentence. The exit code is 3 for INVALID, 2 for UNREACHABLE, and 1 for all others. */
     enum rgkv_err (*run)(struct verb_call *call, struct buf *why);
 };
 
 extern const struct verb verb_list, verb_create, verb_set, verb_rename, verb_remove, verb_restore;
-extern const struct verb verb_import, verb_snapshot, verb_rollback, verb_clone;
+extern const struct verb verb_import, verb_snapshot, verb_rollback, verb_clone, verb_inspect, verb_mount;
 MUST_USE enum rgkv_err verb_remove_snapshot(struct verb_call *call, struct buf *why); /* remove NAME@SNAPSHOT */
 
 /* Opens the cluster of the mount that was named or found, or else that of the plug-in's settings. A verb checks its

@@ -105,6 +105,7 @@ static void print_options(const struct mount *m, struct buf *out)
     buf_put_u8(out, '\n');
     if (v)
         buf_printf(out, "cluster %016llx\n", (unsigned long long)v->cluster);
+    buf_printf(out, "embedded %d\n", m->options->embedded);
 }
 
 static const char *extent_reason(const struct mount *m)

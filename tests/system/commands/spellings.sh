@@ -82,6 +82,26 @@ spellings() {
 1|root|plugin remove db --force
 3|did you mean --force?|plugin remove --forc db
 3|no option --al|plugin private --al
+3|systemctl disable --now rgkvfs-plugin|plugin disable
+3|systemctl status rgkvfs-plugin|plugin status
+3|run rgkvfs plugin enable|plugin install rgkvfs
+3|run rgkvfs volume ls|plugin ls
+3|plugin has no action bogus|plugin bogus
+3|rgkvfs connect TOKEN|join --token SWMTKN-1 kv1:2377
+3|rgkvfs remove HOST|leave
+3|rgkvfs connect TOKEN|swarm join kv1
+3|run rgkvfs verify|scrub
+3|run rgkvfs volume ls|list
+3|run rgkvfs volume mount NAME|mount db /mnt/db
+3|run rgkvfs volume rm NAME|volume destroy db
+3|run rgkvfs umount|volume unmount db
+3|volume mount [-o OPTIONS] NAME DIRECTORY|volume mount db
+3|belong after -o|volume mount db,ro /mnt/db
+3|leave volume= out|volume mount db /mnt/db -o volume=web
+3|another store|volume mount db /mnt/db -o data=/var/store
+3|did you mean allow_other?|volume mount db /mnt/db -o alow_other
+0|usage: rgkvfs volume list|volume ls --help
+3|takes no arguments|version ./kv
 TABLE
 }
 spellings
@@ -93,6 +113,12 @@ check "an empty mount point" says 64 "MOUNTPOINT is missing" backup "" -- true
 usage=$(run --help)
 check "the usage fits on a screen" test "$(wc -l <<<"$usage")" -le 24 -a "$(wc -L <<<"$usage")" -le 80
 check_same "it lists all commands" "$(sed -n '/^Commands/,/^$/s/^  .*   //p' <<<"$usage" | xargs -n 1)" "$commands"
+listed() { sed -n "$1" <<<"$usage" | sed -n 's/^  .*   //p' | xargs; }
+check_same "a dozen everyday commands come first" "$(listed '/^Commands/,/^More/p')" \
+    "status check machines init token connect remove replace volume umount snapshots backup"
+check_same "those for groups and shards come last" "$(listed '/^More/,/^$/p' | grep -o 'nodes .*')" \
+    "nodes shards moves settled join leave move"
+check_same "version is a command, too" "$(run version)" "$(run --version)"
 for command in $commands; do
     check "help $command" says 0 "usage: rgkvfs $command" help "$command"
 done
@@ -105,6 +131,33 @@ touch help/file
 check "a directory of the name help is a mount point" says 32 "mount point help is not empty" help -o ro
 check "but not alone, if it has files" says 0 "usage: rgkvfs" help
 check "nor before a topic" says 0 "-o timeout=S" help options
+
+# ---- machines ----
+
+cat >kv/.ctrl/machines <<'TEXT'
+copies 3
+heal 30m
+machine 10.0.0.1:7400 host=kv1 role=voter state=up groups=ctl,101 node=01
+machine 10.0.0.2:7400 host=- role=copying state=up groups=101 done_bytes=1024 total_bytes=4096 why="copies the data"
+machine 10.0.0.3:7400 host=kv3 role=voter state=silent groups=ctl,101 node=03 heals_in_us=1740000000
+machine 10.0.0.14:7400 host=kv14 role=spare state=unheard groups=- node=04 blocked="has too little room"
+may_fail 0
+TEXT
+check_same "a script gets the lines of the file" "$(run machines ./kv)" "$(<kv/.ctrl/machines)"
+if has script "the table of machines"; then
+    check_same "a terminal gets a table" "$(script -qec "./rgkvfs machines ./kv" /dev/null </dev/null | tr -d '\r')" \
+        "HOST  ADDRESS         ROLE     STATE        GROUPS
+kv1   10.0.0.1:7400   voter    up           ctl,101
+-     10.0.0.2:7400   copying  up           101
+kv3   10.0.0.3:7400   voter    unreachable  ctl,101
+kv14  10.0.0.14:7400  spare    unknown      -
+
+10.0.0.2:7400 copies the data: 1 KiB of 4 KiB (25%).
+kv3 is replaced in 29 minutes, unless it returns.
+kv14 has too little room.
+Copies: 3. Healing: after 30m. Growth: off.
+No machine may fail."
+fi
 
 # ---- the reason of a refusal ----
 

@@ -91,4 +91,40 @@ check "an outage is reported as such" wait_until 30 exits 2 "down: " "$rgkvfs" s
 node_continue 1
 must wait_until 30 is_sound
 mount_stop db
+
+# ---- the verbs of Docker and ZFS ----
+
+option_of() { sed -n "s/^$2 //p" "$work/$1/.ctrl/mount/options"; }
+mount_stop a
+cp "$work/key" "$work/own.key"
+mount_start a "key=$work/own.key"
+export RGKVFS_KEY=$work/missing
+must "$rgkvfs" volume create mail
+check_same "ls is list" "$("$rgkvfs" volume ls | cut -d ' ' -f 1 | xargs)" "NAME db jobs mail"
+says "inspect prints JSON" 0 '"volumes": [{"name": "mail",' volume inspect mail
+check "volume mount takes the mount's cluster and key" mounts mail "$rgkvfs" volume mount mail "$work/mail" -o timeout=7
+check_same "it mounts the volume with the options" "$(option_of mail volume) $(option_of mail timeout)" "mail 7"
+echo letter >mail/inbox && sync mail/inbox
+check_same "the cluster has its files" "$(cat "$m/mail/inbox")" letter
+mkdir second
+says "it has the exit status of a mount" 32 "owned by" volume mount mail second -o wait=0
+unmount mail
+
+must mounts private "$rgkvfs" "$work/private" -o "data=$work/store"
+says "it does not choose between two stores" 3 "different clusters" volume mount mail second
+check "it takes a named private store, with a warning" \
+    mounts mail exits 0 "whose node ends with" "$rgkvfs" volume mount mail mail ./private
+check_same "and reaches that store" "$(option_of mail cluster)" "$(option_of private cluster)"
+unmount mail
+unmount private
+
+mount_stop a
+export RGKVFS_KEY=$work/key
+check "without a mount it takes this machine's cluster" \
+    mounts mail env "RGKVFS_CONTROLLERS=$controllers" "$rgkvfs" volume mount mail mail
+check_same "which has the files" "$(cat mail/inbox)" letter
+unmount mail
+mount_start a
+says "rm is remove" 0 "" volume rm mail
+says "so the volume can be restored" 0 ".removed-mail-" volume ls
 done_testing
