@@ -61,7 +61,8 @@ read_hidden() (
 )
 
 # answer_prompts MACHINE: reads the machine's standard error until sudo is done, and prints the answers. It uses and
-# updates $password. A message between two prompts means that sudo has refused the answer, and begins anew.
+# updates $password. A message between two prompts means that sudo has refused the answer, and begins again.
+# sudo-rs wraps the prompt, so that a line like "] Password:" follows it, and marks mere information with "[sudo] ".
 answer_prompts() {
     local line next=known_password
     [ -n "$password" ] || next=typed_password
@@ -77,6 +78,8 @@ answer_prompts() {
             esac || return
             next=second_factor
             ;;
+        ']'*) ;;
+        '[sudo] '*) printf '%s\n' "$line" | printable >&2 ;;
         ?*)
             printf '%s\n' "$line" | tee "$work/errors" | printable >&2
             [ $next != second_factor ] || next=typed_password

@@ -67,4 +67,17 @@ chmod 777 "$work/2/root/opt"
     step "sudo shows its prompt, but accepts a fingerprint" copies true secret
     fake_sudo 'for right in secret 123; do printf %s "$prompt" >&2; read -r word; [ "$word" = $right ] || exit; done'
     step "sudo wants a second factor each time" copies true secret 123 123 123 123
+
+    # sudo-rs wraps the prompt, ends its line after the answer, and prints PAM's information on the standard error.
+    ask='ask() { printf "[sudo: %s] $1: " "$prompt" >&2; read -r word || exit; echo >&2; [ "$word" = "$2" ]; }'
+    fake_sudo "$ask"'; until ask Password secret; do echo "sudo: Authentication failed, try again." >&2; done'
+    step "sudo-rs gets the password" copies true secret
+    step "and its prompt is not shown" said_not "] Password"
+    step "it asks again after a wrong password" copies true wrong secret
+    step "with its message" said "Authentication failed"
+    fake_sudo "$ask"'; ask Password secret && ask Code 123 || exit'
+    step "its second factor does not replace the password" copies true secret 123 123 123 123
+    fake_sudo "$ask"'; ask Password secret && echo "[sudo] See your phone" >&2 && ask Code 123 || exit'
+    step "nor does one that follows a message of PAM" copies true secret 123 123 123 123
+    step "which is shown" said "See your phone"
 }
