@@ -43,7 +43,7 @@ export function headline(status) {
     if (status.state === "sound" && !hasReports(status))
         return "No fault is known. This page shows less until all nodes are upgraded.";
     const files = hasProblem(status, "volume_full") ? "All files can be read, and written outside of full directories"
-        : hasProblem(status, "owner_silent") ? "All files can be read, and written except in volumes with silent owners"
+        : hasProblem(status, "owner_silent") ? "All files can be read, and written except in volumes whose owners are down"
         : "All files can be read and written";
     if (status.state === "sound")
         return status.problems.length > 0 ? `${files}. The notices below need attention.`
@@ -97,14 +97,22 @@ function backupFigure({ age_s, overdue, failure, running }) {
     return figure("Backup", value, notes.filter(Boolean).join(", "));
 }
 
+// The loss is only a forecast, so the figure says what healing would need, and does not read like a present fault.
 function lossFigure({ can_heal, missing_bytes }) {
-    const lack = missing_bytes == null ? "needs another machine" : `lacks ${format.bytes(missing_bytes)}`;
-    return figure("If the largest machine dies", can_heal ? "can heal" : "cannot heal", !can_heal && lack);
+    if (can_heal)
+        return figure("If the largest machine dies", "can heal");
+    return missing_bytes == null ? figure("Healing would need", 1, "more machine, if one dies")
+        : figure("Healing would need", format.bytes(missing_bytes), "more space, if the largest machine dies");
 }
+
+// The figure "Data" is the size of the files. The disks store them compressed and with snapshots, so this is a share.
+const spaceFigure = ({ stored_bytes, capacity_bytes }) =>
+    figure("Space used", `${Math.round(100 * stored_bytes / (capacity_bytes || 1))}%`,
+        `of ${format.bytes(capacity_bytes)}`);
 
 const growthFigures = ({ mode, waits, room, after_loss }) => mode !== "off" && [
     figure("Growth", waits ? "waits" : mode, waits),
-    room && figure("Room used", format.bytes(room.stored_bytes), `of ${format.bytes(room.capacity_bytes)}`),
+    room && spaceFigure(room),
     room && figure("One directory can hold", format.bytes(room.directory_max_bytes)),
     after_loss && lossFigure(after_loss),
 ];
@@ -197,9 +205,18 @@ export function work(status) {
 
 // ---- machines and groups ----
 
+// The JSON says "silent" if the controller's leader has heard of the node before, and otherwise "unheard". A new
+// leader needs a few seconds to hear of all nodes.
+function stateWord(status, state) {
+    if (state === "unheard" && hasProblem(status, "new_leader"))
+        return "unknown";
+    return state === "silent" || state === "unheard" ? "unreachable" : state;
+}
+
 function machineBadge(status, node) {
-    if (node.state !== "up")
-        return badge(node.role === "removed" ? "" : "down", node.state);
+    const word = stateWord(status, node.state);
+    if (word !== "up")
+        return badge(node.role === "removed" || word === "unknown" ? "" : "down", word);
     const fault = status.problems.find(problem => problem.machine === node.addr && problem.state !== "sound");
     return fault ? badge("degraded", fault.kind.replace("machine_", "").replaceAll("_", " ")) : badge("sound", "up");
 }
@@ -218,7 +235,7 @@ function machine(status, node) {
         html("td", {}, machineBadge(status, node)),
         cell("Role", node.role ?? UNKNOWN),
         cell("Groups", groupsOf(status, node) || "none"),
-        cell("Holds", known(node.held_bytes, format.bytes)),
+        cell("On disk", known(node.held_bytes, format.bytes)),
         cell("Disk", up && node.disk_total ? disk() : UNKNOWN),
         cell("Memory", up ? format.bytes(node.memory) : UNKNOWN),
         cell("Uptime", up ? format.duration(node.uptime_us) : UNKNOWN),
@@ -228,7 +245,7 @@ function machine(status, node) {
 // Without a controller there are no reports, but the node has probed each machine.
 const probedMachine = (status, node) => html("tr", {},
     html("th", { scope: "row" }, machineName(node)),
-    html("td", {}, node.answers ? badge("sound", "answering") : badge("down", "silent")),
+    html("td", {}, node.answers ? badge("sound", "answering") : badge("down", "unreachable")),
     cell("Groups", groupsOf(status, node) || UNKNOWN));
 
 export function machines(status) {
@@ -237,13 +254,14 @@ export function machines(status) {
     if (probed.length > 0)
         return [html("h2", {}, "Machines ", html("small", {}, "as this node reaches them")),
             table(["Machine", "State", "Groups"], probed.map(node => probedMachine(status, node)))];
-    const heads = ["Machine", "State", "Role", "Groups", "Holds", "Disk", "Memory", "Uptime", "Version"];
+    const heads = ["Machine", "State", "Role", "Groups", "On disk", "Disk", "Memory", "Uptime", "Version"];
     return hasReports(status) && [html("h2", {}, "Machines"), table(heads, nodes.map(node => machine(status, node)))];
 }
 
 function member(status, { addr, leader, state, behind, change }) {
     const healthy = leader || state === "follower";
-    const words = [state, change, behind > 100 && `${format.count(behind)} entries behind`].filter(Boolean);
+    const words = [stateWord(status, state), change,
+                   behind > 100 && `${format.count(behind)} entries behind`].filter(Boolean);
     const tone = healthy ? "sound" : change ? "degraded" : "down";
     return html("li", { class: leader ? `${tone} leader` : tone },
         nameAt(status, addr), html("small", {}, words.join(", ")));

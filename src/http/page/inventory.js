@@ -17,7 +17,7 @@ const files = ({ scope, directory, volume_lost, credential }) => [
 
 const mount = m => html("tr", {},
     html("th", { scope: "row" }, machineName(m)),
-    html("td", {}, badge(m.state === "up" ? "sound" : "degraded", m.state)),
+    html("td", {}, badge(m.state === "up" ? "sound" : "degraded", m.state === "silent" ? "unreachable" : m.state)),
     cell("Files", files(m)),
     cell("Last seen", m.age_us > FRESH_US ? `${format.duration(m.age_us)} ago` : "now"),
     cell("Version", address(m.version ?? "< 0.8.0")),

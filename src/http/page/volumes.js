@@ -19,7 +19,7 @@ function owner(volume) {
         return html("small", {}, "none");
     const silent = volume.silent_s >= SILENT_S;
     return [html("bdi", { class: "address" }, volume.owner),
-            silent && [" ", html("span", { class: "badge degraded" }, "silent")]];
+            silent && [" ", html("span", { class: "badge degraded" }, "unreachable")]];
 }
 
 // The controller judges the limits, so the marks agree with the notices at the top.

@@ -6,7 +6,7 @@ from browser import Browser
 
 url, work = sys.argv[1:]
 WANTED = [
-    ("#figures", r"Room used1\d\d MiB of .*cannot heal lacks [\d.]+ MiB"),
+    ("#figures", r"Space used[1-9]\d?% of .*Healing would need[\d.]+ MiB more space"),
     ("#machines", r"m4.*1\d\d MiB\d+% · "),
     ("#volumes", r"films.*m4.* group \d+"),
 ]

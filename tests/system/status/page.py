@@ -108,7 +108,7 @@ def rendered(browser, module, function, change):
     return browser.evaluate(f"""(async () => {{
         const status = await (await fetch("status.json")).json();
         {change};
-        const nodes = (await import("./{module}.js")).{function}(status).filter(Boolean);
+        const nodes = (await import("./{module}.js")).{function}(status).flat().filter(Boolean);
         return nodes.map(node => node.textContent + (node.querySelector(".badge.down") ? " RED" : "")).join(" ");
     }})()""")
 
@@ -118,6 +118,23 @@ def a_first_backup_and_a_former_owner_are_no_alarm(browser):
     assert "Backuprunning" in shown and "none" not in shown, shown
     shown = rendered(browser, "inventory", "mounts", "status.mounts.forEach(mount => mount.volume_lost = true)")
     assert "volume db former owner" in shown and "RED" not in shown, shown
+
+
+def three_machines_with_growth_are_no_alarm_and_have_one_size(browser):
+    shown = rendered(browser, "cluster", "figures", """Object.assign(status.growth, {mode: "on",
+        room: {stored_bytes: 7 << 20, capacity_bytes: 28 << 20, directory_max_bytes: 28 << 20},
+        after_loss: {can_heal: false, missing_bytes: null}})""")
+    assert "Healing would need1 more machine" in shown and "cannot" not in shown, shown
+    assert "Space used25% of 28 MiB" in shown and "7 MiB" not in shown, shown
+
+
+def a_machine_that_the_leader_has_never_heard_is_unreachable(browser):
+    unheard = "status.nodes[0].state = status.replica_groups[0].members[0].state = 'unheard'"
+    for part in "machines", "groups":
+        shown = rendered(browser, "cluster", part, unheard)
+        assert "unreachable" in shown and "unheard" not in shown, shown
+    shown = rendered(browser, "cluster", "machines", unheard + "; status.problems.push({kind: 'new_leader'})")
+    assert "unknown" in shown and "RED" not in shown, shown
 
 
 def hosts_spares_and_mounts_are_shown(browser):
@@ -169,7 +186,7 @@ def without_a_majority_no_old_figure_is_shown(browser):
     browser.wait_until(f"{text('h1')} === 'down' && {text('.problem h3')}.includes('No controller answers')")
     assert browser.evaluate(count("#figures .card, #mounts tr, #groups article, .map")) == 0
     browser.wait_until(f"{count('#machines .badge.down')} === 2 && /alpha [0-9.:]*answering/.test({text('#machines')})")
-    assert f"charlie {addr3}silent" in browser.evaluate(text("#machines"))
+    assert f"charlie {addr3}unreachable" in browser.evaluate(text("#machines"))
     check_layout(browser, "down")
 
 
@@ -195,6 +212,8 @@ with Browser(f"{work}/chromium") as tab:
     the_age_of_the_backup_is_shown(tab)
     hosts_spares_and_mounts_are_shown(tab)
     a_first_backup_and_a_former_owner_are_no_alarm(tab)
+    three_machines_with_growth_are_no_alarm_and_have_one_size(tab)
+    a_machine_that_the_leader_has_never_heard_is_unreachable(tab)
     fewer_copies_are_shown_while_they_last(tab)
     a_dead_machine_is_named_with_a_command(tab)
     hostile_text_stays_text(tab)
