@@ -17,36 +17,65 @@
 
 #define NO_MOUNT "none"
 #define COMMAND_LIMIT_S 120
+#define STATUS_LIMIT_S 10
 #define SECOND_LOOK_S 5 /* A shard's move or a new leader hides a warning for about a second. */
 
 /* ---- other programs ---- */
 
-/* Runs a program with `fd` as its output. Returns as program_wait() does. */
-static int run_into(int fd, const char *const *argv)
+/* Starts a program with `fd` as its output. Returns as program_fork() does. */
+static pid_t start_into(int fd, const char *const *argv)
 {
     pid_t child = program_fork();
     if (!child) {
         dup2(fd, STDOUT_FILENO);
         program_exec(argv);
     }
-    return program_wait(child);
+    return child;
 }
 
-/* Runs `rgkvfs check`, which returns in time even if the mount hangs, and asks the cluster directly without a mount. */
-static void look(const char *mount, struct notice *ret_n)
+/* Appends the content of a memfd, and closes it. -1 has no content. */
+static void take_output(int fd, struct buf *out)
 {
     char block[4096];
-    struct buf output = {0};
-    int fd = memfd_create("check", MFD_CLOEXEC), status = -1;
-    const char *where = strcmp(mount, NO_MOUNT) ? mount : "--cluster";
-    if (fd >= 0)
-        status = run_into(fd, PROGRAM_ARGV("/proc/self/exe", "check", "--json", where));
-    for (ssize_t n; (n = pread(fd, block, sizeof block, (off_t)output.len)) > 0;)
-        buf_put(&output, bytes_of(block, (size_t)n));
-    notice_init(ret_n, buf_bytes(&output), status != COMMAND_WRONG, mount);
+    for (ssize_t n; (n = pread(fd, block, sizeof block, (off_t)out->len)) > 0;)
+        buf_put(out, bytes_of(block, (size_t)n));
     if (fd >= 0)
         close(fd);
+}
+
+/* Appends the output of `rgkvfs status --json`, which has the host names. A report must go out even if the mount hangs
+ * now, so a slow command is killed, and not waited for. */
+static void read_status(const char *where, struct buf *out)
+{
+    int fd = memfd_create("status", MFD_CLOEXEC);
+    pid_t child = fd < 0 ? -1 : start_into(fd, PROGRAM_ARGV("/proc/self/exe", "status", "--json", where));
+    for (unsigned i = 0; child > 0 && i < STATUS_LIMIT_S * 20 && !program_has_ended(child); i++)
+        usleep(50000);
+    if (child > 0 && program_has_ended(child))
+        (void)program_wait(child);
+    else if (child > 0)
+        kill(child, SIGKILL);
+    take_output(fd, out);
+}
+
+/* Runs `rgkvfs check`, which returns in time even if the mount hangs, and asks the cluster directly without a mount.
+ * Only a notice that differs from the `last` fingerprint gets host names, because no other is reported. */
+static void look(const char *mount, uint64_t last, struct notice *ret_n)
+{
+    struct buf output = {0}, status = {0};
+    int fd = memfd_create("check", MFD_CLOEXEC), code = -1;
+    const char *where = strcmp(mount, NO_MOUNT) ? mount : "--cluster";
+    if (fd >= 0)
+        code = program_wait(start_into(fd, PROGRAM_ARGV("/proc/self/exe", "check", "--json", where)));
+    take_output(fd, &output);
+    notice_init(ret_n, buf_bytes(&output), BYTES_EMPTY, code != COMMAND_WRONG, mount);
+    if (ret_n->may_name_hosts && ret_n->fingerprint != last) {
+        read_status(where, &status);
+        notice_release(ret_n);
+        notice_init(ret_n, buf_bytes(&output), buf_bytes(&status), code != COMMAND_WRONG, mount);
+    }
     buf_release(&output);
+    buf_release(&status);
 }
 
 static void sign(struct notice *n, bool is_first)
@@ -113,12 +142,12 @@ static enum rgkv_err deliver(struct notice *n, const char *const *command, struc
 /* Returns true if there is something to report. A change of the warnings alone needs two looks that agree. */
 static bool find_change(const char *mount, uint64_t last, struct notice *ret_n)
 {
-    look(mount, ret_n);
+    look(mount, last, ret_n);
     uint64_t first = ret_n->fingerprint;
     if (last > NOTICE_UNSENT && !notice_same_warnings(first, last)) {
         sleep(SECOND_LOOK_S);
         notice_release(ret_n);
-        look(mount, ret_n);
+        look(mount, last, ret_n);
         if (!notice_same_warnings(ret_n->fingerprint, first) && notice_same_state(ret_n->fingerprint, last))
             return false;
     }

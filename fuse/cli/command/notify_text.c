@@ -1,8 +1,11 @@
 #include "fuse/cli/command/notify_text.h"
 
+#include <stdio.h>
+
 #include "base/quote.h"
 #include "ctrl/status/status_json.h"
-#include "ctrl/text/text.h"
+#include "ctrl/text/overview.h"
+#include "ctrl/text/prose.h"
 
 /* A sum does not depend on the order of the items. */
 static void count(struct notice *n, struct bytes kind, struct bytes subject)
@@ -60,33 +63,62 @@ static void add_warnings(struct notice *n, const json_t *warnings, const struct 
 }
 
 /* The summary of a sound cluster names only a full directory, but a mail's subject must name any warning. */
-static void add_summary(struct notice *n, const json_t *state, const struct problems *list)
+static void print_summary(const char *word, const json_t *state, const struct problems *list, struct buf *out)
 {
     const json_t *first = json_array_get(json_object_get(state, "warnings"), 0);
     if (first && problems_state(list) == CLUSTER_SOUND && !problem_find(list, PROBLEM_VOLUME_FULL)) {
-        buf_printf(&n->summary, "%s: ", n->state);
-        quote_text(&n->summary, json_get_text(first, "text"));
+        buf_printf(out, "%s: ", word);
+        quote_text(out, json_get_text(first, "text"));
     } else {
-        quote_text(&n->summary, json_get_text(state, "summary"));
+        quote_text(out, json_get_text(state, "summary"));
     }
 }
 
-static void add_state(struct notice *n, const json_t *state, struct buf *details)
+/* Gives `s` the addresses and host names of the nodes in a status as JSON. The caller frees s->machines. */
+static void read_hosts(struct bytes text, struct status *s)
 {
-    struct problems list = {0};
+    json_t *status = json_parse(text), *nodes = json_object_get(status, "nodes"), *node;
+    size_t i;
+    s->machines = mem_zalloc(json_array_size(nodes) * sizeof(*s->machines));
+    json_array_foreach(nodes, i, node) {
+        struct status_machine *m = &s->machines[s->n_machines++];
+        (void)snprintf(m->addr, sizeof m->addr, "%s", json_get_string(node, "addr"));
+        if (quote_is_safe(json_get_text(node, "host")))
+            (void)snprintf(m->called_host, sizeof m->called_host, "%s", json_get_string(node, "host"));
+    }
+    json_decref(status);
+}
+
+/* Appends the problems as `rgkvfs status` words them, below one heading in each state. */
+static void add_problems(const struct status *s, struct buf *details)
+{
     struct buf page = {0};
-    problems_from_json(state, &list);
-    n->state = cluster_state_word(problems_state(&list));
-    n->is_premature = has_only_new_leader(&list);
-    add_summary(n, state, &list);
-    count_problems(n, json_object_get(state, "problems"));
-    ctrl_print_problems(&list, &page);
+    status_print_head(s, false, &page);
     struct bytes rest = buf_bytes(&page);
     (void)bytes_take_field(&rest, '\n'); /* Skip the summary line. */
+    if (s->problems.n && problems_state(&s->problems) == CLUSTER_SOUND)
+        buf_printf(details, "\nneeds attention\n");
     buf_put(details, rest);
-    add_warnings(n, json_object_get(state, "warnings"), &list, details);
     buf_release(&page);
-    problems_release(&list);
+}
+
+static void add_state(struct notice *n, const json_t *state, struct bytes status, struct buf *details)
+{
+    struct status s = {0};
+    struct buf summary = {0};
+    problems_from_json(state, &s.problems);
+    read_hosts(status, &s);
+    n->state = cluster_state_word(problems_state(&s.problems));
+    n->is_premature = has_only_new_leader(&s.problems);
+    n->may_name_hosts = s.problems.n && !problem_find(&s.problems, PROBLEM_OTHER_OUTAGE);
+    print_summary(n->state, state, &s.problems, &summary);
+    prose_add_hosts(&s, buf_bytes(&summary), &n->summary);
+    count_problems(n, json_object_get(state, "problems"));
+    add_problems(&s, details);
+    add_warnings(n, json_object_get(state, "warnings"), &s.problems, details);
+    buf_release(&summary);
+    problems_release(&s.problems);
+    mem_free(s.machines);
 }
 
 static void add_reason(struct notice *n, struct bytes output)
@@ -100,7 +132,7 @@ static void add_reason(struct notice *n, struct bytes output)
     quote_text(&n->summary, line.len ? line : bytes_str("rgkvfs check has failed"));
 }
 
-void notice_init(struct notice *n, struct bytes output, bool has_mount, const char *mount)
+void notice_init(struct notice *n, struct bytes output, struct bytes status, bool has_mount, const char *mount)
 {
     struct buf details = {0};
     json_t *state = json_parse(output);
@@ -112,7 +144,7 @@ void notice_init(struct notice *n, struct bytes output, bool has_mount, const ch
         count(n, bytes_str("unmounted"), BYTES_EMPTY);
     }
     if (state)
-        add_state(n, state, &details);
+        add_state(n, state, status, &details);
     else
         add_reason(n, output);
     if (state && !has_mount)

@@ -12,14 +12,16 @@ struct notice {
      * growing figure is no change. A problem that leaves the cluster sound counts only as a warning. The lower 32 bits
      * cover the warnings, and the upper 32 bits all else. */
     uint64_t fingerprint;
-    bool is_premature;  /* A new leader has not heard of all nodes yet. */
-    const char *state;  /* "sound", "degraded", "down" or "unknown" */
-    struct buf summary; /* One line without a newline. */
-    struct buf text;    /* Its first line is the summary. */
+    bool is_premature;   /* A new leader has not heard of all nodes yet. */
+    bool may_name_hosts; /* The cluster has a problem, and the mount is not dead or hanging. */
+    const char *state;   /* "sound", "degraded", "down" or "unknown" */
+    struct buf summary;  /* One line without a newline. */
+    struct buf text;     /* Its first line is the summary. */
 };
 
-/* `has_mount` is false if the check has exited with 3. An output that is no JSON is the reason of an unknown state. */
-void notice_init(struct notice *n, struct bytes output, bool has_mount, const char *mount);
+/* `has_mount` is false if the check has exited with 3. An output that is no JSON is the reason of an unknown state.
+ * `status` is the output of `rgkvfs status --json`, or empty. It only gives the machines their host names. */
+void notice_init(struct notice *n, struct bytes output, struct bytes status, bool has_mount, const char *mount);
 void notice_release(struct notice *n);
 
 /* These compare two fingerprints. */

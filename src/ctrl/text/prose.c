@@ -37,7 +37,9 @@ static struct bytes take_word(struct bytes *rest)
     return take(rest, len);
 }
 
-void prose_name_hosts(const struct status *s, struct bytes text, struct buf *out)
+/* Appends the text, but lets `print` append each word that may be an address. */
+static void edit_addresses(const struct status *s, struct bytes text,
+                           void (*print)(const struct status *, struct bytes, struct buf *), struct buf *out)
 {
     while (text.len) {
         buf_put(out, take_spaces(&text));
@@ -46,9 +48,25 @@ void prose_name_hosts(const struct status *s, struct bytes text, struct buf *out
         while (len && strchr(".,:;)", word.data[len - 1]))
             len--;
         if (len && memchr(word.data, ':', len))
-            roster_print_name(s, take(&word, len), out);
+            print(s, take(&word, len), out);
         buf_put(out, word);
     }
+}
+
+void prose_name_hosts(const struct status *s, struct bytes text, struct buf *out)
+{
+    edit_addresses(s, text, roster_print_name, out);
+}
+
+static void print_host_and_address(const struct status *s, struct bytes addr, struct buf *out)
+{
+    const char *host = roster_host_at(s, addr);
+    buf_printf(out, *host ? "%s (%.*s)" : "%s%.*s", host, (int)addr.len, (const char *)addr.data);
+}
+
+void prose_add_hosts(const struct status *s, struct bytes text, struct buf *out)
+{
+    edit_addresses(s, text, print_host_and_address, out);
 }
 
 void prose_wrap(struct bytes line, unsigned indent, struct buf *out)

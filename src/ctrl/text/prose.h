@@ -9,6 +9,8 @@
 
 /* Appends the text, with each address replaced as by roster_print_name(). An address in parentheses stays. */
 void prose_name_hosts(const struct status *s, struct bytes text, struct buf *out);
+/* The same, but each address whose host is known becomes "HOST (ADDRESS)". */
+void prose_add_hosts(const struct status *s, struct bytes text, struct buf *out);
 /* Appends one line, broken at spaces to fit PROSE_COLUMNS, and a newline. Further lines begin with `indent` spaces. A
  * word that is too long for a line stays whole. */
 void prose_wrap(struct bytes line, unsigned indent, struct buf *out);

@@ -2,7 +2,9 @@
 # rgkvfs notify with the settings of rgkv-notify(7). A script stands in for mail(1), and post_sink.py for the web
 # service. test_fuse_notify.c has the rules for what is a change.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
+. "$top_srcdir/tests/lib/hosts-lib.sh" || exit 1
 limit 150
+name_nodes alpha bravo charlie
 cluster_start 3
 mount_start a hard || exit 1
 join_all 101 || exit 1
@@ -47,7 +49,8 @@ if has curl "the recipe with curl"; then
     touch "$work/broken"
     check "a failed command fails the run" sends "1 "
     rm "$work/broken"
-    check "and is tried again" sends "0 Title: rgkvfs is degraded*${node_addr[3]} has been silent*needs attention*"
+    check "and is tried again" \
+        sends "0 Title: rgkvfs is degraded*charlie (${node_addr[3]}) has been silent*needs attention?- charlie has been*"
     settings 1
 else
     node_kill 3
@@ -55,7 +58,7 @@ fi
 
 node_kill 2
 check "the cluster is down" wait_until 30 is_down
-check "no majority" sends "0 Subject: rgkvfs: down: *"
+check "no majority" sends "0 Subject: rgkvfs: down: *bravo*"
 node_start 2
 node_start 3
 check "the cluster is back" wait_until 40 is_sound

@@ -20,7 +20,7 @@ static int release(void **state)
 static uint64_t look(const char *output, bool has_mount)
 {
     notice_release(&notice);
-    notice_init(&notice, bytes_str(output), has_mount, "/mnt/kv");
+    notice_init(&notice, bytes_str(output), BYTES_EMPTY, has_mount, "/mnt/kv");
     return notice.fingerprint;
 }
 
@@ -83,6 +83,23 @@ static void the_state_and_the_warnings_change_apart(void **state)
     assert_string_equal(buf_string(&notice.summary), "a line (1 warning)");
 }
 
+static void hosts_are_named_but_commands_keep_their_addresses(void **state)
+{
+    const char *output = "{\"summary\":\"degraded: a:1 is lost\",\"problems\":[{\"kind\":\"machine_lost\","
+                         "\"machine\":\"a:1\",\"text\":\"a:1 is lost\",\"advice\":\"Not b:1, but c:1:\","
+                         "\"commands\":[\"rgkvfs replace a:1 c:1\"]}]}";
+    const char *status = "{\"nodes\":[{\"addr\":\"a:1\",\"host\":\"kv1\"},{\"addr\":\"b:1\",\"host\":null},"
+                         "{\"addr\":\"c:1\",\"host\":\"kv3\"}]}";
+    uint64_t unnamed = look(output, true);
+    assert_true(notice.may_name_hosts);
+    notice_release(&notice);
+    notice_init(&notice, bytes_str(output), bytes_str(status), true, "/mnt/kv");
+    assert_string_equal(buf_string(&notice.summary), "degraded: kv1 (a:1) is lost");
+    assert_non_null(strstr(buf_string(&notice.text), "- kv1 is lost. Not b:1, but kv3"));
+    assert_non_null(strstr(buf_string(&notice.text), " rgkvfs replace a:1 c:1\n"));
+    assert_true(notice.fingerprint == unnamed);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, release)
 
 int main(void)
@@ -94,6 +111,7 @@ int main(void)
         TEST(a_new_leader_alone_is_not_reported),
         TEST(the_state_and_the_warnings_change_apart),
         TEST(a_warning_is_in_the_summary_and_stays_one_line),
+        TEST(hosts_are_named_but_commands_keep_their_addresses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
