@@ -3,9 +3,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/json.h"
+#include "base/quote.h"
 #include "fuse/cli/command/machines.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/cli/frame/reply.h"
 #include "fuse/cli/setup/address.h"
 #include "fuse/host/cluster.h"
 #include "fuse/cli/setup/data_dir.h"
@@ -15,7 +18,9 @@
 #include "fuse/cli/setup/fresh.h"
 #include "fuse/cli/setup/reuse.h"
 #include "fuse/cli/setup/tokens.h"
+#include "loop/clock.h"
 
+#define DISK_REPORT_US 10000000u
 #define FRESH_ADVICE "With --fresh, connect sets its key and data aside, and deletes nothing"
 
 struct connect {
@@ -29,6 +34,7 @@ struct connect {
     struct exchange_reply reply;
     char addr[ADDR_BYTES_MAX]; /* Of the new node. */
     struct addr_list peers;    /* The controllers without that address. */
+    uint64_t arrived_us;       /* The time at which the wait for the node's role has ended. */
 };
 
 static enum rgkv_err parse(struct connect *c, struct buf *why)
@@ -371,7 +377,36 @@ static enum rgkv_err set_up(struct connect *c, struct buf *why)
     return err ? err : start(c, why);
 }
 
-static int print_outcome(const struct connect *c)
+/* Continues while the new node has not reported the size of its disk, for at most DISK_REPORT_US. */
+static bool lacks_disk(void *arg, struct bytes text, int number)
+{
+    const struct connect *c = arg;
+    json_t *status = json_parse(text), *node;
+    bool lacks = false;
+    size_t i;
+    json_array_foreach(json_object_get(status, "nodes"), i, node)
+        lacks |= !strcmp(json_get_string(node, "addr"), c->host.node.addr) &&
+                 !strcmp(json_get_string(node, "state"), "up") && !json_get_count(node, "disk_total");
+    json_decref(status);
+    return lacks && clock_now_us() < c->arrived_us + DISK_REPORT_US;
+}
+
+static void warn_of_small_disks(struct connect *c)
+{
+    struct buf text = {0};
+    c->arrived_us = clock_now_us();
+    (void)reply_await(c->services.mountpoint, "json/status", lacks_disk, c, &text);
+    json_t *status = json_parse(buf_bytes(&text));
+    buf_clear(&text);
+    quote_text(&text, json_get_text(json_object_get(status, "small_disks"), "text"));
+    fflush(stdout);
+    if (text.len)
+        fprintf(stderr, "rgkvfs: warning: %s\n", buf_string(&text));
+    json_decref(status);
+    buf_release(&text);
+}
+
+static int print_outcome(struct connect *c)
 {
     struct buf why = {0};
     if (c->client) {
@@ -379,6 +414,8 @@ static int print_outcome(const struct connect *c)
         return COMMAND_OK;
     }
     int code = command_await_machine(c->services.mountpoint, c->host.node.addr, host_node_is_spare(&c->host));
+    if (code != COMMAND_DOWN)
+        warn_of_small_disks(c);
     return host_check_not_cloned(&c->host, &why) ? command_end(RGKV_EXISTS, &why) : code;
 }
 

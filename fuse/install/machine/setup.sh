@@ -12,6 +12,7 @@ without_hints() {
             "status 0") return 0 ;;
             "status "*) break ;;
             '' | *rgkv1-* | "Run this as root"* | "Keep the line"* | "For volumes in"*) continue ;;
+            *"fits with all its copies"*) continue ;; # show_state warns once, when all machines have joined.
             "rgkvfs: "*--fresh*) failure=4 ;;
             esac
             printf '%s\n' "$line"

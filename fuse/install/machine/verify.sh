@@ -100,7 +100,10 @@ report_idle_parts() {
     done
 }
 
-show_state() { rgkvfs status --cluster; }
+show_state() {
+    rgkvfs status --cluster || return
+    rgkvfs status --cluster --json | sed -n 's/.*"small_disks": {"text":"\([^"]*\)".*/\nWarning: \1./p'
+}
 
 # ---- the test file of a new cluster ----
 

@@ -9,6 +9,7 @@
 #include "ctrl/status/remedy.h"
 #include "ctrl/status/room.h"
 #include "ctrl/status/roster.h"
+#include "ctrl/status/small_disks.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/traffic.h"
@@ -360,6 +361,7 @@ static json_t *all_json(const struct status *s, unsigned waiting_max)
     json_put(o, "nodes", nodes_json(s, true));
     json_put(o, "moves", moves_json(s, waiting_max));
     json_put(o, "progress", progress_json(plan_progress_of_moves(s->plan, &progress), &progress));
+    json_put(o, "small_disks", small_disks_json(s));
     return o;
 }
 

@@ -20,6 +20,7 @@
  *                                       "why": what a change waits for, or null, "progress"}]}],
  *      "nodes": STATUS_JSON_NODES with "traffic": {"read" | "write": {"requests", "sum_us", "buckets": [number]}},
  *      "least_free": null or {"addr", "bytes"},
+ *      "small_disks": null or {"text", "addrs": [address], "capacity_bytes"},
  *      "growth": null or {"mode": "off" | "on" | "paused", "waits": why no balancing can begin, or null,
  *                         "step": null or {"gid", "text", "reason": a word, "why": a phrase, "progress",
  *                                          "waits": null or {"cause": a word, "text"}},

@@ -7,6 +7,7 @@
 #include "ctrl/machines/internal.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/small_disks.h"
 #include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 #include "tests/unit/unit.h"
@@ -182,6 +183,34 @@ static void a_disk_that_is_not_measured_yet_has_no_figures(void **state)
     }
 }
 
+/* Returns the warning about small disks, or "". */
+static const char *warning_with(uint64_t fourth_disk_gib)
+{
+    struct status s;
+    f.fourth_disk_gib = fourth_disk_gib;
+    expect(true, "cluster");
+    status_init(&s, ctrl_view(f.w.c), f.plan, f.now_us);
+    json_t *warning = small_disks_json(&s);
+    buf_set(&f.text, json_get_text(warning, "text"));
+    json_decref(warning);
+    status_release(&s);
+    return buf_string(&f.text);
+}
+
+/* A disk keeps a 64th of its size as a reserve, and at most 1 GiB. */
+static void a_disk_with_less_than_half_the_usual_space_gets_a_warning(void **state)
+{
+    assert_string_equal(warning_with(0), ""); /* It is not measured yet. */
+    assert_string_equal(warning_with(52), "");
+    assert_string_equal(warning_with(1000), ""); /* One large disk does not make all others small. */
+    assert_string_equal(warning_with(40), "h4:1 has space for only 39.4 GiB, much less than other machines. At most "
+                                          "112.1 GiB of data fits with all its copies, even if df shows more. See "
+                                          "rgkv-planning(7)");
+    command("grow off");
+    assert_non_null(strstr(warning_with(40), "as a spare it can replace only a machine that holds less. "
+                                             "At most 99 GiB "));
+}
+
 static void P136_a_forecast_counts_a_running_move_as_complete(void **state)
 {
     struct layout l;
@@ -305,6 +334,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(P126_a_copy_fits_for_healing_exactly_if_it_fits_for_the_planner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_disk_that_is_not_measured_yet_has_no_figures, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_disk_with_less_than_half_the_usual_space_gets_a_warning, setup, teardown),
         cmocka_unit_test_setup_teardown(P136_a_forecast_counts_a_running_move_as_complete, setup, teardown),
         cmocka_unit_test_setup_teardown(P136_only_a_drain_fills_a_disk_that_holds_its_shard_twice, setup, teardown),
         cmocka_unit_test_setup_teardown(disks_without_room_for_a_second_copy_are_named, setup, teardown),
