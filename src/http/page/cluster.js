@@ -43,7 +43,8 @@ export function headline(status) {
     if (status.state === "sound" && !hasReports(status))
         return "No fault is known. This page shows less until all nodes are upgraded.";
     const files = hasProblem(status, "volume_full") ? "All files can be read, and written outside of full directories"
-        : hasProblem(status, "owner_silent") ? "All files can be read, and written except in volumes whose owners are down"
+        : hasProblem(status, "owner_silent")
+            ? "All files can be read, and written except in volumes with unreachable owners"
         : "All files can be read and written";
     if (status.state === "sound")
         return status.problems.length > 0 ? `${files}. The notices below need attention.`

@@ -49,8 +49,8 @@ if has curl "the recipe with curl"; then
     touch "$work/broken"
     check "a failed command fails the run" sends "1 "
     rm "$work/broken"
-    check "and is tried again" \
-        sends "0 Title: rgkvfs is degraded*charlie (${node_addr[3]}) has been silent*needs attention?- charlie has been*"
+    check "and is tried again" sends "0 Title: rgkvfs is degraded*charlie (${node_addr[3]}) has been silent*"
+    check "with the host's name in the details" grep -q "^- charlie has been silent" "$work/posts"
     settings 1
 else
     node_kill 3
