@@ -74,7 +74,7 @@ start_all() {
 }
 
 # A new command belongs in start_all, unless it uses no mount or waits by design.
-without_mount=(init connect resume page token plugin upgrade umount notify going-down)
+without_mount=(init connect resume page token plugin upgrade umount notify going-down version)
 for name in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' "$top_srcdir/fuse/cli/command/table.c"); do
     check "$name is tried" grep -qw "$name" <<<"$(declare -f start_all) ${without_mount[*]}"
 done
