@@ -124,18 +124,18 @@ static const struct action {
     {"clear-up", 1, 1, clear_up},
 };
 
-/* Refuses an unknown action. As for a mount, a list of controllers has a dot, a comma, a colon or a bracket. */
+/* A host may have any name, so only a word that resembles an action, or that has a hint, is taken for a mistake. */
 static enum rgkv_err check_controllers(const char *word, struct buf *why)
 {
     struct suggestion s = suggestion_for(bytes_str(word));
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
         suggestion_consider(&s, actions[i].name);
-    if (!s.best && (!*word || strpbrk(word, ".,:[")))
-        return RGKV_OK;
     buf_printf(why, "plugin has no action ");
     quote_name(why, bytes_str(word));
-    if (!hints_for_unknown("plugin", word, why) && !suggestion_print(&s, why))
-        buf_printf(why, "; a controller is written HOST:PORT; see rgkvfs plugin --help");
+    if (!hints_for_unknown("plugin", word, why) && !suggestion_print(&s, why)) {
+        buf_clear(why);
+        return RGKV_OK;
+    }
     return RGKV_INVALID;
 }
 

@@ -86,7 +86,7 @@ spellings() {
 3|systemctl status rgkvfs-plugin|plugin status
 3|run rgkvfs plugin enable|plugin install rgkvfs
 3|run rgkvfs volume ls|plugin ls
-3|plugin has no action bogus|plugin bogus
+1|root|plugin kv1
 3|rgkvfs connect TOKEN|join --token SWMTKN-1 kv1:2377
 3|rgkvfs remove HOST|leave
 3|rgkvfs connect TOKEN|swarm join kv1
