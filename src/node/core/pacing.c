@@ -21,7 +21,7 @@ static void begin_trial(struct demand *d, uint64_t waited_us, uint64_t now_us)
 {
     if (now_us < d->next_trial_us && waited_us < DEMAND_LASTS_US)
         return;
-    d->trial_until_us = now_us + MIN(2 * waited_us, TRIAL_US_MAX);
+    d->trial_until_us = d->trial_limit_us = now_us + MIN(2 * waited_us, TRIAL_US_MAX);
     d->next_trial_us = now_us + TRIAL_GAP_US;
 }
 
@@ -34,6 +34,8 @@ void demand_note_wait(struct node *n, uint64_t waited_us)
     d->credit_ends_us = MIN(ends_us, n->now_us + BUSY_CREDIT_US + DEMAND_LASTS_US);
     if (waited_us > LONG_WAIT_US)
         begin_trial(d, waited_us, n->now_us);
+    else if (n->now_us < d->trial_until_us) /* The link is free, so a busy program sends its next request soon. */
+        d->trial_until_us = MIN(n->now_us + 2ull * LONG_WAIT_US, d->trial_limit_us);
 }
 
 void demand_heard(struct node *n, const struct msg_raft *m)

@@ -15,7 +15,9 @@
 
 struct demand {              /* One for each node. */
     uint64_t credit_ends_us; /* When the credit from the waits at this node has run down. */
-    uint64_t trial_until_us, next_trial_us;
+    uint64_t trial_until_us; /* The end of the present trial (pacing.c), unless another request follows. */
+    uint64_t trial_limit_us; /* Its latest end. */
+    uint64_t next_trial_us;
     uint64_t peers_until_us; /* Programs are busy at another node of one of its shard groups until then. */
 };
 

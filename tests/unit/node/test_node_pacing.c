@@ -83,6 +83,16 @@ static void P138_a_trial_lasts_until_a_busy_program_has_shown_itself(void **stat
     assert_false(demand_is_here(&n));
 }
 
+static void P138_a_trial_ends_when_the_program_does_not_use_the_free_link(void **state)
+{
+    struct node n = {.now_us = 1};
+    demand_note_wait(&n, 1500000);
+    n.now_us += 500000;
+    demand_note_wait(&n, 1000);
+    n.now_us += 300000;
+    assert_false(demand_is_here(&n));
+}
+
 static void the_programs_of_a_peer_count_but_are_not_passed_on(void **state)
 {
     struct node n = {.now_us = 1};
@@ -108,6 +118,7 @@ int main(void)
         cmocka_unit_test(P138_a_trickle_is_no_busy_program_although_it_waits_behind_a_copy),
         cmocka_unit_test(P138_a_program_that_mostly_waits_is_busy),
         cmocka_unit_test(P138_a_trial_lasts_until_a_busy_program_has_shown_itself),
+        cmocka_unit_test(P138_a_trial_ends_when_the_program_does_not_use_the_free_link),
         cmocka_unit_test(the_programs_of_a_peer_count_but_are_not_passed_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
