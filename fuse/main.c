@@ -4,7 +4,7 @@
  *   embedded.c   the node of a mount without one        contact.c    the first contact
  *   invited.c    an invite is exchanged at the start    reinvited.c  and later
  *   session.c    the kernel's descriptor on the loop, mounting, unmounting
- *   remount.c    mount -o remount */
+ *   remount.c    mount -o remount                       store_choice.c  the cluster, or a private store */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,6 @@
 #include "ctrl/text/text.h"
 #include "fuse/cli/command/command.h"
 #include "fuse/cli/command/umount_helper.h"
-#include "fuse/cli/setup/take_over.h"
 #include "fuse/core/extents/extent_process.h"
 #include "fuse/core/extents/extent_reader.h"
 #include "fuse/mount/boot.h"
@@ -39,6 +38,7 @@
 #include "fuse/shared/owner/driver.h"
 #include "fuse/host/mountpoint.h"
 #include "fuse/host/private_store.h"
+#include "fuse/host/unit_scope.h"
 #include "fuse/core/call/root.h"
 #include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/held.h"
@@ -50,6 +50,7 @@
 #include "fuse/mount/remount.h"
 #include "fuse/mount/session.h"
 #include "fuse/mount/snapshot_mount.h"
+#include "fuse/mount/store_choice.h"
 #include "fuse/mount/route/virtual_trees.h"
 #include "fuse/volume/driver.h"
 #include "loop/clock.h"
@@ -126,16 +127,18 @@ static void check_mountpoint(struct program *p)
     make_absolute(p->options.key);
 }
 
-static void check_store(struct program *p)
+/* The unit does not try again after EXIT_USAGE. */
+static void choose_store(struct program *p)
 {
-    char store[PATH_MAX];
     struct buf why = {0};
+    enum rgkv_err err = unit_scope_check(&p->config, &p->options, &why);
+    if (!err && p->options.embedded)
+        err = store_choose(&p->config, &p->options, &why);
+    if (err)
+        fail(p, err == RGKV_INVALID ? EXIT_USAGE : EXIT_MOUNT, &why);
     if (!p->options.embedded)
         private_store_ward_off(&p->config, &p->options);
-    else if (private_store_check(&p->config, &p->options, take_over_find(NULL, store), &why))
-        fail(p, EXIT_USAGE, &why); /* The unit does not try again after this status. */
-    else
-        config_note_private_store(&p->config);
+    unit_scope_record(&p->options);
 }
 
 static void start_embedded(struct program *p)
@@ -528,11 +531,11 @@ static bool start(struct program *p, int argc, char **argv)
     if (p->options.fake)
         return false;
     snapshot_mount_find_cluster(&p->options);
-    check_store(p);
     if (p->options.volume[0] && options_is_helper(argv[0]))
         prctl(PR_SET_PDEATHSIG, SIGTERM); /* The wait for a volume ends with mount(8). The fork clears this. */
     daemon_begin(&p->daemon, p->options.foreground);
     signal(SIGPIPE, SIG_IGN);
+    choose_store(p);
     start_embedded(p);
     init_mount(p);
     p->shared.retain_dir = retain_open_dir();
@@ -602,6 +605,7 @@ static void load_program(struct archive *a, struct program *p)
     struct mount *m = &p->mount;
     load_options(a, &p->options);
     ARCHIVE_PART(a, SECTION_EMBEDDED, embedded_archive, &p->embedded);
+    p->options.embedded = p->embedded.addr[0]; /* Words without controllers may have led to the machine's cluster. */
     init_mount(p);
     if (archive_check(a, !new_client(p), "the saved state has no controllers"))
         ARCHIVE_PART(a, SECTION_BASE, state_base_archive, m);
@@ -631,6 +635,7 @@ static bool take_over(struct program *p, int argc, char **argv)
     successor_loaded(&pass, argc, argv);
     archive_pass_release(&pass);
     buf_release(&state);
+    unit_scope_record(&p->options); /* Releases before 0.16.0 have recorded nothing. */
     p->taking_over = true;
     p->mount.health = health_new(&p->mount, tell_event);
     p->taking_over = false;

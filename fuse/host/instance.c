@@ -13,8 +13,21 @@
 #include "fuse/host/private_store.h"
 
 #define FILE_PREFIX "rgkvfs@"
+#define UNIT_VARIABLE "RGKVFS_WAITS_AT_BOOT" /* Only our unit sets it. Mounts of older releases keep this name. */
+
+bool instance_is_this_process(void) { return getenv(UNIT_VARIABLE); }
 
 /* ---- names ---- */
+
+void instance_put_name(const char *mountpoint, struct buf *out)
+{
+    const char *path = mountpoint + 1;
+    for (const char *c = path; *c; c++)
+        if (isalnum((uint8_t)*c) || strchr(c == path ? ":_" : ":_./", *c))
+            buf_put_u8(out, *c == '/' ? '-' : (uint8_t)*c);
+        else
+            buf_printf(out, "\\x%02x", (uint8_t)*c);
+}
 
 /* Returns the byte that "xHH" at `text` stands for, or 0. */
 static int hex_at(const char *text)

@@ -6,6 +6,10 @@
 #include "fuse/host/options.h"
 #include "loop/config_file.h"
 
+bool instance_is_this_process(void); /* True in the mount that rgkvfs@.service runs. */
+/* Appends the instance's name for an absolute mount point, as `systemd-escape --path` prints it. */
+void instance_put_name(const char *mountpoint, struct buf *out);
+
 /* `argv` is the command line that `c` and `o` were read from. If it names an instance's file that is missing, the
  * function looks in the same directory for files with settings that this mount lacks. INVALID: such a file is evidently
  * meant for this mount, and `why` has the command that renames the file. c->notes gets a warning line for each file

@@ -17,6 +17,7 @@ const char options_usage[] =
     "\n"
     "Mounts a replicated key/value store. CONTROLLER is HOST:PORT. Without controllers, or with\n"
     "`none` in their place, it starts a node of its own, which ends with the mount.\n"
+    "On a machine of a cluster, a volume without controllers, `none` or data= is the cluster's.\n"
     "\n"
     "  -f   stay in the foreground        -d   print every request (implies -f)\n"
     "  -o volume=NAME    own the top-level directory NAME: only this mount changes it, as a local disk\n"
@@ -589,6 +590,7 @@ MUST_USE static enum rgkv_err use_source(struct options *o, const char *source, 
     }
     enum rgkv_err err = o->fsname[0] ? RGKV_OK : copy_text(o->fsname, source, "the source", why);
     o->embedded = is_embedded;
+    o->source_is_none = !strcmp(source, "none");
     if (err || is_embedded)
         return err;
     struct buf text = {0};

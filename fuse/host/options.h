@@ -3,7 +3,7 @@
  *     rgkvfs [CONTROLLER,CONTROLLER,…] MOUNTPOINT [-o options] [-f] [-d]
  *
  * mount(8) calls the same program as `mount.rgkvfs SOURCE MOUNTPOINT [-sfnvw] [-t type] [-N namespace] -o options`; there -f means: do
- * everything but the mount. The source `none` or `rgkvfs` means the embedded node. */
+ * everything but the mount. The source `none` means the embedded node, and the source `rgkvfs` names no controllers. */
 #ifndef RGKV_FUSE_OPTIONS_H
 #define RGKV_FUSE_OPTIONS_H
 
@@ -29,6 +29,7 @@ struct options {
     bool remount;                  /* a mount that is there is changed */
     bool embedded;                 /* The source names no controllers, so the mount starts a node of its own. */
     bool names_source;             /* A word stands before the mount point. */
+    bool source_is_none;           /* That word is `none`, which asks for a private store. */
     unsigned n_controllers;        /* 0: embedded */
     char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];
     char mountpoint[OPTION_BYTES_MAX];

@@ -1,6 +1,8 @@
 #include "fuse/host/private_store.h"
 
 #include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -9,6 +11,36 @@
 #include "fuse/host/mountpoint.h"
 
 #define MARK "user.rgkvfs.cluster"
+#define TAKEN_OVER "taken-over"
+
+/* ---- the store's directory ---- */
+
+void private_store_path(const char *data_dir, char ret_path[static PRIVATE_STORE_PATH_BYTES])
+{
+    const char *xdg = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
+    if (data_dir[0])
+        snprintf(ret_path, PRIVATE_STORE_PATH_BYTES, "%s", data_dir);
+    else if (xdg && xdg[0] == '/')
+        snprintf(ret_path, PRIVATE_STORE_PATH_BYTES, "%s/rgkvfs", xdg);
+    else
+        snprintf(ret_path, PRIVATE_STORE_PATH_BYTES, "%s/.local/share/rgkvfs", home && home[0] == '/' ? home : "/root");
+}
+
+bool private_store_exists(const char *store) { return file_exists(store, "node/manifest"); }
+bool private_store_is_taken_over(const char *store) { return file_exists(store, TAKEN_OVER); }
+
+/* The store may belong to a user, and mknod(2) follows no link that the user has put there. */
+enum rgkv_err private_store_mark_taken_over(const char *store, struct buf *why)
+{
+    char path[PRIVATE_STORE_PATH_BYTES + sizeof "/" TAKEN_OVER];
+    snprintf(path, sizeof path, "%s/" TAKEN_OVER, store);
+    if (mknod(path, S_IFREG | 0644, 0) && errno != EEXIST)
+        return file_failure(path, "made", why);
+    file_sync_all(store);
+    return RGKV_OK;
+}
+
+/* ---- the mount point ---- */
 
 static bool is_unit(const struct config *c) { return c->first_path && !strcmp(c->first_path, SETUP_MOUNT_FILE); }
 

@@ -66,6 +66,7 @@ static void add_mount(struct target *t, char *path)
             add_key(t, o.key);
         if (source && !options_parse(3, (char *[]){"rgkvfs", source, "/"}, &o, &unused))
             add_controllers(t, &o);
+        t->is_configured |= t->n > 0;
     }
     buf_release(&unused);
     config_release(&c);
@@ -135,9 +136,11 @@ static void add_node(struct target *t)
         config_text_split(bytes_str(c.values[CONFIG_NODE_OPTIONS].text), &words);
         const char *listen = value_of(&words, "--listen"), *advertised = value_of(&words, "--advertise");
         add_addrs(t, value_of(&words, "--controllers"));
-        if (advertised || (listen && strcmp(listen, "auto") != 0 && !text_starts(listen, "auto:")))
+        bool is_auto = listen && (!strcmp(listen, "auto") || text_starts(listen, "auto:"));
+        if (advertised || (listen && !is_auto))
             add_addrs(t, advertised ? advertised : listen);
-        else
+        t->is_configured = t->n || listen;
+        if (!advertised && (!listen || is_auto))
             add_listener(t);
         add_key(t, value_of(&words, "--key"));
     }

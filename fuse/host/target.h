@@ -6,6 +6,7 @@
 
 struct target {
     unsigned n; /* 0: nothing is configured. */
+    bool is_configured; /* A settings file names the addresses or the node. Otherwise a listener was found. */
     char addrs[MEMBERS_MAX][ADDR_BYTES_MAX];
     char key[KEY_PATH_BYTES]; /* "": the default file. */
 };

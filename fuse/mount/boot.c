@@ -6,12 +6,12 @@
 #include <stdlib.h>
 
 #include "base/quote.h"
+#include "fuse/host/instance.h"
 #include "fuse/host/output.h"
 #include "fuse/mount/contact.h"
 #include "loop/notify.h"
 
 #define ATTEMPT_US 5000000u
-#define UNIT_VARIABLE "RGKVFS_WAITS_AT_BOOT" /* Only our unit sets it: another could delay logins. */
 
 static bool is_booting(void)
 {
@@ -46,7 +46,7 @@ static bool is_silent(uv_loop_t *loop, struct net_client *client, const struct o
 void boot_await_cluster(uv_loop_t *loop, struct net_client *client, const struct options *o)
 {
     struct buf why = {0}, safe = {0};
-    if (o->embedded || !(getenv(UNIT_VARIABLE) || is_optional_in_fstab(o)) || !is_booting())
+    if (o->embedded || !(instance_is_this_process() || is_optional_in_fstab(o)) || !is_booting())
         return;
     while (is_silent(loop, client, o, &why)) {
         notify_systemd("STATUS=waiting for the cluster\nEXTEND_TIMEOUT_USEC=90000000");

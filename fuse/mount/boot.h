@@ -8,7 +8,7 @@
 
 /* Runs the loop until the controller answers, and also the group of the mount's directory. A refusal is an answer.
  * It returns at once unless the system is booting, and the mount is rgkvfs@.service, or has _netdev and nofail in
- * /etc/fstab. */
+ * /etc/fstab: any other unit could delay logins. */
 void boot_await_cluster(uv_loop_t *loop, struct net_client *client, const struct options *o);
 
 #endif

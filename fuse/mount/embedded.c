@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fuse/host/option_slips.h"
+#include "fuse/host/private_store.h"
 
 #ifndef SBINDIR
 #define SBINDIR "/usr/local/sbin"
@@ -21,20 +22,9 @@
 #define STOP_WAIT_MS 10000
 #define LOCK_WAIT_MS 5000
 #define NODE_LOCK_FD 3
-#define PATH_BYTES (OPTION_BYTES_MAX + 64u)
+#define PATH_BYTES PRIVATE_STORE_PATH_BYTES
 
 /* ---- the data directory ---- */
-
-static void data_dir(const struct options *o, char out[PATH_BYTES])
-{
-    const char *xdg = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
-    if (o->data_dir[0])
-        snprintf(out, PATH_BYTES, "%s", o->data_dir);
-    else if (xdg && xdg[0] == '/')
-        snprintf(out, PATH_BYTES, "%s/rgkvfs", xdg);
-    else
-        snprintf(out, PATH_BYTES, "%s/.local/share/rgkvfs", home && home[0] == '/' ? home : "/root");
-}
 
 static int make_dirs(char *path)
 {
@@ -182,7 +172,7 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
 {
     char dir[PATH_BYTES];
     struct embedded e = {0};
-    data_dir(o, dir);
+    private_store_path(o->data_dir, dir);
     if (option_slip_in(o->data_dir) && access(dir, F_OK))
         return FAILURE(why, RGKV_NOT_FOUND, "%s does not exist, and is not made because its name looks like a slip",
                        dir);
@@ -215,7 +205,7 @@ enum rgkv_err embedded_start_again(struct embedded *e, struct buf *why)
 bool embedded_borrow(struct options *o)
 {
     char dir[PATH_BYTES], file[PATH_BYTES + 16];
-    data_dir(o, dir);
+    private_store_path(o->data_dir, dir);
     snprintf(file, sizeof file, "%s/port", dir);
     int port = kept_port(file);
     if (!port || (!o->key[0] && snprintf(o->key, sizeof o->key, "%s/key", dir) >= (int)sizeof o->key))

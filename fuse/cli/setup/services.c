@@ -1,6 +1,5 @@
 #include "fuse/cli/setup/services.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <glob.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 #include "fuse/host/mountpoint.h"
 #include "fuse/cli/frame/reply.h"
 #include "fuse/cli/setup/unit.h"
+#include "fuse/host/instance.h"
 #include "fuse/host/program.h"
 
 #define NODE_UNIT "rgkvd.service"
@@ -57,16 +57,10 @@ static enum rgkv_err find_mountpoint(struct services *s, const char *given, stru
     return err || services_is_mounted(s) ? err : check_empty(s->mountpoint, why);
 }
 
-/* As `systemd-escape --path` does. */
 static enum rgkv_err name_unit(struct services *s, struct buf *why)
 {
     struct buf name = {0};
-    const char *path = s->mountpoint + 1;
-    for (const char *c = path; *c; c++)
-        if (isalnum((uint8_t)*c) || strchr(c == path ? ":_" : ":_./", *c))
-            buf_put_u8(&name, *c == '/' ? '-' : (uint8_t)*c);
-        else
-            buf_printf(&name, "\\x%02x", (uint8_t)*c);
+    instance_put_name(s->mountpoint, &name);
     int len = snprintf(s->mount_unit, sizeof s->mount_unit, "rgkvfs@%s.service", buf_string(&name));
     buf_release(&name);
     return len > NAME_MAX ? FAILURE(why, RGKV_INVALID, "the mount point is too long for the name of a unit") : RGKV_OK;

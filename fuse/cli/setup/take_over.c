@@ -17,6 +17,7 @@
 #include "fuse/host/mountpoint.h"
 #include "fuse/host/files.h"
 #include "fuse/host/output.h"
+#include "fuse/host/private_store.h"
 
 #define POLL_US 20000u
 #define LOCK_POLLS_MAX 750u
@@ -28,13 +29,9 @@
 
 bool take_over_find(const char *dir, char ret_store[static PATH_MAX])
 {
-    char usual[PATH_MAX];
-    const char *xdg = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
-    if (xdg && xdg[0] == '/')
-        snprintf(usual, sizeof usual, "%s/rgkvfs", xdg);
-    else
-        snprintf(usual, sizeof usual, "%s/.local/share/rgkvfs", home && home[0] == '/' ? home : "/root");
-    return realpath(dir ? dir : usual, ret_store) && file_exists(ret_store, "node/manifest");
+    char usual[PRIVATE_STORE_PATH_BYTES];
+    private_store_path("", usual);
+    return realpath(dir ? dir : usual, ret_store) && private_store_exists(ret_store);
 }
 
 /* ---- the store and its owner ---- */
@@ -184,7 +181,7 @@ static enum rgkv_err copy(const char *store, const char *controller, pid_t ret_p
 enum rgkv_err take_over_copy(const char *store, const struct services *s, const char *controller, struct buf *why)
 {
     pid_t processes[PROCESSES] = {0};
-    if (!file_exists(store, "node/manifest"))
+    if (!private_store_exists(store))
         return FAILURE(why, RGKV_NOT_FOUND, "the store %s is gone before its files were copied: put it back", store);
     enum rgkv_err err = services_stop_mount(s, why);
     if (err)
@@ -202,6 +199,8 @@ enum rgkv_err take_over_copy(const char *store, const struct services *s, const 
         if (processes[i] > 0 && !kill(processes[i], SIGTERM))
             (void)program_wait(processes[i]);
     clean_up();
+    if (!err)
+        err = private_store_mark_taken_over(store, why);
     close(lock);
     if (!err)
         printf("The files are copied. %s keeps them and their snapshots until you remove it.\n", store);

@@ -10,7 +10,7 @@ bool take_over_find(const char *dir, char ret_store[static PATH_MAX]);
 /* Finds the store of the mount at `mountpoint`, whoever has mounted it. `dir` names the store, or is NULL.
  * False: the mount is not of that store, or does not name a store. */
 bool take_over_find_mounted(const char *dir, const char *mountpoint, char ret_store[static PATH_MAX]);
-/* Unmounts the mount point, and copies. The store keeps its files. */
+/* Unmounts the mount point, and copies. The store keeps its files, and is marked as taken over. */
 MUST_USE enum rgkv_err take_over_copy(const char *store, const struct services *s, const char *controller,
                                       struct buf *why);
 
