@@ -1,6 +1,7 @@
 #include "fuse/mount/store_choice.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/quote.h"
@@ -34,11 +35,25 @@ static void add_addrs_of_key(struct target *t)
     buf_release(&unused);
 }
 
+/* Reading the machine's settings exports their RGKVFS_KEY. That key is the cluster's, so it must not become the default
+ * of a private store, or hide this user's own key. */
+static void find_target(struct target *ret_t)
+{
+    bool had_variable = getenv("RGKVFS_KEY");
+    target_find(ret_t);
+    const char *exported = had_variable ? NULL : getenv("RGKVFS_KEY");
+    if (!exported)
+        return;
+    if (!ret_t->key[0])
+        (void)snprintf(ret_t->key, sizeof ret_t->key, "%s", exported);
+    (void)unsetenv("RGKVFS_KEY");
+}
+
 /* Any program may listen on the nodes' port, so a listener alone does not show a cluster. */
 static void find_cluster(struct choice *ch)
 {
     struct target *t = &ch->cluster;
-    target_find(t);
+    find_target(t);
     ch->has_cluster = t->is_configured || !access(SETUP_KEY_FILE, F_OK) || (t->n && is_forbidden(SETUP_KEY_FILE));
     if (ch->has_cluster && (!t->is_configured || !t->n))
         add_addrs_of_key(t);
