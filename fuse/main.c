@@ -4,7 +4,8 @@
  *   embedded.c   the node of a mount without one        contact.c    the first contact
  *   invited.c    an invite is exchanged at the start    reinvited.c  and later
  *   session.c    the kernel's descriptor on the loop, mounting, unmounting
- *   remount.c    mount -o remount                       store_choice.c  the cluster, or a private store */
+ *   remount.c    mount -o remount                       standby.c    the long wait for a volume
+ *   store_choice.c  the cluster or a private store, for a mount without controllers */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,6 +51,7 @@
 #include "fuse/mount/remount.h"
 #include "fuse/mount/session.h"
 #include "fuse/mount/snapshot_mount.h"
+#include "fuse/mount/standby.h"
 #include "fuse/mount/store_choice.h"
 #include "fuse/mount/route/virtual_trees.h"
 #include "fuse/volume/driver.h"
@@ -70,6 +72,8 @@ struct program {
     struct reinvited reinvited;
     struct remembered *remembered; /* It lives as long as the mount's client. */
     struct handover *handover;
+    struct standby standby;
+    bool resumes_standby;          /* An upgrade has started this program in place of a standby. */
     struct unmount_listener *unmount; /* Only of a volume. */
     int exit_status;
     char **argv;                   /* the next program gets it, too */
@@ -83,6 +87,7 @@ struct program {
 _Noreturn static void fail(struct program *p, int code, struct buf *why)
 {
     buf_put_u8(why, 0);
+    standby_leave(&p->standby);
     if (p->mount.volume)
         volume_driver_give_back(&p->mount);
     embedded_stop(&p->embedded);
@@ -177,8 +182,9 @@ static enum rgkv_err first_contact(struct program *p, struct buf *why)
     uint64_t timeout_us = patience_us(p);
     boot_await_cluster(&p->loop, p->mount.client, o);
     enum rgkv_err err = contact(&p->loop, p->mount.client, &p->embedded, MIN(timeout_us, FIRST_WORD_US), &p->mount.nshards, why);
-    if (err == RGKV_UNREACHABLE && !p->options.embedded && waits_for_cluster(o)) {
-        fprintf(stderr, "rgkvfs: %.*s; still trying, because of the options nofail and _netdev\n", (int)why->len, (const char *)why->data);
+    if (err == RGKV_UNREACHABLE && !p->options.embedded && (waits_for_cluster(o) || p->resumes_standby)) {
+        fprintf(stderr, "rgkvfs: %.*s; still trying, %s\n", (int)why->len, (const char *)why->data,
+                p->resumes_standby ? "as a standby" : "because of the options nofail and _netdev");
         while (err == RGKV_UNREACHABLE)
             err = contact(&p->loop, p->mount.client, &p->embedded, timeout_us, &p->mount.nshards, why);
     } else if (err == RGKV_UNREACHABLE && timeout_us > FIRST_WORD_US && !p->options.embedded) {
@@ -295,7 +301,8 @@ static void take_volume(struct program *p)
     daemon_end_with_parent(&p->daemon); /* A standby that was cancelled must not take the volume later. */
     new_volume_place(&p->mount, named_key(p));
     volume_driver_start(&p->mount, p->options.embedded); /* The embedded node has ended with its last mount. */
-    if (!volume_driver_take(&p->mount, &why))
+    if (standby_is_meant(&p->options) ? !standby_take(&p->standby, &p->mount, &why)
+                                      : !volume_driver_take(&p->mount, NULL, NULL, &why))
         fail(p, EXIT_MOUNT, &why);
 }
 
@@ -348,6 +355,7 @@ static void tell_ready(struct mount *m)
 {
     print_notes(m);
     handover_listen(program_of(m)->handover);
+    standby_upgrade_close(&program_of(m)->standby.upgrade);
     listen_for_unmount(program_of(m));
     daemon_ready(&program_of(m)->daemon);
 }
@@ -404,6 +412,7 @@ static void ended(struct mount *m)
 {
     struct program *p = program_of(m);
     handover_close(p->handover);
+    standby_upgrade_close(&p->standby.upgrade);
     if (m->volume)
         report_end_of_volume(p);
     call_abort_all(m);
@@ -480,6 +489,7 @@ static void watch_signals(struct program *p)
 }
 
 static void save_program(struct archive *a, struct mount *m);
+static void save_standby(struct archive *a, struct mount *m);
 
 static void init_mount(struct program *p)
 {
@@ -521,6 +531,24 @@ _Noreturn static void change_mount(struct program *p)
     exit(0);
 }
 
+static void reach_and_mount(struct program *p)
+{
+    init_mount(p);
+    p->shared.retain_dir = retain_open_dir();
+    handover_prepare(p->handover);
+    if (standby_is_meant(&p->options))
+        standby_upgrade_listen(&p->standby.upgrade, &p->mount,
+                               &(struct handover_hooks){p->argv, save_standby, standby_pause});
+    connect_cluster(p);
+    remembered_flush(p->remembered);
+    find_snapshot(p);
+    take_volume(p);
+    check_prefix(p);
+    start_parts(&p->mount);
+    p->mount.health = health_new(&p->mount, tell_event);
+    mount_session(p);
+}
+
 /* False: there is nothing to serve. */
 static bool start(struct program *p, int argc, char **argv)
 {
@@ -537,17 +565,7 @@ static bool start(struct program *p, int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     choose_store(p);
     start_embedded(p);
-    init_mount(p);
-    p->shared.retain_dir = retain_open_dir();
-    handover_prepare(p->handover);
-    connect_cluster(p);
-    remembered_flush(p->remembered);
-    find_snapshot(p);
-    take_volume(p);
-    check_prefix(p);
-    start_parts(&p->mount);
-    p->mount.health = health_new(&p->mount, tell_event);
-    mount_session(p);
+    reach_and_mount(p);
     return true;
 }
 
@@ -555,7 +573,7 @@ static bool start(struct program *p, int argc, char **argv)
 
 /* The sections of the saved state. The numbers are saved, so a new one goes last. */
 enum { SECTION_WORDS = 1, SECTION_OPTIONS, SECTION_EMBEDDED, SECTION_BASE, SECTION_PARTS, SECTION_KERNEL, SECTION_HANDOVER,
-       SECTION_VOLUME };
+       SECTION_VOLUME, SECTION_STANDBY };
 
 static void embedded_archive(struct archive *a, struct embedded *e)
 {
@@ -565,15 +583,32 @@ static void embedded_archive(struct archive *a, struct embedded *e)
         archive_descriptor(a, 3, &e->lock);
 }
 
-static void save_program(struct archive *a, struct mount *m)
+static void standby_archive(struct archive *a, struct program *p)
 {
-    struct program *p = program_of(m);
+    archive_descriptor(a, 1, &p->daemon.pipe);
+    ARCHIVE_PART(a, 2, standby_upgrade_archive, &p->standby.upgrade);
+}
+
+static void save_options(struct archive *a, struct program *p)
+{
     struct buf words = {0};
     for (char **word = p->argv; *word; word++)
         buf_put(&words, bytes_of(*word, strlen(*word) + 1));
     archive_buf(a, SECTION_WORDS, &words);
     buf_release(&words);
     ARCHIVE_PART(a, SECTION_OPTIONS, state_options_archive, &p->options);
+}
+
+static void save_standby(struct archive *a, struct mount *m)
+{
+    save_options(a, program_of(m));
+    ARCHIVE_PART(a, SECTION_STANDBY, standby_archive, program_of(m));
+}
+
+static void save_program(struct archive *a, struct mount *m)
+{
+    struct program *p = program_of(m);
+    save_options(a, p);
     ARCHIVE_PART(a, SECTION_EMBEDDED, embedded_archive, &p->embedded);
     ARCHIVE_PART(a, SECTION_BASE, state_base_archive, m);
     ARCHIVE_PART(a, SECTION_PARTS, state_parts_archive, m);
@@ -622,6 +657,14 @@ static void load_program(struct archive *a, struct program *p)
     archive_leave(a);
 }
 
+static void load_standby(struct archive *a, struct program *p)
+{
+    load_options(a, &p->options);
+    p->options.embedded = false;
+    ARCHIVE_PART(a, SECTION_STANDBY, standby_archive, p);
+    archive_leave(a);
+}
+
 /* False: the process is not the successor of a mount. */
 static bool take_over(struct program *p, int argc, char **argv)
 {
@@ -631,10 +674,15 @@ static bool take_over(struct program *p, int argc, char **argv)
     if (!successor_begin(&state))
         return false;
     archive_load(&pass, buf_bytes(&state), &a);
-    load_program(&a, p);
+    p->resumes_standby = archive_has(&a, SECTION_STANDBY);
+    (p->resumes_standby ? load_standby : load_program)(&a, p);
     successor_loaded(&pass, argc, argv);
     archive_pass_release(&pass);
     buf_release(&state);
+    if (p->resumes_standby) {
+        reach_and_mount(p);
+        return true;
+    }
     unit_scope_record(&p->options); /* Releases before 0.16.0 have recorded nothing. */
     p->taking_over = true;
     p->mount.health = health_new(&p->mount, tell_event);

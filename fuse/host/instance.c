@@ -37,8 +37,7 @@ static int hex_at(const char *text)
     return (int)strtol((char[]){text[1], text[2], '\0'}, NULL, 16);
 }
 
-/* As `systemd-escape --unescape --path` does. */
-static const char *put_mountpoint(const char *instance, struct buf *out)
+const char *instance_put_mountpoint(const char *instance, struct buf *out)
 {
     buf_put_u8(out, '/');
     for (const char *c = instance; *c; c++) {
@@ -125,7 +124,7 @@ static bool has_own_mountpoint(const char *name)
 {
     struct buf path = {0};
     struct statx st;
-    const char *text = put_mountpoint(name, &path);
+    const char *text = instance_put_mountpoint(name, &path);
     bool is_instance = !strstr(text, "//") && text[strlen(text) - 1] != '/';
     bool has = is_instance && (!statx(AT_FDCWD, text, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, &st) || errno != ENOENT);
     buf_release(&path);

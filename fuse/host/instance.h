@@ -9,6 +9,7 @@
 bool instance_is_this_process(void); /* True in the mount that rgkvfs@.service runs. */
 /* Appends the instance's name for an absolute mount point, as `systemd-escape --path` prints it. */
 void instance_put_name(const char *mountpoint, struct buf *out);
+const char *instance_put_mountpoint(const char *instance, struct buf *out); /* The reverse. Returns the string. */
 
 /* `argv` is the command line that `c` and `o` were read from. If it names an instance's file that is missing, the
  * function looks in the same directory for files with settings that this mount lacks. INVALID: such a file is evidently

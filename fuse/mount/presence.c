@@ -38,6 +38,15 @@ static void print_options(const struct options *o, struct buf *out)
     put_option(out, o->idmap, "idmap");
 }
 
+/* wait= is in force only until the volume is taken. */
+static void print_wait(const struct options *o, struct buf *out)
+{
+    if (o->wait_us == WAIT_FOREVER)
+        buf_printf(out, "," MOUNT_OPTION_WAIT "forever");
+    else
+        buf_printf(out, "," MOUNT_OPTION_WAIT "%lu", o->wait_us / 1000000);
+}
+
 static void describe(void *arg, struct presence *ret_p)
 {
     const struct mount *m = arg;
@@ -47,6 +56,8 @@ static void describe(void *arg, struct presence *ret_p)
     (void)gethostname(ret_p->host, sizeof ret_p->host);
     ret_p->unmounted = m->stopping;
     print_options(o, &options);
+    if (m->volume && !volume_driver_token(m))
+        print_wait(o, &options);
     snprintf(d->options, sizeof d->options, "%s", buf_string(&options));
     buf_release(&options);
     memcpy(d->directory, o->prefix, MIN(strcspn(o->prefix, "/"), sizeof d->directory - 1));

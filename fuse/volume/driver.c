@@ -162,7 +162,7 @@ static void print_wait(const struct mount *m, const char *why)
     buf_release(&line);
 }
 
-bool volume_driver_take(struct mount *m, struct buf *why)
+bool volume_driver_take(struct mount *m, void (*waiting)(void *arg, const char *obstacle), void *arg, struct buf *why)
 {
     struct volume_status status;
     bool printed = false;
@@ -170,6 +170,8 @@ bool volume_driver_take(struct mount *m, struct buf *why)
         if (*status.why && !printed && m->options->wait_us)
             print_wait(m, status.why);
         printed |= *status.why != '\0';
+        if (waiting)
+            waiting(arg, status.why);
         run_loop_once(m);
     }
     if (status.state == VOLUME_OWNED || status.state == VOLUME_UNCONFIRMED)

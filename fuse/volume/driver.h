@@ -18,8 +18,10 @@
 bool volume_driver_may_create(const struct options *o); /* The mount makes the volume's directory if it is missing. */
 /* Sets m->volume, which begins to take the volume of m->options. `evict`: an earlier owner is surely dead. */
 void volume_driver_start(struct mount *m, bool evict);
-/* Runs the loop until the volume is taken. False: it is refused, and `why` has a sentence. */
-MUST_USE bool volume_driver_take(struct mount *m, struct buf *why);
+/* Runs the loop until the volume is taken. False: it is refused, and `why` has a sentence. `waiting` may be NULL. It is
+ * called between the loop's turns, with a sentence on what keeps the volume from being taken, or "". */
+MUST_USE bool volume_driver_take(struct mount *m, void (*waiting)(void *arg, const char *obstacle), void *arg,
+                                 struct buf *why);
 /* Releases the volume after a failure to mount, and runs the loop until that is done. */
 void volume_driver_give_back(struct mount *m);
 /* Drains the queue, and then releases the volume. */

@@ -17,6 +17,7 @@
 #include "fuse/cli/guard/supervise.h"
 #include "kv/lock/protocol.h"
 #include "loop/clock.h"
+#include "fuse/host/own_mount.h"
 #include "loop/config_file.h"
 
 #define RENEW_US 3000000u
@@ -236,6 +237,7 @@ static int run_configured(const char *path)
     struct buf why = {0};
     struct job j = {0};
     bool wrong = config_read_file(&c, path, CONFIG_BACKUP_COMMAND, &why) || check_settings(&c, &j.period_s, &why);
+    own_mount_fill_in(&c, CONFIG_BACKUP_MOUNT);
     const struct config_value *mount = &c.values[CONFIG_BACKUP_MOUNT];
     config_print_notes(&c, "rgkvfs backup");
     if (wrong)

@@ -12,6 +12,7 @@
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
 #include "fuse/host/files.h"
+#include "fuse/host/own_mount.h"
 #include "fuse/host/program.h"
 #include "loop/config_file.h"
 
@@ -191,6 +192,7 @@ static enum rgkv_err notify_as_configured(const char *path, struct buf *why)
     if (!err && (!command || !command[strspn(command, " \t\n")]))
         err = FAILURE(why, RGKV_INVALID, "RGKVFS_NOTIFY_COMMAND is not set in %s; see rgkv-notify(7)", path);
     if (!err) {
+        own_mount_fill_in(&c, CONFIG_NOTIFY_MOUNT);
         config_export(&c);
         err = notify(c.values[CONFIG_NOTIFY_MOUNT].text, shell, why);
     }

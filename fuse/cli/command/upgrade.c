@@ -1,6 +1,7 @@
 /* rgkvfs upgrade: orders mounts to execute a new program (handover.h). The command never sends a request to the file
  * system, so it also works on a mount that hangs or has no control files. */
 #include <dirent.h>
+#include <glob.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
@@ -204,20 +205,91 @@ static int upgrade(const struct order *o, const struct target *t)
     return code;
 }
 
-/* ---- the command ---- */
+/* ---- standbys: they wait for their volume, and are not in the table of mounts yet ---- */
 
-static int upgrade_one(const struct order *o, struct target *all, size_t n, const char *path)
+/* Returns false for a standby that has ended, or that was started in another mount namespace. */
+static bool upgrade_standby(const struct order *o, int dir, uint64_t id, const struct target *t, int *ret_code)
 {
-    dev_t device;
-    const struct target *t = device_at(path, &device) ? find(all, n, device) : NULL;
-    return t ? upgrade(o, t) : report(path, COMMAND_WRONG, "this is not an rgkvfs mount");
+    int fd = standby_socket_connect(dir, id);
+    bool runs = fd >= 0 && (t->owner != getuid() || upgrade_socket_trusts(fd));
+    if (runs && exchange(fd, o, t))
+        *ret_code = COMMAND_REFUSED;
+    if (fd >= 0)
+        close(fd);
+    return runs;
 }
 
-/* An ordinary user means that user's own mounts. */
-static int upgrade_all(const struct order *o, const struct target *all, size_t n)
+static unsigned upgrade_standbys_of(uid_t owner, const struct order *o, const char *only, int *ret_code)
+{
+    struct target t = {.owner = owner};
+    struct dirent **names = NULL;
+    unsigned n = 0;
+    uint64_t id;
+    int dir = upgrade_socket_dir(owner, false);
+    if (dir < 0)
+        return 0;
+    for (int i = 0, count = scandirat(dir, ".", &names, NULL, alphasort); i < count; i++) {
+        if (standby_socket_describe(dir, names[i]->d_name, &id, t.path) && (!only || !strcmp(only, t.path)))
+            n += upgrade_standby(o, dir, id, &t, ret_code);
+        free(names[i]);
+    }
+    free(names);
+    close(dir);
+    return n;
+}
+
+/* Upgrades this user's standbys, and for root those of all users. `only` is NULL, or their real mount point. Returns
+ * their number, and sets *ret_code only after a failure. */
+static unsigned upgrade_standbys(const struct order *o, const char *only, int *ret_code)
+{
+    glob_t dirs = {0};
+    unsigned n = upgrade_standbys_of(getuid(), o, only, ret_code);
+    if (getuid() || glob(UPGRADE_USER_DIR "[1-9]*", 0, NULL, &dirs))
+        return n;
+    for (size_t i = 0; i < dirs.gl_pathc; i++) {
+        char *end;
+        uid_t owner = (uid_t)strtoul(dirs.gl_pathv[i] + strlen(UPGRADE_USER_DIR), &end, 10);
+        n += *end ? 0 : upgrade_standbys_of(owner, o, only, ret_code);
+    }
+    globfree(&dirs);
+    return n;
+}
+
+/* ---- the command ---- */
+
+static bool is_mounted(const char *path)
+{
+    struct mounted there;
+    return mountpoint_probe(path, &there) && there.rgkvfs;
+}
+
+/* realpath(3) would send requests to a mount, so only a path without one is resolved. */
+static int upgrade_one(const struct order *o, const char *path)
+{
+    char real[PATH_MAX];
+    int code = COMMAND_OK;
+    dev_t device;
+    size_t n;
+    bool has_standby = !is_mounted(path) && realpath(path, real) && upgrade_standbys(o, real, &code);
+    struct target *all = list_mounts(&n);
+    const struct target *t = device_at(path, &device) ? find(all, n, device) : NULL;
+    if (t)
+        code = upgrade(o, t);
+    else if (!has_standby)
+        code = report(path, COMMAND_WRONG, "this is not an rgkvfs mount");
+    mem_free(all);
+    return code;
+}
+
+/* An ordinary user means that user's own mounts. The standbys go first, so that the list of mounts has a standby that
+ * has taken its volume meanwhile. */
+static int upgrade_all(const struct order *o)
 {
     int code = COMMAND_OK;
-    bool any = false;
+    size_t n;
+    bool any = upgrade_standbys(o, NULL, &code);
+    struct target *all = list_mounts(&n);
+    all = add_detached(all, &n);
     for (size_t i = 0; i < n; i++)
         if (!getuid() || all[i].owner == getuid()) {
             any = true;
@@ -225,6 +297,7 @@ static int upgrade_all(const struct order *o, const struct target *all, size_t n
         }
     if (!any && o->scope == UPGRADE_ANY)
         (void)printf("there is no mount to upgrade%s\n", n ? ": the mounts belong to other users" : "");
+    mem_free(all);
     return code;
 }
 
@@ -233,15 +306,9 @@ int command_upgrade(const struct invocation *in)
     struct order o = {.scope = in->given & ARG_SAME_PATH ? UPGRADE_SAME_PATH : UPGRADE_ANY,
                       .only_outdated = in->given & ARG_OUTDATED};
     const char *program = in->program ? in->program : "/proc/self/exe";
-    size_t n;
     if (in->n_words > 1)
         return report(in->words[1], COMMAND_WRONG, "upgrade takes only one mount point");
     if (!realpath(program, o.program))
         return report(program, COMMAND_WRONG, strerror(errno));
-    struct target *all = list_mounts(&n);
-    if (!in->n_words)
-        all = add_detached(all, &n);
-    int code = in->n_words ? upgrade_one(&o, all, n, in->words[0]) : upgrade_all(&o, all, n);
-    mem_free(all);
-    return code;
+    return in->n_words ? upgrade_one(&o, in->words[0]) : upgrade_all(&o);
 }

@@ -93,36 +93,34 @@ static void finish(struct handover *h, enum upgrade_outcome outcome, struct buf 
     uv_poll_start(&h->poll, UV_READABLE, on_connection);
 }
 
-static void refuse(struct handover *h, const char *why)
+static void decline(struct handover *h, enum upgrade_outcome outcome, const char *why)
 {
     struct buf sentence = {0};
-    buf_printf(&sentence, "not upgraded: %s; version %s goes on", why, PACKAGE_VERSION);
-    finish(h, UPGRADE_REFUSED, &sentence);
+    upgrade_put_sentence(outcome, why, &sentence);
+    finish(h, outcome, &sentence);
 }
+
+static void refuse(struct handover *h, const char *why) { decline(h, UPGRADE_REFUSED, why); }
 
 /* ---- the old program ---- */
 
 static void take_order(struct handover *h)
 {
-    char order[1 + PATH_MAX] = "";
-    struct buf sentence = {0};
+    char order[UPGRADE_ORDER_BYTES] = "";
+    struct buf why = {0};
     ssize_t n = recv(h->connection, order, sizeof order - 1, MSG_DONTWAIT);
     if (n < 0 && errno == EAGAIN && stage_age_us(h) < ORDER_US)
         return;
     memcpy(h->program, order + 1, sizeof h->program);
-    if (!upgrade_socket_trusts(h->connection)) {
-        refuse(h, "only root and the mount's owner may upgrade it, in the mount namespace in which it was started");
-    } else if ((order[0] != UPGRADE_ANY && order[0] != UPGRADE_SAME_PATH) || h->program[0] != '/') {
-        refuse(h, "the order is malformed");
-    } else if (order[0] == UPGRADE_SAME_PATH && strcmp(h->program, h->own_path) != 0) {
-        buf_printf(&sentence, "left alone: it runs ");
-        errlog_put_text(&sentence, h->own_path);
-        finish(h, UPGRADE_SKIPPED, &sentence);
+    enum upgrade_outcome outcome = upgrade_order_judge(h->connection, order, h->own_path, &why);
+    if (outcome != UPGRADE_DONE) {
+        decline(h, outcome, buf_string(&why));
     } else {
         timeouts_suspend(h->m, true);
         inotify_suspend(h->m);
         enter(h, STAGE_LAPSE);
     }
+    buf_release(&why);
 }
 
 /* `rgkvfs lock` gets no news during the pause, and ends its command when its last news is too old. So it needs time to

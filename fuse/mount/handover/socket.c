@@ -1,7 +1,9 @@
 #include "fuse/mount/handover/socket.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -9,9 +11,12 @@
 #include <unistd.h>
 
 #include "fuse/core/caller/proc.h"
+#include "fuse/core/state/errlog.h"
 #include "fuse/host/listener.h"
 
 #define BACKLOG 8
+#define STANDBY "standby-"
+#define STANDBY_LINK ".at"
 
 static int close_with(int fd, int number)
 {
@@ -26,7 +31,7 @@ int upgrade_socket_dir(uid_t owner, bool create)
     char path[64] = "/run/rgkvfs";
     struct stat st;
     if (owner)
-        (void)snprintf(path, sizeof path, "/tmp/rgkvfs-%u", owner);
+        (void)snprintf(path, sizeof path, UPGRADE_USER_DIR "%u", owner);
     if (create && mkdir(path, 0700) && errno != EEXIST)
         return -1;
     int dir = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -92,6 +97,71 @@ int upgrade_socket_listen(int dir, dev_t device)
 int unmount_socket_listen(int dir, dev_t device) { return listen_at(unmount_address(dir, device)); }
 int unmount_socket_connect(int dir, dev_t device) { return connect_to(unmount_address(dir, device)); }
 void unmount_socket_remove(int dir, dev_t device) { remove_if_dead(unmount_address(dir, device)); }
+
+static struct sockaddr_un standby_address(int dir, uint64_t id, const char *suffix)
+{
+    struct sockaddr_un a = {.sun_family = AF_UNIX};
+    (void)snprintf(a.sun_path, sizeof a.sun_path, "/proc/self/fd/%d/" STANDBY "%" PRIx64 "%s", dir, id, suffix);
+    return a;
+}
+
+void standby_socket_remove(int dir, uint64_t id)
+{
+    struct sockaddr_un link = standby_address(dir, id, STANDBY_LINK), a = standby_address(dir, id, "");
+    (void)unlink(link.sun_path);
+    (void)unlink(a.sun_path);
+}
+
+/* The link comes last, so the socket of a listed standby listens already. */
+int standby_socket_listen(int dir, uint64_t id, const char *mountpoint)
+{
+    struct sockaddr_un link = standby_address(dir, id, STANDBY_LINK);
+    int fd = listen_at(standby_address(dir, id, ""));
+    return fd >= 0 && symlink(mountpoint, link.sun_path) ? close_with(fd, errno) : fd;
+}
+
+int standby_socket_connect(int dir, uint64_t id)
+{
+    int fd = connect_to(standby_address(dir, id, "")), number = errno;
+    if (fd < 0 && number == ECONNREFUSED)
+        standby_socket_remove(dir, id);
+    errno = number;
+    return fd;
+}
+
+bool standby_socket_describe(int dir, const char *name, uint64_t *ret_id, char ret_mountpoint[static PATH_MAX])
+{
+    char *end;
+    if (!text_starts(name, STANDBY))
+        return false;
+    *ret_id = strtoull(name + strlen(STANDBY), &end, 16);
+    ssize_t len = strcmp(end, STANDBY_LINK) ? -1 : readlinkat(dir, name, ret_mountpoint, PATH_MAX - 1);
+    ret_mountpoint[MAX(len, 0)] = '\0';
+    return len > 0;
+}
+
+enum upgrade_outcome upgrade_order_judge(int connection, const char *order, const char *own_path, struct buf *why)
+{
+    if (!upgrade_socket_trusts(connection))
+        return FAILURE(why, UPGRADE_REFUSED,
+                       "only root and the mount's owner may upgrade it, in the mount namespace in which it was "
+                       "started");
+    if ((order[0] != UPGRADE_ANY && order[0] != UPGRADE_SAME_PATH) || order[1] != '/')
+        return FAILURE(why, UPGRADE_REFUSED, "the order is malformed");
+    if (order[0] == UPGRADE_ANY || !strcmp(order + 1, own_path))
+        return UPGRADE_DONE;
+    buf_printf(why, "it runs ");
+    errlog_put_text(why, own_path);
+    return UPGRADE_SKIPPED;
+}
+
+void upgrade_put_sentence(enum upgrade_outcome outcome, const char *why, struct buf *out)
+{
+    if (outcome == UPGRADE_SKIPPED)
+        buf_printf(out, "left alone: %s", why);
+    else
+        buf_printf(out, "not upgraded: %s; version %s goes on", why, PACKAGE_VERSION);
+}
 
 /* Closing a connection with an unread packet would give the command ECONNRESET instead of the reply. */
 void upgrade_socket_reply(int connection, char outcome, const char *sentence)

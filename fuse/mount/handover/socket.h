@@ -6,9 +6,13 @@
 #ifndef RGKV_FUSE_HANDOVER_SOCKET_H
 #define RGKV_FUSE_HANDOVER_SOCKET_H
 
+#include <limits.h>
 #include <sys/types.h>
 
 #include "base/bytes.h"
+
+#define UPGRADE_USER_DIR "/tmp/rgkvfs-" /* The user's id follows. */
+#define UPGRADE_ORDER_BYTES (1 + PATH_MAX)
 
 enum upgrade_scope { UPGRADE_ANY = 'a', UPGRADE_SAME_PATH = 's' };
 enum upgrade_outcome { UPGRADE_DONE = '0', UPGRADE_REFUSED = '1', UPGRADE_SKIPPED = '2' };
@@ -26,6 +30,18 @@ void upgrade_socket_remove(int dir, dev_t device);
 int unmount_socket_listen(int dir, dev_t device);
 int unmount_socket_connect(int dir, dev_t device);
 void unmount_socket_remove(int dir, dev_t device);
+/* The same for a mount that still waits for its volume, and so has no device (standby_upgrade.h). Its socket is
+ * standby-ID, and the link standby-ID.at leads to its mount point. A failed connection removes a dead socket. */
+int standby_socket_listen(int dir, uint64_t id, const char *mountpoint);
+int standby_socket_connect(int dir, uint64_t id);
+void standby_socket_remove(int dir, uint64_t id);
+/* True if that entry of the directory is such a link. */
+bool standby_socket_describe(int dir, const char *name, uint64_t *ret_id, char ret_mountpoint[static PATH_MAX]);
+
+/* Judges an order for the program that was started from `own_path`. DONE: it is to be carried out. Otherwise `why` gets
+ * what upgrade_put_sentence() needs. */
+enum upgrade_outcome upgrade_order_judge(int connection, const char *order, const char *own_path, struct buf *why);
+void upgrade_put_sentence(enum upgrade_outcome outcome, const char *why, struct buf *out); /* Not for DONE. */
 /* Discards an unread request, and sends the reply, on either socket. The caller closes the connection. */
 void upgrade_socket_reply(int connection, char outcome, const char *sentence);
 bool upgrade_socket_is_of(int connection, uid_t user); /* The peer is that user. */

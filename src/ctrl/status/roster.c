@@ -257,10 +257,17 @@ static uint64_t mount_age_us(const struct status *s, const struct inventory_moun
                              : sightings_mount_age_us(s->plan->inventory.sightings, m->client, s->now_us);
 }
 
+static bool is_standby(const struct inventory_mount *m)
+{
+    return !m->description.volume_token && strstr(m->description.options, "," MOUNT_OPTION_WAIT);
+}
+
 static const char *scope_word(const struct inventory_mount *m)
 {
     if (!m->is_described)
         return "";
+    if (is_standby(m))
+        return "standby";
     return m->description.volume_token ? "volume" : m->description.directory[0] ? "prefix" : "all";
 }
 
@@ -276,7 +283,7 @@ static void print_mount(const struct status *s, const struct inventory_mount *m,
         buf_printf(out, "now\t");
     buf_printf(out, "%s\t%s", or_dash(m->description.options), or_dash(scope_word(m)));
     if (*directory) {
-        buf_printf(out, m->description.volume_token ? " " : " in ");
+        buf_printf(out, m->description.volume_token ? " " : is_standby(m) ? " for " : " in ");
         quote_name(out, bytes_str(directory));
     }
     buf_printf(out, "%s%s\n", has_lost_volume(m) ? " (lost)" : "", m->has_credential ? ", by a credential" : "");

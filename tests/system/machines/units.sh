@@ -63,9 +63,34 @@ step "and a drop-in may name any file" mounts_as log
 sh_on 2 'rm -r "/etc/systemd/system/$0.d"; systemctl daemon-reload; mv /etc/default/rgkvfs@srv-my{-,x2d}db' "$mount"
 step "systemd reads the name that has lost its backslash" mounts_as log
 on 2 mv /etc/default/rgkvfs@{srv-myx2ddb,my-db}
+has_lost_options() {
+    ! on 2 systemctl start "$mount" 2>/dev/null && is 2 "$mount" failed &&
+        wait_until 20 logged 2 "$mount" "this unit has mounted $1 at /srv/my-db, but its options are gone"
+}
+step "a unit whose volume has vanished from its settings is refused" has_lost_options volume=db
+on 1 rgkvfs volume snapshot db@first /mnt/kv >/dev/null
+for option in snapshot=db@first prefix=db; do
+    echo "RGKVFS_OPTIONS=$option" >"$root$right"
+    step "the unit mounts $option" mounts_as log
+    rm "$root$right"
+    step "and is refused without that" has_lost_options $option
+done
+echo RGKVFS_OPTIONS=allow_other >"$root$right"
+step "options of its own may ask for all files" mounts_as .ctrl
+rm "$root$right"
 step "rgkvfs@my-db does not stop a mount that has worked" mounts_as .ctrl
 step "but gets a warning" wait_until 20 logged 2 "$mount" "type: mv /etc/default/rgkvfs@my-db '$right'"
 on 2 mv /etc/default/rgkvfs@my-db "$right"
+
+# ---- another mount point than /mnt/kv ----
+
+echo 'RGKVFS_BACKUP_COMMAND="pwd >/backed-up"' >"$work/1/root/etc/default/rgkvfs-backup"
+echo 'RGKVFS_NOTIFY_COMMAND="cat >/notified"' >"$work/1/root/etc/default/rgkvfs-notify"
+echo RGKVFS_OPTIONS=prefix=db >"$work/1/root/etc/default/rgkvfs@app"
+sh_on 1 'mkdir /app /data; systemctl -q disable --now rgkvfs@mnt-kv; systemctl -q enable --now rgkvfs@{app,data}'
+step "a backup uses the machine's mount" sh_on 1 'systemctl start rgkvfs-backup; grep -q ^/data/ /backed-up'
+step "and so does a notification" sh_on 1 'systemctl start rgkvfs-notify; grep -q sound /notified'
+sh_on 1 'systemctl -q disable --now rgkvfs@{app,data}; systemctl -q enable --now rgkvfs@mnt-kv'
 
 # ---- the services of the recipe, and containers ----
 

@@ -1,0 +1,118 @@
+#include "fuse/mount/standby.h"
+
+#include <signal.h>
+
+#include "base/quote.h"
+#include "fuse/host/instance.h"
+#include "fuse/host/program.h"
+#include "fuse/mount/presence.h"
+#include "fuse/volume/driver.h"
+#include "kv/lock/protocol.h"
+#include "loop/notify.h"
+
+#define NOTIFY_US 5000000u
+#define OWNER_LIVES_US (LEASE_EXPIRY_US + 2000000u) /* A dead owner would have lost the volume by then. */
+
+static const int ending_signals[] = {SIGTERM, SIGINT, SIGHUP};
+
+bool standby_is_meant(const struct options *o)
+{
+    return o->volume[0] && !o->embedded && o->wait_us > WAIT_S_DEFAULT * UINT64_C(1000000);
+}
+
+/* ---- signals: they end the process only after the standby has left the cluster's list ---- */
+
+static volatile sig_atomic_t caught; /* A signal's number, or 0. */
+
+static void note_signal(int number) { caught = number; }
+
+/* A signal that is ignored, as under nohup, stays so. */
+static void replace_handlers(void (*from)(int), void (*to)(int))
+{
+    struct sigaction action;
+    ARRAY_FOR_EACH(const int, number, ending_signals, ARRAY_LEN(ending_signals))
+        if (!sigaction(*number, NULL, &action) && action.sa_handler == from)
+            (void)signal(*number, to);
+}
+
+static void catch_signals(void) { replace_handlers(SIG_DFL, note_signal); }
+
+static void release_signals(void)
+{
+    replace_handlers(note_signal, SIG_DFL);
+    if (caught)
+        (void)raise(caught);
+}
+
+void standby_pause(struct mount *m, bool paused)
+{
+    if (paused)
+        release_signals();
+    else if (m->volume) /* standby_take() is running. */
+        catch_signals();
+}
+
+/* ---- systemd ---- */
+
+static bool tells_systemd(const struct mount *m)
+{
+    return m->options->wait_us == WAIT_FOREVER && instance_is_this_process();
+}
+
+/* Renews the unit's status. Once the owner is surely alive, it starts rgkvfs-standby.service. */
+static void tell_systemd(struct standby *s, const char *obstacle, uint64_t now_us)
+{
+    if (!s->notified_us || now_us - s->notified_us >= NOTIFY_US) {
+        struct buf lines = {0};
+        buf_printf(&lines, "STATUS=standby: waiting for the volume: ");
+        quote_text(&lines, bytes_str(obstacle));
+        notify_systemd(buf_string(&lines));
+        buf_release(&lines);
+        s->notified_us = now_us;
+    }
+    if (!s->has_released_jobs && now_us - s->since_us >= OWNER_LIVES_US) {
+        s->has_released_jobs = true;
+        (void)PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "--no-block", "start", "rgkvfs-standby.service");
+    }
+}
+
+/* ---- the wait ---- */
+
+void standby_leave(struct standby *s)
+{
+    standby_upgrade_close(&s->upgrade);
+    if (!s->since_us)
+        return;
+    s->m->stopping = true;
+    presence_announce(s->m);
+    uv_run(s->m->loop, UV_RUN_NOWAIT);
+}
+
+static void take_turn(void *arg, const char *obstacle)
+{
+    struct standby *s = arg;
+    if (caught) {
+        standby_leave(s);
+        release_signals();
+    }
+    if (!s->since_us && *obstacle) {
+        s->since_us = mount_now_us(s->m);
+        presence_announce(s->m);
+    }
+    if (s->since_us && tells_systemd(s->m))
+        tell_systemd(s, obstacle, mount_now_us(s->m));
+}
+
+bool standby_take(struct standby *s, struct mount *m, struct buf *why)
+{
+    s->m = m;
+    catch_signals();
+    bool is_owned = volume_driver_take(m, take_turn, s, why);
+    standby_upgrade_pause(&s->upgrade);
+    if (caught)
+        standby_leave(s);
+    release_signals();
+    if (tells_systemd(m))
+        notify_systemd("STATUS=");
+    return is_owned;
+}
