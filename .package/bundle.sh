@@ -3,7 +3,7 @@
 #
 #   sh bundle.sh install       in the unpacked archive. It restarts a running node, and upgrades the mounts in place
 #   sh bundle.sh remove        stops the node, the plug-in and the CSI driver; mounts go on
-#   sh bundle.sh purge         also disables the units, and deletes their settings. Data, secret and passwords stay
+#   sh bundle.sh purge         also disables the units. Data, secret, passwords and your own settings stay
 set -eu
 umask 022
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin

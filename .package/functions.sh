@@ -58,24 +58,24 @@ repair_links() {
     done
 }
 
-remove_settings() {
-    for path; do
-        if [ -e "$path" ] || [ -L "$path" ]; then rm -f "$path" && say "$path is deleted"; fi
-    done
+# purge_settings FILE SED_SCRIPT: takes out what init and connect write, and write again at a return. All else is the
+# administrator's. They do not set up a machine that has its own keys, data or public address, so its files stay whole.
+purge_settings() {
+    [ -e "$1" ] || return 0
+    if ! grep -qsE '^[^#]*(RGKVFS_KEY=|[=,](key|data)=|--(key|data|advertise|insecure))' /etc/default/rgkvd \
+        /etc/default/rgkvfs; then
+        sed -E "$2" "$1" | grep -vxFf - "$1" | while read -r line; do say "$1 had: $line"; done
+        sed -Ei --follow-symlinks "$2" "$1"
+    fi
+    if [ -s "$1" ]; then say "$1 is kept, with your own settings"; else rm "$1" && say "$1 is deleted"; fi
 }
 
-# Deletes the links itself, because systemctl cannot disable a unit whose file is gone. The settings of NAME.service are
-# in /etc/default/NAME.
+# Deletes the links itself, because systemctl cannot disable a unit whose file is gone.
 purge_units() {
     find_links -delete
     rm -f "$stopped"
     for unit in $units; do
-        case $unit in
-        *@.*) remove_settings "/etc/default/${unit%@*}" "/etc/default/${unit%@*}"@* ;;
-        *.timer) ! has_systemd || systemctl --system stop "$unit" 2>/dev/null || true ;;
-        rgkvfs-backup.service | rgkvfs-notify.service) ;; # See report_passwords.
-        *) remove_settings "/etc/default/${unit%.*}" ;;
-        esac
+        case $unit in *.timer) ! has_systemd || systemctl --system stop "$unit" 2>/dev/null || true ;; esac
     done
 }
 

@@ -156,12 +156,12 @@ enable_plugins() {
 }
 
 # Starts the enabled mounts of machines that are reinstalled after `apt remove`. The packages restart the node, but not
-# the mounts that a reboot has ended in the meantime. It also starts what an unfinished --remove has stopped.
+# the mounts that a reboot has ended in the meantime. It also starts what --remove has stopped.
 restart_after_removal() {
     local machine
     for machine in $(those_with stopped_by_removal); do
         heading "$machine" "starting the services that --remove has stopped, but no containers"
-        run "$machine" abandon_removal || stop_at "$machine"
+        run "$machine" undo_removal || stop_at "$machine"
     done
     for machine in $(those_with role stopped) $(those_with role client); do
         has "$machine" release || run "$machine" start_enabled_mounts || stop_at "$machine"

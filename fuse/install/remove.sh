@@ -14,10 +14,10 @@ keep_named_machines() {
 
 # Prints the machines that the given machine's cluster lists, but that the command line does not name.
 unnamed_peers_of() {
-    local address host
-    facts "$1" listed | while read -r address host; do
-        any_has listed_as "$address" || any_has idle_ip "$(ip_of "$address")" || echo "${host:-$address}"
-    done | paste -sd' '
+    local address ip host
+    facts "$1" listed | while read -r address ip host; do
+        any_has listed_as "$address" || any_has idle_ip "$ip" || echo "${host:-$address}"
+    done | awk '!seen[$0]++' | paste -sd' '
 }
 
 advice_on_dead_peer() {

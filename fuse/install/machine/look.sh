@@ -6,7 +6,7 @@
 #     release, in_usr_local        what is installed, and whether outside of packages
 #     packages_sum, bundle_sum     a checksum of the installed build
 #     upgrading, untested          the markers of upgrade.sh and setup.sh
-#     stopped_by_removal           a marker of remove.sh
+#     stopped_by_removal           remove.sh has stopped units, which --cluster starts again
 #     mounted                      the mount point of --cluster has a mount of rgkvfs
 #     remount, goes_first          sentences about mounts of old releases
 #     engine                       each container engine
@@ -63,6 +63,7 @@ report_installation() {
     for marker in upgrading untested stopped_by_removal; do
         if has_marker $marker; then report $marker yes; fi
     done
+    [ ! -e $removed ] || report stopped_by_removal yes
 }
 
 # Mounts have had a socket for upgrades since 0.8.0. Releases before 0.12.0 let root mount without a key file, which a

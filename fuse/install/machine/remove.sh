@@ -5,12 +5,13 @@
 #
 #     removable    the machine has our packages or the bundle
 #     idle_ip      each IP of a machine that has no node, as after a purge
-#     listed       "ADDRESS HOST" for each member and each running spare of its cluster
-#     listed_as    this machine's address in that list
+#     listed       "ADDRESS IP HOST" for each member and each running spare of its cluster
+#     listed_as    each address of this machine in that list: it may have several nodes
 #     volume       "NAME HOST" for each volume of the cluster that has an owner
 
 bundle_script=/usr/local/lib/rgkvfs/bundle.sh
 drop_in=/run/systemd/system/rgkvfs-volume@.service.d/removal.conf
+removed=/var/lib/rgkvfs-removed # It outlasts the removal, and lists the units that were `enabled` and `stopped`.
 
 our_packages() { ! has_program dpkg-query || packages_with '.[^n].' | grep -xE 'rgkvd|rgkvfs'; }
 
@@ -28,19 +29,21 @@ owned_volumes() {
 
 # ---- the check ----
 
+first_ip() { resolve "$1" | head -n 1 | grep . || host_of "$1"; }
+
 report_listing() {
+    local at host
     if [ -n "$(node_sockets)" ] && retry_until_stalled 10 find_node >/dev/null; then
         if listed_machines | grep -q " $node "; then report listed_as "$address"; fi
-    elif read_view; then
-        listed_addresses_of_machine | report_lines listed_as
-    else
+    elif ! read_view; then
         has_marker removing || report refusal "its cluster does not answer, so nobody knows whether other machines" \
             "need its node. Start the nodes first. To remove rgkvfs without this check, type there:" \
             "$(if [ -e $bundle_script ]; then echo "sh $bundle_script purge"; else echo "apt purge rgkvd rgkvfs"; fi)"
         return
     fi
     report cluster "$(cluster_id)"
-    listed_machines | cut -d ' ' -f 3- | report_lines listed
+    listed_addresses_of_machine | report_lines listed_as
+    listed_machines | while read -r _ _ at host; do report listed "$at" "$(first_ip "$at")" "$host"; done
     peers_that_are silent | report_lines silent_peer
     owned_volumes | report_lines volume
 }
@@ -119,29 +122,64 @@ refuse_new_volume_mounts() {
     mkdir -p ${drop_in%/*} && printf '[Service]\nExecStartPre=false\n' >$drop_in && systemctl daemon-reload
 }
 
+# related_units PROPERTIES UNIT…. systemctl quotes a name that has a backslash.
+related_units() { systemctl show -P "$@" | sed 's/"//g; s/\\\\/\\/g'; }
+
+# Prints the services that come after a mount and run rgkvfs themselves, as in the recipe for Samba. Such a service
+# would mount its volume again, or take it over as a standby.
+mounting_services() {
+    local unit
+    for unit in $(related_units Before 'rgkvfs@*' | tr ' ' '\n' | grep -v '^rgkv'); do
+        ! systemctl show -P ExecStart "$unit" | grep -q '[ /=]rgkvfs ' || printf '%s\n' "$unit"
+    done
+}
+
+# with_dependents UNIT…: of these units and of all that stop with them, prints those that run or wait for their start.
+with_dependents() {
+    local unit
+    for unit; do
+        case " ${seen:-} " in *" $unit "*) continue ;; *) seen="${seen:-} $unit" ;; esac
+        ! systemctl show -p ActiveState,Job "$unit" | grep -qE '=(activ|reloading|[0-9])' || printf '%s\n' "$unit"
+        # shellcheck disable=SC2046
+        with_dependents $(related_units BoundBy,RequiredBy,ConsistsOf "$unit")
+    done
+}
+
 # Docker and Podman stop their own containers. Stopping a volume's unit ends the containers of other engines, as at a
 # shutdown.
+# shellcheck disable=SC2046,SC2086 # No unit has a space in its name.
 unmount_all() {
+    local services
     lock
+    services=$(mounting_services)
     put_marker mount_points "$(unit_mount_points)"
-    put_marker stopped_by_removal "$(expected_services)"
+    put_marker stopped_by_removal "$(expected_services
+        with_dependents $(related_units Id 'rgkvfs@*' 'rgkvfs-plugin.*') $services)"
     if systemctl -q is-active rgkvfs-plugin.service; then
         refuse_new_volume_mounts
         if has_program podman; then stop_containers podman; fi
         if systemctl -q is-active docker.service; then stop_containers docker --host=unix:///run/docker.sock; fi
     fi
     systemctl stop 'rgkvfs-*.timer' 'rgkvfs-backup*' 'rgkvfs-csi.*' 'rgkvfs-plugin.*' &&
-        systemctl stop 'rgkvfs-volume@*' && systemctl stop 'rgkvfs@*' || fail "the mounts cannot be stopped"
+        systemctl stop 'rgkvfs-volume@*' && systemctl stop $services 'rgkvfs@*' ||
+        fail "the mounts cannot be stopped"
     mount_points | unmount_each
 }
 
-# For --cluster after an unfinished --remove.
-abandon_removal() {
-    local marker
+# Filters the units of a finished removal. The plug-in is set up again by itself, and the machine may now be a client.
+returning_units() { grep -vE "^rgkvfs-(plugin|csi)$(has_node_settings || echo '|^rgkvd')"; }
+
+# For --cluster after --remove, finished or not. Only our own units are verified: a service may wait for a standby.
+undo_removal() {
+    local marker units
     lock
     rm -f $drop_in && systemctl daemon-reload
-    grep . $state/stopped_by_removal | xargs -r -d '\n' systemctl --no-block start || return
-    put_marker services "$(cat $state/stopped_by_removal)"
+    has_marker stopped_by_removal || has_mount_settings || return 0
+    grep -s . $removed/enabled | returning_units | xargs -r -d '\n' systemctl -q enable || return
+    units=$(grep -s . $state/stopped_by_removal; grep -s . $removed/stopped | returning_units)
+    printf %s "$units" | xargs -r -d '\n' -n 1 systemctl --no-block start
+    put_marker services "$(printf '%s\n' "$units" | grep '^rgkv')"
+    rm -rf $removed
     for marker in removing mount_points stopped_by_removal; do forget $marker; done
 }
 
@@ -159,18 +197,22 @@ await_released_volumes() {
 allow_removal() { put_marker removing; }
 
 # purge COMMAND…: runs the purge command, and prints its messages about kept files. The purge of an older release
-# deletes settings that may have passwords, and advises commands that delete more than they say. So this function saves
-# and restores those settings, and filters out that advice.
+# deletes or renames files of the administrator, and advises commands that delete more than they say. So this function
+# saves and restores those files, and filters out that advice.
 purge() {
     # shellcheck disable=SC2016 # The inner shell expands it.
     run_detached sh -c '
-        files="/etc/default/rgkvfs-backup /etc/default/rgkvfs-notify"
-        for file in $files; do [ ! -e $file ] || cp -a $file $file.kept || exit; done
+        files=$(grep -Ls "^# Written by rgkvfs" /etc/default/rgkvfs[@-]* /etc/systemd/system/*.service.d/rgkvfs.conf)
+        [ -z "$files" ] || cp -a --parents $files "$0" || exit
         "$@"
         status=$?
-        for file in $files; do [ ! -e $file.kept ] || mv $file.kept $file; done
-        exit $status' sh "$@" || fail "rgkvfs cannot be removed"
-    tr -d '\r' <$log | sed -nE 's/\. To delete it.*: (rm -rf|find) .*//; s/(-backup|-notify) is deleted/\1 is kept/
+        for file in $(cd "$0" && find etc ! -type d 2>/dev/null); do
+            [ -e /$file ] || { cp -a "$0/$file" /$file && rm -f /$file.disabled; } || exit
+        done
+        rm -rf "$0/etc"
+        exit $status' $removed "$@" || fail "rgkvfs cannot be removed"
+    tr -d '\r' <$log | sed -nE 's/\. To delete it.*: (rm -rf|find) .*//; s/(rgkvfs[@-][^ ]*) is deleted/\1 is kept/
+        s/ is renamed to rgkvfs.conf.disabled/ is kept/
         s/^rgkv(d|fs): //p' | awk '!seen[$0]++'
 }
 
@@ -179,6 +221,8 @@ uninstall() {
     lock
     systemctl stop 'rgkvd*' 'rgkvfs*' || fail "the node cannot be stopped"
     grep -s . $state/mount_points | while IFS= read -r path; do chattr -i "$path" 2>/dev/null; done
+    mkdir -p $removed && grep -s . $state/stopped_by_removal >>$removed/stopped
+    find /etc/systemd/system -mindepth 2 -type l -name 'rgkv*' -printf '%f\n' >>$removed/enabled
     grep -sH '^ *RGKV[A-Z]*_OPTIONS=' /etc/default/rgkvd /etc/default/rgkvfs /etc/default/rgkvfs@* | sed 's/:/ had: /'
     packages=$(our_packages)
     # shellcheck disable=SC2086

@@ -41,6 +41,7 @@ init() {
     local address="$3" output status=0
     lock
     put_marker founding
+    rm -rf $removed # The units of a former cluster would find their volumes empty.
     case $(host_of "$4") in '' | "$(default_ip)" | "$(own_ips)") ;; *) address=$4 ;; esac
     output=$(without_hints rgkvfs init ${2:+--data "$2"} ${address:+--address "$address"} "$1") || status=1
     if [ $status != 0 ] && [ -n "$4" ] && [ -z "${output##*several addresses*}" ]; then

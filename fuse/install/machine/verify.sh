@@ -9,6 +9,14 @@ mount_unit() { systemd-escape --path --template=rgkvfs@.service "$(realpath -m "
 # active_units PATTERN…
 active_units() { systemctl list-units --state=active --plain --no-legend --full "$@" | cut -d ' ' -f 1; }
 
+# A standby's unit is "activating" for as long as another machine owns its volume.
+unit_runs() {
+    case $(systemctl is-active "$1"):$(systemctl show -P StatusText "$1") in
+    active:* | reloading:* | activating:standby:*) ;;
+    *) false ;;
+    esac
+}
+
 enabled_mounts() { find /etc/systemd/system -mindepth 2 -type l -name 'rgkvfs@?*.service' -printf '%f\n'; }
 
 # Prints the units that must run at the end. Static units, such as those of volumes and backups, come and go. The files
@@ -39,7 +47,7 @@ services_run() {
     sleep 1
     for unit in $units; do
         why="$unit does not run"
-        systemctl -q is-active "$unit" || return
+        unit_runs "$unit" || return
         echo "$before" | grep -qxF "$(systemctl show -P InvocationID "$unit")" || return
     done
 }
@@ -89,7 +97,7 @@ report_idle_parts() {
     local name
     if is_mounted "$1"; then report mounted yes; fi
     enabled_mounts | while read -r name; do
-        systemctl -q is-active "$name" || report note "$name does not run. To start it: systemctl start '$name'"
+        unit_runs "$name" || report note "$name does not run. To start it: systemctl start '$name'"
     done
     findmnt -rn --fstab -t rgkvfs,fuse.rgkvfs -o TARGET,OPTIONS | grep -vw noauto | while read -r name _; do
         is_mounted "$(unescape "$name")" || report note "$name is in /etc/fstab, but is not mounted"

@@ -128,11 +128,12 @@ echo RESTIC_PASSWORD=secret >"$root/etc/default/rgkvfs-backup"
 step "the packages are purged" runs dpkg --purge rgkvfs rgkvd
 for text in "rm /etc/rgkvfs/key" "the data of this node is kept" "/mnt/kv stays mounted" "/mnt/kv stays immutable" \
     "/mnt/a b stays immutable" "/mnt/fstab is kept in /etc/fstab" "private/rgkv is kept in /etc/fstab" \
-    "/etc/default/rgkvfs-backup is kept" "/etc/default/rgkvd is deleted"; do
+    "/etc/default/rgkvfs-backup is kept" "/etc/default/rgkvfs is deleted"; do
     step "that says '$text'" said "$text"
 done
 step "and calls no other directory immutable" said_not "/mnt/fstab stays immutable"
 step "the password of the backups is left" rm "$root/etc/default/rgkvfs-backup"
+step "and the administrator's options" rm "$root"/etc/default/rgkv{d,'fs@mnt-by\x2dhand'}
 step "no unit is enabled, and no other setting is left" \
     test -z "$(find "$root"/etc/{systemd,default,apt,needrestart} -name '*rgkv*' 2>/dev/null)"
 step "the driver has ended" rests

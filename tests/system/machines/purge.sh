@@ -4,7 +4,8 @@ set -euo pipefail
 . "$(dirname "$0")/../../lib/install-lib.sh"
 disk="/srv/it's a disk"
 mine=(/usr/local/sbin/rgkvfs-report /usr/local/lib/systemd/system/rgkv-mine.service /etc/rgkvfs/restic-password
-    /etc/default/rgkvfs-{backup,notify} /etc/rgkvfs/key.former-1 "$disk"/{photos/a,lost+found/1,former-1/manifest})
+    /etc/default/rgkvfs{-backup,-notify,-plugin,@srv-db} /etc/rgkvfs/key.former-1
+    "$disk"/{photos/a,lost+found/1,former-1/manifest})
 
 # follows TEXT: types the command at the end of the first line with that text.
 follows() { said "$1" && on 1 sh -ec "$(grep -m 1 -F "$1" "$work/said" | sed 's/.*To delete [^:]*: //')"; }
@@ -21,6 +22,7 @@ echo "${disk// /\\040} /var/lib/private/rgkv none bind,nofail 0 0" >"$root/etc/f
 step "a cluster" runs sh -ec 'systemctl daemon-reload; systemctl start /var/lib/private/rgkv
     rgkvfs init /mnt/kv; rgkvfs plugin enable; systemctl stop rgkvfs@mnt-kv rgkvd'
 for file in "${mine[@]}" /etc/systemd/system/web.service.d/rgkvfs.conf; do install -Dm 600 /dev/null "$root$file"; done
+echo "# mine" >>"$root/etc/default/rgkvfs"
 
 step "the packages are installed beside it" install_packages
 for package in rgkvd rgkvfs; do step "$package says what to remove" follows "/run/$package.shadowing"; done
@@ -33,8 +35,12 @@ step "the packages are whole" test -z "$(on 1 dpkg --verify rgkvd rgkvfs)"
 step "they are purged" runs dpkg --purge rgkvfs rgkvd
 step "that keeps all passwords" keeps_mine
 step "and the data and the secret" on 1 test -s "$disk/manifest" -a -s /etc/rgkvfs/key
-step "it only disables the administrator's drop-in" test "$(cd "$root/etc/systemd/system" && echo ./*.d/rgkvfs.*)" = \
-    ./web.service.d/rgkvfs.conf.disabled
+step "of the drop-ins it keeps the administrator's" test "$(cd "$root/etc/systemd/system" && echo ./*.d/rgkvfs.*)" = \
+    ./web.service.d/rgkvfs.conf
+step "and of the settings the administrator's" diff <(cat "$root"/etc/default/rgkv{d,fs}) - <<'END'
+RGKVD_OPTIONS="--memory-bytes 64M"
+# mine
+END
 step "it names one path for the data" test "$(sort -u "$work/said" | grep -c "the data of this node")" = 1
 step "the advice for the secret" follows "the cluster's secret is kept"
 step "deletes the secret" test ! -e "$root/etc/rgkvfs/key"
