@@ -118,7 +118,10 @@ step "the containers start" containers_start
 
 # ---- another target ----
 
-our_units() { on "$1" systemctl list-units --state=active --plain --no-legend 'rgkv*' | cut -d' ' -f1; }
+# Each start of a mount runs rgkvfs-standby.service for a moment.
+our_units() {
+    on "$1" systemctl list-units --state=active --plain --no-legend 'rgkv*' | cut -d' ' -f1 | grep -v ^rgkvfs-standby
+}
 keeps_units() {
     local before
     unit "$1" other.target AllowIsolate=yes Requires=basic.target "Wants=$db app.service cancelled.service" \
