@@ -35,7 +35,8 @@ void command_print_usage(void)
     printf("usage: rgkvfs [CONTROLLER,CONTROLLER,...] MOUNTPOINT [-o OPTIONS] [-f] [-d]\n"
            "       rgkvfs COMMAND [ARGUMENT...] [MOUNTPOINT]\n\n"
            "Mounts a replicated key/value store. CONTROLLER is HOST:PORT. Without\n"
-           "controllers it starts a node of its own, which ends with the mount.\n");
+           "controllers it starts a node of its own, which ends with the mount. But\n"
+           "on a machine of a cluster, -o volume=NAME mounts that cluster's volume.\n");
     ARRAY_FOR_EACH(const struct command, c, commands, n_commands) {
         if (c->heading)
             printf("\n%s:", c->heading);

@@ -9,7 +9,7 @@ const FRESH_US = 3e6; // A mount polls the controller more often.
 const TONES = { machine_lost: "down", machine_back: "sound", machine_added: "sound", volume_taken_over: "degraded" };
 
 const files = ({ scope, directory, volume_lost, credential }) => [
-    { all: "all", prefix: "in ", volume: "volume " }[scope] ?? NONE,
+    { all: "all", prefix: "in ", volume: "volume ", standby: "standby for " }[scope] ?? NONE,
     directory && address(directory),
     volume_lost && [" ", badge("degraded", "former owner")],
     credential && html("small", {}, " by a credential"),
