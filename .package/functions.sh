@@ -58,8 +58,8 @@ repair_links() {
     done
 }
 
-# purge_settings FILE SED_SCRIPT: takes out what init and connect write, and write again at a return. All else is the
-# administrator's. They do not set up a machine that has its own keys, data or public address, so its files stay whole.
+# purge_settings FILE SED_SCRIPT: deletes the settings that init and connect write. It keeps the file unchanged if the
+# machine has its own key file, data directory or public address, because those commands cannot restore such a set-up.
 purge_settings() {
     [ -e "$1" ] || return 0
     if ! grep -qsE '^[^#]*(RGKVFS_KEY=|[=,](key|data)=|--(key|data|advertise|insecure))' /etc/default/rgkvd \

@@ -132,7 +132,7 @@ static void check_mountpoint(struct program *p)
     make_absolute(p->options.key);
 }
 
-/* The unit does not try again after EXIT_USAGE. */
+/* Checks the unit's scope, and chooses the cluster or a private store. The unit does not retry after EXIT_USAGE. */
 static void choose_store(struct program *p)
 {
     struct buf why = {0};

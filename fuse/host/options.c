@@ -17,7 +17,7 @@ const char options_usage[] =
     "\n"
     "Mounts a replicated key/value store. CONTROLLER is HOST:PORT. Without controllers, or with\n"
     "`none` in their place, it starts a node of its own, which ends with the mount.\n"
-    "On a machine of a cluster, a volume without controllers, `none` or data= is the cluster's.\n"
+    "On a machine of a cluster, -o volume=NAME uses that cluster, unless you give `none` or data=.\n"
     "\n"
     "  -f   stay in the foreground        -d   print every request (implies -f)\n"
     "  -o volume=NAME    own the top-level directory NAME: only this mount changes it, as a local disk\n"

@@ -38,11 +38,11 @@ enum rgkv_err unit_scope_check(const struct config *c, const struct options *o, 
     bool is_recorded = !access(put_path(o, &path), F_OK);
     if (is_recorded) {
         (void)!file_read(buf_string(&path), &former, &unused);
-        buf_printf(why, "this unit has mounted %s at %s, but its options are gone, and it would mount all files. ",
+        buf_printf(why, "this unit last mounted %s at %s, but its options are gone, and it would mount all files. ",
                    buf_string(&former), o->mountpoint);
-        buf_printf(why, "Write RGKVFS_OPTIONS= into " SETUP_MOUNT_FILE "@");
+        buf_printf(why, "Restore its line RGKVFS_OPTIONS in  " SETUP_MOUNT_FILE "@");
         instance_put_name(o->mountpoint, why);
-        buf_printf(why, " again. To mount all files instead, run: rm ");
+        buf_printf(why, ". To mount all files instead, run: rm ");
         quote_shell(why, bytes_str((const char *)path.data));
     }
     buf_release(&path);

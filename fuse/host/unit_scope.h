@@ -13,7 +13,8 @@
 
 /* Both functions do nothing unless this process is the mount of such an instance. */
 
-/* INVALID: the unit has mounted a part before, and would now mount all files without options of its own. */
+/* Checks that the unit has not lost its options. INVALID: it has mounted a part before, and would now mount all files
+ * without options of its own. */
 MUST_USE enum rgkv_err unit_scope_check(const struct config *c, const struct options *o, struct buf *why);
 /* Records the part that the unit mounts, or that it mounts all files. A failure is a warning on the standard error. */
 void unit_scope_record(const struct options *o);

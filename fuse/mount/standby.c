@@ -11,6 +11,7 @@
 #include "loop/notify.h"
 
 #define NOTIFY_US 5000000u
+#define BOOT_WAIT_US_MAX 90000000u /* A unit may hold up a boot for systemd's usual time-out, but no longer. */
 #define OWNER_LIVES_US (LEASE_EXPIRY_US + 2000000u) /* A dead owner would have lost the volume by then. */
 
 static const int ending_signals[] = {SIGTERM, SIGINT, SIGHUP};
@@ -56,7 +57,7 @@ void standby_pause(struct mount *m, bool paused)
 
 static bool tells_systemd(const struct mount *m)
 {
-    return m->options->wait_us == WAIT_FOREVER && instance_is_this_process();
+    return m->options->wait_us > BOOT_WAIT_US_MAX && instance_is_this_process();
 }
 
 /* Renews the unit's status. Once the owner is surely alive, it starts rgkvfs-standby.service. */

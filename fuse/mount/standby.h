@@ -3,7 +3,7 @@
  *
  *     to the cluster      presence.h, for `status --verbose`
  *     to rgkvfs upgrade   handover/standby_upgrade.h
- *     to systemd          with wait=forever: the unit's status, which begins with "standby:", and data/rgkvfs-standby,
+ *     to systemd          with a long wait=: the unit's status, which begins with "standby:", and data/rgkvfs-standby,
  *                         which lets the boot finish. READY comes only with the mount. */
 #ifndef RGKV_FUSE_MOUNT_STANDBY_H
 #define RGKV_FUSE_MOUNT_STANDBY_H
@@ -18,7 +18,7 @@ struct standby {
     bool has_released_jobs;
 };
 
-bool standby_is_meant(const struct options *o);
+bool standby_is_meant(const struct options *o); /* True for a cluster's volume whose wait= exceeds the default. */
 /* Does what volume_driver_take() does, for a standby. A signal that ends the process first calls standby_leave(). */
 MUST_USE bool standby_take(struct standby *s, struct mount *m, struct buf *why);
 /* Takes the standby off all lists, before a process that has not mounted exits. A zeroed struct is fine. */

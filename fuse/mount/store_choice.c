@@ -73,7 +73,7 @@ static enum rgkv_err use_cluster(const struct target *t, struct options *o, stru
     if (!t->n)
         return FAILURE(why, RGKV_INVALID,
                        "no controllers are given, but this machine has " SETUP_KEY_FILE " of a cluster. Give "
-                       "HOST,HOST,HOST before the mount point, or none for a volume in a private store");
+                       "HOST,HOST,HOST before the mount point, or the word none for a private store");
     memcpy(o->controllers, t->addrs, sizeof t->addrs);
     o->n_controllers = t->n;
     o->embedded = false;
@@ -124,7 +124,7 @@ static enum rgkv_err find_exception(struct choice *ch, const struct options *o, 
     else if (err != RGKV_NOT_FOUND)
         buf_printf(why,
                    "the private store %s may have this volume, but cannot be examined (%s). Before the mount point, "
-                   "give HOST,HOST,HOST for the cluster's volume, or none for the private one",
+                   "give HOST,HOST,HOST for the cluster's volume, or the word none for the private one",
                    ch->store, buf_string(&cause));
     buf_release(&cause);
     return err == RGKV_NOT_FOUND ? RGKV_OK : err;
@@ -145,7 +145,7 @@ static void print_place(const struct choice *ch, const struct options *o)
     if (ch->exception)
         buf_printf(&line,
                    ", because %s. For the cluster's volume, give the controllers before the mount point; "
-                   "to keep the private one, give none",
+                   "to keep the private one without this warning, write the word none there",
                    ch->exception);
     quote_text(&safe, buf_bytes(&line));
     (void)fprintf(stderr, "rgkvfs: %s\n", buf_string(&safe));

@@ -52,7 +52,7 @@ static void print_pending(struct bytes line, struct buf *out)
     }
     if (reply_has(line, "heals_in_us", NULL)) {
         put_subject(line, out);
-        buf_printf(out, "is replaced in %s, unless it returns.\n",
+        buf_printf(out, "will be replaced in %s unless it returns.\n",
                    phrase_duration(reply_number(line, "heals_in_us")).text);
     }
 }

@@ -263,7 +263,8 @@ static bool is_mounted(const char *path)
     return mountpoint_probe(path, &there) && there.rgkvfs;
 }
 
-/* realpath(3) would send requests to a mount, so only a path without one is resolved. */
+/* Upgrades the mount or the standbys at `path`. realpath(3) would send requests to a mount, so only a path without one
+ * is resolved. */
 static int upgrade_one(const struct order *o, const char *path)
 {
     char real[PATH_MAX];
@@ -281,8 +282,8 @@ static int upgrade_one(const struct order *o, const char *path)
     return code;
 }
 
-/* An ordinary user means that user's own mounts. The standbys go first, so that the list of mounts has a standby that
- * has taken its volume meanwhile. */
+/* Upgrades all mounts and standbys; for a user other than root, only that user's own. The standbys go first, so that
+ * the list of mounts has a standby that has taken its volume meanwhile. */
 static int upgrade_all(const struct order *o)
 {
     int code = COMMAND_OK;

@@ -39,8 +39,8 @@ void volume_command_help(const char *word)
                 printf(" %s means %s.", verbs[i]->alias, verbs[i]->name);
         putchar('\n');
     }
-    printf("\nMOUNTPOINT names the cluster. It can be left out inside a mount, if all mounts have one cluster\n"
-           "and key, or if there is none: /etc/default names the cluster then. More: man rgkvfs\n");
+    printf("\nMOUNTPOINT names the cluster. It can be left out inside a mount, or if all mounts have one cluster\n"
+           "and key. Without any mount, /etc/default/rgkvfs names the cluster. More: man rgkvfs\n");
 }
 
 static enum rgkv_err refuse_verb(const char *word, struct buf *why)

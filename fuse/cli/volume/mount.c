@@ -17,7 +17,7 @@ static enum rgkv_err check_options(char *directory, char *given, struct buf *why
         return RGKV_INVALID;
     if (o.data_dir[0])
         return FAILURE(why, RGKV_INVALID,
-                       "data= names another store than the other verbs use: write rgkvfs DIRECTORY -o "
+                       "volume mount does not accept data=; run rgkvfs DIRECTORY -o "
                        "data=STORE,volume=NAME");
     if (strstr(strstr(o.given, ",volume=") + 1, ",volume="))
         return FAILURE(why, RGKV_INVALID, "the volume is named already, so leave volume= out");
@@ -62,7 +62,7 @@ static enum rgkv_err run(struct verb_call *call, struct buf *why)
     const char *name = call->in.words[0], *path = call->in.words[1];
     struct buf *extra = &call->in.mount_options, given = {0}, directory = {0};
     if (strchr(name, ','))
-        return FAILURE(why, RGKV_INVALID, "the name of a volume has no comma: mount options belong after -o");
+        return FAILURE(why, RGKV_INVALID, "a volume name must not contain a comma; options belong after -o");
     buf_printf(&directory, "%s%s", *path == '-' ? "./" : "", path);
     buf_printf(&given, "volume=%s%s", name, extra->len ? "," : "");
     buf_put(&given, buf_bytes(extra));

@@ -169,7 +169,8 @@ unmount_all() {
 # Filters the units of a finished removal. The plug-in is set up again by itself, and the machine may now be a client.
 returning_units() { grep -vE "^rgkvfs-(plugin|csi)$(has_node_settings || echo '|^rgkvd')"; }
 
-# For --cluster after --remove, finished or not. Only our own units are verified: a service may wait for a standby.
+# Enables and starts the units that --remove has disabled or stopped, whether it has finished or not. Only our own
+# units are verified, because a service may wait for a standby.
 undo_removal() {
     local marker units
     lock

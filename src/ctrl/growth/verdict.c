@@ -223,7 +223,7 @@ static bool blocks_drain(const struct fleet *f, const struct layout *l, enum ste
 
 /* ---- steps in the way of balancing ---- */
 
-/* Without a healing time, a machine counts as dead once healing would no longer rely on its step. */
+/* True if the step's new machine has been unreachable for the healing time, or, with healing off, the step is stuck. */
 static bool new_machine_is_dead(const struct fleet *f, const struct step_timers *t)
 {
     const struct ctrl_member *joiner = growth_step_joiner(f->view, &t->step);

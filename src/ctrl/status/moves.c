@@ -213,7 +213,7 @@ void moves_print_slowed(const struct status *s, struct buf *out)
     for (uint32_t shard = 0; s->shards_moving && shard < s->view->nshards; shard++) {
         if (!slows_writers(s->view, s->plan, shard, s->now_us))
             continue;
-        buf_printf(out, "slowed  writes into shard %u must wait, so that its move can end\n", shard);
+        buf_printf(out, "slowed  the programs that write into shard %u, so that its move can end\n", shard);
         return;
     }
 }

@@ -246,8 +246,8 @@ static void follow_controller(struct manifest *m, const struct boot_epoch *known
     memcpy(m->controllers[at], addr, ADDR_BYTES_MAX);
 }
 
-/* An idle node keeps a peer's renewal in memory until it saves its manifest for another reason. The renewal covers
- * entries of groups that the idle node is not in, and the members of those groups store it. */
+/* Records a peer's boot epoch. An idle node keeps a mere renewal in memory until it saves its manifest for another
+ * reason: the renewal covers entries of groups that the idle node is not in, and their members store it. */
 static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
 {
     unsigned at = index_of(n, s->node);

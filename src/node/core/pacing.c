@@ -14,9 +14,9 @@
 
 /* ---- are programs at work? ---- */
 
-/* On a thin link a copy delays each request so much that a busy program looks like a trickle. Only a rest can tell them
- * apart. So a long wait begins a *trial*: a short rest, in which a busy program speeds up and earns its credit. Trials
- * are rare, so that a trickle costs the copy little, unless programs wait for seconds. */
+/* Begins a *trial* after a long wait: the copy rests briefly, to find out whether a program is busy. On a thin link the
+ * copy itself lowers the rate of a busy program to a trickle, and only a rest tells the two apart. A real trickle must
+ * cost the copy little, so trials are TRIAL_GAP_US apart, except after a wait of a second or more. */
 static void begin_trial(struct demand *d, uint64_t waited_us, uint64_t now_us)
 {
     if (now_us < d->next_trial_us && waited_us < DEMAND_LASTS_US)
@@ -25,8 +25,8 @@ static void begin_trial(struct demand *d, uint64_t waited_us, uint64_t now_us)
     d->next_trial_us = now_us + TRIAL_GAP_US;
 }
 
-/* The credit runs down with the clock, and each wait adds twice its length. So the credit grows while programs wait for
- * more than half of the time. */
+/* Adds twice the wait to the programs' *credit*, which runs down with the clock. So the credit grows while programs
+ * wait for more than half of the time. */
 void demand_note_wait(struct node *n, uint64_t waited_us)
 {
     struct demand *d = &n->demand;

@@ -22,7 +22,7 @@ struct stopwatch {
 };
 
 void stopwatch_start(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t op, uint64_t now_us);
-/* Takes any reply. False: its request was not timed. */
+/* Stops timing a request, and gives its duration. False: the request was not timed. */
 bool stopwatch_stop(struct stopwatch *s, uint64_t conn, uint64_t request_id, uint64_t now_us, uint64_t *ret_took_us);
 
 #endif

@@ -148,7 +148,8 @@ static bool yields_room(const struct node *n, const struct replica *r, const str
     return st->import_round == 0 && st->import_bytes > DISK_IMPORT_MARGIN_BYTES && lacks_room(n, r, 0);
 }
 
-/* Balancing is never urgent, so it must not bring a shard to a group in which a voter lacks it (P137). */
+/* True if this group is the destination of a balancing move. Such a move is never urgent, so it waits for every voter,
+ * and the shard loses no copy (P137). */
 static bool needs_all_voters(const struct node *n, const struct replica *r)
 {
     return n->view.balancing_target == r->desc.gid;

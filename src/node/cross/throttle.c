@@ -46,7 +46,8 @@ struct held_change {
 
 static int64_t growth_bytes(struct kv_copy_size size) { return (int64_t)(size.changed_bytes - size.freed_bytes); }
 
-/* A round sends what the one before has left, so it may send twice as much as it may leave to the next. */
+/* True if the shard has grown by this round's allowance, or if the round has sent more than the allowance of the round
+ * before, which is twice as large. */
 static bool exceeds_allowance(const struct throttle *t, struct kv_copy_size size)
 {
     const uint64_t allowed_bytes = t->shard_bytes >> MIN(t->round, 63);
@@ -55,7 +56,8 @@ static bool exceeds_allowance(const struct throttle *t, struct kv_copy_size size
            MUTANT(throttle_from_start);
 }
 
-/* The count also meets rows that were written after the copy began. Those must not raise the allowances. */
+/* Records a sent piece, and updates the shard's size. That size leaves out the rows that were written since the copy
+ * began, because a fast writer would otherwise raise its own allowance. */
 static void note_piece(struct throttle *t, const struct kv_pull *q, struct kv_copy_size size, size_t bytes)
 {
     if (t->epoch != q->epoch) {

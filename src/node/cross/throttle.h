@@ -37,7 +37,8 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
 size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q,
                                 uint64_t position); /* 0 unless the last piece sent was at `position`. */
 bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard);
-bool throttle_is_reported(const struct node *n, const struct replica *r, uint32_t shard); /* As slowing writers. */
+/* True if a writer was slowed so recently that the status should say so. */
+bool throttle_is_reported(const struct node *n, const struct replica *r, uint32_t shard);
 void throttle_tick(struct node *n, struct replica *r);
 void throttle_release(struct replica *r);
 

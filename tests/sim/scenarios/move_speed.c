@@ -6,7 +6,7 @@
 
 #define TARGET (GROUP + 1)
 #define FIRST 3u
-#define SLOWED "slowed  writes into shard 0 must wait"
+#define SLOWED "slowed  the programs that write into shard 0"
 #define FILE_BYTES (512u << 10)
 #define LINK_BYTES_PER_SECOND 25000000u
 #define MEASURED_BYTES (9u << 20) /* A leader sends directly until it has measured its followers (P108). */

@@ -153,7 +153,7 @@ kv3   10.0.0.3:7400   voter    unreachable  ctl,101
 kv14  10.0.0.14:7400  spare    unknown      -
 
 10.0.0.2:7400 copies the data: 1 KiB of 4 KiB (25%).
-kv3 is replaced in 29 minutes, unless it returns.
+kv3 will be replaced in 29 minutes unless it returns.
 kv14 has too little room.
 Copies: 3. Healing: after 30m. Growth: off.
 No machine may fail."

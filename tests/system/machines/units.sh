@@ -65,7 +65,7 @@ step "systemd reads the name that has lost its backslash" mounts_as log
 on 2 mv /etc/default/rgkvfs@{srv-myx2ddb,my-db}
 has_lost_options() {
     ! on 2 systemctl start "$mount" 2>/dev/null && is 2 "$mount" failed &&
-        wait_until 20 logged 2 "$mount" "this unit has mounted $1 at /srv/my-db, but its options are gone"
+        wait_until 20 logged 2 "$mount" "this unit last mounted $1 at /srv/my-db, but its options are gone"
 }
 step "a unit whose volume has vanished from its settings is refused" has_lost_options volume=db
 on 1 rgkvfs volume snapshot db@first /mnt/kv >/dev/null
