@@ -184,7 +184,7 @@ static void put_replica(const struct node *n, const struct replica *r, uint32_t 
         if (!size.counted_bytes && !size.changed_bytes)
             continue;
         put(to, scope, CTRL_METRIC_COPY_TOTAL, shard, size.counted_bytes + size.changed_bytes);
-        if (throttle_is_reported(n, r, shard))
+        if (throttle_has_slowed(&r->moves.throttles, shard, THROTTLE_REPORTED_US, n->now_us))
             put(to, scope, CTRL_METRIC_WRITERS_SLOWED, shard, 1);
     }
     for (unsigned i = 0; i < r->backlogs.n; i++) {

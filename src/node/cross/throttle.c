@@ -10,7 +10,6 @@
 #define REFUSED_MAX 4096u
 #define RETURN_US 2000000u /* A refused change keeps its turn for this long after THROTTLE_WAIT_US_MAX. */
 #define LATELY_US 1000000u
-#define REPORTED_US 10000000u /* The status names slowed writers for this long, so that it does not flicker. */
 
 struct turn {
     uint64_t client, seq;
@@ -23,11 +22,10 @@ struct throttle {
     uint64_t epoch, round, position; /* Of the last piece. */
     size_t piece_bytes;
     uint64_t advanced_us;
-    uint64_t slowed_us;           /* 0: no change has waited. */
-    uint64_t first_changed_bytes; /* When this leader sent its first piece of the copy. */
-    uint64_t shard_bytes;         /* The shard's size at that time, as far as it is counted. */
+    uint64_t first_freed_bytes; /* When this leader sent its first piece. Its count has not met those rows. */
+    uint64_t shard_bytes;       /* The shard's size when the copy began, as far as it is counted. */
     uint64_t round_sent_bytes;
-    int64_t round_growth_bytes; /* growth_bytes() at the round's first piece. */
+    int64_t round_growth_bytes; /* growth_bytes() at the round's start. */
     uint64_t earned_bytes, spent_bytes;
     uint64_t round_spent_bytes, round_changed_bytes; /* At the start of the round's budget. */
     struct turn *refused;
@@ -57,19 +55,20 @@ static bool exceeds_allowance(const struct throttle *t, struct kv_copy_size size
 }
 
 /* Records a sent piece, and updates the shard's size. That size leaves out the rows that were written since the copy
- * began, because a fast writer would otherwise raise its own allowance. */
+ * began, because a fast writer would otherwise raise its own allowance. Followers count those rows too, so an election
+ * gives round 0 no new allowance. */
 static void note_piece(struct throttle *t, const struct kv_pull *q, struct kv_copy_size size, size_t bytes)
 {
     if (t->epoch != q->epoch) {
-        t->first_changed_bytes = size.changed_bytes;
+        t->first_freed_bytes = size.freed_bytes;
         t->shard_bytes = 0;
     }
     if (t->epoch != q->epoch || t->round != q->round) {
         t->round_sent_bytes = 0;
-        t->round_growth_bytes = growth_bytes(size);
+        t->round_growth_bytes = q->round ? growth_bytes(size) : 0;
     }
-    uint64_t changed_bytes = size.changed_bytes - MIN(size.changed_bytes, t->first_changed_bytes);
-    t->shard_bytes = MAX(t->shard_bytes, size.counted_bytes - MIN(size.counted_bytes, changed_bytes));
+    uint64_t added_bytes = size.changed_bytes - MIN(size.changed_bytes, t->first_freed_bytes);
+    t->shard_bytes = MAX(t->shard_bytes, size.counted_bytes - MIN(size.counted_bytes, added_bytes));
     t->round_sent_bytes += bytes;
 }
 
@@ -109,8 +108,10 @@ static uint64_t scaled_bytes(const struct kv_pull *q, uint64_t bytes)
 void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, uint64_t position, size_t bytes)
 {
     struct throttles *all = &r->moves.throttles;
-    if (!all->shards)
+    if (!all->shards) {
         all->shards = mem_zalloc(kv_nshards(r->kv) * sizeof(*all->shards));
+        all->slowed_us = mem_zalloc(kv_nshards(r->kv) * sizeof(*all->slowed_us));
+    }
     struct throttle *t = &all->shards[q->shard];
     const struct kv_copy_size size = kv_copy_size(r->kv, q->shard);
     if (t->epoch == q->epoch && t->position == position)
@@ -137,20 +138,9 @@ size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, c
     return same && n->now_us < t->advanced_us + LATELY_US ? t->piece_bytes : 0;
 }
 
-static bool has_slowed(const struct node *n, const struct replica *r, uint32_t shard, uint64_t within_us)
-{
-    const struct throttle *t = r->moves.throttles.shards ? &r->moves.throttles.shards[shard] : NULL;
-    return t && t->slowed_us && n->now_us < t->slowed_us + within_us;
-}
-
 bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard)
 {
-    return has_slowed(n, r, shard, LATELY_US);
-}
-
-bool throttle_is_reported(const struct node *n, const struct replica *r, uint32_t shard)
-{
-    return has_slowed(n, r, shard, REPORTED_US);
+    return throttle_has_slowed(&r->moves.throttles, shard, LATELY_US, n->now_us);
 }
 
 /* ---- turns ---- */
@@ -242,7 +232,7 @@ enum rgkv_err throttle_propose(struct node *n, struct replica *r, uint64_t conn,
         throttle_tick(n, r); /* Waiting changes go first: the batches of a volume must keep their order. */
         return propose(n, r, conn, request_id, q);
     }
-    t->slowed_us = n->now_us;
+    all->slowed_us[q->shard] = n->now_us;
     if (all->held_bytes >= HELD_BYTES_MAX)
         return turn_keep(t, &turn) ? RGKV_BUSY : propose(n, r, conn, request_id, q);
     struct held_change *h = pending_add(n, r, &all->held, &kind, conn, request_id);
@@ -261,5 +251,7 @@ void throttle_release(struct replica *r)
     for (uint32_t s = 0; all->shards && s < r->desc.nshards; s++)
         mem_free(all->shards[s].refused);
     mem_free(all->shards);
+    mem_free(all->slowed_us);
     all->shards = NULL;
+    all->slowed_us = NULL;
 }

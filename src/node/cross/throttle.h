@@ -18,12 +18,20 @@
 #define THROTTLE_HOLD_US 100000u        /* A waiting change is refused after this long. */
 #define THROTTLE_WAIT_US_MAX 3000000u   /* After this total wait a change is logged, so that no call times out. */
 #define THROTTLE_STALL_US 2000000u      /* A copy that has not advanced for this long counts as stalled. */
+#define THROTTLE_REPORTED_US 10000000u  /* The status names slowed writers this long, so that it does not flicker. */
 
 struct throttles {
     struct throttle *shards; /* One for each shard, or NULL. */
+    uint64_t *slowed_us;     /* Likewise: when a change last had to wait, or 0. */
     struct pending_list held;
     uint64_t held_bytes;
 };
+
+/* True if a change of the shard had to wait within the last `within_us`. */
+static inline bool throttle_has_slowed(const struct throttles *all, uint32_t shard, uint64_t within_us, uint64_t now_us)
+{
+    return all->slowed_us && all->slowed_us[shard] && now_us < all->slowed_us[shard] + within_us;
+}
 
 typedef enum rgkv_err throttle_proposer(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
                                         const struct kv_request *q);
@@ -37,8 +45,6 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
 size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q,
                                 uint64_t position); /* 0 unless the last piece sent was at `position`. */
 bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard);
-/* True if a writer was slowed so recently that the status should say so. */
-bool throttle_is_reported(const struct node *n, const struct replica *r, uint32_t shard);
 void throttle_tick(struct node *n, struct replica *r);
 void throttle_release(struct replica *r);
 

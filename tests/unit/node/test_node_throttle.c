@@ -159,9 +159,17 @@ static void P16_no_writer_waits_until_the_shard_has_grown_too_much(void **state)
         pull(s);
     for (unsigned i = 0; i < FILE_BYTES / WRITE_BYTES; i++)
         assert_int_equal(write_to(s, ALICE, "f"), RGKV_OK);
-    assert_false(throttle_is_reported(s->w.n, site_replica(s), shard()));
+    assert_false(throttle_slowed_lately(s->w.n, site_replica(s), shard()));
     assert_true(write_until_slowed(s, ALICE) < 100);
-    assert_true(throttle_is_reported(s->w.n, site_replica(s), shard()));
+    assert_true(throttle_slowed_lately(s->w.n, site_replica(s), shard()));
+}
+
+static void P16_a_new_leader_gives_no_new_allowance(void **state)
+{
+    struct site *s = *state;
+    throttle_release(site_replica(s)); /* A former follower has the counts of the table, but no throttle. */
+    pull(s);
+    assert_in_range(write_until_slowed(s, ALICE), 1, 20);
 }
 
 static void other_shards_and_locks_do_not_wait(void **state)
@@ -356,6 +364,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         MOVE_TEST(P16_a_move_ends_under_writers_that_never_rest),
         MOVE_TEST(P16_no_writer_waits_until_the_shard_has_grown_too_much),
+        THROTTLED_TEST(P16_a_new_leader_gives_no_new_allowance),
         THROTTLED_TEST(other_shards_and_locks_do_not_wait),
         THROTTLED_TEST(smaller_pieces_give_writers_a_smaller_head_start),
         MOVE_TEST(P141_writers_go_on_while_the_pieces_carry_only_deletions),
