@@ -134,6 +134,11 @@ mounting_services() {
     done
 }
 
+# Prints the units of the mounts in /etc/fstab. Stopping them also stops the services that require them.
+fstab_units() {
+    findmnt -n --fstab -t rgkvfs,fuse.rgkvfs -l -o TARGET | xargs -r -d '\n' systemd-escape --path --suffix=mount
+}
+
 # with_dependents UNIT…: of these units and of all that stop with them, prints those that run or wait for their start.
 with_dependents() {
     local unit
@@ -149,9 +154,9 @@ with_dependents() {
 # shutdown.
 # shellcheck disable=SC2046,SC2086 # No unit has a space in its name.
 unmount_all() {
-    local services
+    local services unit
     lock
-    services=$(mounting_services)
+    services=$(mounting_services; for unit in $(fstab_units); do active_units "$unit"; done)
     put_marker mount_points "$(unit_mount_points)"
     put_marker stopped_by_removal "$(expected_services
         with_dependents $(related_units Id 'rgkvfs@*' 'rgkvfs-plugin.*') $services)"

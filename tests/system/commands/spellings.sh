@@ -98,7 +98,7 @@ spellings() {
 3|volume mount [-o OPTIONS] NAME DIRECTORY|volume mount db
 3|belong after -o|volume mount db,ro /mnt/db
 3|leave volume= out|volume mount db /mnt/db -o volume=web
-3|another store|volume mount db /mnt/db -o data=/var/store
+3|does not accept data=|volume mount db /mnt/db -o data=/var/store
 3|did you mean allow_other?|volume mount db /mnt/db -o alow_other
 0|usage: rgkvfs volume list|volume ls --help
 3|takes no arguments|version ./kv

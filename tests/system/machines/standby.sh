@@ -70,8 +70,15 @@ step "and stays queued" wait_until 60 stands_by 2
 # ---- a boot ----
 
 has_booted() { [[ $(on "$1" systemctl is-system-running) =~ running|degraded ]] && [ "$(state "$1" later)" = active ]; }
-step "the standby boots" eval 'halt 2 && power_on_with_sshd 2'
-step "to the end" wait_until 60 has_booted 2
+unit 2 slow.service '[Service]' Type=oneshot "ExecStart=sh -c 'until [ -e /run/go ]; do sleep .3; done'"
+on 2 systemctl -q enable slow
+step "the standby boots" eval 'halt 2 && boot 2'
+step "and prepares to release its jobs" wait_until 60 eval \
+    'stands_by 2 && [ "$(on 2 journalctl -b -u rgkvfs-standby | grep -c Started)" -ge 2 ]'
+step "a start during the slow boot is queued" sh_on 2 'systemctl stop app; systemctl start --no-block app'
+step "behind the jobs, which are still there" waits_for_db 2
+on 2 touch /run/go
+step "the boot ends" wait_until 60 eval 'has_booted 2 && has_sshd 2'
 step "no unit of ours has failed" eval '! on 2 systemctl --failed --no-legend | grep -E "rgkv|db|web|app"'
 step "it stands by" wait_until 60 stands_by 2
 step "without a time-out" test "$(on 2 systemctl show -P TimeoutStartUSec rgkvfs@srv-db)" = infinity
@@ -158,10 +165,16 @@ own_files() {
     (cd "$work/$1/root/etc" && grep -H . default/rgkvfs@srv-db systemd/system/{db.service.d/*,smbd.service} &&
         grep -o -e '--memory-bytes 64M --shards 16' default/rgkvd)
 }
+unit 1 files.service RequiresMountsFor=/srv/files '[Service]' 'ExecStart=sleep infinity'
+step "a service uses a volume of /etc/fstab" sh_on 1 'mkdir /srv/files
+    echo 10.0.0.1 /srv/files rgkvfs volume=files,_netdev,nofail 0 0 >>/etc/fstab
+    systemctl daemon-reload; systemctl start files'
 before=$(all own_files) rows=$(on 1 cat /mnt/kv/db/table)
 step "the removal" ends_with 0 --remove localhost kv2
 step "keeps what the user has written" test "$(all own_files)" = "$before"
+step "and stops that service with its mount" test "$(state 1 files)" = inactive
 step "the return" installs "${setup[@]}"
+step "starts both again" wait_until 60 on 1 sh -c 'systemctl -q is-active files && mountpoint -q /srv/files'
 step "one machine serves, and the other stands by" wait_until 60 serves
 for i in 1 2; do step "the mount of kv$i is enabled" on $i systemctl -q is-enabled rgkvfs@srv-db; done
 has_rows() { [[ $(on 1 cat /mnt/kv/db/table) = "$rows"$'\n'kv* ]] && on 1 test ! -e /mnt/kv/table; }
