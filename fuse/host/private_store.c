@@ -29,13 +29,19 @@ void private_store_path(const char *data_dir, char ret_path[static PRIVATE_STORE
 bool private_store_exists(const char *store) { return file_exists(store, "node/manifest"); }
 bool private_store_is_taken_over(const char *store) { return file_exists(store, TAKEN_OVER); }
 
-/* The store may belong to a user, and mknod(2) follows no link that the user has put there. */
+/* The mark gets the store's owner, who may be another user. O_EXCL follows no link that this user has put there. */
 enum rgkv_err private_store_mark_taken_over(const char *store, struct buf *why)
 {
     char path[PRIVATE_STORE_PATH_BYTES + sizeof "/" TAKEN_OVER];
+    struct stat st;
     snprintf(path, sizeof path, "%s/" TAKEN_OVER, store);
-    if (mknod(path, S_IFREG | 0644, 0) && errno != EEXIST)
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (fd < 0 && errno != EEXIST)
         return file_failure(path, "made", why);
+    if (fd >= 0 && !stat(store, &st))
+        (void)!fchown(fd, st.st_uid, st.st_gid);
+    if (fd >= 0)
+        close(fd);
     file_sync_all(store);
     return RGKV_OK;
 }
