@@ -152,7 +152,7 @@ static bool yields_room(const struct node *n, const struct replica *r, const str
  * and the shard loses no copy (P137). */
 static bool needs_all_voters(const struct node *n, const struct replica *r)
 {
-    return n->view.balancing_target == r->desc.gid;
+    return n->view.balancing_target == r->desc.gid && !MUTANT(move_ignores_voter);
 }
 
 /* The index up to which the pieces count as stored. A balancing move waits for each voter, not only for a quorum. */
@@ -177,7 +177,7 @@ static bool awaits_voter(const struct node *n, const struct replica *r, const st
     if (!needs_all_voters(n, r))
         return false;
     ARRAY_FOR_EACH(const struct raft_member, m, c->members, c->n)
-        if (m->voter && !member_health(n, r, m->id).stores && !MUTANT(move_ignores_voter))
+        if (m->voter && !member_health(n, r, m->id).stores)
             return true;
     return stored_index(n, r) < p->first_index;
 }
