@@ -20,7 +20,7 @@ struct standby_upgrade {
 };
 
 /* Takes orders whenever the mount's loop runs. The hook `repeat` is not used, and `save` must call
- * standby_upgrade_archive(). After loading, the function also tells the command that the upgrade is done. */
+ * standby_upgrade_archive(). After loading, the function also reports the finished upgrade to the command. */
 void standby_upgrade_listen(struct standby_upgrade *u, struct mount *m, const struct handover_hooks *hooks);
 void standby_upgrade_archive(struct archive *a, struct standby_upgrade *u);
 /* Takes no more orders, because the volume is owned. A command waits until the socket is closed, and then finds the

@@ -14,9 +14,9 @@
 
 /* ---- are programs at work? ---- */
 
-/* Begins a *trial* after a long wait: the copy rests briefly, to find out whether a program is busy. On a thin link the
- * copy itself lowers the rate of a busy program to a trickle, and only a rest tells the two apart. A real trickle must
- * cost the copy little, so trials are TRIAL_GAP_US apart, except after a wait of a second or more. */
+/* Begins a *trial* after a long wait: the copy pauses briefly, to find out whether a program is busy. On a slow link
+ * the copy itself lowers a busy program's request rate, so only a pause distinguishes it from an occasional writer.
+ * That one must cost the copy little, so trials are TRIAL_GAP_US apart, except after a wait of a second or more. */
 static void begin_trial(struct demand *d, uint64_t waited_us, uint64_t now_us)
 {
     if (now_us < d->next_trial_us && waited_us < DEMAND_LASTS_US)
