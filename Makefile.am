@@ -58,9 +58,9 @@ include tests/module.am
 # They hold the version.
 src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/virtual/control/librgkvfs_a-control_text.$(OBJEXT): $(srcdir)/configure.ac
 
-# The kernels of tests/vm.sh, the old releases, and the builds for arm64 and with sanitizers.
+# The kernels of tests/vm.sh, the old releases, and the builds for the other processor and with sanitizers.
 distclean-local:
-	rm -rf vm arm64 releases asan sanitizers
+	rm -rf vm cross releases asan sanitizers
 
 help:
 	@echo 'make                             rgkvd, rgkvfs and the tools'
@@ -84,6 +84,7 @@ help:
 	@echo 'make bench-everyday              a short form of the speed table, beside MooseFS and GlusterFS; as root'
 	@echo 'make deb                         packages for Debian'
 	@echo 'make bundle                      one archive with all libraries, for other distributions'
+	@echo 'make bundles                     that archive for x86-64 and for arm64, with checksums'
 	@echo 'make tag                         the tag of the release, for git describe'
 	@echo 'make install                     programs, manual, systemd units, completions'
 	@echo 'tests/README.md says which test is for what.'

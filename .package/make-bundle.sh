@@ -1,13 +1,15 @@
 #!/bin/bash
 # Builds the bundle: an archive with the programs and all their libraries, for any 64-bit Linux with systemd. It takes
-# the libraries from this system, and asks dpkg for their licences. `make bundle` calls it:
+# the libraries from this system, and asks dpkg for their licences. `make bundle` calls it in a build directory:
 #
-#   make-bundle.sh SOURCE VERSION OUTPUT      in a build directory; it writes OUTPUT/rgkvfs-VERSION-PROCESSOR.tar.gz
+#   make-bundle.sh SOURCE VERSION OUTPUT [PROCESSOR SYSROOT]       writes OUTPUT/rgkvfs-VERSION-PROCESSOR.tar.gz
+#
+# In a cross build (cross.sh), the libraries and the package database are those below SYSROOT.
 #
 # The archive has one directory. In it are bundle.sh, the maintainer scripts of the packages, the tree `files` with the
 # paths of `make install`, the list `contents` of that tree, and the line "VERSION PROCESSOR" in `release`.
 set -euo pipefail
-source=$(realpath "$1") version=$2 processor=$(uname -m)
+source=$(realpath "$1") version=$2 processor=${4:-$(uname -m)} root=${5:-}
 . "$source/.package/stage.sh"
 for tool in patchelf dpkg-query; do
     command -v $tool >/dev/null || { echo "make bundle needs $tool: see rgkv-install(7)" >&2; exit 1; }
@@ -25,9 +27,24 @@ mv "$output/build/all" "$top/files"
 
 # ---- the libraries ----
 
-needed=$(env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "${programs[@]/#/$prefix/sbin/}")
-! grep 'not found' <<<"$needed" >&2 || exit 1
-mapfile -t libraries < <(sed -nE 's,^\t(.* => )?(/.*) \(0x.*,\2,p' <<<"$needed" | sort -u)
+# needed_by FILE…: prints the names of the libraries that the files link to directly.
+needed_by() { for file; do patchelf --print-needed "$file"; done; }
+
+# ldd would have to run the programs, so follow their dependencies by hand. The C library itself depends on the loader.
+declare -A path_of
+wanted=$(needed_by "${programs[@]/#/$prefix/sbin/}")
+while [ -n "$wanted" ]; do
+    found=()
+    for library in $wanted; do
+        [ -z "${path_of[$library]:-}" ] || continue
+        path_of[$library]=$root/usr/lib/$processor-linux-gnu/$library
+        [ -e "${path_of[$library]}" ] || path_of[$library]=$root/usr/lib/$library
+        [ -e "${path_of[$library]}" ] || { echo "$library is not in $root/usr/lib" >&2; exit 1; }
+        found+=("${path_of[$library]}")
+    done
+    wanted=$(needed_by "${found[@]}")
+done
+mapfile -t libraries < <(printf '%s\n' "${path_of[@]}" | sort)
 # A loader works only with its own C library. So each set of libraries has a directory of its own, and a program changes
 # to the new set by the one rename that installs it.
 home=/usr/local/lib/rgkvfs/$(cat "${libraries[@]}" | md5sum | cut -c 1-12)
@@ -36,18 +53,19 @@ install -m 755 "${libraries[@]}" "$top/files$home"
 
 # LD_LIBRARY_PATH would reach the programs that ours start. Unlike RUNPATH, RPATH holds for all libraries.
 for program in "${programs[@]/#/$prefix/sbin/}"; do
-    strip --remove-section=.comment "$program"
+    "${root:+$processor-linux-gnu-}strip" --remove-section=.comment "$program"
     patchelf --set-interpreter "$home/$(basename "$(patchelf --print-interpreter "$program")")" "$program"
     patchelf --force-rpath --set-rpath "$home" "$program"
 done
 
 # ---- their licences ----
 
-# Debian 12 lists some files below /lib, and some below /usr/lib.
+query() { dpkg-query --admindir="$root/var/lib/dpkg" "$@"; }
+# Prints the package of a library. Debian 12 lists some files below /lib, and some below /usr/lib.
 owner_of() {
     local path
-    path=$(realpath "$1")
-    { dpkg-query -S "$path" 2>/dev/null || dpkg-query -S "${path#/usr}"; } | sed -n '/^diversion/!s/: .*//p'
+    path=/$(realpath --relative-to="$root/" "$1")
+    { query -S "$path" 2>/dev/null || query -S "${path#/usr}"; } | sed -n '/^diversion/!s/: .*//p'
 }
 doc=$prefix/share/doc/rgkvfs
 mkdir -p "$doc/licences"
@@ -60,8 +78,8 @@ origin=$(. /etc/os-release && echo "$PRETTY_NAME")
     echo
     for library in "${libraries[@]}"; do
         package=$(owner_of "$library")
-        cp "/usr/share/doc/${package%:*}/copyright" "$doc/licences/${package%:*}"
-        dpkg-query -W -f "${library##*/} \${source:Package} \${source:Version}\n" "$package"
+        cp "$root/usr/share/doc/${package%:*}/copyright" "$doc/licences/${package%:*}"
+        query -W -f "${library##*/} \${source:Package} \${source:Version}\n" "$package"
     done
 } >"$doc/libraries"
 cp -rL /usr/share/common-licenses "$doc/licences"

@@ -2,13 +2,15 @@
 # Installs the packages that the build needs (with apt, as root), and builds in .build/quickstart. It shows the
 # progress, and the whole output only after a failure.
 #
-#   sh fuse/build.sh TARGET…     targets of make, such as deb or bundle     (RGKVFS_BUILD=DIR: another build directory)
+#   sh fuse/build.sh TARGET…     targets of make, such as deb, bundle or bundles
+#
+# RGKVFS_BUILD=DIR selects another build directory.
 set -eu
-case ${1:--} in -*) echo "usage: sh fuse/build.sh TARGET..., such as deb or bundle" >&2 && exit 2 ;; esac
+case ${1:--} in -*) echo "usage: sh fuse/build.sh TARGET..., such as deb, bundle or bundles" >&2 && exit 2 ;; esac
 source=$(cd "$(dirname "$0")/.." && pwd)
 build=${RGKVFS_BUILD:-$source/.build/quickstart}
 log=$build/quickstart.log
-case $* in *deb* | *bundle*) needs=--pack ;; *) needs=--build-only ;; esac
+case $* in *bundles* | *cross*) needs=--cross ;; *deb* | *bundle*) needs=--pack ;; *) needs=--build-only ;; esac
 
 # CFLAGS cannot hold a path that needs quotes.
 prefix_map() { case $1 in *[![:alnum:]/._+@-]*) ;; *) echo "-ffile-prefix-map=$1=." ;; esac }
@@ -32,7 +34,7 @@ install_packages() { sh "$source/tests/packages.sh" $needs && echo finished; }
 compile() {
     cd "$build" &&
         { [ -f Makefile ] || configure; } &&
-        { [ $needs != --pack ] || find_driver; } &&
+        { [ $needs = --build-only ] || find_driver; } &&
         echo "files: $(make -n "$@" 2>/dev/null | grep -c '"  CC  ')" &&
         make -j"$(nproc)" "$@" &&
         echo finished
@@ -51,6 +53,7 @@ show_progress() {
         "Get:"* | "Setting up "*) advance "installing packages" ;;
         "This build has no CSI driver"*) echo "$line" ;;
         "  CC  "*) advance compiling ;;
+        *"/.package/cross.sh' "*) ;;
         *"/.package/"*".sh' "*) echo "  packing" ;;
         esac
     done

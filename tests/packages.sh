@@ -1,17 +1,22 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --pack | --basic | --vm | --guests | --nfs | --samba | --file-systems | --arm64]
+#   tests/packages.sh [--build-only | --pack | --cross | --basic | --vm | --guests | --nfs | --samba | --file-systems | --arm64]
 #
-# The options: only for building; for packing as well; for the quick tests as well; only for tests/vm.sh; only for tests/arm64.sh.
+# --build-only is for building, --pack also for packing, --cross also for the other processor's bundle, and --basic for
+# building and the quick tests. --vm has only what tests/vm.sh needs, and --arm64 what the tests on arm64 need.
 # --guests has what tests/long/guests.sh needs beyond --vm.
 # --nfs and --samba install only those servers, for tests/long. --file-systems is for tests/long/file-systems.sh.
-# The first two print apt's output. The standard error gets only a few lines about a wait or a failure.
+# The first three print apt's output. The standard error gets only a few lines about a wait or a failure.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
 pack_packages="dpkg-dev patchelf" # for `make deb` and `make bundle`
 driver_packages="libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler" # configure leaves rgkvfs-csi out without them.
+case $(uname -m) in
+aarch64) cross_packages="gcc-x86-64-linux-gnu libc6-dev-amd64-cross" ;;
+*) cross_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
+esac
 basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
 test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck pyflakes3 mypy curl chromium
@@ -20,12 +25,13 @@ test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim 
 case ${1:-} in
 --build-only) want=$packages && [ "$(id -u)" != 0 ] || want="$packages $driver_packages" ;;
 --pack) want="$packages $driver_packages $pack_packages" ;;
+--cross) want="$packages $driver_packages $pack_packages $cross_packages" ;;
 --basic) want="$packages $driver_packages $basic_packages" ;;
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
 --guests) want="libvirt-daemon-system libvirt-clients virtinst qemu-utils systemd dbus openssh-server sudo openssl
  e2fsprogs attr" ;;
 --file-systems) want="qemu-system-x86 busybox-static cpio kmod xz-utils e2fsprogs xfsprogs btrfs-progs f2fs-tools gcc make libelf1" ;;
---arm64) want="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user" ;;
+--arm64) want="$pack_packages $cross_packages qemu-user qemu-system-arm debootstrap e2fsprogs cpio kmod xz-utils" ;;
 --nfs) want="nfs-kernel-server" ;;
 --samba) want="samba smbclient iputils-arping" ;;
 *) want="$packages $driver_packages $basic_packages $test_packages" ;;
@@ -102,7 +108,7 @@ fail() {
 install_missing() { run_apt install --no-install-recommends --no-remove $missing || fail; }
 
 run_apt update >/dev/null || ! is_locked || fail # One broken source need not prevent the installation.
-case ${1:-} in --build-only | --pack) install_missing && exit ;; esac
+case ${1:-} in --build-only | --pack | --cross) install_missing && exit ;; esac
 
 exec >/dev/null
 run_apt check || fail # This waits for another installation, which the policy below must not affect.

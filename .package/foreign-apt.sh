@@ -1,0 +1,13 @@
+# shellcheck shell=bash
+# Fetches Debian packages for another processor, without installing them. apt uses this machine's sources and keys, but
+# keeps its lists and downloads in a private directory, so the machine's own packages stay as they are.
+
+# foreign_apt DIRECTORY ARCHITECTURE PROGRAM ARGUMENT…: runs apt-get or apt-cache as if no package were installed. The
+# lists and the downloaded files (archives/*.deb) go to DIRECTORY, which must be an absolute path.
+foreign_apt() {
+    mkdir -p "$1"/{lists,archives}/partial
+    # The machine's hooks are left out: they would delete its downloads, or rebuild its caches.
+    printf '#clear %s;\n' APT::Update::{Pre-Invoke,Post-Invoke,Post-Invoke-Success} APT::Architectures >"$1/apt.conf"
+    "$3" -c "$1/apt.conf" -o APT::Architecture="$2" -o APT::Architectures::="$2" -o Dir::State="$1" \
+        -o Dir::State::status=/dev/null -o Dir::Cache="$1" -o APT::Sandbox::User="$(id -un)" "${@:4}"
+}
