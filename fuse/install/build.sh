@@ -17,10 +17,13 @@ packages_fit() {
         has "$1" processor "$(fact 0 processor)" && has "$1" system "$(fact 0 system)"
 }
 
+# can_cross_build PROCESSOR: x86-64 and arm64 build for each other (.package/cross.sh).
+can_cross_build() { case "$1 $(fact 0 processor)" in "aarch64 x86_64" | "x86_64 aarch64") ;; *) false ;; esac }
+
 # Prefers a bundle given by --bundle, unless the machine has installed packages that this machine can build.
 choose_kind() {
     local processor recipe
-    recipe='"Building the bundle elsewhere" in man/rgkv-install.7.md has a command for that; then add --bundle FILE'
+    recipe='"Building the bundles elsewhere" in man/rgkv-install.7.md has a command for that; then add --bundle FILE'
     processor=$(fact "$1" processor)
     if packages_fit "$1" && { has "$1" release || [ ! -e "$work/given-$processor" ]; }; then
         set_fact "$1" kind packages
@@ -30,6 +33,9 @@ choose_kind() {
     elif has 0 builds && has 0 processor "$processor"; then
         set_fact "$1" kind bundle
         set_fact "$1" target bundle/made
+    elif has 0 builds && can_cross_build "$processor"; then
+        set_fact "$1" kind bundle
+        set_fact "$1" target cross/made
     elif has 0 builds; then
         refuse "$1" "its processor is $processor, and this machine builds for $(fact 0 processor). $recipe"
     else
@@ -74,13 +80,14 @@ assign_bundle() {
 has_this_build() { has "$1" "$(fact "$1" kind)_sum" "$(fact "$1" wanted)" && has "$1" release "$version"; }
 
 build_all() {
-    local machine targets
+    local machine targets needs=--pack
     targets=$(for machine in $machines; do facts "$machine" target; done | sort -u)
     if [ -n "$targets" ]; then
         echo "Building release $version in $build. The first time, that takes some minutes."
-        if ! has 0 user 0 && ! sh "$source/tests/packages.sh" --pack 2>/dev/null; then
+        ! any_has target cross/made || needs=--cross
+        if ! has 0 user 0 && ! sh "$source/tests/packages.sh" $needs 2>/dev/null; then
             echo "  installing packages"
-            as_root 0 sh "$source/tests/packages.sh" --pack </dev/null >/dev/null || exit 1
+            as_root 0 sh "$source/tests/packages.sh" $needs </dev/null >/dev/null || exit 1
         fi
         # shellcheck disable=SC2086
         sh "$source/fuse/build.sh" $targets || exit 1
