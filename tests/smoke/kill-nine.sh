@@ -9,16 +9,18 @@
 . "${top_srcdir:-.}/tests/lib/history-lib.sh" || exit 1
 full=${RGKVFS_FULL:-}
 limit "$([ -n "$full" ] && echo 1500 || echo 180)"
-n=$([ -n "$full" ] && echo 20000 || echo 1000)
+appends_min=$([ -n "$full" ] && echo 20000 || echo 1000)
+kills_min=$([ -n "$full" ] && echo 101 || echo 5)
 between=$([ -n "$full" ] && echo 5 || echo 25)
 
 # kills: one after the other, whoever it is at that moment; the appends go on before the next one is killed.
+# The appends end only after enough kills, because a slow machine makes many appends during each restart.
 kills() {
     local victim rounds=0 i
-    while ! appends_ended; do
+    while [ $rounds -lt "$kills_min" ] || [ "$(appends_done)" -lt "$appends_min" ]; do
         for victim in 101 ctl 1 2 3; do
             progress "$between"
-            appends_ended && break
+            nothing_failed || break 2
             case $victim in
             101 | ctl) victim=$(leader_of "$victim") || { fail "no leader to kill"; continue; } ;;
             esac
@@ -28,7 +30,9 @@ kills() {
             rounds=$((rounds + 1))
         done
     done
-    check "each victim was killed while appends ran ($rounds kills)" test "$rounds" -ge "$([ -n "$full" ] && echo 101 || echo 5)"
+    check_fails "the appends ran during all kills" appends_ended
+    appends_stop
+    n=$(appends_done)
     echo "$rounds nodes killed, one after the other"
 }
 
@@ -46,7 +50,7 @@ for bytes in 67108864 20000; do
     nodes_start 3
     mount_start a || exit 1
     join_all 101 || exit 1
-    appends_start "$work/a/log" "$n"
+    appends_start "$work/a/log" 1000000000
     history_start "$bytes" --mount "$work/a" --clients 6 --keys 6 --append 40 --put 10 --pause-ms 5
     kills
     appends_check "$work/a/log" "$n"

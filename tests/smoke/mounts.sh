@@ -42,12 +42,14 @@ check_same "B43 every append is there once" "$(sort "$a/log" | uniq | wc -l) $(w
 check_same "B43 none is torn" "$(grep -cvE '^writer [1-4] line [0-9]+$' "$b/log")" 0
 
 # a large append is one Append: two writers never mix
-check "B43 appends of 1 MiB - 4 KiB are atomic" python3 - "$a" "$b" <<'PY'
-import os, sys, threading, strict_threads
-n = 1044480
+check "B43 appends of 1 MiB minus a page are atomic" python3 - "$a" "$b" <<'PY'
+import mmap, os, sys, threading, strict_threads
+n = 2**20 - mmap.PAGESIZE
 def run(d, c):
     fd = os.open(d + "/big", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
-    for _ in range(3): assert os.write(fd, c * n) == n
+    data = memoryview(mmap.mmap(-1, 2**20))[mmap.PAGESIZE - 1:-1] # It touches as many pages as this length can.
+    data[:] = c * n
+    for _ in range(3): assert os.write(fd, data) == n
     os.close(fd)
 t = [threading.Thread(target=run, args=(d, c)) for d, c in ((sys.argv[1], b"a"), (sys.argv[2], b"b"))]
 [x.start() for x in t]; [x.join() for x in t]
