@@ -10,6 +10,7 @@ case $1 in
 *tests/long/guests.sh | *tests/long/file-systems.sh) exec "$@" ;; # They install packages, and download a kernel.
 *tests/long/nfs.sh | *tests/long/samba-address.sh | *tests/long/lxc.sh) exec "$@" ;; # They install their servers.
 *tests/long/install.sh) exec "$@" ;; # It downloads Debian 13.
+*tests/long/mixed-cluster.sh | *tests/long/small-memory.sh) exec "$@" ;; # They download a system for arm64.
 *tests/long/newest-libraries.sh) [ $# != 1 ] || exec "$@" ;; # It downloads, and then calls itself with an argument.
 *tests/smoke/* | *tests/system/* | *tests/releases/* | *tests/long/* | *tests/bench/*) ;;
 *) exec "$@" ;;

@@ -6,7 +6,8 @@
 #
 # SERIES is 6.1 or 6.12 (default: both). TEST is a name such as `basic`, or the path of a bash script relative to the
 # top directory (default: the mount's tests of `make check`, in their short form). RGKVD and RGKVFS select other
-# programs than those of the build directory.
+# programs than those of the build directory. SERIES may also be arm64-4k or arm64-16k: an arm64 machine with pages of
+# that size, which runs the cross build on a system of its own (tests/lib/arm64-lib.sh).
 #
 # The guest is root and sees /usr, /etc, the sources and the build directory of this machine, read only. Its clock
 # counts instructions, one in each nanosecond, so neither the emulation nor the load of this machine makes a call time
@@ -25,7 +26,7 @@ source=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath "${top_builddir:-.}")
 rgkvd=${RGKVD:-$build/rgkvd}
 rgkvfs=${RGKVFS:-$build/rgkvfs}
-. "$source/tests/lib/kernel-lib.sh"
+. "$source/tests/lib/arm64-lib.sh"
 
 kernels=() clock=(-icount shift=0) disks=() variables=()
 while :; do
@@ -73,7 +74,13 @@ mkdir /new && mount -t tmpfs -o mode=755 none /new && cd /new || poweroff -f
 mkdir -p usr etc src build job kernel tmp proc sys dev run root var/tmp var/lib
 chmod 1777 tmp var/tmp
 for name in bin sbin lib lib64; do ln -s usr/$name $name; done
-for name in usr etc src build job kernel; do
+shares="usr etc src build job kernel"
+if [ "$(uname -m)" = aarch64 ]; then
+    shares="src build job kernel"
+    mkdir /system && mount -t devtmpfs none /dev && mount -t ext4 -o ro LABEL=system /system
+    for name in usr etc; do mount --bind /system/$name $name; done
+fi
+for name in $shares; do
     mount -t 9p -o trans=virtio,version=9p2000.L,msize=512000,cache=loose,ro $name $name
 done
 mount -t proc none proc
@@ -127,26 +134,46 @@ while :; do :; done # No program can be loaded any more.
 JOB
 }
 
-# boot DIRECTORY: runs the job on the kernel that is unpacked there. Succeeds if the guest finished and no test failed.
+# prepare SERIES: fetches the kernel, and sets the variables that `boot` needs. On failure $kernel has the reason.
+prepare() {
+    local system
+    if [[ $1 != arm64-* ]]; then
+        guest_build=$build guest_rgkvd=$rgkvd guest_rgkvfs=$rgkvfs busybox=/bin/busybox console=ttyS0 system_disk=()
+        emulator=(qemu-system-x86_64 -accel tcg -cpu Nehalem -nodefaults -display none -no-reboot)
+        kernel=$(kernel_fetch "$1")
+        return
+    fi
+    kernel=$(arm64_is_available) || return 1
+    arm64_build "$build" daemon-programs || die "the build for arm64 has failed"
+    system=$(arm64_system "$build") || { kernel=$system && return 1; }
+    kernel=$(arm64_kernel "${1#arm64-}") || return 1
+    guest_build=$build/cross/build busybox=$system/busybox console=ttyAMA0
+    guest_rgkvd=$guest_build/rgkvd guest_rgkvfs=$guest_build/rgkvfs
+    emulator=("${arm64_qemu[@]}" -cpu "$(arm64_cpu "$kernel")")
+    system_disk=(-drive "file=$system/root.img,format=raw,if=virtio,readonly=on")
+}
+
+# Runs the job on the prepared kernel. Succeeds if the guest finished and no test failed.
 boot() {
     local shares=() share share_options=security_model=none,readonly=on,multidevs=remap
+    install -D -m 755 "$guest_rgkvd" "$work/job/rgkvd" && install -m 755 "$guest_rgkvfs" "$work/job/rgkvfs" || return 1
+    write_job >"$work/job/run"
     rm -rf "$work/initrd"
     mkdir -p "$work/initrd/bin"
-    kernel_copy_modules "$1" "$work/initrd/modules" virtio_pci virtio_blk 9pnet_virtio 9p fuse overlay nf_tables \
+    kernel_copy_modules "$kernel" "$work/initrd/modules" virtio_pci virtio_blk 9pnet_virtio 9p fuse overlay nf_tables \
         tcp_diag loop crc32c_generic ext4 xfs veth sch_tbf || return 1
-    cp /bin/busybox "$work/initrd/bin/"
+    cp "$busybox" "$work/initrd/bin/"
     write_init >"$work/initrd/init"
     chmod +x "$work/initrd/init"
     (cd "$work/initrd" && find . | cpio -o -H newc --quiet) >"$work/initrd.cpio"
-    for share in usr=/usr etc=/etc "src=$source" "build=$build" "job=$work/job" "kernel=$1"; do
+    for share in usr=/usr etc=/etc "src=$source" "build=$guest_build" "job=$work/job" "kernel=$kernel"; do
         shares+=(-virtfs "local,mount_tag=${share%%=*},path=${share#*=},$share_options")
     done
     : >"$work/console"
     # With random addresses, qemu would translate a program's code again for each process.
-    qemu-system-x86_64 -accel tcg "${clock[@]}" -cpu Nehalem -smp 1 -m 4096 -nodefaults -display none \
-        -serial "file:$work/console" -no-reboot -kernel "$1/vmlinuz" -initrd "$work/initrd.cpio" \
-        -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off norandmaps" \
-        "${shares[@]}" "${disks[@]}" </dev/null &
+    "${emulator[@]}" "${clock[@]}" -smp 1 -m 4096 -serial "file:$work/console" -kernel "$kernel/vmlinuz" \
+        -initrd "$work/initrd.cpio" -append "console=$console quiet loglevel=3 panic=-1 mitigations=off norandmaps" \
+        "${shares[@]}" "${disks[@]}" "${system_disk[@]}" </dev/null &
     qemu=$!
     tail -n +1 -f --pid="$qemu" "$work/console" | sed -u 's/\r$//' &
     wait
@@ -154,15 +181,11 @@ boot() {
     grep -aq "^0 of ${#tests[@]} tests failed" "$work/console"
 }
 
-install -D -m 755 "$rgkvd" "$work/job/rgkvd"
-install -m 755 "$rgkvfs" "$work/job/rgkvfs"
-write_job >"$work/job/run"
-
 booted=0 status=0
 for series in "${kernels[@]}"; do
-    if kernel=$(kernel_fetch "$series"); then
+    if prepare "$series"; then
         booted=$((booted + 1))
-        boot "$kernel" || status=1
+        boot || status=1
     else
         echo "not tried: Linux $series: $kernel"
     fi

@@ -27,10 +27,10 @@ kernel_cached() (
 # kernel_download [APT_OPTION…] PACKAGE…: downloads into the current directory.
 kernel_download() { apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$@"; }
 
-# kernel_unpack PACKAGE: a COMMAND for kernel_cached.
+# kernel_unpack PACKAGE [DOWNLOAD…]: a COMMAND for kernel_cached. The command DOWNLOAD replaces kernel_download.
 kernel_unpack() {
     local version=${1#linux-image-}
-    kernel_download "$1" || return 1
+    "${2:-kernel_download}" "${@:3}" "$1" || return 1
     dpkg-deb --fsys-tarfile ./*.deb | tar -x --wildcards './boot/vmlinuz*' '*/modules.*' '*/kernel/fs/*' \
         '*/kernel/net/*' '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/arch/*/crypto/*' '*/kernel/drivers/*virtio*' \
         '*/kernel/drivers/block/loop.*' '*/kernel/drivers/net/veth.*' '*/kernel/drivers/net/net_failover.*' \
