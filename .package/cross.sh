@@ -44,9 +44,9 @@ unpack() {
 update_sysroot() {
     local packages file link
     echo "progress: fetching the libraries for $architecture"
-    cross_apt update || true # A source for only one processor need not prevent the build.
+    cross_apt update || true # Some of the repositories may lack this architecture.
     packages=$(newest_packages) || fail "apt's sources do not supply the libraries for $architecture." \
-        "Check the network. Ubuntu keeps that processor on other servers, so build in a Debian container there:" \
+        "Check the network. Ubuntu's default mirrors lack $architecture, so on Ubuntu build in a Debian container:" \
         "see \"Building the bundles elsewhere\" in rgkv-install(7)."
     [ "$packages" != "$(cat "$root/packages" 2>/dev/null)" ] || return 0
     cross_apt install -y --download-only --no-install-recommends "${libraries[@]}"
@@ -73,7 +73,10 @@ command -v $triplet-gcc >/dev/null ||
 update_sysroot
 mkdir -p "$cross/build" "$output"
 cd "$cross/build"
-[ -e Makefile ] || configure "${@:4}"
+if [ ! -e Makefile ] || [ "$(cat options 2>/dev/null)" != "${*:4}" ]; then
+    configure "${@:4}"
+    echo "${*:4}" >options
+fi
 echo "files: $(make -n packed-programs | grep -c '"  CC  ')" # fuse/build.sh shows the progress from such lines.
 make -j"$(nproc)" packed-programs
 bash "$source/.package/make-bundle.sh" "$source" "$version" bundle $processor "$root" >/dev/null

@@ -27,24 +27,31 @@ mv "$output/build/all" "$top/files"
 
 # ---- the libraries ----
 
-# needed_by FILE…: prints the names of the libraries that the files link to directly.
-needed_by() { for file; do patchelf --print-needed "$file"; done; }
+# native_libraries PROGRAM…: prints the paths of all libraries that the programs load, including the loader.
+native_libraries() {
+    local needed
+    needed=$(env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "$@") && ! grep 'not found' <<<"$needed" >&2 &&
+        sed -nE 's,^\t(.* => )?(/.*) \(0x.*,\2,p' <<<"$needed"
+}
 
-# ldd would have to run the programs, so follow their dependencies by hand. The C library itself depends on the loader.
-declare -A path_of
-wanted=$(needed_by "${programs[@]/#/$prefix/sbin/}")
-while [ -n "$wanted" ]; do
-    found=()
-    for library in $wanted; do
-        [ -z "${path_of[$library]:-}" ] || continue
-        path_of[$library]=$root/usr/lib/$processor-linux-gnu/$library
-        [ -e "${path_of[$library]}" ] || path_of[$library]=$root/usr/lib/$library
-        [ -e "${path_of[$library]}" ] || { echo "$library is not in $root/usr/lib" >&2; exit 1; }
-        found+=("${path_of[$library]}")
+# foreign_libraries FILE…: the same below the sysroot. ldd cannot inspect the programs of another processor, so this
+# follows DT_NEEDED recursively. It also finds the loader, because the C library depends on the loader.
+declare -A seen
+foreign_libraries() {
+    local names name path
+    names=$(for path; do patchelf --print-needed "$path" || exit 1; done) || return 1
+    for name in $names; do
+        [ -z "${seen[$name]:-}" ] || continue
+        seen[$name]=1 path=$root/usr/lib/$processor-linux-gnu/$name
+        [ -e "$path" ] || path=$root/usr/lib/$name
+        echo "$path"
+        foreign_libraries "$path" || return 1
     done
-    wanted=$(needed_by "${found[@]}")
-done
-mapfile -t libraries < <(printf '%s\n' "${path_of[@]}" | sort)
+}
+
+if [ -z "$root" ]; then list=native_libraries; else list=foreign_libraries; fi
+needed=$($list "${programs[@]/#/$prefix/sbin/}")
+mapfile -t libraries < <(sort -u <<<"$needed")
 # A loader works only with its own C library. So each set of libraries has a directory of its own, and a program changes
 # to the new set by the one rename that installs it.
 home=/usr/local/lib/rgkvfs/$(cat "${libraries[@]}" | md5sum | cut -c 1-12)

@@ -7,7 +7,7 @@
 # building and the quick tests. --vm has only what tests/vm.sh needs, and --arm64 what the tests on arm64 need.
 # --guests has what tests/long/guests.sh needs beyond --vm.
 # --nfs and --samba install only those servers, for tests/long. --file-systems is for tests/long/file-systems.sh.
-# The first three print apt's output. The standard error gets only a few lines about a wait or a failure.
+# --build-only, --pack and --cross print apt's output. The standard error gets only a few lines about a wait or a failure.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"

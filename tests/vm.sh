@@ -7,7 +7,7 @@
 # SERIES is 6.1 or 6.12 (default: both). TEST is a name such as `basic`, or the path of a bash script relative to the
 # top directory (default: the mount's tests of `make check`, in their short form). RGKVD and RGKVFS select other
 # programs than those of the build directory. SERIES may also be arm64-4k or arm64-16k: an arm64 machine with pages of
-# that size, which runs the cross build on a system of its own (tests/lib/arm64-lib.sh).
+# that size (tests/lib/arm64-lib.sh). It runs the cross build, ignores RGKVD and RGKVFS, and has its own /usr and /etc.
 #
 # The guest is root and sees /usr, /etc, the sources and the build directory of this machine, read only. Its clock
 # counts instructions, one in each nanosecond, so neither the emulation nor the load of this machine makes a call time

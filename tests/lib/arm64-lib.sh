@@ -1,5 +1,5 @@
 # An emulated arm64 machine: Debian 13's kernels, and a root file system of this machine's Debian release. Bash, as
-# root, on x86-64. The first three functions need a network. They keep their results beside those of kernel-lib.sh.
+# root, on x86-64. These functions need a network. Kernels and the root file system go to kernel-lib.sh's cache.
 #
 #     arm64_build BUILD TARGET…         builds the bundle, and then each TARGET in BUILD/cross/build
 #     kernel=$(arm64_kernel 16k)        4k or 16k: the size of its pages
@@ -73,15 +73,10 @@ mkdir /new && mount -t devtmpfs none /dev && mount -t ext4 /dev/vda /new && cp -
 INIT
 }
 
-# arm64_bootstrap BUILD KERNEL: a COMMAND for kernel_cached. debootstrap downloads the packages here, and installs them
-# in a guest, because their scripts run arm64 programs. The system gets the libraries of the cross build.
+# arm64_bootstrap KERNEL RELEASE PACKAGES: a COMMAND for kernel_cached. debootstrap downloads the packages here, and
+# installs them in a guest, because their scripts run arm64 programs.
 arm64_bootstrap() {
-    local packages=(systemd systemd-sysv dbus openssh-server iproute2 procps kmod fuse3 busybox-static python3 attr acl
-        sqlite3 python3-lmdb strace nftables)
-    mapfile -t -O ${#packages[@]} packages < <(grep -o '^lib[^_]*' "$1/cross/sysroot/packages" | grep -v -- -dev)
-    # shellcheck source=/dev/null
-    debootstrap --foreign --arch=arm64 --variant=minbase --include="$(IFS=, && echo "${packages[*]}")" \
-        "$(. /etc/os-release && echo "$VERSION_CODENAME")" root "$(arm64_mirror)" >log 2>&1 ||
+    debootstrap --foreign --arch=arm64 --variant=minbase --include="$3" "$2" root "$(arm64_mirror)" >log 2>&1 ||
         { tail -n 5 log && return 1; }
     dpkg-deb -x root/var/cache/apt/archives/busybox-static_*.deb busybox &&
         cp "$(find busybox -path '*/bin/busybox')" out/busybox || return 1
@@ -98,20 +93,26 @@ if /debootstrap/debootstrap --second-stage; then
 else
     tail -n 20 /debootstrap/debootstrap.log
 fi
-sleep 1 # The serial line sends the last words. The end of this process then stops the machine.
+sleep 1 # Let the serial console drain. When init exits, the kernel panics and qemu stops.
 INIT
-    mkfs.ext4 -q -b 4096 -L system -d root out/root.img 16G >/dev/null && arm64_initrd initrd "$2" out/busybox &&
-        "${arm64_qemu[@]}" -cpu "$(arm64_cpu "$2")" -m 2048 -serial file:log -kernel "$2/vmlinuz" -initrd initrd.cpio \
+    mkfs.ext4 -q -b 4096 -L system -d root out/root.img 16G >/dev/null && arm64_initrd initrd "$1" out/busybox &&
+        "${arm64_qemu[@]}" -cpu "$(arm64_cpu "$1")" -m 2048 -serial file:log -kernel "$1/vmlinuz" -initrd initrd.cpio \
             -append 'quiet panic=-1 mitigations=off norandmaps' \
             -drive file=out/root.img,format=raw,if=virtio,cache=unsafe </dev/null || return 1
     grep -aq '^the system is complete' log || { tail -n 60 log && return 1; }
 }
 
-# arm64_system BUILD: prints the directory of the root file system. Making it takes some minutes.
+# arm64_system BUILD: prints the directory of a root file system with the libraries of that cross build. The directory's
+# name has a checksum of the package names, so other libraries give a new system. Making it takes some minutes.
 arm64_system() {
-    local kernel
+    local kernel release packages directory
     kernel=$(arm64_kernel 4k) || { echo "$kernel" && return 1; }
-    kernel_cached "$arm64_cache/arm64-system" arm64_bootstrap "$1" "$kernel" ||
+    release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+    packages=systemd,systemd-sysv,dbus,openssh-server,iproute2,procps,kmod,fuse3,busybox-static,python3,attr,acl
+    packages+=,sqlite3,python3-lmdb,strace,nftables
+    packages+=,$(grep -o '^lib[^_]*' "$1/cross/sysroot/packages" | grep -v -- -dev | LC_ALL=C sort | paste -sd,)
+    directory=$arm64_cache/arm64-$release-$(md5sum <<<"$packages" | cut -c 1-8)
+    kernel_cached "$directory" arm64_bootstrap "$kernel" "$release" "$packages" ||
         { echo "debootstrap has failed" && return 1; }
-    echo "$arm64_cache/arm64-system"
+    echo "$directory"
 }

@@ -86,7 +86,7 @@ pi_start() {
     for i in 1 2; do cp "$work/hosts" "$work/$i/root/etc/hosts"; done
     cp "$work/keys/known_hosts" "$root/root/.ssh"
     step "kv1 has the build directory" share_build 1 "$build"
-    halt 1 # share_build has replaced the list of binds.
+    halt 1 # share_build has reset the list of binds, so add /srv and boot again.
     echo "$disks/1 /srv" >>"$work/binds-1"
     step "and its disk" power_on_with_sshd 1
 

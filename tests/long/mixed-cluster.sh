@@ -9,9 +9,10 @@ set -euo pipefail
 # ---- the installer ----
 
 has_checksums() { runs make -s -C "$build" bundles && runs env -C "$build/bundle" sha256sum -c SHA256SUMS; }
-# kv1 has no network, so this build uses the package lists and the libraries that it has.
+# Forces another cross build, which will use the cached package lists, because kv1 has no network.
 forget_cross_build() { on 1 rm -f "$build/cross/made" "$build/bundle/rgkvfs-$version-aarch64.tar.gz"; }
-pi_runs_bundle() { on_pi sh -c 'grep -q /usr/local/lib/rgkvfs/ "/proc/$(pidof rgkvd)/maps" && ! command -v cc make'; }
+# shellcheck disable=SC2016 # The machine's shell expands it.
+pi_runs_bundle() { on_pi sh -c 'grep -q /usr/local/lib/rgkvfs/ "/proc/$(pidof rgkvd)/maps" && ! command -v cc'; }
 pi_node() { on_pi systemctl show -p MainPID rgkvd; }
 restarts_nothing() {
     local before
@@ -27,8 +28,9 @@ runs_second_build='for name in rgkvd rgkvfs; do grep -q "the second build" "/pro
 
 # ---- a volume ----
 
-# The arguments are the round and the number of rows so far. Names with bytes above 127 sort differently where `char`
-# is unsigned. SQLite maps a file for its write-ahead log.
+# This script mounts the volume, verifies the previous round, writes more, and unmounts. Its arguments are the round and
+# the number of rows so far. It uses names with bytes above 127, which sort differently where `char` is unsigned, and
+# SQLite's WAL mode, which maps a file.
 # shellcheck disable=SC2016 # The machine's shell expands it.
 visit='mkdir -p /mnt/db
     rgkvfs volume mount db /mnt/db -o wait=60

@@ -2,7 +2,7 @@
 # A machine with 1 GiB of memory and no swap runs a node and a mount with the default options. It copies more than its
 # memory as the leader, and catches up after a power cut, without the OOM killer. The machine is the emulated Pi.
 #
-#     tests/long/small-memory.sh        MIB: the size of each large file (default 1536); PAGES=4k: pages of 4 KiB
+#     tests/long/small-memory.sh        MIB: the size of each set of files (default 1536); PAGES=4k: pages of 4 KiB
 set -euo pipefail
 . "$(dirname "$0")/../lib/pi-lib.sh"
 mib=${MIB:-1536}

@@ -14,7 +14,7 @@ kills_min=$([ -n "$full" ] && echo 101 || echo 5)
 between=$([ -n "$full" ] && echo 5 || echo 25)
 
 # kills: one after the other, whoever it is at that moment; the appends go on before the next one is killed.
-# The appends end only after enough kills, because a slow machine makes many appends during each restart.
+# The appends go on until enough nodes were killed: where restarts are slow, a fixed number would end too early.
 kills() {
     local victim rounds=0 i
     while [ $rounds -lt "$kills_min" ] || [ "$(appends_done)" -lt "$appends_min" ]; do
