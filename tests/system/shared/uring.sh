@@ -69,7 +69,9 @@ def only_the_eighth_try_of_a_refused_call_gets_einval(a, b):
     log = read(f"{top_a}/.ctrl/error").decode()
     errors = [line.split(f"{os.path.basename(a)}/f ")[1].split()[0].rstrip(":")
               for line in log.splitlines() if f"{os.path.basename(a)}/f " in line]
-    assert errors == ["EOPNOTSUPP"] * 10 or errors[-16:] == (["EOPNOTSUPP"] * 7 + ["EINVAL"]) * 2, log
+    # Kernels try a refused call once, twice, or until it fails with another errno.
+    gives_up = errors in (["EOPNOTSUPP"] * 10, ["EOPNOTSUPP"] * 20)
+    assert gives_up or errors[-16:] == (["EOPNOTSUPP"] * 7 + ["EINVAL"]) * 2, log
 
 @case
 def a_failed_append_keeps_what_another_mount_appended(a, b):
