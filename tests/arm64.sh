@@ -46,7 +46,7 @@ test_mount() (
     cd "$source"
     top_builddir=$native bash tests/vm.sh --kernel "arm64-$1" tests/smoke/*.sh volume-mapped refused-pages lock-across \
         lmdb direct holes fallocate staging buffered-writes errors-reach one-version volume-calls volume-extent-reads \
-        local-reads
+        local-reads page-size
 )
 step_4k() { test_mount 4k; }
 step_16k() { test_mount 16k; }

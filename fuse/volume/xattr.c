@@ -107,6 +107,8 @@ static void change(struct request *r, fuse_ino_t id, const char *name, struct vo
                           "the files of a volume have no lifetimes, and its limit is set from a shared mount");
     else if (!xattr_is_stored(r->call.m->options->acl, name))
         call_reply_errno(&r->call, foreign);
+    else if (xattr_is_oversized_acl(name, c.data.len))
+        call_reply_errno(&r->call, E2BIG);
     else if (c.op == VOLUME_REMOVEXATTR || !xattr_refused_by_format(&r->call, name))
         request_run(r, &c, xattr_is_acl(name) ? reply_list_changed : request_reply_ok);
 }

@@ -22,12 +22,10 @@ def dictated_free(free_bytes: int, *directories: str) -> Iterator[None]:
 
 def use_up_overdraft(directory: str) -> None:
     """Adds 64 MiB to a directory that is at its limit, through a mapping of its empty file `overdraft`. Each changed
-    byte counts as a block of 64 KiB. Few pages are dirty at a time, because the kernel would otherwise begin to write
-    back the caller's pages, too."""
+    byte counts as a block of 64 KiB."""
     with open(f"{directory}/overdraft", "r+b") as file:
         file.truncate(64 << 20)
         with mmap.mmap(file.fileno(), 0) as memory:
             memory.madvise(mmap.MADV_RANDOM)
-            for start in range(0, len(memory), 4 << 20):
-                memory[start:start + (4 << 20):64 << 10] = b"x" * 64
-                memory.flush()
+            memory[::64 << 10] = b"x" * 1024
+            memory.flush()

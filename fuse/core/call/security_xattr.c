@@ -11,6 +11,8 @@ static bool is_security(const char *name)
     return rights_is_xattr(bytes_str(name)) && strcmp(name, "security.selinux") != 0;
 }
 
+bool xattr_is_oversized_acl(const char *name, size_t size) { return size > ACL_BYTES_MAX && xattr_is_acl(name); }
+
 bool xattr_is_stored(bool with_lists, const char *name)
 {
     return text_starts(name, "user.") || (with_lists && is_security(name));

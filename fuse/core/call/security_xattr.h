@@ -11,6 +11,8 @@ static inline bool xattr_is_empty_acl(const char *name, size_t size)
 {
     return size <= sizeof(uint32_t) && xattr_is_acl(name);
 }
+/* True for a list with more entries than every kernel can read. Only a kernel with pages of over 4 KiB passes it on. */
+bool xattr_is_oversized_acl(const char *name, size_t size);
 /* True if a mount with or without lists keeps attributes of that name in the store. */
 bool xattr_is_stored(bool with_lists, const char *name);
 /* Ends a listxattr with those of the store's names that such a mount keeps. `with_mark` adds PRIVATE_XATTR. */

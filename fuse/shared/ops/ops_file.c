@@ -32,12 +32,17 @@ static void forget_handle(struct handle *h)
 
 /* True if the file's reads and writes go through the kernel's pages, and not by direct I/O.
  *
+ * A file that is only appended to always gets direct I/O. The page cache would split a write at the end of a page, and
+ * another mount's append could then come between the pieces.
+ *
  * The NFS server of Linux 6.1 and 6.12 passes a write as a vector of single pages, and direct I/O makes one request of
  * each page. The page cache merges them, and still sends exactly the written bytes before the write returns. A file
  * that may also be read keeps direct I/O, because the server would read cached pages without asking the mount. */
 static bool uses_pages(const struct options *o, int flags)
 {
-    return o->cache_s > 0 || (o->nfs && (flags & (O_ACCMODE | O_APPEND | O_DIRECT)) == O_WRONLY);
+    if ((flags & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND))
+        return false;
+    return o->cache_s > 0 || (o->nfs && (flags & (O_ACCMODE | O_DIRECT)) == O_WRONLY);
 }
 
 /* `a` is NULL if the open has not read the attributes. */
