@@ -6,8 +6,9 @@
 # lists and the downloaded files (archives/*.deb) go to DIRECTORY, which must be an absolute path.
 foreign_apt() {
     mkdir -p "$1"/{lists,archives}/partial
+    : >"$1/status" # apt puts its locks beside this file.
     # Disable apt's update hooks, which act on the system's own package cache, and its other architectures.
     printf '#clear %s;\n' APT::Update::{Pre-Invoke,Post-Invoke,Post-Invoke-Success} APT::Architectures >"$1/apt.conf"
     "$3" -c "$1/apt.conf" -o APT::Architecture="$2" -o APT::Architectures::="$2" -o Dir::State="$1" \
-        -o Dir::State::status=/dev/null -o Dir::Cache="$1" -o APT::Sandbox::User="$(id -un)" "${@:4}"
+        -o Dir::State::status="$1/status" -o Dir::Cache="$1" -o APT::Sandbox::User="$(id -un)" "${@:4}"
 }
