@@ -68,7 +68,7 @@ arm64_initrd() {
 #!/bin/busybox sh
 /bin/busybox --install -s /bin
 for module in /modules/*; do insmod "$module"; done
-mkdir /new && mount -t devtmpfs none /dev && mount -t ext4 /dev/vda /new && cp -a /files/. /new &&
+mkdir /new && mount -t devtmpfs none /dev && mount -t ext4 /dev/vda /new && cp -af /files/. /new &&
     mount --move /dev /new/dev && exec switch_root /new /sbin/init
 INIT
 }
