@@ -1,7 +1,8 @@
 #!/bin/sh
 # Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in rgkv(7).
+# man/README.md has the same list, and the pages that it marks for new users have at most 15,000 words together.
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
-# rgkv-monitoring(7) has each kind of problem in the table of its state, and no other kinds.
+# rgkv-status(7) has each kind of problem in the table of its state, and no other kinds.
 # Only rgkv-releases(7) names older releases, and only those from which an upgrade is tested.
 set -eu
 for tool in man lexgrog lowdown python3; do
@@ -14,7 +15,7 @@ trap 'rm -rf "$work"' EXIT
 bad=0
 complain() { echo "$*"; bad=1; }
 
-for source in man/*.md; do
+for source in man/rgkv*.md; do
     name=$(basename "$source" .md)
     page=$work/$name
     sh man/make-page.sh "$source" >"$page"
@@ -23,8 +24,16 @@ for source in man/*.md; do
     ! grep -E '\]\(|\.[1-8]\.md|```|\*\*|^ *: [A-Z]' "$work/text" || complain "$source: markup is left in these lines"
     lexgrog "$page" | grep -qF "\"${name%.*} - " || complain "$source: the first line is not '# NAME(SECTION): what'"
     grep -qw "man/$name" man/module.am || complain "man/module.am does not list $name"
-    [ "$name" = rgkv.7 ] || grep -q "^| .*($name.md)" man/rgkv.7.md || complain "man/rgkv.7.md does not list $name"
+    grep -q "^| .*($name.md)" man/rgkv.7.md || complain "man/rgkv.7.md does not list $name"
 done
+
+contents() { grep -E '^\| \[rgkv[^|]*\.md\)( ★)? \|' "$1"; }
+contents man/README.md >"$work/contents"
+contents man/rgkv.7.md | diff -U 0 --label man/README.md --label man/rgkv.7.md "$work/contents" - ||
+    complain "man/README.md and man/rgkv.7.md list different pages"
+words=$(sed -n 's,.*](\(.*\)) ★ .*,man/\1,p' "$work/contents" | xargs cat | wc -w)
+[ "$words" -gt 0 ] && [ "$words" -le 15000 ] ||
+    complain "the pages for new users have $words words: move details to a reference page, and do not compress them"
 
 node_options=src/rgkvd/options.c mount_options=fuse/host/options.c commands=fuse/cli/command/table.c
 problems=src/ctrl/status/status.h notes=man/rgkv-releases.7.md
@@ -37,7 +46,8 @@ for option in $(sed -n '/options_usage/,/;$/p' $mount_options | grep -oE -- '-o 
         complain "man/rgkvfs.8.md does not name -o $option"
 done
 for command in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' $commands); do
-    grep -q "^| .*\`$command\`.* | " man/rgkvfs.8.md || complain "man/rgkvfs.8.md does not list the command $command"
+    grep -q "^| .*\`$command\`.* | " man/rgkvfs-commands.8.md ||
+        complain "man/rgkvfs-commands.8.md does not list the command $command"
 done
 
 sed -n '/define PROBLEM_KINDS/,/^$/ s/^ *X([A-Z_]*, *"\(.*\)", *\([A-Z]*\)).*/\1 \2/p' $problems | sort >"$work/code"
@@ -45,12 +55,12 @@ awk -F '`' '!/^\|/ { state = "" }
     state && NF > 1 { print $2, state }
     $0 == "| kind | the cluster is down |" { state = "DOWN" }
     $0 == "| kind | the cluster is degraded |" { state = "DEGRADED" }
-    $0 == "| kind | notice |" { state = "SOUND" }' man/rgkv-monitoring.7.md | sort >"$work/manual"
+    $0 == "| kind | notice |" { state = "SOUND" }' man/rgkv-status.7.md | sort >"$work/manual"
 [ -s "$work/code" ] || complain "$problems has no PROBLEM_KINDS"
-diff -U 0 --label $problems --label man/rgkv-monitoring.7.md "$work/code" "$work/manual" ||
-    complain "man/rgkv-monitoring.7.md and PROBLEM_KINDS differ in these kinds"
+diff -U 0 --label $problems --label man/rgkv-status.7.md "$work/code" "$work/manual" ||
+    complain "man/rgkv-status.7.md and PROBLEM_KINDS differ in these kinds"
 
-for source in man/*.md; do
+for source in man/rgkv*.md; do
     for version in $(grep -oE '[0-9][0-9.]*[0-9]' "$source" | grep -xE '0\.[0-9]+\.[0-9]+' | sort -u); do
         if grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac; then
             continue

@@ -58,7 +58,7 @@ check_empty_members() {
 check_sponsor() {
     any_has action join && has "$sponsor" insecure || return 0
     set_fact "$sponsor" obstacle "its cluster has no secret, so it has no tokens for new machines." \
-        "Follow \"Give a cluster a secret\" in man/rgkv-upgrade.7.md first"
+        "Follow \"Give a cluster a secret\" in man/rgkv-security.7.md first"
 }
 
 # Turns the obstacles into refusals if --cluster has machines to set up, or refuses anyway. Otherwise they become

@@ -14,7 +14,7 @@ fi
 limit 600
 one_group
 chmod 755 "$work"
-from_page() { sed -n '/^## NFS/,$p' "$top_srcdir/man/rgkv-services.7.md" | grep -oP "$1" || die "the page lacks $1"; }
+from_page() { grep -oP "$1" "$top_srcdir/man/rgkv-nfs.7.md" || die "the page lacks $1"; }
 export_options=$(from_page '/24\(\K[^)]*') mount_options=$(from_page 'allow_other[^`]*')
 client=$work/client saved=$work/saved
 handles() { python3 -S "$top_srcdir/tests/lib/handles.py" "$@"; }

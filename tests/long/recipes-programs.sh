@@ -26,7 +26,7 @@ step "the programs are installed" all install_packages
 
 # ---- from one node to three ----
 
-grow="$setup#From one node to three"
+grow="man/rgkv-groups.7.md#From one node to three"
 step "a cluster of one node" on 1 sh -ec '
     echo RGKVD_OPTIONS=\"--controllers 10.0.0.1\" >/etc/default/rgkvd
     printf "RGKVFS_CONTROLLERS=10.0.0.1\nRGKVFS_OPTIONS=allow_other\n" >/etc/default/rgkvfs
@@ -40,7 +40,7 @@ step "they become members" types_block 1 "$grow" 3
 on 1 touch /run/grown
 step "a program that appended meanwhile saw no error" wait $appender
 for i in 2 3; do
-    step "machine $i mounts" types_block $i "$setup#Three machines, and a mount that survives reboots" 3
+    step "machine $i mounts" types_block $i "man/rgkv-groups.7.md#Set up a cluster by hand" 3
 done
 halt 1
 step "the files outlive the first machine" test "$(on 2 cksum /mnt/kv/large)" = "$sum"

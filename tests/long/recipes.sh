@@ -11,7 +11,7 @@ short_recipes() {
     awk '!fenced && /^## / { heading = $0; lines = 0 }
         /^ *```/ { fenced = !fenced; shell = fenced && /```sh/; next }
         shell && ++lines == 11 { print heading; long = 1 }
-        END { exit long }' "$source/$setup" "$source/$services" "$source/man/rgkv-containers.7.md"
+        END { exit long }' "$source/$setup" "$source/$services" "$source"/man/rgkv-{containers,samba}.7.md
 }
 step "no recipe has more than ten lines of commands" short_recipes
 machines_start
@@ -19,7 +19,7 @@ step "make install" install_build "$build"
 
 # ---- from one machine to three ----
 
-grow="$setup#From one machine to three" three="$setup#Three machines, and a mount that survives reboots"
+grow="$setup#From one machine to three" three="man/rgkv-groups.7.md#Set up a cluster by hand"
 step "a private store with files" on 1 sh -ec 'mkdir -p /mnt/kv && rgkvfs /mnt/kv && cd /mnt/kv
     mkdir d && echo hello >d/file && chown 7:8 d/file && ln d/file d/link && ln -s nowhere dangling && echo dot >.dot'
 step "it is unmounted" types_block 1 "$grow" 1

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Types the Samba recipe of rgkv-services(7) on three systems with systemd. A fourth is the client, which must find its
+# Types the Samba recipe of rgkv-samba(7) on three systems with systemd. A fourth is the client, which must find its
 # files and its password under the same address after each fault of the volume's owner.
 #
 #     tests/long/samba-address.sh [power_cut | cut_off | dead_mount | dead_samba | evicted | restart | all_reboot]…
@@ -7,7 +7,8 @@ set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 sh "$(dirname "$0")/../packages.sh" --samba || { echo "SKIP: Samba cannot be installed" && exit 77; }
 . "$(dirname "$0")/../lib/machines-lib.sh"
-recipe=man/rgkv-services.7.md#Samba three="man/rgkv-setup.7.md#Three machines, and a mount that survives reboots"
+recipe="man/rgkv-samba.7.md#A share that survives its server"
+three="man/rgkv-groups.7.md#Set up a cluster by hand"
 address=10.0.0.9 laptop=4
 [ $# != 0 ] || set -- power_cut cut_off dead_mount dead_samba evicted restart all_reboot
 
@@ -42,11 +43,11 @@ writes_file() {
 # Debian's package starts Samba.
 type_recipe() {
     on "$1" systemctl -q enable --now smbd nmbd &&
-        block $recipe 1 | on "$1" sh -c 'cat >/etc/systemd/system/smbd.service' && types_block "$1" $recipe 2
+        block "$recipe" 1 | on "$1" sh -c 'cat >/etc/systemd/system/smbd.service' && types_block "$1" "$recipe" 2
 }
 step "the recipe is typed" all type_recipe
 step "one machine has the address" wait_until 60 find_owner
-step "the user gets a password" types_block "$owner" $recipe 3 <<<$'secret\nsecret'
+step "the user gets a password" types_block "$owner" "$recipe" 3 <<<$'secret\nsecret'
 step "the client connects" wait_until 60 smb ls
 step "and writes" writes_file
 

@@ -35,7 +35,7 @@ mount_start lists acl,allow_other && mount_start volume volume=db,allow_other ||
 mkdir "$work/lists/share" "$work/volume/share"
 # acl_share MOUNT: the share of rgkv-acl(7), under the name of that mount.
 acl_share() {
-    sed -n "/^\[share\]/,/^vfs/ { s/^\[share\]/[$1]/; s,/mnt/kv,$work/$1,; p }" "$top_srcdir/man/rgkv-acl.7.md"
+    sed -n "/^\[share\]/,/^vfs/ { s/^\[share\]/[$1]/; s,/mnt/kv,$work/$1,; p }" "$top_srcdir/man/rgkv-samba.7.md"
 }
 
 {
@@ -43,7 +43,7 @@ acl_share() {
     for name in "private dir" "lock directory" "state directory" "cache directory" "pid directory" "ncalrpc dir"; do
         echo "$name = $work/samba"
     done
-    block "Previous versions in Windows" 1
+    manual=rgkv-samba.7.md block "Previous versions in Windows" 1
     acl_share lists
     acl_share volume
 } >"$work/smb.conf"

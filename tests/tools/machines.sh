@@ -11,7 +11,7 @@ packages=$(realpath "${1:?the directory of the packages is missing: make deb}")
 . "$(dirname "$0")/../lib/machines-lib.sh"
 for file in "$packages"/rgkvd_*.deb "$packages"/rgkvfs_*.deb; do [ -e "$file" ] || skip "there is no $file"; done
 machines_start
-by_hand='man/rgkv-setup.7.md#Three machines, and a mount that survives reboots'
+by_hand='man/rgkv-groups.7.md#Set up a cluster by hand'
 
 install() {
     on "$1" sh -c "dpkg -i $packages/*.deb" >"$work/$1/dpkg" 2>&1 || { cat "$work/$1/dpkg"; return 1; }

@@ -140,7 +140,7 @@ const struct command commands[] = {
     {
         .name = "snapshots",
         .summary = "list the snapshots with their time and the space that they hold",
-        .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-backup(7).\n\n"
+        .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-snapshots(7).\n\n"
                    "  mkdir /mnt/kv/.snapshots/before-upgrade\n",
         .syntax = ARG_JSON,
         .run = command_snapshots,

@@ -59,7 +59,7 @@ static void warn_if_even(struct call *c, const struct ctrl_join_group *g, struct
     buf_printf(&sentence,
                "group %lu has %u machines and needs %u of them, so it survives no more failures than with %u: ", g->gid,
                g->n, g->n / 2 + 1, g->n - 1);
-    buf_printf(&sentence, "add another (see rgkv-setup(7))");
+    buf_printf(&sentence, "add another (see rgkv-groups(7))");
     warn(c, &sentence, reasons);
 }
 

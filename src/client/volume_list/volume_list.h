@@ -36,7 +36,7 @@ struct volume_entry *volume_list_sorted(const struct volume_list *l, size_t *ret
 /* Appends the time at which the owner took the volume, as 2027-01-31T14:00:00Z. */
 void volume_entry_print_since(const struct volume_entry *e, struct buf *out);
 json_t *volume_entry_json(const struct volume_entry *e); /* rgkvfs-ctrl(5) has the fields. */
-json_t *volume_entry_json_detailed(const struct volume_entry *e); /* It adds those of rgkvfs(8). */
+json_t *volume_entry_json_detailed(const struct volume_entry *e); /* Adds those of rgkvfs-commands(8). */
 uint64_t volume_entry_used_bytes(const struct volume_entry *e);   /* The amount that counts against the limit. */
 
 #endif

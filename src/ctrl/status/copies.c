@@ -58,7 +58,7 @@ static void add_fewer(struct status *s, const struct status_group *g, unsigned e
                    "The files get their additional copies once enough machines have free space.");
         return;
     }
-    remedy_add(p, REMEDY_ADD_MACHINE, NULL, "Add members to the group, as rgkv-setup(7) describes.");
+    remedy_add(p, REMEDY_ADD_MACHINE, NULL, "Add members to the group, as rgkv-groups(7) describes.");
     if (most > copies)
         remedy_set_script(remedy_add(p, REMEDY_RUN, NULL, "Or move its files to the other groups."),
                           "echo %lu > .ctrl/leave", gid);

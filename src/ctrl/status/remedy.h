@@ -8,7 +8,7 @@
 #include "base/json.h"
 #include "ctrl/status/status.h"
 
-/* Programs read the words, so these never change. rgkv-monitoring(7) explains them. */
+/* Programs read the words, so these never change. rgkv-status(7) explains them. */
 #define REMEDY_ACTIONS(X)                                                                                              \
     X(WAIT, "wait")                                                                                                    \
     X(RUN, "run")                                                                                                      \

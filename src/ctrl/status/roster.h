@@ -1,4 +1,4 @@
-/* The inventory in `status` and its JSON: host names, roles, mounts and events. rgkv-monitoring(7) has the fields. */
+/* The inventory in `status` and its JSON: host names, roles, mounts and events. rgkv-status(7) has the fields. */
 #ifndef RGKV_CTRL_STATUS_ROSTER_H
 #define RGKV_CTRL_STATUS_ROSTER_H
 

@@ -42,7 +42,8 @@ echo text >/mnt/kv/docs/note && chown 4401:4402 /mnt/kv/docs/note && chmod 640 /
 echo text >/mnt/kv/docs/plain
 setfacl -m u:4402:rw /mnt/kv/docs/note && setfacl -m g:4401:rx,d:u:4402:r /mnt/kv/docs || die "no lists"
 
-check "a snapshot is taken and dropped" types Snapshots 1
+manual=rgkv-snapshots.7.md
+check "a snapshot is taken and dropped" types "Snapshots of the cluster" 1
 check "it was listed" printed '^before-upgrade +20[0-9-]+ [0-9:]+ +0 B$'
 check "a schedule is set" types "Snapshots on a schedule" 1
 check "and read" printed '^every 1h keep 24, every 1d keep 30$'
@@ -54,6 +55,7 @@ describe /mnt/kv >"$work/original"
 mkdir /mnt/kv/.snapshots/before-upgrade
 rm -r /mnt/kv/app
 check "a deleted directory is copied back" types "I deleted something" 1
+manual=rgkv-backup.7.md
 check "as it was last" is_restored
 
 install -m 644 /dev/null /var/backups/kv.tar.gz

@@ -9,7 +9,7 @@ old=${RGKVFS_OLD:-$build/releases/0.15.0}
 [ -z "${RGKVFS_FULL:-}" ] || [ -x "$old/rgkvfs" ] || skip "release 0.15.0 is not built in $old"
 distros_start debian12 debian12
 step "kv1 has a clone" add_clone
-samba=man/rgkv-services.7.md#Samba setup=(--cluster /mnt/kv kv2)
+samba="man/rgkv-samba.7.md#A share that survives its server" setup=(--cluster /mnt/kv kv2)
 
 sh_on() { on "$1" timeout 60 bash -ec "${@:2}"; }
 state() { on "$1" systemctl is-active "${@:2}" | paste -sd' '; }
@@ -41,9 +41,9 @@ add_samba() {
     unit "$1" nmbd.service '[Service]' ExecStart=true
 }
 types_recipes() {
-    add_services "$1" && add_samba "$1" && block $samba 1 >"$work/$1/root/etc/systemd/system/smbd.service" &&
+    add_services "$1" && add_samba "$1" && block "$samba" 1 >"$work/$1/root/etc/systemd/system/smbd.service" &&
         sh_on "$1" "$(block "man/rgkv-volumes.7.md#A standby" 1)" &&
-        sh_on "$1" "$(block $samba 2)" && sh_on "$1" 'systemctl -q enable --now --no-block app web later'
+        sh_on "$1" "$(block "$samba" 2)" && sh_on "$1" 'systemctl -q enable --now --no-block app web later'
 }
 has_address() { [ -n "$(ip -n "m$1" address show to 10.0.0.9)" ]; }
 runs_db() {

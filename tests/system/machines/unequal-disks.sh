@@ -41,7 +41,7 @@ step "shows it" said "^Warning: $warning"
 
 # ---- SSDs and hard disks ----
 
-recipe="man/rgkv-machines.7.md#SSDs and hard disks"
+recipe="man/rgkv-groups.7.md#SSDs and hard disks"
 start_second_node() {
     add_disk "$1" 32g /srv/hdd && on "$1" bash -ec "$(block "$recipe" 2 | sed "s/listen 10.0.0.1/listen 10.0.0.$1/")"
 }

@@ -5,7 +5,7 @@
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/postgres-lib.sh" || exit 1
 limit 300
-manual=rgkv-rollback.7.md
+manual=rgkv-snapshots.7.md
 mount -t tmpfs tmpfs /var/lib || die "no tmpfs"
 top_srcdir=$(realpath "$top_srcdir")
 export work
