@@ -23,14 +23,25 @@ static unsigned oldest_release_with(uint32_t format)
     return release;
 }
 
+/* Half of the runs begin with this release, and a quarter with the last one, which is the upgrade that users make. The
+ * older releases share the remaining quarter. */
+static unsigned draw_founder(struct prng *prng)
+{
+    switch (prng_below(prng, 4)) {
+    case 0:
+        return (unsigned)prng_below(prng, RELEASE_NEWEST - 1);
+    case 1:
+        return RELEASE_NEWEST - 1;
+    default:
+        return RELEASE_NEWEST;
+    }
+}
+
 void upgrades_init(struct sim *s)
 {
-    static const unsigned founders[] = {0, 2, 1, RELEASE_NEWEST, RELEASE_NEWEST, RELEASE_NEWEST};
     struct sim_upgrades *u = &s->upgrades;
     u->prng = sim_stream(s, "upgrades", 0);
-    unsigned founder = founders[prng_below(&u->prng, ARRAY_LEN(founders))];
-    if (founder == 2) /* The later releases share this place, so a new release changes no other seed's founder. */
-        founder += (unsigned)prng_below(&u->prng, RELEASE_NEWEST - founder);
+    unsigned founder = draw_founder(&u->prng);
     u->on = founder != RELEASE_NEWEST;
     u->founding_format = formats[founder];
     u->in_order = prng_chance(&u->prng, 1, 2);
