@@ -4,9 +4,9 @@ set -eu
 sim=${top_builddir:-.}/rgkv-sim
 "$sim" --seeds 1..160 --seconds 6
 "$sim" --seeds 1 --moves 13
-"$sim" --scenario GU1 --seeds 29..200
+"$sim" --scenario any_troubles --seeds 29..200
 # Rare combinations that have failed, each in about one of 10,000 seeds.
-while read -r seed _; do "$sim" --scenario GU1 --seeds "$seed"; done <<'SEEDS'
+while read -r seed _; do "$sim" --scenario any_troubles --seeds "$seed"; done <<'SEEDS'
 700430 a recovered controller lists a kept copy as a member again
 700783 a chosen copy waits for space
 701795 a successor is damaged before it votes

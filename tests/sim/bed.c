@@ -494,13 +494,13 @@ static void over(struct sim *s, const struct scenario *what)
     buf_release(&why);
 }
 
-static struct { const char *number; uint64_t seed; } running;
+static struct { const char *name; uint64_t seed; } running;
 void scenarios_bug_found(void)
 {
-    if (running.number)
+    if (running.name)
         printf("FAILED: %s, seed %llu: the process was about to end\nreplay: rgkv-sim --scenario %s --seeds %llu --verbose\n",
-               running.number, (unsigned long long)running.seed, running.number, (unsigned long long)running.seed);
-    running.number = NULL;
+               running.name, (unsigned long long)running.seed, running.name, (unsigned long long)running.seed);
+    running.name = NULL;
 }
 
 static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64_t *us)
@@ -520,15 +520,15 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
         s->chunk_bytes = 0;
     if (what->grows)
         growth_sim_init(s, s->n_controllers);
-    running.number = what->number;
+    running.name = what->run_name;
     running.seed = seed;
     within(s, 20000, founded, "a controller is founded");
     what->run(s);
     over(s, what);
-    running.number = NULL;
+    running.name = NULL;
     if (s->failed)
         printf("FAILED: %s %s, seed %llu at %.6f s: %s\nreplay: rgkv-sim --scenario %s --seeds %llu --verbose\n", what->number, what->name,
-               (unsigned long long)seed, (double)s->now_us / 1e6, s->failure, what->number, (unsigned long long)seed);
+               (unsigned long long)seed, (double)s->now_us / 1e6, s->failure, what->run_name, (unsigned long long)seed);
     bool fine = !s->failed;
     *us += s->now_us;
     sim_free(s);
@@ -551,29 +551,35 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
     return failed;
 }
 
+static const struct scenario *const tables[] = {
+    scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late_catch_up,
+    scenarios_late_deposed, scenarios_late_elections, scenarios_late_formats, scenarios_late_log,
+    scenarios_late_logged_time, scenarios_late_members, scenarios_late_reads, scenarios_late_renames,
+    scenarios_late_requests, scenarios_late_shard_copy, scenarios_late_views, scenarios_locks, scenarios_pins,
+    scenarios_volumes, scenarios_local_reads, scenarios_marks, scenarios_bad_disks, scenarios_third,
+    scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns, scenarios_recovery,
+    scenarios_absent, scenarios_rebuild, scenarios_repair, scenarios_rescue, scenarios_holes, scenarios_pages,
+    scenarios_scopes, scenarios_relay, scenarios_reuse, scenarios_move_speed, scenarios_guided, scenarios_uploads,
+    scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown, scenarios_progress,
+    scenarios_mending, scenarios_sick, scenarios_growth, scenarios_watches, scenarios_extents};
+
+void scenarios_list(void)
+{
+    for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
+        for (const struct scenario *one = tables[t]; one->number; one++)
+            printf("%-15s %-32s %s\n", one->number, one->run_name, one->name);
+}
+
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
-    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal,
-                                       scenarios_late_catch_up, scenarios_late_deposed, scenarios_late_elections, scenarios_late_formats,
-                                       scenarios_late_log, scenarios_late_logged_time, scenarios_late_members, scenarios_late_reads,
-                                       scenarios_late_renames, scenarios_late_requests, scenarios_late_shard_copy, scenarios_late_views,
-                                       scenarios_locks,
-                                       scenarios_pins, scenarios_volumes, scenarios_local_reads, scenarios_marks, scenarios_bad_disks,
-                                       scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
-                                       scenarios_recovery, scenarios_absent, scenarios_rebuild, scenarios_repair, scenarios_rescue,
-                                       scenarios_holes, scenarios_pages, scenarios_scopes, scenarios_relay, scenarios_reuse,
-                                       scenarios_move_speed, scenarios_guided, scenarios_uploads,
-                                       scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
-                                       scenarios_progress,
-                                       scenarios_mending, scenarios_sick, scenarios_growth, scenarios_watches, scenarios_extents};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)
-            if (strcmp(which, "all") == 0 || strcmp(which, one->number) == 0) {
+            if (strcmp(which, "all") == 0 || strcmp(which, one->number) == 0 || strcmp(which, one->run_name) == 0) {
                 found++;
                 failed += run_seeds(one, first, last, verbose, only_first);
             }
     if (!found)
-        printf("no scenario %s\n", which);
+        printf("no scenario %s: --list prints all\n", which);
     return failed + !found;
 }

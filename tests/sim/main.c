@@ -1,5 +1,5 @@
 /* rgkv-sim [--seeds A..B] [--seconds S] [--twice] [--verbose] [--first]: runs seeds, prints a summary; a failure prints how to replay
- * it (--first: and ends the run). Many seeds in which something that is counted never happened have failed, too. --moves N: instead, a crash at every Nth step of a shard's move, of everybody who takes part. --scenario WHICH: instead, the scenarios of that number (S5, P19), or "all", with
+ * it (--first: and ends the run). Many seeds in which something that is counted never happened have failed, too. --moves N: instead, a crash at every Nth step of a shard's move, of everybody who takes part. --scenario WHICH: instead, the scenarios of that name or code (--list prints both), or "all", with
  * each seed (scenario.h). rgkv-sim-mutants also takes --mutant NAME (one known bug, see base/mutant.h) and --mutants (their list).
  * --locks-and-volumes runs only those seeds of the range that have both kinds of mounts: about one in 41.
  * --with WORKLOAD, which may be repeated, makes every seed choose that workload (streams.c lists them). */
@@ -75,6 +75,9 @@ static bool parse(int argc, char **argv, struct options *o)
             if (!sim_insist_on(argv[++i]))
                 return false;
             snprintf(o->with + len, sizeof(o->with) - len, " --with %s", argv[i]);
+        } else if (strcmp(argv[i], "--list") == 0) {
+            scenarios_list();
+            exit(0);
         } else if (strcmp(argv[i], "--mutants") == 0) {
             mutants_print();
         } else if (strcmp(argv[i], "--mutant") == 0 && i + 1 < argc) {
@@ -227,7 +230,7 @@ int main(int argc, char **argv)
     uint64_t seeds = 0, failed = 0, hash, again;
     if (!parse(argc, argv, &o)) {
         fprintf(stderr, "usage: rgkv-sim [--seeds A..B] [--seconds S] [--twice] [--verbose] [--first] [--moves N] [--scenario WHICH]\n"
-                        "                [--locks-and-volumes] [--with WORKLOAD]...\n");
+                        "                [--locks-and-volumes] [--with WORKLOAD]... [--list]\n");
         return 2;
     }
     mallopt(M_MMAP_THRESHOLD, 1 << 30); /* memory goes from one seed to the next, and not back to the kernel */

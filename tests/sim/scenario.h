@@ -21,6 +21,7 @@ struct scenario {
     unsigned machines;
     int64_t snapshot_bytes;
     void (*run)(struct sim *s);
+    const char *run_name;      /* SCRIPT() fills both fields. */
     bool as_daemons;           /* they save and send as much at once as daemons do */
     bool caches;               /* As in struct sim. */
     unsigned extra_s;          /* It may take so much longer than others. */
@@ -35,6 +36,8 @@ struct scenario {
     unsigned controllers, nshards; /* 0: three and ten. */
     void (*vary)(struct scenario *copy, uint64_t seed); /* Changes these fields for one seed. May be NULL. */
 };
+/* The function of a scenario, and its name for --scenario. Only rows with the same function may share a name. */
+#define SCRIPT(function) function, #function
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];

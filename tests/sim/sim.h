@@ -483,8 +483,9 @@ void bed_done(struct sim *s, struct sim_op *o, const struct client_effect *e);
 void bed_event(struct sim *s, const struct sim_event *e);
 bool bed_passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p); /* False: the scenario drops the frame. */
 void bed_lie(struct sim *s, unsigned from, unsigned to, struct msg *msg); /* what this one is told instead */
-/* All whose number or name begins with `which`, each with every seed; prints a line for each. How many runs failed. */
 void scenarios_bug_found(void); /* says which run it was */
+void scenarios_list(void);
+/* Runs the scenarios whose code or name is `which`, or "all", with each seed. Returns the number of failed runs. */
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first);
 
 /* ---- faults.c ---- */

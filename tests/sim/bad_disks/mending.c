@@ -254,7 +254,7 @@ static void segments_fail(struct sim *s)
     expect_all_whole(s, files, FILES);
 }
 
-static void crashes_meanwhile(struct sim *s)
+static void mends_and_crashes(struct sim *s)
 {
     struct file files[FILES];
     begin(s, files, 0);
@@ -469,18 +469,22 @@ static void lost_row_beside_damaged_tables(struct sim *s)
 
 #define WITH .has_extents = true, .extra_s = 300
 const struct scenario scenarios_mending[] = {
-    {"ME1", "One verification mends different bad rows of all members", 6, 2000, verification_finds_all, WITH},
-    {"ME2", "Reads and writes wait for the mend of a bad row", 6, 2000, programs_find_them, WITH},
-    {"ME3", "Mends outlive crashes and lost messages", 6, 2000, crashes_meanwhile, WITH},
-    {"ME4", "Members that a bad row has halted mend it and go on", 6, 2000, halted_members_mend, WITH},
-    {"ME5", "A member recovers although the others have deleted its bad row", 6, 2000, others_have_deleted, WITH},
-    {"ME6", "Bad rows in three runs make a failing disk", 7, 2000, failing_disk, WITH},
-    {"ME7", "A spare gets a copy from two members with different bad rows", 7, 2000, spare_beside_bad_rows, WITH},
-    {"ME8", "A lost row costs only its file", 7, 2000, lost_rows, WITH},
-    {"ME9", "The rows of unreadable, cut and missing segments are mended", 6, 2000, segments_fail, WITH},
-    {"ME10", "A read waits for a rebooting machine that has the good row", 6, 2000, read_awaits_good_copy, WITH},
-    {"ME11", "A rescue waits until the lost row is deleted", 6, 2000, lost_row_beside_damaged_tables, WITH},
-    {"ME12", "A write waits for the machine that has the good row", 6, 2000, write_awaits_good_copy, WITH},
-    {"ME13", "A change that is the first to meet a lost row fails alone", 6, 2000, changes_find_lost_rows, WITH},
+    {"ME1", "One verification mends different bad rows of all members", 6, 2000, SCRIPT(verification_finds_all), WITH},
+    {"ME2", "Reads and writes wait for the mend of a bad row", 6, 2000, SCRIPT(programs_find_them), WITH},
+    {"ME3", "Mends outlive crashes and lost messages", 6, 2000, SCRIPT(mends_and_crashes), WITH},
+    {"ME4", "Members that a bad row has halted mend it and go on", 6, 2000, SCRIPT(halted_members_mend), WITH},
+    {"ME5", "A member recovers although the others have deleted its bad row", 6, 2000, SCRIPT(others_have_deleted),
+     WITH},
+    {"ME6", "Bad rows in three runs make a failing disk", 7, 2000, SCRIPT(failing_disk), WITH},
+    {"ME7", "A spare gets a copy from two members with different bad rows", 7, 2000, SCRIPT(spare_beside_bad_rows),
+     WITH},
+    {"ME8", "A lost row costs only its file", 7, 2000, SCRIPT(lost_rows), WITH},
+    {"ME9", "The rows of unreadable, cut and missing segments are mended", 6, 2000, SCRIPT(segments_fail), WITH},
+    {"ME10", "A read waits for a rebooting machine that has the good row", 6, 2000, SCRIPT(read_awaits_good_copy),
+     WITH},
+    {"ME11", "A rescue waits until the lost row is deleted", 6, 2000, SCRIPT(lost_row_beside_damaged_tables), WITH},
+    {"ME12", "A write waits for the machine that has the good row", 6, 2000, SCRIPT(write_awaits_good_copy), WITH},
+    {"ME13", "A change that is the first to meet a lost row fails alone", 6, 2000, SCRIPT(changes_find_lost_rows),
+     WITH},
     {0},
 };

@@ -352,15 +352,15 @@ static void loss_without_seal_halts(struct sim *s)
 }
 
 const struct scenario scenarios_bad_disks[] = {
-    {"BD1", "No fault of one disk loses a write, and the cluster becomes sound", 6, 6000, all_strikes, .extra_s = 300,
-     .reuses_segments = true, .has_extents = true},
-    {"BD2", "A busy log is sealed within a second", 6, -1, busy_log_is_sealed_in_time},
-    {"BD3", "A member that has lost a write waits for one that has it", 6, -1, lost_write_is_awaited,
+    {"BD1", "No fault of one disk loses a write, and the cluster becomes sound", 6, 6000, SCRIPT(all_strikes),
+     .extra_s = 300, .reuses_segments = true, .has_extents = true},
+    {"BD2", "A busy log is sealed within a second", 6, -1, SCRIPT(busy_log_is_sealed_in_time)},
+    {"BD3", "A member that has lost a write waits for one that has it", 6, -1, SCRIPT(lost_write_is_awaited),
      .as_daemons = true}, /* Otherwise the write may survive in the table. */
-    {"BD4", "A member that takes no entries does not count", 6, -1, member_without_entries_does_not_count},
-    {"BD5", "A loss of entries outlasts restarts", 6, -1, loss_outlasts_restarts},
-    {"BD6", "A data directory from a moment ago catches up", 6, -1, recent_copy_catches_up},
-    {"BD7", "A failed sync leaves no hole in the log", 6, -1, failed_sync_leaves_no_hole},
-    {"BD8", "A log without its seal is replaced", 6, -1, loss_without_seal_halts},
+    {"BD4", "A member that takes no entries does not count", 6, -1, SCRIPT(member_without_entries_does_not_count)},
+    {"BD5", "A loss of entries outlasts restarts", 6, -1, SCRIPT(loss_outlasts_restarts)},
+    {"BD6", "A data directory from a moment ago catches up", 6, -1, SCRIPT(recent_copy_catches_up)},
+    {"BD7", "A failed sync leaves no hole in the log", 6, -1, SCRIPT(failed_sync_leaves_no_hole)},
+    {"BD8", "A log without its seal is replaced", 6, -1, SCRIPT(loss_without_seal_halts)},
     {0},
 };

@@ -100,7 +100,8 @@ static void contended_exchange(struct sim *s)
 }
 
 const struct scenario scenarios_credentials[] = {
-    {"Q1", "A count that has stalled does not delay the next one", 6, -1, stalled_count, true},
-    {"Q2", "An exchange of an invite yields to other writers of the list of keys", 6, -1, contended_exchange, true},
+    {"Q1", "A count that has stalled does not delay the next one", 6, -1, SCRIPT(stalled_count), true},
+    {"Q2", "An exchange of an invite yields to other writers of the list of keys", 6, -1, SCRIPT(contended_exchange),
+     true},
     {0},
 };

@@ -262,14 +262,16 @@ static void older_tables(struct sim *s)
 }
 
 const struct scenario scenarios_extents[] = {
-    {"EX1", "extents through failed calls, crashes and copies", 3, -1, random_faults},
-    {"EX2", "extents through a crash or a power cut at each system call", 3, -1, cut_saves},
-    {"EX3", "extents through a second crash at each system call of a recovery", 3, -1, cut_recoveries},
-    {"EX4", "a file system without holes or hard links gets no extents", 3, -1, plain_file_systems},
-    {"EX5", "a start with a table that has lost flushed rows deletes no extent", 3, -1, older_tables},
-    {"EX6", "own segments through failed calls, crashes and copies", 3, -1, random_faults_in_passes},
-    {"EX7", "own segments through a crash or a power cut at each system call, also of a recovery", 3, -1, cut_passes},
-    {"EX8", "mends beside deletions and snapshots, through failed calls and crashes", 3, -1, random_faults_in_mends},
-    {"EX9", "mends through a crash or a power cut at each system call", 3, -1, cut_mends},
+    {"EX1", "extents through failed calls, crashes and copies", 3, -1, SCRIPT(random_faults)},
+    {"EX2", "extents through a crash or a power cut at each system call", 3, -1, SCRIPT(cut_saves)},
+    {"EX3", "extents through a second crash at each system call of a recovery", 3, -1, SCRIPT(cut_recoveries)},
+    {"EX4", "a file system without holes or hard links gets no extents", 3, -1, SCRIPT(plain_file_systems)},
+    {"EX5", "a start with a table that has lost flushed rows deletes no extent", 3, -1, SCRIPT(older_tables)},
+    {"EX6", "own segments through failed calls, crashes and copies", 3, -1, SCRIPT(random_faults_in_passes)},
+    {"EX7", "own segments through a crash or a power cut at each system call, also of a recovery", 3, -1,
+     SCRIPT(cut_passes)},
+    {"EX8", "mends beside deletions and snapshots, through failed calls and crashes", 3, -1,
+     SCRIPT(random_faults_in_mends)},
+    {"EX9", "mends through a crash or a power cut at each system call", 3, -1, SCRIPT(cut_mends)},
     {0},
 };

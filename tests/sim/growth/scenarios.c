@@ -115,7 +115,7 @@ void cluster_end(struct sim *s)
 
 /* ---- scenarios ---- */
 
-static void grows_and_shrinks(struct sim *s)
+static void six_and_back(struct sim *s)
 {
     cluster_begin(s, 700);
     cluster_add(s, 3, 9000);
@@ -365,7 +365,7 @@ static void grow_under_faults(struct sim *s, enum step_fault first, unsigned kin
     cluster_end(s);
 }
 
-static void leaders_change(struct sim *s) { grow_under_faults(s, STEP_FAULT_NEW_LEADER, 1); }
+static void planner_changes(struct sim *s) { grow_under_faults(s, STEP_FAULT_NEW_LEADER, 1); }
 static void steps_meet_faults(struct sim *s) { grow_under_faults(s, 0, STEP_FAULTS); }
 
 static void grows_after_a_recovery(struct sim *s)
@@ -409,20 +409,20 @@ static void restarts_move_nothing(struct sim *s)
 
 #define GROWS .grows = true, .extra_s = 1000
 const struct scenario scenarios_growth[] = {
-    {"GH1", "a cluster heals if its status says that it could", 6, 20000, can_heal_is_a_promise, GROWS},
-    {"GH2", "full disks make room for healing", 6, 20000, full_disks_make_room, GROWS},
-    {"GR1", "three machines become six, and three with one group", 6, 20000, grows_and_shrinks, GROWS},
-    {"GR2", "healing and removal need no spare", 5, 20000, heals_without_a_spare, GROWS},
-    {"GR3", "healing waits for room", 5, 20000, healing_waits_for_room, GROWS},
-    {"GR4", "nodes of one machine share no group", 6, 20000, nodes_share_a_machine, GROWS},
-    {"GR5", "balancing waits for a missing member", 5, 20000, waits_for_a_missing_member, GROWS},
-    {"GR6", "a command by hand is not undone", 5, 20000, commands_stay, GROWS},
-    {"GR7", "a move by hand waits for room", 4, 20000, move_waits_for_room, GROWS},
-    {"GR8", "a grown cluster gets and keeps five copies", 7, 20000, five_copies, GROWS},
-    {"GR9", "the controller's leader changes during steps", 5, 20000, leaders_change, GROWS},
-    {"GR10", "machines crash, fall sick and fill up during steps", 5, 20000, steps_meet_faults, GROWS},
-    {"GR11", "machines connect during a recovery", 6, 20000, grows_after_a_recovery, GROWS},
-    {"GR12", "a restart moves no data", 4, 20000, restarts_move_nothing, GROWS},
-    {"GR13", "a machine with a read-only disk drains", 5, 20000, read_only_disk_drains, GROWS},
+    {"GH1", "a cluster heals if its status says that it could", 6, 20000, SCRIPT(can_heal_is_a_promise), GROWS},
+    {"GH2", "full disks make room for healing", 6, 20000, SCRIPT(full_disks_make_room), GROWS},
+    {"GR1", "three machines become six, and three with one group", 6, 20000, SCRIPT(six_and_back), GROWS},
+    {"GR2", "healing and removal need no spare", 5, 20000, SCRIPT(heals_without_a_spare), GROWS},
+    {"GR3", "healing waits for room", 5, 20000, SCRIPT(healing_waits_for_room), GROWS},
+    {"GR4", "nodes of one machine share no group", 6, 20000, SCRIPT(nodes_share_a_machine), GROWS},
+    {"GR5", "balancing waits for a missing member", 5, 20000, SCRIPT(waits_for_a_missing_member), GROWS},
+    {"GR6", "a command by hand is not undone", 5, 20000, SCRIPT(commands_stay), GROWS},
+    {"GR7", "a move by hand waits for room", 4, 20000, SCRIPT(move_waits_for_room), GROWS},
+    {"GR8", "a grown cluster gets and keeps five copies", 7, 20000, SCRIPT(five_copies), GROWS},
+    {"GR9", "the controller's leader changes during steps", 5, 20000, SCRIPT(planner_changes), GROWS},
+    {"GR10", "machines crash, fall sick and fill up during steps", 5, 20000, SCRIPT(steps_meet_faults), GROWS},
+    {"GR11", "machines connect during a recovery", 6, 20000, SCRIPT(grows_after_a_recovery), GROWS},
+    {"GR12", "a restart moves no data", 4, 20000, SCRIPT(restarts_move_nothing), GROWS},
+    {"GR13", "a machine with a read-only disk drains", 5, 20000, SCRIPT(read_only_disk_drains), GROWS},
     {0},
 };

@@ -217,14 +217,14 @@ static void idle_group(struct sim *s)
 }
 
 const struct scenario scenarios_lifetimes[] = {
-    {"E1", "a TTL runs on when the leader of an idle group dies", 6, -1, leader_dies},
-    {"E2", "a TTL ignores jumps of all clocks", 6, -1, clocks_jump},
-    {"E3", "files expire in time while their shards move", 9, -1, shards_move},
-    {"E4", "a file is touched just as its TTL runs out", 6, -1, touched_at_the_end},
-    {"E5", "lifetimes follow renames to other shards", 6, -1, renamed},
-    {"E6", "a mount is lost, comes back and ends", 6, -1, mount_is_lost},
-    {"E7", "ephemeral files and ended TTLs cost no entries", 6, -1, idle_group},
-    {"E8", "a TTL ignores clocks that jump back", 6, -1, clocks_jump_back},
-    {"E9", "an operator ends a mount", 6, -1, mount_is_ended},
+    {"E1", "a TTL runs on when the leader of an idle group dies", 6, -1, SCRIPT(leader_dies)},
+    {"E2", "a TTL ignores jumps of all clocks", 6, -1, SCRIPT(clocks_jump)},
+    {"E3", "files expire in time while their shards move", 9, -1, SCRIPT(shards_move)},
+    {"E4", "a file is touched just as its TTL runs out", 6, -1, SCRIPT(touched_at_the_end)},
+    {"E5", "lifetimes follow renames to other shards", 6, -1, SCRIPT(renamed)},
+    {"E6", "a mount is lost, comes back and ends", 6, -1, SCRIPT(mount_is_lost)},
+    {"E7", "ephemeral files and ended TTLs cost no entries", 6, -1, SCRIPT(idle_group)},
+    {"E8", "a TTL ignores clocks that jump back", 6, -1, SCRIPT(clocks_jump_back)},
+    {"E9", "an operator ends a mount", 6, -1, SCRIPT(mount_is_ended)},
     {0},
 };

@@ -313,8 +313,8 @@ static void lock_survives(struct sim *s, void (*change)(struct sim *s, const str
     mounts_end(s);
 }
 
-static void new_leader(struct sim *s) { lock_survives(s, replace_leader); }
-static void new_group(struct sim *s) { lock_survives(s, move_shard); }
+static void lock_and_election(struct sim *s) { lock_survives(s, replace_leader); }
+static void lock_and_move(struct sim *s) { lock_survives(s, move_shard); }
 
 static void dead_holder_and(struct sim *s, void (*change)(struct sim *s, const struct cast *c))
 {
@@ -346,7 +346,7 @@ static void ended_silence(struct sim *s)
 }
 
 /* The old leader stands still through a whole lease, and wakes up to the holder's renewals and nothing else. */
-static void deposed_leader(struct sim *s)
+static void deposed_renewer(struct sim *s)
 {
     struct cast c = begin(s, DIR_A, 0);
     unsigned leader = leader_machine(s, locked_group(&c));
@@ -886,46 +886,52 @@ static void test_meets_dead_reader(struct sim *s)
 }
 
 const struct scenario scenarios_locks[] = {
-    {"K1", "The lock of a dead mount passes on within 10 s", 9, -1, dead_holder, true},
-    {"K2", "A frozen holder is fenced in its directory, and only there", 9, -1, frozen_holder, true},
-    {"K3", "A lost lock in the root fences late writes in all shards", 9, -1, late_writes_in_all_shards, true},
-    {"K4", "A cut-off mount grants no lock from its old delegation", 9, -1, stale_delegation, true},
-    {"K5", "A write that was applied before the loss succeeds", 9, -1, lost_reply, true},
-    {"K6", "An operator ends the locks of a mount", 9, -1, operator_ends, true},
-    {"K7", "A lock survives new leaders", 9, -1, new_leader, true},
-    {"K8", "A lock survives moves of its shard", 9, -1, new_group, true},
-    {"K9", "A deposed leader renews no lease", 9, -1, deposed_leader, true},
-    {"K10", "The frozen copy of a moved shard renews no lease", 9, -1, frozen_copy, true},
-    {"K11", "Buffered writes precede a hand-over", 9, -1, buffered_writes, true},
-    {"K12", "A write that timed out is not applied after a hand-over", 9, -1, timed_out_write, true},
-    {"K13", "A rename that timed out is not applied after a hand-over", 9, -1, timed_out_rename, true},
-    {"K14", "A busy mount starves nobody", 9, -1, busy_mount, true},
-    {"K15", "A lock on a renamed file fences its new directory", 9, -1, renamed_file, true},
-    {"K16", "A locked file does not leave its top-level directory", 9, -1, rename_of_locked_file, true},
-    {"K17", "A lock follows its renamed top-level directory", 9, -1, renamed_directory, true},
-    {"K18", "Another program's write to a dead group holds back no lock", 9, -1, dead_group, true},
-    {"K19", "The holder's write to a dead group precedes a hand-over", 9, -1, holder_writes_to_dead_group, true},
-    {"K20", "The lock of a dead mount passes on within 10 s under a new leader", 9, -1, dead_holder_and_leader, true},
-    {"K21", "The lock of a dead mount passes on within 10 s in a new group", 9, -1, dead_holder_and_move, true},
-    {"K22", "A silence that has ended shortens no later lease", 9, -1, ended_silence, true},
-    {"K23", "A new claim on a moved file revives no write of a lost lock", 9, -1, lost_file_moves, true},
-    {"K24", "A lock that was requested before a loss fails beside the lost one", 9, -1, late_opening, true},
-    {"K25", "A lock on a removed file fails beside a lost one", 9, -1, removed_neighbour, true},
-    {"K26", "A lock fences its directory although another one has the old name", 9, -1, old_name_is_reused, true},
-    {"K27", "A silent holder is not taken for a silent cluster", 9, -1, short_timeout, true},
-    {"K28", "A removed file is locked in the shard of its claims", 9, -1, removed_behind_redirect, true},
-    {"K29", "A call from the first seconds of a run may time out", 9, -1, early_timeout, true},
-    {"K30", "A file with names in two directories fences both", 9, -1, names_in_two_directories, true},
-    {"K31", "A removed name fences nothing", 9, -1, name_outside_goes, true},
-    {"K32", "A lost lock waits for a rename to another shard", 9, -1, rename_outlasts_lease, true},
-    {"K33", "The refusal of an old request fails no later lock call", 9, -1, late_refusal, true},
-    {"K34", "A mount with a lost lock is upgraded while a first claim is open", 9, -1, upgrade_after_loss, true},
-    {"K35", "A slow read survives the end of a lock and a rename", 9, -1, read_outlasts_lock, true},
-    {"K36", "An absent mount keeps its locks beside others that do not conflict", 9, -1, reader_beside_absent_mount,
+    {"K1", "The lock of a dead mount passes on within 10 s", 9, -1, SCRIPT(dead_holder), true},
+    {"K2", "A frozen holder is fenced in its directory, and only there", 9, -1, SCRIPT(frozen_holder), true},
+    {"K3", "A lost lock in the root fences late writes in all shards", 9, -1, SCRIPT(late_writes_in_all_shards), true},
+    {"K4", "A cut-off mount grants no lock from its old delegation", 9, -1, SCRIPT(stale_delegation), true},
+    {"K5", "A write that was applied before the loss succeeds", 9, -1, SCRIPT(lost_reply), true},
+    {"K6", "An operator ends the locks of a mount", 9, -1, SCRIPT(operator_ends), true},
+    {"K7", "A lock survives new leaders", 9, -1, SCRIPT(lock_and_election), true},
+    {"K8", "A lock survives moves of its shard", 9, -1, SCRIPT(lock_and_move), true},
+    {"K9", "A deposed leader renews no lease", 9, -1, SCRIPT(deposed_renewer), true},
+    {"K10", "The frozen copy of a moved shard renews no lease", 9, -1, SCRIPT(frozen_copy), true},
+    {"K11", "Buffered writes precede a hand-over", 9, -1, SCRIPT(buffered_writes), true},
+    {"K12", "A write that timed out is not applied after a hand-over", 9, -1, SCRIPT(timed_out_write), true},
+    {"K13", "A rename that timed out is not applied after a hand-over", 9, -1, SCRIPT(timed_out_rename), true},
+    {"K14", "A busy mount starves nobody", 9, -1, SCRIPT(busy_mount), true},
+    {"K15", "A lock on a renamed file fences its new directory", 9, -1, SCRIPT(renamed_file), true},
+    {"K16", "A locked file does not leave its top-level directory", 9, -1, SCRIPT(rename_of_locked_file), true},
+    {"K17", "A lock follows its renamed top-level directory", 9, -1, SCRIPT(renamed_directory), true},
+    {"K18", "Another program's write to a dead group holds back no lock", 9, -1, SCRIPT(dead_group), true},
+    {"K19", "The holder's write to a dead group precedes a hand-over", 9, -1, SCRIPT(holder_writes_to_dead_group),
      true},
-    {"K37", "A lock that was released 5 s ago does not end its mount's session", 9, -1, released_lock_of_absent_mount,
+    {"K20", "The lock of a dead mount passes on within 10 s under a new leader", 9, -1, SCRIPT(dead_holder_and_leader),
      true},
-    {"K38", "A test that meets the shared lock of a dead mount ends it in time", 9, -1, test_meets_dead_reader, true},
-    {"K39", "A lock that an absent mount only waits for does not end its session", 9, -1, absent_mount_waits, true},
+    {"K21", "The lock of a dead mount passes on within 10 s in a new group", 9, -1, SCRIPT(dead_holder_and_move), true},
+    {"K22", "A silence that has ended shortens no later lease", 9, -1, SCRIPT(ended_silence), true},
+    {"K23", "A new claim on a moved file revives no write of a lost lock", 9, -1, SCRIPT(lost_file_moves), true},
+    {"K24", "A lock that was requested before a loss fails beside the lost one", 9, -1, SCRIPT(late_opening), true},
+    {"K25", "A lock on a removed file fails beside a lost one", 9, -1, SCRIPT(removed_neighbour), true},
+    {"K26", "A lock fences its directory although another one has the old name", 9, -1, SCRIPT(old_name_is_reused),
+     true},
+    {"K27", "A silent holder is not taken for a silent cluster", 9, -1, SCRIPT(short_timeout), true},
+    {"K28", "A removed file is locked in the shard of its claims", 9, -1, SCRIPT(removed_behind_redirect), true},
+    {"K29", "A call from the first seconds of a run may time out", 9, -1, SCRIPT(early_timeout), true},
+    {"K30", "A file with names in two directories fences both", 9, -1, SCRIPT(names_in_two_directories), true},
+    {"K31", "A removed name fences nothing", 9, -1, SCRIPT(name_outside_goes), true},
+    {"K32", "A lost lock waits for a rename to another shard", 9, -1, SCRIPT(rename_outlasts_lease), true},
+    {"K33", "The refusal of an old request fails no later lock call", 9, -1, SCRIPT(late_refusal), true},
+    {"K34", "A mount with a lost lock is upgraded while a first claim is open", 9, -1, SCRIPT(upgrade_after_loss),
+     true},
+    {"K35", "A slow read survives the end of a lock and a rename", 9, -1, SCRIPT(read_outlasts_lock), true},
+    {"K36", "An absent mount keeps its locks beside others that do not conflict", 9, -1,
+     SCRIPT(reader_beside_absent_mount), true},
+    {"K37", "A lock that was released 5 s ago does not end its mount's session", 9, -1,
+     SCRIPT(released_lock_of_absent_mount), true},
+    {"K38", "A test that meets the shared lock of a dead mount ends it in time", 9, -1, SCRIPT(test_meets_dead_reader),
+     true},
+    {"K39", "A lock that an absent mount only waits for does not end its session", 9, -1, SCRIPT(absent_mount_waits),
+     true},
     {0},
 };

@@ -1,4 +1,4 @@
-/* Guided recovery (P145 to P147): `rgkv-sim --scenario GU1 --seeds A..B`. Each seed draws a cluster, lets members lag,
+/* Guided recovery (P145 to P147): `rgkv-sim --scenario any_troubles`. Each seed draws a cluster, lets members lag,
  * and causes two or three troubles. Administrators then drive real recover_runs until the cluster is healthy.
  *
  *   scenarios.c  the course of a run              troubles.c  what goes wrong, and how it ends

@@ -225,8 +225,9 @@ static void bad_blocks(struct sim *s) { run(s, FOCUS_BLOCKS); }
 
 #define WITH .nshards = 1, .as_daemons = true, .extra_s = 600
 const struct scenario scenarios_guided[] = {
-    {"GU1", "Administrators recover a cluster from several troubles", .run = any_troubles, .vary = vary, WITH},
-    {"GU2", "Two administrators choose among three damaged logs", 3, -1, damaged_logs, WITH},
-    {"GU3", "Old copies on half-full disks repair the survivor", 3, 2000, bad_blocks, .has_extents = true, WITH},
+    {"GU1", "Administrators recover a cluster from several troubles", .run = SCRIPT(any_troubles), .vary = vary, WITH},
+    {"GU2", "Two administrators choose among three damaged logs", 3, -1, SCRIPT(damaged_logs), WITH},
+    {"GU3", "Old copies on half-full disks repair the survivor", 3, 2000, SCRIPT(bad_blocks), .has_extents = true,
+     WITH},
     {0},
 };

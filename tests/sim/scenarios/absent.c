@@ -132,8 +132,9 @@ static void disk_fills(struct sim *s)
 }
 
 const struct scenario scenarios_absent[] = {
-    {"P61", "an absent voter gets the log after new leaders and restarts", 6, SNAPSHOT_BYTES, leaders_change, true},
-    {"P61-bound", "the log for an absent voter ends at its bound", 6, SNAPSHOT_BYTES, bound_is_reached, true},
-    {"P61-disk", "the logs for an absent voter do not fill the disk", 6, SNAPSHOT_BYTES, disk_fills, true},
+    {"P61", "an absent voter gets the log after new leaders and restarts", 6, SNAPSHOT_BYTES, SCRIPT(leaders_change),
+     true},
+    {"P61-bound", "the log for an absent voter ends at its bound", 6, SNAPSHOT_BYTES, SCRIPT(bound_is_reached), true},
+    {"P61-disk", "the logs for an absent voter do not fill the disk", 6, SNAPSHOT_BYTES, SCRIPT(disk_fills), true},
     {0},
 };

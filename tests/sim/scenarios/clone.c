@@ -241,9 +241,9 @@ static void the_clone_was_accepted_first(struct sim *s)
 }
 
 const struct scenario scenarios_clone[] = {
-    {"P60", "A clone stops, and its original stays", 7, 4000, the_original_stays},
-    {"P60-apart", "A clone that cannot reach its original", 7, 4000, the_clone_cannot_reach_the_original},
-    {"P60-name", "A clone with the name of its original", 7, 4000, the_clone_has_the_same_name},
-    {"P60-first", "A clone that was accepted first", 7, 4000, the_clone_was_accepted_first},
+    {"P60", "A clone stops, and its original stays", 7, 4000, SCRIPT(the_original_stays)},
+    {"P60-apart", "A clone that cannot reach its original", 7, 4000, SCRIPT(the_clone_cannot_reach_the_original)},
+    {"P60-name", "A clone with the name of its original", 7, 4000, SCRIPT(the_clone_has_the_same_name)},
+    {"P60-first", "A clone that was accepted first", 7, 4000, SCRIPT(the_clone_was_accepted_first)},
     {0},
 };

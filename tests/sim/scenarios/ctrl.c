@@ -12,7 +12,7 @@ static uint64_t config_num(struct sim *s)
     return c.num;
 }
 
-static void C1(struct sim *s)
+static void basic_join_leave(struct sim *s)
 {
     config_is_balanced(s, GIDS(0));
     join(s, GIDS(1));
@@ -37,7 +37,7 @@ static void same_configs(struct sim *s, const struct bed_config *saved)
         config_release(&now);
     }
 }
-static void C2(struct sim *s)
+static void historical_queries(struct sim *s)
 {
     struct bed_config saved[C2_CONFIGS];
     join(s, GIDS(1));
@@ -63,7 +63,7 @@ static void C2(struct sim *s)
         config_release(&saved[i]);
 }
 
-static void C3(struct sim *s)
+static void move_command(struct sim *s)
 {
     struct bed_config c;
     join(s, GIDS(503));
@@ -131,7 +131,7 @@ static void C4_step(struct sim *s, unsigned admin, unsigned number)
     else
         leave_begin(s, admin, GIDS(GID_OF(admin) + 1000));
 }
-static void C4(struct sim *s)
+static void concurrent_joins(struct sim *s)
 {
     ten(s, 3, C4_step);
     config_is_balanced(s, GIDS(100, 101, 102, 103, 104, 105, 106, 107, 108, 109));
@@ -145,7 +145,7 @@ static void C8_step(struct sim *s, unsigned admin, unsigned number)
     else
         leave_begin(s, admin, GIDS(GID_OF(admin) + 1000, GID_OF(admin) + 2000));
 }
-static void C8(struct sim *s)
+static void concurrent_multi_joins(struct sim *s)
 {
     ten(s, 2, C8_step);
     config_is_balanced(s, GIDS(100, 101, 102, 103, 104, 105, 106, 107, 108, 109));
@@ -153,10 +153,10 @@ static void C8(struct sim *s)
 }
 
 /* P28: the same, while commands and their answers are lost: each is asked again, and executed once. */
-static void P28(struct sim *s)
+static void unanswered_commands(struct sim *s)
 {
     unreliable(s);
-    C8(s);
+    concurrent_multi_joins(s);
 }
 
 /* ---- few moves ---- */
@@ -199,7 +199,7 @@ static unsigned leave_step(struct sim *s, const uint64_t *gids)
 }
 static void join_ten(struct sim *s) { join(s, GIDS(100, 101, 102, 103, 104, 105, 106, 107, 108, 109)); }
 
-static void C5(struct sim *s)
+static void minimal_joins(struct sim *s)
 {
     join_ten(s);
     for (uint64_t gid = 110; gid < 115; gid++)
@@ -207,7 +207,7 @@ static void C5(struct sim *s)
     check(s, config_num(s) == 6, "one config for each");
 }
 
-static void C6(struct sim *s)
+static void minimal_leaves(struct sim *s)
 {
     join_ten(s);
     for (uint64_t gid = 109; gid > 100; gid--)
@@ -215,7 +215,7 @@ static void C6(struct sim *s)
     config_is_balanced(s, GIDS(100));
 }
 
-static void C7(struct sim *s)
+static void multi_joins(struct sim *s)
 {
     join(s, GIDS(1, 2));
     config_is_balanced(s, GIDS(1, 2));
@@ -230,7 +230,7 @@ static void C7(struct sim *s)
     config_is_balanced(s, GIDS(0));
 }
 
-static void C9(struct sim *s)
+static void minimal_multi_joins(struct sim *s)
 {
     join(s, GIDS(100, 101));
     join_step(s, GIDS(102, 103, 104));
@@ -238,7 +238,7 @@ static void C9(struct sim *s)
     join_step(s, GIDS(105, 106, 107, 108, 109, 110));
 }
 
-static void C10(struct sim *s)
+static void minimal_multi_leaves(struct sim *s)
 {
     join_ten(s);
     leave_step(s, GIDS(101, 103, 105, 107, 109));
@@ -247,7 +247,7 @@ static void C10(struct sim *s)
     config_is_balanced(s, GIDS(102, 104, 106));
 }
 
-static void C11(struct sim *s)
+static void same_config(struct sim *s)
 {
     struct bed_config before, now;
     join(s, GIDS(1, 2, 3));
@@ -271,7 +271,7 @@ static void C11(struct sim *s)
     config_is_balanced(s, GIDS(1, 3, 4, 6, 7, 8));
 }
 
-static void C12(struct sim *s)
+static void minimal_transfers(struct sim *s)
 {
     join(s, GIDS(1));
     join(s, GIDS(2));
@@ -282,18 +282,18 @@ static void C12(struct sim *s)
 }
 
 const struct scenario scenarios_ctrl[] = {
-    {"C1", "Basic leave/join", 3, 4000, C1},
-    {"C2", "Historical queries", 3, 4000, C2},
-    {"C3", "Move", 3, 4000, C3},
-    {"C4", "Concurrent leave/join", 3, 4000, C4},
-    {"C5", "Minimal transfers after joins", 3, 4000, C5},
-    {"C6", "Minimal transfers after leaves", 3, 4000, C6},
-    {"C7", "Multi-group join/leave", 3, 4000, C7},
-    {"C8", "Concurrent multi leave/join", 3, 4000, C8},
-    {"C9", "Minimal transfers after multi-join", 3, 4000, C9},
-    {"C10", "Minimal transfers after multi-leave", 3, 4000, C10},
-    {"C11", "Same config on servers", 3, 4000, C11},
-    {"C12", "Minimal transfers, truly", 3, 4000, C12},
-    {"P28", "Commands that are not answered", 3, 4000, P28},
+    {"C1", "Basic leave/join", 3, 4000, SCRIPT(basic_join_leave)},
+    {"C2", "Historical queries", 3, 4000, SCRIPT(historical_queries)},
+    {"C3", "Move", 3, 4000, SCRIPT(move_command)},
+    {"C4", "Concurrent leave/join", 3, 4000, SCRIPT(concurrent_joins)},
+    {"C5", "Minimal transfers after joins", 3, 4000, SCRIPT(minimal_joins)},
+    {"C6", "Minimal transfers after leaves", 3, 4000, SCRIPT(minimal_leaves)},
+    {"C7", "Multi-group join/leave", 3, 4000, SCRIPT(multi_joins)},
+    {"C8", "Concurrent multi leave/join", 3, 4000, SCRIPT(concurrent_multi_joins)},
+    {"C9", "Minimal transfers after multi-join", 3, 4000, SCRIPT(minimal_multi_joins)},
+    {"C10", "Minimal transfers after multi-leave", 3, 4000, SCRIPT(minimal_multi_leaves)},
+    {"C11", "Same config on servers", 3, 4000, SCRIPT(same_config)},
+    {"C12", "Minimal transfers, truly", 3, 4000, SCRIPT(minimal_transfers)},
+    {"P28", "Commands that are not answered", 3, 4000, SCRIPT(unanswered_commands)},
     {0},
 };

@@ -118,7 +118,7 @@ static void check_after_collection(struct sim *s, const struct sparse_file *f)
     check_file(s, f);
 }
 
-static void kills_and_moves(struct sim *s)
+static void holes_last(struct sim *s)
 {
     struct sparse_file f;
     begin(s, &f);
@@ -141,7 +141,7 @@ static void kills_and_moves(struct sim *s)
     check_after_collection(s, &f);
 }
 
-static void full_disks(struct sim *s)
+static void holes_when_full(struct sim *s)
 {
     struct sparse_file f;
     begin(s, &f);
@@ -159,7 +159,8 @@ static void full_disks(struct sim *s)
 }
 
 const struct scenario scenarios_holes[] = {
-    {"H1", "a sparse file outlives kills, moves, renames and its collection", 9, -1, kills_and_moves, .extra_s = 100},
-    {"H2", "full disks allow holes and truncations", 9, -1, full_disks, .extra_s = 100},
+    {"H1", "a sparse file outlives kills, moves, renames and its collection", 9, -1, SCRIPT(holes_last),
+     .extra_s = 100},
+    {"H2", "full disks allow holes and truncations", 9, -1, SCRIPT(holes_when_full), .extra_s = 100},
     {0},
 };

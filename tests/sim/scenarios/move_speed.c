@@ -105,7 +105,7 @@ static void check_full_speed(struct sim *s)
         check(s, run.sent_bytes[i] < run.shard_bytes + MEASURED_BYTES, "no machine sends a later byte twice");
 }
 
-static void fills_the_link(struct sim *s)
+static void move_fills_link(struct sim *s)
 {
     begin(s, 36);
     delay_commits(s);
@@ -270,14 +270,14 @@ static void leader_loses_its_window(struct sim *s)
 }
 
 const struct scenario scenarios_move_speed[] = {
-    {"MS1", "An idle move fills the link although commits are slow", 9, -1, fills_the_link, true},
-    {"MS2", "Groups on the same machines send no byte of a move twice", 6, -1, shares_machines, true},
-    {"MS3", "A repeated request sends no piece again", 9, -1, thin_link, true},
-    {"MS4", "A lost piece costs only the pieces in flight", 9, -1, loses_a_piece, true},
-    {"MS5", "A move yields to a program at either end", 9, -1, yields_to_a_program, true},
-    {"MS6", "A new leader continues behind the committed pieces", 9, -1, leader_loses_its_window, true},
-    {"MS7", "A trickle of writes does not slow a move", 9, -1, ignores_a_trickle, true},
-    {"MS8", "A writer in the moving shard is slowed only when the rounds fail to shrink", 9, -1, lets_an_overwriter_run,
-     true},
+    {"MS1", "An idle move fills the link although commits are slow", 9, -1, SCRIPT(move_fills_link), true},
+    {"MS2", "Groups on the same machines send no byte of a move twice", 6, -1, SCRIPT(shares_machines), true},
+    {"MS3", "A repeated request sends no piece again", 9, -1, SCRIPT(thin_link), true},
+    {"MS4", "A lost piece costs only the pieces in flight", 9, -1, SCRIPT(loses_a_piece), true},
+    {"MS5", "A move yields to a program at either end", 9, -1, SCRIPT(yields_to_a_program), true},
+    {"MS6", "A new leader continues behind the committed pieces", 9, -1, SCRIPT(leader_loses_its_window), true},
+    {"MS7", "A trickle of writes does not slow a move", 9, -1, SCRIPT(ignores_a_trickle), true},
+    {"MS8", "A writer in the moving shard is slowed only when the rounds fail to shrink", 9, -1,
+     SCRIPT(lets_an_overwriter_run), true},
     {0},
 };

@@ -50,7 +50,7 @@ static void overwrite(struct sim *s, struct paged_file *f)
     check_page(s, &old, page);
 }
 
-static void kills_and_moves(struct sim *s)
+static void pages_last(struct sim *s)
 {
     struct paged_file f;
     join(s, GIDS(FIRST_GROUP, SECOND_GROUP));
@@ -76,6 +76,6 @@ static void kills_and_moves(struct sim *s)
 }
 
 const struct scenario scenarios_pages[] = {
-    {"H3", "overwritten pages outlive kills, moves and their collection", 9, -1, kills_and_moves, .extra_s = 100},
+    {"H3", "overwritten pages outlive kills, moves and their collection", 9, -1, SCRIPT(pages_last), .extra_s = 100},
     {0},
 };

@@ -194,7 +194,7 @@ static void upgrade(struct sim *s)
     archive_pass_release(&loaded);
 }
 
-static void kills_and_moves(struct sim *s)
+static void pins_last(struct sim *s)
 {
     begin(s);
     others_take_the_files(s);
@@ -264,9 +264,10 @@ static void mount_dies(struct sim *s)
 }
 
 const struct scenario scenarios_pins[] = {
-    {"O1", "open files outlive kills, moves and an upgrade of their mount", 9, -1, kills_and_moves, .extra_s = 300},
-    {"O2", "open files outlive outages that are longer than the grace period", 6, -1, long_outages, .extra_s = 300},
-    {"O3", "open files stay while full disks reclaim old versions", 6, -1, full_disks, .extra_s = 150},
-    {"O4", "pins last while their mount lives, and no longer", 6, -1, mount_dies, .extra_s = 800},
+    {"O1", "open files outlive kills, moves and an upgrade of their mount", 9, -1, SCRIPT(pins_last), .extra_s = 300},
+    {"O2", "open files outlive outages that are longer than the grace period", 6, -1, SCRIPT(long_outages),
+     .extra_s = 300},
+    {"O3", "open files stay while full disks reclaim old versions", 6, -1, SCRIPT(full_disks), .extra_s = 150},
+    {"O4", "pins last while their mount lives, and no longer", 6, -1, SCRIPT(mount_dies), .extra_s = 800},
     {0},
 };

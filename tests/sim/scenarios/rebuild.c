@@ -186,7 +186,7 @@ static bool has_switched(struct sim *s)
     return true;
 }
 
-static void format_switches(struct sim *s)
+static void pass_and_switch(struct sim *s)
 {
     fall_behind(s, GIDS(GROUP), 10);
     for (unsigned machine = 0; machine < MEMBER; machine++)
@@ -525,27 +525,31 @@ static void removal_waits_for_room(struct sim *s)
 }
 
 const struct scenario scenarios_rebuild[] = {
-    {"P63", "a rebuild survives kills, moves and lost messages under writes", 9, SNAPSHOT_BYTES, survives_faults,
+    {"P63", "a rebuild survives kills, moves and lost messages under writes", 9, SNAPSHOT_BYTES,
+     SCRIPT(survives_faults), .extra_s = 200},
+    {"P64", "a rebuild skips equal ranges, also after a restart or a new leader", 6, SNAPSHOT_BYTES, SCRIPT(continues),
      .extra_s = 200},
-    {"P64", "a rebuild skips equal ranges, also after a restart or a new leader", 6, SNAPSHOT_BYTES, continues,
+    {"P65", "a marked member elects a leader, which needs no third member", 6, SNAPSHOT_BYTES, SCRIPT(votes),
      .extra_s = 200},
-    {"P65", "a marked member elects a leader, which needs no third member", 6, SNAPSHOT_BYTES, votes, .extra_s = 200},
-    {"P65-alone", "a marked member does not campaign", 6, SNAPSHOT_BYTES, never_leads, .extra_s = 200},
-    {"P65-spare", "a marked member is no spare member", 6, SNAPSHOT_BYTES, has_no_spare, .extra_s = 200},
-    {"P65-remove", "a removal does not rely on a marked member", 6, SNAPSHOT_BYTES, removal_waits, .extra_s = 200},
-    {"P65-repair", "a repair does not rely on a marked member", 6, SNAPSHOT_BYTES, repair_waits, .extra_s = 300},
-    {"P67", "a member without room waits, says so, and continues", 6, SNAPSHOT_BYTES, lacks_room, .extra_s = 200},
-    {"P67-remove", "a removal does not rely on a member without room", 6, SNAPSHOT_BYTES, removal_waits_for_room,
+    {"P65-alone", "a marked member does not campaign", 6, SNAPSHOT_BYTES, SCRIPT(never_leads), .extra_s = 200},
+    {"P65-spare", "a marked member is no spare member", 6, SNAPSHOT_BYTES, SCRIPT(has_no_spare), .extra_s = 200},
+    {"P65-remove", "a removal does not rely on a marked member", 6, SNAPSHOT_BYTES, SCRIPT(removal_waits),
      .extra_s = 200},
-    {"P129", "a pass of more ranges than its window survives lost messages", 6, SNAPSHOT_BYTES, lists_survive_losses,
+    {"P65-repair", "a repair does not rely on a marked member", 6, SNAPSHOT_BYTES, SCRIPT(repair_waits),
      .extra_s = 300},
-    {"P129-upgrade", "a pass outlasts the switch to fingerprints", 6, SNAPSHOT_BYTES, format_switches, .extra_s = 300,
-     .release_0_14 = true},
-    {"P129-mend", "a pass continues after the mend of a bad row", 6, SNAPSHOT_BYTES, continues_after_mends,
+    {"P67", "a member without room waits, says so, and continues", 6, SNAPSHOT_BYTES, SCRIPT(lacks_room),
+     .extra_s = 200},
+    {"P67-remove", "a removal does not rely on a member without room", 6, SNAPSHOT_BYTES,
+     SCRIPT(removal_waits_for_room), .extra_s = 200},
+    {"P129", "a pass of more ranges than its window survives lost messages", 6, SNAPSHOT_BYTES,
+     SCRIPT(lists_survive_losses), .extra_s = 300},
+    {"P129-upgrade", "a pass outlasts the switch to fingerprints", 6, SNAPSHOT_BYTES, SCRIPT(pass_and_switch),
+     .extra_s = 300, .release_0_14 = true},
+    {"P129-mend", "a pass continues after the mend of a bad row", 6, SNAPSHOT_BYTES, SCRIPT(continues_after_mends),
      .extra_s = 300, .has_extents = true},
-    {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, waits_for_lost_rows, .extra_s = 600,
-     .has_extents = true},
-    {"P139", "a pass yields when a short disk needs the space of deleted files", 6, SNAPSHOT_BYTES, yields_to_deletions,
+    {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, SCRIPT(waits_for_lost_rows),
      .extra_s = 600, .has_extents = true},
+    {"P139", "a pass yields when a short disk needs the space of deleted files", 6, SNAPSHOT_BYTES,
+     SCRIPT(yields_to_deletions), .extra_s = 600, .has_extents = true},
     {0},
 };

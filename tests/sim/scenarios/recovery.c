@@ -621,12 +621,12 @@ static void reopened_rename(struct sim *s)
 }
 
 const struct scenario scenarios_recovery[] = {
-    {"M1", "Survivors that lag recover, and later others", 12, 4000, twice_at_random, .extra_s = 180},
-    {"M2", "A shard whose arrival was missed continues with the old holder's copy", 12, 4000, old_holders_copy},
-    {"M3", "A recovery takes the newest copy of a shard", 12, 4000, newer_copy},
-    {"M4", "A recovered controller adopts a group and members that it has missed", 12, 4000, missed_group},
-    {"M5", "A lost request is not executed again", 12, 4000, late_request},
-    {"M6", "A renamed directory is found although its redirect was lost", 12, 4000, lost_redirects},
-    {"M7", "A rename that a recovery has opened again ends", 12, 4000, reopened_rename},
+    {"M1", "Survivors that lag recover, and later others", 12, 4000, SCRIPT(twice_at_random), .extra_s = 180},
+    {"M2", "A shard whose arrival was missed continues with the old holder's copy", 12, 4000, SCRIPT(old_holders_copy)},
+    {"M3", "A recovery takes the newest copy of a shard", 12, 4000, SCRIPT(newer_copy)},
+    {"M4", "A recovered controller adopts a group and members that it has missed", 12, 4000, SCRIPT(missed_group)},
+    {"M5", "A lost request is not executed again", 12, 4000, SCRIPT(late_request)},
+    {"M6", "A renamed directory is found although its redirect was lost", 12, 4000, SCRIPT(lost_redirects)},
+    {"M7", "A rename that a recovery has opened again ends", 12, 4000, SCRIPT(reopened_rename)},
     {0},
 };

@@ -58,15 +58,18 @@ static void refused(struct sim *s, enum bed_lie lie, const char *word, const cha
     keys_check_append(s);
 }
 
-static void R1(struct sim *s)
+static void destination_refuses(struct sim *s)
 {
     refused(s, LIE_ROWS, "reason=invalid_rows", "group 101 refused rows of the shard as invalid");
 }
-static void R2(struct sim *s)
+static void checksum_differs(struct sim *s)
 {
     refused(s, LIE_CHECKSUM, "reason=wrong_checksum", "the copy in group 101 had a wrong checksum");
 }
-static void R3(struct sim *s) { refused(s, LIE_NO_PIECES, "reason=no_progress", "the copy made no progress for 10 s"); }
+static void pieces_never_arrive(struct sim *s)
+{
+    refused(s, LIE_NO_PIECES, "reason=no_progress", "the copy made no progress for 10 s");
+}
 
 static void destination_has_room(struct sim *s, bool room)
 {
@@ -76,7 +79,7 @@ static void destination_has_room(struct sim *s, bool room)
 
 /* The pieces are withheld until the nodes have noticed their full disks, which they check every second. They request
  * the pieces again every second, too. */
-static void R4(struct sim *s)
+static void full_while_frozen(struct sim *s)
 {
     move_begin(s, LIE_NO_PIECES);
     pass(s, 100);
@@ -93,9 +96,9 @@ static void R4(struct sim *s)
 }
 
 const struct scenario scenarios_refusal[] = {
-    {"R1", "A destination that refuses the rows", 9, -1, R1, true},
-    {"R2", "A destination that finds a wrong checksum", 9, -1, R2, true},
-    {"R3", "A destination that gets no pieces", 9, -1, R3, true},
-    {"R4", "A destination whose disks fill while the shard is frozen", 9, -1, R4, true},
+    {"R1", "A destination that refuses the rows", 9, -1, SCRIPT(destination_refuses), true},
+    {"R2", "A destination that finds a wrong checksum", 9, -1, SCRIPT(checksum_differs), true},
+    {"R3", "A destination that gets no pieces", 9, -1, SCRIPT(pieces_never_arrive), true},
+    {"R4", "A destination whose disks fill while the shard is frozen", 9, -1, SCRIPT(full_while_frozen), true},
     {0},
 };

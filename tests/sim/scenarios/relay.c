@@ -325,15 +325,16 @@ static void old_member(struct sim *s)
 }
 
 const struct scenario scenarios_relay[] = {
-    {"RY1", "Each byte of a large write leaves each of three machines once", 6, -1, fills_the_link, true},
-    {"RY2", "Each byte of a large write leaves each of five machines once", 8, -1, fills_the_link, true},
-    {"RY3", "A failing relay among three members is bypassed", 6, -1, relay_is_passed_by, true},
-    {"RY4", "A failing relay among five members is bypassed", 8, -1, relay_is_passed_by, true},
-    {"RY5", "Two good machines do not wait for a third behind a thin link", 6, -1, slow_third, true},
-    {"RY6", "A member that avoids leading does not relay", 6, -1, unwilling_third, true},
-    {"RY7", "A target checks the identity of the relay and of the leader", 6, -1, both_senders_count, true},
-    {"RY8", "Relayed entries delay no election", 6, -1, late_entries_delay_no_election, true},
-    {"RY9", "An older release among the members prevents relaying", 6, -1, old_member, true, .release_0_13 = true},
-    {"RY10", "Relayed entries do not overtake direct ones", 6, -1, nothing_overtakes, true},
+    {"RY1", "Each byte of a large write leaves each of three machines once", 6, -1, SCRIPT(fills_the_link), true},
+    {"RY2", "Each byte of a large write leaves each of five machines once", 8, -1, SCRIPT(fills_the_link), true},
+    {"RY3", "A failing relay among three members is bypassed", 6, -1, SCRIPT(relay_is_passed_by), true},
+    {"RY4", "A failing relay among five members is bypassed", 8, -1, SCRIPT(relay_is_passed_by), true},
+    {"RY5", "Two good machines do not wait for a third behind a thin link", 6, -1, SCRIPT(slow_third), true},
+    {"RY6", "A member that avoids leading does not relay", 6, -1, SCRIPT(unwilling_third), true},
+    {"RY7", "A target checks the identity of the relay and of the leader", 6, -1, SCRIPT(both_senders_count), true},
+    {"RY8", "Relayed entries delay no election", 6, -1, SCRIPT(late_entries_delay_no_election), true},
+    {"RY9", "An older release among the members prevents relaying", 6, -1, SCRIPT(old_member), true,
+     .release_0_13 = true},
+    {"RY10", "Relayed entries do not overtake direct ones", 6, -1, SCRIPT(nothing_overtakes), true},
     {0},
 };

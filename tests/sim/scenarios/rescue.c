@@ -354,16 +354,17 @@ static void one_is_dead(struct sim *s)
 
 #define LONG .extra_s = 300
 const struct scenario scenarios_rescue[] = {
-    {"RS1", "Two damaged members that run are replaced on their own disks", 7, 2000, both_keep_running, LONG},
-    {"RS2", "A rescue outlives halts, crashes and elections", 6, 2000, crashes_meanwhile, LONG, .has_extents = true},
-    {"RS3", "The whole member gets its missing entries from logs, also a controller", 6, 20000, whole_member_lags,
-     LONG},
-    {"RS4", "Without room a rescue takes a spare", 7, 2000, only_a_spare_has_room, LONG},
-    {"RS5", "Without room or a spare only force deletes a table", 6, 2000, nobody_has_room, LONG},
-    {"RS6", "A rescue deletes nothing while the whole member is down", 6, 2000, whole_member_dies, LONG},
-    {"RS7", "A rescue gives a damaged successor up", 6, 2000, successor_is_damaged, LONG},
-    {"RS8", "A rescue needs the log of only one damaged member", 6, 2000, one_log_is_damaged_too, LONG},
-    {"RS9", "Log-only members return to tables that are readable again", 6, 2000, unreadable_blocks_pass, LONG},
-    {"RS10", "Beside a dead machine, a damaged member votes with its log", 6, 2000, one_is_dead, LONG},
+    {"RS1", "Two damaged members that run are replaced on their own disks", 7, 2000, SCRIPT(both_keep_running), LONG},
+    {"RS2", "A rescue outlives halts, crashes and elections", 6, 2000, SCRIPT(crashes_meanwhile), LONG,
+     .has_extents = true},
+    {"RS3", "The whole member gets its missing entries from logs, also a controller", 6, 20000,
+     SCRIPT(whole_member_lags), LONG},
+    {"RS4", "Without room a rescue takes a spare", 7, 2000, SCRIPT(only_a_spare_has_room), LONG},
+    {"RS5", "Without room or a spare only force deletes a table", 6, 2000, SCRIPT(nobody_has_room), LONG},
+    {"RS6", "A rescue deletes nothing while the whole member is down", 6, 2000, SCRIPT(whole_member_dies), LONG},
+    {"RS7", "A rescue gives a damaged successor up", 6, 2000, SCRIPT(successor_is_damaged), LONG},
+    {"RS8", "A rescue needs the log of only one damaged member", 6, 2000, SCRIPT(one_log_is_damaged_too), LONG},
+    {"RS9", "Log-only members return to tables that are readable again", 6, 2000, SCRIPT(unreadable_blocks_pass), LONG},
+    {"RS10", "Beside a dead machine, a damaged member votes with its log", 6, 2000, SCRIPT(one_is_dead), LONG},
     {0},
 };

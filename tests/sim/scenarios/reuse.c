@@ -86,9 +86,10 @@ static void old_format(struct sim *s)
 }
 
 const struct scenario scenarios_reuse[] = {
-    {"SP1", "power cuts while a log reuses its segments", 6, SNAPSHOT_BYTES, power_cuts, .reuses_segments = true},
-    {"SP2", "damage in a reused segment is found", 6, SNAPSHOT_BYTES, damage_is_found, .reuses_segments = true},
-    {"SP3", "an older format reuses no segment", 6, SNAPSHOT_BYTES, old_format, .reuses_segments = true,
+    {"SP1", "power cuts while a log reuses its segments", 6, SNAPSHOT_BYTES, SCRIPT(power_cuts),
+     .reuses_segments = true},
+    {"SP2", "damage in a reused segment is found", 6, SNAPSHOT_BYTES, SCRIPT(damage_is_found), .reuses_segments = true},
+    {"SP3", "an older format reuses no segment", 6, SNAPSHOT_BYTES, SCRIPT(old_format), .reuses_segments = true,
      .release_0_13 = true},
     {0},
 };

@@ -23,7 +23,7 @@ static void two_groups(struct sim *s)
 }
 
 /* A group that left while it could hand nothing over is still known, and is the same when it joins again. */
-static void P3(struct sim *s)
+static void group_rejoins(struct sim *s)
 {
     two_groups(s);
     group_crash(s, GIDS(101));
@@ -62,7 +62,7 @@ static void copied_in_small_pieces(struct sim *s)
     group_crash(s, GIDS(100, 101, 102));
     group_start(s, GIDS(100, 101, 102));
 }
-static void P16(struct sim *s)
+static void destination_dies(struct sim *s)
 {
     copied_in_small_pieces(s);
     join(s, GIDS(100));
@@ -103,7 +103,7 @@ static bool is_at_101(struct sim *s, enum kv_shard_state state)
 static bool is_being_copied(struct sim *s) { return is_at_101(s, KV_IMPORTING); }
 static bool is_prepared(struct sim *s) { return is_at_101(s, KV_PREPARED); }
 static bool is_back(struct sim *s) { return shards_at(s, 100) & 1u << SHARD; }
-static void B30(struct sim *s)
+static void earlier_move(struct sim *s)
 {
     copied_in_small_pieces(s);
     two_groups(s);
@@ -178,7 +178,7 @@ static bool each_shard_counts_three_keys(struct sim *s)
     }
     return each;
 }
-static void P17(struct sim *s)
+static void piece_logged_twice(struct sim *s)
 {
     two_groups_that_save_often(s);
     keys_put(s, 4000);
@@ -205,7 +205,7 @@ static void cut_off(struct sim *s, unsigned machine, bool cut)
     for (unsigned m = 0; m < s->n_machines; m++)
         s->network.cut[m][machine] = s->network.cut[machine][m] = cut;
 }
-static void B27(struct sim *s)
+static void snapshot_overtakes(struct sim *s)
 {
     two_groups_that_save_often(s);
     unsigned follower = leader_machine(s, 100) == 3 ? 4 : 3;
@@ -225,7 +225,7 @@ static void B27(struct sim *s)
 }
 
 /* Only old formats send a whole table in chunks. The end of the scenario compares the members' rows. */
-static void B28(struct sim *s)
+static void snapshot_in_chunks(struct sim *s)
 {
     small_pieces(s);
     join(s, GIDS(100));
@@ -253,7 +253,7 @@ static void write_until_trim(struct sim *s, const struct sim_machine *m)
 }
 
 /* The power fails just after a log was trimmed. The log must still have what the table has lost. */
-static void B24(struct sim *s)
+static void power_cut_after_trim(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -275,7 +275,7 @@ static void B24(struct sim *s)
 
 /* A source that is dead for ever: its shards wait until it is given up; then they begin empty, at revisions above the old ones. */
 static bool none_of_100(struct sim *s) { return replicas_of(s, 100) == 0; }
-static void P19(struct sim *s)
+static void group_abandoned(struct sim *s)
 {
     two_groups(s);
     check(s, abandon(s, 100) == RGKV_BUSY, "a group that answers is not given up");
@@ -301,7 +301,7 @@ static void P19(struct sim *s)
 }
 
 /* The last group that leaves keeps the data and goes on serving them. */
-static void P21(struct sim *s)
+static void last_group_leaves(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -322,7 +322,7 @@ static void P21(struct sim *s)
 }
 
 /* A controller that leads without a quorum is left by those who poll it, though it answers. */
-static void P30(struct sim *s)
+static void controller_alone(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -349,7 +349,7 @@ static bool top_dirs_at_rest(struct sim *s)
             return false;
     return values_over(s);
 }
-static void P36(struct sim *s)
+static void top_level_renames(struct sim *s)
 {
     join(s, GIDS(100, 101, 102));
     settled(s);
@@ -376,7 +376,7 @@ static void P36(struct sim *s)
 }
 
 /* A leader's process ends: nobody waits for an election timeout. */
-static void B42(struct sim *s)
+static void leader_process_ends(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -415,7 +415,7 @@ static bool is_whole(const struct sim *s, uint64_t gid)
     return voters == 3 && !others;
 }
 static bool all_are_whole(struct sim *s) { return is_whole(s, 0) && is_whole(s, 100); }
-static void P33(struct sim *s)
+static void disk_set_back(struct sim *s)
 {
     unsigned first = draw(s, 3), b = 3 + first, a = 3 + (first + 1) % 3, c = 3 + (first + 2) % 3;
     join(s, GIDS(100));
@@ -453,7 +453,7 @@ static uint64_t member_id(const struct sim_machine *m)
 
 /* Two of three controllers and two of three members are lost for ever, an administrator says. Those that are left go on alone; who comes back after
  * all has nothing to say, and is a new member. */
-static void P34(struct sim *s)
+static void two_of_three_lost(struct sim *s)
 {
     unsigned controller = draw(s, 3), member = 3 + draw(s, 3);
     join(s, GIDS(100));
@@ -489,7 +489,7 @@ static void P34(struct sim *s)
 }
 
 /* All machines get new addresses at once, and start with the new ones of the controllers. */
-static void P35(struct sim *s)
+static void all_addresses_change(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -513,20 +513,20 @@ static void P35(struct sim *s)
 }
 
 const struct scenario scenarios_rule[] = {
-    {"P3", "A group that comes back before it is gone", 9, 4000, P3},
-    {"P16", "A destination that dies for ever", 12, 4000, P16},
-    {"B30", "A destination that is prepared for an earlier move", 12, 4000, B30},
-    {"P17", "A piece of a shard is logged twice", 12, 4000, P17},
-    {"B27", "A snapshot overtakes entries that wait to be applied", 12, 4000, B27},
-    {"B28", "A snapshot in chunks arrives whole", 6, 1000, B28, .oldest_release = true},
-    {"B24", "A power cut follows the trimming of a log", 6, 6000, B24},
-    {"P19", "A group that is given up", 9, 4000, P19},
-    {"P21", "The last group leaves", 9, 4000, P21},
-    {"P30", "A controller that is alone", 9, 4000, P30},
-    {"P36", "Top-level directories are renamed", 12, 4000, P36},
-    {"B42", "A leader's process that ends", 6, -1, B42},
-    {"P33", "A disk that was set back", 6, 4000, P33},
-    {"P34", "Two of three are lost for ever", 6, 4000, P34},
-    {"P35", "All addresses change at once", 6, 4000, P35},
+    {"P3", "A group that comes back before it is gone", 9, 4000, SCRIPT(group_rejoins)},
+    {"P16", "A destination that dies for ever", 12, 4000, SCRIPT(destination_dies)},
+    {"B30", "A destination that is prepared for an earlier move", 12, 4000, SCRIPT(earlier_move)},
+    {"P17", "A piece of a shard is logged twice", 12, 4000, SCRIPT(piece_logged_twice)},
+    {"B27", "A snapshot overtakes entries that wait to be applied", 12, 4000, SCRIPT(snapshot_overtakes)},
+    {"B28", "A snapshot in chunks arrives whole", 6, 1000, SCRIPT(snapshot_in_chunks), .oldest_release = true},
+    {"B24", "A power cut follows the trimming of a log", 6, 6000, SCRIPT(power_cut_after_trim)},
+    {"P19", "A group that is given up", 9, 4000, SCRIPT(group_abandoned)},
+    {"P21", "The last group leaves", 9, 4000, SCRIPT(last_group_leaves)},
+    {"P30", "A controller that is alone", 9, 4000, SCRIPT(controller_alone)},
+    {"P36", "Top-level directories are renamed", 12, 4000, SCRIPT(top_level_renames)},
+    {"B42", "A leader's process that ends", 6, -1, SCRIPT(leader_process_ends)},
+    {"P33", "A disk that was set back", 6, 4000, SCRIPT(disk_set_back)},
+    {"P34", "Two of three are lost for ever", 6, 4000, SCRIPT(two_of_three_lost)},
+    {"P35", "All addresses change at once", 6, 4000, SCRIPT(all_addresses_change)},
     {0},
 };

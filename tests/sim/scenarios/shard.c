@@ -14,7 +14,7 @@ static void halves(struct sim *s)
     check(s, shards_at(s, 100) == FIRST_HALF && shards_at(s, 101) == SECOND_HALF, "half of the shards each");
 }
 
-static void S1(struct sim *s)
+static void static_shards(struct sim *s)
 {
     join(s, GIDS(100));
     join(s, GIDS(101));
@@ -31,7 +31,7 @@ static void S1(struct sim *s)
     within(s, 10000, ten_answered, "the others are read when it is back");
 }
 
-static void S2(struct sim *s)
+static void join_and_leave(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -48,7 +48,7 @@ static void S2(struct sim *s)
     check(s, shards_at(s, 101) == ALL_SHARDS, "all is on 101");
 }
 
-static void S3(struct sim *s)
+static void shards_in_snapshots(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 3);
@@ -72,7 +72,7 @@ static void S3(struct sim *s)
 static void each_down(struct sim *s, unsigned i) { for (unsigned g = 0; g < 3; g++) machine_down(s, 3 + 3 * g + i); }
 static void each_up(struct sim *s, unsigned i) { for (unsigned g = 0; g < 3; g++) machine_up(s, 3 + 3 * g + i); }
 
-static void S4(struct sim *s)
+static void missed_change(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -97,7 +97,7 @@ static void S4(struct sim *s)
     settled(s);
 }
 
-static void S5(struct sim *s)
+static void concurrent_1(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -124,7 +124,7 @@ static void S5(struct sim *s)
     appenders_stop(s);
 }
 
-static void S6(struct sim *s)
+static void concurrent_2(struct sim *s)
 {
     join(s, GIDS(101));
     join(s, GIDS(100));
@@ -151,7 +151,7 @@ static void S6(struct sim *s)
     check(s, shards_at(s, 101) == ALL_SHARDS, "all is on 101");
 }
 
-static void S7(struct sim *s)
+static void concurrent_3(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -173,7 +173,7 @@ static void S7(struct sim *s)
     check(s, shards_at(s, 100) == ALL_SHARDS, "all is on 100");
 }
 
-static void S8(struct sim *s)
+static void unreliable_1(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -205,7 +205,7 @@ static void changes(struct sim *s, void (*progress)(struct sim *s, unsigned n))
     progress(s, 100);
 }
 
-static void S9(struct sim *s)
+static void unreliable_2(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -218,7 +218,7 @@ static void S9(struct sim *s)
     appenders_stop(s);
 }
 
-static void S10(struct sim *s)
+static void unreliable_3(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -238,7 +238,7 @@ static void S11_is_small(struct sim *s)
     if (bytes > 117000)
         sim_fail(s, "%llu bytes are kept of 30 values of 1,000 bytes in three copies", (unsigned long long)bytes);
 }
-static void S11(struct sim *s)
+static void moved_shards_are_deleted(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 3);
@@ -265,7 +265,7 @@ static void S11(struct sim *s)
     S11_is_small(s);
 }
 
-static void S12(struct sim *s)
+static void unmoved_shards_serve(struct sim *s)
 {
     join(s, GIDS(100));
     keys_choose(s, 1);
@@ -290,7 +290,7 @@ static void S12(struct sim *s)
 }
 
 static bool living_arrived(struct sim *s) { return shards_at(s, 101) == 0x3f0; }
-static void S13(struct sim *s)
+static void arrived_shards_serve(struct sim *s)
 {
     join(s, GIDS(100, 101, 102));
     settled(s);
@@ -325,7 +325,7 @@ static void tell_again(struct sim *s, uint64_t holder_of_9)
 
 /* P32: of those who are led to a controller of this cluster that lies, five of ten are answered, and only by who owns the key; even if a whole group
  * believes the liar. */
-static void S14(struct sim *s)
+static void lying_controller(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -349,7 +349,7 @@ static void S14(struct sim *s)
 }
 
 /* … and of those who are led to another cluster's, none. */
-static void S14F(struct sim *s)
+static void other_cluster(struct sim *s)
 {
     join(s, GIDS(100));
     settled(s);
@@ -366,20 +366,20 @@ static void S14F(struct sim *s)
 }
 
 const struct scenario scenarios_shard[] = {
-    {"S1", "StaticShards", 9, -1, S1},
-    {"S2", "JoinLeave", 9, -1, S2},
-    {"S3", "Snapshot", 12, 1000, S3},
-    {"S4", "MissChange", 12, 1000, S4},
-    {"S5", "Concurrent1", 12, 100, S5},
-    {"S6", "Concurrent2", 12, -1, S6},
-    {"S7", "Concurrent3", 12, 300, S7},
-    {"S8", "Unreliable1", 12, 100, S8},
-    {"S9", "Unreliable2", 12, 100, S9},
-    {"S10", "Unreliable3", 12, 100, S10},
-    {"S11", "Challenge1Delete", 12, 1, S11},
-    {"S12", "Challenge2Unaffected", 9, 100, S12},
-    {"S13", "Challenge2Partial", 12, 100, S13},
-    {"S14", "Rejection: a controller that lies", 9, -1, S14},
-    {"S14F", "Rejection: another cluster", 9, -1, S14F},
+    {"S1", "StaticShards", 9, -1, SCRIPT(static_shards)},
+    {"S2", "JoinLeave", 9, -1, SCRIPT(join_and_leave)},
+    {"S3", "Snapshot", 12, 1000, SCRIPT(shards_in_snapshots)},
+    {"S4", "MissChange", 12, 1000, SCRIPT(missed_change)},
+    {"S5", "Concurrent1", 12, 100, SCRIPT(concurrent_1)},
+    {"S6", "Concurrent2", 12, -1, SCRIPT(concurrent_2)},
+    {"S7", "Concurrent3", 12, 300, SCRIPT(concurrent_3)},
+    {"S8", "Unreliable1", 12, 100, SCRIPT(unreliable_1)},
+    {"S9", "Unreliable2", 12, 100, SCRIPT(unreliable_2)},
+    {"S10", "Unreliable3", 12, 100, SCRIPT(unreliable_3)},
+    {"S11", "Challenge1Delete", 12, 1, SCRIPT(moved_shards_are_deleted)},
+    {"S12", "Challenge2Unaffected", 9, 100, SCRIPT(unmoved_shards_serve)},
+    {"S13", "Challenge2Partial", 12, 100, SCRIPT(arrived_shards_serve)},
+    {"S14", "Rejection: a controller that lies", 9, -1, SCRIPT(lying_controller)},
+    {"S14F", "Rejection: another cluster", 9, -1, SCRIPT(other_cluster)},
     {0},
 };

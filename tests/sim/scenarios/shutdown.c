@@ -394,8 +394,8 @@ static void first_one(struct sim *s) { shutdowns(s, ON(0)); }
 
 #define LONG .host_names = true, .extra_s = 1200
 const struct scenario scenarios_shutdown[] = {
-    {"U1", "three voters and a spare shut down", 4, 20000, first_three, LONG},
-    {"U2", "a group of five and other controllers shut down", 6, 20000, last_five, LONG},
-    {"U3", "one voter and a second machine shut down", 2, 20000, first_one, LONG, .one_founder = true},
+    {"U1", "three voters and a spare shut down", 4, 20000, SCRIPT(first_three), LONG},
+    {"U2", "a group of five and other controllers shut down", 6, 20000, SCRIPT(last_five), LONG},
+    {"U3", "one voter and a second machine shut down", 2, 20000, SCRIPT(first_one), LONG, .one_founder = true},
     {0},
 };

@@ -81,7 +81,7 @@ static void only_the_small_one_can_lead(struct sim *s, unsigned first, uint64_t 
     pass(s, 2000);
 }
 
-static void A1(struct sim *s)
+static void avoider_hands_over(struct sim *s)
 {
     one_group(s);
     avoid_leading(s, 2);
@@ -93,7 +93,7 @@ static void A1(struct sim *s)
     leadership_stays(s);
 }
 
-static void A2(struct sim *s)
+static void all_avoid_leading(struct sim *s)
 {
     one_group(s);
     for (unsigned machine = 1; machine <= 4; machine++)
@@ -115,7 +115,7 @@ static void A2(struct sim *s)
 
 static bool leader_stopped(struct sim *s) { return !s->machines[3].node || !s->machines[4].node; }
 
-static void A3(struct sim *s)
+static void stop_skips_avoider(struct sim *s)
 {
     one_group(s);
     avoid_leading(s, SMALL);
@@ -174,7 +174,7 @@ static void catches_up_under_load(struct sim *s, unsigned seconds_max)
 }
 
 /* The burst is more than raft keeps in flight. The link needs 45 s for it, and 68 s beside the further writes. */
-static void A4(struct sim *s)
+static void thin_link_log(struct sim *s)
 {
     small_third(s);
     uint64_t term = term_of(s, GROUP), installs = s->counts.installs;
@@ -191,7 +191,7 @@ static void A4(struct sim *s)
 }
 
 /* The link needs 10 s for the snapshot, and more for the old versions in it. */
-static void A5(struct sim *s)
+static void thin_link_snapshot(struct sim *s)
 {
     small_third(s);
     machine_down(s, SMALL);
@@ -206,7 +206,7 @@ static void A5(struct sim *s)
     check(s, s->counts.installs == installs + 1, "one snapshot was enough");
 }
 
-static void A6(struct sim *s)
+static void slow_stopped_third(struct sim *s)
 {
     small_third(s);
     uint64_t term = term_of(s, GROUP);
@@ -222,11 +222,12 @@ static void A6(struct sim *s)
 }
 
 const struct scenario scenarios_third[] = {
-    {"A1", "a node that avoids leading leads only until another one can", 6, -1, A1, true},
-    {"A2", "nodes that avoid leading do not pass leadership around", 6, -1, A2, true},
-    {"A3", "a leader that stops passes over the node that avoids leading", 6, -1, A3, true},
-    {"A4", "a member behind a thin link slows nobody, and catches up from the log", 6, 1000000, A4, true},
-    {"A5", "a member behind a thin link needs only one snapshot", 6, 500000, A5, true},
-    {"A6", "a member with a slow disk and a stopped process slows nobody", 6, 500000, A6, true},
+    {"A1", "a node that avoids leading leads only until another one can", 6, -1, SCRIPT(avoider_hands_over), true},
+    {"A2", "nodes that avoid leading do not pass leadership around", 6, -1, SCRIPT(all_avoid_leading), true},
+    {"A3", "a leader that stops passes over the node that avoids leading", 6, -1, SCRIPT(stop_skips_avoider), true},
+    {"A4", "a member behind a thin link slows nobody, and catches up from the log", 6, 1000000, SCRIPT(thin_link_log),
+     true},
+    {"A5", "a member behind a thin link needs only one snapshot", 6, 500000, SCRIPT(thin_link_snapshot), true},
+    {"A6", "a member with a slow disk and a stopped process slows nobody", 6, 500000, SCRIPT(slow_stopped_third), true},
     {0},
 };

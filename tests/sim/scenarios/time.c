@@ -58,15 +58,15 @@ static void joining(struct sim *s, bool good)
     keys_check_append(s);
 }
 
-static void T1(struct sim *s) { leaving(s, true); }
-static void T2(struct sim *s) { leaving(s, false); }
-static void T3(struct sim *s) { joining(s, true); }
-static void T4(struct sim *s) { joining(s, false); }
+static void quick_leave(struct sim *s) { leaving(s, true); }
+static void lossy_leave(struct sim *s) { leaving(s, false); }
+static void quick_join(struct sim *s) { joining(s, true); }
+static void lossy_join(struct sim *s) { joining(s, false); }
 
 const struct scenario scenarios_time[] = {
-    {"T1", "a group that leaves hands over its shards at once", 9, -1, T1, true},
-    {"T2", "… and soon on a bad network", 9, -1, T2, true},
-    {"T3", "a group that joins has its shards at once", 9, -1, T3, true},
-    {"T4", "… and soon on a bad network", 9, -1, T4, true},
+    {"T1", "a group that leaves hands over its shards at once", 9, -1, SCRIPT(quick_leave), true},
+    {"T2", "… and soon on a bad network", 9, -1, SCRIPT(lossy_leave), true},
+    {"T3", "a group that joins has its shards at once", 9, -1, SCRIPT(quick_join), true},
+    {"T4", "… and soon on a bad network", 9, -1, SCRIPT(lossy_join), true},
     {0},
 };

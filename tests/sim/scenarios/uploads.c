@@ -111,7 +111,8 @@ static void upload_is_evicted(struct sim *s)
 }
 
 const struct scenario scenarios_uploads[] = {
-    {"UP1", "a silent upload whose space nobody needs is kept", 9, -1, upload_is_kept, .extra_s = 400},
-    {"UP2", "a silent upload gives its space to a writer at the limit", 9, -1, upload_is_evicted, .extra_s = 100},
+    {"UP1", "a silent upload whose space nobody needs is kept", 9, -1, SCRIPT(upload_is_kept), .extra_s = 400},
+    {"UP2", "a silent upload gives its space to a writer at the limit", 9, -1, SCRIPT(upload_is_evicted),
+     .extra_s = 100},
     {0},
 };

@@ -291,16 +291,16 @@ static void format_switches(struct sim *s)
 }
 
 const struct scenario scenarios_verify[] = {
-    {"V1", "Equal replicas agree during moves and restarts", 9, 2000, equal_replicas},
-    {"V2", "A silent member makes a run incomplete", 6, -1, silent_member},
-    {"V3", "A damaged leader steps down and is replaced", 6, 2000, damaged_leader},
-    {"V4", "A repair waits until the sound members are a majority", 6, -1, repair_waits_for_a_majority},
-    {"V5", "A boot with an old date starts no run", 6, -1, old_date_at_a_boot, .extra_s = 640},
-    {"V6", "A run outlasts reboots", 6, -1, run_outlasts_reboots, .extra_s = 400},
-    {"V7", "A run ends although a member has died meanwhile", 6, -1, run_outlasts_a_death, .extra_s = 800},
-    {"V8", "An audit outlasts reboots", 6, -1, audit_outlasts_reboots, .extra_s = 400},
-    {"V9", "A short disk makes the checks short", 6, -1, disk_becomes_short, .extra_s = 400},
-    {"V10", "A run outlasts the switch to bounded checks", 6, -1, format_switches, .extra_s = 200,
+    {"V1", "Equal replicas agree during moves and restarts", 9, 2000, SCRIPT(equal_replicas)},
+    {"V2", "A silent member makes a run incomplete", 6, -1, SCRIPT(silent_member)},
+    {"V3", "A damaged leader steps down and is replaced", 6, 2000, SCRIPT(damaged_leader)},
+    {"V4", "A repair waits until the sound members are a majority", 6, -1, SCRIPT(repair_waits_for_a_majority)},
+    {"V5", "A boot with an old date starts no run", 6, -1, SCRIPT(old_date_at_a_boot), .extra_s = 640},
+    {"V6", "A run outlasts reboots", 6, -1, SCRIPT(run_outlasts_reboots), .extra_s = 400},
+    {"V7", "A run ends although a member has died meanwhile", 6, -1, SCRIPT(run_outlasts_a_death), .extra_s = 800},
+    {"V8", "An audit outlasts reboots", 6, -1, SCRIPT(audit_outlasts_reboots), .extra_s = 400},
+    {"V9", "A short disk makes the checks short", 6, -1, SCRIPT(disk_becomes_short), .extra_s = 400},
+    {"V10", "A run outlasts the switch to bounded checks", 6, -1, SCRIPT(format_switches), .extra_s = 200,
      .release_0_14 = true},
     {0},
 };

@@ -176,7 +176,7 @@ static void left_out(struct sim *s)
 }
 
 const struct scenario scenarios_scopes[] = {
-    {"N21", "A snapshot of one directory needs one group, and holds one shard", 9, -1, one_directory, true},
-    {"N22", "A schedule leaves out a shard that asks for it, but no neighbour", 9, -1, left_out, true},
+    {"N21", "A snapshot of one directory needs one group, and holds one shard", 9, -1, SCRIPT(one_directory), true},
+    {"N22", "A schedule leaves out a shard that asks for it, but no neighbour", 9, -1, SCRIPT(left_out), true},
     {0},
 };

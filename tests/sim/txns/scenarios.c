@@ -144,7 +144,7 @@ static void prepare_one_of_two(struct sim *s, uint64_t timeout_ms)
 
 /* ---- two-phase commit ---- */
 
-static void kill_at_each_step(struct sim *s)
+static void txn_killed(struct sim *s)
 {
     begin(s);
     struct step_script *script = &s->bank->script;
@@ -387,7 +387,7 @@ static void reserved_files_expire(struct sim *s)
     bank_end(s);
 }
 
-static void full_disk(struct sim *s)
+static void txn_on_full_disk(struct sim *s)
 {
     begin(s);
     commit_without_finish(s);
@@ -569,22 +569,22 @@ static void prefix_of_value(struct sim *s)
 }
 
 const struct scenario scenarios_txns[] = {
-    {"X1", "A transaction happens once although a leader dies at any step", 12, 4000, kill_at_each_step},
-    {"X2", "Steps that come late and twice do no harm", 12, -1, late_and_twice},
-    {"X3", "An abort may arrive before its PREPARE", 12, -1, abort_before_prepare},
-    {"X4", "Transactions that want each other's files all end", 12, -1, circle},
-    {"X5", "A transaction is aborted if a participant stays silent", 12, -1, silent_participant},
-    {"X6", "Coordinator and participant move between the steps", 12, 4000, moves},
-    {"X7", "Ordinary changes of reserved names wait for the finish", 12, -1, reserved_names},
-    {"X8", "A full disk refuses a PREPARE, and takes a FINISH", 12, -1, full_disk},
-    {"X9", "No cache shows half a transaction", 12, -1, caches, .caches = true},
-    {"X10", "No snapshot holds half a transaction", 12, -1, snapshot_between_steps, true},
-    {"X11", "Constant transactions do not keep a snapshot from being taken", 12, -1, snapshot_under_load, true},
-    {"X12", "Participants free their names after the coordinator is abandoned", 12, -1, abandoned_coordinator},
-    {"X13", "A transaction ends after a participant is abandoned", 12, -1, abandoned_participant},
-    {"X14", "Only the coordinator's leader decides", 12, -1, forged_decision},
-    {"X15", "A file that is due to expire waits for its reservation", 12, -1, reserved_files_expire},
-    {"X16", "Two renames at one name are two events", 6, -1, watched_rotation},
-    {"X17", "A condition on a value does not hold for a longer value", 6, -1, prefix_of_value},
+    {"X1", "A transaction happens once although a leader dies at any step", 12, 4000, SCRIPT(txn_killed)},
+    {"X2", "Steps that come late and twice do no harm", 12, -1, SCRIPT(late_and_twice)},
+    {"X3", "An abort may arrive before its PREPARE", 12, -1, SCRIPT(abort_before_prepare)},
+    {"X4", "Transactions that want each other's files all end", 12, -1, SCRIPT(circle)},
+    {"X5", "A transaction is aborted if a participant stays silent", 12, -1, SCRIPT(silent_participant)},
+    {"X6", "Coordinator and participant move between the steps", 12, 4000, SCRIPT(moves)},
+    {"X7", "Ordinary changes of reserved names wait for the finish", 12, -1, SCRIPT(reserved_names)},
+    {"X8", "A full disk refuses a PREPARE, and takes a FINISH", 12, -1, SCRIPT(txn_on_full_disk)},
+    {"X9", "No cache shows half a transaction", 12, -1, SCRIPT(caches), .caches = true},
+    {"X10", "No snapshot holds half a transaction", 12, -1, SCRIPT(snapshot_between_steps), true},
+    {"X11", "Constant transactions do not keep a snapshot from being taken", 12, -1, SCRIPT(snapshot_under_load), true},
+    {"X12", "Participants free their names after the coordinator is abandoned", 12, -1, SCRIPT(abandoned_coordinator)},
+    {"X13", "A transaction ends after a participant is abandoned", 12, -1, SCRIPT(abandoned_participant)},
+    {"X14", "Only the coordinator's leader decides", 12, -1, SCRIPT(forged_decision)},
+    {"X15", "A file that is due to expire waits for its reservation", 12, -1, SCRIPT(reserved_files_expire)},
+    {"X16", "Two renames at one name are two events", 6, -1, SCRIPT(watched_rotation)},
+    {"X17", "A condition on a value does not hold for a longer value", 6, -1, SCRIPT(prefix_of_value)},
     {0},
 };

@@ -493,14 +493,16 @@ static void extent_reads_end(struct sim *s)
 }
 
 const struct scenario scenarios_local_reads[] = {
-    {"W-local-lag", "a replica serves a local read only with its token and its batch", 6, -1, replica_lags},
-    {"W-local-move", "local reads follow a shard that moves", 9, -1, shard_moves},
-    {"W-local-rebuild", "a replica that is rebuilt serves no local read", 6, 2000, replica_is_rebuilt},
-    {"W-local-faulty", "a replica that has failed verification serves no local read", 6, -1, replica_is_faulty},
-    {"W-local-lost", "a new life of the shard ends local reads", 6, -1, majority_is_lost},
-    {"W-local-version", "a replica serves exactly the named version, within the fence", 6, -1, version_is_exact},
-    {"W-local-keys", "a follower confines local reads, and needs a new list of keys", 6, -1, gate_of_follower, true},
-    {"W-local-slow", "a local node that is frozen, lags or refuses holds no read up", 6, -1, local_node_fails},
-    {"W-local-extents", "extent reads end with local reads", 6, 2000, extent_reads_end, .has_extents = true},
+    {"W-local-lag", "a replica serves a local read only with its token and its batch", 6, -1, SCRIPT(replica_lags)},
+    {"W-local-move", "local reads follow a shard that moves", 9, -1, SCRIPT(shard_moves)},
+    {"W-local-rebuild", "a replica that is rebuilt serves no local read", 6, 2000, SCRIPT(replica_is_rebuilt)},
+    {"W-local-faulty", "a replica that has failed verification serves no local read", 6, -1, SCRIPT(replica_is_faulty)},
+    {"W-local-lost", "a new life of the shard ends local reads", 6, -1, SCRIPT(majority_is_lost)},
+    {"W-local-version", "a replica serves exactly the named version, within the fence", 6, -1,
+     SCRIPT(version_is_exact)},
+    {"W-local-keys", "a follower confines local reads, and needs a new list of keys", 6, -1, SCRIPT(gate_of_follower),
+     true},
+    {"W-local-slow", "a local node that is frozen, lags or refuses holds no read up", 6, -1, SCRIPT(local_node_fails)},
+    {"W-local-extents", "extent reads end with local reads", 6, 2000, SCRIPT(extent_reads_end), .has_extents = true},
     {0},
 };

@@ -59,6 +59,6 @@ static void mark_lasts(struct sim *s)
 }
 
 const struct scenario scenarios_marks[] = {
-    {"W-mark", "the mark of a rollback bars other mounts, also after a crash and a move", 9, -1, mark_lasts},
+    {"W-mark", "the mark of a rollback bars other mounts, also after a crash and a move", 9, -1, SCRIPT(mark_lasts)},
     {0},
 };

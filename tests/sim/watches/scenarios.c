@@ -65,7 +65,7 @@ static void files_change_during_moves(struct sim *s)
 }
 
 const struct scenario scenarios_watches[] = {
-    {"G1", "Watches get each change once while their shard moves", 9, -1, files_change_during_moves, .caches = true,
-     .extra_s = 100},
+    {"G1", "Watches get each change once while their shard moves", 9, -1, SCRIPT(files_change_during_moves),
+     .caches = true, .extra_s = 100},
     {0},
 };

@@ -81,8 +81,8 @@ static void late_probe(struct sim *s)
 }
 
 const struct scenario scenarios_late_catch_up[] = {
-    {"L7", "A vote survives a snapshot and a restart", 6, 1000, snapshot_and_restart, true},
-    {"L11", "A chunk that is read late is not sent in the next term", 6, 1000, late_chunk, true},
-    {"P63-late", "A late probe marks no table that has caught up", 6, 1000, late_probe, true},
+    {"L7", "A vote survives a snapshot and a restart", 6, 1000, SCRIPT(snapshot_and_restart), true},
+    {"L11", "A chunk that is read late is not sent in the next term", 6, 1000, SCRIPT(late_chunk), true},
+    {"P63-late", "A late probe marks no table that has caught up", 6, 1000, SCRIPT(late_probe), true},
     {0},
 };

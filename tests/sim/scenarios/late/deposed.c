@@ -180,10 +180,10 @@ static void truncated_entries_in_files(struct sim *s)
 }
 
 const struct scenario scenarios_late_deposed[] = {
-    {"L15", "A deposed leader's handover does no harm", 9, -1, handover_of_deposed_leader, true},
-    {"L18", "A short append commits no entry of a deposed leader", 6, -1, short_append, true},
-    {"L23", "A late append of a deposed leader is refused", 6, -1, append_of_deposed_leader, true},
-    {"L30", "A deposed leader answers nobody with another entry's result", 6, -1, replaced_entries, true},
-    {"L31", "Truncated entries are not read from the log's files", 6, 50000, truncated_entries_in_files, true},
+    {"L15", "A deposed leader's handover does no harm", 9, -1, SCRIPT(handover_of_deposed_leader), true},
+    {"L18", "A short append commits no entry of a deposed leader", 6, -1, SCRIPT(short_append), true},
+    {"L23", "A late append of a deposed leader is refused", 6, -1, SCRIPT(append_of_deposed_leader), true},
+    {"L30", "A deposed leader answers nobody with another entry's result", 6, -1, SCRIPT(replaced_entries), true},
+    {"L31", "Truncated entries are not read from the log's files", 6, 50000, SCRIPT(truncated_entries_in_files), true},
     {0},
 };

@@ -112,9 +112,11 @@ static void first_entry_is_not_stored(struct sim *s)
 }
 
 const struct scenario scenarios_late_elections[] = {
-    {"L20", "A follower that lags gets no handover, but the lost entry", 6, -1, handover_to_lagging_follower, true},
-    {"L21", "A member that lacks a committed entry is not elected", 6, -1, lagging_candidate, true},
-    {"L22", "The second candidate of a term gets no vote", 6, -1, second_candidate, true},
-    {"L24", "Commits and changes of members wait for a leader's first entry", 9, -1, first_entry_is_not_stored, true},
+    {"L20", "A follower that lags gets no handover, but the lost entry", 6, -1, SCRIPT(handover_to_lagging_follower),
+     true},
+    {"L21", "A member that lacks a committed entry is not elected", 6, -1, SCRIPT(lagging_candidate), true},
+    {"L22", "The second candidate of a term gets no vote", 6, -1, SCRIPT(second_candidate), true},
+    {"L24", "Commits and changes of members wait for a leader's first entry", 9, -1, SCRIPT(first_entry_is_not_stored),
+     true},
     {0},
 };

@@ -60,6 +60,7 @@ static void late_format(struct sim *s)
 }
 
 const struct scenario scenarios_late_formats[] = {
-    {"L16", "An old release gives up at the entry of a newer format", 6, -1, late_format, true, .release_0_14 = true},
+    {"L16", "An old release gives up at the entry of a newer format", 6, -1, SCRIPT(late_format), true,
+     .release_0_14 = true},
     {0},
 };

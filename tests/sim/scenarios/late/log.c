@@ -128,9 +128,9 @@ static void foreign_acknowledgement(struct sim *s)
 }
 
 const struct scenario scenarios_late_log[] = {
-    {"L1", "An acknowledgement of an older term commits nothing", 6, -1, old_acknowledgement, true},
-    {"L6", "A late append truncates nothing", 6, -1, old_append, true},
-    {"L12", "A failed sync of the log halts the replica", 6, -1, failed_sync, true},
-    {"L25", "No node acknowledges for another node's member", 6, -1, foreign_acknowledgement, true},
+    {"L1", "An acknowledgement of an older term commits nothing", 6, -1, SCRIPT(old_acknowledgement), true},
+    {"L6", "A late append truncates nothing", 6, -1, SCRIPT(old_append), true},
+    {"L12", "A failed sync of the log halts the replica", 6, -1, SCRIPT(failed_sync), true},
+    {"L25", "No node acknowledges for another node's member", 6, -1, SCRIPT(foreign_acknowledgement), true},
     {0},
 };

@@ -28,6 +28,6 @@ static void late_time(struct sim *s)
 }
 
 const struct scenario scenarios_late_logged_time[] = {
-    {"L14", "Entries that a new leader applies late do not stop the time", 6, -1, late_time, true},
+    {"L14", "Entries that a new leader applies late do not stop the time", 6, -1, SCRIPT(late_time), true},
     {0},
 };

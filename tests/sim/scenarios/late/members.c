@@ -72,7 +72,7 @@ static void old_view_and_new_member(struct sim *s)
 }
 
 const struct scenario scenarios_late_members[] = {
-    {"L10", "An uncommitted configuration is not followed, and is undone", 9, -1, uncommitted_config, true},
-    {"L17", "A leader with an old view removes no member", 9, -1, old_view_and_new_member, true},
+    {"L10", "An uncommitted configuration is not followed, and is undone", 9, -1, SCRIPT(uncommitted_config), true},
+    {"L17", "A leader with an old view removes no member", 9, -1, SCRIPT(old_view_and_new_member), true},
     {0},
 };

@@ -69,8 +69,8 @@ static void slow_apply(struct sim *s)
 }
 
 const struct scenario scenarios_late_reads[] = {
-    {"L4", "An old reply to a heartbeat confirms no read", 6, -1, old_heartbeat_reply, true},
-    {"L5", "Reads wait for a new leader's first entry", 6, -1, late_first_entry, true},
-    {"L19", "A new leader's read waits for the entries that it has not applied", 6, -1, slow_apply, true},
+    {"L4", "An old reply to a heartbeat confirms no read", 6, -1, SCRIPT(old_heartbeat_reply), true},
+    {"L5", "Reads wait for a new leader's first entry", 6, -1, SCRIPT(late_first_entry), true},
+    {"L19", "A new leader's read waits for the entries that it has not applied", 6, -1, SCRIPT(slow_apply), true},
     {0},
 };

@@ -122,9 +122,9 @@ static void write_during_rename(struct sim *s)
 }
 
 const struct scenario scenarios_late_renames[] = {
-    {"L2", "A late release leaves a newer redirect alone", 6, -1, release_0_14, true},
-    {"L3", "A redirected rename is not done again by a late copy", 6, -1, old_rename_target, true},
-    {"L13", "An old client's rename into a redirected directory ends", 6, -1, rename_of_old_client, true},
-    {"L26", "A write by number waits for the file's cross-shard rename", 6, -1, write_during_rename, true},
+    {"L2", "A late release leaves a newer redirect alone", 6, -1, SCRIPT(release_0_14), true},
+    {"L3", "A redirected rename is not done again by a late copy", 6, -1, SCRIPT(old_rename_target), true},
+    {"L13", "An old client's rename into a redirected directory ends", 6, -1, SCRIPT(rename_of_old_client), true},
+    {"L26", "A write by number waits for the file's cross-shard rename", 6, -1, SCRIPT(write_during_rename), true},
     {0},
 };

@@ -62,8 +62,8 @@ static void old_command(struct sim *s)
 }
 
 const struct scenario scenarios_late_requests[] = {
-    {"L27", "A late copy of an answered request is not executed", 6, -1, old_request, true},
-    {"L28", "Refused copies do not make an unanswered request fail", 6, -1, refusals_after_lost_reply, true},
-    {"L29", "A late copy of an administrator's command is not executed", 9, -1, old_command, true},
+    {"L27", "A late copy of an answered request is not executed", 6, -1, SCRIPT(old_request), true},
+    {"L28", "Refused copies do not make an unanswered request fail", 6, -1, SCRIPT(refusals_after_lost_reply), true},
+    {"L29", "A late copy of an administrator's command is not executed", 9, -1, SCRIPT(old_command), true},
     {0},
 };

@@ -54,6 +54,6 @@ static void late_pieces(struct sim *s)
 }
 
 const struct scenario scenarios_late_shard_copy[] = {
-    {"L32", "A file that is deleted while its shard is copied stays deleted", 9, -1, late_pieces},
+    {"L32", "A file that is deleted while its shard is copied stays deleted", 9, -1, SCRIPT(late_pieces)},
     {0},
 };

@@ -44,7 +44,7 @@ static void old_view_and_new_shard(struct sim *s)
 }
 
 const struct scenario scenarios_late_views[] = {
-    {"L8", "A leader with an old view thaws no shard", 9, -1, old_view_and_frozen_shard, true},
-    {"L9", "A leader with an old view drops no shard", 9, -1, old_view_and_new_shard, true},
+    {"L8", "A leader with an old view thaws no shard", 9, -1, SCRIPT(old_view_and_frozen_shard), true},
+    {"L9", "A leader with an old view drops no shard", 9, -1, SCRIPT(old_view_and_new_shard), true},
     {0},
 };
