@@ -31,6 +31,7 @@ const char options_usage[] =
     "  -o fsname=NAME    the source shown by df           -o data=DIR       where its own node stores\n"
     "  -o prefix=DIR     mount only this directory        -o cache=S        data may be S seconds old\n"
     "  -o cache=none     ask the cluster every time       -o cache_size=N   memory for the cache (128M)\n"
+    "  -o cache=coherent answer from memory, but never with stale data (default)\n"
     "  -o cache=kernel   let the kernel answer lookups and stat while nothing changes\n"
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
     "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
@@ -145,14 +146,14 @@ MUST_USE static enum rgkv_err parse_cache(struct options *o, const char *text, s
     char *end;
     bool none = !strcmp(text, "none"), kernel = !strcmp(text, "kernel");
     double seconds = strtod(text, &end); /* Scripts may write 1e-3. */
-    bool valid = *text >= '0' && *text <= '9' && !*end;
+    bool valid = (*text >= '0' && *text <= '9' && !*end) || !strcmp(text, "coherent"); /* That word means 0 seconds. */
     uint64_t us;
     if (!valid && (valid = !duration_parse(bytes_str(text), BARE_SECONDS, &us, NULL)))
         seconds = (double)us / 1e6;
     if (!none && !kernel && (!valid || !(seconds <= TIMEOUT_S_MAX)))
         return FAILURE(why, RGKV_INVALID,
-                       "cache=%s: write a number of seconds from 0 to %u, a time such as 500ms, none or kernel%s", text,
-                       TIMEOUT_S_MAX, duration_hint(text));
+                       "cache=%s: write a number of seconds from 0 to %u, a time such as 500ms, coherent, none or kernel%s",
+                       text, TIMEOUT_S_MAX, duration_hint(text));
     o->cache_s = seconds;
     o->cache_none = none;
     o->cache_kernel = kernel;

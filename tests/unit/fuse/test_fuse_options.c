@@ -194,6 +194,8 @@ static void the_last_cache_option_wins_and_the_size_has_units(void **state)
     assert_true(o.cache_none && !o.cache_kernel && o.cache_bytes == 5120);
     assert_int_equal(options_change(&o, bytes_str("cache=0,cache_size=1000"), &why), RGKV_OK);
     assert_true(!o.cache_none && o.cache_bytes == 1000);
+    assert_int_equal(options_change(&o, bytes_str("cache=5,cache=none,cache=coherent"), &why), RGKV_OK);
+    assert_true(!o.cache_none && !o.cache_kernel && o.cache_s == 0);
     assert_changes("mount.rgkvfs a:1 /mnt -o remount,cache_size=1M", "cache_size=1M");
     assert_refused("rgkvfs a:1 /mnt -o cache=nonesuch", "cache=nonesuch");
     assert_refused("rgkvfs a:1 /mnt -o cache_size=M", "cache_size=M");
