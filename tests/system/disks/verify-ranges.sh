@@ -60,7 +60,7 @@ check "and goes on" wait_until 60 has_done 1500000
 bytes=$(($(read_kib) - before))
 echo "$bytes KiB were read in $((SECONDS - began)) s"
 # The count also has the sockets, and blocks from the page cache.
-check "at its rate: $bytes KiB" test "$bytes" -lt $((256 * (SECONDS - began + 2)))
+check "at its rate: $bytes KiB" test "$bytes" -lt $((150 * (SECONDS - began + 2)))
 dictate_free 100 "$work"/node[12]
 must rm "$kv"/photos/[0-9]*
 check "deleted files give their space back" wait_until 60 extents_are_freed

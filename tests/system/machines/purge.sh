@@ -30,7 +30,8 @@ step "of make install nothing is left" diff <(printf '%s\n' "${mine[@]:0:2}") <(
     on 1 find /usr/local/{sbin,bin,lib/systemd,libexec,share} -path '*rgkv*' ! -type d
     on 1 find /etc -path '*rgkvfs-local*' ! -type d
 )
-step "the packages are whole" test -z "$(on 1 dpkg --verify rgkvd rgkvfs)"
+are_intact() { runs dpkg --verify rgkvd rgkvfs && ! grep . "$work/said"; }
+step "the packages are intact" are_intact
 
 step "they are purged" runs dpkg --purge rgkvfs rgkvd
 step "that keeps all passwords" keeps_mine

@@ -11,7 +11,10 @@ node=$(processes 1 rgkvd) before=$(settings 1)
 
 # reads MACHINE ADDRESS
 reads() { on "$1" curl -gsf --noproxy '*' --max-time 20 "http://$2/health" | grep -q '^sound'; }
-is_closed() { [ -z "$(on 1 ss -Hltn sport "$1")" ]; }
+is_closed() {
+    local listeners
+    listeners=$(on 1 ss -Hltn sport "$1") && [ -z "$listeners" ]
+}
 start_node() {
     on 1 sh -c "$rgkvd --data /var/lib/rgkv --config /etc/default/rgkvd $* &" >"$work/node1.log" 2>&1
     wait_until 60 grep -q 'ready on' "$work/node1.log" || die "the node does not start"
@@ -42,7 +45,8 @@ says 0 "The page is on" 1 page on
 # ---- the counters of the plot ----
 
 # A mount may fetch a block twice, or send a request again.
-counts_3_mb() { get 1 .ctrl/metrics | grep -E "^rgkv_node_$1_bytes_total.* [3-9][0-9]{6}$"; }
+# Accepts 3.0 to 3.2 MB: the metrics also count small files, and a reader fetches about 5 % more than it uses.
+counts_3_mb() { get 1 .ctrl/metrics | grep -E "^rgkv_node_$1_bytes_total.* 3[01][0-9]{5}$"; }
 must on 1 dd if=/dev/urandom of=/mnt/kv/large bs=1MB count=3 status=none
 must get 2 large >/dev/null
 check "written bytes count" wait_until 30 counts_3_mb written
