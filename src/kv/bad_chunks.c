@@ -2,7 +2,7 @@
  *
  *   - the chunks at the edges of a hole or a truncation, and the values that a transaction compares;
  *   - the last chunk of a file, for any other change that keeps some of its bytes;
- *   - an inner chunk, for a partial write that may have to rewrite it (fs/value.c).
+ *   - an inner chunk, for a partial write that may have to rewrite it (value/value.c).
  *
  * Only the last case depends on the unapplied entries, and only on their partial writes: an entry that changes an inner
  * chunk in another way has either had it checked, or leaves none of its bytes. A chunk with a known bad row is read for

@@ -209,7 +209,7 @@ static uint32_t bytes_in_chunk(uint64_t size, uint64_t start)
     return (uint32_t)MIN(size - MIN(size, start), VALUE_CHUNK_BYTES);
 }
 
-/* Follows patch_in_place() in fs/value.c. A chunk has one write per revision, so a second change rewrites it. */
+/* Follows patch_in_place() in value/value.c. A chunk has one write per revision, so a second change rewrites it. */
 static void probe_large_write(struct op *o, const struct meta *m)
 {
     const struct kv_request *q = o->q;
@@ -246,7 +246,7 @@ static void probe_large_write(struct op *o, const struct meta *m)
     }
 }
 
-/* Follows value_allocate() in fs/sparse.c. */
+/* Follows value_allocate() in value/sparse.c. */
 static void probe_allocate(struct op *o, const struct meta *m)
 {
     uint64_t from = o->q->span.from, to = MIN(o->q->span.to, m->attr.size);
@@ -271,7 +271,7 @@ static void probe_allocate(struct op *o, const struct meta *m)
     }
 }
 
-/* Before FORMAT_LARGE. Follows patch_in_place() in fs/value.c. A chunk has one row per revision, so a range rewrites a chunk that the same
+/* Before FORMAT_LARGE. Follows patch_in_place() in value/value.c. A chunk has one row per revision, so a range rewrites a chunk that the same
  * request has written before: for the tail, for a new size, or for an earlier range. An earlier range beyond all
  * rows also makes the patch count the rows of the chunks in between. */
 static void probe_old_write(struct op *o, const struct meta *m)

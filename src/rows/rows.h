@@ -18,10 +18,10 @@
  *   be16 shard 'b' prefix                                 prefix: the number of the directory that has it, which was renamed (dentry.c). Without a prefix: all
  *                                                       that was made before FORMAT_DIR_PREFIXES gets index rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
- *                                                       From CHUNK_MAP on: a node of the hole map (kv/fs/holes.c); from CHUNK_TALLIES
- *                                                       on: a tally (kv/fs/tally.h). Both need FORMAT_LARGE
+ *                                                       From CHUNK_MAP on: a node of the hole map (kv/value/holes.c); from CHUNK_TALLIES
+ *                                                       on: a tally (kv/value/tally.h). Both need FORMAT_LARGE
  *                                                       Since FORMAT_PAGES: a write's further slices end with u8
- *                                                       slice. From CHUNK_LISTS on: a row list (kv/fs/row_list.h)
+ *                                                       slice. From CHUNK_LISTS on: a row list (kv/value/row_list.h)
  *   be16 shard 'e' be64 client                          bar: the root epochs of that client that are refused (kv/lock/fence.h)
  *   be16 shard 'f' be64 snapshot rowkey                 hold: that row (without its shard; `u`, `d` or `w`) stays for the snapshot (kv/snapshot/keep.h)
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)

@@ -13,7 +13,7 @@ node_folders="$node_folders node/cache node/disk node/space node/health node/cor
 
 # All folders, from the top down. Each includes only itself and those after it. NAME/* is one floor: the folder NAME and
 # those of its subfolders that have no place of their own. They may include each other, but their calls run one way.
-fuse_order=". csi cli/command cli/volume cli/backup cli/guard cli/direct cli/setup cli/frame
+fuse_order=". csi cli/command+cli/admin cli/volume cli/backup cli/guard cli/direct cli/setup cli/frame
     plugin plugin/kubernetes plugin/docker plugin/attach mount mount/handover mount/route catalog
     volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open
@@ -44,8 +44,8 @@ wrong=$(cd "$src" && grep -rE '^ *# *include *"' src fuse --include='*.[ch]' | s
             return path in rank ? rank[path] : (part(path) "/*") in rank ? rank[part(path) "/*"] : 0
         }
         BEGIN {
-            n = split(ENVIRON["FUSE"], names)
-            for (i = n; i; i--) rank[names[i] == "." ? "fuse" : "fuse/" names[i]] = i
+            for (i = n = split(ENVIRON["FUSE"], floors); i; i--)
+                for (j = split(floors[i], names, "+"); j; j--) rank[names[j] == "." ? "fuse" : "fuse/" names[j]] = i
             for (i = split(ENVIRON["SRC"], floors); i; i--)
                 for (j = split(floors[i], names, "+"); j; j--) rank[names[j]] = n + i
             for (i = split(ENVIRON["KNOWS"], rows, "\n"); i; i--) { split(rows[i], names); row[names[1]] = " " rows[i] " " }

@@ -26,8 +26,8 @@ recognises ": upgraded from" fuse/mount/handover/handover.c '"upgraded from'
 recognises "--fresh" fuse/cli/setup/reuse.c
 recognises ": warning:" .package/bundle.sh '"warning: '
 # The installer hides these lines by their beginning.
-recognises '"Run this as root"' fuse/cli/command/init.c '("|\\n)Run this as root'
-recognises '"Keep the line"' fuse/cli/command/init.c '("|\\n)Keep the line'
+recognises '"Run this as root"' fuse/cli/admin/init.c '("|\\n)Run this as root'
+recognises '"Keep the line"' fuse/cli/admin/init.c '("|\\n)Keep the line'
 recognises '"For volumes in"' fuse/cli/setup/engines.c '("|\\n)For volumes in'
 recognises "rgkv1-" src/auth/token.h
 exit $bad

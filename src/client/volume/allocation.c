@@ -1,4 +1,4 @@
-/* The rules here repeat those of kv/fs/holes.c and kv/fs/sparse.c. tests/unit/client/test_volume_allocation.c compares
+/* The rules here repeat those of kv/value/holes.c and kv/value/sparse.c. tests/unit/client/test_volume_allocation.c compares
  * the two. A reserved hole counts as allocated. */
 #include "client/volume/allocation.h"
 

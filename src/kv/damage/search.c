@@ -2,7 +2,7 @@
 #include "kv/damage/search.h"
 
 #include "kv/damage/protocol.h"
-#include "kv/fs/value_map.h"
+#include "kv/value/value_map.h"
 #include "kv/pin/pins.h"
 
 #define PAGE_ROWS_MAX 1000u

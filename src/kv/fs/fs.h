@@ -3,10 +3,10 @@
 #ifndef RGKV_KV_FS_FS_H
 #define RGKV_KV_FS_FS_H
 
-#include "kv/fs/chunk_counts.h"
-#include "kv/fs/holes.h"
-#include "kv/fs/row_list.h"
-#include "kv/fs/tally.h"
+#include "kv/value/chunk_counts.h"
+#include "kv/value/holes.h"
+#include "kv/value/row_list.h"
+#include "kv/value/tally.h"
 #include "kv/cache/recorder.h"
 #include "kv/machine.h"
 #include "kv/snapshot/keep.h"

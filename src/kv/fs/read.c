@@ -1,6 +1,6 @@
 /* Reads: between runs of commands, in one go, so that what is seen together was true together (P24). */
 #include "kv/fs/fs.h"
-#include "kv/fs/value_map.h"
+#include "kv/value/value_map.h"
 #include "kv/pin/pins.h"
 #include "kv/txn/reserve.h"
 #include "kv/volume/owners.h"

@@ -1,4 +1,4 @@
-/* Administrators who run `rgkvfs recover`, as fuse/cli/command/recover.c does. They name the machines that are dead or
+/* Administrators who run `rgkvfs recover`, as fuse/cli/admin/recover.c does. They name the machines that are dead or
  * cut off, take their time to confirm, and are sometimes interrupted. */
 #include <limits.h>
 

@@ -7,7 +7,7 @@
  * the command's prefetch cannot foresee the list that the command's own writes will leave. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
-#include "kv/fs/value_map.h"
+#include "kv/value/value_map.h"
 #include "rows/extent.h"
 
 #define CHUNK VALUE_CHUNK_BYTES

@@ -1,4 +1,4 @@
-#include "kv/fs/cover.h"
+#include "kv/value/cover.h"
 
 void cover_init(struct cover *c, struct chunk_span open)
 {

@@ -1,5 +1,5 @@
 /* A tally is a data row of its generation, and goes with it. It has the highest revision, so no cut collects it. */
-#include "kv/fs/tally.h"
+#include "kv/value/tally.h"
 
 #define TALLY_BYTES (DATA_HEAD_BYTES + 8u + TALLY_CHUNKS)
 

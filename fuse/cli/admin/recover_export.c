@@ -10,7 +10,7 @@
 #include "auth/key_file.h"
 #include "base/quote.h"
 #include "fuse/cli/command/outcome.h"
-#include "fuse/cli/command/recover.h"
+#include "fuse/cli/admin/recover.h"
 #include "fuse/host/files.h"
 #include "fuse/cli/setup/host.h"
 #include "fuse/host/program.h"

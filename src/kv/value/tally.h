@@ -3,8 +3,8 @@
  * A tally covers TALLY_CHUNKS chunks of a generation. It records each row that is written below the value's `high`, so
  * a file that is written once from its beginning has none. A patch learns from it when a chunk has too many rows, and
  * the garbage collector that a range has no new rows (P77). It changes in place, since no version needs it. */
-#ifndef RGKV_KV_FS_TALLY_H
-#define RGKV_KV_FS_TALLY_H
+#ifndef RGKV_KV_VALUE_TALLY_H
+#define RGKV_KV_VALUE_TALLY_H
 
 #include "kv/machine.h"
 

@@ -1,4 +1,4 @@
-#include "fuse/cli/command/recover.h"
+#include "fuse/cli/admin/recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

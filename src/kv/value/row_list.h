@@ -9,10 +9,10 @@
  *
  * A list belongs to one generation, and changes in place. After a truncation or a punched hole, the list stays until
  * its rows are collected; the next write to such a chunk begins a new list. */
-#ifndef RGKV_KV_FS_ROW_LIST_H
-#define RGKV_KV_FS_ROW_LIST_H
+#ifndef RGKV_KV_VALUE_ROW_LIST_H
+#define RGKV_KV_VALUE_ROW_LIST_H
 
-#include "kv/fs/cover.h"
+#include "kv/value/cover.h"
 #include "kv/machine.h"
 
 #define ROW_LIST_ROWS_MAX (QUEUE_LIST_BYTES_MAX / sizeof(uint64_t))

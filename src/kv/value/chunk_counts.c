@@ -1,5 +1,5 @@
 /* The counts are memos of the overlay. A memo has one byte for each of its chunks: the count plus one, or 0. */
-#include "kv/fs/chunk_counts.h"
+#include "kv/value/chunk_counts.h"
 
 #define MEMO_CHUNKS 256u
 #define SMALL_CHUNKS 16u /* Most files end before this chunk and are never patched, so new rows alone make no memo. */

@@ -1,6 +1,6 @@
 /* The map of a value (rows/extent_map.h). value_read.c builds it, because a map must choose the same rows as a read. */
-#ifndef RGKV_KV_FS_VALUE_MAP_H
-#define RGKV_KV_FS_VALUE_MAP_H
+#ifndef RGKV_KV_VALUE_VALUE_MAP_H
+#define RGKV_KV_VALUE_VALUE_MAP_H
 
 #include "rows/extent_map.h"
 #include "rows/scan.h"

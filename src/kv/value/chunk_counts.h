@@ -3,8 +3,8 @@
  * A patch stores that number in its row, and the table can tell it only by reading the chunk's newest row, which may
  * have 64 KiB. The cache takes 22 KiB of the memory for rows for each GiB of a file. It says what the table would say,
  * or nothing, so a replica that has just started stores the same rows as the others. */
-#ifndef RGKV_KV_FS_CHUNK_COUNTS_H
-#define RGKV_KV_FS_CHUNK_COUNTS_H
+#ifndef RGKV_KV_VALUE_CHUNK_COUNTS_H
+#define RGKV_KV_VALUE_CHUNK_COUNTS_H
 
 #include "rows/overlay.h"
 #include "rows/rows.h"

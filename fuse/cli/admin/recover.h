@@ -1,7 +1,7 @@
 /* The parts of `rgkvfs recover`: recover.c gives orders to running nodes, recover_local.c treats a node that has no
  * peers and therefore exits on damage, and recover_export.c makes old copies readable. */
-#ifndef RGKV_FUSE_COMMAND_RECOVER_H
-#define RGKV_FUSE_COMMAND_RECOVER_H
+#ifndef RGKV_FUSE_ADMIN_RECOVER_H
+#define RGKV_FUSE_ADMIN_RECOVER_H
 
 #include "fuse/cli/command/command.h"
 

@@ -1,8 +1,8 @@
 /* A *cover* is the set of a chunk's bytes that newer rows define. Older rows are hidden there. */
-#ifndef RGKV_KV_FS_COVER_H
-#define RGKV_KV_FS_COVER_H
+#ifndef RGKV_KV_VALUE_COVER_H
+#define RGKV_KV_VALUE_COVER_H
 
-#include "kv/fs/chunk_counts.h"
+#include "kv/value/chunk_counts.h"
 
 /* Each generation adds its own pieces. Doubled, because a chunk's row count misses rows from before FORMAT_LARGE. */
 #define COVER_PIECES_MAX ((SHARED_MAX + 1) * 2 * (CHUNK_ROWS_MAX + 1))

@@ -2,7 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fuse/cli/command/recover.h"
+#include "fuse/cli/admin/recover.h"
 #include "fuse/cli/setup/host.h"
 #include "fuse/host/program.h"
 

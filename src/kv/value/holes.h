@@ -3,8 +3,8 @@
  * A value without holes has no map. No chunk beyond the value's end is a hole, and neither is one that holds a part of
  * the tail. A hole may be *reserved* (V11; FORMAT_RESERVES): it then counts as allocated. `attr.hole_bytes` and
  * `reserved.hole_bytes` always agree with the map. */
-#ifndef RGKV_KV_FS_HOLES_H
-#define RGKV_KV_FS_HOLES_H
+#ifndef RGKV_KV_VALUE_HOLES_H
+#define RGKV_KV_VALUE_HOLES_H
 
 #include "rows/overlay.h"
 #include "rows/rows.h"

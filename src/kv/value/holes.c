@@ -7,7 +7,7 @@
  * A node is a whole data row of the value's generation, and its link names that row's revision. So old versions,
  * snapshots, clones and the garbage collector treat it like any chunk. Nodes are numbered in preorder from CHUNK_MAP
  * on, which makes each subtree one range of rows. */
-#include "kv/fs/holes.h"
+#include "kv/value/holes.h"
 
 #include "kv/fs/fs.h"
 

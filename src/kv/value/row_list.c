@@ -1,6 +1,6 @@
 /* A list is stored like a tally: as a data row of its generation, with the highest revision. Lists have a key range
  * apart from the chunks, so one block of the table holds the lists for several MiB of data, and mostly stays cached. */
-#include "kv/fs/row_list.h"
+#include "kv/value/row_list.h"
 
 #include "base/mutant.h"
 
