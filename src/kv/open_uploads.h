@@ -1,4 +1,4 @@
-/* The open uploads of each shard (value/upload.c), in memory, and rules for those whose mount has gone silent (P27).
+/* The open uploads of each shard (value/upload.c), in memory, and the rules for those whose mount is silent (P27).
  *
  * A mount renews each upload every few seconds. Nobody can tell whether a silent mount was killed or is asleep, so
  * since FORMAT_ABSENCES its upload is kept for 25 hours, unless another writer needs the space:

@@ -25,10 +25,11 @@ add_service() {
 }
 
 services_start() {
-    types_block 1 man/rgkv-volumes.7.md#systemd 1 2>/dev/null || return 1
+    types_block 1 "man/rgkv-volumes.7.md#Mount a volume at each boot" 1 2>/dev/null || return 1
     on 1 sed -i 's/volume=db/&,timeout=1/' /etc/default/rgkvfs@srv-db # A start at boot must outlast this.
     add_service db BindsTo=rgkvfs@srv-db.service After=rgkvfs@srv-db.service || return 1
-    typed man/rgkv-volumes.7.md#systemd '/srv/db rgkvfs' | sed 's/\<db\>/tab/g' >>"$work/1/root/etc/fstab"
+    typed "man/rgkv-volumes.7.md#Mount a volume at each boot" '/srv/db rgkvfs' |
+        sed 's/\<db\>/tab/g' >>"$work/1/root/etc/fstab"
     on 1 mkdir /srv/tab && add_service tab RequiresMountsFor=/srv/tab
 }
 containers_start() {

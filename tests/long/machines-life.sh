@@ -43,7 +43,9 @@ voters() {
 
 # ---- three commands ----
 
-manual() { typed "man/rgkv-setup.7.md#Three commands" "rgkvfs $1" | sed "s/rgkvfs //; s/TOKEN/${token:-}/"; }
+manual() {
+    typed "man/rgkv-setup.7.md#Setting up with init and connect" "rgkvfs $1" | sed "s/rgkvfs //; s/TOKEN/${token:-}/"
+}
 # shellcheck disable=SC2046 # the words of the command
 types_manual() { interrupted "$1" $(manual "$2"); }
 step "a private store with a file" on 1 sh -ec 'mkdir -p /mnt/kv; rgkvfs /mnt/kv; echo hello >/mnt/kv/greeting'

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The kernel's NFS server exports a shared mount and a volume, with the options of rgkv-services(7), to the kernel's
+# The kernel's NFS server exports a shared mount and a volume, with the options of rgkv-nfs(7), to the kernel's
 # client. Handles and open files outlast emptied caches, an upgrade in place, and restarts of the server and the mount.
 # Large writes need few round trips, and are durable and coherent.
 #

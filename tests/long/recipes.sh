@@ -79,9 +79,10 @@ step "another machine reads both lines" test "$(on 1 cat /mnt/kv/web/log | xargs
 
 # ---- a volume by its unit, and by fstab ----
 
-step "the unit mounts a volume" types_block 1 man/rgkv-volumes.7.md#systemd 1
+step "the unit mounts a volume" types_block 1 "man/rgkv-volumes.7.md#Mount a volume at each boot" 1
 step "a program writes there" on 1 sh -c 'echo one >/srv/db/log'
-typed man/rgkv-volumes.7.md#systemd '/srv/db rgkvfs' | sed 's/volume=db/&,wait=0/' >>"$work/2/root/etc/fstab"
+typed "man/rgkv-volumes.7.md#Mount a volume at each boot" '/srv/db rgkvfs' |
+    sed 's/volume=db/&,wait=0/' >>"$work/2/root/etc/fstab"
 on 2 sh -ec 'mkdir -p /srv/db; systemctl daemon-reload'
 is_refused() { ! on 2 systemctl start srv-db.mount 2>/dev/null; }
 step "a second machine does not get it" is_refused

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Samba shows scheduled snapshots as previous versions, with the share of rgkv-backup(7), and keeps the permissions of
+# Samba shows scheduled snapshots as previous versions, with the share of rgkv-samba(7), and keeps the permissions of
 # Windows, with that of rgkv-acl(7). It needs Debian's samba, samba-vfs-modules and smbclient, and is part of
 # `make check-long`.
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1

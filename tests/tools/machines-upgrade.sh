@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the commands of "Upgrade without downtime" on three systems with systemd. They run release 0.1.0 as its
+# Runs the commands of "Upgrading by hand" on three systems with systemd. They run release 0.1.0 as its
 # manual describes. They are upgraded one by one, by `make install` and by packages, while appends run on a mount; one
 # is rolled back on the way. Then the mounts are upgraded, and the cluster gets keys.
 #
@@ -51,7 +51,7 @@ load=$!
 
 # ---- the recipe ----
 
-page='man/rgkv-upgrade.7.md#Upgrade without downtime'
+page='man/rgkv-upgrade.7.md#Upgrading by hand'
 behind=$(typed "$page" 'behind=0')
 caught_up() { [ -z "$(on "$1" sh -c "$behind" 2>&1)" ]; }
 runs() { [[ $(on "$1" grep "^10.0.0.$1:" /mnt/kv/.ctrl/nodes) == *" version=$2 "* ]]; }

@@ -49,7 +49,7 @@ step "and read on all" all reads_it
 
 # ---- mounts are upgraded in place, under a program that keeps a file open ----
 
-recipe='man/rgkv-upgrade.7.md#Upgrade without downtime'
+recipe='man/rgkv-upgrade.7.md#Upgrading by hand'
 # shellcheck disable=SC2016 # the machine's shell expands it
 appends='exec >>/mnt/kv/log$0; i=0; while [ ! -e /run/stop ]; do i=$((i + 1)); echo $i || exit; sleep 0.05; done
     seq $i | cmp - /mnt/kv/log$0 >&2'

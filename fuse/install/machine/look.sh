@@ -30,7 +30,7 @@ check_system() {
         report warning "its kernel is Linux $kernel. rgkvfs is tested only on 6.1 and later, so prefer a newer kernel"
     fi
     if [ ! -d /run/systemd/system ]; then
-        report refusal "it does not run systemd. Install by hand there: see \"Installing\" in man/rgkv-setup.7.md"
+        report refusal "it does not run systemd. Install by hand there: see man/rgkv-setup.7.md"
     elif [ "$(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')" -lt 249 ]; then
         report refusal "its systemd is older than release 249. Upgrade the system"
     fi

@@ -54,7 +54,7 @@ echo new >/mnt/kv/app/conf/settings
 describe /mnt/kv >"$work/original"
 mkdir /mnt/kv/.snapshots/before-upgrade
 rm -r /mnt/kv/app
-check "a deleted directory is copied back" types "I deleted something" 1
+check "a deleted directory is copied back" types "Getting a deleted file back" 1
 manual=rgkv-backup.7.md
 check "as it was last" is_restored
 
