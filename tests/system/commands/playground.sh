@@ -14,7 +14,7 @@ cp "$top_srcdir"/fuse/{build,quickstart,playground}.sh "$work/fuse"
 cp "$rgkvd" "$rgkvfs" "$work/.build/quickstart"
 echo 'rgkvd rgkvfs:' >"$work/.build/quickstart/Makefile"
 touch "$work/tests/packages.sh"
-awk '/^## / { inside = $0 == "## A cluster on this machine" } inside && /^```/ { code = !code; next } code' \
+awk '/^## / { inside = $0 ~ /^## The controller.s files/ } inside && /^```/ { code = !code; next } code' \
     "$top_srcdir/README.md" | sed "s|/mnt/kv|$work/kv|g" >"$work/lines"
 cd "$work" || exit 1
 export HOME=$work/home
@@ -48,7 +48,7 @@ check "the script says how to end them" printed "sh $work/fuse/playground.sh --e
 check_same "it writes only its own directory" "$(ls -A "$HOME")" .rgkvfs-playground
 check "it has its own key" test -s "$data/key" -a ! -e "$RGKVFS_KEY"
 types /config
-check_same "the shards are as in the picture" "$(grep ^shard out)" \
+check_same "the shards are split between two groups" "$(grep ^shard out)" \
     "$(seq -f 'shard %g 101' 0 5; seq -f 'shard %g 102' 6 11)"
 types /join
 check_same "the new group gets a third" "$(grep -c '^shard .* 103$' "$ctrl/config")" 4
