@@ -1,6 +1,6 @@
 #!/bin/bash
 # Samba shows scheduled snapshots as previous versions, with the share of rgkv-samba(7), and keeps the permissions of
-# Windows, with that of rgkv-acl(7). It needs Debian's samba, samba-vfs-modules and smbclient, and is part of
+# Windows, with another share of that page. It needs samba, samba-vfs-modules and smbclient, and is part of
 # `make check-long`.
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
 PATH=$PATH:/usr/sbin
@@ -33,7 +33,7 @@ mkdir /mnt/kv/.snapshots/by-hand
 chmod 755 "$work"
 mount_start lists acl,allow_other && mount_start volume volume=db,allow_other || exit 1
 mkdir "$work/lists/share" "$work/volume/share"
-# acl_share MOUNT: the share of rgkv-acl(7), under the name of that mount.
+# acl_share MOUNT: the share of rgkv-samba(7), under the name of that mount.
 acl_share() {
     sed -n "/^\[share\]/,/^vfs/ { s/^\[share\]/[$1]/; s,/mnt/kv,$work/$1,; p }" "$top_srcdir/man/rgkv-samba.7.md"
 }

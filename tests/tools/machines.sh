@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the manual setup of rgkv-setup(7) on three systems with systemd. It installs the packages, starts the
+# Runs the manual setup of rgkv-groups(7) on three systems with systemd. It installs the packages, starts the
 # nodes, copies the key, mounts by unit and by fstab, and joins. Then all three restart in another order, and the mounts
 # must return.
 #

@@ -1,5 +1,5 @@
 #!/bin/bash
-# connect and the installer warn of a disk that is much smaller than the others. The recipe of rgkv-machines(7) for SSDs
+# connect and the installer warn of a disk that is much smaller than the others. The recipe of rgkv-groups(7) for SSDs
 # and hard disks keeps each volume on its kind of disk. All disks are tmpfs, on systems with systemd.
 # shellcheck disable=SC2016 # The machines' shells expand it.
 set -euo pipefail

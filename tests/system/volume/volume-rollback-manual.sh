@@ -1,5 +1,5 @@
 #!/bin/bash
-# Types the recipes of rgkv-rollback(7) and rgkv-import(7). PostgreSQL is busy during the snapshot, and must start from
+# Types the recipes of rgkv-snapshots(7) and rgkv-import(7). PostgreSQL is busy during the snapshot, and must start from
 # a clone of it and after a rollback to it. A function stands in for docker.
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
