@@ -53,7 +53,7 @@ check_same "and has the files" "$(cat "$work/typed")" data
 check "the volume is rolled back" types "An upgrade that went wrong" 2
 starts db
 starts db-test
-check "the snapshot is dropped" types "An upgrade that went wrong" 3
+check "the snapshot is dropped" types "An upgrade that went wrong" 4
 check "and the list has shown the undo" grep -q 'db@undo-' "$work/typed"
 
 check "a volume is left out of schedules" types "Snapshots of one volume" 1
