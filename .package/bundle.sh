@@ -111,7 +111,7 @@ install() {
 
 remove() {
     if [ -e /usr/sbin/rgkvfs ] && ! [ /usr/sbin/rgkvfs -ef /usr/local/sbin/rgkvfs ] && [ "$action" = purge ]; then
-        fail "the packages are installed, too, and need the settings: type remove instead of purge"
+        fail "the packages are installed, too, and need the settings: use remove instead of purge"
     fi
     [ ! -e /usr/local/lib/systemd/system/rgkvd.service ] || run_scripts prerm remove
     { paths_in $libdir/contents "$here/contents" || true; cat $libdir/leftovers || true; } 2>/dev/null |

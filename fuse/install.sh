@@ -35,7 +35,7 @@ clean_up() {
 work=$(mktemp -d /tmp/rgkvfs-install.XXXXXX) # Not $TMPDIR: the path of ssh's control socket must be short.
 trap clean_up EXIT
 exec 7>&2 # Save stderr for the trap, which inherits the redirections of the interrupted command.
-trap 'echo "install.sh: interrupted. Type the same command again to continue." >&7; exit 130' INT TERM HUP
+trap 'echo "install.sh: interrupted. Run the same command again to continue." >&7; exit 130' INT TERM HUP
 parse_options "$@"
 exec 8<"$source/fuse/install.sh" # The lock keeps two runs from restarting two nodes at once.
 flock -n 8 || { echo "Waiting for another install.sh of this clone." && flock 8; }

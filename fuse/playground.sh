@@ -45,7 +45,7 @@ fi
 build=$1 mountpoint=$(realpath -m "$2")
 ctrl=$mountpoint/.ctrl
 if ! mounts | grep -qxF "$mountpoint" && [ -e "$ctrl" ]; then
-    die "another store is mounted at $mountpoint. Choose another directory, or type: $unmount $mountpoint"
+    die "another store is mounted at $mountpoint. Choose another directory, or run: $unmount $mountpoint"
 fi
 [ -d "$dir" ] || { trap end EXIT && trap 'exit 1' HUP INT TERM; } # A first start that fails leaves nothing.
 [ -d "$dir" ] || mkdir -m 700 "$dir"
@@ -61,7 +61,7 @@ trap - EXIT
 cat <<TEXT
 playground: nine nodes run, and $mountpoint is mounted. Their data and logs are in $dir.
 
-What to type next:
+What to run next:
   PATH=$build:\$PATH
   rgkvfs status $mountpoint
   echo 103 $(addresses 7,9 ' ') > $ctrl/join

@@ -58,7 +58,7 @@ check_build_directory() {
     any_has target || return 0
     until [ -e "$directory" ]; do directory=$(dirname "$directory"); done
     [ -w "$directory" ] || refuse 0 "you cannot write to $directory, where the build goes." \
-        "Type the command as root, or first: sudo chown -R $(id -un) $(quote "$source")"
+        "Run the command as root, or first: sudo chown -R $(id -un) $(quote "$source")"
 }
 
 assign_packages() {

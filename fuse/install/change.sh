@@ -31,7 +31,7 @@ install_on() {
     has "$1" action || services=$(facts "$1" service) # The services of a purged machine still lack their settings.
     run "$1" finish "$version" "$services" && return
     [ $? = 3 ] && set_fact "$1" failure "mounts on $(name_of "$1") wait for their cluster, and still run the old" \
-        "program. Start the nodes, and type the same command again"
+        "program. Start the nodes, and run the same command again"
 }
 
 # A machine whose upgrade was interrupted, or whose node is down or sick, comes first: the cluster may need that machine
@@ -122,8 +122,9 @@ offer_replacement() {
     ask "$sponsor" report_silent_peers
     facts "$sponsor" still_silent | while read -r address host; do
         [ -z "$(owners_of "$(ip_of "$address")")" ] || continue
-        echo "${host:-A machine} at $address is silent. If it is dead, a new host or a spare takes its place at once" \
-            "with: sh fuse/install.sh --cluster $(quote "${mountpoint:-/mnt/kv}") --replace $(ip_of "$address") HOST..."
+        echo "${host:-A machine} at $address is unreachable. If it is dead, a new host or a spare takes its place" \
+            "at once with: sh fuse/install.sh --cluster $(quote "${mountpoint:-/mnt/kv}")" \
+            "--replace $(ip_of "$address") HOST..."
     done
 }
 

@@ -50,7 +50,7 @@ check_empty_members() {
         if [ -z "$data" ] && directory=$(fact "$sponsor" data_directory); then
             ask "$machine" check_forgotten_data "$directory"
         fi
-        set_fact "$machine" warning "it was a member, but has no data, so it will copy its files anew." \
+        set_fact "$machine" warning "it was a member, but has no data, so it will copy its files again." \
             "If its old data disk exists, interrupt this command, mount the disk, and name the directory by --data"
     done
 }

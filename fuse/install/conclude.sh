@@ -57,7 +57,7 @@ note_options_of_cluster() {
         note_kept_role "$1"
     elif ! has "$1" mounted; then
         printf '%s %s\n' "$(name_of "$1") was set up before, and keeps its mounts. It has none at $mountpoint." \
-            "To add one, type there: rgkvfs resume $(quote "$mountpoint")"
+            "To add one, run there: rgkvfs resume $(quote "$mountpoint")"
     fi
     if has "$1" unused_data; then
         set_fact "$1" note "--data has no effect there, because $(fact "$1" unused_data)"
@@ -108,7 +108,7 @@ suggest() { printf '  %-50s %s\n' "$1" "$2"; }
 
 suggest_next_steps() {
     local engine
-    echo "Release $version is installed. What to type next:"
+    echo "Release $version is installed. What to run next:"
     if has 0 set_up || has 0 mounted; then
         suggest "echo hello > $(quote "$mountpoint/greeting")" "as root; each machine can read it"
         if engine=$(facts 0 engine | grep -x -m 1 -e docker -e podman); then
@@ -118,7 +118,7 @@ suggest_next_steps() {
     if [ -z "$mountpoint" ] && any_has action; then
         suggest "sh fuse/install.sh --cluster /mnt/kv HOST..." "put the new machines into a cluster"
     elif has 0 action init; then
-        suggest "man rgkv-growth" "a fourth machine adds room; then no machine holds all files"
+        suggest "man rgkv-growth" "a fourth machine adds capacity; then no machine holds all files"
     fi
     suggest "man rgkv-tutorial" "volumes, a dead machine, a restore"
     [ -n "$(one_of_each_cluster)" ] || return 0

@@ -76,6 +76,6 @@ end_if_refused() {
 heading() { printf '== %s: %s\n' "$(name_of "$1")" "$2"; }
 
 stop_at() {
-    echo "install.sh: stopped at $(name_of "$1"). Remove the cause above, and type the same command again." >&2
+    echo "install.sh: stopped at $(name_of "$1"). Remove the cause above, and run the same command again." >&2
     exit 1
 }

@@ -155,7 +155,7 @@ last_errors() { tail -n "$1" "$work/errors" | tr -d '\r' | paste -sd' '; }
 
 check_sudo() {
     local remedy="Name the host as root@HOST, or give its user sudo"
-    [ "$1" != 0 ] || remedy="Type the command as root, or get sudo"
+    [ "$1" != 0 ] || remedy="Run the command as root, or get sudo"
     unset password line "password_$1" # A variable that came from the environment would be exported.
     eval "password_$1="
     if ! has "$1" sudo; then
@@ -184,7 +184,7 @@ log_in() {
     if ! describe_login "$1" >"$work/answer" 2>"$work/errors"; then
         refuse "$1" "ssh cannot log in ($(last_errors 2))." \
             "Make \"ssh $(name_of "$1") true\" work, or leave the host out." \
-            ${SUDO_USER:+"Under sudo, ssh has the keys of root: type this command without sudo to use your own."}
+            ${SUDO_USER:+"Under sudo, ssh has the keys of root: run this command without sudo to use your own."}
         return 1
     fi
     keep_answer "$1"

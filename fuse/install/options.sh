@@ -27,7 +27,7 @@ A HOST is what you type after ssh, such as second or admin@10.0.0.2. It needs ro
   --bundle FILE          a bundle that was built elsewhere, for the machines with its processor
   --remove               uninstall rgkvfs from each HOST, but keep data, secret and passwords; this machine is localhost
 
-You can interrupt the command and type it again. man/rgkv-install.7.md has the details.
+You can interrupt the command and run it again. man/rgkv-install.7.md has the details.
 TEXT
 }
 
@@ -55,7 +55,7 @@ add_bundle() {
     [ -r "$1" ] || wrong_usage "--bundle needs a file, and cannot read \"$1\""
     release=$(tar -xzOf - --wildcards '*/release' <"$1" 2>/dev/null) || wrong_usage "$1 is not a bundle of rgkvfs"
     [ "${release% *}" = "$version" ] ||
-        wrong_usage "$1 has release ${release% *}, but this clone has $version: build it anew"
+        wrong_usage "$1 has release ${release% *}, but this clone has $version: build it again"
     link=$work/given-${release#* }
     overridden --bundle "$(readlink "$link")" "$(realpath -- "$1")"
     ln -sf "$(realpath -- "$1")" "$link"

@@ -98,9 +98,9 @@ peers_named() {
 choose_dead_machine() {
     dead_address=$(peers_named silent_peer)
     if has "$sponsor" action resume; then
-        refuse 0 "--replace needs a running cluster. Type the command without that option first"
+        refuse 0 "--replace needs a running cluster. Run the command without that option first"
     elif [ "$(echo "$dead_address" | wc -l)" != 1 ]; then
-        refuse 0 "--replace: several silent machines are called $dead_machine. Give the address instead"
+        refuse 0 "--replace: several unreachable machines are called $dead_machine. Give the address instead"
     elif [ -z "$dead_address" ] && [ -n "$(peers_named live_peer)" ]; then
         refuse 0 "--replace: $dead_machine is not dead. Leave the option out, and then use rgkvfs replace"
     elif [ -n "$dead_address" ] && [ -z "$(successors)" ]; then
@@ -118,7 +118,7 @@ is_spare() { is_in_cluster "$1" && has "$1" has_no_vote; }
 make_plan() {
     local machine
     for machine in $(those_with role founding | grep -vx 0); do
-        refuse "$machine" "it was interrupted while it made a cluster. Type the command again on that machine"
+        refuse "$machine" "it was interrupted while it made a cluster. Run the command again on that machine"
     done
     choose_sponsor
     check_choice_of_cluster

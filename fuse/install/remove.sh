@@ -24,7 +24,7 @@ advice_on_dead_peer() {
     local address
     facts "$1" silent_peer | while read -r address _; do
         any_has listed_as "$address" ||
-            printf '. If %s is dead, first type: rgkvfs remove --force %s' "$address" "$address"
+            printf '. If %s is dead, first run: rgkvfs remove --force %s' "$address" "$address"
     done
 }
 

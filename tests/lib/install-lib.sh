@@ -113,7 +113,7 @@ interrupt() {
     mkdir -p "$root/opt/steps"
     echo "$1 $3 $2" >"$root/opt/steps/wanted"
     watching_steps ends_with $((128 + $(kill -l "$1"))) "${@:4}" &&
-        { [ "$1" != INT ] || said "interrupted. Type the same command again"; }
+        { [ "$1" != INT ] || said "interrupted. Run the same command again"; }
 }
 
 # ---- what the machines have ----

@@ -31,7 +31,7 @@ check_dependencies() {
     quiet_apt --simulate satisfy --no-install-recommends "$1"
     doomed=$(awk '$1 == "Remv" { print $2 }' "$scratch/output" | paste -sd' ')
     if [ -n "$doomed" ]; then
-        report refusal "apt would have to remove these packages for rgkvfs: $doomed. If you agree, type there:" \
+        report refusal "apt would have to remove these packages for rgkvfs: $doomed. If you agree, run there:" \
             "apt install $(awk '$1 == "Inst" { print $2 }' "$scratch/output" | paste -sd' ')"
     elif [ -n "$mirror_error" ]; then
         report refusal "apt lacks packages that rgkvfs needs, and reaches no mirror ($mirror_error)." \
@@ -53,13 +53,13 @@ check_apt() {
     held=$(packages_with h.. | grep -xE 'rgkvd|rgkvfs' | paste -sd' ')
     broken=$(packages_with '.[FH].' | paste -sd' ')
     if [ -n "$held" ]; then
-        report refusal "apt holds back $held. Leave the host out, or type there: apt-mark unhold $held"
+        report refusal "apt holds back $held. Leave the host out, or run there: apt-mark unhold $held"
     elif has_marker upgrading || pidof -q dpkg; then
         return 0
     elif [ -n "$broken" ]; then
         report refusal "dpkg has not finished installing $broken. Make \"dpkg --configure -a\" succeed there"
     elif packages_with .i. | grep -qx fuse && ! packages_with .i. | grep -qx fuse3; then
-        report refusal "rgkvfs needs the package fuse3, which replaces its package fuse. Type there: apt install fuse3"
+        report refusal "rgkvfs needs the package fuse3, which replaces its package fuse. Run there: apt install fuse3"
     else
         scratch=$(mktemp -d) && chmod 755 "$scratch" && mkdir -p "$scratch/lists/partial" "$scratch/archives/partial" ||
             return

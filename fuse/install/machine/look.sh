@@ -43,7 +43,7 @@ check_fuse() {
     local weight=warning
     if ! (: </dev/fuse) 2>/dev/null || [ ! -c /dev/fuse ]; then
         weight=refusal # Warnings are not shown beside a refusal.
-        report refusal "/dev/fuse cannot be opened. Type modprobe fuse there, or give the container that device"
+        report refusal "/dev/fuse cannot be opened. Run modprobe fuse there, or give the container that device"
     fi
     [ "$(systemd-detect-virt --container 2>/dev/null)" != lxc ] ||
         report $weight "Proxmox advises against FUSE in an LXC container, because its backups freeze the container." \

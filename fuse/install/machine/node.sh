@@ -151,7 +151,7 @@ report_running_node() {
     role=isolated
     if ! has_program rgkvfs; then
         report refusal "it has a node, but no program rgkvfs to ask the cluster. While rgkvfs status on another" \
-            "machine says sound, type there: apt purge rgkvd. The data stays, and --cluster takes the machine back"
+            "machine says sound, run there: apt purge rgkvd. The data stays, and --cluster takes the machine back"
     elif retry_until_stalled 10 find_node >/dev/null; then
         if is_listed_as removed; then role=removed; else role=member; fi
         report_view

@@ -37,7 +37,7 @@ report_listing() {
         if listed_machines | grep -q " $node "; then report listed_as "$address"; fi
     elif ! read_view; then
         has_marker removing || report refusal "its cluster does not answer, so nobody knows whether other machines" \
-            "need its node. Start the nodes first. To remove rgkvfs without this check, type there:" \
+            "need its node. Start the nodes first. To remove rgkvfs without this check, run there:" \
             "$(if [ -e $bundle_script ]; then echo "sh $bundle_script purge"; else echo "apt purge rgkvd rgkvfs"; fi)"
         return
     fi

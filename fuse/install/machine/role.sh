@@ -94,7 +94,7 @@ check_mount_point() {
         report obstacle "/etc/fstab has a line for $1, so a boot would mount it twice. Remove that line"
     for unit in rgkvd.service "$(mount_unit "$1")"; do
         [ "$(systemctl is-enabled "$unit" 2>/dev/null)" != masked ] ||
-            report obstacle "the unit $unit is masked. Leave the host out, or type: systemctl unmask '$unit'"
+            report obstacle "the unit $unit is masked. Leave the host out, or run: systemctl unmask '$unit'"
     done
 }
 
@@ -135,7 +135,7 @@ report_use_of_data() {
 # check_forgotten_data DIRECTORY
 check_forgotten_data() {
     [ ! -e "$1/manifest" ] || report obstacle "it was a member, and $1 has the data of a node. To reuse that copy," \
-        "add --data $1. To copy all files anew instead, rename that directory"
+        "add --data $1. To copy all files again instead, rename that directory"
 }
 
 # report_old_data DATA

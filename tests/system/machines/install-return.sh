@@ -45,7 +45,7 @@ step "for the same reason" said "kv3: it still belongs to its cluster"
 step "kv3 dies, and gets a new system disk" reset 3
 step "the cluster notices" wait_until 60 is_silent 3
 step "the other machines are not the whole cluster" ends_with 1 --remove kv1 kv2
-step "until the dead one is removed" said "If 10.0.0.3:7400 is dead, first type: rgkvfs remove --force 10.0.0.3:7400"
+step "until the dead one is removed" said "If 10.0.0.3:7400 is dead, first run: rgkvfs remove --force 10.0.0.3:7400"
 step "a machine that lives is not replaced" ends_with 1 "${setup[@]}" --replace kv2 kv4
 step "as the checks say" said "kv2 is not dead"
 step "the clone gets another build" use_build second
