@@ -61,7 +61,7 @@ groups:
           severity: critical
         annotations:
           summary: Group {{ $labels.group }} has no leader
-          description: Its files wait until a majority of its members is back. `cat .ctrl/status` on a mount names those that are silent.
+          description: Its files wait until a majority of its members is back. `cat .ctrl/status` on a mount names those that are unreachable.
       - alert: RgkvfsNoSpareMember
         expr: max without (instance, job) (rgkv_group_spare_members) == 0 and max without (instance, job) (rgkv_group_voters) > 1
         for: 2m
@@ -93,7 +93,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.node }} is nearly full
-          description: Below 64 MiB the groups that it leads refuse writes. Delete files on the mount, or make room on the machine.
+          description: Below 64 MiB the groups that it leads refuse writes. Delete files on the mount, or free some space on the machine.
       - alert: RgkvfsVolumeNearlyFull
         expr: max without (instance, job) (rgkv_problems{kind="volume_nearly_full"}) > 0
         for: 5m
@@ -133,7 +133,7 @@ groups:
           severity: critical
         annotations:
           summary: A volume or directory has reached its limit
-          description: Writes that need more room fail there. `rgkvfs status` names it, and has the command that raises the limit.
+          description: Writes that need more space fail there. `rgkvfs status` names it, and has the command that raises the limit.
       - alert: RgkvfsOlderDisk
         expr: max without (instance, job) (rgkv_replica_old_copy) == 1
         for: 10m
@@ -149,7 +149,7 @@ groups:
           severity: critical
         annotations:
           summary: No backup has succeeded for {{ $value | humanizeDuration }}
-          description: See whether rgkvfs-backup.timer runs. If you have stopped making backups, type `echo off > .ctrl/backup` on a mount.
+          description: See whether rgkvfs-backup.timer runs. If you have stopped making backups, run `echo off > .ctrl/backup` on a mount.
       - alert: RgkvfsBackupFailed
         expr: max without (instance, job) (rgkv_backup_failed) == 1
         for: 5m

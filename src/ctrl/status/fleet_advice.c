@@ -195,7 +195,7 @@ static void advise_healing(const struct status *s, const struct fleet *f, uint64
     case HEALING_STEP_WAITS: /* judge_growth.c has the advice. */
         return;
     case HEALING_NO_MAJORITY:
-        buf_printf(&p->detail, "It cannot be replaced until all its groups have a majority.");
+        buf_printf(&p->detail, "It cannot be replaced until all its groups have a quorum.");
         return;
     case HEALING_NO_SPARE:
         advise_without_spare(s, f, node, p);
@@ -367,8 +367,9 @@ static void offer_group(struct status *s, const struct fleet *f)
         struct problem *p = problem_add(&s->problems, PROBLEM_SPARES_IDLE, NULL, "%u spares hold no files", spares);
         if (f->stored->policy.copies && s->view->format >= FORMAT_GROWTH)
             buf_printf(&p->detail, "After `rgkvfs grow on` the cluster uses them by itself.");
-        struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "They can form another group, for more room and speed%s.",
-                                      spares == size ? ". No spare is then left for healing" : "");
+        struct remedy *r =
+            remedy_add(p, REMEDY_RUN, NULL, "They can form another group, for more capacity and speed%s.",
+                       spares == size ? ". No spare is then left for healing" : "");
         remedy_put_words(r, "rgkvfs join %lu%s", unused_gid(s->view), buf_string(&addrs));
     }
     buf_release(&addrs);

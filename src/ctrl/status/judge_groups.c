@@ -87,7 +87,7 @@ static bool has_ailment(const struct status *s, const struct status_group *g, en
 static const char *why_leaderless(const struct status *s, const struct status_group *g, unsigned stopped)
 {
     if (2 * g->silent >= g->group.n)
-        return "A majority of its machines must run.";
+        return "A quorum, which is a majority of its machines, must run.";
     if (has_ailment(s, g, AILMENT_LOST_ENTRIES))
         return "Bring back a machine that has the lost entries, if there is one.";
     if (group_has_bad_rows(s, &g->group))
@@ -96,7 +96,7 @@ static const char *why_leaderless(const struct status *s, const struct status_gr
         return "A member that cannot store cannot vote.";
     if (has_ailment(s, g, AILMENT_DAMAGED))
         return "A member without its table cannot lead.";
-    return "A majority runs, so its members probably cannot reach each other.";
+    return "A quorum is running, so its members probably cannot reach each other.";
 }
 
 static void judge_leaderless(struct status *s, const struct status_group *g)

@@ -27,7 +27,7 @@ void growth_advise_room(const struct status *s, struct problem *p)
         buf_printf(&p->detail, " No files move to other machines while the balancing is paused.");
     if (status_growth_mode(s) != GROWTH_ON)
         return;
-    buf_printf(&p->detail, " Balancing moves files away if other machines have room.");
+    buf_printf(&p->detail, " Balancing moves files away if other machines have free space.");
     advise_token(s, p, "Or connect another machine.");
 }
 
@@ -93,7 +93,7 @@ static void judge_drain(struct status *s, const struct fleet *f, const struct st
         buf_printf(&p->text, "too few healthy machines would be left for its copies");
     struct remedy *r =
         remedy_add(p, REMEDY_RUN, NULL, "%s, or connect another machine. To let it stay, run:",
-                   drain.verdict == DRAIN_LACKS_ROOM ? "Make room" : "Start or repair the other machines");
+                   drain.verdict == DRAIN_LACKS_ROOM ? "Free some space" : "Start or repair the other machines");
     remedy_set_script(r, "echo keep %s > .ctrl/machines", m->addr);
 }
 
@@ -105,7 +105,7 @@ static void note_blockage(struct status *s, const struct fleet *f)
                                     phrase_bytes(s->outlook.blockage.missing_bytes).text);
     remedy_add(p, REMEDY_FREE_SPACE, NULL,
                "A machine that keeps a directory stores it twice while it moves. Free that much on the full machines, "
-               "or connect machines until %u have room.",
+               "or connect machines until %u have enough free space.",
                f->stored->policy.copies);
 }
 

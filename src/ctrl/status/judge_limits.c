@@ -16,7 +16,7 @@ static void put_name(struct remedy *r, struct bytes name)
 static void advise(const struct near_limit *d, struct problem *p)
 {
     struct remedy *r =
-        remedy_add(p, REMEDY_RUN, NULL, "Writes that need more room %s there. Delete files, or raise the limit:",
+        remedy_add(p, REMEDY_RUN, NULL, "Writes that need more space %s there. Delete files, or raise the limit:",
                    is_full(d) ? "fail" : "will soon fail");
     remedy_put_words(r, "rgkvfs volume set");
     put_name(r, bytes_of(d->name, d->name_len));

@@ -41,7 +41,7 @@ void advise_unrepairable(const struct status *s, const struct ctrl_group *g, str
 {
     const struct status_group *stuck = stuck_for_files(s);
     const struct verify_record *record = s->plan->verification.record;
-    buf_printf(&p->detail, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
+    buf_printf(&p->detail, "The group has no quorum of healthy members to repair from: see rgkv-verify(7).");
     if (stuck) {
         advise_blocked(s, stuck, p);
         return;
@@ -117,8 +117,8 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
     if (is_log_only(s, &g, d))
         buf_printf(&p->text, "; until the repair its log grows with each write");
     if (stage == REPAIR_AWAITS_OTHERS && leads_rescue(s, &g, d))
-        buf_printf(&p->detail, "After a long absence no member can catch up from this copy: see \"Without a sound "
-                               "majority\" in rgkv-verify(7).");
+        buf_printf(&p->detail, "After a long absence no member can catch up from this copy: "
+                               "see \"Without an intact copy\" in rgkv-verify(7).");
     advise(s, f, &g, stage, p);
 }
 
@@ -133,7 +133,7 @@ static void add_failing(struct status *s, const struct fleet *f, uint64_t node, 
         buf_printf(&p->text, "; %s takes its place", fleet_addr(f, m->successor));
     else if (m && m->phase == MACHINE_REMOVED)
         buf_printf(&p->text, "; the machine has left the cluster");
-    remedy_add(p, REMEDY_INSPECT, addr, "Give the machine a new disk: see rgkv-verify(7).");
+    remedy_add(p, REMEDY_INSPECT, addr, "Give the machine a new disk: see \"A disk died\" in rgkv-recovery(7).");
 }
 
 static void add_repaired(struct status *s, const struct fleet *f, const struct copy_damage *d)

@@ -21,7 +21,7 @@ static void add_finding(struct status *s, const struct verify_record *r, const s
     if (f->repair)
         remedy_add(p, REMEDY_WAIT, NULL, "The repair needs no command.");
     else if (f->fault == FAULT_MISCOUNTED)
-        remedy_add(p, REMEDY_INSPECT, NULL, "Recount the shard: see rgkv-verify(7).");
+        remedy_add(p, REMEDY_INSPECT, NULL, "Recount the shard: see \"Wrong usage counters\" in rgkv-verify(7).");
     else if (verify_is_faulty(r, f->member) && verify_can_repair(r, ctrl_view_group(s->view, f->gid)))
         advise_repair(s, ctrl_view_group(s->view, f->gid), p);
     else

@@ -85,7 +85,7 @@ const figure = (name, value, note) =>
 function verifyFigure({ result, ended_s }) {
     const age = format.duration(Math.max(0, Date.now() / 1000 - ended_s) * 1e6);
     const note = { agree: "ago", differ: "ago, with faults" }[result] ?? `ago, ${result}`;
-    return ended_s ? figure("Verified", age, note) : figure("Verified", "never");
+    return ended_s ? figure("Scrubbed", age, note) : figure("Scrubbed", "never");
 }
 
 const snapshotsFigure = ({ count, held_bytes }) =>
@@ -200,7 +200,7 @@ export function work(status) {
     const tasks = [...status.replica_groups.flatMap(g => memberTasks(status, g)), ...moveTasks(status)];
     tasks.unshift(...growthTasks(status.growth ?? {}));
     if (status.verify?.running)
-        tasks.push(task("Verifying the replicas", status.verify));
+        tasks.push(task("Scrubbing the replicas", status.verify));
     return tasks.length > 0 && [html("h2", {}, "Work in progress"), html("ul", { class: "card tasks" }, tasks)];
 }
 
