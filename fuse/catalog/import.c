@@ -174,7 +174,7 @@ static enum rgkv_err check_room(const struct run *r, struct buf *why)
     if (statvfs(COPY, &fs) || fs.f_blocks <= 1) /* The nodes have not reported their disks yet. */
         return RGKV_OK;
     uint64_t room = ((uint64_t)fs.f_bavail + 1) * fs.f_frsize; /* statfs rounds the free space down to blocks. */
-    return check_fits(r->tree.bytes, room, "the cluster has room for only", why);
+    return check_fits(r->tree.bytes, room, "the cluster has free space for only", why);
 }
 
 /* Sets the private flags directly in the store, because a volume's mount accepts that flag only for its root. */

@@ -137,7 +137,7 @@ enum rgkv_err overview_read(struct cluster *c, const char *name, struct overview
     enum rgkv_err err = list_all(c, &o->list, why);
     bool is_confined = err == RGKV_NOT_PERMITTED || err == RGKV_DENIED;
     if (is_confined && !name)
-        buf_printf(why, "; with a credential for one directory, type: rgkvfs volume list NAME");
+        buf_printf(why, "; with a credential for one directory, run: rgkvfs volume list NAME");
     if (is_confined && name)
         err = list_one(c, name, &o->list, why);
     if (!err)

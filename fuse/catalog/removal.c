@@ -24,7 +24,7 @@ static enum rgkv_err check_removable(struct cluster *c, const char *name, const 
 {
     enum rgkv_err err = shares_check_none(c, name, why);
     if (err == RGKV_BUSY)
-        buf_printf(why, "; if such a machine is gone for ever, type: rgkvfs volume remove --force %s", name);
+        buf_printf(why, "; if such a machine is permanently gone, run: rgkvfs volume remove --force %s", name);
     if (!err && e->adopted)
         return FAILURE(why, RGKV_NOT_PERMITTED,
                        "the plug-in did not make the directory %s, and does not remove it. It is no volume any more "

@@ -81,9 +81,9 @@ static enum rgkv_err check_disks(struct cluster *c, uint32_t shard, uint64_t wri
         return RGKV_OK;
     buf_printf(why, "the rollback may write up to ");
     size_print(why, write_bytes);
-    buf_printf(why, ", and the disks have room for ");
+    buf_printf(why, ", and the disks have free space for ");
     size_print(why, room_bytes);
-    return FAILURE(why, RGKV_NO_SPACE, ": make room, or try it with --force; large files often need far less");
+    return FAILURE(why, RGKV_NO_SPACE, ": free some space, or try it with --force; large files often need far less");
 }
 
 static enum rgkv_err check_room(struct cluster *c, struct rollback *r, uint32_t shard, bool force, struct buf *why)
@@ -143,7 +143,7 @@ static enum rgkv_err check_unshared(struct cluster *c, const char *name, struct 
 {
     enum rgkv_err err = spec_name_is_valid(name) ? shares_check_none(c, name, why) : RGKV_OK;
     if (err == RGKV_BUSY)
-        buf_printf(why, "; if such a machine is gone for ever, delete the cluster's file " RECORDS_DIR "/%s@HOST@*",
+        buf_printf(why, "; if such a machine is permanently gone, delete the cluster's file " RECORDS_DIR "/%s@HOST@*",
                    name);
     return err;
 }

@@ -135,7 +135,7 @@ static enum rgkv_err refuse_name(const struct search *s, const char *name, struc
     }
     if (is_earlier)
         return refuse(s, name, RGKV_NOT_FOUND,
-                      "is of an earlier directory of that name: rename the present one, unless rgkvfs volume list "
+                      "is of an earlier directory of that name: rename the current one, unless rgkvfs volume list "
                       "has the earlier one under another name",
                       why);
     buf_set(why, bytes_str(s->dir.ino ? "there is no snapshot " : "there is no such volume, and no snapshot "));
@@ -430,7 +430,7 @@ static enum rgkv_err choose_to_drop(const struct search *s, const char *name, st
     if (ret_f->scope.ino)
         return refuse(s, name, RGKV_NOT_FOUND, "has another name now, as its volume has: see rgkvfs volume list", why);
     (void)refuse(s, name, RGKV_NOT_PERMITTED,
-                 "is of the whole cluster; to drop it for all volumes, type in a mount: ", why);
+                 "is of the whole cluster; to drop it for all volumes, run in a mount: ", why);
     buf_printf(why, "rmdir .ctrl/snapshots/");
     quote_shell(why, bytes_str(name));
     return RGKV_NOT_PERMITTED;

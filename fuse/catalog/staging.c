@@ -19,7 +19,7 @@ static enum rgkv_err fail_as_erased(const struct staging *s, struct buf *why)
 {
     buf_clear(why);
     return FAILURE(why, RGKV_FENCED,
-                   "another command has erased the unfinished %s: it made the same volume, or this one was silent "
+                   "another command has erased the unfinished %s: it made the same volume, or this one was unreachable "
                    "for too long",
                    s->name);
 }

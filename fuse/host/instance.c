@@ -181,7 +181,7 @@ static void put_command(const char *program, const char *first, const char *seco
 
 static void explain(const char *wrong, const char *right, struct buf *why)
 {
-    buf_printf(why, "no unit reads %s, because that name is not spelt as systemd expects. Type: ", wrong);
+    buf_printf(why, "no unit reads %s, because that name is not spelt as systemd expects. Run: ", wrong);
     put_command("mv", wrong, right, why);
 }
 
@@ -189,9 +189,9 @@ static void warn(const char *other, const char *right, struct buf *notes)
 {
     buf_printf(notes, "warning: this mount has no settings file of its own, and does not read ");
     quote_name(notes, bytes_str(other));
-    buf_printf(notes, ". If that file is meant for this mount, type: ");
+    buf_printf(notes, ". If that file is meant for this mount, run: ");
     put_command("mv", other, right, notes);
-    buf_printf(notes, ". Otherwise, to silence this warning, type: ");
+    buf_printf(notes, ". Otherwise, to silence this warning, run: ");
     put_command("touch", right, NULL, notes);
     buf_put_u8(notes, '\n');
 }

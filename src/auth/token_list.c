@@ -140,7 +140,7 @@ const char *token_list_grant(struct access_list *list, const struct key_text *ke
     if (keys->has_before)
         return "the cluster secret is being renewed: end that first, and use a new token";
     if (!keys->has_cluster || !is_authentic(l, &keys->cluster))
-        return "the token was not made with the present cluster secret: " TOKEN_ADVICE;
+        return "the token was not made with the current cluster secret: " TOKEN_ADVICE;
     if (!token_line_left_s(l, now))
         return "the token has expired, by the clock of this node: " TOKEN_ADVICE;
     if (r->kind == TOKEN_CLIENT)

@@ -27,7 +27,7 @@ enum rgkv_err page_file_read(char ret_addr[static ADDR_BYTES_MAX], struct buf *w
     if (number && number != ENOENT)
         return FAILURE(why, RGKV_IO, PAGE_FILE " cannot be read: %s", strerror(number));
     if (line[0] && (addr_split(line, &parts) || addr_numeric(&parts, &sa)))
-        return FAILURE(why, RGKV_DAMAGED, PAGE_FILE " has no numeric HOST:PORT: type rgkvfs page on, or page off");
+        return FAILURE(why, RGKV_DAMAGED, PAGE_FILE " has no numeric HOST:PORT: run rgkvfs page on, or page off");
     memcpy(ret_addr, line, ADDR_BYTES_MAX);
     return RGKV_OK;
 }

@@ -72,10 +72,11 @@ static void print_heading(const struct options *o, const struct manifest *m, str
 
 static void print_consequences(struct buf *out)
 {
-    buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "
-                    "machine is left whose log\n"
-                    "reaches further, and whose table is intact, use that one. rgkvfs recover makes that choice for "
-                    "each group.\nIf a lost machine comes back after all, the data on its disk is refused.\n");
+    buf_printf(out,
+               "Changes that were acknowledged while this node was down or cut off are permanently lost. If another "
+               "machine is left whose log\n"
+               "reaches further, and whose table is intact, use that one. rgkvfs recover makes that choice for "
+               "each group.\nIf a lost machine comes back after all, the data on its disk is refused.\n");
 }
 
 /* ---- the groups that this node lacks ---- */
@@ -130,11 +131,12 @@ static void warn_of_old_format(const struct manifest *m, const struct machines *
             buf_printf(out, " %s", m->epochs[i].addr);
     for (unsigned i = 0; i < others->n; i++)
         buf_printf(out, " %s", others->addrs[i]);
-    buf_printf(out,
-               "\nSo the recovery changes only the members. If this node has missed changes, later ones can go wrong: "
-               "see\n\"Before the upgrade to %s\" in rgkv-releases(7). Better, install %s or later on those machines, "
-               "and add --upgraded.\nIf they are gone too, add them to --lost.\n",
-               release, release);
+    buf_printf(
+        out,
+        "\nThe recovery therefore changes only the members. If this node has missed changes, later ones can go wrong: "
+        "see\n\"Before the upgrade to %s\" in rgkv-releases(7). Better, install %s or later on those machines, "
+        "and add --upgraded.\nIf they are gone too, add them to --lost.\n",
+        release, release);
 }
 
 /* A node of an older release stops when it meets the new format. */

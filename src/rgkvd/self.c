@@ -48,7 +48,7 @@ static enum rgkv_err listen_toward_controllers(struct options *o, const struct m
     addr_list_add_all(&peers, o->controllers, o->n_controllers);
     if (!peers.n)
         return FAILURE(why, RGKV_INVALID,
-                       "the data directory belongs to no cluster: type rgkvfs connect TOKEN MOUNTPOINT, or give "
+                       "the data directory belongs to no cluster: run rgkvfs connect TOKEN MOUNTPOINT, or give "
                        "--controllers");
     if (!own_addr_toward(peers.addrs, peers.n, is_auto(o) ? o->listen : m->addr, addr) &&
         !(alone && own_addr_successor(m->addr, addr)))
@@ -142,6 +142,6 @@ void self_print_gone(const struct options *given, const char *addr, struct buf *
     buf_printf(why, "this machine no longer has the address %s", addr);
     if (self_is_automatic(given))
         return;
-    buf_printf(why, ". If its address has changed, type: ");
+    buf_printf(why, ". If its address has changed, run: ");
     address_print_command(addr, why);
 }

@@ -160,7 +160,7 @@ roles() {
 
     logins=$(n_logins 2)
     step "a host is added" installs --cluster /mnt/kv kv4
-    step "and adds room" said "of room, so that the cluster can hold"
+    step "and adds room" said "of capacity, so that the cluster can hold"
     step "as a member" wait_until 60 has_role 4 voter
     step "and reads the file" reads_greeting 4
     step "the grown cluster is upgraded" eval 'use_build grown && installs kv3 kv4'

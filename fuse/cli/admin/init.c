@@ -110,8 +110,8 @@ static enum rgkv_err choose_address(struct init *in, struct buf *why)
     const char *given = in->args.address, *known = in->host.node.addr;
     int listener;
     if (in->host.node.cluster && given[0] && strcmp(given, known) != 0)
-        return FAILURE(why, RGKV_EXISTS, "the node has the address %s already: see rgkv-recovery(7) for a change",
-                       known);
+        return FAILURE(why, RGKV_EXISTS,
+                       "the node has the address %s already: see \"Addresses changed\" in rgkv-recovery(7)", known);
     if (host_node_is_configured(&in->host) && (host_has_data(&in->host) || !given[0]))
         return RGKV_OK;
     memcpy(in->addr, given, sizeof in->addr);
@@ -264,7 +264,7 @@ static enum rgkv_err print_next_line(struct init *in, struct buf *why)
     buf_put_u8(&line, ' ');
     quote_shell(&line, bytes_str(mountpoint));
     if (!err)
-        printf("%s serves files.%s\nRun this as root on each further machine, within an hour:\n\n"
+        printf("%s serves files.%s\nRun this as root on each additional machine, within an hour:\n\n"
                "    rgkvfs connect %s\n\nKeep the line secret. rgkvfs token prints a new token.\n",
                mountpoint,
                in->cluster.view.n_controllers < COPIES ? " They rest on one disk until the cluster has three machines."

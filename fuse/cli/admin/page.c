@@ -87,7 +87,7 @@ static void print_access(const struct page_address *a)
     else
         printf("The page is on: http://%s/\n", a->text);
     if (addr_is_loopback(sa))
-        printf("On another computer, type this, and open http://localhost:%u/ there:\n\n"
+        printf("On another computer, run this, and open http://localhost:%u/ there:\n\n"
                "    ssh -L %u:%s %s\n\n"
                "All users and programs of this machine can read the page, without a password.\n",
                a->port, a->port, a->text, host);
@@ -156,7 +156,7 @@ static enum rgkv_err check_node(struct buf *why)
         return FAILURE(why, RGKV_NOT_FOUND,
                        "the node serves the page, and is stopped. Repeat this command after systemctl start rgkvd");
     return FAILURE(why, RGKV_NOT_FOUND,
-                   "this machine has no node in %s. Type this command on a machine with a node: each page shows the "
+                   "this machine has no node in %s. Run this command on a machine with a node: each page shows the "
                    "whole cluster. A node with another --data needs the option --http",
                    host_data_dir());
 }

@@ -68,7 +68,7 @@ static int print_help(const struct command *c, const char *word)
         printf("\nWithout a mount it asks the cluster that /etc/default names, prints the state and exits with 3.\n"
                "With --cluster it needs no mount, and has its usual exit status.\n");
     if (!c->own_operands)
-        printf("\nMOUNTPOINT can be left out inside a mount, or if %s. More: man rgkvfs\n",
+        printf("\nMOUNTPOINT can be left out inside a mount, or if %s. More: man rgkvfs-commands\n",
                c->subject == SUBJECT_MOUNT ? "there is only one" : "all mounts have one cluster and key");
     return COMMAND_OK;
 }
@@ -125,7 +125,7 @@ void command_meant(int argc, char *const *argv, struct buf *out)
 {
     for (int i = 1; i < argc; i++)
         if (!strncmp(argv[i], "--", 2) && command_named(argv[i] + 2)) {
-            buf_printf(out, "; you can type: rgkvfs %s", argv[i] + 2);
+            buf_printf(out, "; you can run: rgkvfs %s", argv[i] + 2);
             return;
         }
 }

@@ -47,14 +47,14 @@ static void print_added_room(struct bytes text, struct bytes own, struct buf *ou
 {
     uint64_t added_bytes = reply_number(own, "adds_bytes");
     if (!reply_has(own, "adds_bytes", NULL))
-        buf_printf(out, "The room that it adds is not known while reports are missing: see rgkvfs status.\n");
+        buf_printf(out, "The capacity that it adds is not known while reports are missing: see rgkvfs status.\n");
     else if (!added_bytes)
-        buf_printf(out, "It adds no room: %s.\n", reply_field(own, "adds_none").text);
+        buf_printf(out, "It adds no capacity: %s.\n", reply_field(own, "adds_none").text);
     else
-        buf_printf(out, "It adds %s of room, so that the cluster can hold %s.\n", phrase_bytes(added_bytes).text,
+        buf_printf(out, "It adds %s of capacity, so that the cluster can hold %s.\n", phrase_bytes(added_bytes).text,
                    phrase_bytes(reply_number(text, "capacity_bytes")).text);
     if (reply_has(text, "grow", "paused"))
-        buf_printf(out, "To resume the balancing after a command by hand, type: rgkvfs grow on\n");
+        buf_printf(out, "To resume the balancing after a command by hand, run: rgkvfs grow on\n");
     else if (added_bytes && is_spare(own))
         buf_printf(out, "It gets no files yet: rgkvfs status says what the balancing waits for.\n");
     if (!is_spare(own))
@@ -64,24 +64,22 @@ static void print_added_room(struct bytes text, struct bytes own, struct buf *ou
 void growth_text_print_arrival(struct bytes text, struct bytes own, bool is_kept_spare, struct buf *out)
 {
     if (is_kept_spare && is_spare(own))
-        buf_printf(
-            out,
-            "It adds no room, because it is kept free for healing. To undo that, delete --spare in\n" SETUP_NODE_FILE
-            ", and type: systemctl restart rgkvd\n");
+        buf_printf(out, "It adds no capacity, because it is kept free for healing. To undo that, delete --spare "
+                        "in\n" SETUP_NODE_FILE ", and run: systemctl restart rgkvd\n");
     else if (could_add_room(text, own))
         print_added_room(text, own, out);
     else if (is_spare(own) && !reply_has(text, "copies", "off"))
-        buf_printf(out, "It adds no room, because growth is off. To use all machines, type: rgkvfs grow on\n");
+        buf_printf(out, "It adds no capacity, because growth is off. To use all machines, run: rgkvfs grow on\n");
 }
 
 void growth_text_print_setting(struct bytes text, struct buf *out)
 {
     uint64_t capacity_bytes = reply_number(text, "capacity_bytes");
     if (!grows(text)) {
-        buf_printf(out, "Growth is off. Balancing moves no more files, and further machines become spares.\n");
+        buf_printf(out, "Growth is off. Balancing moves no more files, and additional machines become spares.\n");
         return;
     }
-    buf_printf(out, "Growth is on: each machine beyond the first %lu adds room.", reply_number(text, "copies"));
+    buf_printf(out, "Growth is on: each machine beyond the first %lu adds capacity.", reply_number(text, "copies"));
     if (capacity_bytes)
         buf_printf(out, " The cluster can hold %s.", phrase_bytes(capacity_bytes).text);
     buf_put_u8(out, '\n');

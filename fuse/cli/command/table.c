@@ -45,9 +45,9 @@ const struct command commands[] = {
     },
     {
         .name = "check",
-        .summary = "say in one line whether the cluster is sound, degraded or down",
+        .summary = "say in one line whether the cluster is sound (healthy), degraded or down",
         .details = "For monitoring. Exit status: 0 sound, 1 degraded, 2 down, 3 wrong usage or no mount.\n"
-                   "It takes at most 7 s, also without a majority or if the mount hangs.\n",
+                   "It takes at most 7 s, also without a quorum or if the mount hangs.\n",
         .syntax = ARG_JSON | ARG_CLUSTER,
         .dead_mount = true,
         .prepare = command_check_supervise,
@@ -153,8 +153,9 @@ const struct command commands[] = {
                    "  --every PERIOD   do nothing if this period, such as 1d, has its backup, or one is running\n"
                    "  --config FILE    take all other arguments from FILE, as the timer does\n\n"
                    "  rgkvfs backup /mnt/kv -- rsync -aAXH --delete . far:/backups/kv\n\n"
-                   "Exit status: that of COMMAND; 64 wrong usage; 69 COMMAND cannot be run; 75 another backup is\n"
-                   "running, or the cluster has failed this one; 77 not permitted; 78 no mount of all files.\n",
+                   "Exit status: that of COMMAND; 64 wrong usage; 65 a rollback kept a volume out of the backup;\n"
+                   "69 COMMAND cannot be run; 75 another backup is running, or the cluster has failed this one;\n"
+                   "77 not permitted; 78 no mount of all files.\n",
         .syntax = ARG_EVERY | ARG_CONFIG,
         .usage_status = EX_USAGE,
         .own_operands = true,
@@ -165,7 +166,7 @@ const struct command commands[] = {
         .heading = "More commands",
         .topic = "Copies and repairs",
         .operands = "[TIME|on|off]",
-        .summary = "show or set how soon a silent machine is replaced",
+        .summary = "show or set how soon an unreachable machine is replaced",
         .details = "TIME is like 90s, 30m or 2h; on means 30m. Use off during maintenance.\n",
         .run = command_heal,
     },
@@ -173,14 +174,14 @@ const struct command commands[] = {
         .name = "copies",
         .operands = "[3|5|off]",
         .summary = "show or set how many machines hold each file",
-        .details = "Without rgkvfs grow on, further machines are spares.\n"
+        .details = "Without rgkvfs grow on, additional machines are spares.\n"
                    "With off, the cluster adds no machine to a group.\n",
         .run = command_copies,
     },
     {
         .name = "grow",
         .operands = "[on|off]",
-        .summary = "show or set whether each further machine adds room",
+        .summary = "show or set whether each additional machine adds capacity",
         .details =
             "With on, the cluster spreads the files over all its machines, and heals without a spare. No single\n"
             "machine then holds all files. With off, everything stays where it is. After join, leave or move\n"
@@ -190,7 +191,7 @@ const struct command commands[] = {
     {
         .name = "verify",
         .operands = "[RATE]",
-        .summary = "compare the copies, and read their checksums from disk",
+        .summary = "scrub the cluster: compare the copies, and check their checksums on disk",
         .details = "RATE limits the bytes per second that each machine reads, such as 20M.\n"
                    "Exit status: 0 all agree, 1 a copy is faulty, 2 not all were checked. See rgkv-verify(7).\n",
         .run = command_verify,
@@ -198,7 +199,7 @@ const struct command commands[] = {
     {
         .name = "repair",
         .summary = "rebuild the copies that verify has found faulty",
-        .details = "If most copies are damaged, the first new copy needs a spare, or room beside the old one.\n"
+        .details = "If most copies are damaged, the first new copy needs a spare, or free space beside the old one.\n"
                    "Without either, --force deletes one damaged copy first. See rgkv-verify(7) for the risk.\n",
         .syntax = ARG_FORCE,
         .run = command_repair,
@@ -342,7 +343,7 @@ const struct command commands[] = {
         .details = "A line has the operation, the revision and the path. See rgkv-watch(7).\n\n"
                    "  --json             print each line as an object\n"
                    "  --ready            print the line ready when the watch has begun\n"
-                   "  --list             print the line exists for each present path, and then ready\n"
+                   "  --list             print the line exists for each current path, and then ready\n"
                    "  --after REVISION   resume after that revision\n\n"
                    "  rgkvfs watch /mnt/kv/jobs\n",
         .syntax = ARG_JSON | ARG_READY | ARG_LIST | ARG_AFTER | SYNTAX_PREFIXES | SYNTAX_DASH,

@@ -32,12 +32,12 @@ static void print_findings(struct bytes state, const char *name, const char *par
 static bool print_hopeless(struct bytes state)
 {
     if (has_repair(state, "impossible"))
-        puts("A group without a majority of sound members cannot be repaired: see rgkv-verify(7).");
+        puts("A group without a quorum of healthy members cannot be repaired: see rgkv-verify(7).");
     if (has_repair(state, "risky"))
-        puts("Nothing is deleted. Free some room or connect a spare: see rgkvfs status.\n"
+        puts("Nothing is deleted. Free some space or connect a spare: see rgkvfs status.\n"
              "rgkvfs repair --force " REPAIR_RISK ".");
     if (has_repair(state, "recount"))
-        puts("A shard with wrong usage counters must be counted anew: see rgkv-verify(7).");
+        puts("A shard with wrong usage counters must be recounted: see \"Wrong usage counters\" in rgkv-verify(7).");
     return has_repair(state, NULL);
 }
 
@@ -117,7 +117,8 @@ static int report_damaged_files(const char *mount, int code, bool required)
         command_complain(mount, "damaged", number);
         code = code ? code : COMMAND_DOWN;
     } else if (!number && list.len) {
-        printf("These files have data that is damaged on all members that answer; see rgkv-verify(7):\n%s",
+        printf("These files have data that is damaged on all members that answer; "
+               "see \"Files are damaged\" in rgkv-recovery(7):\n%s",
                buf_string(&list));
         code = COMMAND_REFUSED;
     }
@@ -146,7 +147,8 @@ static bool repair_goes_on(void *arg, struct bytes state, int number)
     } else if (++w->silent_polls == SILENT_POLLS) {
         progress_bar_clear(&w->bar);
         print_findings(state, "repair", WAITS);
-        puts("rgkvfs status names the silent machines or bad blocks. The repair goes on without this command, too.");
+        puts("rgkvfs status names the unreachable machines or bad blocks. "
+             "The repair goes on without this command, too.");
         fflush(stdout);
     }
     return true;
@@ -157,7 +159,7 @@ static int report_repair(struct bytes state)
     print_findings(state, "cause", "");
     if (print_hopeless(state))
         return COMMAND_REFUSED;
-    puts("each faulty member has been replaced by a copy of the sound ones");
+    puts("each faulty member has been replaced by a copy of the healthy ones");
     return COMMAND_OK;
 }
 

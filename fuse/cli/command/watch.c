@@ -249,7 +249,7 @@ int command_watch(const struct invocation *in)
     if (in->n_words != 1)
         return refuse("watch needs one directory or file in a mount");
     if (w.list && in->after)
-        return refuse("--list shows the present, so it cannot be used with --after");
+        return refuse("--list shows the current state, so it cannot be used with --after");
     int code = open_watch(&w);
     if (code == COMMAND_OK)
         code = follow(&w);

@@ -91,8 +91,7 @@ static bool is_of_node(const char *dir)
 static enum rgkv_err refuse_move(const char *from, const char *to, struct buf *why)
 {
     buf_printf(
-        why,
-        "--data has no effect: this machine keeps its data in %s already. To move the data, type: rgkvd-move-data ",
+        why, "--data has no effect: this machine keeps its data in %s already. To move the data, run: rgkvd-move-data ",
         from);
     quote_shell(why, bytes_str(to));
     return RGKV_EXISTS;
@@ -111,7 +110,7 @@ static enum rgkv_err check_usable(const char *dir, const char *mountpoint, struc
     if (path_is_within(dir, DATA_PARENT) || path_is_within(dir, DATA_LINK))
         return FAILURE(why, RGKV_INVALID, "--data cannot be %s, which belongs to systemd", dir);
     if (data_disk_is_unmounted(dir, disk))
-        return FAILURE(why, RGKV_NOT_FOUND, "--data: the disk of %s is not mounted. Type: mount %s", dir, disk);
+        return FAILURE(why, RGKV_NOT_FOUND, "--data: the disk of %s is not mounted. Run: mount %s", dir, disk);
     if (data_disk_is_in_use(dir))
         return FAILURE(why, RGKV_BUSY, "--data: a running node uses %s. Stop it, or choose another directory", dir);
     if (!is_of_node(dir) && !is_empty(dir, true))

@@ -68,7 +68,7 @@ enum rgkv_err engines_start_plugin(struct buf *why)
 void engines_offer_plugin(void)
 {
     if (!file_exists(PODMAN_DIR, "rgkvfs.conf"))
-        puts("For volumes in Docker, Podman, k3s or Nomad on this machine, type: rgkvfs plugin enable");
+        puts("For volumes in Docker, Podman, k3s or Nomad on this machine, run: rgkvfs plugin enable");
 }
 
 /* ---- the CSI driver ---- */
@@ -134,7 +134,7 @@ enum rgkv_err engines_start_csi(const char *kubelet_dir, struct buf *why)
     }
     enum rgkv_err err = start_csi(kubelet_dir, why);
     if (!err)
-        printf("The CSI driver %s. For Kubernetes, type once: rgkvfs plugin manifest | kubectl apply -f -\n",
+        printf("The CSI driver %s. For Kubernetes, run once: rgkvfs plugin manifest | kubectl apply -f -\n",
                PROGRAM_RUN(PROGRAM_QUIET, "systemctl", "is-active", CSI_UNIT) ? "runs" : "waits for a kubelet");
     return err;
 }

@@ -40,7 +40,7 @@ void volume_command_help(const char *word)
         putchar('\n');
     }
     printf("\nMOUNTPOINT names the cluster. It can be left out inside a mount, or if all mounts have one cluster\n"
-           "and key. Without any mount, /etc/default/rgkvfs names the cluster. More: man rgkvfs\n");
+           "and key. Without any mount, /etc/default/rgkvfs names the cluster. More: man rgkvfs-commands\n");
 }
 
 static enum rgkv_err refuse_verb(const char *word, struct buf *why)

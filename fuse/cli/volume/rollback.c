@@ -91,7 +91,7 @@ const struct verb verb_rollback = {
     .summary = "make a volume equal to a snapshot",
     .details = "The volume must not be in use. The command first takes a snapshot as its undo, and names it.\n"
                "After an interruption the volume does not start, and the same command goes on.\n"
-               "--force skips the check of the disks' room. More: man rgkv-rollback\n",
+               "--force skips the check of the disks' free space. More: man rgkv-snapshots\n",
     .words_min = 1,
     .words_max = 1,
     .syntax = ARG_FORCE,
@@ -118,7 +118,7 @@ const struct verb verb_clone = {
     .summary = "make a new volume from a snapshot",
     .details =
         "Without a snapshot the volume is cloned as it is now, also while it is in use.\n"
-        "The clone gets its limit and options, and appears when it is complete. More: man rgkv-rollback\n" PODMAN_HELP,
+        "The clone gets its limit and options, and appears when it is complete. More: man rgkv-snapshots\n" PODMAN_HELP,
     .words_min = 2,
     .words_max = 2,
     .run = make_clone,

@@ -64,7 +64,7 @@ const struct verb verb_snapshot = {
     .summary = "take a snapshot of one volume, also while it is in use",
     .details = "It has all that the volume's owner has synced. Without @SNAPSHOT its name is the time in UTC.\n"
                "The command prints NAME@SNAPSHOT. rgkvfs volume remove NAME@SNAPSHOT drops the snapshot, and\n"
-               "rgkvfs DIRECTORY -o snapshot=NAME@SNAPSHOT mounts it. More: man rgkv-rollback\n",
+               "rgkvfs DIRECTORY -o snapshot=NAME@SNAPSHOT mounts it. More: man rgkv-snapshots\n",
     .words_min = 1,
     .words_max = 1,
     .run = run,

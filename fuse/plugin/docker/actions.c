@@ -52,8 +52,8 @@ static enum rgkv_err check_unclaimed(struct cluster *c, const char *name, struct
     if (err || !e.claim.is_set)
         return cluster_forgive(err, registry_is_absent(err), why); /* The removal has advice for a missing volume. */
     return FAILURE(why, RGKV_NOT_PERMITTED,
-                   "the volume %s belongs to a claim of Kubernetes: delete that, or type: rgkvfs volume remove %s",
-                   name, name);
+                   "the volume %s belongs to a claim of Kubernetes: delete that, or run: rgkvfs volume remove %s", name,
+                   name);
 }
 
 enum rgkv_err action_remove(const char *name, bool force, struct buf *why)

@@ -79,7 +79,7 @@ static enum rgkv_err check_fitness(const struct fleet *f, struct candidate c, co
     if (c.fitness == FIT_PORT_CLOSED)
         return FAILURE(why, RGKV_INVALID, "%s runs, but its port is closed: open it in the firewall",
                        fleet_addr(f, c.node));
-    buf_printf(why, "%s has too little room: the copy needs about ", fleet_addr(f, c.node));
+    buf_printf(why, "%s has too little free space: the copy needs about ", fleet_addr(f, c.node));
     size_print(why, c.needed_bytes);
     return FAILURE(why, RGKV_INVALID, ". Free some space, or use force to %s",
                    k->action == MACHINES_REPLACE ? "try anyway" : "go on with fewer copies");
@@ -95,7 +95,8 @@ static enum rgkv_err check_successor(const struct fleet *f, const struct ctrl_co
     if (fleet_phase(f, node) == MACHINE_REMOVED)
         return FAILURE(why, RGKV_INVALID, "%s was removed: run rgkvfs connect --fresh there", addr);
     if (fleet_departs(f, node) || !fleet_report(f, node))
-        return FAILURE(why, RGKV_INVALID, "%s is %s", addr, fleet_report(f, node) ? "leaving" : "silent: start it");
+        return FAILURE(why, RGKV_INVALID, "%s is %s", addr,
+                       fleet_report(f, node) ? "leaving" : "unreachable: start it");
     if (!c.node)
         return FAILURE(why, RGKV_INVALID, "%s has an older release, or would be in too many groups", addr);
     return check_fitness(f, c, &k->machines, why);
@@ -157,7 +158,7 @@ static enum rgkv_err check_loss(const struct fleet *f, const struct seat *s, con
     if (k->force)
         return RGKV_OK;
     if (rest.voters && 2 * rest.up <= rest.voters)
-        return FAILURE(why, RGKV_INVALID, "%s would lose its majority: start or remove its silent machines first",
+        return FAILURE(why, RGKV_INVALID, "%s would lose its majority: start or remove its unreachable machines first",
                        ctrl_group_name(s->group.gid, name));
     return is_needed(f, s) ? refuse_fewer(f, s, k->successor, why) : RGKV_OK;
 }

@@ -23,7 +23,7 @@ static enum rgkv_err request_repairs(struct ctrl *c, bool force, enum rgkv_err o
     if (!hopeless || of_findings != RGKV_NOT_FOUND)
         return of_findings;
     buf_clear(why);
-    return FAILURE(why, RGKV_CONFLICT, "%s has no majority of sound members to repair from",
+    return FAILURE(why, RGKV_CONFLICT, "%s has no quorum of healthy members to repair from",
                    ctrl_group_name(hopeless->gid, name));
 }
 

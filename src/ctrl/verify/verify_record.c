@@ -259,7 +259,7 @@ static enum rgkv_err repair(struct verify_record *r, const struct ctrl_view *v, 
     if (ordered)
         return RGKV_OK;
     if (hopeless)
-        return FAILURE(why, RGKV_CONFLICT, "group %" PRIu64 " has no majority of sound members to repair from",
+        return FAILURE(why, RGKV_CONFLICT, "group %" PRIu64 " has no quorum of healthy members to repair from",
                        hopeless);
     return FAILURE(why, RGKV_NOT_FOUND, "no member needs a repair");
 }

@@ -183,7 +183,7 @@ beside_file() {
 }
 for name in rgkvfs-nowhere-usr rgkvfs.nowhere-usr rgkv@nowhere-usr RGKVFS_nowhere_usr.conf; do
     check "the file $name is refused" \
-        grep -qz "Type: mv $work/etc/$name $own;.*status 1" <<<"$(beside_file $name)"
+        grep -qz "Run: mv $work/etc/$name $own;.*status 1" <<<"$(beside_file $name)"
 done
 for name in rgkvfs@nowhere-old rgkvfs@usr rgkvfs.conf rgkvfs@nowhere-usr.disabled; do
     check "the file $name gets a warning" \

@@ -61,7 +61,7 @@ step "the mount point" refuses 3 "in the rgkvfs mount" --data /mnt/kv/data
 step "and a client" refuses 3 "needs no --data" --client --data /srv/rgkv
 step "the refusals wrote nothing" on 2 test ! -s /etc/fstab
 sh_on 2 'mkdir /late; echo "disk /late tmpfs noauto 0 0" >/etc/fstab'
-step "--data refuses a disk that is not mounted" refuses 1 "not mounted. Type: mount /late" --data /late/rgkv
+step "--data refuses a disk that is not mounted" refuses 1 "not mounted. Run: mount /late" --data /late/rgkv
 sh_on 2 ': >/etc/fstab'
 for what in "connect takes a relative --data" "it can be repeated"; do
     step "$what" says 0 "goes to /srv/my data, on the file system /srv, which has" \
@@ -115,7 +115,7 @@ on 3 find $data -name '*.ext' -exec ln {} $data/second-link ';' -quit
 node=$(identity 3)
 new_disk 3 a /srv && declare_disk 3 a /srv && on 3 ln -s srv /link
 for dir in /srv/rgkv /link/rgkv /srv; do
-    step "the recipe refuses $dir without its disk" says 1 "not mounted. Type: mount /srv$" 3 bash -ec "$(recipe $dir)"
+    step "the recipe refuses $dir without its disk" says 1 "not mounted. Run: mount /srv$" 3 bash -ec "$(recipe $dir)"
 done
 sh_on 3 'mkdir /unit; printf "[Mount]\nWhat=disk\nWhere=/unit\nType=tmpfs\n" >/etc/systemd/system/unit.mount'
 step "also the disk of a mount unit" says 1 "not mounted" 3 bash -ec "$(recipe /unit/rgkv)"

@@ -28,7 +28,7 @@ step "it starts with a kubelet that comes later" wait_until 30 serves /var/lib/k
 directory=$(sidecars_directory)
 step "the sidecars have their socket" on 1 test -S /run/rgkvfs-csi/csi.sock
 step "enable can be repeated" runs rgkvfs plugin enable
-step "and names the next step" said "driver runs. For Kubernetes, type once: rgkvfs plugin manifest | kubectl apply"
+step "and names the next step" said "driver runs. For Kubernetes, run once: rgkvfs plugin manifest | kubectl apply"
 for dir in kubelet '/a b' /a%n /a/../b "/$(printf %080d 0)"; do
     step "'$dir' is no directory for it" fails rgkvfs plugin enable "$dir"
     step "says the rule" said "must be an absolute path"

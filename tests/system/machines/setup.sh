@@ -78,7 +78,7 @@ says 1 "is a clone" 4 connect "$token" /mnt/kv
 says 0 "former-1 keeps the data" 4 connect --fresh "$token" /mnt/kv
 set_up 4 connect "$token" /mnt/kv
 check "the clone becomes a spare" printed spare
-check "and connect suggests growth" printed "growth is off. To use all machines, type: rgkvfs grow on"
+check "and connect suggests growth" printed "growth is off. To use all machines, run: rgkvfs grow on"
 
 # ---- the first machine loses its disk ----
 
@@ -118,5 +118,5 @@ end 5 rgkvd TERM
 sed -i 's/ --spare//' "$work/5/etc/default/rgkvd"
 set_up 5 connect "$token" /mnt/kv
 check "without the option, it gets a group" wait_until 90 lists "host=kv5 role=voter"
-says 0 "iB of room, so that the cluster can hold" 5 connect "$token" /mnt/kv
+says 0 "iB of capacity, so that the cluster can hold" 5 connect "$token" /mnt/kv
 done_testing

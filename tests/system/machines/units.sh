@@ -53,7 +53,7 @@ done
 step "and so is rgkvfs@my-db, because nothing was mounted there yet" is_refused my-db
 rm "$root/etc/default/rgkvfs@my-db"
 step "and so is rgkvfs@srv-my-db" is_refused srv-my-db
-step "with the remedy" logged 2 "$mount" "Type: mv /etc/default/rgkvfs@srv-my-db '$right'"
+step "with the remedy" logged 2 "$mount" "Run: mv /etc/default/rgkvfs@srv-my-db '$right'"
 on 2 mkdir -p /srv/my/db
 step "that name is right for /srv/my/db" mounts_as .ctrl
 sh_on 2 'rm -r /srv/my; mkdir /mnt/kv/db; : >/mnt/kv/db/log; mkdir "/etc/systemd/system/$0.d"
@@ -79,7 +79,7 @@ echo RGKVFS_OPTIONS=allow_other >"$root$right"
 step "options of its own may ask for all files" mounts_as .ctrl
 rm "$root$right"
 step "rgkvfs@my-db does not stop a mount that has worked" mounts_as .ctrl
-step "but gets a warning" wait_until 20 logged 2 "$mount" "type: mv /etc/default/rgkvfs@my-db '$right'"
+step "but gets a warning" wait_until 20 logged 2 "$mount" "run: mv /etc/default/rgkvfs@my-db '$right'"
 on 2 mv /etc/default/rgkvfs@my-db "$right"
 
 # ---- another mount point than /mnt/kv ----

@@ -93,7 +93,7 @@ mkdir large && touch large/f
 for i in 1 2 3; do setfattr -n "user.$i" -v "$(printf 'x%.0s' {1..30000})" large/f; done
 check "attributes that do not fit are a failure" exits 1 "large/f: its attribute user." import large no
 mkdir huge && fallocate -l 260M huge/f
-check "too little room is refused" exits 1 "has room for only" import huge no
+check "too little room is refused" exits 1 "has free space for only" import huge no
 rm -r huge
 check "the cluster's root is refused" exits 3 "root cannot be imported" import "$m" no
 check "no refusal leaves anything" left_nothing no

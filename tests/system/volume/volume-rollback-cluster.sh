@@ -16,7 +16,7 @@ if part "full disks"; then
     volume snapshot big@copies && rm -r "$m/big/copies"
     dictate_free 130 "$work"/node[123]
     check "the cluster sees the disk" wait_until 30 has_less_than 160
-    check "the disks must have room" refused "the disks have room for" rollback big@copies
+    check "the disks must have room" refused "the disks have free space for" rollback big@copies
     check "the volume starts after that" owning big true
     check "--force skips that check" volume rollback --force big@copies
     check "the forced rollback restores the files" test -s "$m/big/copies/40"

@@ -206,7 +206,7 @@ static void a_spare_needs_room_and_an_open_port(void **state)
     t.nodes[4].free_bytes = 100 * GIB;
     pass(1900);
     assert_int_equal(fleet_healing(fleet(), 3).state, HEALING_NO_ROOM);
-    refused("replace h3 h4", "h4:1 has too little room");
+    refused("replace h3 h4", "h4:1 has too little free space");
     refused("remove h3", "use force to go on with fewer copies");
     t.nodes[5].up = t.nodes[5].port_closed = true;
     pass(20);
