@@ -4,6 +4,7 @@
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
 # rgkv-status(7) has each kind of problem in the table of its state, and no other kinds.
 # Only rgkv-releases(7) names older releases, and only those from which an upgrade is tested.
+# Each heading that the sources cite on one line, as "Heading" in rgkv-page(7) or in man/rgkv-page.7.md, exists.
 set -eu
 for tool in man lexgrog lowdown python3; do
     command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
@@ -71,6 +72,13 @@ for source in man/rgkv*.md; do
         fi
     done
 done
+
+grep -rIoE '"[A-Z][^"%]*" in (man/)?rgkv[a-z-]*[(.][578]' src fuse .package |
+    sed -E 's,^(.*):"([^\\]*)\\?" in (man/)?(.*).([578])$,\1 man/\4.\5.md \2,' >"$work/citations"
+[ -s "$work/citations" ] || complain "the sources cite no heading"
+while read -r source page heading; do
+    sed -n 's/^##* //p' "$page" | grep -qxF "$heading" || complain "$source cites \"$heading\", which $page lacks"
+done <"$work/citations"
 
 find README.md man src fuse tests -name '*.md' -exec python3 man/check_links.py {} + || bad=1
 exit $bad
