@@ -102,7 +102,8 @@ choose_dead_machine() {
     elif [ "$(echo "$dead_address" | wc -l)" != 1 ]; then
         refuse 0 "--replace: several unreachable machines are called $dead_machine. Give the address instead"
     elif [ -z "$dead_address" ] && [ -n "$(peers_named live_peer)" ]; then
-        refuse 0 "--replace: $dead_machine is not dead. Leave the option out, and then use rgkvfs replace"
+        refuse 0 "--replace: $dead_machine is not dead. If it has only just died, repeat the command in a" \
+            "few seconds. Otherwise leave the option out, and then use rgkvfs replace"
     elif [ -n "$dead_address" ] && [ -z "$(successors)" ]; then
         refuse 0 "--replace: no machine could take the place of $dead_machine. Name a new host or a spare, too"
     fi
