@@ -16,7 +16,7 @@
 #define STEP_STRIPES 64u
 #define PASS_RANGE_STEPS 64u /* So the space of a huge range returns in pieces of 4 GiB. */
 #define STEP_SEGMENTS 16u
-#define WAITING_MINIMUMS 512u /* So many times garbage_bytes_min get a flush, even if they come from overwrites. */
+#define WAITING_MINIMUMS 512u /* This multiple of garbage_bytes_min always causes a flush. */
 
 /* ---- sweeps ---- */
 
@@ -40,8 +40,9 @@ static void sweeps_release(struct sweeps *s)
     }
 }
 
-/* The record of a sweep becomes durable only in a new file of the inner table. Where the sync of that file also commits
- * all earlier holes, the segment needs no sync (P140). */
+/* Punches holes into the gaps between the bytes that the sweep keeps. The holes must be durable before the index
+ * durably records the sweep, which happens when a flush of the inner table syncs a new file. Some file systems make all
+ * earlier holes durable with that sync; on the others the segment is synced here (P140). */
 static enum rgkv_err punch_gaps(const struct extent_table *t, struct vfs_file *f, const struct sweep *s)
 {
     const struct vfs_ops *ops = t->o.vfs->ops;
@@ -76,7 +77,8 @@ static enum rgkv_err empty_file(const struct extent_table *t, struct vfs_file *f
     return err == RGKV_NOT_FOUND ? RGKV_OK : err;
 }
 
-/* A link that never had a durable extent may name a file that the log has reused, so that file stays as it is. */
+/* Punches the segment's gaps, or removes its link if the sweep keeps nothing. The file is truncated only if it has dead
+ * extents, because a link that never had a durable extent may name a file that the log has reused. */
 static enum rgkv_err sweep(struct extent_table *t, const struct sweep *s)
 {
     struct vfs *v = t->o.vfs;
@@ -94,8 +96,8 @@ static enum rgkv_err sweep(struct extent_table *t, const struct sweep *s)
     return err || s->kept.len ? err : v->ops->unlink(v, path);
 }
 
-/* Unlinks come first, since punching a hole may need space. The directory is synced even if a link was already missing,
- * because its removal may not be durable yet. */
+/* Runs the sweeps of one step. Links are removed first, because punching a hole may need free space. The directory is
+ * synced even if a link was already missing, because that link's removal may not be durable yet. */
 static enum rgkv_err sweeps_run(struct extent_table *t, const struct sweeps *s, struct buf *why)
 {
     struct vfs *v = t->o.vfs;
@@ -154,8 +156,9 @@ enum rgkv_err extent_table_flush(struct table *table)
     return RGKV_OK;
 }
 
-/* Deleted files get a flush at once. Overwrites and small writes fill the log, which soon causes a flush anyway, and
- * each further flush would cost several syncs (P110). */
+/* True if the collector should flush the inner table now, so that dead extents can be freed. Deleted files justify a
+ * flush at once. Overwrites do not: they fill the log, which soon causes a flush anyway, and each additional flush
+ * costs several syncs (P110). */
 static bool flush_is_worth_it(const struct extent_table *t, enum table_pressure pressure, uint64_t now_us)
 {
     const struct extent_collector *c = &t->collector;
@@ -224,7 +227,8 @@ static enum rgkv_err step_unswept(struct extent_table *t, struct collection *p, 
     return err;
 }
 
-/* The batches that refer to a segment need no flush first: a crash that loses one also loses the sweep's record. */
+/* Gives the next closed own segments their first sweep. The batches that refer to these segments need no flush first,
+ * because a crash that loses such a batch also loses the later record of the sweep. */
 static enum rgkv_err step_closed(struct extent_table *t, struct collection *p, struct buf *why)
 {
     struct sweeps sweeps = {0};
@@ -243,7 +247,8 @@ static enum rgkv_err step_closed(struct extent_table *t, struct collection *p, s
     return err;
 }
 
-/* P114. Counts the extents that wait for a flush. */
+/* True if the segment's dead extents may be freed now: the log has dropped the segment, no reader can see the extents,
+ * and their deletion is durable (P114). Extents that only wait for a flush are added to `unflushed_bytes`. */
 static bool may_sweep(struct extent_table *t, uint32_t number, const struct index_segment *segment)
 {
     struct extent_collector *c = &t->collector;
@@ -258,7 +263,8 @@ static bool may_sweep(struct extent_table *t, uint32_t number, const struct inde
     return false;
 }
 
-/* A segment in which more extents have died meanwhile is swept again. */
+/* Removes the dead extents of the swept segments from the index. A segment in which more extents have died during the
+ * sweep keeps its entry, and is swept again. */
 static enum rgkv_err forget_swept(struct extent_table *t, const struct sweeps *sweeps)
 {
     struct index_edit e = lock_index(t);
@@ -295,8 +301,9 @@ static enum rgkv_err step_dead(struct extent_table *t, struct collection *p, str
     return err;
 }
 
-/* Dead extents count as returning space once their sum reaches the minimum, and writes then wait for that space. The
- * node flushes only if the log's part alone reaches the minimum, so a smaller part counts here. */
+/* True if the dead extents that wait for a flush reach garbage_bytes_min. Dead extents in the log's segments are
+ * included unless they reach that minimum alone, in which case the node flushes for them. Otherwise writes could wait
+ * for space that is reported as returning, but that no flush frees. */
 static bool has_enough_for_flush(const struct extent_table *t)
 {
     const uint64_t unflushed = t->collector.pass.unflushed_bytes, logged = wal_places_extents(t->o.places).dead;
@@ -348,7 +355,8 @@ bool extents_are_due(struct extent_table *t)
     return c->unswept && (c->is_due || c->is_in_pass || c->unswept < wal_places_oldest(t->o.places));
 }
 
-/* A step that fails is left to the next pass, and this pass goes on: its later steps may free the missing space. */
+/* A failed step is retried in the next pass. The current pass continues, because its later steps may free the space
+ * that the failed step lacked. */
 enum rgkv_err extent_table_collect(struct table *table, enum table_pressure pressure, uint64_t now_us, bool *ret_more,
                                    struct buf *why)
 {

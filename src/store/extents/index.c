@@ -133,7 +133,8 @@ static bool item_is_in(const struct item *item, struct bytes from, struct bytes 
 
 /* ---- sizes ---- */
 
-/* Stripes take space in proportion to their extents. After a failed read the result is too small. */
+/* Sums the sizes of the extents in [from, to). Beyond MEASURED_STRIPES_MAX stripes the sum is extrapolated from the
+ * size of the remaining stripes. After a failed read the result is too small. */
 static uint64_t measure(struct table *t, struct bytes from, struct bytes to)
 {
     struct buf first = {0}, end = {0};
@@ -289,7 +290,7 @@ static bool has_changes(const struct index_edit *e)
     return e->root.own.unswept != e->index->root.own.unswept || e->root.own.end != e->index->root.own.end;
 }
 
-/* A table without own segments keeps the root that release 0.14.0 reads. */
+/* Encodes the root row. Without own segments their fields are omitted, so that release 0.14.0 can read the row. */
 static void root_encode(const struct index_root *root, struct buf *out)
 {
     buf_clear(out);
@@ -519,7 +520,8 @@ void index_edit_delete_range(struct index_edit *e, struct bytes from, struct byt
     }
 }
 
-/* A row may have been written again since the deletion. That write has replaced the item, which must then stay. */
+/* True if the row is still deleted. A write after the deletion has replaced the stripe's item with a live one, which
+ * must stay. */
 static bool row_is_gone(struct index_edit *e, struct bytes key)
 {
     struct buf value = {0};
@@ -544,7 +546,8 @@ static void resolve_stripe(struct index_edit *e, struct deleted_range *d, struct
     fail(e, r.ok ? RGKV_OK : RGKV_DAMAGED);
 }
 
-/* Replaces the range's row by the part that exceeds `stripes_max`. Returns the number of stripes that it has read. */
+/* Marks the extents of a deleted range as dead, in at most `stripes_max` stripes. Stores the remainder of the range in
+ * `row`, and returns the number of stripes read. */
 static unsigned resolve_range(struct index_edit *e, struct deleted_range d, unsigned stripes_max, struct buf *row)
 {
     struct table *t = e->index->table;

@@ -79,18 +79,19 @@ void index_edit_release(struct index_edit *e);
 /* Writes `changes` and the index rows as one batch, unless there are none of either. */
 MUST_USE enum rgkv_err index_edit_commit(struct index_edit *e, const struct table_change *changes, size_t n);
 
-/* For a batch whose `changes` lack the row `applied`, which orders it among the other batches (rocks/files.c). */
+/* Adds an unchanged copy of the row `applied` to the batch. A batch whose `changes` lack that row needs this call,
+ * because the row orders the batches (rocks/files.c). */
 void index_edit_keep_order(struct index_edit *e);
 void index_edit_note_bad(struct index_edit *e, struct bytes key, bool is_bad); /* `key` passes extent_key_fits(). */
 
-/* `key` passes extent_key_fits(). Its extent, if it has one, becomes dead. */
+/* Marks the row's extent, if any, as dead. `key` must pass extent_key_fits(). */
 void index_edit_remove(struct index_edit *e, struct bytes key);
-/* After index_edit_remove() of the key. False: the row must be stored whole, because another extent has some of the
- * bytes, or the stripe is full. */
+/* Lists the row's new extent; call index_edit_remove() for the key first. False: the row must be stored whole, because
+ * the extent overlaps another extent, or the stripe is full. */
 MUST_USE bool index_edit_add(struct index_edit *e, struct bytes key, const struct extent *extent);
 void index_edit_delete_range(struct index_edit *e, struct bytes from, struct bytes to);
-/* Makes the extents of deleted ranges dead, in so many stripes at most. False: no range is left. The batch must have
- * no other changes. */
+/* Marks the extents of deleted ranges as dead, in at most `stripes_max` stripes. False: no range is left. The batch
+ * must have no other changes. */
 bool index_edit_resolve_ranges(struct index_edit *e, unsigned stripes_max);
 
 /* The sets are valid until the edit changes or ends. */

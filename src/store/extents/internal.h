@@ -16,7 +16,7 @@ struct row_reader {
     struct row_reader *prev, *next;
 };
 
-/* The lock is never held during a system call, because the loop takes it. */
+/* All current readers of a table. The event loop takes the lock, so no thread may hold it during a system call. */
 struct row_readers {
     pthread_mutex_t lock;
     struct row_reader *all;
@@ -119,8 +119,8 @@ void extents_note_error(struct extent_table *t, enum rgkv_err err, struct bytes 
 
 /* These two append the whole row or nothing, and note no error. */
 bool extents_read_cached(struct extent_table *t, const struct extent *e, struct buf *out);
-/* Reads past all caches. DAMAGED: the extent is wrong or missing, or is unreadable while the disk passes a test (P122).
- * That test makes the file `test_name`, which no other thread may use. */
+/* Reads the extent from the disk, bypassing all caches. DAMAGED: the extent is corrupt or missing, or is unreadable
+ * although the disk passes a test (P122). The test creates the file `test_name`, which no other thread may use. */
 enum rgkv_err extents_read_from_disk(struct extent_table *t, const struct extent *e, const char *test_name,
                                      struct buf *out, struct buf *why);
 

@@ -48,7 +48,8 @@ static bool are_in_log(struct table *table)
 
 /* ---- notes ---- */
 
-/* The inner table reports a failed scan as its own damage. */
+/* Loads the notes of bad rows into `found`. A failed scan is ignored here, because the inner table reports that damage
+ * itself. */
 void extents_load_bad_rows(struct extent_table *t)
 {
     const struct table_ops *ops = t->o.inner->ops;
@@ -82,7 +83,8 @@ static enum rgkv_err write_note(struct extent_table *t, struct bytes key, bool i
     return err;
 }
 
-/* A note that a full disk refuses is written when the row is examined again. */
+/* Adds or removes the row's note. A full disk is no error, because the note is written again at the row's next
+ * examination. */
 static enum rgkv_err set_note(struct extent_table *t, struct bytes key, bool is_bad)
 {
     pthread_mutex_lock(&t->writing);
@@ -93,7 +95,7 @@ static enum rgkv_err set_note(struct extent_table *t, struct bytes key, bool is_
 
 /* ---- mending ---- */
 
-/* NOT_FOUND: the row is gone, or is stored whole. */
+/* Reads the row's reference and fingerprint. NOT_FOUND: the row is deleted, or is stored whole. */
 static enum rgkv_err read_reference(struct extent_table *t, struct bytes key, struct extent *ret_e,
                                     uint8_t ret_fingerprint[ROW_FINGERPRINT_BYTES])
 {
@@ -107,7 +109,8 @@ static enum rgkv_err read_reference(struct extent_table *t, struct bytes key, st
     return err;
 }
 
-/* No save can delete or replace the row between the check and the write, because both hold `writing`. */
+/* Replaces the row's reference with `value`, if the fingerprints match. `writing` is held throughout, so no other batch
+ * can delete or replace the row between the check and the write. */
 static enum rgkv_err mend(struct table *table, struct bytes key, struct bytes value)
 {
     struct extent_table *t = extent_table_of(table);
@@ -142,7 +145,8 @@ static enum rgkv_err give_up(struct table *table, struct bytes key)
     return err;
 }
 
-/* NOT_FOUND: the row is fine. */
+/* Reads the extent both through the caches and from the disk. If only one read succeeds, its bytes repair the row.
+ * NOT_FOUND: both reads succeed, so the row is intact. */
 static enum rgkv_err read_both_ways(struct extent_table *t, struct bytes key, const struct extent *e,
                                     enum row_condition *ret_condition)
 {
@@ -164,7 +168,8 @@ static enum rgkv_err read_both_ways(struct extent_table *t, struct bytes key, co
     return err;
 }
 
-/* A row that is deleted meanwhile may seem bad, until the next call finds it gone. */
+/* Determines the row's condition, and updates its note. A row that is deleted during the call may be reported as bad;
+ * the next call corrects that. */
 static enum rgkv_err examine(struct table *table, struct bytes key, bool reads, enum row_condition *ret_condition,
                              uint8_t ret_fingerprint[ROW_FINGERPRINT_BYTES])
 {

@@ -50,7 +50,7 @@ static bool write_reservation(struct extent_table *t, uint64_t end)
     return !err;
 }
 
-/* Two numbers are needed, because the collector may close the current segment before the append. */
+/* Reserves two segment numbers or more, because the collector may close the current segment before the append. */
 bool own_segments_reserve(struct extent_table *t)
 {
     pthread_mutex_lock(&t->writing);
@@ -68,7 +68,8 @@ bool own_segments_reserve(struct extent_table *t)
 
 /* ---- appends ---- */
 
-/* A torn write destroys its whole block, so the next append must begin in a new block. */
+/* Pads the segment with zeros to a block boundary. A torn write destroys its whole block, so the next append must begin
+ * in a new block. */
 static enum rgkv_err pad(struct extent_table *t, struct vfs_file *f)
 {
     const uint32_t block = t->o.sizes.block_bytes, len = (block - t->own.bytes % block) % block;

@@ -10,7 +10,8 @@
 
 /* ---- readers ---- */
 
-/* A reader begins before it reads the inner table, so it sees at least the batch of its serial. */
+/* Registers a reader, so that the extents it may see are not freed. Call this before reading the inner table: the
+ * reader must see at least the batch of its serial. */
 static void reader_begin(struct row_readers *all, struct row_reader *r)
 {
     pthread_mutex_lock(&all->lock);
@@ -193,7 +194,8 @@ static enum rgkv_err read_quietly(struct segment_reader *r, const struct extent 
     return err;
 }
 
-/* A snapshot or an iterator still has the old reference after a mend. The newest table then has the row itself. */
+/* Appends the row from the current table if that row matches the extent's checksum. A snapshot or an iterator keeps the
+ * bad reference after a repair, whereas the current table stores the repaired row whole. */
 static bool read_mended(struct extent_table *t, struct bytes key, const struct extent *e, struct buf *out)
 {
     size_t before = out->len;

@@ -30,7 +30,7 @@ static bool continues_run(const struct scrub *s, const struct extent *e)
            e->offset - s->run->extent.offset < RUN_BYTES;
 }
 
-/* After an error `data` is empty. */
+/* Reads the whole run into `data`, which is empty after an error. */
 static void read_run(struct scrub *s)
 {
     const struct extent *first = &s->run->extent;
@@ -63,7 +63,7 @@ static enum rgkv_err check_alone(struct scrub *s, const struct scrub_row *row, s
     return err;
 }
 
-/* Leaves the run empty. */
+/* Verifies the checksum of each extent in the run, and empties the run. */
 static enum rgkv_err check_run(struct scrub *s, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;

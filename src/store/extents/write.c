@@ -27,8 +27,9 @@ bool extents_make_dir(struct extent_table *t)
     return t->links.has_dir;
 }
 
-/* Fails if the link exists from before the table was opened. A copy of the data directory may have split the two names
- * into separate files, and the log's new entries would then be missing from ours. */
+/* Makes a durable hard link to a segment of the log. Fails if the link dates from before the table was opened: copying
+ * the data directory may have split the two names into separate files, and the table's file would then lack the log's
+ * new entries. */
 static bool make_link(struct extent_table *t, uint32_t segment)
 {
     struct vfs *v = t->o.vfs;
@@ -49,8 +50,8 @@ static bool make_link(struct extent_table *t, uint32_t segment)
 
 static bool links_late(const struct extent_table *t) { return MUTANT(extent_link_late) && t->index.root.unswept; }
 
-/* True if the segment may get new extents. The log is asked after the link is made: a log that drops the segment later
- * sees the link, and does not reuse the file. */
+/* True if the segment may get new extents; links the segment first if `may_link`. Whether the log still has the segment
+ * is checked after linking, because a log that drops the segment later sees the link and does not reuse the file. */
 static bool holds(struct extent_table *t, uint32_t segment, bool may_link)
 {
     struct extent_links *l = &t->links;
@@ -91,7 +92,8 @@ static struct matcher *matcher_of_offer(const struct extent_table *t)
     return m;
 }
 
-/* False: the change can get no extent. The extent's place and checksum are left to the caller. */
+/* Fills *ret_c if change `i` is suitable for an extent, and returns false otherwise. The caller sets the extent's place
+ * and checksum. */
 static bool candidate_of(const struct extent_table *t, const struct write *w, size_t i, struct extent_candidate *ret_c)
 {
     const struct table_change *c = &w->changes[i];
@@ -128,7 +130,8 @@ static void find_in_offer(const struct extent_table *t, struct write *w)
     matcher_free(m);
 }
 
-/* False: the batch is not worth a sync, or no own segment can take its rows. It then has no candidates. */
+/* Collects the batch's candidates for an own segment, and reserves that segment. Returns false, with no candidates, if
+ * the batch is not worth a sync or no own segment is available. */
 static bool find_for_own_segment(struct extent_table *t, struct write *w)
 {
     struct extent_candidate c;
@@ -188,7 +191,8 @@ static struct table_change translate(struct index_edit *e, struct table_change c
     return c;
 }
 
-/* A damaged copy must take writes until it is replaced (P99). Skipping the index only keeps dead extents. */
+/* Writes the batch without updating the damaged index, and reports the damage. A damaged copy must accept writes until
+ * it is replaced (P99); the only cost is that dead extents keep their space. */
 static enum rgkv_err write_past_damage(struct extent_table *t, const struct write *w)
 {
     struct buf why = {0};
@@ -246,7 +250,8 @@ static enum rgkv_err write_linking(struct extent_table *t, struct write *w)
     return err;
 }
 
-/* An empty batch reveals nearly all refusals before a byte is appended. */
+/* Appends the candidates to an own segment, and writes the batch. An empty batch is written first, because it nearly
+ * always shows whether the inner table would refuse the real batch. */
 static enum rgkv_err write_appending(struct extent_table *t, struct write *w)
 {
     const size_t n_appended = w->n_candidates;
@@ -280,7 +285,7 @@ enum rgkv_err extents_write(struct table *table, const struct table_change *chan
             return RGKV_INVALID;
         w.bytes += c->kind == TABLE_PUT ? c->value.len : 0;
     }
-    /* A refused batch comes again, and must not append its bytes each time. */
+    /* The caller retries a refused batch, and the retries must not append the same bytes again. */
     bool may_append = t->own.is_allowed && !t->own.was_refused;
     enum rgkv_err err = may_append && find_for_own_segment(t, &w) ? write_appending(t, &w) : write_linking(t, &w);
     if (!err)
