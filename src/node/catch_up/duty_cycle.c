@@ -11,8 +11,8 @@ static bool is_short_of_room(const struct node *n, const struct replica *r, uint
     return d.free_bytes < disk_mark_bytes(d.total_bytes, MARK_DUTY_CYCLE);
 }
 
-/* The rests stop if the log, which is kept during a copy, threatens to fill the disks. They also stop once a voter
- * fails, because the group then needs the new member urgently. */
+/* True if the copy to `member` should rest between bursts. It does not rest if the log, which is kept during a copy,
+ * threatens to fill the disks, or if a voter fails, because the group then needs the new member urgently. */
 bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -26,7 +26,8 @@ bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t 
     return replica_log_space(r) < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
 }
 
-/* A learner gets its vote only after a quick round (node/member/members.c), so the last entries are not paced. */
+/* Returns the member whose log entries are paced, or 0. The last entries are not paced, because a learner becomes a
+ * voter only after a quick round (node/member/members.c). */
 static uint64_t resting_member(const struct node *n, const struct replica *r)
 {
     ARRAY_FOR_EACH(const struct backlog, b, r->backlogs.items, r->backlogs.n)
@@ -36,8 +37,8 @@ static uint64_t resting_member(const struct node *n, const struct replica *r)
     return 0;
 }
 
-/* A rest also ends once the writers have logged half as many entries as the burst had. So a member that could catch up
- * at full speed also catches up with rests. */
+/* Alternates between bursts of entries and rests. A rest ends early once the writers have logged half as many entries
+ * as the burst had, so that a member that could catch up at full speed also catches up with rests. */
 void duty_cycle_tick(struct node *n, struct replica *r)
 {
     struct duty_cycle *p = &r->duty_cycle;

@@ -72,8 +72,8 @@ struct pass {
     struct pacing pacing; /* A piece is a job that reads rows or a list. */
     bool is_held;         /* The pacing has held back the next job. */
     uint64_t log_bytes;   /* Size of the log's files when the pass began. */
-    bool failed;          /* It only waits for give_up_us. */
-    bool dropped;         /* It only waits for its job. */
+    bool failed;          /* The pass only waits for give_up_us. */
+    bool dropped;         /* The pass is freed when its job ends. */
 };
 
 static struct offer *offer_of(struct pass *p, uint64_t number) { return &p->offers[number % RANGE_WINDOW]; }
@@ -137,7 +137,8 @@ static struct pass *pass_to(const struct replica *r, uint64_t peer)
 
 /* ---- messages ---- */
 
-/* A former leader may know the next term already, and must not speak in it. */
+/* Sends a message of the pass to the member. A former leader sends nothing, because the message could carry the next
+ * leader's term. */
 static void send(struct node *n, struct replica *r, const struct pass *p, struct msg_range g)
 {
     struct raft_status s;
@@ -252,7 +253,8 @@ static void renew_sources(const struct node *n, struct replica *r, struct pass *
     p->whole.number = p->stored.number = 0;
 }
 
-/* A marked member takes no table from before its mark. Otherwise the table will do as it is. */
+/* Opens the table snapshot for the pass. A marked member refuses a snapshot older than its mark, so the table must
+ * first reach `mark_index`. */
 static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uint64_t mark_index)
 {
     if (mark_index && (r->applied.index < mark_index || !save_reaches(n, r, &mark_index)))
@@ -317,8 +319,8 @@ static void read_list(struct node *n, struct replica *r, struct pass *p)
     run(n, r, p, RANGE_LIST);
 }
 
-/* Finds the first range that awaits its rows, or `end`. False: too many rows before that range are in flight. The link
- * carries the member's next batch while the member writes the last one. */
+/* Finds the first range whose rows the member wants, or else `end`. False: too many earlier ranges are in flight. The
+ * limits let the link carry the next batch while the member writes the previous one. */
 static bool find_next_rows(struct pass *p, uint64_t *ret_number)
 {
     unsigned unwritten = 0, on_link = 0;
@@ -391,7 +393,8 @@ static void log_unreadable(struct node *n, const struct replica *r, const struct
                (unsigned long long)r->desc.gid, (unsigned long long)p->peer, rgkv_err_sentence(err));
 }
 
-/* A row that fails twice is bad only in the snapshot, because it was deleted since. The next pass does not meet it. */
+/* True if the read has failed on a bad row for which it was not yet repeated. A row that fails again was deleted since
+ * the snapshot, and cannot be repaired. The pass then fails, and the next snapshot lacks that row. */
 static bool has_met_new_bad_row(const struct pass *p)
 {
     const struct obstacle *o = &p->obstacle;
@@ -432,7 +435,8 @@ void pass_job_done(struct node *n, struct replica *r, const struct node_input *i
 
 /* ---- replies ---- */
 
-/* A snapshot is always cut at the same keys, so a range keeps its number. */
+/* Continues the pass at the range that the member asks for. A snapshot is always cut at the same keys, so the member's
+ * range number is still valid. */
 static void continue_at(struct node *n, struct replica *r, struct pass *p, const struct msg_range_reply *m)
 {
     node_event(n, "group %llu: sending member %llu a snapshot at %llu, from range %llu on",
@@ -462,7 +466,7 @@ static void advance(struct node *n, struct replica *r, struct pass *p, const str
     read_next(n, r, p);
 }
 
-/* The step fails if this member no longer leads. */
+/* Reports the outcome to raft, and drops the pass. Raft rejects the outcome if this member no longer leads. */
 static void end(struct node *n, struct replica *r, struct pass *p, enum raft_input_kind outcome)
 {
     replica_try_step(n, r, &(struct raft_input){.kind = outcome, .peer = p->peer, .log_index = p->index});
@@ -489,8 +493,9 @@ void pass_reply(struct node *n, struct replica *r, const struct msg_range_reply 
 
 /* ---- its life ---- */
 
-/* After a mend the pass repeats its read. A lost row may stay for days, and each new pass would compare all rows before
- * it. So the pass releases its snapshot and the log, and ends only when that row is mended or deleted. */
+/* Waits for the bad row that has stopped the pass, and repeats the read once the row is repaired. A lost row may stay
+ * for days, and each new pass would compare all rows before it again. The pass therefore releases its snapshot and the
+ * log, but ends only when that row is repaired or deleted. */
 static void watch_obstacle(struct node *n, struct replica *r, struct pass *p)
 {
     struct obstacle *o = &p->obstacle;
@@ -536,7 +541,8 @@ static bool must_yield(const struct node *n, const struct replica *r, struct pas
     return p->job.snapshot && p->positioned && pass_room_must_yield(&p->room, &disk);
 }
 
-/* To the member, the next pass is like that of a new leader. Raft sees one long snapshot. */
+/* Closes the snapshot, so that deleted data can free its space, and replaces the pass with a new one once that space is
+ * free. The member treats the new pass like that of a new leader. Raft sees a single long transfer. */
 static void yield(struct node *n, struct replica *r, struct pass *p)
 {
     const struct pass_disk disk = disk_of(n, r);

@@ -12,8 +12,8 @@
 #define MARK_KEY                                                                                                       \
     "\xff\xff"                                                                                                         \
     "R"
-#define SINGLE_DELETIONS_MAX 64u /* In a row. Deleted ranges slow all reads down, so they are for longer runs. */
-#define LIST_CHUNKS 4u           /* A job on fingerprints ends when it has read so many chunks of stored rows. */
+#define SINGLE_DELETIONS_MAX 64u /* Longer runs get a range deletion, which slows all reads down. */
+#define LIST_CHUNKS 4u           /* A job on fingerprints ends after reading this many chunks of stored rows. */
 
 void range_release(struct range *g)
 {
@@ -135,7 +135,8 @@ static struct bytes read_rows(const struct table *t, struct table_iter *i, size_
     return BYTES_EMPTY;
 }
 
-/* A read has failed at the row behind those of the range. If that row's reference is readable, the extent is bad. */
+/* Sets `bad_key` after a failed read. The failed row is the first one after the rows that were read. If its reference
+ * is readable, its extent is bad; otherwise `bad_key` is left empty. */
 static void find_bad_key(const struct range_job *j)
 {
     const struct table *t = table_unresolved(j->table);
@@ -208,7 +209,8 @@ static bool job_continues(const struct range_job *j, const struct walk *w, unsig
     return done < j->n_batch && w->stored_bytes < LIST_CHUNKS * j->bytes_max;
 }
 
-/* The range ends at the same row as in read_range(). */
+/* Computes the end, size and digest of the next range from fingerprints. The range ends at the same row as in
+ * read_range(). */
 static void list_range(struct walk *w, size_t bytes_max, struct range *g)
 {
     walk_begin_range(w);
@@ -243,7 +245,8 @@ static bool walk_is_within(const struct walk *w, const struct range *g)
     return w->has_row && (!g->to.len || bytes_cmp(walk_key(w), buf_bytes(&g->to)) < 0);
 }
 
-/* The member may have any amount of rows in the range, so it skips the rest once it has more than the leader. */
+/* Collects the fingerprints of the member's rows in the range. Once these rows exceed the leader's size, the range is
+ * known to differ, so the remaining rows are skipped. */
 static void walk_own_range(struct walk *w, const struct range *g)
 {
     for (walk_begin_range(w); w->bytes <= g->bytes && walk_is_within(w, g); walk_next(w))
@@ -265,7 +268,8 @@ static bool whole_rows_agree(struct table *t, const struct range *g)
     return agree;
 }
 
-/* Whole rows are read only if the sizes agree: a member must not read the extents that it only deletes (P124). */
+/* Compares the member's rows with each range of the batch, and sets `agrees`. Whole rows are read only if the sizes
+ * agree, because a member must not read extents that it is only going to delete (P124). */
 static enum rgkv_err compare(struct range_job *j)
 {
     struct walk w = {table_unresolved(j->table),

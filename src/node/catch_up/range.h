@@ -40,13 +40,13 @@ MUST_USE enum rgkv_err mark_read(struct table *t, struct mark *m);
 /* RANGE_LIST and RANGE_COMPARE_LIST read no extent (P129). Both may end before the batch does, and then shorten it. */
 enum range_work {
     RANGE_POSITION,     /* The leader reads `applied`. */
-    RANGE_READ,         /* It reads the range that begins at range->from, and fills in the rest. */
-    RANGE_LIST,         /* It fills the batch with the ranges from batch[0]->from on, without their rows. */
+    RANGE_READ,         /* The leader reads the range that begins at range->from, and fills in `range`. */
+    RANGE_LIST,         /* The leader fills the batch with the ranges from batch[0]->from on, without rows. */
     RANGE_MARK,         /* The member writes `mark`, and sets `empty`. */
-    RANGE_COMPARE_LIST, /* It compares the fingerprints of a batch of adjacent ranges, and sets `empty`. */
+    RANGE_COMPARE_LIST, /* The member compares the fingerprints of adjacent ranges, and sets `empty`. */
     RANGE_COMPARE,      /* The same with whole rows, in a pass that began before FORMAT_MENDING. */
-    RANGE_REPLACE,      /* It replaces the rows of the batch, in one write. PROTOCOL: a row is not of its range. */
-    RANGE_UNMARK,       /* It writes `applied` and removes the mark. PROTOCOL: the rows are no state machine's. */
+    RANGE_REPLACE,      /* The member replaces the batch's rows in one write. PROTOCOL: a row is misplaced. */
+    RANGE_UNMARK,       /* The member writes `applied` and removes the mark. PROTOCOL: the rows are invalid. */
 };
 
 struct range_job {
@@ -58,7 +58,8 @@ struct range_job {
     struct buf *applied;
 
     struct table_snapshot *snapshot; /* The leader's. */
-    /* Of the snapshot; for RANGE_LIST from range_stored_iter(). It stands before the first range, unless `seeks`. */
+    /* An iterator of the snapshot; for RANGE_LIST it comes from range_stored_iter(). Unless `seeks` is set, it is
+     * already positioned before the job's first range. */
     struct table_iter *iter;
     bool seeks, digests;
     size_t bytes_max;    /* A range ends with the row that reaches this size. */
@@ -67,13 +68,16 @@ struct range_job {
     const struct mark *mark;
     uint64_t group; /* RANGE_UNMARK */
     uint32_t nshards;
-    bool empty; /* The table has no rows from the mark's cursor on, or behind the compared batch. */
+    /* Result: the member's table has no more rows. RANGE_MARK looks from mark->cursor on, and a comparison looks after
+     * the last compared range. */
+    bool empty;
 };
 
 /* An iterator of table_unresolved(t), without the index of the extents. `s` is a snapshot of `t`, or NULL. */
 struct table_iter *range_stored_iter(struct table *t, struct table_snapshot *s, struct bytes from, struct bytes to);
 
-/* Other errors are the table's. After PENDING and NO_SPACE a member's job may be repeated. */
+/* Runs the job. Any error except PROTOCOL comes from the table. A member's job may be repeated after PENDING or
+ * NO_SPACE. */
 MUST_USE enum rgkv_err range_job_run(struct range_job *j);
 
 #endif

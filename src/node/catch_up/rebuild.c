@@ -61,7 +61,8 @@ enum rgkv_err rebuild_load(struct node *n, struct replica *r)
 
 /* ---- replies ---- */
 
-/* Only a leader with FORMAT_MENDING fills more slots than RANGES_IN_FLIGHT, so no older one gets a wide reply. */
+/* Sends the reply, in the wide form if more than RANGES_IN_FLIGHT slots are in use. Only a leader with FORMAT_MENDING
+ * fills that many slots, so an older leader never receives the wide form. */
 static void send_reply(struct node *n, struct replica *r, uint64_t leader, struct msg_range_reply reply)
 {
     struct buf *to = replica_out_to(n, r, leader);
@@ -113,7 +114,8 @@ static void run(struct node *n, struct replica *r, enum range_work work)
                             .kind = NODE_RANGE, .replica = r->id, .number = b->job_number, .range_job = &b->job});
 }
 
-/* The cursor must not pass a range that was emptied. */
+/* Saves the progress in the mark. Once a range was emptied for lack of space, the saved cursor stays where it is,
+ * because that range does not match the leader's. */
 static void write_cursor(struct node *n, struct replica *r)
 {
     struct rebuild *b = &r->rebuild;
@@ -125,15 +127,17 @@ static void write_cursor(struct node *n, struct replica *r)
     run(n, r, RANGE_MARK);
 }
 
-/* A new member gets its rows in order, so RocksDB never rewrites them, unless a cursor makes its files overlap. After
- * a restart that member compares what it has. */
+/* True if the progress should be saved now. A member with no rows ahead of the cursor saves none: its rows arrive in
+ * order, so RocksDB never rewrites them, but saved cursors would make its files overlap. After a restart such a member
+ * compares the rows that it has. */
 static bool cursor_is_due(const struct node *n, const struct rebuild *b)
 {
     return b->next >= b->mark.next + CURSOR_GAP_RANGES && n->now_us >= b->cursor_due_us && !b->empty &&
            !b->room.emptied_bytes;
 }
 
-/* Returns false if a flush or a compaction must first show how much room there is. */
+/* Checks that the range fits on the disk, and otherwise schedules the range to be emptied instead of filled. Returns
+ * false if a flush or a compaction must first show how much space is free. */
 static bool check_room(struct node *n, struct replica *r, struct rebuild_slot *s)
 {
     struct rebuild *b = &r->rebuild;
@@ -150,7 +154,8 @@ static bool check_room(struct node *n, struct replica *r, struct rebuild_slot *s
     return true;
 }
 
-/* No range behind a lost message is compared, so the leader is asked for rows in the order of their keys. */
+/* Starts a job that compares the next offered ranges. It stops at a range whose offer is missing, so that rows are
+ * requested from the leader in the order of their keys. */
 static void compare_ranges(struct node *n, struct replica *r)
 {
     struct rebuild *b = &r->rebuild;
@@ -169,7 +174,8 @@ static void compare_ranges(struct node *n, struct replica *r)
     run(n, r, state == SLOT_LISTED ? RANGE_COMPARE_LIST : RANGE_COMPARE);
 }
 
-/* All rows that have arrived during the last job share one write, and so one sync (P130). */
+/* Starts a job that writes the received ranges. All rows that have arrived during the last job share one write, and
+ * therefore one sync (P130). */
 static void replace_ranges(struct node *n, struct replica *r)
 {
     struct rebuild *b = &r->rebuild;
@@ -201,7 +207,8 @@ static void work_on_ranges(struct node *n, struct replica *r)
         compare_ranges(n, r);
 }
 
-/* The manifest must have the format and the flag before the table has the mark. */
+/* Closes the state machine once it is idle and the manifest is saved. The manifest must durably have the format and the
+ * flag `rebuilding` before the table is marked. */
 static void close_machine(struct node *n, struct replica *r)
 {
     if (!install_is_idle(r) || n->manifest_saving)
@@ -400,7 +407,8 @@ static void begin_pass(struct node *n, struct replica *r, const struct msg_range
     buf_set(&b->applied, m->data);
 }
 
-/* The probe is repeated, so it need not be kept while a job runs. */
+/* Begins the pass that a probe announces, or refuses it. A probe that arrives during a job is ignored, because the
+ * leader repeats it. */
 static void consider_pass(struct node *n, struct replica *r, const struct msg_range *m)
 {
     struct rebuild *b = &r->rebuild;

@@ -32,14 +32,15 @@ struct pull_stream {
 
 /* ---- reading a piece ---- */
 
-/* Epochs come from the controller only (P14): a copy or freeze at any other epoch would never end. */
+/* True if the view has this move. Only the controller creates epochs (P14), so a copy or freeze at any other epoch
+ * would never end. */
 static bool move_is_known(const struct node *n, const struct replica *r, const struct kv_pull *q)
 {
     return shard_log_has_view(n, r) && n->view.shards[q->shard].epoch == q->epoch && n->view.shards[q->shard].target;
 }
 
-/* A small shard is frozen without a copy before, unless the destination may refuse it: after an abort, and while nodes
- * may run a release that does not report refusals. */
+/* Replaces the immediate freeze of a small shard with a round of copying if the destination may refuse the shard: after
+ * an aborted move, and while nodes may run a release that does not report refusals. */
 static void copy_first_if_in_doubt(const struct replica *r, struct kv_command *next)
 {
     struct kv_shard_status st;
@@ -103,7 +104,8 @@ static bool advance_copy(struct node *n, struct replica *r, struct pull_read *d,
     return true;
 }
 
-/* A piece does not wait for the rows of the count. */
+/* Reads the next piece, and then advances the copy. A piece that is ready is returned even if the count of the shard's
+ * rows still waits for a prefetch. */
 static enum rgkv_err read_piece_and_command(struct node *n, struct replica *r, struct pull_read *d,
                                             struct pull_stream *s)
 {
@@ -115,7 +117,8 @@ static enum rgkv_err read_piece_and_command(struct node *n, struct replica *r, s
     return waits && err == RGKV_MOVING ? RGKV_PENDING : err;
 }
 
-/* An older destination logs one piece at a time, so only larger pieces make the copy quicker. */
+/* The size of the next piece for a destination before FORMAT_UPKEEP, or 0 to send none now. Such a destination logs one
+ * piece at a time, so only larger pieces make the copy faster. */
 static size_t single_piece_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q)
 {
     if (throttle_just_sent_bytes(n, r, q, shard_log_position(q->round, q->after)) >
@@ -124,16 +127,16 @@ static size_t single_piece_bytes(const struct node *n, const struct replica *r, 
     return throttle_slowed_lately(n, r, q->shard) ? MIN(q->bytes_max, PULL_CHUNK_BYTES) * HURRY_FACTOR : q->bytes_max;
 }
 
-/* A piece that is full of deletions has few bytes. It still counts as full, or a large deletion would starve the
- * writers (P141). */
+/* The number of bytes that the piece credits to the throttled writers. A piece that is full of deletions is small, but
+ * counts as a full piece; otherwise a large deletion would starve the writers (P141). */
 static size_t earned_bytes(const struct pull_read *d)
 {
     bool has_deletions = d->pull.round && !d->pulled.done && d->rows->len < d->piece_bytes / 4;
     return has_deletions ? d->piece_bytes : d->rows->len;
 }
 
-/* While a round waits for the count of the rows, that count paces the writers. They could otherwise add rows ahead
- * of it for ever. */
+/* Reads the next piece, and credits its size to the throttled writers. While a round waits for the count of the shard's
+ * rows, the counted bytes are credited instead, so that writers cannot outrun the count indefinitely. */
 static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
 {
     uint64_t before = kv_copy_size(r->kv, d->pull.shard).counted_bytes;
@@ -194,7 +197,7 @@ static void reply(struct node *n, const struct replica *r, const struct pull_str
     node_reply(n, s->conn, s->request_id, &m);
 }
 
-/* Covers all that the reply to the first request of a copy depends on. */
+/* Hashes all state on which the reply to the first request of a copy depends. */
 static uint64_t state_hash(const struct node *n, const struct replica *r, uint32_t shard)
 {
     struct kv_shard_status st;
@@ -205,7 +208,7 @@ static uint64_t state_hash(const struct node *n, const struct replica *r, uint32
     return hash64(bytes_of(of, sizeof(of)));
 }
 
-/* False: the stream must wait. After an error it waits for the next request. */
+/* Sends the stream's next piece. False: the stream must wait, after an error until the next request. */
 static bool send_next(struct node *n, struct replica *r, struct pull_stream *s)
 {
     struct kv_pulled pulled;

@@ -189,8 +189,9 @@ static bool must_pause(const struct node *n, const struct replica *r, const stru
     return yields_room(n, r, &st) || awaits_voter(n, r, p);
 }
 
-/* The last rounds have no rests, because the freeze waits for a short round. Near the mark of P103 the copy is slow, so
- * that the reports of free space keep up with it. */
+/* Chooses the window and the pacing mode of the pull. The last rounds have no rests, because the freeze waits for a
+ * short round. On a nearly full disk the window is one piece, so that the reports of free space keep up with the copy
+ * (P103). */
 static struct pacing_input pacing_input_of(const struct node *n, const struct replica *r, const struct pulling *p)
 {
     const unsigned pulls = pulls_of_node(n), others = pulls ? pulls - 1 : 0;
@@ -203,8 +204,9 @@ static struct pacing_input pacing_input_of(const struct node *n, const struct re
     return in;
 }
 
-/* A request for the next round lets the source forget this round. So the round's end must be applied first: a new
- * leader could otherwise need the round again. */
+/* Allows the source to send more pieces, as far as the pacing and the link permit. Nothing is requested until the end
+ * of a round is applied: a request for the next round lets the source forget this round, which a new leader could still
+ * need. */
 static void grant(struct node *n, struct replica *r, struct pulling *p)
 {
     if (p->window.ends_round || n->now_us < p->paused_until_us || must_pause(n, r, p))
@@ -224,8 +226,9 @@ static void grant(struct node *n, struct replica *r, struct pulling *p)
     send_request(n, p);
 }
 
-/* The heartbeats of other groups queue behind the pieces, so a full window on a thin link would cause elections.
- * Only a window that is in use grows. */
+/* Adapts the window to the time that a piece took to be stored. The window shrinks when pieces queue, because the
+ * heartbeats of other groups wait behind them, which would cause elections on a slow link. It grows only while it is in
+ * use. */
 static void window_resize(struct pull_window *w, unsigned open, uint64_t took_us)
 {
     w->shortest_us = MIN(w->shortest_us, took_us);
@@ -235,8 +238,8 @@ static void window_resize(struct pull_window *w, unsigned open, uint64_t took_us
         w->limit = MIN(w->limit + 1, PULL_WINDOW_PIECES);
 }
 
-/* Once all pieces are stored, the import's own cursor counts. That cursor differs from the window's at the start, at
- * the end of a round, and after a refused piece. */
+/* Removes the stored pieces from the window. When none is left, the window restarts at the import's own cursor if the
+ * two cursors differ: at the start, at the end of a round, and after a refused piece. */
 static void window_follow(const struct node *n, const struct replica *r, struct pulling *p, uint64_t round)
 {
     struct pull_window *w = &p->window;
@@ -296,7 +299,8 @@ static void refuse(struct node *n, struct pulling *p, enum ctrl_refusal why)
     node_report_soon(n);
 }
 
-/* The group could not take a piece, and may refuse the next attempt too. */
+/* Pauses the pull after the group has refused a piece. The pull resumes with a single piece, which may be refused
+ * too. */
 static void back_off(const struct node *n, struct pulling *p)
 {
     stream_end(p);
@@ -315,7 +319,8 @@ void pulls_applied(struct node *n, struct replica *r, const struct kv_command *c
     back_off(n, p);
 }
 
-/* False: the piece was not proposed. The end of the import is proposed only right behind the last piece. */
+/* Proposes the piece to the log, and the end of the import directly after the last piece. Returns false if the piece
+ * was not proposed. */
 static bool propose_piece(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
 {
     bool lost = MUTANT(chunk_lost) && a->pulled.last;
@@ -337,7 +342,9 @@ static bool propose_piece(struct node *n, struct replica *r, struct pulling *p, 
     if (p->refusal == CTRL_REFUSAL_DISK_FULL && !replica_disk_full(n, r))
         refuse(n, p, CTRL_REFUSAL_NONE);
     if (!kv_takes_rows(r->kv, &c)) {
-        if (kv_format(r->kv) >= n->view.format) /* Otherwise the group may be about to log the rows' format. */
+        /* A group behind the cluster's format will soon switch, and may then accept the rows, so it reports no
+         * refusal. */
+        if (kv_format(r->kv) >= n->view.format)
             refuse(n, p, CTRL_REFUSAL_ROWS);
         return false;
     }
@@ -396,7 +403,8 @@ static void retry_soon(const struct node *n, struct pulling *p)
     p->call.due_us = MIN(p->call.due_us, n->now_us + PULL_RETRY_US);
 }
 
-/* If all members were asked, the leader's reply may still come. A hint at the present address is a late one. */
+/* Follows a member's hint at the source's leader. A hint at the current address is stale, and is ignored. If all
+ * members were asked, the request is not repeated early, because the leader's reply may still arrive. */
 static void follow_hint(const struct node *n, struct pulling *p, const char *hint)
 {
     if (hint[0] && strcmp(hint, p->route.addr) == 0)

@@ -30,7 +30,7 @@ struct pull_window {       /* The pieces that are proposed and not stored yet. *
     uint64_t round;        /* The import's round … */
     struct buf cursor;     /* … and cursor behind those pieces. */
     bool ends_round;       /* The last of the pieces ends the round. */
-    uint64_t round_pieces; /* All that this leader has proposed in the round. */
+    uint64_t round_pieces; /* The number of pieces that this leader has proposed in the round. */
     unsigned n;
     struct proposed_piece {
         uint64_t index, at_us;
@@ -48,7 +48,7 @@ struct pulling {
     uint64_t granted, received; /* Pieces of the stream. */
     bool is_numbered;           /* The stream began with FORMAT_UPKEEP. */
     bool waiting;               /* The source has not refused the last request. */
-    unsigned singles;           /* So many further pieces are granted one at a time. */
+    unsigned singles;           /* While this countdown is above 0, only one piece is in flight. */
     uint64_t paused_until_us;
     struct pull_route route;
     struct pull_window window;

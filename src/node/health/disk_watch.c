@@ -175,7 +175,7 @@ void disk_watch_reads_slow(struct node *n)
 
 /* ---- errors ---- */
 
-/* Returns true if the error begins a series. */
+/* Postpones the expiry of a disk sign. Returns true if the sign had expired, so that this error begins a series. */
 static bool extend_sign(const struct node *n, uint64_t *until_us)
 {
     bool begins = n->now_us >= *until_us;
@@ -211,7 +211,7 @@ void disk_watch_refused(struct node *n, struct replica *r, enum rgkv_err err)
         r->faults.unusable_until_us = n->now_us + UNUSABLE_LASTS_US;
 }
 
-/* A job also gives IO if a full disk has closed its table. So only a recheck can show that the disk is at fault. */
+/* An IO error of a job only requests a recheck, because a table that a full disk has closed also returns IO. */
 void disk_watch_job_failed(struct node *n, struct replica *r, const struct node_input *i)
 {
     if (i->kind == NODE_REPLICA_DELETED)
@@ -237,7 +237,8 @@ bool disk_watch_means_damage(const struct replica *r, enum rgkv_err err)
     return err == RGKV_DAMAGED || (err == RGKV_IO && r->faults.recheck.found_damage && r->faults.recheck.unreadable);
 }
 
-/* A failing disk can take minutes to refuse an opening, and stays unusable meanwhile. */
+/* Extends DISK_UNUSABLE while the replica halts or opens, because a failing disk can take minutes to return an
+ * error. */
 void disk_watch_tick(struct node *n, struct replica *r)
 {
     if (n->now_us < r->faults.unusable_until_us && (r->state == REPLICA_HALTING || r->state == REPLICA_OPENING)) {

@@ -43,8 +43,8 @@ void inspector_request(struct node *n, struct replica *r, uint64_t since_us, uin
     out_effect(&n->out, &(struct node_effect){.kind = NODE_INSPECT, .replica = r->id, .inspection = i->job});
 }
 
-/* Adds the damage that the node knows beyond the checked part of the table. Files that were written during the
- * inspection can look damaged, so such a result is dropped. */
+/* Completes the findings with damage that the node knows outside the checked part of the table. Findings of damage are
+ * discarded if the log was written during the inspection, because files that are being written can look damaged. */
 void inspector_job_done(struct node *n, struct replica *r)
 {
     struct inspector *i = &r->inspector;

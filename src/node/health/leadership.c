@@ -1,5 +1,6 @@
-/* A sick leader still sends heartbeats, so no follower would ever replace it (B39). It must pick an *heir* itself.
- * Leadership only moves to a higher health rank, so it cannot circle among equally sick members. */
+/* An unhealthy leader still sends heartbeats, so no follower would ever replace it (B39). It must therefore choose a
+ * successor, the *heir*, itself. Leadership only moves to a higher health rank, so it cannot circle among equally
+ * unhealthy members. */
 #include "base/mutant.h"
 #include "node/internal.h"
 
@@ -33,8 +34,8 @@ static bool is_better(const struct heir *a, const struct heir *b)
     return a->willing != b->willing ? a->willing : a->match > b->match;
 }
 
-/* If the leader cannot write its vote, the heir needs a majority of the others. Without that majority the group would
- * lose the only leader that it can have, and with it the reads. */
+/* True if enough members can store a vote to elect the heir. The leader counts only if its own disk takes writes. A
+ * failed election would cost the group its only possible leader, and reads would stop too. */
 static bool heir_can_win(const struct node *n, const struct replica *r, unsigned others_that_store)
 {
     const struct pipeline *p = &r->pipeline;
@@ -68,7 +69,8 @@ static struct heir best_heir(const struct node *n, const struct replica *r)
 
 /* ---- handing over ---- */
 
-/* Member 0 lets raft choose. Raft refuses a member that lags; a later tick then tries again. */
+/* Starts a leadership transfer, unless the last attempt is too recent. If `member` is 0, raft chooses the successor.
+ * Raft refuses a member that lags; a later tick then tries again. */
 static void transfer(struct node *n, struct replica *r, uint64_t member, uint64_t gap_us)
 {
     struct leadership *l = &r->leadership;

@@ -42,14 +42,16 @@ static bool lacks_sound_majority(const struct node *n, const struct replica *r)
     return !repair_is_majority(&g, sound);
 }
 
-/* Elections also fail if a sound member is dead, or if the controller has no leader that could record the damage. */
+/* True if the view shows no healthy majority, or if the group has had no leader for LEADERLESS_US. The view alone
+ * misses a healthy member that is down, and damage that a leaderless controller could not record. */
 static bool group_needs_member(const struct node *n, const struct replica *r)
 {
     uint64_t since_us = r->log_only.leaderless_us;
     return lacks_sound_majority(n, r) || (since_us && n->now_us >= since_us + LEADERLESS_US);
 }
 
-/* Only a member with a table sends these two messages. Without such a member the log alone would help nobody. */
+/* Decides whether this halted member must continue with its log alone. Only pre-votes and heartbeats count, because
+ * they prove that another member has a table; without such a member the log would help nobody. */
 void log_only_heard(struct node *n, struct replica *r, enum raft_message_kind kind)
 {
     struct log_only *l = &r->log_only;
@@ -76,8 +78,9 @@ void log_only_delete_table(struct node *n, struct replica *r)
 
 /* ---- opening ---- */
 
-/* The manifest is durable before the deletion begins, so that no start opens the remains of the table. A survivor (P34)
- * has nothing better than its table. */
+/* Chooses the files that the next opening uses. The table is deleted only after the manifest is durable, so that no
+ * start opens a partly deleted table. The survivor of a recovery (P34) tries its table again, because no better copy
+ * exists. */
 static enum replica_files_use wanted_use(const struct node *n, const struct replica *r)
 {
     const struct manifest_replica *d = &r->desc;

@@ -40,7 +40,8 @@ static enum rgkv_err store(struct table *t, struct mend_row *row)
     return err == RGKV_NOT_FOUND ? examine(t, row) : err;
 }
 
-/* A failed read is no error of the job, because the table itself reports the failure to this node. */
+/* Reads the row for another member. A failed read leaves the value empty and does not fail the job, because the table
+ * itself reports the failure to this node. */
 static enum rgkv_err supply(struct table *t, struct mend_row *row)
 {
     if (table_get(t, NULL, buf_bytes(&row->key), &row->value) || row->value.len > DATA_HEAD_BYTES + VALUE_CHUNK_BYTES)

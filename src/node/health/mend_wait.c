@@ -8,9 +8,9 @@ void mend_wait_note_message(struct mend_wait *w, enum raft_message_kind kind)
     w->other_runs |= kind == RAFT_PRE_VOTE || kind == RAFT_HEARTBEAT;
 }
 
-/* A running member may have deleted the row, by an entry that the halted member never reaches. While no other member
- * runs, a new copy is impossible, and a silent member with the good row may just be rebooting. So an attempt counts
- * as failed only if another member runs, or all have answered. */
+/* Counts an attempt as failed if all members have answered, or if another member is running. A running member can
+ * supply a new copy, and may have deleted the row by an entry that the halted member never applies. Otherwise the wait
+ * continues: no new copy is possible, and an unreachable member with the intact row may only be rebooting. */
 void mend_wait_note_attempt(struct mend_wait *w, bool all_answered)
 {
     w->failed_attempts += all_answered || w->other_runs;
@@ -22,7 +22,7 @@ static bool all_rows_were_tried(const struct mend_wait *w, const struct mender *
     return w->is_active && !m->rows.n_in[BAD_ROW_NEW];
 }
 
-/* Opening the table again would discard a mend that is not flushed. */
+/* The wait ends only after the flush, because reopening the table would discard an unflushed repair. */
 bool mend_wait_has_ended(const struct mend_wait *w, const struct mender *m)
 {
     return all_rows_were_tried(w, m) && m->resolved != w->resolved && !m->must_flush;

@@ -6,7 +6,7 @@
 #include "wire/snapshot_rows.h"
 
 #define REPLY_WAIT_US 3000000u
-#define TIMEOUTS_MAX 2u        /* After so many, a silent member counts as absent. One lost message does not suffice. */
+#define TIMEOUTS_MAX 2u        /* After this many timeouts in a row, an unresponsive member is absent. */
 #define ABSENT_WAIT_US 100000u /* The wait for an absent member, after another member has replied. */
 #define RETRY_US 2000000u
 #define REST_US 250000u         /* After an attempt that has resolved no row. */
@@ -102,7 +102,8 @@ static bool has_row(const void *mender, struct bytes from, struct bytes to)
     return is_incomplete(m) || range_has(&(struct cold_range){from, to}, bad_rows_from(&m->rows, from));
 }
 
-/* A silent member may have the row, so the change then waits as a read does (P86). */
+/* While a member does not reply, no row is considered lost, because that member may have the row. The change then
+ * waits, as a read does (P86). */
 enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q,
                                   struct unapplied *ahead, struct buf *misses)
 {
@@ -125,7 +126,8 @@ bool mender_has_table(const struct node *n, const struct replica *r)
            (replica_votes(r) || r->state == REPLICA_REFUSED);
 }
 
-/* A replica that has halted for another cause must leave its files alone. */
+/* True if the mender may write to the table. A replica that has halted for a cause other than a bad row must not change
+ * its files. */
 static bool may_write(const struct node *n, const struct replica *r)
 {
     return mender_has_table(n, r) && (!r->desc.old || r->desc.alone) &&
@@ -166,7 +168,8 @@ static void postpone(struct node *n, struct mender *m, struct bad_row *b, enum b
     bad_rows_requeue(&m->rows, b, state, state == BAD_ROW_NEW ? 0 : n->now_us + RETRY_US);
 }
 
-/* PENDING: the attempt says nothing about the rows that are still bad. */
+/* Ends the attempt: removes the resolved rows from the set, and queues the remaining rows for a retry. With PENDING the
+ * remaining rows keep their state. */
 static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
 {
     struct mender *m = &r->mender;
@@ -228,7 +231,8 @@ static void send_request(struct node *n, struct replica *r, uint64_t member, con
         node_send(n, addr, &(struct msg){.kind = MSG_MEND, .mend = {envelope, r->mender.request.id, keys}});
 }
 
-/* A halted replica has no raft configuration, and a node that has not reached the controller has no view. */
+/* Asks all other members for the rows. The members are taken from the view, because a halted replica has no raft
+ * configuration. A node that has no view yet uses the raft configuration. */
 static void send_requests(struct node *n, struct replica *r, struct bytes keys)
 {
     const struct ctrl_group *g = ctrl_view_group(&n->view, r->desc.gid);
@@ -266,7 +270,7 @@ static void take_value(struct mend_job *j, struct bytes key, struct bytes value)
             buf_set(&row->value, value);
 }
 
-/* The fingerprint proves a value, so a late reply counts too, whoever has sent it. */
+/* Each value is verified by its fingerprint, so values from late replies and from any sender are accepted. */
 void mender_reply(struct node *n, struct replica *r, const struct msg_mend *reply)
 {
     struct mender *m = &r->mender;
@@ -308,7 +312,7 @@ static void begin_attempt(struct node *n, struct replica *r)
     mender_start_job(n, r, &m->job, MEND_EXAMINE);
 }
 
-/* One flush covers a whole series of attempts that succeed. */
+/* Starts the next attempt that is due, or else a pending flush. A series of attempts therefore shares one flush. */
 static void work(struct node *n, struct replica *r)
 {
     struct mender *m = &r->mender;

@@ -37,13 +37,15 @@ struct mender {
     } unlogged; /* Rows for the next line in the node's log. */
 };
 
-/* Takes the bad rows that reads have met. Returns the one that was met last, or NULL. So directly after a read on the
- * loop has failed, the result says whether a bad row was the cause. It is valid until the next input. */
+/* Moves the bad rows that reads have found into the mender's set, and returns the last of them, or NULL. Called
+ * directly after a failed read on the loop, it therefore tells whether a bad row was the cause. The result is valid
+ * until the next input. */
 const struct bad_row *mender_collect(struct node *n, struct replica *r);
 /* True if the miss list (rows/cold.h) covers a new bad row. That row is then mended first. */
 bool mender_delays(struct node *n, struct replica *r, struct bytes misses);
 void mender_hold_apply(struct replica *r); /* After mender_delays() for the next entry. */
-/* After the next entry has failed on this row. True if the row will be given up unless a member supplies it (P135). */
+/* Call this after the next entry has failed on the row `needed`. Returns true if the row will be given up unless a
+ * member supplies it, which only the sole voter does, after `rgkvd --salvage` (P135). */
 bool mender_salvages(struct replica *r, const struct bad_row *needed);
 /* Calls kv_check_bad_chunks(). DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
 MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q,
@@ -53,7 +55,7 @@ bool mender_is_busy(const struct replica *r); /* True while a row is BAD_ROW_NEW
 /* True if each row has had an attempt, and the controller has had time to learn the results. */
 bool mender_has_settled(const struct node *n, const struct replica *r);
 uint64_t mender_bad_rows(const struct replica *r);
-/* True while the log has the bad extent of a row, which the next start would take for a damaged log (P131). */
+/* True while a bad extent lies in a segment of the log. The next start would then find the log damaged (P131). */
 bool mender_log_has_bad_block(const struct node *n, const struct replica *r);
 
 size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows); /* By key. The caller frees them. */
