@@ -27,8 +27,9 @@ enum unmount_outcome {
 struct mount;
 struct unmount_listener;
 
-/* For a mount that serves. While `lookups_running` returns true, a child process keeps the file system alive, so the
- * reply UNMOUNT_IN_USE is delayed. NULL: the socket cannot be made, and `.ctrl/error` says so. */
+/* Creates the socket on which unmount commands wait for the mount `m`, which must already be serving. While
+ * `lookups_running` returns true, a child process keeps the file system alive, so the reply UNMOUNT_IN_USE is delayed.
+ * NULL: the socket cannot be created, and `.ctrl/error` says so. */
 struct unmount_listener *unmount_listen(struct mount *m, bool (*lookups_running)(const struct mount *));
 /* Replies to all commands. `sentence` is "" for UNMOUNT_DONE. The loop frees `l`, which may be NULL. */
 void unmount_finish(struct unmount_listener *l, enum unmount_outcome outcome, const char *sentence);

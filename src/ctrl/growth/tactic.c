@@ -13,9 +13,11 @@
 #include <float.h>
 
 #define GROUPS_PER_DISK_MAX (REPLICAS_MAX / 2)
-#define FIRST_WITH_RESERVE 2u       /* Earlier tactics keep each disk within its limit at all times. */
-#define FULL_DEVIATION_NUMBER 64.0  /* Earlier tactics deviate less, and so copy less. */
-#define FOUNDING_FACTOR 2.0         /* A new group must halve the price, because each group syncs separately. */
+#define FIRST_WITH_RESERVE 2u      /* Earlier tactics keep each disk within its limit at all times. */
+#define FULL_DEVIATION_NUMBER 64.0 /* Earlier tactics deviate less, and so copy less. */
+/* Multiplies the price (price_of()) of a move that founds a group. Each group syncs separately, so an existing group is
+ * preferred unless it costs twice as much. */
+#define FOUNDING_FACTOR 2.0
 #define SHED_PRICE 100.0            /* Above the price of any new disks. */
 #define DEAD_FACTOR 10.0            /* Copies of dead disks go before those of leaving disks. */
 #define USEFUL_BYTES_MIN (1u << 20) /* Less data is not moved to make room. */

@@ -16,7 +16,9 @@ struct shadow_iter {
     /* An error that neither iterator reports: a lookup's error, or IO if the main iterator has lost an error that did
      * not recur. */
     struct table_rocks_error error;
-    struct buf hidden; /* The key of the last hidden row that the shadow has passed. */
+    /* The key of the last row that the shadow has skipped because a range deletion hides it. If the step from that row
+     * fails, the shadow returns to this key. */
+    struct buf hidden;
 };
 
 /* Must follow the creation of the main iterator with `read`, `snapshot` and `to`. Changes and restores `read`. */
