@@ -4,7 +4,7 @@
 #   deb.sh SOURCE VERSION OUTPUT        in a build directory; the .deb files go to OUTPUT
 set -euo pipefail
 
-# The packages need the libraries of the system that built them, so the version names it: 0.7.0+deb12, +ubuntu24.04.
+# The packages need the libraries of the system that built them, so the version names it: 0.8.0+deb12, +ubuntu24.04.
 distribution() (
     # shellcheck source=/dev/null
     . /etc/os-release

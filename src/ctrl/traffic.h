@@ -34,7 +34,7 @@ uint64_t latency_percentile_us(const struct latency *l, unsigned percent);
 #define LATENCY_ROWS_MAX (TRAFFIC_BUCKETS + 1)
 /* Writes the histogram as rows of a report, and returns their number. */
 unsigned latency_to_rows(const struct latency *l, enum traffic_kind kind, struct ctrl_report_metric *ret_rows);
-/* Collects a report's rows. A node of a release before 0.7.0 reports no latency. */
+/* Collects a report's rows. A node of a release before 0.8.0 reports no latency. */
 struct traffic traffic_from_rows(const struct ctrl_report_metric *rows, unsigned n);
 
 #endif

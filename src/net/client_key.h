@@ -6,7 +6,7 @@
  * the file does not list that node, and no node of this cluster has reported a key.
  *
  * A credential limits the mount, so nodes of the same user get it, too. The mount falls back to clear text with such a
- * node if the node answers in clear text, as those before 0.7.0 do, or if it has another cluster's key and the first
+ * node if the node answers in clear text, as those before 0.8.0 do, or if it has another cluster's key and the first
  * two conditions hold.
  *
  * A TCP listener of the same user may be a forwarder to anywhere, but older nodes and those without keys have no better

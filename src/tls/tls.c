@@ -5,7 +5,7 @@
 #include <openssl/x509.h>
 
 #define CERTIFICATE_BYTES_MAX 4096
-#define CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384" /* nodes of 0.2.0 may know the second one only */
+#define CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384" /* Builds before 0.4.1 may lack the first. */
 
 struct tls_identity {
     unsigned refs;

@@ -54,7 +54,7 @@ static void session_load(struct archive *a, struct locker *l)
         barrier_begin(l, &s->barrier, s, NULL);
 }
 
-/* A predecessor before 0.10.0 has saved no other target than ANY_SHARD. */
+/* A predecessor before 0.12.0 has saved no other target than ANY_SHARD. */
 static void unsettled_archive(struct archive *a, struct unsettled *u)
 {
     ARCHIVE_NUMBER(a, 1, u->shard);

@@ -34,7 +34,7 @@ struct inventory_machine {
 struct inventory_mount {
     uint64_t client; /* The client id. It is never shown, because it gives access to the mount's sessions. */
     struct machine_name name;
-    char release[RELEASE_BYTES_MAX]; /* "": before 0.6.0. */
+    char release[RELEASE_BYTES_MAX]; /* "": before 0.8.0. */
     bool has_credential;
     bool is_described; /* False for a mount of an older release: only `locks=local` is known of its description. */
     struct mount_description description;

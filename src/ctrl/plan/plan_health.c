@@ -5,7 +5,7 @@
 #define US_PER_SECOND UINT64_C(1000000)
 
 /* `full` uses both the metric and the free bytes: only the metric shows a quota or a lack of inodes, but releases
- * before 0.7.0 do not report it. Releases before 0.14.0 include pauses of the process in the disk's wait, so a wait
+ * before 0.8.0 do not report it. Releases before 0.14.0 include pauses of the process in the disk's wait, so a wait
  * that such a pause explains is ignored. A node with --avoid-leading is known to be slow, so it is never judged slow by
  * its writes. */
 struct member_signs plan_node_signs(const struct plan_node *n)
