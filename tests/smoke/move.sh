@@ -31,12 +31,16 @@ check_same "half of the shards moved" "$(shards_of 101) $(shards_of 102)" "8 8"
 check "the loads go on on two groups" loads_progress
 check "blobs after the first moves" blobs_are_right
 
-# A leader of each group dies while shards are pinned to and fro.
+# A leader of each group dies while shards are pinned to and fro. The source is stopped, so the move cannot end first.
 for gid in 101 102; do
     i=$(leader_of "$gid") || { fail "no leader of $gid"; continue; }
     shard=$(awk -v g="$gid" '$2 != g { print $1; exit }' "$work/a/.ctrl/shards")
+    [ "$gid" = 101 ] && source_nodes=(7 8 9) || source_nodes=(4 5 6)
+    for j in "${source_nodes[@]}"; do node_stop "$j"; done
     check "move $shard to $gid" bash -c "echo '$shard $gid' >'$work/a/.ctrl/move'"
     node_kill "$i"
+    check "the leader died during the move" wait_until 10 grep "^$shard from=.* to=$gid " "$work/a/.ctrl/moves"
+    for j in "${source_nodes[@]}"; do node_continue "$j"; done
     check "settled though a leader died" settled a
     node_again "$i"
     check "the loads go on" loads_progress

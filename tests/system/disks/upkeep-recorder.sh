@@ -81,6 +81,7 @@ copy_to() {
     local enough=$(($(clips) + room_mib + 6))
     meanwhile "the status says why the copy waits" status_says "copy of group 101 to ${node_addr[$1]} gives way"
     meanwhile "more than the free space is written" has_clips "$enough"
+    check_fails "the copy has lasted that long" members_are 101 "${@:2}"
     link_to "$1" "$fast_mbit"
     meanwhile "the copy ends" members_are 101 "${@:2}"
     meanwhile "the group has three copies" has_three_copies
@@ -126,6 +127,7 @@ drain() {
     link_to 4 "$slow_mbit"
     meanwhile "the removal is accepted" removal_is_accepted "$follower"
     turn_over
+    check_fails "the removal has lasted that long" role_is "$follower" removed
     link_to 4 "$fast_mbit"
     meanwhile "the machine is removed" role_is "$follower" removed
 }

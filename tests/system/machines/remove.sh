@@ -19,6 +19,17 @@ ends 3 "write rgkvfs replace OLD NEW" replace "${node_addr[3]}"
 
 node_kill 3
 eventually "the groups go on without it" is_missed 3
+# The successor is stopped, so the first command is certainly interrupted. The next two are interrupted at random.
+node_stop 5
+"$rgkvfs" replace "${node_addr[3]}" "${node_addr[5]}" "$m" &
+replacing=$!
+echo "$replacing" >>"$work/pids"
+is_joining() { grep "addr=${node_addr[5]} .*change=joining" "$m"/.ctrl/groups/*/members; }
+eventually "the replacement begins" is_joining
+check "the command is still running" kill "$replacing"
+wait "$replacing"
+check "the interrupted replacement is unfinished" is_joining
+node_continue 5
 for pause in "0.0$((RANDOM % 9 + 1))" "0.$((RANDOM % 9 + 1))"; do
     timeout "$pause" "$rgkvfs" replace "${node_addr[3]}" "${node_addr[5]}" "$m"
 done

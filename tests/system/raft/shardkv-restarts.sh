@@ -4,7 +4,7 @@
 
 scenario S7 Concurrent3 90
 S7() {
-    local round
+    local round i
     node_options=(--snapshot-bytes 300)
     shardkv_start
     join 100
@@ -14,9 +14,12 @@ S7() {
     RANDOM=7
     for round in $(seq "${RGKVFS_FULL:+6}" 2>/dev/null || seq 2); do
         join 102
+        # In the first round group 101 is stopped, so its moves cannot end. The later rounds crash at random points.
+        [ "$round" != 1 ] || for i in $(group_nodes 101); do node_stop "$i"; done
         join 101
         appenders_progress $((RANDOM % 300))
         group_crash 100 101 102
+        [ "$round" != 1 ] || check "the groups crashed during moves" grep " to=101 " "$work/a/.ctrl/moves"
         group_start 100 101 102
         appenders_progress $((RANDOM % 300))
         leave 101

@@ -42,12 +42,13 @@ check "writes do not wait for a stopped third" cp "$work/data" "$m/data"
 check_extents 1 2
 mount_start b cache=none
 check "nor do reads" cmp "$work/data" "$work/b/data"
-node_continue 3
 appends_start "$m/log" 100000
 third_is_near() { [ "$(third | sed -n 's/.*state=follower .* applied=\([0-9]*\) .*/\1/p')" -ge "$1" ]; }
 progress 20
 applied=$(sed -n 's/.*state=leader .* applied=\([0-9]*\) .*/\1/p' "$c/groups/101/members")
+node_continue 3 # Only now, so that the third cannot catch up before the writes begin.
 check "it catches up while writes go on" wait_until 60 third_is_near "${applied:-none}"
+check_fails "the writes have lasted that long" appends_ended
 appends_stop
 appends_check "$m/log" "$(appends_done)"
 check "and is level in the end" wait_until 30 third_is_level
