@@ -24,17 +24,15 @@ static unsigned oldest_release_with(uint32_t format)
 }
 
 /* Half of the runs begin with this release, and a quarter with the last one, which is the upgrade that users make. The
- * older releases share the remaining quarter. */
+ * two oldest releases get a twelfth each, because only their runs can bring every pair of formats together. */
 static unsigned draw_founder(struct prng *prng)
 {
-    switch (prng_below(prng, 4)) {
-    case 0:
-        return (unsigned)prng_below(prng, RELEASE_NEWEST - 1);
-    case 1:
-        return RELEASE_NEWEST - 1;
-    default:
-        return RELEASE_NEWEST;
-    }
+    unsigned twelfth = (unsigned)prng_below(prng, 12);
+    if (twelfth < 2)
+        return twelfth;
+    if (twelfth == 2)
+        return 2 + (unsigned)prng_below(prng, RELEASE_NEWEST - 3);
+    return twelfth < 6 ? RELEASE_NEWEST - 1 : RELEASE_NEWEST;
 }
 
 void upgrades_init(struct sim *s)

@@ -1,6 +1,6 @@
 /* Multipart upload of a value that is too large for one request. Several pieces at a time go into an upload that
- * readers do not see (kv/value/upload.c), and a final commit makes them the file's value. Memory is bounded, because the
- * writer waits for room.
+ * readers do not see (kv/value/upload.c), and a final commit makes them the file's value. Memory is bounded, because
+ * the writer waits for room.
  *
  *     new ─▶ add, wait for room … ─▶ wait for all ─▶ request (the commit) ─▶ free
  *     at any step ─▶ abandon

@@ -1,5 +1,5 @@
-/* The rules here repeat those of kv/value/holes.c and kv/value/sparse.c. tests/unit/client/test_volume_allocation.c compares
- * the two. A reserved hole counts as allocated. */
+/* The rules here repeat those of kv/value/holes.c and kv/value/sparse.c.
+ * tests/unit/client/test_volume_allocation.c compares the two. A reserved hole counts as allocated. */
 #include "client/volume/allocation.h"
 
 #include "rows/rows.h"
