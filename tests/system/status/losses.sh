@@ -43,13 +43,14 @@ check "alerts fire" wait_until 20 fires "RgkvfsDegraded RgkvfsMachineLost Rgkvfs
 
 # The controller logs that a node is unreachable, so its next leader knows it, too (see also test_ctrl_plan).
 if [ -n "${RGKVFS_FULL:-}" ]; then
-    silence_is_logged() {
-        [ "$(sed -n 's/.* has been silent for \([0-9]*\) s\..*/\1/p' "$c/status")" -ge 12 ]
-    }
+    silent_s() { sed -n "s/^- $lost has been silent for \([0-9]*\) s\$/\1/p" "$c/status" | grep .; }
+    silence_is_logged() { [ "$(silent_s)" -ge 12 ]; }
     check "it is noted after a while" wait_until 20 silence_is_logged
     next=$(sed -n "/state=follower/s/^\([0-9]*\) .*/\1/p" "$c/groups/ctl/members")
     echo "$next" >"$c/groups/ctl/leader" || fail "another leader of the controller"
-    check "another leader knows since when" wait_until 20 silence_is_logged
+    must wait_until 20 grep -q "^$next .*state=leader" "$c/groups/ctl/members"
+    must wait_until 20 silent_s
+    check "another leader knows since when, and does not count from 0" silence_is_logged
 fi
 
 # The command, as health gives it.
