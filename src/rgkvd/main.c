@@ -255,7 +255,7 @@ static int64_t snapshot_bytes(const struct options *o)
     return o->snapshot_bytes < 0 ? o->snapshot_bytes : MIN(o->snapshot_bytes, (int64_t)(o->memory_bytes / 8));
 }
 
-/* Half of the descriptors are for files: a log or table that cannot open its next one ends the process. */
+/* Half of the descriptors are for files: a log or table that cannot open its next file halts its replica. */
 static unsigned conns_budget(void)
 {
     struct rlimit files;

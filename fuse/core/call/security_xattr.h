@@ -11,7 +11,8 @@ static inline bool xattr_is_empty_acl(const char *name, size_t size)
 {
     return size <= sizeof(uint32_t) && xattr_is_acl(name);
 }
-/* True for a list with more entries than every kernel can read. Only a kernel with pages of over 4 KiB passes it on. */
+/* True if the attribute is an ACL of more than ACL_BYTES_MAX, which a kernel with 4 KiB pages could not read back.
+ * Only a kernel with larger pages sends such an ACL to the mount. */
 bool xattr_is_oversized_acl(const char *name, size_t size);
 /* True if a mount with or without lists keeps attributes of that name in the store. */
 bool xattr_is_stored(bool with_lists, const char *name);

@@ -27,9 +27,10 @@ enum unmount_outcome {
 struct mount;
 struct unmount_listener;
 
-/* Creates the socket on which unmount commands wait for the mount `m`, which must already be serving. While
- * `lookups_running` returns true, a child process keeps the file system alive, so the reply UNMOUNT_IN_USE is delayed.
- * NULL: the socket cannot be created, and `.ctrl/error` says so. */
+/* Creates the socket on which unmount commands wait for the end of the mount `m`, which must already be serving.
+ * `lookups_running` returns true while the mount's own child process looks up control files. That child keeps the file
+ * system busy, so the reply UNMOUNT_IN_USE is delayed until the child has ended. Returns NULL if the socket cannot be
+ * created, and records that in `.ctrl/error`. */
 struct unmount_listener *unmount_listen(struct mount *m, bool (*lookups_running)(const struct mount *));
 /* Replies to all commands. `sentence` is "" for UNMOUNT_DONE. The loop frees `l`, which may be NULL. */
 void unmount_finish(struct unmount_listener *l, enum unmount_outcome outcome, const char *sentence);

@@ -54,7 +54,8 @@ static void session_load(struct archive *a, struct locker *l)
         barrier_begin(l, &s->barrier, s, NULL);
 }
 
-/* A predecessor before 0.12.0 has saved no other target than ANY_SHARD. */
+/* Saves or loads `u`. Releases before 0.12.0 saved only whether the target differs from `shard`, so a differing target
+ * from their state is loaded as ANY_SHARD. */
 static void unsettled_archive(struct archive *a, struct unsettled *u)
 {
     ARCHIVE_NUMBER(a, 1, u->shard);

@@ -15,8 +15,8 @@
 #define GROUPS_PER_DISK_MAX (REPLICAS_MAX / 2)
 #define FIRST_WITH_RESERVE 2u      /* Earlier tactics keep each disk within its limit at all times. */
 #define FULL_DEVIATION_NUMBER 64.0 /* Earlier tactics deviate less, and so copy less. */
-/* Multiplies the price (price_of()) of a move that founds a group. Each group syncs separately, so an existing group is
- * preferred unless it costs twice as much. */
+/* Multiplies the price (price_of()) of a move that creates a group, because each additional group syncs a log of its
+ * own. When a tactic deviates at random, it divides by this factor instead, and so favours a new group. */
 #define FOUNDING_FACTOR 2.0
 #define SHED_PRICE 100.0            /* Above the price of any new disks. */
 #define DEAD_FACTOR 10.0            /* Copies of dead disks go before those of leaving disks. */

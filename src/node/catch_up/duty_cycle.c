@@ -11,8 +11,9 @@ static bool is_short_of_room(const struct node *n, const struct replica *r, uint
     return d.free_bytes < disk_mark_bytes(d.total_bytes, MARK_DUTY_CYCLE);
 }
 
-/* True if the copy to `member` should rest between bursts. It does not rest if the log, which is kept during a copy,
- * threatens to fill the disks, or if a voter fails, because the group then needs the new member urgently. */
+/* True if the copy to `member` should pause between bursts: the member joins for balancing, and programs are busy
+ * nearby. The copy does not pause if a voter is unhealthy or nearly full, because the group then needs the new member
+ * urgently, or if the log, which is kept during a copy, threatens to fill the disks. */
 bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -26,8 +27,8 @@ bool duty_cycle_applies(const struct node *n, const struct replica *r, uint64_t 
     return replica_log_space(r) < member_disks_room(n, r, MARK_LOW_WATER) / LOG_PARTS;
 }
 
-/* Returns the member whose log entries are paced, or 0. The last entries are not paced, because a learner becomes a
- * voter only after a quick round (node/member/members.c). */
+/* Returns the member whose log entries are sent with pauses, or 0. The last INFLIGHT_BYTES_MAX of a backlog are sent at
+ * full speed, because a learner becomes a voter only if it catches up within an election timeout (member/members.c). */
 static uint64_t resting_member(const struct node *n, const struct replica *r)
 {
     ARRAY_FOR_EACH(const struct backlog, b, r->backlogs.items, r->backlogs.n)

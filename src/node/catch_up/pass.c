@@ -253,8 +253,9 @@ static void renew_sources(const struct node *n, struct replica *r, struct pass *
     p->whole.number = p->stored.number = 0;
 }
 
-/* Opens the table snapshot for the pass. A marked member refuses a snapshot older than its mark, so the table must
- * first reach `mark_index`. */
+/* Opens the table snapshot for the pass. A member whose table is partly replaced by an earlier pass (struct mark)
+ * refuses a snapshot from before that pass's entry, `mark_index`. Until the leader's table has that entry, this
+ * function opens nothing, and a later tick tries again. */
 static void open_snapshot(struct node *n, struct replica *r, struct pass *p, uint64_t mark_index)
 {
     if (mark_index && (r->applied.index < mark_index || !save_reaches(n, r, &mark_index)))
@@ -393,8 +394,9 @@ static void log_unreadable(struct node *n, const struct replica *r, const struct
                (unsigned long long)r->desc.gid, (unsigned long long)p->peer, rgkv_err_sentence(err));
 }
 
-/* True if the read has failed on a bad row for which it was not yet repeated. A row that fails again was deleted since
- * the snapshot, and cannot be repaired. The pass then fails, and the next snapshot lacks that row. */
+/* True if the read has failed on a bad row for the first time. The read is retried once the mender has resolved the
+ * row. If the retry fails too, the row was deleted after the snapshot and cannot be repaired: the pass fails, and the
+ * next pass takes a snapshot without that row. */
 static bool has_met_new_bad_row(const struct pass *p)
 {
     const struct obstacle *o = &p->obstacle;
@@ -493,9 +495,9 @@ void pass_reply(struct node *n, struct replica *r, const struct msg_range_reply 
 
 /* ---- its life ---- */
 
-/* Waits for the bad row that has stopped the pass, and repeats the read once the row is repaired. A lost row may stay
- * for days, and each new pass would compare all rows before it again. The pass therefore releases its snapshot and the
- * log, but ends only when that row is repaired or deleted. */
+/* Waits for the repair of the bad row that has stopped the pass, and then repeats the read. If the row is lost (no
+ * member has supplied it), the wait may take days, so the pass releases its snapshot and the log. Such a pass fails
+ * only once the row is repaired or deleted, because each new pass would compare all earlier rows and stop again. */
 static void watch_obstacle(struct node *n, struct replica *r, struct pass *p)
 {
     struct obstacle *o = &p->obstacle;

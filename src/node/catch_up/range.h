@@ -45,8 +45,10 @@ enum range_work {
     RANGE_MARK,         /* The member writes `mark`, and sets `empty`. */
     RANGE_COMPARE_LIST, /* The member compares the fingerprints of adjacent ranges, and sets `empty`. */
     RANGE_COMPARE,      /* The same with whole rows, in a pass that began before FORMAT_MENDING. */
-    RANGE_REPLACE,      /* The member replaces the batch's rows in one write. PROTOCOL: a row is misplaced. */
-    RANGE_UNMARK,       /* The member writes `applied` and removes the mark. PROTOCOL: the rows are invalid. */
+    /* The member replaces the batch's rows in one write. Fails with RGKV_PROTOCOL if a row is outside its range. */
+    RANGE_REPLACE,
+    /* The member writes `applied` and removes the mark. Fails with RGKV_PROTOCOL if kv_open() rejects the table. */
+    RANGE_UNMARK,
 };
 
 struct range_job {

@@ -127,9 +127,9 @@ static void write_cursor(struct node *n, struct replica *r)
     run(n, r, RANGE_MARK);
 }
 
-/* True if the progress should be saved now. A member with no rows ahead of the cursor saves none: its rows arrive in
- * order, so RocksDB never rewrites them, but saved cursors would make its files overlap. After a restart such a member
- * compares the rows that it has. */
+/* True if the cursor should be saved in the mark now. It is not saved while the table has no rows beyond it: the rows
+ * then arrive in key order and form disjoint SST files, which RocksDB need not compact. Writing the mark between them
+ * would make those files overlap. After a restart, such a member compares the rows that it already has. */
 static bool cursor_is_due(const struct node *n, const struct rebuild *b)
 {
     return b->next >= b->mark.next + CURSOR_GAP_RANGES && n->now_us >= b->cursor_due_us && !b->empty &&

@@ -39,8 +39,9 @@ static bool move_is_known(const struct node *n, const struct replica *r, const s
     return shard_log_has_view(n, r) && n->view.shards[q->shard].epoch == q->epoch && n->view.shards[q->shard].target;
 }
 
-/* Replaces the immediate freeze of a small shard with a round of copying if the destination may refuse the shard: after
- * an aborted move, and while nodes may run a release that does not report refusals. */
+/* A small shard is normally frozen at once and then sent. If the destination might refuse the shard, this function
+ * turns that KV_FREEZE into a KV_COPY, so that the shard is still served while the destination tries the rows. A
+ * refusal is likely after an aborted move, and nodes before FORMAT_INODES may not report one. */
 static void copy_first_if_in_doubt(const struct replica *r, struct kv_command *next)
 {
     struct kv_shard_status st;
@@ -104,8 +105,8 @@ static bool advance_copy(struct node *n, struct replica *r, struct pull_read *d,
     return true;
 }
 
-/* Reads the next piece, and then advances the copy. A piece that is ready is returned even if the count of the shard's
- * rows still waits for a prefetch. */
+/* Reads the next piece. Then continues the scan that counts the shard's rows, and proposes the copy's next command if
+ * one is due. A piece that is ready is returned even if that scan is still waiting for the disk. */
 static enum rgkv_err read_piece_and_command(struct node *n, struct replica *r, struct pull_read *d,
                                             struct pull_stream *s)
 {
@@ -127,16 +128,18 @@ static size_t single_piece_bytes(const struct node *n, const struct replica *r, 
     return throttle_slowed_lately(n, r, q->shard) ? MIN(q->bytes_max, PULL_CHUNK_BYTES) * HURRY_FACTOR : q->bytes_max;
 }
 
-/* The number of bytes that the piece credits to the throttled writers. A piece that is full of deletions is small, but
- * counts as a full piece; otherwise a large deletion would starve the writers (P141). */
+/* Returns the size with which the piece counts for the throttle: the more the copy sends, the more the shard's writers
+ * may change (throttle.h). A piece of deletions has few bytes, but counts as `piece_bytes`; otherwise a large deletion
+ * would starve the writers (P141). */
 static size_t earned_bytes(const struct pull_read *d)
 {
     bool has_deletions = d->pull.round && !d->pulled.done && d->rows->len < d->piece_bytes / 4;
     return has_deletions ? d->piece_bytes : d->rows->len;
 }
 
-/* Reads the next piece, and credits its size to the throttled writers. While a round waits for the count of the shard's
- * rows, the counted bytes are credited instead, so that writers cannot outrun the count indefinitely. */
+/* Reads the next piece, and reports its size to the throttle as progress of the copy. While the round waits for the
+ * scan that counts the shard's rows, the scanned bytes are reported instead. Writers could otherwise add rows faster
+ * than the scan advances, and it would never end. */
 static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
 {
     uint64_t before = kv_copy_size(r->kv, d->pull.shard).counted_bytes;

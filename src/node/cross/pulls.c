@@ -238,8 +238,9 @@ static void window_resize(struct pull_window *w, unsigned open, uint64_t took_us
         w->limit = MIN(w->limit + 1, PULL_WINDOW_PIECES);
 }
 
-/* Removes the stored pieces from the window. When none is left, the window restarts at the import's own cursor if the
- * two cursors differ: at the start, at the end of a round, and after a refused piece. */
+/* Removes the stored pieces from the window. Once the window is empty, its cursor (the end of the proposed pieces) is
+ * reset to the state machine's cursor (the end of the applied pieces). The reset is needed at the start of the pull, at
+ * the end of a round, and after a refused piece. */
 static void window_follow(const struct node *n, const struct replica *r, struct pulling *p, uint64_t round)
 {
     struct pull_window *w = &p->window;
@@ -403,8 +404,9 @@ static void retry_soon(const struct node *n, struct pulling *p)
     p->call.due_us = MIN(p->call.due_us, n->now_us + PULL_RETRY_US);
 }
 
-/* Follows a member's hint at the source's leader. A hint at the current address is stale, and is ignored. If all
- * members were asked, the request is not repeated early, because the leader's reply may still arrive. */
+/* Handles a redirect: `hint` is the address of the source group's leader, or "". A redirect to the address that is
+ * already in use replies to an earlier request, and is ignored. Otherwise the request is repeated soon, unless it went
+ * to all members, in which case the leader's reply may still arrive. */
 static void follow_hint(const struct node *n, struct pulling *p, const char *hint)
 {
     if (hint[0] && strcmp(hint, p->route.addr) == 0)

@@ -175,7 +175,8 @@ void disk_watch_reads_slow(struct node *n)
 
 /* ---- errors ---- */
 
-/* Postpones the expiry of a disk sign. Returns true if the sign had expired, so that this error begins a series. */
+/* Keeps a symptom of the disk, such as an I/O error, on record for another DISK_SIGN_LASTS_US. Returns true if the
+ * symptom was not on record, so that this error is the first of a series. */
 static bool extend_sign(const struct node *n, uint64_t *until_us)
 {
     bool begins = n->now_us >= *until_us;

@@ -43,8 +43,9 @@ void inspector_request(struct node *n, struct replica *r, uint64_t since_us, uin
     out_effect(&n->out, &(struct node_effect){.kind = NODE_INSPECT, .replica = r->id, .inspection = i->job});
 }
 
-/* Completes the findings with damage that the node knows outside the checked part of the table. Findings of damage are
- * discarded if the log was written during the inspection, because files that are being written can look damaged. */
+/* Ends the inspection. The table also counts as damaged if the node already knows of damage in a part that was not
+ * checked. If the inspection found a defect or a damaged log while the log was being written, the whole result is
+ * discarded, because a file that is being written can look damaged. */
 void inspector_job_done(struct node *n, struct replica *r)
 {
     struct inspector *i = &r->inspector;

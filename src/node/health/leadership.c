@@ -34,8 +34,9 @@ static bool is_better(const struct heir *a, const struct heir *b)
     return a->willing != b->willing ? a->willing : a->match > b->match;
 }
 
-/* True if enough members can store a vote to elect the heir. The leader counts only if its own disk takes writes. A
- * failed election would cost the group its only possible leader, and reads would stop too. */
+/* True if a majority of the voters can write a vote to disk, which the heir needs to be elected. The leader's own vote
+ * is included only if its disk accepts writes. Without that majority nobody could be elected after the transfer, and
+ * the group would stop serving reads too. */
 static bool heir_can_win(const struct node *n, const struct replica *r, unsigned others_that_store)
 {
     const struct pipeline *p = &r->pipeline;

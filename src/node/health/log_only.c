@@ -50,8 +50,9 @@ static bool group_needs_member(const struct node *n, const struct replica *r)
     return lacks_sound_majority(n, r) || (since_us && n->now_us >= since_us + LEADERLESS_US);
 }
 
-/* Decides whether this halted member must continue with its log alone. Only pre-votes and heartbeats count, because
- * they prove that another member has a table; without such a member the log would help nobody. */
+/* Called for each raft message to this member. If damage has halted the member and its group needs it, the member is
+ * set to reopen with only its log. Messages other than pre-votes and heartbeats are ignored: only those prove that
+ * another member has a table, and without such a member the log would help nobody. */
 void log_only_heard(struct node *n, struct replica *r, enum raft_message_kind kind)
 {
     struct log_only *l = &r->log_only;

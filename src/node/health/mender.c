@@ -168,8 +168,9 @@ static void postpone(struct node *n, struct mender *m, struct bad_row *b, enum b
     bad_rows_requeue(&m->rows, b, state, state == BAD_ROW_NEW ? 0 : n->now_us + RETRY_US);
 }
 
-/* Ends the attempt: removes the resolved rows from the set, and queues the remaining rows for a retry. With PENDING the
- * remaining rows keep their state. */
+/* Ends the attempt: removes the resolved rows from the set, and queues the others for a retry. They become
+ * BAD_ROW_BLOCKED after an error, and otherwise BAD_ROW_LOST. They keep their state if the attempt was inconclusive:
+ * `err` is PENDING, or a member has timed out, but fewer than TIMEOUTS_MAX times in a row. */
 static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
 {
     struct mender *m = &r->mender;

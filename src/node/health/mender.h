@@ -44,8 +44,9 @@ const struct bad_row *mender_collect(struct node *n, struct replica *r);
 /* True if the miss list (rows/cold.h) covers a new bad row. That row is then mended first. */
 bool mender_delays(struct node *n, struct replica *r, struct bytes misses);
 void mender_hold_apply(struct replica *r); /* After mender_delays() for the next entry. */
-/* Call this after the next entry has failed on the row `needed`. Returns true if the row will be given up unless a
- * member supplies it, which only the sole voter does, after `rgkvd --salvage` (P135). */
+/* Call this when applying the next entry has failed on the row `needed`. Decides whether the mender may replace the
+ * row with a placeholder if no member supplies it, and returns that decision. Only a group's sole voter may do so, and
+ * only for entries that were in its log when it started after `rgkvd --salvage` (P135). */
 bool mender_salvages(struct replica *r, const struct bad_row *needed);
 /* Calls kv_check_bad_chunks(). DAMAGED: the change needs a lost row. BUSY: it needs a row that may be mended. */
 MUST_USE enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struct kv_request *q,

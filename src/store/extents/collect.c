@@ -77,8 +77,9 @@ static enum rgkv_err empty_file(const struct extent_table *t, struct vfs_file *f
     return err == RGKV_NOT_FOUND ? RGKV_OK : err;
 }
 
-/* Punches the segment's gaps, or removes its link if the sweep keeps nothing. The file is truncated only if it has dead
- * extents, because a link that never had a durable extent may name a file that the log has reused. */
+/* Frees the unused space of one segment. If the sweep keeps some bytes, punches holes between them. Otherwise truncates
+ * the file and removes the table's link. A segment without dead extents is unlinked but not truncated, because a link
+ * that never had a durable extent may name a file that the log has reused. */
 static enum rgkv_err sweep(struct extent_table *t, const struct sweep *s)
 {
     struct vfs *v = t->o.vfs;
@@ -301,9 +302,9 @@ static enum rgkv_err step_dead(struct extent_table *t, struct collection *p, str
     return err;
 }
 
-/* True if the dead extents that wait for a flush reach garbage_bytes_min. Dead extents in the log's segments are
- * included unless they reach that minimum alone, in which case the node flushes for them. Otherwise writes could wait
- * for space that is reported as returning, but that no flush frees. */
+/* True if a flush would free at least garbage_bytes_min of dead extents. The node flushes by itself once the dead
+ * extents in the log's segments reach that minimum (node/log/compact.c), so only a smaller amount is counted here.
+ * If it were left out, writes could wait for space that is reported as soon to be free, while nobody flushes. */
 static bool has_enough_for_flush(const struct extent_table *t)
 {
     const uint64_t unflushed = t->collector.pass.unflushed_bytes, logged = wal_places_extents(t->o.places).dead;

@@ -79,8 +79,8 @@ void index_edit_release(struct index_edit *e);
 /* Writes `changes` and the index rows as one batch, unless there are none of either. */
 MUST_USE enum rgkv_err index_edit_commit(struct index_edit *e, const struct table_change *changes, size_t n);
 
-/* Adds an unchanged copy of the row `applied` to the batch. A batch whose `changes` lack that row needs this call,
- * because the row orders the batches (rocks/files.c). */
+/* Rewrites the row `applied` unchanged, so that the batch overlaps all earlier ones, and RocksDB makes those durable
+ * first (rocks/files.c). Call this if the batch has `changes`, but none for that row. */
 void index_edit_keep_order(struct index_edit *e);
 void index_edit_note_bad(struct index_edit *e, struct bytes key, bool is_bad); /* `key` passes extent_key_fits(). */
 

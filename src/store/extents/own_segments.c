@@ -50,7 +50,8 @@ static bool write_reservation(struct extent_table *t, uint64_t end)
     return !err;
 }
 
-/* Reserves two segment numbers or more, because the collector may close the current segment before the append. */
+/* Ensures that the numbers of the current segment and the next one are durably reserved. The second is needed because
+ * the collector may close the current segment before the caller appends to it. */
 bool own_segments_reserve(struct extent_table *t)
 {
     pthread_mutex_lock(&t->writing);
