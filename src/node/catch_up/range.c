@@ -12,8 +12,10 @@
 #define MARK_KEY                                                                                                       \
     "\xff\xff"                                                                                                         \
     "R"
-#define SINGLE_DELETIONS_MAX 64u /* Longer runs get a range deletion, which slows all reads down. */
-#define LIST_CHUNKS 4u           /* A job on fingerprints ends after reading this many chunks of stored rows. */
+/* Up to this many consecutive rows are deleted one by one, because a range deletion slows all reads down. One range
+ * deletion removes the rest. */
+#define SINGLE_DELETIONS_MAX 64u
+#define LIST_CHUNKS 4u /* A job on fingerprints ends after reading this many chunks of stored rows. */
 
 void range_release(struct range *g)
 {

@@ -136,8 +136,9 @@ static bool cursor_is_due(const struct node *n, const struct rebuild *b)
            !b->room.emptied_bytes;
 }
 
-/* Checks that the range fits on the disk, and otherwise schedules the range to be emptied instead of filled. Returns
- * false if a flush or a compaction must first show how much space is free. */
+/* Checks that the leader's rows of the range fit on the disk. If they do not, schedules the deletion of the member's
+ * outdated rows in that range, which frees space for a later pass to fill it (P67). Returns false if a flush or a
+ * compaction must first show how much space is free. */
 static bool check_room(struct node *n, struct replica *r, struct rebuild_slot *s)
 {
     struct rebuild *b = &r->rebuild;

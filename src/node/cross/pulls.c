@@ -189,9 +189,9 @@ static bool must_pause(const struct node *n, const struct replica *r, const stru
     return yields_room(n, r, &st) || awaits_voter(n, r, p);
 }
 
-/* Chooses the window and the pacing mode of the pull. The last rounds have no rests, because the freeze waits for a
- * short round. On a nearly full disk the window is one piece, so that the reports of free space keep up with the copy
- * (P103). */
+/* Chooses the window and the pacing mode of the pull. The last rounds of the copy do not pause between bursts, because
+ * the source freezes the shard and ends the move only after a round that took little time. On a nearly full disk the
+ * window is one piece, so that the reports of free space keep up with the copy (P103). */
 static struct pacing_input pacing_input_of(const struct node *n, const struct replica *r, const struct pulling *p)
 {
     const unsigned pulls = pulls_of_node(n), others = pulls ? pulls - 1 : 0;

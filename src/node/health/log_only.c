@@ -42,8 +42,9 @@ static bool lacks_sound_majority(const struct node *n, const struct replica *r)
     return !repair_is_majority(&g, sound);
 }
 
-/* True if the view shows no healthy majority, or if the group has had no leader for LEADERLESS_US. The view alone
- * misses a healthy member that is down, and damage that a leaderless controller could not record. */
+/* True if the view shows no healthy majority, or if the group has had no leader for LEADERLESS_US. The second test is
+ * needed because the view may count a member as healthy although it is down, or although it has damage that a
+ * leaderless controller could not record. */
 static bool group_needs_member(const struct node *n, const struct replica *r)
 {
     uint64_t since_us = r->log_only.leaderless_us;
@@ -79,9 +80,9 @@ void log_only_delete_table(struct node *n, struct replica *r)
 
 /* ---- opening ---- */
 
-/* Chooses the files that the next opening uses. The table is deleted only after the manifest is durable, so that no
- * start opens a partly deleted table. The survivor of a recovery (P34) tries its table again, because no better copy
- * exists. */
+/* Chooses which files the replica uses when it is next opened. The table is deleted only after the manifest is durable,
+ * so that a restarted node never opens a partly deleted table. The sole member that remains after a recovery from a
+ * lost majority (P34) tries its table again, because no better copy exists. */
 static enum replica_files_use wanted_use(const struct node *n, const struct replica *r)
 {
     const struct manifest_replica *d = &r->desc;

@@ -3,8 +3,8 @@
 #define STUTTER_WINDOW_US 15000000u /* A member with PAUSES_KEPT pauses within this time stutters. */
 #define SILENT_US 3000000u
 
-/* Records the message's disk signs and time. A new sender reuses the oldest entry, because a member that has left the
- * configuration sends no more messages. */
+/* Records when the sender was last heard, and the state of its disk that the message reports. A new sender reuses the
+ * oldest entry, because a member that has left the configuration sends no more messages. */
 void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m)
 {
     struct member_heard *to = r->healths.of;

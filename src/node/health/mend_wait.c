@@ -8,9 +8,9 @@ void mend_wait_note_message(struct mend_wait *w, enum raft_message_kind kind)
     w->other_runs |= kind == RAFT_PRE_VOTE || kind == RAFT_HEARTBEAT;
 }
 
-/* Counts an attempt as failed if all members have answered, or if another member is running. A running member can
- * supply a new copy, and may have deleted the row by an entry that the halted member never applies. Otherwise the wait
- * continues: no new copy is possible, and an unreachable member with the intact row may only be rebooting. */
+/* Counts a repair attempt as failed if all members have replied, or if another member is running. A running member can
+ * replace the whole table, and may have deleted the row by an entry that the halted member never applies. Otherwise the
+ * wait continues: nobody can replace the table, and an unreachable member with the intact row may only be rebooting. */
 void mend_wait_note_attempt(struct mend_wait *w, bool all_answered)
 {
     w->failed_attempts += all_answered || w->other_runs;

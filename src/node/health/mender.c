@@ -6,8 +6,10 @@
 #include "wire/snapshot_rows.h"
 
 #define REPLY_WAIT_US 3000000u
-#define TIMEOUTS_MAX 2u        /* After this many timeouts in a row, an unresponsive member is absent. */
-#define ABSENT_WAIT_US 100000u /* The wait for an absent member, after another member has replied. */
+/* After this many consecutive attempts in which any member has timed out, the members that do not reply are assumed to
+ * be down. A request then waits only ABSENT_WAIT_US for them, once another member has replied. */
+#define TIMEOUTS_MAX 2u
+#define ABSENT_WAIT_US 100000u
 #define RETRY_US 2000000u
 #define REST_US 250000u         /* After an attempt that has resolved no row. */
 #define REREAD_US 60000000u     /* Each read of a bad sector can stall a hard disk for seconds. */

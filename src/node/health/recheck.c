@@ -3,8 +3,8 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-/* UNREADABLE_MAX rechecks take 10 to 15 s, so damage is recognised before a verification makes its last attempt
- * (verify/checker.c). */
+/* Rechecks are GAP_US apart, and UNREADABLE_MAX consecutive unreadable results count as damage. Together they take 10
+ * to 15 s, so damage is recognised before a verification makes its last attempt (verify/checker.c). */
 #define GAP_US 2000000u
 #define UNREADABLE_MAX 5u
 #define DAMAGED_GAP_US 60000000u /* Each read of a bad sector can stall a hard disk for seconds. */

@@ -16,7 +16,8 @@
 #define STEP_STRIPES 64u
 #define PASS_RANGE_STEPS 64u /* So the space of a huge range returns in pieces of 4 GiB. */
 #define STEP_SEGMENTS 16u
-#define WAITING_MINIMUMS 512u /* This multiple of garbage_bytes_min always causes a flush. */
+/* The collector always flushes once the dead extents that wait for a flush reach this many times garbage_bytes_min. */
+#define WAITING_MINIMUMS 512u
 
 /* ---- sweeps ---- */
 

@@ -147,10 +147,10 @@ bool matcher_find(struct matcher *m, struct bytes data, struct wal_payload_place
     return true;
 }
 
-/* True if the sampled bytes are as evenly distributed as random data. It counts the differences between adjacent bytes,
- * not the bytes, because the table's compression gains nothing from a single recurring byte, as in an array of numbers.
- * In random data one of 256 pairs of differences is equal. Text has at least twice as many equal pairs, and so has data
- * of which a sixteenth is a run of zeros. */
+/* True if the sampled bytes are as evenly distributed as random data. It counts the XORs of adjacent bytes, not the
+ * bytes themselves: an array of numbers may have the same byte in every eighth place, but the table's compression gains
+ * nothing from that. In random data, two XORs are equal in one of 256 cases. In text they are equal at least twice as
+ * often, and likewise in data of which a sixteenth is a run of zeros. */
 static bool has_even_frequencies(struct bytes data)
 {
     uint16_t counts[256] = {0};

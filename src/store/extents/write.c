@@ -250,8 +250,8 @@ static enum rgkv_err write_linking(struct extent_table *t, struct write *w)
     return err;
 }
 
-/* Appends the candidates to an own segment, and writes the batch. An empty batch is written first, because it nearly
- * always shows whether the inner table would refuse the real batch. */
+/* Appends the candidates to an own segment, and writes the batch. To avoid appending bytes for a batch that the inner
+ * table then refuses, an empty batch is written first: it is nearly always refused if the real batch would be. */
 static enum rgkv_err write_appending(struct extent_table *t, struct write *w)
 {
     const size_t n_appended = w->n_candidates;
