@@ -17,6 +17,68 @@
 #define DISCARDED_S 600u /* No purge begins before the removal is complete or undone. */
 static_assert(DISCARDED_S < EXPIRED_S, "a discarded volume is expired from the start");
 
+/* ---- the records of removed volumes ---- */
+
+static enum rgkv_err put_deadlines(struct cluster *c, json_t *record, bool is_kept, struct buf *why)
+{
+    uint64_t logged_s;
+    enum rgkv_err err = records_time(c, &logged_s, why);
+    if (err)
+        return err;
+    json_put(record, "expires_s", json_count(clock_wall_us() / 1000000 + (is_kept ? KEPT_S : 0)));
+    json_put(record, "delete_logged_s", json_count(logged_s + (is_kept ? KEPT_S + EXPIRED_S : DISCARDED_S)));
+    return restored_put_place(c, record, why);
+}
+
+/* A credential that only reads gets the list, too. It learns no time, so it sees an expired volume until that goes. */
+static bool is_refused(enum rgkv_err err) { return err == RGKV_NOT_PERMITTED || err == RGKV_DENIED; }
+
+/* True if a recovery has made the logged time jump since the record was written. `c` must hold the record's reply. */
+static bool predates_recovery(const struct cluster *c, const json_t *record)
+{
+    const uint64_t life_s = (UINT64_C(1) << LIFE_TIME_SHIFT) / 1000000;
+    return json_is_integer(json_object_get(record, "delete_logged_s")) &&
+           json_get_count(record, "delete_logged_s") / life_s < c->reply.shard_time_s / life_s;
+}
+
+/* Restarts the seven days if the record's deadline cannot be compared with the current logged time, which is the case
+ * after a recovery, and after a restore from a backup. */
+static enum rgkv_err renew_if_stale(struct cluster *c, const char *removed, json_t *record, struct buf *why)
+{
+    bool is_stale = predates_recovery(c, record);
+    enum rgkv_err err = is_stale ? RGKV_OK : restored_is_foreign(c, record, &is_stale, why);
+    if (err || !is_stale || (err = put_deadlines(c, record, true, why)))
+        return is_refused(err) ? RGKV_OK : err;
+    err = records_put(c, removed, record, why);
+    return err == RGKV_NO_SPACE ? RGKV_OK : err;
+}
+
+static enum rgkv_err add_record(struct cluster *c, const char *removed, json_t *records, struct buf *why)
+{
+    json_t *record;
+    enum rgkv_err err = records_get(c, removed, &record, why);
+    if (err == RGKV_DAMAGED)
+        local_log("%s", buf_string(why));
+    if (err)
+        return err == RGKV_NOT_FOUND || err == RGKV_DAMAGED ? RGKV_OK : err;
+    err = renew_if_stale(c, removed, record, why);
+    json_put(record, "directory", json_string(removed));
+    json_add(records, record);
+    return err;
+}
+
+/* Appends the records whose names begin with `prefix`, some of which have no directory. Stale records are renewed in
+ * their sorted order, because the latest deadline marks the last removal of a name. */
+static enum rgkv_err list_records(struct cluster *c, const char *prefix, json_t *records, struct buf *why)
+{
+    json_t *names = NULL;
+    enum rgkv_err err = records_list(c, prefix, &names, why);
+    for (size_t i = 0; i < json_array_size(names) && !err; i++)
+        err = add_record(c, json_string_value(json_array_get(names, i)), records, why);
+    json_decref(names);
+    return err;
+}
+
 /* ---- remove ---- */
 
 static enum rgkv_err check_removable(struct cluster *c, const char *name, const struct registry_entry *e,
@@ -33,15 +95,15 @@ static enum rgkv_err check_removable(struct cluster *c, const char *name, const 
     return err ? err : registry_check_no_owner(c, name, &e->dir, why);
 }
 
-static enum rgkv_err put_deadlines(struct cluster *c, json_t *record, bool is_kept, struct buf *why)
+/* Renews the stale records of earlier removals of `name`, so that none of them gets a later deadline than a new one. */
+static enum rgkv_err renew_earlier_removals(struct cluster *c, const char *name, struct buf *why)
 {
-    uint64_t logged_s;
-    enum rgkv_err err = records_time(c, &logged_s, why);
-    if (err)
-        return err;
-    json_put(record, "expires_s", json_count(clock_wall_us() / 1000000 + (is_kept ? KEPT_S : 0)));
-    json_put(record, "delete_logged_s", json_count(logged_s + (is_kept ? KEPT_S + EXPIRED_S : DISCARDED_S)));
-    return restored_put_place(c, record, why);
+    char prefix[NAME_MAX + 1];
+    json_t *records = json_array();
+    (void)snprintf(prefix, sizeof prefix, REMOVED_PREFIX "%s-", name);
+    enum rgkv_err err = list_records(c, prefix, records, why);
+    json_decref(records);
+    return err;
 }
 
 /* The microseconds keep two removals of one name apart. */
@@ -70,6 +132,8 @@ static enum rgkv_err move_aside(struct cluster *c, const char *name, bool force,
     if (!err)
         err = check_removable(c, name, &e, why);
     if (!err)
+        err = renew_earlier_removals(c, name, why);
+    if (!err)
         err = record_removal(c, name, &e, is_kept, ret_removed, why);
     if (!err)
         err = rename_unshared(c, name, ret_removed, why);
@@ -91,51 +155,11 @@ enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, st
 
 /* ---- list and restore ---- */
 
-/* A credential that only reads gets the list, too. It learns no time, so it sees an expired volume until that goes. */
-static bool is_refused(enum rgkv_err err) { return err == RGKV_NOT_PERMITTED || err == RGKV_DENIED; }
-
-/* The logged time of another cluster means nothing here, so the seven days begin again after a restore from a backup.
- * The last removal of a name is the one with the latest deadline, so the records are renewed in their sorted order. */
-static enum rgkv_err renew_if_foreign(struct cluster *c, const char *removed, json_t *record, struct buf *why)
-{
-    bool is_foreign;
-    enum rgkv_err err = restored_is_foreign(c, record, &is_foreign, why);
-    if (err || !is_foreign || (err = put_deadlines(c, record, true, why)))
-        return is_refused(err) ? RGKV_OK : err;
-    err = records_put(c, removed, record, why);
-    return err == RGKV_NO_SPACE ? RGKV_OK : err;
-}
-
-static enum rgkv_err add_record(struct cluster *c, const char *removed, json_t *records, struct buf *why)
-{
-    json_t *record;
-    enum rgkv_err err = records_get(c, removed, &record, why);
-    if (err == RGKV_DAMAGED)
-        local_log("%s", buf_string(why));
-    if (err)
-        return err == RGKV_NOT_FOUND || err == RGKV_DAMAGED ? RGKV_OK : err;
-    err = renew_if_foreign(c, removed, record, why);
-    json_put(record, "directory", json_string(removed));
-    json_add(records, record);
-    return err;
-}
-
-/* Some of these records have no directory. */
-static enum rgkv_err list_records(struct cluster *c, json_t *records, struct buf *why)
-{
-    json_t *names = NULL;
-    enum rgkv_err err = records_list(c, REMOVED_PREFIX, &names, why);
-    for (size_t i = 0; i < json_array_size(names) && !err; i++)
-        err = add_record(c, json_string_value(json_array_get(names, i)), records, why);
-    json_decref(names);
-    return err;
-}
-
 enum rgkv_err removal_list(struct cluster *c, json_t **ret_records, struct buf *why)
 {
     json_t *records = json_array();
     uint64_t logged_s = 0;
-    enum rgkv_err err = list_records(c, records, why);
+    enum rgkv_err err = list_records(c, REMOVED_PREFIX, records, why);
     if (!err && json_array_size(records) && is_refused(err = records_time(c, &logged_s, why))) {
         logged_s = 0;
         err = RGKV_OK;
@@ -261,7 +285,7 @@ enum rgkv_err removal_purge(struct cluster *c, struct buf *why)
 {
     json_t *records = json_array(), *record;
     size_t i;
-    enum rgkv_err err = list_records(c, records, why);
+    enum rgkv_err err = list_records(c, REMOVED_PREFIX, records, why);
     json_array_foreach(records, i, record)
         if (!err && purge_if_due(c, record, why))
             local_log("%s cannot be deleted yet: %s", json_get_string(record, "directory"), buf_string(why));

@@ -9,7 +9,6 @@
 #include "kv/move/move.h"
 #include "kv/watch/history.h"
 
-#define LIFE_TIME_SHIFT 47u           /* More than four years. */
 #define RANDOM_REVISIONS (1ull << 36) /* Far below the marker bit of fs/numbers.c. */
 #define LOST_NUMBERS_MAX (1ull << 32) /* Inode numbers that a shard has given out in the lost changes. */
 
