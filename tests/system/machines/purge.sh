@@ -22,6 +22,12 @@ echo "${disk// /\\040} /var/lib/private/rgkv none bind,nofail 0 0" >"$root/etc/f
 step "a cluster" runs sh -ec 'systemctl daemon-reload; systemctl start /var/lib/private/rgkv
     rgkvfs init /mnt/kv; rgkvfs plugin enable; systemctl stop rgkvfs@mnt-kv rgkvd'
 for file in "${mine[@]}" /etc/systemd/system/web.service.d/rgkvfs.conf; do install -Dm 600 /dev/null "$root$file"; done
+docker_drop_ins=/etc/systemd/system/docker.service.d
+make_docker_wait() {
+    on 1 sh -ec "$(block 'man/rgkv-services.7.md#Start after the mount' 1 | sed 's/=podman-restart/=docker/; $d')"
+}
+step "Docker is made to wait for the mount" make_docker_wait
+step "beside the drop-in of the plug-in" grep -q '^# Written by rgkvfs' "$root$docker_drop_ins/rgkvfs.conf"
 echo "# mine" >>"$root/etc/default/rgkvfs"
 
 step "the packages are installed beside it" install_packages
@@ -38,6 +44,7 @@ step "that keeps all passwords" keeps_mine
 step "and the data and the secret" on 1 test -s "$disk/manifest" -a -s /etc/rgkvfs/key
 step "of the drop-ins it keeps the administrator's" test "$(cd "$root/etc/systemd/system" && echo ./*.d/rgkvfs.*)" = \
     ./web.service.d/rgkvfs.conf
+step "it names the one that makes Docker wait" said "$docker_drop_ins/rgkvfs-mnt-kv.conf is kept"
 step "and of the settings the administrator's" diff <(cat "$root"/etc/default/rgkv{d,fs}) - <<'END'
 RGKVD_OPTIONS="--memory-bytes 64M"
 # mine
