@@ -100,7 +100,8 @@ choose_dead_machine() {
     if has "$sponsor" action resume; then
         refuse 0 "--replace needs a running cluster. Run the command without that option first"
     elif [ "$(echo "$dead_address" | wc -l)" != 1 ]; then
-        refuse 0 "--replace: several unreachable machines are called $dead_machine. Give the address instead"
+        refuse 0 "--replace: $dead_machine stands for several unreachable nodes. Give one of these addresses, with" \
+            "its port: $(echo "$dead_address" | xargs)"
     elif [ -z "$dead_address" ] && [ -n "$(peers_named live_peer)" ]; then
         refuse 0 "--replace: $dead_machine is not dead. If it has only just died, repeat the command in a" \
             "few seconds. Otherwise leave the option out, and then use rgkvfs replace"
