@@ -30,10 +30,12 @@ static enum rgkv_err put_deadlines(struct cluster *c, json_t *record, bool is_ke
     return restored_put_place(c, record, why);
 }
 
-/* A credential that only reads gets the list, too. It learns no time, so it sees an expired volume until that goes. */
+/* True if the credential may not write. It still gets the list, but cannot learn the logged time, so it sees an expired
+ * volume until the volume is purged. */
 static bool is_refused(enum rgkv_err err) { return err == RGKV_NOT_PERMITTED || err == RGKV_DENIED; }
 
-/* True if a recovery has made the logged time jump since the record was written. `c` must hold the record's reply. */
+/* True if a recovery has made the logged time jump since the record was written. `c->reply` must still be the reply
+ * from reading the record. */
 static bool predates_recovery(const struct cluster *c, const json_t *record)
 {
     const uint64_t life_s = (UINT64_C(1) << LIFE_TIME_SHIFT) / 1000000;
@@ -67,8 +69,8 @@ static enum rgkv_err add_record(struct cluster *c, const char *removed, json_t *
     return err;
 }
 
-/* Appends the records whose names begin with `prefix`, some of which have no directory. Stale records are renewed in
- * their sorted order, because the latest deadline marks the last removal of a name. */
+/* Appends the records whose names begin with `prefix`, even if their directories do not exist. Stale records are
+ * renewed oldest first, so that the last removal of a name keeps the latest deadline. */
 static enum rgkv_err list_records(struct cluster *c, const char *prefix, json_t *records, struct buf *why)
 {
     json_t *names = NULL;
@@ -95,7 +97,8 @@ static enum rgkv_err check_removable(struct cluster *c, const char *name, const 
     return err ? err : registry_check_no_owner(c, name, &e->dir, why);
 }
 
-/* Renews the stale records of earlier removals of `name`, so that none of them gets a later deadline than a new one. */
+/* Renews the stale records of earlier removals of `name`, so that none of them gets a later deadline than the record
+ * that is about to be written. */
 static enum rgkv_err renew_earlier_removals(struct cluster *c, const char *name, struct buf *why)
 {
     char prefix[NAME_MAX + 1];

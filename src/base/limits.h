@@ -53,8 +53,8 @@
 #define SESSION_WINDOW 1024u       /* requests of one client in flight in one shard */
 #define SESSIONS_PER_SHARD_MAX 65536u               /* in a cluster of 0.1.0; later only the disk bounds them */
 #define SESSION_TTL_US (3600ull * 1000000u)         /* logged time */
-/* A recovery makes a shard's logged time jump: these bits and the higher ones grow (kv/move/life.c). The lower bits
- * last for more than four years. */
+/* A recovery increases the part of a shard's logged time from this bit upward (kv/move/life.c). The lower bits can
+ * count more than four years. */
 #define LIFE_TIME_SHIFT 47u
 /* The logged time since the last piece of an upload (kv/open_uploads.h), after which … */
 #define UPLOAD_OVERDUE_US 5000000u                  /* … its mount should have renewed it */

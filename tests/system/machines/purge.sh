@@ -27,7 +27,7 @@ make_docker_wait() {
     on 1 sh -ec "$(block 'man/rgkv-services.7.md#Start after the mount' 1 | sed 's/=podman-restart/=docker/; $d')"
 }
 step "Docker is made to wait for the mount" make_docker_wait
-step "beside the drop-in of the plug-in" grep -q '^# Written by rgkvfs' "$root$docker_drop_ins/rgkvfs.conf"
+step "the plug-in's drop-in is intact" grep -q '^# Written by rgkvfs' "$root$docker_drop_ins/rgkvfs.conf"
 echo "# mine" >>"$root/etc/default/rgkvfs"
 
 step "the packages are installed beside it" install_packages
@@ -44,7 +44,7 @@ step "that keeps all passwords" keeps_mine
 step "and the data and the secret" on 1 test -s "$disk/manifest" -a -s /etc/rgkvfs/key
 step "of the drop-ins it keeps the administrator's" test "$(cd "$root/etc/systemd/system" && echo ./*.d/rgkvfs.*)" = \
     ./web.service.d/rgkvfs.conf
-step "it names the one that makes Docker wait" said "$docker_drop_ins/rgkvfs-mnt-kv.conf is kept"
+step "the purge reports the kept drop-in of Docker" said "$docker_drop_ins/rgkvfs-mnt-kv.conf is kept"
 step "and of the settings the administrator's" diff <(cat "$root"/etc/default/rgkv{d,fs}) - <<'END'
 RGKVD_OPTIONS="--memory-bytes 64M"
 # mine

@@ -20,7 +20,8 @@ node_kill 2
 node_kill 3
 check "the cluster is recovered" recover_exits 0 --lost "${node_addr[2]},${node_addr[3]}" --yes
 
-# Nothing lists the removed volumes before this removal, and the sleep gives it an earlier second than the next list.
+# This removal is the first command that meets the stale records. Deadlines count whole seconds, so the sleep ensures
+# that a record which only the next listing renews would get a later deadline.
 must remove_with web after
 sleep 1.1
 check "the removed volume is listed" is_listed db
