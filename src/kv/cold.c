@@ -511,6 +511,8 @@ static void probe_lock(struct op *o)
     }
     location_top(o, m);
     location_parent(o, m);
+    if (!o->nameless)
+        location_probe_index(o, m);
 }
 
 static void probe_txn(struct op *o)

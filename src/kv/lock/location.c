@@ -119,6 +119,13 @@ void location_index(struct op *o, struct meta *file)
         index_ensure(o, dentry, &top);
 }
 
+void location_probe_index(struct op *o, const struct meta *file)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct meta top;
+    top_find(o, file, room, &top);
+}
+
 /* Any name of a file with several names counts. */
 static bool is_in(struct op *o, struct bytes dentry, struct bytes dir)
 {

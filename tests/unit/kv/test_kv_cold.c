@@ -2,6 +2,7 @@
 #include "tests/unit/kv_help.h"
 
 #include "kv/fs/fs.h"
+#include "kv/lock/protocol.h"
 #include "rows/cold.h"
 
 static struct table_ops ops;
@@ -377,6 +378,33 @@ static void a_removal_by_number_probes_the_parent(void **state)
     rig_free(r);
 }
 
+/* The lock of such a file belongs to a session of the root, so no top-level directory is looked up to choose the
+ * session. Applying the lock still reads the top-level directory of the file's first name, to give it an index row. */
+static void a_lock_of_a_file_with_names_in_two_top_directories_probes_the_first(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct buf cold = {0}, data = {0};
+    uint8_t number[KEY_NUMBER_BYTES];
+    assert_int_equal(on(r, KV_MKDIR, "a"), RGKV_OK);
+    assert_int_equal(on(r, KV_MKDIR, "b"), RGKV_OK);
+    assert_int_equal(put(r, "a/f", "value"), RGKV_OK);
+    struct lock_update u = {.ino = r->last.reply.attr.ino, .serial = 1, .root_epoch = 1, .n_wants = 1};
+    assert_int_equal(rename_to(r, KV_HARD_LINK, "a/f", "a/g", 0), RGKV_OK);
+    assert_int_equal(rename_to(r, KV_RENAME, "a/g", "b/g", 0), RGKV_OK);
+    u.wants[0] = (struct lock_want){1, {0, 0, LOCK_EXCLUSIVE}, 0};
+    lock_update_put(&data, &u);
+    const struct kv_request q = {
+        .op = KV_LOCK, .flags = KV_IF_INO, .key = key_for_ino(u.ino, number), .ino = u.ino, .data = buf_bytes(&data)};
+    rig_reopen(r);
+    assert_true(kv_is_cached(r->kv, &(struct kv_command){.kind = KV_REQUEST, .request = q}, 0, &cold));
+    waiting_reads = 0;
+    table_mem_before_read(r->table, count_waiting_reads);
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    assert_int_equal(waiting_reads, 0);
+    buf_release(&data);
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -390,6 +418,7 @@ int main(void)
         cmocka_unit_test(a_walk_up_from_swapped_directories_ends_at_a_missed_row),
         cmocka_unit_test(a_probe_does_not_rely_on_a_row_that_is_about_to_be_swept),
         cmocka_unit_test(a_removal_by_number_probes_the_parent),
+        cmocka_unit_test(a_lock_of_a_file_with_names_in_two_top_directories_probes_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
