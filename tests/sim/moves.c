@@ -65,8 +65,9 @@ static uint64_t rows_held(const struct node_replica_info *i, struct table *t)
     return rows_of_shard(t, 0, &bytes);
 }
 
-/* In a member of the destination the shard takes no more than its live values, its open uploads and SPACE_BYTES of it: sessions,
- * intents; and SPACE_OF_NAME for each name: its row, and what is told of it. No received table is left lying about. */
+/* Checks that the shard in a member of the destination takes no more than this: the bytes of its live values and its
+ * open uploads, SPACE_OF_NAME for the rows that describe each name and each upload, and SPACE_BYTES for sessions and
+ * intents. No received table may be left. */
 static void check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i)
 {
     struct kv_shard_status now;
@@ -79,7 +80,7 @@ static void check_space(struct sim *s, struct sim_machine *m, const struct node_
     rows_of_shard(st->table, 0, &bytes);
     uint64_t uploading = 0;
     ARRAY_FOR_EACH(const struct open_upload, u, i->kv->uploads[0].at, i->kv->uploads[0].n)
-        uploading += u->bytes;
+        uploading += u->bytes + SPACE_OF_NAME;
     bool fits = bytes <= now.bytes + uploading + now.keys * SPACE_OF_NAME + SPACE_BYTES;
     if (!fits)
         sim_fail(s, "%s: the shard takes %llu bytes for %llu live ones under %llu names", m->addr, (unsigned long long)bytes,
