@@ -407,8 +407,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     if (!err && loop.sim)
         usage_applied(loop.sim, k, c);
     loop.excepted = loop.prefetch_failed = false;
-    if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
-        mounts_applied(loop.sim, k, &c->request, ret_r);
+    if (!err && loop.sim && loop.sim->locks)
+        mounts_applied(loop.sim, k, c, ret_r);
     sickness_enter(of_node);
     return err;
 }

@@ -178,14 +178,29 @@ static bool takes_effect(const struct kv_request *q, const struct kv_result *r)
            (q->op != KV_RENAME_TARGET || q->n_ranges);
 }
 
-void mounts_applied(struct sim *s, const struct kv *k, const struct kv_request *q, const struct kv_result *r)
+/* Records the shard's revision. True if no replica has reached that revision before. */
+static bool note_revision(struct sim_locks *l, const struct kv *k, uint32_t shard)
+{
+    struct kv_shard_status status;
+    kv_shard_status(k, shard, &status);
+    if (status.state != KV_SERVING || status.revision <= l->revisions[shard])
+        return false;
+    l->revisions[shard] = status.revision;
+    return true;
+}
+
+void mounts_applied(struct sim *s, const struct kv *k, const struct kv_command *c, const struct kv_result *r)
 {
     struct sim_locks *l = s->locks;
-    struct kv_shard_status status;
-    kv_shard_status(k, q->shard, &status);
-    if (status.state != KV_SERVING || status.revision <= l->revisions[q->shard])
+    const struct kv_request *q = &c->request;
+    if (c->kind != KV_REQUEST) {
+        /* Other commands also raise revisions. The next request must not count as the cause of that change. */
+        for (uint32_t shard = 0; shard < kv_nshards(k); shard++)
+            note_revision(l, k, shard);
+        return;
+    }
+    if (!note_revision(l, k, q->shard))
         return; /* Another replica has applied the request before, or it has changed nothing. */
-    l->revisions[q->shard] = status.revision;
     if (kv_op_is_lock(q->op) && !r->err)
         sessions_applied(s, k, q);
     if (q->now_ns <= TIME_BASE_NS || !takes_effect(q, r))

@@ -25,8 +25,8 @@ void mounts_free(struct sim_locks *l); /* NULL is allowed. */
 /* ---- hooks ---- */
 
 void mounts_event(struct sim *s, const struct sim_event *e); /* SIM_LOCKS */
-/* Runs after each request that any replica has applied. */
-void mounts_applied(struct sim *s, const struct kv *k, const struct kv_request *q, const struct kv_result *r);
+/* Runs after each command that any replica has applied. */
+void mounts_applied(struct sim *s, const struct kv *k, const struct kv_command *c, const struct kv_result *r);
 
 void mount_effect(struct sim_mount *m, const struct client_effect *e); /* CLIENT_DONE, CLIENT_NOTICE */
 bool mount_take_effects(struct sim_mount *m);                          /* Those of the locker. False: there was none. */
