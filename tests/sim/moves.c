@@ -65,9 +65,9 @@ static uint64_t rows_held(const struct node_replica_info *i, struct table *t)
     return rows_of_shard(t, 0, &bytes);
 }
 
-/* Checks that the shard in a member of the destination takes no more than this: the bytes of its live values and its
- * open uploads, SPACE_OF_NAME for the rows that describe each name and each upload, and SPACE_BYTES for sessions and
- * intents. No received table may be left. */
+/* Checks that the shard's size on a member of the destination is at most the sum of: the bytes of its live values and
+ * open uploads; SPACE_OF_NAME for the rows of each name and each upload; and SPACE_BYTES for sessions and intents. Also
+ * checks that no received table remains. */
 static void check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i)
 {
     struct kv_shard_status now;

@@ -156,7 +156,8 @@ uint64_t location_parent(struct op *o, const struct meta *file); /* After op_fin
 const struct claim *location_proof(struct op *o, const struct locked_file *f);
 /* Gives the file and its top-level directory index rows, so that both are found by number. */
 void location_index(struct op *o, struct meta *file);
-void location_probe_index(struct op *o, const struct meta *file); /* Only reads the rows that location_index() needs. */
+/* Reads the rows that location_index() needs, and changes nothing. */
+void location_probe_index(struct op *o, const struct meta *file);
 bool location_concerns(const struct op *o, uint64_t dir); /* A key or the file of the request is in it, or is it. */
 /* Appends the path from the request's `within`. False: the file is gone, outside it, or too deep for a key. */
 bool location_path(struct op *o, uint64_t ino, struct buf *out);

@@ -378,8 +378,9 @@ static void a_removal_by_number_probes_the_parent(void **state)
     rig_free(r);
 }
 
-/* The lock of such a file belongs to a session of the root, so no top-level directory is looked up to choose the
- * session. Applying the lock still reads the top-level directory of the file's first name, to give it an index row. */
+/* If a file has names in two top-level directories, its lock belongs to a session of the root directory. Choosing that
+ * session reads no top-level directory. Applying the lock still reads the one with the file's first name, to give that
+ * directory an index row. */
 static void a_lock_of_a_file_with_names_in_two_top_directories_probes_the_first(void **state)
 {
     struct rig *r = rig_new(1);
