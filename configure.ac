@@ -1,4 +1,4 @@
-AC_INIT([rgkvfs], [0.16.0])
+AC_INIT([rgkvfs], [0.17.0])
 AC_CONFIG_AUX_DIR([.build-aux])
 AC_CONFIG_SRCDIR([src/raft/raft.h])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects no-dist-gzip dist-xz -Wall -Wno-portability])

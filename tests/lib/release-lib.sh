@@ -4,10 +4,11 @@
 #     check_release            checks the contents and keys, changes them, and kills the node
 #     check_later_release      the same since 0.8.0, with snapshots, inode numbers, lifetimes and locks
 #     check_extent_volume A B  compares the volume db with $twin, changes its files A and B, and deletes it
+. "$top_srcdir/tests/lib/format-lib.sh" || exit 1
 m=$work/a want=$work/want
 
 format() { od -An -tu1 -j29 -N1 "$work/node1/manifest"; }
-has_new_format() { [ "$(format)" -gt "$old_format" ]; }
+has_new_format() { [ "$(format)" -eq "$(newest_format)" ]; } # The last release may have that format already.
 xattr() { python3 -c 'import os, sys; print(os.getxattr(*sys.argv[1:]).decode())' "$@"; }
 patch_at() { printf %s "$3" | dd of="$1" bs=1 seek="$2" conv=notrunc status=none; }
 
@@ -40,7 +41,6 @@ open_release() {
     mv "$work/node1/web.key" "$work/web.key"
     chown -R --reference="$work/keys" "$work/node1"
     cp -p "$work/node1/key" "$RGKVFS_KEY"
-    old_format=$(format)
     node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
     node_start 1
     mount_start a || exit 1

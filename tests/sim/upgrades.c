@@ -10,9 +10,11 @@
 #define RELEASE_NEWEST (SIM_RELEASES - 1)
 #define QUICK_RESTART_US 100000u
 
-/* The newest format of each release in tests/releases/commits, and of this one (tests/source/check-releases.sh). */
+/* The newest format of each release in tests/releases/commits, and of this one (tests/source/check-releases.sh).
+ * Releases with the same format are the same program here, so they share an entry. */
 static const uint32_t formats[] = {FORMAT_FIRST,    FORMAT_UNREAD,  FORMAT_WATCHES, FORMAT_APPLICATIONS,
-                                   FORMAT_ROLLBACK, FORMAT_EXTENTS, FORMAT_SURVEY,  FORMAT_NEWEST};
+                                   FORMAT_ROLLBACK, FORMAT_EXTENTS, FORMAT_SURVEY,  FORMAT_LOCAL_FILES};
+_Static_assert(FORMAT_LOCAL_FILES == FORMAT_NEWEST, "append FORMAT_NEWEST to formats[], and delete this assertion");
 _Static_assert(ARRAY_LEN(formats) == SIM_RELEASES, "SIM_RELEASES counts the formats");
 
 static unsigned oldest_release_with(uint32_t format)
@@ -23,8 +25,8 @@ static unsigned oldest_release_with(uint32_t format)
     return release;
 }
 
-/* Half of the runs begin with this release, and a quarter with the last one, which is the upgrade that users make. The
- * two oldest releases get a twelfth each, because only their runs can bring every pair of formats together. */
+/* Half of the runs begin with this release, and a quarter with the last one that has an older format. The two oldest
+ * releases get a twelfth each, because only their runs can bring every pair of formats together. */
 static unsigned draw_founder(struct prng *prng)
 {
     unsigned twelfth = (unsigned)prng_below(prng, 12);

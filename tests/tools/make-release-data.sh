@@ -200,18 +200,32 @@ write_0.15.0() {
     write_later_rows
 }
 
+# All that 0.8.0 has, and a volume with extents, in a group that has been recovered after the loss of node 2. An
+# attribute of `greeting` holds that file's handle (V18). Node 1 dies while the volume has an owner.
+write_0.16.0() {
+    write_0.4.1
+    change_members add "${node_addr[2]}"
+    node_kill 2
+    "$rgkvfs" recover --cluster="$controllers" --lost "${node_addr[2]}" --yes
+    change_members remove "$(member_on 2)"
+    own_extent_volume
+    for name in first second; do write_pattern $name; done
+    set_xattr greeting user.handle "$(python3 -B "$top_srcdir/tests/lib/handles.py" show . greeting)"
+    write_later_rows
+}
+
 ip link set lo up
 nodes_as_another_user # A node would let its own user in without a key.
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
 log_bytes=20000 # A small log, so that most of the data is in the tables.
-[[ $version != 0.1[45].0 ]] || log_bytes=3M # Smaller saves make no extents.
+[[ $version != 0.1[4-6].0 ]] || log_bytes=3M # Smaller saves make no extents.
 node_start 1 --snapshot-bytes $log_bytes
 mount_start a || exit 1
 join_all 101 || exit 1
 if [ "$version" = 0.13.0 ]; then
     . "$top_srcdir/tests/lib/claim-lib.sh"
     driver_start "$2/rgkvfs-csi"
-elif [ "$version" = 0.15.0 ]; then
+elif [[ $version = 0.1[56].0 ]]; then
     node_addr[2]=127.0.0.1:7462
     node_start 2 --snapshot-bytes $log_bytes
 fi
