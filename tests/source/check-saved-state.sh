@@ -28,6 +28,8 @@ fuse/mount/handover/nodes.c
     fuse/core/inode/inode.h inode_locks
     fuse/core/inode/inode.h lineage earlier_from earlier_to size
     fuse/core/inode/inode.h kept_pages
+fuse/core/inode/creation.c
+    fuse/core/inode/creation.h creation
 fuse/core/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/mount/handover/open_file.c

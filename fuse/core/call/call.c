@@ -239,7 +239,8 @@ void call_refuse(struct call *c, enum rgkv_err err, const char *why)
 
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
 {
-    if (err == RGKV_NOT_FOUND && c->about) { /* if the call came by a path, the kernel looks that up again */
+    bool lost_its_name = c->about_creation && c->node && inode_name_is_stale(c->node);
+    if (err == RGKV_NOT_FOUND && (c->about || lost_its_name)) { /* if the call came by a path, the kernel looks that up again */
         call_reply_errno(c, ESTALE);
         return;
     }
@@ -261,10 +262,11 @@ static bool has_lost_lock(const struct mount *m, const struct inode *n)
     return n->locks.used && locker_health(m->locker, (struct lock_file){.id = n->ino}, &confirmed_us) == LOCK_LOST;
 }
 
-/* How long the kernel may keep what this reply says about the node. */
+/* How long the kernel may keep what this reply says about the node. A buffered creation is never cached, because it may
+ * still join a file with other rights. */
 static double grant_cache_s(const struct call *c, struct inode *n)
 {
-    if (c->m->options->cache_s == 0 || c->id <= c->m->cache.stale_call || has_lost_lock(c->m, n))
+    if (c->m->options->cache_s == 0 || !n->ino || c->id <= c->m->cache.stale_call || has_lost_lock(c->m, n))
         return 0;
     c->m->cache.has_names = true;
     kernel_cache_add(&c->m->cache, &c->m->inodes, n);
@@ -298,10 +300,10 @@ void call_reply_data(struct call *c, struct bytes data)
     call_end(c);
 }
 
-/* Timeouts are 0 unless the mount may cache; a file that the store does not have yet is never cached. */
+/* Timeouts are 0 unless the mount may cache. */
 static struct fuse_entry_param entry_of(const struct call *c, struct inode *n, uint64_t number, const struct stat *st)
 {
-    double keep_s = n->ino ? grant_cache_s(c, n) : 0;
+    double keep_s = grant_cache_s(c, n);
     double name_s = privacy_guards(c->m, &n->last) ? 0 : c->timeouts.name_s + keep_s;
     uint64_t generation = mount_generation_of(c->m, number);
     double attr_s = attr_timeout_s(c, keep_s, number == n->id && n->lookups == 1);

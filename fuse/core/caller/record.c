@@ -11,6 +11,7 @@ static uint64_t window_us(struct attempt a)
     case RETRY_LOOKUP_FAILED: /* A new call would fail without a request to the cluster. */
         return 100000;
     case RETRY_DIR_MOVED: /* A working directory would keep its old path. */
+    case RETRY_JOINED:
         return RETRY_SOON_US;
     case RETRY_OTHER_VERSION: /* Lookups would get aliases, until an open cancels the retry. */
         return a.tid > 0 ? 60000000 : RETRY_SOON_US;

@@ -24,6 +24,7 @@ enum retry_cause {
     RETRY_OTHER_VERSION, /* open/version.h */
     RETRY_FILE_GONE,     /* open/replaced.h */
     RETRY_WATCH,         /* watch/nodes.h */
+    RETRY_JOINED,        /* open/race.h */
 };
 
 struct attempt {

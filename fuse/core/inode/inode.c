@@ -2,6 +2,8 @@
 
 #include <utlist.h>
 
+#include "fuse/core/inode/creation.h"
+
 /* ---- the tables. An item has one pointer for each, where uthash would take seven ---- */
 
 enum table_kind { BY_ID, BY_INO, BY_NAME };
@@ -153,6 +155,7 @@ static void node_free(struct inodes *t, struct inode *n)
         mem_free(n->names);
         n->names = next;
     }
+    creation_free(n->creation);
     mem_free(n);
 }
 
@@ -400,8 +403,27 @@ void inode_is(struct inodes *t, struct inode *n, uint64_t ino)
     if (inode_reserved(n))
         n->st_ino = kv_ino_shown(ino, t->nshards); /* another file may have been there first */
     n->ino = ino;
+    creation_free(n->creation);
+    n->creation = NULL;
     if (n->id != ino)
         table_add(t, BY_INO, n);
+}
+
+bool inode_meets(struct inodes *t, struct inode *n, const struct kv_attr *a)
+{
+    if (n->ino)
+        return n->ino == a->ino;
+    if (!n->names || n->names->stale)
+        return false;
+    bool is_own = a->ino == inode_reserved(n); /* The reply to its commit is late, or was lost. */
+    if (!is_own && !(n->creation && creation_may_join(n->creation, a))) {
+        name_lose(t, n->names);
+        return false;
+    }
+    n->joined = !is_own && !creation_has_rights_of(n->creation, a);
+    n->last = *a;
+    inode_is(t, n, a->ino);
+    return true;
 }
 
 static struct inode *node_of(struct inodes *t, uint64_t ino, enum kv_type type)
@@ -413,7 +435,7 @@ static struct inode *node_of(struct inodes *t, uint64_t ino, enum kv_type type)
 struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type)
 {
     struct inode *n = inode_child(t, parent, name);
-    if (!n || n->type != type || (n->ino && n->ino != ino))
+    if (!n || n->type != type || n->ino != ino)
         n = node_of(t, ino, type);
     n->lookups++;
     inode_is(t, n, ino);
@@ -430,11 +452,10 @@ struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type)
     return n;
 }
 
-struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number)
+struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number, struct creation *creation)
 {
-    struct inode *n = inode_child(t, parent, name);
-    if (!n || n->ino)
-        n = node_new(t, number, KV_FILE);
+    struct inode *n = node_new(t, number, KV_FILE);
+    n->creation = creation;
     n->lookups++;
     inode_name_add(t, n, parent, name);
     return n;

@@ -15,6 +15,7 @@
 #define INODE_MADE_END (1ull << 48)
 #define INODE_STORED_MIN (1ull << 51)
 
+struct creation;
 struct handle;
 struct orphan;
 
@@ -77,11 +78,13 @@ struct inode {                 /* small: the kernel may know millions */
     bool numbered;             /* the store finds it by `ino` alone */
     bool nameless : 1;         /* the file is open, and has no name left in the store (open/held.h) */
     bool removed_here : 1;     /* the same, by a call of this mount: the kernel has no name for it either */
+    bool joined : 1;           /* its creation has joined a file with other rights (open/race.h) */
     struct inode_locks locks;
     uint8_t write_loss;        /* an enum rgkv_err: why acknowledged writes were lost, until the writers close (open/commit.h) */
     uint32_t refs;
     unsigned writeback_blocks; /* removals and renames of its names under way (open/writeback.h) */
     struct kv_attr last;       /* as last seen; type 0: never */
+    struct creation *creation; /* while `ino` is 0: who has created it (creation.h); or NULL */
     struct alias *aliases;     /* the newest first */
     struct handle *handles;    /* open files, those that may write first (open/handle.h) */
     struct handle *dirty;      /* those of them with data that is buffered or in flight */
@@ -120,11 +123,15 @@ void inodes_release(struct inodes *t); /* frees every node, whatever its counts 
 struct inode *inode_find(struct inodes *t, uint64_t id);                                   /* by any of its ids; or NULL */
 struct inode *inode_of_file(const struct inodes *t, uint64_t ino);                         /* by the store's number; or NULL */
 struct inode *inode_child(struct inodes *t, const struct inode *parent, const char *name); /* or NULL */
-/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name; a buffered creation becomes this file. */
+/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name, and so does a buffered
+ * creation that has not passed inode_meets. */
 struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type);
 struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type);          /* the same without a name */
-/* Counts a lookup of a file that is made here and stored later as `number` (0: the store chooses). */
-struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number);
+/* Counts a lookup of a file that is made here and stored later as `number` (0: the store chooses). Takes `creation`. */
+struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number, struct creation *creation);
+/* The store has the file `a` under n's name. Returns true if n is that file. A buffered creation becomes that file if it
+ * may (creation.h), and otherwise loses its name, so that no request reaches the file. */
+bool inode_meets(struct inodes *t, struct inode *n, const struct kv_attr *a);
 uint64_t inode_reserved(const struct inode *n);                       /* that number, until the file is stored; 0: none */
 void inode_is(struct inodes *t, struct inode *n, uint64_t ino);       /* a buffered creation was stored as `ino` */
 uint64_t inodes_new_id(struct inodes *t);                             /* an id that no node has or gets */
@@ -144,6 +151,7 @@ void inode_name_remove(struct inodes *t, const struct inode *parent, const char 
 /* Both are of the name seen last, which may be stale. */
 struct inode *inode_parent(const struct inode *n);                    /* NULL: no name is known */
 const char *inode_name(const struct inode *n);                        /* "": none is known; of the root: its prefix */
+static inline bool inode_name_is_stale(const struct inode *n) { return n->names && n->names->stale; }
 static inline bool inode_removed_here(const struct inode *n) { return n->orphan || n->removed_here; }
 bool inode_is_top(const struct inode *n);                             /* the root of the whole cluster, which is in all shards */
 bool inode_below(const struct inode *n, const struct inode *top);     /* n is top, or was last seen below it */

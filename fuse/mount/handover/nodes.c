@@ -2,6 +2,7 @@
 #include "fuse/mount/handover/state.h"
 
 #include "fuse/core/inode/attr_archive.h"
+#include "fuse/core/inode/creation.h"
 #include "fuse/shared/open/orphan.h"
 
 struct inode *node_reference_archive(struct archive *a, unsigned tag, struct mount *m, struct inode *n)
@@ -41,6 +42,7 @@ static void fields_archive(struct archive *a, struct inode *n)
     ARCHIVE_NUMBER(a, 30, n->nameless);
     ARCHIVE_NUMBER(a, 31, n->removed_here);
     ARCHIVE_NUMBER(a, 32, n->write_loss);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, n->joined);
     archive_check(a, n->write_loss < RGKV_ERR_COUNT, "a saved error is unknown");
 }
 
@@ -59,6 +61,8 @@ static void node_save(struct archive *a, struct mount *m, struct inode *n)
         ARCHIVE_PART(a, 22, alias_archive, s);
     if (n->orphan)
         ARCHIVE_PART(a, 23, orphan_archive, m, n);
+    if (n->creation)
+        ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, creation_archive, n->creation);
 }
 
 static void node_load(struct archive *a, struct mount *m)
@@ -77,6 +81,10 @@ static void node_load(struct archive *a, struct mount *m)
     }
     if (archive_has(a, 23))
         ARCHIVE_PART(a, 23, orphan_archive, m, n);
+    if (archive_has(a, ARCHIVE_OPTIONAL + 1)) {
+        n->creation = mem_zalloc(sizeof *n->creation);
+        ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, creation_archive, n->creation);
+    }
 }
 
 /* ---- names: they follow all nodes, since they refer to their parents ---- */

@@ -2,6 +2,7 @@
  * would publish half a file. Prefetched blocks are dropped. */
 #include "fuse/mount/handover/state.h"
 
+#include "fuse/core/inode/creation.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/refused_pages.h"
 
@@ -215,6 +216,20 @@ static void uring_archive(struct archive *a, struct handle *h)
 
 /* ---- the handle ---- */
 
+/* Gives a buffered creation of release 0.16.0 its creator, of whom that release has saved only the user and group. */
+static void add_creator(const struct handle *h)
+{
+    const struct dirty *d = &h->dirty;
+    if (!d->created || h->node->ino || h->node->creation)
+        return;
+    h->node->creation = mem_alloc(sizeof *h->node->creation);
+    *h->node->creation = (struct creation){.creator = identity_of_thread(0, d->uid, d->gid),
+                                           .access = access_of_open(h->flags),
+                                           .mode = d->mode,
+                                           .uid = d->uid,
+                                           .gid = d->gid};
+}
+
 void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
 {
     struct inode *n = node_reference_archive(a, 1, m, h ? h->node : NULL);
@@ -252,6 +267,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 9, h->lmdb.initialized_here);
     if (!archive_is_loading(a))
         return;
+    add_creator(h);
     commit_when_idle(h);
     held_update(h);
 }

@@ -7,6 +7,7 @@
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/race.h"
 
 #define IDLE_US 1000000u
 #define IDLE_CHECK_MS 200u
@@ -244,7 +245,7 @@ static void commit_send(struct handle *h);
 /* Another mount has created the file while its creation was buffered here. Without O_TRUNC its content stays. */
 static bool retry_as_patch(struct handle *h, enum rgkv_err err)
 {
-    if ((err != RGKV_VERSION && err != RGKV_EXISTS) || !h->commit.batch.buffer.whole || !h->commit.batch.buffer.fresh)
+    if (err != RGKV_VERSION || !h->commit.batch.buffer.whole || !h->commit.batch.buffer.fresh)
         return false;
     write_buffer_lost_race(&h->commit.batch.buffer);
     return true;
@@ -281,11 +282,6 @@ static void reconcile_done(struct call *c, const struct client_effect *e)
     struct handle *h = ((struct commit_call *)c)->h;
     bool done = false;
     if (held_retries(c, h->node, e)) {
-        send_request(c, RGKV_OK, "");
-        return;
-    }
-    if (e->err == RGKV_NOT_FOUND && !h->node->ino) { /* Another mount has created and removed it. */
-        h->commit.batch.buffer.truncated.expected = 0;
         send_request(c, RGKV_OK, "");
         return;
     }
@@ -366,6 +362,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     struct multipart *upload = h->commit.batch.upload;
+    if (race_retries(c, h->node, e, send_request))
+        return;
     if (held_retries(c, h->node, e) || (e->err == RGKV_STALE && upload && multipart_recount(upload))) {
         send_request(c, RGKV_OK, "");
         return;
@@ -378,7 +376,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
     if (!e->err)
         close_notice_stored(&h->notice, c, h->node, e->reply);
     bool again = retry_as_patch(h, e->err);
-    bool gone = e->err == RGKV_NOT_FOUND && (h->node->ino || !h->commit.batch.buffer.whole);
+    bool creates = !h->node->ino && !inode_name_is_stale(h->node) && h->commit.batch.buffer.whole;
+    bool gone = e->err == RGKV_NOT_FOUND && !creates; /* A creation lacks its directory, not its file. */
     bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value, or changed the file, first. */
     enum rgkv_err err = gone || beaten ? RGKV_STALE : e->err;
     if (again && !write_buffer_empty(&h->commit.batch.buffer)) {

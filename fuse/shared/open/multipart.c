@@ -134,7 +134,7 @@ static void drop_queue(struct multipart *u)
 /* Without the commit the value is unchanged, so the error is never UNKNOWN. */
 static void fail(struct multipart *u, enum rgkv_err err, const char *why)
 {
-    if (err == RGKV_NOT_FOUND && u->node->ino)
+    if (err == RGKV_NOT_FOUND && (u->node->ino || inode_name_is_stale(u->node)))
         err = RGKV_STALE;
     if (!u->err) {
         u->err = err == RGKV_UNKNOWN || err == RGKV_CANCELLED ? RGKV_UNREACHABLE

@@ -74,7 +74,7 @@ static bool is_next_prefix(const struct copy_call *c, const struct clone_source 
 static bool is_refused(enum rgkv_err err)
 {
     return err == RGKV_STALE || err == RGKV_CROSS_SHARD || err == RGKV_VERSION || err == RGKV_INVALID ||
-           err == RGKV_NOT_PERMITTED || err == RGKV_NOT_FOUND;
+           err == RGKV_NOT_PERMITTED || err == RGKV_NOT_FOUND || err == RGKV_EXISTS;
 }
 
 static void copied(struct call *call, const struct client_effect *e)

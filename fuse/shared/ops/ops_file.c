@@ -1,5 +1,6 @@
 #include <fcntl.h>
 
+#include "fuse/core/inode/creation.h"
 #include "fuse/shared/kernel/timeouts.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/refresh.h"
@@ -7,6 +8,7 @@
 #include "fuse/shared/open/kept_pages.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/race.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/later.h"
 #include "fuse/shared/open/replaced.h"
@@ -87,6 +89,8 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
 
 static void open_judge(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
+    if (race_refuses_access(&c->call, access_of_open(c->fi.flags)))
+        return;
     if (version_fits(&c->call, c->fi.flags, a))
         open_reply(c, a, head);
     else
@@ -236,12 +240,25 @@ static struct kv_attr created_attr(const struct open_call *c, const struct clien
 
 static void create_numbered(struct open_call *c, const struct key *k);
 
+/* Continues an open whose file another mount has created first. After ESTALE the kernel finds that file, and checks its
+ * access control list. The kernel repeats an open only once, so a second attempt buffers the creation instead. */
+static void create_lost(struct open_call *c, const struct key *k)
+{
+    struct call *call = &c->call;
+    if (replaced_retry(call, call->node, c->name)) {
+        create_numbered(c, k);
+        return;
+    }
+    retry_begin((struct attempt){RETRY_FILE_GONE, call_thread(call), call->node->id, c->name}, mount_now_us(call->m));
+    call_reply_errno(call, ESTALE);
+}
+
 static void create_excl_done(struct call *call, const struct client_effect *e)
 {
     struct open_call *c = (struct open_call *)call;
     struct key k;
     if (e->err == RGKV_EXISTS && !(c->fi.flags & O_EXCL) && !tree_child_key(call->node, c->name, &k)) {
-        create_numbered(c, &k); /* Another mount was faster, as it may be with any buffered creation. */
+        create_lost(c, &k);
         return;
     }
     if (e->err) {
@@ -259,7 +276,9 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
 
 static void create_buffered(struct open_call *c, uint64_t number)
 {
-    struct inode *n = inode_create(&c->call.m->inodes, c->call.node, c->name, number);
+    uint32_t gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));
+    struct creation *creation = race_creation_new(&c->call, c->fi.flags, c->mode & 07777, gid);
+    struct inode *n = inode_create(&c->call.m->inodes, c->call.node, c->name, number, creation);
     struct handle *h = create_handle(c, n);
     dirty_create(h);
     commit_schedule(h, &c->call);

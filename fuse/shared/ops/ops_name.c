@@ -52,7 +52,9 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     struct call *call = &c->call;
     struct mount *m = call->m;
     struct inode *known = inode_of_file(&m->inodes, a->ino);
-    const struct inode *there = inode_child(&m->inodes, call->node, c->name);
+    struct inode *there = inode_child(&m->inodes, call->node, c->name);
+    if (there)
+        inode_meets(&m->inodes, there, a);
     if (privacy_guards(m, a) && privacy_refuses(call, known == there ? known : NULL))
         return;
     /* For the kernel a second id of the parent is another directory. */

@@ -1,7 +1,9 @@
 #include <fcntl.h>
+#include <unistd.h>
 
 #include "fuse/core/call/park.h"
 #include "fuse/core/call/root.h"
+#include "fuse/core/inode/creation.h"
 #include "fuse/shared/open/attr.h"
 #include "kv/mode.h"
 #include "fuse/shared/lock/file.h"
@@ -9,6 +11,7 @@
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/race.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/siblings.h"
 
@@ -389,6 +392,8 @@ static void resize_path_send(struct call *call, enum rgkv_err err, const char *w
         call_reply_err(call, err, why);
         return;
     }
+    if (race_refuses_access(call, W_OK))
+        return;
     uint32_t flags = (c->clears ? KV_CLEAR_SUID : 0) | close_notice_flag(call); /* truncate(2) closes no file */
     struct kv_request put = {.op = KV_PUT, .flags = KV_MUST_EXIST | flags};
     struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | flags | attr_in_place_flag(call), .new_size = c->size};
@@ -450,6 +455,21 @@ static void resize_unless_data_is_lost(struct call *call, const struct client_ef
     }
 }
 
+static bool needs_owner(const struct setattr_call *c) { return c->set & ~SET_TIMES || (c->set && !c->now && !c->resize); }
+
+/* Records that a program has changed a buffered creation as its owner. The change must not reach a file of another
+ * owner, and the program's data must not reach a file that is more open than the program has asked for. */
+static void note_owners_change(const struct setattr_call *c, struct creation *creation)
+{
+    creation->joins = JOINS_SAME_RIGHTS;
+    if (c->set & KV_SET_MODE)
+        creation->mode = c->mode;
+    if (c->set & KV_SET_UID)
+        creation->uid = c->uid;
+    if (c->set & KV_SET_GID)
+        creation->gid = c->gid;
+}
+
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
     struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c);
@@ -459,6 +479,10 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
     c->call.changes = true;
     c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_ref(handle_of(fi)) : NULL;
     understand(c, attr, to_set);
+    if (needs_owner(c) && race_refuses_non_owner(&c->call))
+        return;
+    if (needs_owner(c) && c->call.node->creation)
+        note_owners_change(c, c->call.node->creation);
     if (c->resize && may_come_from_kernel(c))
         call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, resize_unless_data_is_lost);
     else if (c->resize)

@@ -8,6 +8,7 @@
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/race.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/failed_write.h"
 #include "fuse/core/call/park.h"
@@ -112,7 +113,7 @@ static void append_answer(struct write_call *c, const struct client_effect *e)
 {
     struct call *call = &c->call;
     if (e->err) {
-        bool removed = e->err == RGKV_NOT_FOUND && call->about;
+        bool removed = e->err == RGKV_NOT_FOUND && (call->about || inode_name_is_stale(c->h->node));
         commit_fail_value(c->h, removed ? RGKV_STALE : e->err); /* a buffered creation must not be sent by the close then */
         write_fail(c, removed ? RGKV_STALE : e->err, removed ? "the file was removed or replaced elsewhere" : e->why);
         return;
@@ -132,7 +133,7 @@ static void write_append_done(struct call *call, const struct client_effect *e)
     call->bypasses_buffer = false;
     if (held_retries(call, c->h->node, e))
         write_append(call, RGKV_OK, "");
-    else
+    else if (!race_retries(call, c->h->node, e, write_append))
         append_answer(c, e);
     park_check(m); /* a removal may wait for it */
 }

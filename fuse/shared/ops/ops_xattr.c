@@ -3,6 +3,7 @@
  * They are never listed, so that copying programs do not try to set them.
  * security.* and system.* are asked before every write and by every ls. Only a mount with -o acl asks the cluster. */
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include "fuse/core/call/carried.h"
 #include "fuse/core/call/privacy.h"
@@ -13,6 +14,7 @@
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/held.h"
+#include "fuse/shared/open/race.h"
 #include "fuse/core/call/security_xattr.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/core/call/xattr_reply.h"
@@ -134,8 +136,18 @@ static void asked(struct call *call, const struct client_effect *e)
         reply_value(c, e->reply->data);
 }
 
+/* Checks the caller in place of the kernel (open/race.h). True: the call has ended. */
+static bool is_refused(struct xattr_call *c)
+{
+    if (text_starts(c->name, "user."))
+        return race_refuses_access(&c->call, kv_op_reads(c->op) ? R_OK : W_OK);
+    return xattr_is_acl(c->name) && !kv_op_reads(c->op) && race_refuses_non_owner(&c->call);
+}
+
 static void ask(struct xattr_call *c)
 {
+    if (is_refused(c))
+        return;
     struct kv_request q = {.op = c->op, .flags = c->flags, .xattr_name = bytes_str(c->name), .data = buf_bytes(&c->value)};
     call_ask_node(&c->call, c->call.node, &q, asked);
 }

@@ -2,8 +2,12 @@
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
+#include "fuse/core/inode/creation.h"
 #include "fuse/core/inode/tree.h"
+
+#define STORE_INO(n) ((3ull << 51) + (n))
 
 static struct inode *node(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type)
 {
@@ -131,12 +135,31 @@ static void a_buffered_creation_becomes_the_file_that_the_store_made(void **stat
 {
     struct inodes t;
     inodes_init(&t);
-    struct inode *n = node(&t, t.root, "f", 0, KV_FILE);
+    struct inode *n = inode_create(&t, t.root, "f", STORE_INO(1), NULL);
     uint64_t shown = n->st_ino;
-    assert_ptr_equal(node(&t, t.root, "f", 77, KV_FILE), n);
-    assert_int_equal(n->ino, 77);
+    assert_true(inode_meets(&t, n, &(struct kv_attr){.type = KV_FILE, .ino = STORE_INO(1)}));
+    assert_ptr_equal(node(&t, t.root, "f", STORE_INO(1), KV_FILE), n);
+    assert_int_equal(n->ino, STORE_INO(1));
     assert_true(n->st_ino == shown);
     inodes_release(&t);
+}
+
+static void a_lookup_alone_never_makes_a_buffered_creation_another_file(void **state)
+{
+    struct inodes t;
+    struct kv_request q;
+    inodes_init(&t);
+    struct inode *n = inode_create(&t, t.root, "f", STORE_INO(1), NULL);
+    assert_ptr_not_equal(node(&t, t.root, "f", STORE_INO(2), KV_FILE), n);
+    assert_int_equal(address(n, FORMAT_INODES, &q, KV_PUT), RGKV_STALE);
+    inodes_release(&t);
+}
+
+static void a_creation_in_a_protected_directory_joins_only_a_trusted_owner(void **state)
+{
+    struct creation c = {.creator = {.uid = 1}, .access = W_OK, .dir_uid = 2, .joins = JOINS_TRUSTED_OWNER};
+    for (uint32_t owner = 1; owner <= 3; owner++)
+        assert_int_equal(creation_may_join(&c, &(struct kv_attr){.type = KV_FILE, .mode = 0666, .uid = owner}), owner != 3);
 }
 
 static void a_node_lives_until_the_last_lookup_is_forgotten_and_the_last_reference_dropped(void **state)
@@ -222,8 +245,6 @@ static void the_kernel_is_asked_to_forget_what_nobody_uses(void **state)
     inodes_release(&t);
 }
 
-#define STORE_INO(n) ((3ull << 51) + (n))
-
 static void a_file_of_the_store_has_one_number_wherever_it_is(void **state)
 {
     struct inodes t;
@@ -298,7 +319,7 @@ static void a_creation_that_met_another_file_is_found_by_that_number(void **stat
     struct inodes t;
     struct kv_request q;
     inodes_init(&t);
-    struct inode *f = inode_create(&t, t.root, "f", STORE_INO(1));
+    struct inode *f = inode_create(&t, t.root, "f", STORE_INO(1), NULL);
     assert_int_equal(address(f, FORMAT_INODES, &q, KV_PUT), RGKV_OK);
     assert_true(q.flags == KV_AS_INO && q.new_ino == STORE_INO(1));
     inode_is(&t, f, STORE_INO(2));
@@ -331,6 +352,8 @@ int main(void)
         cmocka_unit_test(a_rename_detaches_what_it_replaces),
         cmocka_unit_test(another_file_under_the_same_name_is_another_node),
         cmocka_unit_test(a_buffered_creation_becomes_the_file_that_the_store_made),
+        cmocka_unit_test(a_lookup_alone_never_makes_a_buffered_creation_another_file),
+        cmocka_unit_test(a_creation_in_a_protected_directory_joins_only_a_trusted_owner),
         cmocka_unit_test(a_node_lives_until_the_last_lookup_is_forgotten_and_the_last_reference_dropped),
         cmocka_unit_test(forgetting_too_much_or_the_unknown_does_no_harm),
         cmocka_unit_test(below_a_removed_directory_nothing_has_a_path),
