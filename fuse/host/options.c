@@ -23,6 +23,7 @@ const char options_usage[] =
     "  -o volume=NAME    own the top-level directory NAME: only this mount changes it, as a local disk\n"
     "  -o wait=S         wait so long for its owner (15)  -o wait=forever   until it is free\n"
     "  -o nocreate       fail if the volume's directory is missing\n"
+    "  -o private=false  let other users enter a new volume through a mount of all files\n"
     "  -o snapshot=VOLUME@NAME   mount that snapshot of a top-level directory, read only\n"
     "  -o timeout=S      give up after S seconds (30)     -o hard           wait for ever\n"
     "  -o ro             read only                        -o allow_other    other users too\n"
@@ -64,6 +65,7 @@ static const struct {
     {"dmask=", "directories have modes of their own here: use chmod"},
     {"idmap", "users and groups are numbers, the same on every machine"},
     {"allow_root", "use allow_other: root gets in as others do"},
+    {"private=", "a new volume is private without private=false; rgkvfs volume set changes an existing one"},
     {"port=", "the port is part of each address: HOST:PORT"},
     {"nosymfollow", "libfuse does not pass it on: mount -o remount,bind,nosymfollow does it afterwards"},
     {"password", "there are no passwords here"},
@@ -354,7 +356,7 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         o->nonempty = true;
     else if (!strcmp(word, "idmap"))
         o->idmap = true;
-    else if (!strcmp(word, "nocreate"))
+    else if (!strcmp(word, "nocreate") || !strcmp(word, "private=false"))
         return RGKV_OK; /* options_choice() finds it. */
     else if (!strcmp(word, "acl"))
         o->acl = true;
