@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/backup/backup_text.h"
+#include "ctrl/loopback.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/watch.h"
 #include "ctrl/snapshot/schedule.h"
@@ -136,6 +137,20 @@ static enum rgkv_err check_repair(const struct node *n, const struct replica *r,
     return err;
 }
 
+/* Refuses a loopback address in a cluster of real machines. A refusal needs all of the log, because a leader of an
+ * older release may have logged an earlier copy of the request. */
+static enum rgkv_err check_loopback(const struct replica *r, const struct ctrl_command *c, struct ctrl_result *result)
+{
+    const char *addr = ctrl_stray_loopback(ctrl_view(r->ctrl), c);
+    if (!addr || ctrl_has_result(r->ctrl, c))
+        return RGKV_OK;
+    if (!all_is_applied(r))
+        return RGKV_BUSY;
+    snprintf(result->why, sizeof(result->why),
+             "%s is a loopback or wildcard address, which other machines cannot reach: use a network address", addr);
+    return RGKV_INVALID;
+}
+
 /* A recovering controller may not know a running group yet. A new group with the same number would hide that group's
  * files, so a join is asked again until the nodes have reported, and their groups are adopted. */
 static bool join_awaits_adoption(const struct node *n, const struct replica *r, const struct ctrl_command *c)
@@ -158,6 +173,8 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
         result.err = check(&c, ctrl_view(r->ctrl)->format, &result);
         if (!result.err && join_awaits_adoption(n, r, &c))
             result.err = RGKV_BUSY;
+        if (!result.err)
+            result.err = check_loopback(r, &c, &result);
         if (!result.err)
             result.err = check_gone(n, r, &c, &result);
         if (!result.err)
