@@ -42,21 +42,54 @@ static void add_unserved(struct problems *list, const struct ctrl_view *v, unsig
     }
 }
 
+static unsigned count_joined(const struct ctrl_view *v)
+{
+    unsigned n = 0;
+    ARRAY_FOR_EACH(const struct ctrl_group, g, v->groups, v->n_groups)
+        n += g->in_config;
+    return n;
+}
+
 void problems_add_placement(struct problems *list, const struct ctrl_view *v)
 {
     const struct ctrl_group *wanted = NULL;
-    unsigned in_config = 0, unserved = 0;
-    for (unsigned i = 0; i < v->n_groups; i++)
-        in_config += v->groups[i].in_config;
+    unsigned unserved = 0;
     ARRAY_FOR_EACH(const struct ctrl_shard, s, v->shards, v->nshards) {
         unserved += !s->holder;
         if (!s->holder && (!wanted || wanted->founded))
             wanted = ctrl_view_group(v, s->wanted);
     }
-    if (!in_config && unserved)
+    if (!count_joined(v) && unserved)
         advise_first_join(v, problem_add(list, PROBLEM_NO_GROUP, NULL, "no group stores files yet"));
     else if (wanted)
         add_unserved(list, v, unserved, wanted);
+}
+
+/* Appends the command that joins a group again which has left, but still holds shards. */
+static void print_rejoin(const struct ctrl_group *g, struct buf *out)
+{
+    buf_printf(out, "echo \"%lu", g->gid);
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        buf_printf(out, " %s", m->addr);
+    buf_printf(out, "\" > .ctrl/join");
+}
+
+/* Advises to give up a group that is still forming. If it is the only joined group, the command also brings back the
+ * groups that hold the files, which would otherwise belong to no group. */
+static void advise_leave(const struct ctrl_view *v, uint64_t gid, struct problem *p)
+{
+    struct buf rejoins = {0};
+    ARRAY_FOR_EACH(const struct ctrl_group, g, v->groups, v->n_groups) {
+        if (count_joined(v) > 1 || g->in_config || !ctrl_view_is_holder(v, g->gid))
+            continue;
+        buf_printf(&rejoins, " && ");
+        print_rejoin(g, &rejoins);
+    }
+    struct remedy *r = remedy_add(
+        p, REMEDY_RUN, NULL, "If the address is wrong, let the group leave, and join it again with the right one.%s",
+        rejoins.len ? " No other group is joined, so the command also rejoins each group that still holds files." : "");
+    remedy_set_script(r, "echo %lu > .ctrl/leave%s", gid, buf_string(&rejoins));
+    buf_release(&rejoins);
 }
 
 static void judge_founding(struct status *s, const struct ctrl_group *g)
@@ -68,10 +101,7 @@ static void judge_founding(struct status *s, const struct ctrl_group *g)
                                         g->gid, m->addr);
         advise_start(p, m->addr);
         advise_network(p, m->addr);
-        struct remedy *r =
-            remedy_add(p, REMEDY_RUN, NULL,
-                       "If the address is wrong, let the group leave, and join it again with the right one.");
-        remedy_set_script(r, "echo %lu > .ctrl/leave", g->gid);
+        advise_leave(s->view, g->gid, p);
     }
 }
 
@@ -138,9 +168,8 @@ static void note_changes(struct status *s, const struct status_group *g)
 
 static void note_last_group(struct status *s)
 {
-    for (unsigned i = 0; i < s->view->n_groups; i++)
-        if (s->view->groups[i].in_config)
-            return;
+    if (count_joined(s->view))
+        return;
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         if (!g->shards)
             continue;
