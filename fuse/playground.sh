@@ -45,13 +45,14 @@ fi
 build=$1 mountpoint=$(realpath -m "$2")
 ctrl=$mountpoint/.ctrl
 if ! mounts | grep -qxF "$mountpoint" && [ -e "$ctrl" ]; then
-    die "another store is mounted at $mountpoint. Choose another directory, or run: $unmount $mountpoint"
+    die "another store is mounted at $mountpoint. Give the playground a directory of its own"
 fi
 [ -d "$dir" ] || { trap end EXIT && trap 'exit 1' HUP INT TERM; } # A first start that fails leaves nothing.
 [ -d "$dir" ] || mkdir -m 700 "$dir"
-findmnt "$mountpoint" >/dev/null || mkdir -p "$mountpoint"
 export RGKVFS_KEY="$dir/key"
 for port in $ports; do [ -n "$(pids_with "--data=$dir/$port")" ] || start_node "$port"; done
+# The mount point comes last, so that pasted commands cannot write into a local directory after a failed start.
+findmnt "$mountpoint" >/dev/null || mkdir -p "$mountpoint"
 [ -e "$ctrl" ] || said=$("$build/rgkvfs" "$(addresses 1,3 ,)" "$mountpoint" -ofsname="$dir" 2>&1) || die "$said"
 if grep -qx 'num 0' "$ctrl/config"; then
     printf '101 %s\n102 %s\n' "$(addresses 1,3 ' ')" "$(addresses 4,6 ' ')" | cat >"$ctrl/join"

@@ -39,7 +39,9 @@ make_images() {
     chroot "$box" /bin/busybox --install -s /bin
     cp -a "$box" "$image"
     pack_image "$box" '["sh", "-c", "trap exit INT TERM; sleep 100000 & wait"]' busybox:latest
-    add_programs "$image" "$bin"/{initdb,postgres} "${bin%/bin}"/lib/{plpgsql,dict_snowball}.so /usr/bin/setpriv
+    add_programs "$image" "$bin"/{initdb,postgres,pg_isready} "${bin%/bin}"/lib/{plpgsql,dict_snowball}.so \
+        /usr/bin/setpriv
+    ln -s "$bin/pg_isready" "$image/bin"
     tar -C / -c "usr/share/postgresql/$(basename "${bin%/bin}")" usr/share/zoneinfo/Etc etc/{passwd,group} |
         tar -C "$image" -x
     install -d -o postgres -g postgres -m 1777 "$image/var/lib/postgresql/data"

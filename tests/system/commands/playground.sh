@@ -3,6 +3,7 @@
 # point in use, a second start, a dead node or mount, a reboot, and a user who is not root.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/readme-lib.sh" || exit 1
 limit 400
 ip link set lo up || skip "no loopback"
 unset MAKEFLAGS MFLAGS MAKELEVEL XDG_DATA_HOME
@@ -14,8 +15,8 @@ cp "$top_srcdir"/fuse/{build,quickstart,playground}.sh "$work/fuse"
 cp "$rgkvd" "$rgkvfs" "$work/.build/quickstart"
 echo 'rgkvd rgkvfs:' >"$work/.build/quickstart/Makefile"
 touch "$work/tests/packages.sh"
-awk '/^## / { inside = $0 ~ /^## The controller.s files/ } inside && /^```/ { code = !code; next } code' \
-    "$top_srcdir/README.md" | sed "s|/mnt/kv|$work/kv|g" >"$work/lines"
+readme_split "$top_srcdir/README.md" "$work/blocks" || exit 1
+sed "s|/mnt/playground|$work/kv|g" "$work"/blocks/*-the_controllers_files >"$work/lines"
 cd "$work" || exit 1
 export HOME=$work/home
 data=$HOME/.rgkvfs-playground ctrl=$work/kv/.ctrl
@@ -113,7 +114,7 @@ check_status 2 "an option is no mount point" sh fuse/quickstart.sh --help
 check_fails "and no directory is made for it" test -e ./--help
 check "the plain quick start" sh fuse/quickstart.sh "$work/kv" >out
 check_fails "the playground refuses its mount point" start
-check "it says what to type" printed "umount $work/kv"
+check "it says why" printed "another store is mounted at $work/kv"
 check "its end" sh fuse/playground.sh --end
 check "the plain quick start goes on" grep -q hello kv/greeting
 umount kv
@@ -125,6 +126,10 @@ check "a port is taken" wait_until 30 sh -c 'ss -Hltn | grep :7503'
 check_fails "the playground does not start" start
 check "it names the port" grep -q "127.0.0.1:7503.*in use" out
 check "the failed start leaves nothing" is_gone
+rmdir kv
+timeout 100 bash <lines >out 2>&1
+check "the README's lines are pasted all the same" printed "127.0.0.1:7503"
+check "they write nowhere" test ! -e kv
 kill $stranger
 wait $stranger
 

@@ -1,0 +1,79 @@
+#!/bin/bash
+# Pastes each block of the README on one machine, in the README's order from the quick start on. The machines `second`
+# and `third` are new. Only `sh tests/run.sh` is left out, and the builds are finished beforehand.
+#
+# The block for Docker needs RGKVFS_FULL=1, which downloads Debian's docker.io. Docker is installed after rgkvfs, so the
+# installer has not enabled the plug-in. DOCKER=first installs it before.
+set -euo pipefail
+[ -z "${RGKVFS_FULL:-}" ] || . "$(dirname "$0")/../../lib/engines-lib.sh"
+. "$(dirname "$0")/../../lib/install-lib.sh"
+. "$source/tests/lib/readme-lib.sh"
+
+# paste_block FILE: the shell reads the block from its standard input, as from a terminal. A command that consumes its
+# input therefore swallows the following lines.
+paste_block() {
+    sed '\,^sh tests/run\.sh ,d' "$1" | on 1 env -C "$clone" timeout 900 bash -e >"$work/said" 2>&1 ||
+        { cat "$work/said" && return 1; }
+}
+prints() { [ "$(on "${@:2}")" = "$1" ] || { on "${@:2}" && return 1; }; } # TEXT MACHINE COMMAND…
+
+# ---- the results of each block; tests/source/check-readme.sh demands a function for each ----
+
+after_try_it() { step "the quick start reads its file" said "read back: hello from kv1"; }
+
+after_intro() {
+    step "Get returns what Put has written" test "$(<"$work/said")" = hello
+    step "Append has added its line" prints line 1 cat /mnt/kv/log
+}
+
+after_three_real_machines() {
+    step "the cluster has three voters" gets_three_voters
+    step "each machine reads the files of the quick start" all reads_greeting
+    on 1 cat /mnt/kv/.ctrl/config >"$work/config"
+}
+
+after_containers_and_virtual_machines() {
+    step "the rollback has kept a snapshot for its undoing" runs sh -c 'rgkvfs volume list db | grep undo-'
+    step "the volume is in the cluster" on 3 test -s /mnt/kv/db/PG_VERSION
+    step "the container starts again" runs docker start db
+    step "and its database serves" has_new_table
+}
+
+after_the_controllers_files() {
+    step "the shards arrive" grep -qx ok "$work/said"
+    step "the file is whole" grep -qx whole "$work/said"
+    step "the status says degraded" grep -q "^degraded: " "$work/said"
+    step "and names the dead node" said 127.0.0.1:7507
+    step "the playground is gone" on 1 test ! -e /mnt/playground/.ctrl -a ! -e /root/.rgkvfs-playground
+    step "the installed cluster has its groups and shards" prints "$(<"$work/config")" 1 cat /mnt/kv/.ctrl/config
+    step "it is healthy" runs rgkvfs check
+    step "and has no file of the playground" on 1 test ! -e /mnt/kv/count
+}
+
+# ---- the reader's machines ----
+
+name_hosts() {
+    printf '%s\n' "10.0.0.2 second" "10.0.0.3 third" >>"$root/etc/hosts"
+    sed -i 's/^kv2,/second,/; s/^kv3,/third,/' "$root/root/.ssh/known_hosts"
+}
+add_docker() { make_images && docker_prepare 1; }
+
+distros_start debian12 debian12 debian12
+name_hosts
+step "kv1 has a clone" add_clone
+cp "$build"/rgkv{d,fs} "$built"
+[ "${DOCKER:-}" != first ] || step "kv1 has Docker" add_docker
+
+# ---- the blocks ----
+
+step "the README has blocks" readme_split "$source/README.md" "$work/blocks"
+mv "$work"/blocks/{01-intro,02x-intro} # It needs the mount of the quick start, which is the second block.
+for file in $(LC_ALL=C && printf '%s\n' "$work"/blocks/*); do
+    name=${file##*-}
+    if grep -qw docker "$file"; then
+        [ -n "${RGKVFS_FULL:-}" ] || { echo "not tried: the block $name needs RGKVFS_FULL=1" && continue; }
+        [ "${DOCKER:-}" = first ] || step "kv1 has Docker" add_docker
+    fi
+    step "the block $name is pasted" paste_block "$file"
+    "after_$name"
+done
