@@ -4,6 +4,7 @@
 
 #include "base/staging_name.h"
 #include "client/volume_list/volume_list.h"
+#include "fuse/catalog/private.h"
 #include "fuse/catalog/records.h"
 #include "fuse/catalog/rename.h"
 #include "net/own_addr.h"
@@ -137,25 +138,30 @@ enum rgkv_err placing_choose_shard(struct cluster *c, const char *name, struct e
     return err;
 }
 
-static void make_in_shard(struct cluster *c, const char *name, uint32_t shard, struct kv_request mkdir, struct buf *why)
+static void make_in_shard(struct cluster *c, const char *name, uint32_t shard, const struct volume_directory *dir,
+                          struct buf *why)
 {
     char hidden[HIDDEN_NAME_BYTES];
+    struct buf room = {0};
     uint64_t random;
     arc4random_buf(&random, sizeof random);
     shard_hidden_name(MKDIR_PREFIX, random, shard, c->view.nshards, hidden);
-    mkdir.key = bytes_str(hidden);
-    if (!store_change(c, mkdir, why) && rename_directory(c, hidden, name, why))
-        (void)!store_change(c, (struct kv_request){.op = KV_RMDIR, .key = mkdir.key}, why);
+    enum rgkv_err err = dir->is_private ? private_prepare(c, hidden, why) : RGKV_OK;
+    if (!err)
+        err = store_change(c, volume_directory_request(dir, bytes_str(hidden), &room), why);
+    if (!err && rename_directory(c, hidden, name, why))
+        (void)!store_change(c, (struct kv_request){.op = KV_RMDIR, .key = bytes_str(hidden)}, why);
+    buf_release(&room);
 }
 
-void placing_make_directory(struct cluster *c, const char *name, struct kv_request mkdir)
+void placing_make_directory(struct cluster *c, const char *name, const struct volume_directory *dir)
 {
     struct candidates s;
     struct buf unused = {0};
     bool may_leave = !candidates_init(&s, c, name, (struct expected_size){0}, &unused) && may_leave_group(&s);
     uint32_t shard = may_leave ? choose_in_any_group(c, &s) : s.question.home;
     if (shard != s.question.home)
-        make_in_shard(c, name, shard, mkdir, &unused);
+        make_in_shard(c, name, shard, dir, &unused);
     candidates_release(&s);
     buf_release(&unused);
 }

@@ -5,8 +5,6 @@
 #include "fuse/catalog/spec.h"
 #include "kv/private.h"
 
-#define DEFAULTS ".defaults"
-
 static struct kv_request request_for(enum kv_op op, const char *name, uint32_t flags)
 {
     return (struct kv_request){.op = op,
@@ -18,15 +16,6 @@ static struct kv_request request_for(enum kv_op op, const char *name, uint32_t f
 
 /* The name is missing, or is that of a file. */
 static bool lacks_directory(enum rgkv_err err) { return err == RGKV_NOT_FOUND || err == RGKV_NOT_PERMITTED; }
-
-enum rgkv_err private_is_default(struct cluster *c, bool *ret_private, struct buf *why)
-{
-    json_t *defaults = NULL;
-    enum rgkv_err err = records_get(c, DEFAULTS, &defaults, why);
-    *ret_private = c->view.founding_format >= FORMAT_RESERVES || json_is_true(json_object_get(defaults, "private"));
-    json_decref(defaults);
-    return cluster_forgive(err, err == RGKV_NOT_FOUND, why);
-}
 
 enum rgkv_err private_get(struct cluster *c, const char *name, bool *ret_private, struct buf *why)
 {
@@ -47,8 +36,10 @@ enum rgkv_err private_set(struct cluster *c, const char *name, bool is_private, 
 enum rgkv_err private_prepare(struct cluster *c, const char *name, struct buf *why)
 {
     enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);
-    if (err)
+    if (err) {
+        buf_printf(why, "; private=false creates a volume that other users can enter");
         return err;
+    }
     err = store_change(c, request_for(KV_XATTR_SET, name, KV_MUST_EXIST), why);
     return cluster_forgive(err, err == RGKV_NO_DATA || lacks_directory(err), why);
 }
@@ -67,17 +58,14 @@ static enum rgkv_err mark_if_volume(struct cluster *c, const char *name, struct 
 
 enum rgkv_err private_set_all(struct cluster *c, struct buf *out, struct buf *why)
 {
-    json_t *defaults = json_pack("{sb}", "private", true), *names = NULL;
+    json_t *names = NULL;
     enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);
     if (!err)
         err = records_prepare(c, why);
     if (!err)
-        err = records_put(c, DEFAULTS, defaults, why);
-    if (!err)
         err = records_list(c, "", &names, why);
     for (size_t i = 0; i < json_array_size(names) && !err; i++)
         err = mark_if_volume(c, json_string_value(json_array_get(names, i)), out, why);
-    json_decref(defaults);
     json_decref(names);
     return err;
 }

@@ -7,7 +7,7 @@
  *     .staging-RANDOM      The top-level directory of the same name is to become a volume (staging.h).
  *     .snapshot-NAME       The snapshot of that name outlives its volume (lasting.h).
  *     .ping-HASH           The machine with that name's hash replies by deleting it (kubernetes/failover_engine.h).
- *     .defaults            What new volumes get without an option (private.h).
+ *     .defaults            Only releases before 0.17.0 use it, to make new volumes private.
  *
  * The programs of all releases share these files, so a field keeps its meaning. */
 #ifndef RGKV_FUSE_CATALOG_RECORDS_H

@@ -208,7 +208,7 @@ enum rgkv_err registry_check_options(const struct cluster *c, const struct spec 
 
 enum rgkv_err registry_set_options(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
 {
-    enum rgkv_err err = s->privacy == SPEC_AS_CLUSTER ? RGKV_OK : private_set(c, name, s->privacy == SPEC_PRIVATE, why);
+    enum rgkv_err err = s->privacy ? private_set(c, name, s->privacy == SPEC_PRIVATE, why) : RGKV_OK;
     if (!err)
         err = set_limit(c, name, s, why);
     return err ? err : set_snapshots(c, name, s, why);
@@ -227,10 +227,8 @@ static enum rgkv_err finish(struct cluster *c, const char *name, const struct re
 static enum rgkv_err make_directory(struct cluster *c, const char *name, const struct spec *s, json_t *record,
                                     struct buf *why)
 {
-    struct new_directory dir = {.uid = s->uid, .gid = s->gid, .is_private = s->privacy == SPEC_PRIVATE};
-    enum rgkv_err err = s->privacy == SPEC_AS_CLUSTER ? private_is_default(c, &dir.is_private, why) : RGKV_OK;
-    if (!err && dir.is_private)
-        err = private_prepare(c, name, why);
+    struct new_directory dir = {.uid = s->uid, .gid = s->gid, .is_private = s->privacy != SPEC_PUBLIC};
+    enum rgkv_err err = dir.is_private ? private_prepare(c, name, why) : RGKV_OK;
     return err ? err : records_put_with_directory(c, name, record, &dir, why);
 }
 

@@ -197,17 +197,15 @@ enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct sp
                             struct staging *ret_s, struct buf *why)
 {
     struct spec hidden = *spec;
-    hidden.privacy = SPEC_AS_CLUSTER; /* Skip `private=`: the directory stays private until it is complete. */
+    hidden.privacy = SPEC_PRIVACY_STAYS; /* Skip `private=`: the directory stays private until it is complete. */
     *ret_s = (struct staging){.name = name,
                               .entry = {.shared = spec->sharing == SPEC_SHARED, .claim = spec->claim},
-                              .is_private = spec->privacy == SPEC_PRIVATE};
+                              .is_private = spec->privacy != SPEC_PUBLIC};
     if (registry_check_options(c, spec, why))
         return RGKV_NOT_PERMITTED;
     enum rgkv_err err = staging_check_name(c, name, why);
     if (!err)
         err = records_prepare(c, why);
-    if (!err && spec->privacy == SPEC_AS_CLUSTER)
-        err = private_is_default(c, &ret_s->is_private, why);
     if (!err)
         err = make_directory(c, ret_s, spec, shard, why);
     if (!err && !(err = registry_set_options(c, ret_s->dir, &hidden, why)))

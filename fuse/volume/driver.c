@@ -117,16 +117,26 @@ bool volume_driver_may_create(const struct options *o)
     return options_choice(o, "nocreate", NULL) <= 0 && !option_slip_in(o->volume);
 }
 
+struct volume_directory volume_driver_new_directory(const struct mount *m)
+{
+    return (struct volume_directory){.mode = 0755,
+                                     .uid = m->uid,
+                                     .gid = m->gid,
+                                     .is_private = options_choice(m->options, "private=false", NULL) <= 0};
+}
+
 void volume_driver_start(struct mount *m, bool evict)
 {
     static const struct net_driver_hooks hooks = {.turn = take_turn, .replied = replied, .deadline_us = deadline_us};
     char host[LOCK_HOST_BYTES_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1);
+    const struct volume_directory dir = volume_driver_new_directory(m);
     const struct volume_options o = {.name = m->options->volume,
                                      .host = host,
-                                     .mode = VOLUME_DIRECTORY_MODE,
-                                     .uid = m->uid,
-                                     .gid = m->gid,
+                                     .mode = dir.mode,
+                                     .uid = dir.uid,
+                                     .gid = dir.gid,
+                                     .creates_private = dir.is_private,
                                      .now_ns = mount_wall_ns(),
                                      .wait_us = m->options->wait_us,
                                      .evict = evict,

@@ -11,11 +11,11 @@
 #define RGKV_FUSE_VOLUME_DRIVER_H
 
 #include "base/archive.h"
+#include "client/volume/new_directory.h"
 #include "fuse/core/state/mount.h"
 
-#define VOLUME_DIRECTORY_MODE 0755u
-
 bool volume_driver_may_create(const struct options *o); /* The mount makes the volume's directory if it is missing. */
+struct volume_directory volume_driver_new_directory(const struct mount *m); /* Describes that directory. */
 /* Sets m->volume, which begins to take the volume of m->options. `evict`: an earlier owner is surely dead. */
 void volume_driver_start(struct mount *m, bool evict);
 /* Runs the loop until the volume is taken. False: it is refused, and `why` has a sentence. `waiting` may be NULL. It is

@@ -461,6 +461,7 @@ uint32_t access_refused_line(const struct access_line *l, const struct access_sc
     struct txn_line line;
     for (bool valid = txn_parse(q->data, &t); valid && txn_next(&t.lines, &line);) {
         struct kv_request call = txn_line_request(q, &line);
+        call.flags |= q->flags & KV_KNOWS_VOLUMES; /* A private volume is created by a transaction. */
         if (!allows_kv(l, s, &call) || (l->path[0] && !s->dir && line.shard != q->shard))
             return line.number;
     }

@@ -35,7 +35,8 @@ plugin_stop 1
 plugin_start 1
 check_same "the new plug-in lists the volumes" "$(listed 1)" "db web"
 check "it gives a second container the old mount" turn 1 db second
-check "and creates a volume on the old node" succeeds 1 Create "$(named early)"
+check_fails "the old node can keep no private volume" succeeds 1 Create "$(named early)"
+check "but an open one" succeeds 1 Create "$(with_options early '{"private":"false"}')"
 check "and mounts it" turn 1 early one
 check "the mounts are upgraded in place" run 1 upgrade
 check "also that of the volume" printed "$volumes/db: upgraded from 0.12.0"
@@ -60,8 +61,11 @@ check "and so does the old one" succeeds 2 Create "$(named by-old)"
 for name in db web early late by-old; do
     check "the old plug-in mounts $name" turn 2 $name there
     check "and then the new one" turn 1 $name here
+done
+for name in db web early by-old; do
     check "other users reach $name as before" user grep -qx there "/mnt/kv/$name/log"
 done
+check_errno EACCES "the new plug-in's volume is private" user cat /mnt/kv/late/log
 check_same "the volume has each line" "$(get 1 db/log | xargs)" "old second upgraded switched there here"
 check_same "so has the shared one" "$(get 1 web/log | xargs)" "old upgraded switched there here"
 check "one command makes the volumes private" run 1 plugin private --all

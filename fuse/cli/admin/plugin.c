@@ -74,7 +74,7 @@ static enum rgkv_err make_private(const struct invocation *in, struct buf *why)
         return FAILURE(why, RGKV_INVALID,
                        "write: rgkvfs plugin private --all, or: rgkvfs volume set NAME private=true");
     enum rgkv_err err = action_make_all_private(&lines, why);
-    printf("%s%s", buf_string(&lines), err ? "" : "All volumes are private, and new ones will be.\n");
+    printf("%s%s", buf_string(&lines), err ? "" : "All volumes are private.\n");
     buf_release(&lines);
     return err;
 }

@@ -34,8 +34,6 @@ static enum rgkv_err import(struct verb_call *call, struct buf *why)
     json_decref(options);
     if (err || (err = verb_connect(call, why)))
         return err;
-    if (job.spec.privacy == SPEC_AS_CLUSTER) /* Its parents may have protected the source. */
-        job.spec.privacy = SPEC_PRIVATE;
     call->title = "copying the files";
     job.stop = stop_signal_catch();
     return import_run(&call->cluster, &job, why);
@@ -46,8 +44,7 @@ const struct verb verb_import = {
     .operands = "[--force] DIRECTORY NAME [OPTION=VALUE...]",
     .summary = "copy a local directory into a new volume",
     .details = "Stop the programs that use DIRECTORY first. The volume appears when it is complete, and has the\n"
-               "options of create, but is private by default. --force leaves devices and other file systems "
-               "out.\n" PODMAN_HELP,
+               "options of create. --force leaves devices and other file systems out.\n" PODMAN_HELP,
     .words_min = 2,
     .words_max = INT_MAX,
     .syntax = ARG_FORCE | ARG_IGNORED_O,

@@ -12,9 +12,16 @@ static inline bool privacy_is_enforced(const struct mount *m)
     return inode_is_top(m->inodes.root) && (m->options->allow_other || m->uid);
 }
 
+/* True if the mount checks who enters a private directory of the user `owner`. A user reaches their own volumes through
+ * a mount that nobody else can use: the key of that mount can mount those volumes anyway. */
+static inline bool privacy_guards_directory_of(const struct mount *m, uint32_t owner)
+{
+    return privacy_is_enforced(m) && (m->options->allow_other || owner != m->uid);
+}
+
 static inline bool privacy_guards(const struct mount *m, const struct kv_attr *a)
 {
-    return attr_is_private(a) && privacy_is_enforced(m);
+    return attr_is_private(a) && privacy_guards_directory_of(m, a->uid);
 }
 
 bool privacy_admits(const struct identity *user); /* Root, and users whose capabilities override modes. */

@@ -212,7 +212,7 @@ static bool passes_all(const struct identity *user)
 static bool may_pass(const struct watch_reader *r, const struct watch_guard *dir)
 {
     const struct identity *user = &r->user;
-    if (dir->is_private && privacy_is_enforced(r->m) && !privacy_admits(user))
+    if (dir->is_private && privacy_guards_directory_of(r->m, dir->uid) && !privacy_admits(user))
         return false;
     unsigned wanted = dir->watched && r->track.is_dir ? R_OK | X_OK : X_OK;
     unsigned granted = identity_granted(user, dir->mode, dir->uid, dir->gid);

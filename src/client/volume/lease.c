@@ -9,6 +9,8 @@
 #include <stdio.h>
 
 #include "base/quote.h"
+#include "client/volume/new_directory.h"
+#include "kv/private.h"
 
 #define POLL_US 100000u
 #define TAKE_AGAIN_US 3000000u
@@ -16,11 +18,13 @@
 #define ATTEMPT_US 15000000u    /* A take waits for recalls, whose mounts may be dead. */
 #define RENEWAL_TIMEOUT_US 2000000u
 #define FORMAT_WAIT_US 5000000u /* A new cluster gets its format within moments. */
+#define OPEN_VOLUME_HINT "-o private=false creates a volume that other users can enter"
 static_assert(ATTEMPT_US > LEASE_EXPIRY_US, "the locks of a dead mount do not make a take fail");
 
 enum step {
     STEP_CONTACT,
     STEP_LOOK,
+    STEP_AWAIT_FORMAT,
     STEP_MKDIR,
     STEP_EVICT,
     STEP_TAKE,
@@ -41,6 +45,7 @@ struct volume_lease {
     const struct client *engine;
     struct volume_lease_options options; /* Its bytes are in the next two. */
     struct buf name, host;
+    struct buf txn; /* The data of the newest STEP_MKDIR. */
 
     enum volume_lease_state state;
     char why[512];
@@ -81,6 +86,7 @@ void volume_lease_free(struct volume_lease *l)
 {
     buf_release(&l->name);
     buf_release(&l->host);
+    buf_release(&l->txn);
     mem_free(l);
 }
 
@@ -182,13 +188,37 @@ static void try_again(struct volume_lease *l, enum step step, uint64_t wait_us, 
 
 /* ---- requests ---- */
 
-static struct kv_request request_of(const struct volume_lease *l, int64_t now_ns)
+/* A group upgrades its format a moment after the cluster, and until then a transaction would store the private flag as
+ * an ordinary attribute. This request waits for that upgrade, and changes nothing. */
+static struct kv_request format_request(struct bytes name, int64_t now_ns)
+{
+    return (struct kv_request){.op = KV_XATTR_SET,
+                               .flags = KV_MUST_EXIST,
+                               .key = name,
+                               .xattr_name = bytes_str(PRIVATE_XATTR),
+                               .data = bytes_str(PRIVATE_VALUE),
+                               .now_ns = now_ns};
+}
+
+static struct kv_request mkdir_request(struct volume_lease *l, int64_t now_ns)
+{
+    const struct volume_lease_options *o = &l->options;
+    const struct volume_directory dir = {o->mode, o->uid, o->gid, o->creates_private};
+    struct kv_request q = volume_directory_request(&dir, o->name, &l->txn);
+    q.now_ns = now_ns;
+    return q;
+}
+
+static struct kv_request request_of(struct volume_lease *l, int64_t now_ns)
 {
     static const enum kv_op ops[] = {
-        [STEP_CONTACT] = KV_STAT,           [STEP_LOOK] = KV_VOLUME_STAT,   [STEP_MKDIR] = KV_MKDIR,
-        [STEP_EVICT] = KV_VOLUME_END,       [STEP_TAKE] = KV_VOLUME_TAKE,   [STEP_RENEW] = KV_VOLUME_RENEW,
-        [STEP_RELEASE] = KV_VOLUME_RELEASE, [STEP_ASK_WHY] = KV_VOLUME_STAT};
+        [STEP_CONTACT] = KV_STAT,     [STEP_LOOK] = KV_VOLUME_STAT,       [STEP_EVICT] = KV_VOLUME_END,
+        [STEP_TAKE] = KV_VOLUME_TAKE, [STEP_RELEASE] = KV_VOLUME_RELEASE, [STEP_ASK_WHY] = KV_VOLUME_STAT};
     const struct volume_lease_options *o = &l->options;
+    if (l->step == STEP_AWAIT_FORMAT)
+        return format_request(o->name, now_ns);
+    if (l->step == STEP_MKDIR)
+        return mkdir_request(l, now_ns);
     if (l->step == STEP_RENEW)
         return (struct kv_request){.op = KV_VOLUME_RENEW, .shard = l->grant.shard, .version = l->grant.token};
     struct kv_request q = {.op = ops[l->step], .key = o->name, .now_ns = now_ns};
@@ -198,11 +228,6 @@ static struct kv_request request_of(const struct volume_lease *l, int64_t now_ns
         q.op = KV_VOLUME_TAKE_ANY;
     if (l->step == STEP_ASK_WHY)
         q.data = VOLUME_WITH_MARKS;
-    if (l->step == STEP_MKDIR) {
-        q.mode = o->mode;
-        q.uid = o->uid;
-        q.gid = o->gid;
-    }
     return q;
 }
 
@@ -248,13 +273,33 @@ static void failed(struct volume_lease *l, const char *sentence, const struct cl
 
 static void directory_is_missing(struct volume_lease *l, uint64_t now_us)
 {
-    if (!l->options.must_exist) {
+    const struct ctrl_view *view = client_view(l->engine);
+    if (l->options.must_exist) {
+        l->obstacle = RGKV_NOT_FOUND;
+        say(l, "the cluster has no such directory", BYTES_EMPTY);
+        give_up(l);
+    } else if (!l->options.creates_private) {
         schedule(l, STEP_MKDIR, now_us);
+    } else if (view && view->format >= FORMAT_RESERVES) {
+        schedule(l, STEP_AWAIT_FORMAT, now_us);
+    } else {
+        l->obstacle = RGKV_NOT_PERMITTED;
+        say(l, "a new volume is private, which needs release 0.13.0 on all nodes; ", bytes_str(OPEN_VOLUME_HINT));
+        try_again(l, STEP_CONTACT, MAX(l->options.wait_us, FORMAT_WAIT_US), now_us);
+    }
+}
+
+/* Proceeds to the take if the directory exists now, also if another mount has been quicker. */
+static void created(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
+{
+    if (!done->err || done->err == RGKV_EXISTS || done->err == RGKV_OWNED) {
+        schedule(l, STEP_TAKE, now_us);
         return;
     }
-    l->obstacle = RGKV_NOT_FOUND;
-    say(l, "the cluster has no such directory", BYTES_EMPTY);
-    give_up(l);
+    failed(l, "its directory cannot be created: ", done, now_us);
+    if (done->err == RGKV_NOT_PERMITTED && done->reply && l->options.creates_private)
+        say(l, "the credential may not create it. Nodes before 0.17.0 let a credential for one directory create no ",
+            bytes_str("private volume; " OPEN_VOLUME_HINT));
 }
 
 /* Nodes of older releases cannot decode the other requests. */
@@ -403,7 +448,6 @@ static void released(struct volume_lease *l, const struct client_effect *done, u
 
 void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct client_effect *done, uint64_t now_us)
 {
-    enum rgkv_err err = done->err;
     if (id != l->call.id)
         return;
     l->call.id = 0;
@@ -414,11 +458,14 @@ void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct clie
     case STEP_LOOK:
         looked(l, done, now_us);
         break;
-    case STEP_MKDIR: /* Another mount may have been quicker. */
-        if (!err || err == RGKV_EXISTS || err == RGKV_OWNED)
-            schedule(l, STEP_TAKE, now_us);
+    case STEP_AWAIT_FORMAT: /* The creation finds out about any refusal. */
+        if (is_unanswered(done->err))
+            failed(l, "", done, now_us);
         else
-            failed(l, "its directory cannot be created: ", done, now_us);
+            schedule(l, STEP_MKDIR, now_us);
+        break;
+    case STEP_MKDIR:
+        created(l, done, now_us);
         break;
     case STEP_EVICT: /* The take finds out about any failure. */
         schedule(l, STEP_TAKE, now_us);

@@ -24,6 +24,7 @@ struct volume_lease_options { /* Bytes are copied. */
     uint64_t wait_us;        /* How long to wait for another owner, or for locks in the directory. 0: one attempt. */
     bool evict;              /* Takes the volume at once: an earlier owner is surely dead (embedded store). */
     uint32_t mode, uid, gid; /* Of the directory, if it must be created. */
+    bool creates_private;    /* That directory gets the private flag (kv/private.h). */
     bool must_exist;         /* A missing directory is refused, and not created. */
     bool for_rollback;       /* The mark of a rollback does not refuse the take. */
 };

@@ -15,6 +15,7 @@ struct volume *volume_new(struct client *engine, const struct volume_options *o,
                                                .mode = o->mode,
                                                .uid = o->uid,
                                                .gid = o->gid,
+                                               .creates_private = o->creates_private,
                                                .must_exist = o->must_exist,
                                                .for_rollback = o->for_rollback};
     struct volume *v = mem_zalloc(sizeof *v);

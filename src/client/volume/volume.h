@@ -30,6 +30,7 @@ struct volume_options {
     uint64_t wait_us;        /* How long another owner is waited for. UINT64_MAX: for ever. */
     uint64_t cache_bytes;    /* The bound for names, attributes and prefetched data. */
     bool evict;              /* Takes the volume at once: an earlier owner is surely dead (embedded store). */
+    bool creates_private;    /* A created directory gets the private flag (kv/private.h). */
     bool must_exist;         /* A missing directory is refused, and not created. */
     bool commit_each;        /* Each change waits for the store (`commit=write`, `sync`). */
     bool for_rollback;       /* Takes it also if it has a rollback's mark, and allows VOLUME_MARK (FORMAT_ROLLBACK). */

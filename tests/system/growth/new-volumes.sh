@@ -54,6 +54,9 @@ check_same "one of two racing calls makes a directory" \
 for name in "$made" "$mounted_name" "$imported" "$plain" "$raced"; do
     check_same "$name is in the other group" "$(group_of "$name")" "$roomy"
 done
+for name in "$made" "$mounted_name" "$imported"; do
+    check "$name is private" getfattr --absolute-names -n trusted.rgkv.private "$m/$name"
+done
 check "a volume shows the room of its data's group" wait_until 30 shows_mib first 300
 must mkdir "$m/$plain/below"
 check "so does a directory below a redirect" wait_until 30 shows_mib "b/$plain/below" 300

@@ -1,5 +1,7 @@
 /* A mount's lease machine. The test plays the store, and the engine only lends its view. */
 #include "client/volume/lease.h"
+#include "kv/private.h"
+#include "kv/txn/txn.h"
 #include "tests/unit/client_fake.h"
 
 #define SECOND 1000000ull
@@ -102,6 +104,41 @@ static void a_missing_directory_is_created_and_a_renewal_confirms_the_take(void 
     serve(f, KV_VOLUME_RENEW, RGKV_OK);
     assert_true(f->request.kv.shard == 3 && f->request.kv.version == TOKEN);
     assert_true(volume_lease_is_confirmed(f->lease, f->now_us));
+}
+
+static struct fixture *begin_private(void **state, uint32_t format)
+{
+    struct fixture *f = begin(state, 0, false);
+    const struct volume_lease_options o = {bytes_str("db"), bytes_str("beta"), .mode = 0755, .creates_private = true};
+    set_format(f, format);
+    volume_lease_free(f->lease);
+    f->lease = volume_lease_new(f->fake->c, &o);
+    return f;
+}
+
+static void a_private_directory_gets_its_flag_in_the_request_that_creates_it(void **state)
+{
+    struct fixture *f = begin_private(state, FORMAT_RESERVES);
+    struct txn_line mkdir, flag;
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_NOT_FOUND); /* It was removed while a standby waited. */
+    serve(f, KV_XATTR_SET, RGKV_NOT_FOUND);
+    assert_true(f->request.kv.flags & KV_MUST_EXIST);
+    assert_int_equal(next(f), KV_TXN);
+    struct txn t = txn_of(f->request.kv.data);
+    assert_true(txn_next(&t.lines, &mkdir) && txn_next(&t.lines, &flag));
+    assert_true(mkdir.verb == TXN_MKDIR && t.caller.umask == 022);
+    assert_true(flag.verb == TXN_SET_XATTR && private_is_xattr(flag.xattr_name) && bytes_eq(flag.key, mkdir.key));
+    reply(f, (struct kv_reply){0});
+    assert_int_equal(next(f), KV_VOLUME_TAKE);
+}
+
+static void a_cluster_without_private_directories_gets_no_open_one_instead(void **state)
+{
+    struct fixture *f = begin_private(state, FORMAT_RESERVES - 1);
+    while (volume_lease_state(f->lease) == VOLUME_LEASE_TAKING)
+        serve(f, KV_STAT, RGKV_NOT_FOUND);
+    assert_ended(f, VOLUME_LEASE_REFUSED, "private=false");
 }
 
 static void a_directory_that_must_exist_is_never_created(void **state)
@@ -331,6 +368,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_missing_directory_is_created_and_a_renewal_confirms_the_take),
+        TEST(a_private_directory_gets_its_flag_in_the_request_that_creates_it),
+        TEST(a_cluster_without_private_directories_gets_no_open_one_instead),
         TEST(a_directory_that_must_exist_is_never_created),
         TEST(a_second_mount_waits_with_few_entries_and_then_names_the_owner),
         TEST(a_waiting_mount_takes_as_soon_as_the_owner_has_been_silent),
