@@ -37,6 +37,18 @@ static bool is_of_node_or_mount(enum config_variable v)
     return is_used_with(v, CONFIG_NODE_OPTIONS) || is_used_with(v, CONFIG_CONTROLLERS);
 }
 
+static bool may_hold_passwords(const struct file *f) { return config_definitions[f->required].is_command; }
+
+/* True if a period or a path has taken in the next assignment, because a newline or a closing quote is missing. Such a
+ * value is never used, since a message about it would quote that assignment. */
+static bool swallows_assignment(const struct file *f, const struct config_line *line)
+{
+    enum config_variable v = config_variable_named(line->name);
+    if (!may_hold_passwords(f) || !is_used_with(v, f->required) || config_definitions[v].is_command)
+        return false;
+    return line->kind == CONFIG_ASSIGNMENT && line->value.len && memchr(line->value.data, '=', line->value.len);
+}
+
 /* ---- assignments ---- */
 
 static void set_value(struct config_value *v, struct bytes text, struct buf *origin)
@@ -72,7 +84,18 @@ static bool is_same_text(struct bytes a, struct bytes b)
 /* No variable is expanded here, and the text of `export PATH=$PATH:/opt/bin` would be a harmful value. */
 static bool needs_shell(const struct config_line *line) { return line->exported && line->has_expansion; }
 
-/* systemd has ignored a line with `export`, so the environment's value is no override of it. */
+/* True for the variables that systemd or a login sets without being asked (systemd.exec(5)). */
+static bool is_preset(struct bytes name)
+{
+    static const char *const names[] = {"PATH", "HOME", "USER", "LOGNAME", "SHELL", "TERM", "LANG", "LANGUAGE"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (bytes_eq(name, bytes_str(names[i])))
+            return true;
+    return bytes_starts(name, bytes_str("LC_"));
+}
+
+/* Keeps another program's variable for config_export(), unless the environment overrides it. Nothing overrides a line
+ * with `export`, as in a shell. */
 static void keep_for_export(struct config *c, const struct config_line *line)
 {
     size_t before = c->exports.len;
@@ -80,14 +103,15 @@ static void keep_for_export(struct config *c, const struct config_line *line)
     const char *inherited = getenv(buf_string(&c->exports) + before);
     buf_put(&c->exports, line->value);
     buf_put_u8(&c->exports, 0);
-    if (needs_shell(line) || (inherited && !line->exported && !is_same_text(bytes_str(inherited), line->raw)))
+    bool may_be_overridden = !line->exported && !is_preset(line->name);
+    if (needs_shell(line) || (inherited && may_be_overridden && !is_same_text(bytes_str(inherited), line->raw)))
         c->exports.len = before;
 }
 
 static void assign(struct config *c, struct file *f, const struct config_line *line)
 {
     enum config_variable v = config_variable_named(line->name);
-    if (line->kind != CONFIG_ASSIGNMENT)
+    if (line->kind != CONFIG_ASSIGNMENT || swallows_assignment(f, line))
         return;
     if (!is_used_with(v, f->required)) {
         keep_for_export(c, line);
@@ -187,10 +211,14 @@ static bool is_doubtful(const struct config *c, const struct file *f, const stru
     return meant != CONFIG_VARIABLES || !is_foreign(line->name);
 }
 
+/* Appends the line's place and its first word. That word may be a password if it is not followed by `=`. */
 static void cite(const struct file *f, const struct config_line *line, struct buf *out)
 {
     buf_printf(out, "%s:%u: ", f->path, line->number);
-    quote_name(out, bytes_first(line->name, MIN(line->name.len, CITED_BYTES_MAX)));
+    if (line->kind == CONFIG_NO_ASSIGNMENT && may_hold_passwords(f))
+        buf_printf(out, "this line");
+    else
+        quote_name(out, bytes_first(line->name, MIN(line->name.len, CITED_BYTES_MAX)));
 }
 
 /* The value may be a password, so no message has it. A command must not run without one of its variables. */
@@ -223,6 +251,11 @@ static bool is_like_mount_option(const struct file *f, const struct config_line 
 /* Appends the line's problem, if it has one. Returns true if the program must not start. */
 static bool judge(const struct config *c, const struct file *f, const struct config_line *line, struct buf *out)
 {
+    if (swallows_assignment(f, line)) {
+        cite(f, line, out);
+        buf_printf(out, " has a = in its value: close its quotes, and give each assignment its own line");
+        return true;
+    }
     if (!is_doubtful(c, f, line))
         return !is_of_node_or_mount(f->required) && !is_used_with(config_variable_named(line->name), f->required) &&
                judge_export(f, line, out);

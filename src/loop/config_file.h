@@ -2,7 +2,10 @@
  * line that it does not understand.
  *
  * The last assignment of a variable counts. A variable of the environment overrides the files, unless it only repeats
- * one of their assignments: systemd has read the same files, and a unit's drop-in may name further ones. */
+ * one of their assignments: systemd may have read the same files, and a unit's drop-in may name additional ones. The
+ * variables that systemd sets for any service, such as PATH, override nothing.
+ *
+ * A file with a command may hold passwords. Messages about it quote only the names of variables and our own values. */
 #ifndef RGKV_LOOP_CONFIG_FILE_H
 #define RGKV_LOOP_CONFIG_FILE_H
 

@@ -39,6 +39,26 @@ check "a variable that needs a shell is left as it is" \
 check_same "a drop-in overrides the file, but systemd's reading does not" "$(cat "$SEEN")" "a|b|drop-in||"
 check "a drop-in sets the period, too" record_has '^every 2h$'
 
+configure 'RGKVFS_BACKUP_COMMAND=echo "$PATH $HOME $LC_TIME" >"$SEEN"' PATH=/opt/bin:/usr/bin:/bin HOME=/opt LC_TIME=C
+check "a backup runs with the variables of any service" backup HOME=/root LC_TIME=POSIX
+check_same "which do not override the file" "$(cat "$SEEN")" "/opt/bin:/usr/bin:/bin /opt C"
+
+# keeps_secret LINE…: neither a backup nor a notification prints the password of a file with these lines.
+keeps_secret() {
+    configure RGKVFS_BACKUP_COMMAND=true "$@"
+    "$rgkvfs" backup --config "$file" >"$work/said" 2>&1
+    sed -i s/_BACKUP_/_NOTIFY_/ "$file"
+    STATE_DIRECTORY=$work "$rgkvfs" notify --config "$file" >>"$work/said" 2>&1
+    check "a message names the line of: $*" grep -q "$file:[34]: " "$work/said"
+    check "and lacks the password" no_match hunter2 "$work/said"
+}
+keeps_secret PASSWORD= hunter2
+keeps_secret PASSWORD:hunter2
+keeps_secret "PASSWORD='it's" "hunter2'"
+keeps_secret RGKVFS_BACKUP_EVERY=dailyPASSWORD=hunter2 'export hunter2'
+keeps_secret 'RGKVFS_BACKUP_EVERY="daily' 'PASSWORD="hunter2"'
+keeps_secret "RGKVFS_BACKUP_MOUNT=$m PASSWORD=hunter2"
+
 # refuses TEXT LINE…
 refuses() {
     configure "${@:2}"
@@ -53,7 +73,7 @@ refuses "$file:3: RGKVFS_BACKUP_EVRY is not a variable" "$prints" RGKVFS_BACKUP_
 refuses "$file:3: A has a quote that is never closed" "$prints" 'A="1' B=2
 refuses "$file:3: A is followed by another assignment" "$prints" "export A=1 RGKVFS_BACKUP_EVERY=1h"
 refuses "$file:3: A has a $" "$prints" 'export A=$HOME/copy'
-refuses "$file:2: restic is not an assignment" 'restic backup .'
+refuses "$file:2: this line is not an assignment" 'restic backup .'
 refuses "RGKVFS_BACKUP_COMMAND is not set in $file" 'RGKVFS_BACKUP_COMMAND= # later'
 configure 'RGKVFS_BACKUP_COMMAND=false | cat'
 check "a failure within a pipe counts" exits 1 "failed with status 1" backup

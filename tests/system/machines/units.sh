@@ -92,6 +92,25 @@ step "a backup uses the machine's mount" sh_on 1 'systemctl start rgkvfs-backup;
 step "and so does a notification" sh_on 1 'systemctl start rgkvfs-notify; grep -q sound /notified'
 sh_on 1 'systemctl -q disable --now rgkvfs@{app,data}; systemctl -q enable --now rgkvfs@mnt-kv'
 
+# ---- passwords in the settings ----
+
+# passes_password SERVICE LINE [ENCODING]: the service's command gets the password of that first line.
+passes_password() {
+    printf '%b\r\nRGKVFS_%s_COMMAND=printenv PASSWORD >/got\r\n' "$2" "${1^^}" |
+        iconv -f LATIN1 -t "${3:-LATIN1}" >"$work/1/root/etc/default/rgkvfs-$1"
+    sh_on 1 "rm -rf /got /var/lib/rgkvfs-notify; echo off >/mnt/kv/.ctrl/backup; systemctl reset-failed
+        systemctl start rgkvfs-$1; grep -q ^hunter2 /got"
+}
+for service in backup notify; do
+    step "$service takes a password after a byte order mark" passes_password $service '\xef\xbb\xbfPASSWORD=hunter2'
+    step "after export" passes_password $service 'export PASSWORD=hunter2'
+    step "in Latin-1" passes_password $service 'PASSWORD=hunter2\xe4'
+    step "and in UTF-16" passes_password $service PASSWORD=hunter2 UTF-16
+done
+sh_on 1 'journalctl --sync; journalctl --all -o cat >/journal'
+step "the journal has the backups" grep -aq 'rgkvfs backup' "$work/1/root/journal"
+step "but not the password" test "$(grep -ac hunter2 "$work/1/root/journal")" = 0
+
 # ---- the services of the recipe, and containers ----
 
 bound=("BindsTo=$mount" "After=$mount" '[Service]')
