@@ -107,7 +107,7 @@ bool datadir_is_cloned(const char *dir, struct buf *why)
         return false;
     buf_printf(why,
                "%s is a copy of another node's data directory, and the cluster has refused it. To use this machine as "
-               "a new node, start it with an empty data directory: rgkvfs connect --fresh TOKEN MOUNTPOINT. If the "
+               "a new node, start it with an empty data directory: rgkvfs connect --fresh - MOUNTPOINT. If the "
                "other node is gone for ever, remove %s: see \"A machine was cloned\" in rgkv-recovery(7)",
                dir, path);
     return true;

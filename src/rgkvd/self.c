@@ -48,7 +48,7 @@ static enum rgkv_err listen_toward_controllers(struct options *o, const struct m
     addr_list_add_all(&peers, o->controllers, o->n_controllers);
     if (!peers.n)
         return FAILURE(why, RGKV_INVALID,
-                       "the data directory belongs to no cluster: run rgkvfs connect TOKEN MOUNTPOINT, or give "
+                       "the data directory belongs to no cluster: run rgkvfs connect - MOUNTPOINT, or give "
                        "--controllers");
     if (!own_addr_toward(peers.addrs, peers.n, is_auto(o) ? o->listen : m->addr, addr) &&
         !(alone && own_addr_successor(m->addr, addr)))

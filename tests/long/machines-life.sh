@@ -21,7 +21,7 @@ interrupted() {
     local most_ms ms signals=(KILL INT TERM HUP)
     for most_ms in 30 150 600 2000; do
         ms=$((1 + RANDOM % most_ms))
-        on "$1" timeout -k 5 -s "${signals[RANDOM % 4]}" "${ms}e-3" rgkvfs "${@:2}" </dev/null || true
+        on "$1" timeout -k 5 -s "${signals[RANDOM % 4]}" "${ms}e-3" rgkvfs "${@:2}" <<<"${token:-}" || true
     done >/dev/null 2>&1
     run "$@"
 }
@@ -44,10 +44,10 @@ voters() {
 # ---- three commands ----
 
 manual() {
-    typed "man/rgkv-setup.7.md#Setting up with init and connect" "rgkvfs $1" | sed "s/rgkvfs //; s/TOKEN/${token:-}/"
+    typed "man/rgkv-setup.7.md#Setting up with init and connect" "rgkvfs $1" | sed 's/rgkvfs //; s/ <<<.*//'
 }
 # shellcheck disable=SC2046 # the words of the command
-types_manual() { interrupted "$1" $(manual "$2"); }
+types_manual() { interrupted "$1" $(manual "$2") <<<"${token:-}"; }
 step "a private store with a file" on 1 sh -ec 'mkdir -p /mnt/kv; rgkvfs /mnt/kv; echo hello >/mnt/kv/greeting'
 step "init" types_manual 1 init
 token=$(grep -om 1 'rgkv1-[^ ]*' "$work/said")

@@ -256,16 +256,18 @@ static enum rgkv_err start_mount(struct init *in, struct buf *why)
     return err ? err : services_start_mount(&in->services, why);
 }
 
+/* Prints the command for the other machines. It passes the token in a here-string, which no process has among its
+ * arguments, even behind sudo or ssh. With `echo TOKEN |`, a sudo in front would log the token. */
 static enum rgkv_err print_next_line(struct init *in, struct buf *why)
 {
     const char *mountpoint = in->services.mountpoint;
     struct buf line = {0};
-    enum rgkv_err err = tokens_add(&in->cluster, &in->host.key, TOKEN_NODE, in->args.ttl_s, &line, why);
-    buf_put_u8(&line, ' ');
     quote_shell(&line, bytes_str(mountpoint));
+    buf_printf(&line, " <<< ");
+    enum rgkv_err err = tokens_add(&in->cluster, &in->host.key, TOKEN_NODE, in->args.ttl_s, &line, why);
     if (!err)
-        printf("%s serves files.%s\nRun this as root on each additional machine, within an hour:\n\n"
-               "    rgkvfs connect %s\n\nKeep the line secret. rgkvfs token prints a new token.\n",
+        printf("%s serves files.%s\nRun this as root in bash or zsh on each additional machine, within an hour:\n\n"
+               "    rgkvfs connect - %s\n\nKeep the line secret. rgkvfs token prints a new token.\n",
                mountpoint,
                in->cluster.view.n_controllers < COPIES ? " They rest on one disk until the cluster has three machines."
                                                        : "",

@@ -70,7 +70,7 @@ static enum rgkv_err add(struct token_command *t, struct buf *out, struct buf *w
     enum rgkv_err err = tokens_add(&t->cluster, &t->key, client ? TOKEN_CLIENT : TOKEN_NODE, t->args.ttl_s, out, why);
     buf_put_u8(out, '\n');
     if (!err && isatty(STDOUT_FILENO))
-        fprintf(stderr, "On each new machine, run rgkvfs connect %sTOKEN MOUNTPOINT with this token:\n",
+        fprintf(stderr, "On each new machine, run rgkvfs connect %s- MOUNTPOINT, and paste this token:\n",
                 client ? "--client " : "");
     return err;
 }

@@ -1,6 +1,6 @@
 #include "fuse/cli/frame/hints.h"
 
-#define ADD_MACHINE "to add a machine, run rgkvfs token on a member, and rgkvfs connect TOKEN MOUNTPOINT on the new one"
+#define ADD_MACHINE "to add a machine, run rgkvfs token on a member, and rgkvfs connect - MOUNTPOINT on the new one"
 #define REMOVE_MACHINE "to take a machine out of the cluster, run rgkvfs remove HOST"
 
 static const struct hint {

@@ -23,7 +23,7 @@ void advise_token(const struct status *s, struct problem *p, const char *sentenc
     if (stuck_for_files(s) || s->view->format < FORMAT_MACHINES)
         return;
     struct remedy *r = remedy_add(p, REMEDY_ADD_MACHINE, NULL,
-                                  "%s Run `rgkvfs connect TOKEN MOUNTPOINT` there, with a new token.", sentence);
+                                  "%s Run `rgkvfs connect - MOUNTPOINT` there, and paste a new token.", sentence);
     remedy_put_words(r, "rgkvfs token");
 }
 

@@ -8,7 +8,7 @@
 /* Ends the message about a lost file that holds the node's identity. */
 #define LAST_WORDS_IDENTITY                                                                                            \
     ": put that file back. A node has lost its identity without it. If it has no peers, restore a backup into a new "  \
-    "cluster. Otherwise get a token on another machine, and run: rgkvfs connect --fresh TOKEN MOUNTPOINT"
+    "cluster. Otherwise get a token on another machine, and run: rgkvfs connect --fresh - MOUNTPOINT"
 
 void last_words_put_recovery(const char *data_dir, struct buf *line); /* Ends the message about a damaged copy. */
 /* Replaces the problem's advice with the remedies in the last line of a private store's node. */

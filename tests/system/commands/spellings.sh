@@ -87,9 +87,9 @@ spellings() {
 3|run rgkvfs plugin enable|plugin install rgkvfs
 3|run rgkvfs volume ls|plugin ls
 1|root|plugin kv1
-3|rgkvfs connect TOKEN|join --token SWMTKN-1 kv1:2377
+3|rgkvfs connect - MOUNTPOINT|join --token SWMTKN-1 kv1:2377
 3|rgkvfs remove HOST|leave
-3|rgkvfs connect TOKEN|swarm join kv1
+3|rgkvfs connect - MOUNTPOINT|swarm join kv1
 3|run rgkvfs verify|scrub
 3|run rgkvfs volume ls|list
 3|run rgkvfs volume mount NAME|mount db /mnt/db

@@ -23,7 +23,8 @@ check "the mount has allow_other and hard" grep -qx RGKVFS_OPTIONS=allow_other,h
 check "the node keeps its options" grep -q -e '--memory-bytes 64M' "$work/1/etc/default/rgkvd"
 check "the policy can be changed" put 1 .ctrl/machines "heal off"
 before=$(settings 1; get 1 .ctrl/machines | grep heal)
-says 0 "rgkvfs connect rgkv1-" 1 init /mnt/kv
+says 0 "rgkvfs connect - /mnt/kv <<< rgkv1-" 1 init /mnt/kv
+connect_line=$(grep rgkv1- "$work/out")
 check_same "a second init changes nothing" "$(settings 1; get 1 .ctrl/machines | grep heal)" "$before"
 
 # ---- connect ----
@@ -41,6 +42,10 @@ if has nft "blocked ports" && block 1; then
     on 2 nft delete table inet t
 fi
 check_same "a refused connect writes nothing" "$(settings 2)" "$blank"
+# The function shows the arguments that ps would show.
+check "the printed line works" on 2 bash -c \
+    "rgkvfs() { echo \"\$*\" >'$work/arguments'; '$rgkvfs' \"\$@\"; }; $connect_line >'$work/out'"
+check_same "without the token among its arguments" "$(cat "$work/arguments")" "connect - /mnt/kv"
 set_up 2 connect "$token" /mnt/kv
 check_same "the second machine has the files" "$(get 2 a)" first
 says 1 "set up already" 2 init /mnt/kv
