@@ -123,6 +123,11 @@ enum rgkv_err address_await_knock(int listener, const char *addr, struct buf *wh
     struct pollfd p = {.fd = listener, .events = POLLIN};
     if (TEMP_FAILURE_RETRY(poll(&p, 1, KNOCK_MS)) == 1)
         return RGKV_OK;
+    if (addr_names_loopback(addr))
+        return FAILURE(why, RGKV_UNREACHABLE,
+                       "%s is a loopback address, which other machines cannot reach: give a network address with "
+                       "--address",
+                       addr);
     return FAILURE(
         why, RGKV_UNREACHABLE,
         "the cluster cannot connect to this machine at %s: open TCP port %s in the firewall, or give another "
