@@ -354,7 +354,6 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
     reset_dissent(d);
     struct server_options s = server_options(d);
     s.identity = identity;
-    s.tcp_needs_key = d->options.tcp_needs_key;
     s.both = identity && d->options.insecure;
     d->keyed = identity != NULL;
     err = server_new(&s, &d->server, why);

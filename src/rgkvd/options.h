@@ -40,7 +40,6 @@ struct options {
     int nice;                   /* of the loop's thread; 0: as the process */
     uint64_t election_us, heartbeat_us;
     bool insecure;
-    bool tcp_needs_key;
     bool die_with_parent;
     uint64_t parent;            /* the process id that must be the parent; 0: any but init */
 };

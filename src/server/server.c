@@ -453,19 +453,11 @@ static enum rgkv_err start_listener(struct server *s, const struct server_option
     return listener_start(&s->listener, s->addr, on_connection, why);
 }
 
-static bool stays_on_loopback(const struct server *s, const struct server_options *o)
+/* A node with a secret admits its own user and root without a key only on its local socket, because a TCP connection
+ * may come from a forwarder (net/local.h). */
+static enum rgkv_err start_local(struct server *s, struct buf *why)
 {
-    struct sockaddr_storage sa;
-    int len = sizeof(sa);
-    if (uv_tcp_getsockname(&s->listener, (struct sockaddr *)&sa, &len) != 0)
-        return false;
-    return addr_is_loopback((struct sockaddr *)&sa) && (!o->advertise || addr_names_loopback(o->advertise));
-}
-
-/* Mounts before 0.10.0 cannot use a local socket, so a node on loopback does without one. */
-static enum rgkv_err start_local(struct server *s, const struct server_options *o, struct buf *why)
-{
-    if (!s->identity || s->both || (!o->tcp_needs_key && stays_on_loopback(s, o)))
+    if (!s->identity || s->both)
         return RGKV_OK;
     s->handshake.local_addr = s->local_addr;
     return local_listen(&s->local, on_connection, s->local_addr, why);
@@ -530,7 +522,7 @@ static enum rgkv_err start(struct server *s, const struct server_options *o, str
 {
     enum rgkv_err err = start_listener(s, o, why);
     if (!err)
-        err = start_local(s, o, why);
+        err = start_local(s, why);
     if (!err)
         err = start_stores(s, o, why);
     if (!err)

@@ -39,7 +39,6 @@ struct server_options {
     bool beyond_loopback;
     struct tls_identity *identity; /* NULL: an open node, in clear text. Taken, also when it fails */
     bool both;                    /* clear text is taken beside it, as long as the cluster gets its keys */
-    bool tcp_needs_key;           /* also if it listens on and advertises a loopback address (net/local.h) */
     uint64_t memory_bytes;        /* The budget of the whole process (memory_limit.h). 0: none. */
     uint64_t table_budget_bytes;
     int compaction_nice;          /* store/rocks/table_rocks.h */

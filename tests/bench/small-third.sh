@@ -17,9 +17,10 @@ python3 "$top_srcdir/tests/lib/proxy.py" run "$work/net" 1 "${node_addr[3]}=$rea
 mount_pids+=($!)
 disown $!
 wait_until 20 test -S "$work/net" || die "no proxy"
+node_options=(--insecure) # The proxy needs clear text over TCP.
 node_again 1
 node_again 2
-node_options=(--avoid-leading --listen "$real" --advertise "${node_addr[3]}")
+node_options+=(--avoid-leading --listen "$real" --advertise "${node_addr[3]}")
 faulty_start 3 RGKV_FAULT_DELAY_MS=100 RGKV_FAULT_CALLS=s RGKV_FAULT_WHILE="$work/slow"
 mount_start a allow_other || exit 1
 join_all 101 || exit 1

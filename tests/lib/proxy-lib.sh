@@ -1,4 +1,5 @@
 # A cluster whose every connection passes through proxy.py, which can be told to misbehave. Bash; after scenario-lib.sh.
+# The cluster has no secret, because the proxy needs clear text over TCP.
 #
 #     proxied_start 12 3 10            # as nodes_start: nodes, controllers, shards
 #     net faults delay_ms=26 …         # proxy.py says which commands there are
@@ -30,7 +31,7 @@ proxied_start() {
     for ((i = 1; i <= n_nodes; i++)); do
         node_addr[$i]=127.0.0.1:${ports[$i - 1]}
         node_real[$i]=127.0.0.1:${ports[$n_nodes + $i - 1]}
-        node_extra[$i]="--listen ${node_real[$i]} --advertise ${node_addr[$i]}"
+        node_extra[$i]="--insecure --listen ${node_real[$i]} --advertise ${node_addr[$i]}"
         pairs+=("${node_addr[$i]}=${node_real[$i]}")
         [ "$i" -gt "${2:-3}" ] || controllers=$controllers${controllers:+,}${node_addr[$i]}
     done

@@ -4,7 +4,9 @@
 #     links_start
 #     link_to 4 10      # 10 Mbit/s for all connections to node 4 together. The other direction has no limit.
 
+# Call this before the nodes start. They get no secret, because they would otherwise bypass TCP by their local sockets.
 links_start() {
+    node_options+=(--insecure)
     [ "$(ip -o link show up | wc -l)" = 1 ] || die "the test needs a network of its own"
     tc qdisc add dev lo root handle 1: htb || skip "this kernel has no htb"
 }

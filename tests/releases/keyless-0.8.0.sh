@@ -18,7 +18,7 @@ check "it is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/keyless"
 
 node_kill 1 TERM
 install -m 755 "$new_rgkvd" "$work/rgkvd"
-node_start 1 --tcp-needs-key
+node_start 1
 check "it writes to the new node" dd of="$work/keyless/g" status=none <<<new
 check_same "and reads" "$(cat "$work/keyless/f" "$m/g" | xargs)" "old new"
 done_testing

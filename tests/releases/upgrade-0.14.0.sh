@@ -53,7 +53,7 @@ replace_in_mid_move() {
     check_work "replaced-$((++replaced))"
 }
 
-node_options=("${extent_options[@]}")
+node_options+=("${extent_options[@]}")
 rgkvd=${node_program[old]} nodes_start 4 3 8
 rgkvfs=${mount_program[old]} mount_start a timeout=60 && mount_start b timeout=60 || exit 1
 join_group 101 1 2 3 || exit 1

@@ -191,7 +191,7 @@ void services_print_commands(const struct services *s, bool node, bool mount, co
     struct buf text = {0};
     buf_printf(&text, "The files are written, but this machine has no systemd. Run this now, and at each boot:\n");
     if (node && !host_node_runs()) {
-        put_command("rgkvd", "--tcp-needs-key --config " SETUP_NODE_FILE " --data", host_data_dir(), &text);
+        put_command("rgkvd", "--config " SETUP_NODE_FILE " --data", host_data_dir(), &text);
         buf_printf(&text, " &");
     }
     if (mount && !services_is_mounted(s))

@@ -42,6 +42,7 @@ check_fails "no data directory is left by a refused command line" test -e "$work
 
 # ---- the cluster that must not suffer from any of this ----
 
+node_options=(--insecure) # The garbage below must reach the parser of frames, and not end at the lack of a key.
 nodes_start 3
 mount_start a || exit 1
 join_all 101 || exit 1
@@ -191,7 +192,8 @@ mount_stop a
 for i in 1 2 3; do node_kill "$i"; done
 rm -rf "$work/node1" "$work/logs"/node1.*
 controllers=$there
-"$rgkvd" --listen "$here" --advertise "$there" --data "$work/node1" --controllers "$there" --shards 4 >"$work/node1.log" 2>&1 &
+"$rgkvd" --listen "$here" --advertise "$there" --data "$work/node1" --controllers "$there" --shards 4 --insecure \
+    >"$work/node1.log" 2>&1 &
 node_pid[1]=$!
 node_addr[1]=$there
 python3 "$hostile" proxy "$other_port" "$here" "$work/said" 2>/dev/null &

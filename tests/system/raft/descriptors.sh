@@ -22,7 +22,7 @@ print(len(held), flush=True)
 signal.pause()
 P
 
-node_options=(--snapshot-bytes 20000)
+node_options=(--snapshot-bytes 20000 --insecure) # With a secret the node would admit none of these connections.
 ulimit -n 160 || skip "the limit of open files cannot be lowered"
 nodes_start 1
 mount_start a || exit 1

@@ -106,16 +106,16 @@ is_refused "another machine behind the user's own forwarder" $outer elsewhere
 forwarder_stop
 forwarder_start 0 $looped
 new_node $inner $looped
-check "a forwarder admits another user, as the manual says" keyless $looped by 4344
-node_kill 1
-node_start 1 --advertise $looped --tcp-needs-key
-is_refused "with --tcp-needs-key that user" $looped by 4344
+is_refused "another user behind root's forwarder" $looped by 4344
 check "but not the node's user" keyless $looped by $user
+node_kill 1
+node_start 1 --advertise $looped --tcp-needs-key # The units of older releases pass this option.
+is_refused "with --tcp-needs-key that user, too," $looped by 4344
 
 # ---- a mount of root, and a node of another user ----
 
 forwarder_stop
-new_node $inner $inner --tcp-needs-key
+new_node $inner $inner
 mount_by root timeout=10 env RGKVFS_KEY="$absent"
 check_same "root reads without a key" "$(cat "$work/root/f")" private
 check "its mount is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/root"

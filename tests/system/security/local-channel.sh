@@ -8,7 +8,7 @@ limit 120
 bytes=$((2 << 20))
 control=$work/a/.ctrl
 
-as_other_user() { exec setpriv --reuid 4343 --regid 4343 --clear-groups "$work/rgkvd" "$@" --tcp-needs-key; }
+as_other_user() { exec setpriv --reuid 4343 --regid 4343 --clear-groups "$work/rgkvd" "$@"; }
 place() { echo "$(shard_of_name "$1") $2" >"$control/move" && settled a; }
 tcp_bytes() { awk '$1 == "lo:" { print $2 }' /proc/net/dev; }
 reads_right() { dd if="$work/$1/file" iflag=direct bs=512k status=none | cmp - "$work/data"; }

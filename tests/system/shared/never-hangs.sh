@@ -5,9 +5,10 @@ if [ -z "${RGKV_OWN_NETWORK:-}" ] && [ "$(id -u)" = 0 ] && unshare -n true 2>/de
     RGKV_OWN_NETWORK=1 exec unshare -n -- bash "$0" "$@"
 fi
 [ -z "${RGKV_OWN_NETWORK:-}" ] || ip link set lo up || exit 1
-. "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit "$([ -n "${RGKVFS_FULL:-}" ] && echo 600 || echo 110)"
-cluster_start 3
+node_options=(--insecure) # With a secret the mounts would use local sockets, which nft cannot cut.
+nodes_start 3
 mount_start a || exit 1
 mount_start hard hard || exit 1
 mount_start held hard || exit 1

@@ -117,6 +117,7 @@ mount_killed() {
 }
 
 ip link set lo up
+node_options=(--insecure) # With a secret the mounts would use local sockets, which nft cannot cut.
 nodes_start 3 3 64
 mount_start oracle timeout=60,cache=none || exit 1
 join_all 101 || exit 1

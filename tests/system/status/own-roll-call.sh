@@ -3,7 +3,6 @@
 # that connection for a forwarder, and log a refusal.
 . "${top_srcdir:-.}/tests/lib/http-lib.sh" || exit 1
 limit 90
-node_options+=(--tcp-needs-key)
 nodes_start 3
 mount_start a || exit 1
 join_all 101 || exit 1
