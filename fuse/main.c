@@ -450,7 +450,6 @@ static void release(struct program *p)
     kernel_free(p->mount.session);
     handover_free(p->handover);
     errlog_clear(&p->mount.errors);
-    buf_release(&p->mount.invite);
     if (p->mount.volume)
         volume_driver_free(&p->mount);
     lock_driver_free(&p->mount);

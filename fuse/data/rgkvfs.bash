@@ -84,6 +84,8 @@ _rgkvfs() {
         mapfile -t COMPREPLY < <(compgen -W "$verbs --help" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = token ] && [ "$COMP_CWORD" = 2 ]; then
         mapfile -t COMPREPLY < <(compgen -W "list revoke" -- "$cur")
+    elif [ "${COMP_WORDS[1]}" = invite ] && [ "$COMP_CWORD" -gt 1 ] && [ "$COMP_CWORD" -le 3 ] && [[ $cur != -* ]]; then
+        [ "$COMP_CWORD" = 2 ] || mapfile -t COMPREPLY < <(compgen -W "read write admin" -- "$cur")
     elif [[ ${COMP_WORDS[1]} =~ ^(grow|page)$ ]] && [ "$COMP_CWORD" = 2 ] && [[ $cur != [-./]* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "on off" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = plugin ] && [ "$COMP_CWORD" = 2 ]; then

@@ -47,6 +47,8 @@ void key_text_forget(struct key_text *t) { OPENSSL_cleanse(t, sizeof(*t)); }
 
 /* ---- text ---- */
 
+#define NAME_COMMENT "# credential: "
+
 static int digit(uint8_t c)
 {
     if (c >= '0' && c <= '9')
@@ -198,6 +200,22 @@ static unsigned join_lines(struct bytes text, struct buf *joined)
     return MAX(lines, 1u);
 }
 
+/* Finds the comment that names the credential. A comment that holds no valid name is ignored, like any other. */
+static void read_name(struct bytes text, struct key_text *t)
+{
+    for (struct bytes line; !t->name[0] && (line = bytes_take_word(&text, "\r\n")).len;) {
+        line = without_spaces(line);
+        if (!bytes_starts(line, bytes_str(NAME_COMMENT)))
+            continue;
+        struct bytes name = bytes_from(line, strlen(NAME_COMMENT));
+        bool valid = name.len <= KEY_NAME_BYTES_MAX;
+        for (size_t i = 0; i < name.len; i++)
+            valid &= name.data[i] > ' ' && name.data[i] <= '~';
+        if (valid)
+            memcpy(t->name, name.data, name.len);
+    }
+}
+
 /* The buffer will not move, and so it leaves no copy of a secret. */
 static struct buf secret_buffer(size_t bytes)
 {
@@ -223,6 +241,7 @@ enum rgkv_err key_text_parse(struct bytes text, struct key_text *ret_t, struct b
                                     : read_line(buf_bytes(&line), &t, why);
     if (err && lines > 1)
         buf_printf(why, " (a key is one line, but the file has %u: has a mail program or editor changed it?)", lines);
+    read_name(buf_bytes(&utf8), &t);
     if (!err)
         *ret_t = t;
     key_text_forget(&t);
@@ -271,4 +290,6 @@ void key_text_print(const struct key_text *t, struct buf *out)
     for (unsigned i = 0; i < t->n_at; i++)
         buf_printf(out, "%s%s", i ? "," : " at=", t->at[i]);
     buf_printf(out, "\n");
+    if (t->name[0])
+        buf_printf(out, NAME_COMMENT "%s\n", t->name);
 }

@@ -14,7 +14,10 @@
  * at       the controllers' addresses when the file was made: connections to them are always encrypted
  *
  * No value holds a space. Each HEX is ED25519_BYTES. A byte order mark, CRLF, blank lines, lines that begin with #
- * and spaces around words do not matter. */
+ * and spaces around words do not matter.
+ *
+ * The file of an invite has a second line, `# credential: NAME`. It tells people which credential the file holds, and
+ * gives no right. It is a comment because older releases refuse an unknown word. */
 #ifndef RGKV_TLS_KEY_H
 #define RGKV_TLS_KEY_H
 
@@ -22,6 +25,7 @@
 
 #define ED25519_BYTES 32u
 #define KEY_TEXT_BYTES_MAX 4096u
+#define KEY_NAME_BYTES_MAX 64u
 
 struct key_secret {
     uint8_t secret[ED25519_BYTES];
@@ -31,6 +35,7 @@ struct key_text {
     bool has_cluster, has_before, has_replaces, has_node, has_pin, has_own, once;
     struct key_secret cluster, before, node, own;
     uint8_t replaces[ED25519_BYTES], pin[ED25519_BYTES];
+    char name[KEY_NAME_BYTES_MAX + 1]; /* Of the credential, or "". */
     char path[KEY_BYTES_MAX + 1];
     unsigned n_at;
     char at[MEMBERS_MAX][ADDR_BYTES_MAX];

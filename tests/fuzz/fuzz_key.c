@@ -20,7 +20,7 @@ static void text(struct bytes in)
         key_text_print(&t, &out);
         err = key_text_parse(buf_bytes(&out), &again, &why);
         ASSERT(!err && memcmp(&t.cluster, &again.cluster, sizeof(t.cluster)) == 0 && t.n_at == again.n_at &&
-               t.has_node == again.has_node);
+               t.has_node == again.has_node && !strcmp(t.name, again.name));
     }
     buf_release(&why);
     buf_release(&out);

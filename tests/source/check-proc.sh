@@ -22,12 +22,13 @@ only '"/proc(/?"|/%|/[0-9])' "another process is read only through caller/procfs
 # Of the mount's own files these take no lock that a program can hold. polling.c reads `cgroup` in a reader.
 unless='"/proc/self(/(exe|fd|fdinfo|mountinfo|oom_score_adj)\b|")'
 only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" \
-    core/caller/procfs.c mount/polling.c plugin/attach/containers.c
+    core/caller/procfs.c mount/polling.c plugin/attach/containers.c shared/open/race.c
 unless='^$'
 only '\b(fuse_req_getgroups|process_vm_readv|ptrace)\(' "this call can wait for the program" core/caller/uring.c
-only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|identity_of_thread)\(' \
+only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|task_namespace|identity_of_thread)\(' \
     "add the file to this check if the thread surely waits for a reply: see caller/procfs.h" \
     core/caller/procfs.c core/caller/proc.c core/caller/identity.c core/call/interrupt.c core/call/privacy.c \
     shared/ops/lifetime.c shared/ops/ops_file.c shared/ops/ops_xattr.c virtual/control/control_file.c \
+    shared/open/race.c virtual/control/container.c virtual/control/invite_file.c \
     virtual/snapshot/lists.c virtual/txn/file.c virtual/watch/reader.c
 exit $bad

@@ -252,10 +252,12 @@ static int run_on_mount(const struct command *c, struct invocation in, struct bu
 {
     char found[PATH_MAX];
     bool is_help = !strcmp(c->name, "help");
-    int code;
+    int code, operands = 0;
+    if (c->count_operands && c->count_operands(&in, &operands, why))
+        return COMMAND_WRONG;
     if (in.cluster && (in.cluster[0] || !in.n_words) && run_on_cluster(c, &in, &code, why))
         return code;
-    int number = take_mount(c, &in, why);
+    int number = in.n_words > operands ? take_mount(c, &in, why) : 0;
     if (number == EHOSTDOWN)
         return command_end(RGKV_UNREACHABLE, why);
     if (number)

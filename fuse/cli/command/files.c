@@ -45,13 +45,13 @@ static int code_of(int number)
     return number == EHOSTDOWN || number == ETIMEDOUT || number == EKEYREJECTED ? COMMAND_DOWN : COMMAND_REFUSED;
 }
 
-int command_write_file(const char *mount, const char *name, char *const *words, int n)
+int command_ask_file(const char *mount, const char *name, char *const *words, int n, struct buf *answer)
 {
     struct buf text = {0};
     for (int i = 0; i < n; i++)
         buf_printf(&text, "%s%s", i ? " " : "", words[i]);
     buf_printf(&text, "\n");
-    struct written w = reply_write(mount, name, buf_bytes(&text));
+    struct written w = reply_ask(mount, name, buf_bytes(&text), answer);
     if (w.opened)
         print_outcome(name, &w);
     else
@@ -59,6 +59,11 @@ int command_write_file(const char *mount, const char *name, char *const *words, 
     buf_release(&text);
     buf_release(&w.reasons);
     return w.number ? code_of(w.number) : COMMAND_OK;
+}
+
+int command_write_file(const char *mount, const char *name, char *const *words, int n)
+{
+    return command_ask_file(mount, name, words, n, NULL);
 }
 
 int command_write(const struct invocation *in)

@@ -265,8 +265,18 @@ const struct command commands[] = {
         .run = command_notify,
     },
     {
+        .name = "invite",
+        .topic = "Access, containers",
+        .operands = "NAME read|write|admin [PATH] [max=SIZE]",
+        .summary = "create a credential for another machine, and print its key file",
+        .details = "read and write need PATH, a directory below the cluster's root, or / for all files. max= sets a\n"
+                   "quota. The key file works once, and within an hour. See rgkv-security(7).\n\n"
+                   "  (umask 077; rgkvfs invite web write projects/web > web.key)\n",
+        .count_operands = command_invite_operands,
+        .run = command_invite,
+    },
+    {
         .name = "plugin",
-        .topic = "Containers, owners",
         .operands = "[CONTROLLER,...] [-o OPTIONS] | ACTION [ARGUMENT...]",
         .summary = "give Docker, Podman, k3s and Nomad volumes that exist on all machines",
         .details = "Without an action it serves the engines on /run/docker/plugins/rgkvfs.sock, and gives each mount\n"

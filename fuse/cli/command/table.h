@@ -29,6 +29,8 @@ struct command {
 
     /* Prints the help instead of `operands`, `summary` and `details`; or NULL. `word` is the next word, or NULL. */
     void (*help)(const char *word);
+    /* For operands that may contain a slash: counts the words that are not MOUNTPOINT, or refuses them. Or NULL. */
+    enum rgkv_err (*count_operands)(const struct invocation *in, int *ret_n, struct buf *why);
     void (*prepare)(const struct invocation *in); /* It runs before anything is printed or read. It may be NULL. */
     /* The command without a mount (unmounted.h), or NULL. Such a command has ARG_CLUSTER. */
     int (*unmounted)(const struct target *t, const struct invocation *in, struct buf *why);
@@ -43,6 +45,8 @@ int command_connect(const struct invocation *in);
 int command_resume(const struct invocation *in);
 int command_going_down(const struct invocation *in);
 int command_init(const struct invocation *in);
+int command_invite(const struct invocation *in);
+MUST_USE enum rgkv_err command_invite_operands(const struct invocation *in, int *ret_n, struct buf *why);
 int command_notify(const struct invocation *in);
 int command_page(const struct invocation *in);
 int command_plugin(const struct invocation *in);

@@ -42,21 +42,28 @@ int reply_probe(const char *mount, const char *name)
 }
 
 /* Retries after EINTR unless the time limit has expired, because Ctrl-Z causes EINTR, too. */
-static int read_file(const char *path, const struct patience *p, struct buf *out)
+static int read_to_end(int fd, const struct patience *p, struct buf *out)
 {
     char block[BLOCK_BYTES];
     size_t before = out->len;
-    int fd = open(path, O_RDONLY | O_CLOEXEC), number = 0;
-    if (fd < 0)
-        return errno;
+    int number = 0;
     for (ssize_t n; !number && (n = read(fd, block, sizeof block));)
         if (n > 0)
             buf_put(out, bytes_of(block, (size_t)n));
         else if (errno != EINTR || (p && p->expired))
             number = errno;
-    close(fd);
     if (number)
         out->len = before;
+    return number;
+}
+
+static int read_file(const char *path, const struct patience *p, struct buf *out)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno;
+    int number = read_to_end(fd, p, out);
+    close(fd);
     return errno = number;
 }
 
@@ -192,12 +199,16 @@ void reply_find_reasons(const struct error_log *before, const struct error_log *
 
 /* ---- changes ---- */
 
+bool reply_version_is_since(const char *version, const char *release)
+{
+    return strverscmp(version + strcspn(version, "0123456789"), release) >= 0;
+}
+
 static bool is_since(const char *mount, const char *release)
 {
     struct buf text = {0};
     (void)reply_read(mount, "version", &text);
-    const char *version = buf_string(&text);
-    bool is_newer = strverscmp(version + strcspn(version, "0123456789"), release) >= 0;
+    bool is_newer = reply_version_is_since(buf_string(&text), release);
     buf_release(&text);
     return is_newer;
 }
@@ -224,7 +235,7 @@ void reply_explain_silence(int number, struct buf *reason)
     buf_printf(reason, PATIENCE_SILENT "; %s\n", number == ETIMEDOUT ? PATIENCE_UNKNOWN : "nothing was applied");
 }
 
-struct written reply_write(const char *mount, const char *name, struct bytes text)
+struct written reply_ask(const char *mount, const char *name, struct bytes text, struct buf *answer)
 {
     struct patience p;
     bool has_own = is_since(mount, REASONS_RELEASE);
@@ -243,10 +254,19 @@ struct written reply_write(const char *mount, const char *name, struct bytes tex
         read_own_reasons(fd, &w.reasons);
     else
         reply_read_reasons(mount, &before, (struct logged_call){"ctrl-write", name, w.number}, &w.reasons);
+    if (answer && !w.number) {
+        patience_begin(&p, PATIENCE_READS);
+        w.number = patience_end(&p, read_to_end(fd, &p, answer));
+    }
     if (w.opened) {
         reply_explain_silence(w.number, &w.reasons);
         close(fd);
     }
     buf_release(&before.text);
     return w;
+}
+
+struct written reply_write(const char *mount, const char *name, struct bytes text)
+{
+    return reply_ask(mount, name, text, NULL);
 }

@@ -42,6 +42,11 @@ struct written {
 
 /* Writes the text with one call. The caller releases `reasons`. */
 struct written reply_write(const char *mount, const char *name, struct bytes text);
+/* The same, and after a success it appends the answer that the same descriptor reads, unless `answer` is NULL. If that
+ * read fails, `number` is its errno. */
+struct written reply_ask(const char *mount, const char *name, struct bytes text, struct buf *answer);
+/* True if the text of the file `version` names that release or a later one. Pure. */
+bool reply_version_is_since(const char *version, const char *release);
 /* Replaces the reason of a change that got no answer, if it is missing or blames a signal. */
 void reply_explain_silence(int number, struct buf *reason);
 

@@ -29,7 +29,7 @@ enum answer { ANSWER_NO, ANSWER_UNKNOWN, ANSWER_YES }; /* An upgrade saves these
     X(IS_URING_WORKER, false, "a call that no poll has announced may repeat an offset")                                \
     X(HAS_CAPABILITY, false, "modes apply to root, too")                                                               \
     X(HAS_GROUP_RIGHT, false, "a right counts only if both the group and others have it")                              \
-    X(SHARES_MOUNTS, false, "the mount refuses an order to upgrade")                                                   \
+    X(SHARES_MOUNTS, false, "the mount refuses an order to upgrade, and administration")                               \
     X(ADDS_WATCH, false, "a lookup starts no subscription")                                                            \
     X(ENTERS_DIRECTORY, false, "a replay spares no working directory")
 

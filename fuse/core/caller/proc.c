@@ -52,6 +52,8 @@ struct task_status task_status(int tid)
     return s;
 }
 
+uint64_t task_namespace(int tid, const char *kind) { return procfs_waiter_namespace(tid, kind); }
+
 struct task_call proc_call(const char *syscall)
 {
     if (!isdigit((unsigned char)*syscall))

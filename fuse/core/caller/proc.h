@@ -17,6 +17,10 @@ struct task_status {
 struct task_status task_status(int tid);            /* Only for a waiter (procfs.h). */
 struct task_status proc_status(const char *status); /* Pure: of a /proc/TID/status. */
 
+/* The number of a thread's namespace of that kind, such as "mnt"; 0: it cannot be seen. Only for a waiter, and for the
+ * mount itself. The kernel reuses the number when the namespace has ended. */
+uint64_t task_namespace(int tid, const char *kind);
+
 /* The system call in which a thread waits. */
 struct task_call {
     uint64_t hash; /* Of the call's number, arguments and place in the program. 0: it cannot be seen. */

@@ -192,3 +192,11 @@ bool procfs_waiter_shares_user_namespace(int tid)
         return errno == ENOENT; /* The kernel has no user namespaces. */
     return !stat(path, &theirs) && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
 }
+
+uint64_t procfs_waiter_namespace(int tid, const char *kind)
+{
+    char file[16], path[PATH_BYTES];
+    struct stat st;
+    (void)snprintf(file, sizeof file, "ns/%s", kind);
+    return make_path(path, tid, file) && !stat(path, &st) ? st.st_ino : 0;
+}

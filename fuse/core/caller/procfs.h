@@ -53,5 +53,6 @@ bool procfs_own_thread_runs(int tid);                     /* It runs or is ready
  * be waiting. */
 MUST_USE bool procfs_read_waiter_status(int tid, struct buf *out); /* As procfs_read(). */
 bool procfs_waiter_shares_user_namespace(int tid);                 /* Not for a FLUSH, which may come from execve(2). */
+uint64_t procfs_waiter_namespace(int tid, const char *kind);       /* As task_namespace(). Not for a FLUSH either. */
 
 #endif

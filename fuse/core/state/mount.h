@@ -60,7 +60,7 @@ struct mount {
     struct snapshots *snapshots;   /* snapshot/snapshot.h; NULL until it is needed */
     struct watch_nodes *watch_nodes; /* watch/watch.h; NULL until it is needed */
     struct call *calls;            /* under way; a list by call.h */
-    struct buf invite;             /* the newest one's key file: /.ctrl/invite */
+    struct invites *invites;       /* control/invite_file.h; NULL until it is needed */
     uint64_t last_call;
     struct interrupts *interrupts;
     struct notifier *notifier;     /* call/notifier.h; NULL when the mount ends */

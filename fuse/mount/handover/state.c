@@ -5,6 +5,7 @@
 #include "fuse/core/caller/record.h"
 #include "fuse/virtual/control/control_tree.h"
 #include "fuse/virtual/control/events.h"
+#include "fuse/virtual/control/invite_file.h"
 #include "fuse/shared/inotify/inotify.h"
 #include "fuse/shared/kernel/timeouts.h"
 #include "fuse/shared/lock/takers.h"
@@ -126,7 +127,8 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, 8, open_files_archive, m);
     ARCHIVE_PART(a, 9, errlog_archive, &m->errors);
     ARCHIVE_PART(a, 10, space_archive, &m->space);
-    archive_buf(a, 11, &m->invite);
+    invites_archive(a, ARCHIVE_OPTIONAL, &m->invites);
+    invites_inherit(m, archive_bytes(a, 11, BYTES_EMPTY));
     ARCHIVE_NUMBER(a, 12, m->cache.has_names);
     virtual_trees_archive(a, m); /* The tags 13 and 14. */
     owner_driver_archive(a, 15, m);

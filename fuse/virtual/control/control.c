@@ -1,6 +1,8 @@
 #include "fuse/virtual/control/control.h"
 
 #include "fuse/core/call/xattr_reply.h"
+#include "fuse/virtual/control/container.h"
+#include "fuse/virtual/control/invite_file.h"
 
 #define SIZE_US 200000u
 
@@ -25,6 +27,8 @@ static void stat_of(const struct mount *m, uint64_t id, struct stat *ret_st)
     ret_st->st_gid = m->gid;
     ret_st->st_mode = (r->directory ? S_IFDIR : S_IFREG) | mode_of(m, r);
     ret_st->st_size = control_local_text(m, r->kind, &text) ? (off_t)text.len : 0;
+    if (r->kind == CONTROL_INVITE && invites_key_bytes(m))
+        ret_st->st_size = (off_t)invites_key_bytes(m);
     ret_st->st_blksize = 4096;
     buf_release(&text);
 }
@@ -101,7 +105,12 @@ static void control_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, i
         fuse_reply_err(req, EROFS);
         return;
     }
-    if (control_row(ino)->kind == CONTROL_ERROR && to_set & FUSE_SET_ATTR_SIZE && !attr->st_size)
+    bool clears = control_row(ino)->kind == CONTROL_ERROR && to_set & FUSE_SET_ATTR_SIZE && !attr->st_size;
+    if (clears && container_confines(req)) {
+        fuse_reply_err(req, EPERM);
+        return;
+    }
+    if (clears)
         errlog_clear(&m->errors);
     reply_now(req, ino); /* truncation: `echo >` */
 }
@@ -347,4 +356,5 @@ const struct virtual_tree control_tree = {
     .repeats_reads = true,
     .file = {FH_CONTROL_FILE, control_file_archive, control_file_release},
     .dir = {FH_CONTROL_DIR, control_dir_archive, dir_free},
+    .release = invites_release,
 };

@@ -5,7 +5,8 @@
  *   control_write.c  what is written, understood    control_metrics.c  this mount's part of metrics
  *   control_help.c   what the tree says of itself  control_status.c  the file status, and the directory json
  *   control_keys.c   the files keys and invite       control_locks.c  the file locks
- *   control_volumes.c  the file volumes            control_damaged.c  the file damaged */
+ *   control_volumes.c  the file volumes            control_damaged.c  the file damaged
+ *   invite_file.c    who reads a new key file      container.c      who may not administer */
 #ifndef RGKV_FUSE_CONTROL_H
 #define RGKV_FUSE_CONTROL_H
 
@@ -62,8 +63,14 @@ bool control_is_filler(struct bytes typed, bool continued);
 MUST_USE enum rgkv_err control_obey(struct mount *m, enum control_kind kind, struct bytes text, struct buf *why);
 
 /* control_keys.c */
+struct keys_writer {
+    struct buf *reasons;        /* reasons.h */
+    struct invite_file *invite; /* NULL for the file `keys`. */
+    void (*ended)(void *file);  /* The write calls this last, and uses the two pointers until then. */
+    void *file;
+};
 void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size, off_t off);
-void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text);
+void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text, struct keys_writer writer);
 
 /* control_status.c. `text` is as for control_locks_read(). */
 void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t opener_uid, struct buf *text,

@@ -4,8 +4,10 @@
 
 #include "ctrl/snapshot/schedule.h"
 #include "fuse/core/call/sleep.h"
+#include "fuse/virtual/control/container.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/control/events.h"
+#include "fuse/virtual/control/invite_file.h"
 #include "fuse/virtual/control/join_check.h"
 #include "fuse/virtual/control/reasons.h"
 #include "fuse/shared/lock/driver.h"
@@ -28,6 +30,7 @@ struct control_file {
     struct buf rules;              /* What this descriptor has set in `schedule`. Its next write adds to it. */
     struct buf reasons;            /* Those of its last write (reasons.h). */
     struct event_reader *events;   /* of the file `events` */
+    struct invite_file *invite;    /* of the file `invite` */
     struct identity opener;        /* of the status, or of a file that has paths (control_has_paths) */
     unsigned held;
     bool released;
@@ -62,8 +65,17 @@ static void file_collect(struct control_file *f)
     buf_release(&f->reasons);
     identity_release(&f->opener);
     event_reader_free(f->events);
+    invite_file_free(f->invite);
     fh_free(f->fh);
     mem_free(f);
+}
+
+/* Ends a call's use of the file. */
+static void file_let_go(void *file)
+{
+    struct control_file *f = file;
+    f->held--;
+    file_collect(f);
 }
 
 static void file_call_release(struct call *call)
@@ -72,8 +84,7 @@ static void file_call_release(struct call *call)
     if (c->command)
         control_written_release(c->command);
     mem_free(c->command);
-    c->file->held--;
-    file_collect(c->file);
+    file_let_go(c->file);
 }
 
 static void note_path(struct call *c, uint64_t id)
@@ -101,10 +112,13 @@ static bool permitted(const struct control_row *r, int flags)
     return (!reads || (r->mode & 0400)) && (!writes || (r->mode & 0200));
 }
 
-static const char *refusal(const struct control_row *r, const struct mount *m, uid_t uid, int flags, int *ret_number)
+/* Returns NULL if the caller may open the file, or else a sentence and an errno. */
+static const char *refusal(const struct control_row *r, fuse_req_t req, int flags, int *ret_number)
 {
+    const struct mount *m = fuse_req_userdata(req);
+    uid_t uid = fuse_req_ctx(req)->uid;
+    bool writes = (flags & O_ACCMODE) != O_RDONLY || flags & O_TRUNC;
     if (m->options->control != CONTROL_RW) {
-        bool writes = (flags & O_ACCMODE) != O_RDONLY || flags & O_TRUNC;
         *ret_number = writes ? EROFS : EACCES;
         if (writes || !(r->mode & S_IROTH))
             return "this mount has the option ctrl=ro: use another mount to administer the cluster";
@@ -115,20 +129,18 @@ static const char *refusal(const struct control_row *r, const struct mount *m, u
     *ret_number = EACCES;
     bool kernel_checked = uid == (uid_t)-1; /* on a mount that allows idmapping the kernel checks the modes, and names no user */
     bool allowed = kernel_checked || ((flags & O_ACCMODE) == O_RDONLY && r->mode & 0004) || uid == 0 || uid == m->uid;
-    return allowed ? NULL : "only root and the user who mounted may do that";
+    if (!allowed)
+        return "only root and the user who mounted may do that";
+    *ret_number = EPERM;
+    return (writes || r->kind == CONTROL_INVITE) && container_confines(req) ? CONTAINER_REFUSAL : NULL;
 }
 
-static bool open_refused(struct mount *m, fuse_req_t req, fuse_ino_t ino, int flags)
+static void refuse_open(struct mount *m, fuse_req_t req, fuse_ino_t ino, int number, const char *why)
 {
-    int number;
-    const char *why = refusal(control_row(ino), m, fuse_req_ctx(req)->uid, flags, &number);
-    if (!why)
-        return false;
     struct call *c = call_begin(m, req, "ctrl-open", sizeof *c);
     note_path(c, ino);
     c->path_kind = PATH_PUBLIC;
     call_refuse_errno(c, number, why);
-    return true;
 }
 
 /* A caller whom neither the request nor /proc names has the rights of everybody. */
@@ -143,11 +155,19 @@ static struct identity opener_of(fuse_req_t req)
 void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct mount *m = fuse_req_userdata(req);
-    if (open_refused(m, req, ino, fi->flags))
+    struct invite_file *invite = NULL;
+    int number;
+    const char *why = refusal(control_row(ino), req, fi->flags, &number);
+    if (!why && control_row(ino)->kind == CONTROL_INVITE)
+        invite = invite_file_open(req, fi->flags, &number, &why);
+    if (why) {
+        refuse_open(m, req, ino, number, why);
         return;
+    }
     if (control_row(ino)->kind == CONTROL_ERROR && fi->flags & O_TRUNC)
         errlog_clear(&m->errors); /* `: > error` */
     struct control_file *f = file_new(m, ino);
+    f->invite = invite;
     fi->fh = f->fh;
     fi->noflush = 1;
     fi->direct_io = 1; /* so that st_size does not matter */
@@ -190,6 +210,8 @@ void control_file_archive(struct archive *a, struct mount *m, void *file)
         f->events = event_reader_new(m->events);
     if (f->events)
         ARCHIVE_PART(a, 6, event_reader_archive, f->events);
+    if (f->id == control_id(CONTROL_INVITE, 0))
+        invite_file_archive(a, 9, m, &f->invite);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL, identity_archive, &f->opener);
     archive_buf(a, ARCHIVE_OPTIONAL + 1, &f->reasons);
 }
@@ -323,7 +345,11 @@ void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
         fuse_reply_buf(req, (const char *)f->reasons.data, MIN(size, f->reasons.len));
         return;
     }
-    if (kind_of(f) == CONTROL_KEYS || kind_of(f) == CONTROL_INVITE) {
+    if (f->invite) {
+        invite_file_read(f->invite, &begin(req, "ctrl-read", f)->call, size, (uint64_t)off);
+        return;
+    }
+    if (kind_of(f) == CONTROL_KEYS) {
         control_keys_read(f->m, req, f->id, size, off);
         return;
     }
@@ -490,11 +516,16 @@ void control_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size
     f->continued = true;
     buf_clear(&f->reasons);
     if (ignored) {
+        if (f->invite)
+            invite_file_skip_write(f->invite);
         call_reply_write(&begin(req, "ctrl-write", f)->call, text.len);
         return;
     }
-    if (kind_of(f) == CONTROL_KEYS || kind_of(f) == CONTROL_INVITE) {
-        control_keys_write(f->m, req, f->id, text);
+    if (kind_of(f) == CONTROL_KEYS || f->invite) {
+        f->held++;
+        if (f->invite)
+            invite_file_begin_write(f->invite, fuse_req_ctx(req)->pid, fi->flags);
+        control_keys_write(f->m, req, f->id, text, (struct keys_writer){&f->reasons, f->invite, file_let_go, f});
         return;
     }
     if (kind_of(f) == CONTROL_LOCKS) {

@@ -35,8 +35,8 @@ static const struct help {
     {CONTROL_ABANDONS, "101 101", "gives up a group whose machines never come back: all its files are lost"},
     {CONTROL_ACKNOWLEDGE, "recovery", "ends the notice in status about what a recovery may have lost"},
     {CONTROL_INVITE, "web write projects/web",
-     "lets another machine mount that directory: then read the key file here, and copy it to /etc/rgkvfs/key there. "
-     "Also `read`, `admin`"},
+     "lets another machine mount that directory: then read its key file here, once. Also `read`, `admin`. "
+     "Scripts use `rgkvfs invite`, which does both"},
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
     {CONTROL_LOCKS, NULL, "the locks of all mounts: path, range, host, pid, age and mount"},
     {CONTROL_LOCKS, "end MOUNT", "takes all locks and ephemeral files away from that mount or host"},

@@ -1,5 +1,5 @@
 /* /.ctrl/keys lists the mounts' keys, and accepts `remove NAME`, and `renew` for the cluster's own key
- * (auth/renewal.h). A write to /.ctrl/invite adds a key to the list, and a read returns the key file for it.
+ * (auth/renewal.h). A write to /.ctrl/invite adds a key to the list, and makes the key file (invite_file.h).
  *
  * The list is a file of the cluster (auth/access.h). A change touches, reads and writes it, and starts again if another
  * mount has changed it meanwhile. */
@@ -7,6 +7,8 @@
 
 #include "fuse/core/call/sleep.h"
 #include "fuse/virtual/control/control.h"
+#include "fuse/virtual/control/invite_file.h"
+#include "fuse/virtual/control/reasons.h"
 #include "auth/addr_text.h"
 #include "auth/key_dir.h"
 #include "auth/renewal.h"
@@ -16,10 +18,13 @@
 #define POLL_MS 200u
 #define REVOKE_POLLS_MAX 75u /* A node reads the list, and reports, once a second. */
 
+static_assert(KEY_NAME_BYTES_MAX == ACCESS_NAME_BYTES_MAX, "a key file can name each credential");
+
 enum change { INVITE, REMOVE, RENEWED };
 
 struct keys_call {
     struct call call;
+    struct keys_writer writer; /* Zero for a read. */
     enum change what;
     size_t size, written;
     uint64_t off;
@@ -32,13 +37,21 @@ struct keys_call {
     struct key_dir dir; /* of the invited key */
 };
 
-static void forget(struct call *call) { key_forget(&((struct keys_call *)call)->secret); }
+static void release(struct call *call)
+{
+    struct keys_call *c = (struct keys_call *)call;
+    key_forget(&c->secret);
+    if (c->writer.invite)
+        invite_file_end_write(c->writer.invite);
+    if (c->writer.ended)
+        c->writer.ended(c->writer.file);
+}
 
 static struct keys_call *begin(struct mount *m, fuse_req_t req, const char *op, uint64_t id)
 {
     char path[CONTROL_PATH_BYTES_MAX];
     struct keys_call *c = call_begin(m, req, op, sizeof *c);
-    c->call.release = forget;
+    c->call.release = release;
     control_print_path(id, path);
     call_path(&c->call, bytes_str(path));
     return c;
@@ -52,16 +65,6 @@ static void serve(struct keys_call *c, struct bytes text)
 {
     uint64_t from = MIN(c->off, text.len);
     call_reply_data(&c->call, bytes_first(bytes_from(text, from), MIN(c->size, text.len - from)));
-}
-
-/* Before the first invite it shows how to write one. */
-static void serve_invite(struct mount *m, struct keys_call *c)
-{
-    struct buf syntax = {0};
-    if (!m->invite.len)
-        (void)control_print_syntax(m, CONTROL_INVITE, &syntax);
-    serve(c, buf_bytes(m->invite.len ? &m->invite : &syntax));
-    buf_release(&syntax);
 }
 
 /* An older release has accepted any bytes in a path. */
@@ -91,15 +94,17 @@ void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size
     struct kv_request q = access_get();
     c->size = size;
     c->off = (uint64_t)off;
-    if (control_row(id)->kind == CONTROL_KEYS)
-        call_ask(&c->call, &q, list_read);
-    else
-        serve_invite(m, c);
+    call_ask(&c->call, &q, list_read);
 }
 
 /* ---- a change ---- */
 
 static void touch(struct keys_call *c);
+
+static void refuse(struct keys_call *c, enum rgkv_err err, const char *why)
+{
+    reasons_refuse(c->writer.reasons, &c->call, err, why);
+}
 
 /* The key file for the invited mount's machine. */
 static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
@@ -110,6 +115,7 @@ static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
     addr_list_add_all(&at, present.addrs, present.n);
     *t = (struct key_text){.has_pin = true, .has_own = true, .once = true, .own = c->secret};
     t->n_at = addr_list_copy(&at, t->at);
+    memcpy(t->name, c->invited.name, sizeof t->name);
     memcpy(t->path, c->invited.path, sizeof t->path);
     return net_client_pin(c->call.m->client, t->pin, why) == RGKV_OK;
 }
@@ -137,7 +143,8 @@ static void dir_replied(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     key_dir_replied(&c->dir, e->err, e->reply);
     if (c->dir.step == KEY_DIR_DONE && !c->dir.err && !c->dir.number)
-        call_record(call, 0, "the directory of this invite does not exist: create it before the other machine mounts");
+        reasons_warn(c->writer.reasons, call,
+                     "the directory of this invite does not exist: create it before the other machine mounts");
     find_dir(c);
 }
 
@@ -145,11 +152,14 @@ static void invite_written(struct keys_call *c)
 {
     struct mount *m = c->call.m;
     struct key_text t;
-    struct buf why = {0};
+    struct buf text = {0}, why = {0};
     if (make_file(c, &t, &why)) {
-        buf_clear(&m->invite);
-        key_text_print(&t, &m->invite);
+        key_text_print(&t, &text);
+        invite_file_set_key(c->writer.invite, buf_bytes(&text));
+        explicit_bzero(text.data, text.len);
     }
+    key_text_forget(&t);
+    buf_release(&text);
     buf_release(&why);
     c->dir.step = KEY_DIR_DONE;
     if (c->invited.path[0] && client_view(net_client_engine(m->client))->format >= FORMAT_INODES)
@@ -168,7 +178,7 @@ static void list_written(struct call *call, const struct client_effect *e)
     if (outdated && c->again++ < AGAIN_MAX)
         touch(c);
     else if (e->err)
-        call_refuse(&c->call, e->err, e->why);
+        refuse(c, e->err, e->why);
     else if (c->what == INVITE)
         invite_written(c);
     else if (c->what == REMOVE)
@@ -222,14 +232,14 @@ static void list_known(struct call *call, const struct client_effect *e)
     struct access_list l = {0};
     struct buf text = {0};
     if (e->err) {
-        call_refuse(&c->call, e->err, e->why);
+        refuse(c, e->err, e->why);
         return;
     }
     uint64_t version = e->reply->attr.version;
     const char *why =
         access_parse(e->reply->data, &l, &text) ? "the list of keys is damaged: the file keys shows it" : change(c, &l);
     if (why) {
-        call_refuse(&c->call, RGKV_INVALID, why);
+        refuse(c, RGKV_INVALID, why);
     } else {
         access_print(&l, &text);
         struct kv_request q = access_put(buf_bytes(&text), version);
@@ -244,7 +254,7 @@ static void touched(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     struct kv_request q = access_get();
     if (e->err) {
-        call_refuse(&c->call, e->err, e->why);
+        refuse(c, e->err, e->why);
         return;
     }
     c->now_s = e->reply->shard_time_us / 1000000;
@@ -268,7 +278,7 @@ static void refuse_for_node(struct keys_call *c, const char *addr, const char *t
 {
     char why[ADDR_BYTES_MAX + 160];
     snprintf(why, sizeof why, "%s %s", addr, trouble);
-    call_refuse(&c->call, RGKV_BUSY, *addr ? why : "no node has reported its key yet: try again");
+    refuse(c, RGKV_BUSY, *addr ? why : "no node has reported its key yet: try again");
 }
 
 static void revoked(struct keys_call *c)
@@ -284,7 +294,7 @@ static void revoked(struct keys_call *c)
 static void pause_over(struct call *call, enum rgkv_err err, const char *why)
 {
     if (err)
-        call_refuse(call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
+        refuse((struct keys_call *)call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
     else
         await_revocation((struct keys_call *)call);
 }
@@ -294,7 +304,7 @@ static void revocation_polled(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     char addr[ADDR_BYTES_MAX];
     if (e->err)
-        call_refuse(&c->call, e->err, e->why);
+        refuse(c, e->err, e->why);
     else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_NEW_KEY)
         revoked(c);
     else if (c->polls++ < REVOKE_POLLS_MAX)
@@ -311,7 +321,7 @@ static void nodes_known(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     char addr[ADDR_BYTES_MAX];
     if (e->err)
-        call_refuse(&c->call, e->err, e->why);
+        refuse(c, e->err, e->why);
     else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_OLD_KEY)
         refuse_for_node(
             c, addr,
@@ -346,11 +356,10 @@ static void write_keys(struct keys_call *c, struct bytes text)
     buf_put_u8(&why, 0);
     c->what = word == WORD_REMOVE ? REMOVE : RENEWED;
     if (word == WORD_UNKNOWN)
-        call_refuse(
-            &c->call, RGKV_INVALID,
-            "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
+        refuse(c, RGKV_INVALID,
+               "write remove NAME, renew, or renew end. To make a key for another machine, run rgkvfs invite");
     else if (err)
-        call_refuse(&c->call, err, (const char *)why.data);
+        refuse(c, err, (const char *)why.data);
     else if (word == WORD_RENEW)
         call_reply_write(&c->call, c->written);
     else if (word == WORD_RENEW_END)
@@ -381,15 +390,16 @@ static void write_invite(struct keys_call *c, struct bytes text)
     enum rgkv_err err = parse_invite(c, text, &why);
     buf_put_u8(&why, 0);
     if (err)
-        call_refuse(&c->call, err, (const char *)why.data);
+        refuse(c, err, (const char *)why.data);
     else
         touch(c);
     buf_release(&why);
 }
 
-void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text)
+void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text, struct keys_writer writer)
 {
     struct keys_call *c = begin(m, req, "ctrl-write", id);
+    c->writer = writer;
     c->written = text.len;
     if (control_row(id)->kind == CONTROL_KEYS)
         write_keys(c, text);

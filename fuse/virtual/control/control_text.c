@@ -129,8 +129,6 @@ bool control_local_text(const struct mount *m, enum control_kind kind, struct bu
         print_stats(m, out);
     else if (kind == CONTROL_MOUNT_EXTENT_READS)
         buf_printf(out, "%s\n", extent_reason(m));
-    else if (kind == CONTROL_INVITE && m->invite.len)
-        buf_put(out, buf_bytes(&m->invite));
     else
         return control_print_syntax(m, kind, out);
     return true;

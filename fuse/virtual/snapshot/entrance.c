@@ -2,6 +2,7 @@
  * A mount of a top-level directory also has that directory's own snapshots, which hide the cluster's of their names. */
 #include "ctrl/snapshot/list.h"
 #include "fuse/core/call/root.h"
+#include "fuse/virtual/control/container.h"
 #include "fuse/virtual/snapshot/internal.h"
 
 #define NS_PER_S 1000000000
@@ -304,6 +305,10 @@ static void command_send(fuse_req_t req, fuse_ino_t id, const char *name, enum c
     struct call *call = &c->head.call;
     if (call->m->options->control != CONTROL_RW) {
         call_refuse_errno(call, EROFS, "this mount may not take or drop snapshots, because of its option ctrl=");
+        return;
+    }
+    if (container_confines(req)) {
+        call_refuse_errno(call, EPERM, CONTAINER_REFUSAL);
         return;
     }
     list_find(buf_bytes(&call->m->snapshots->list), name, &c->snapshot); /* The kernel has just looked it up. */

@@ -26,7 +26,7 @@ says() {
 
 check "a misspelt command" says 3 "did you mean status?" "$rgkvfs" stauts
 check "also before a mount point" says 3 "did you mean health?" "$rgkvfs" helth "$work/a"
-check "a control file as a command" says 3 "the file MOUNTPOINT/.ctrl/invite" "$rgkvfs" invite x read
+check "a control file as a command" says 3 "the file MOUNTPOINT/.ctrl/keys" "$rgkvfs" keys remove x
 check "a misspelt option of a command" says 3 "did you mean --json?" "$rgkvfs" status --jsno "$work/a"
 check "--json comes anywhere" says 0 '"' "$rgkvfs" nodes "$work/a" --json
 mkdir -p "$work/old/.ctrl" && touch "$work/old/.ctrl/version"

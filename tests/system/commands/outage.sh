@@ -55,6 +55,7 @@ start_all() {
     for name in locks volumes; do start "$1-$name" 2 "incomplete" "$name" "$m"; done
     start "$1-remove" 2 "$outcome" remove 127.0.0.1:1 "$m"
     start "$1-replace" 2 "$outcome" replace 127.0.0.1:1 127.0.0.1:2 "$m"
+    start "$1-invite" 2 "$outcome" invite web admin "$m"
     start "$1-heal-off" 2 "$outcome" heal off "$m"
     start "$1-copies-3" 2 "$outcome" copies 3 "$m"
     start "$1-grow-on" 2 "$outcome" grow on "$m"

@@ -126,8 +126,6 @@ check "an ordinary mount cannot get the option" says "cannot change the option c
 check "a wrong value is refused" says "rw, ro or none" "$rgkvfs" "$controllers" "$work/x" -o ctrl=off
 
 check "no credential was made" prints_nothing cat "$m/.ctrl/keys"
-echo "x read" >"$m/.ctrl/invite"
-check_same "stat has the length of an invite" "$(stat -c %s "$m/.ctrl/invite")" "$(wc -c < <(cat "$m/.ctrl/invite"))"
 check "rgkvfs umount needs no control files" "$rgkvfs" umount "$none"
 check_fails "the mount is gone" mountpoint -q "$none"
 done_testing

@@ -164,7 +164,8 @@ def a_watch_omits_a_directory_that_its_group_may_not_read(a, b):
     watch_hides(a, b, 0o705)
 
 @rows("SHARES_MOUNTS")
-def an_upgrade_is_refused(a, b):
+def an_upgrade_and_administration_are_refused(a, b):
+    equal(outcome(os.open, f"{top_a}/.ctrl/invite", os.O_RDWR), "EPERM")
     said = subprocess.run([rgkvfs, "upgrade", top_a], capture_output=True, text=True).stderr
     assert "in the mount namespace in which it was started" in said, said
 

@@ -13,7 +13,7 @@ volume_start own private
 mkdir "$work/local"
 calls=$top_srcdir/tests/system/volume/volume_calls.py
 
-check "with allow_other" cases "$work/v" "$m/db" "$work/local" <"$calls"
+check "with allow_other" cases "$work/v" "$m/db" "$work/local" "$(mount_pid v)" <"$calls"
 PYTHONDONTWRITEBYTECODE=1 check "what the kernel provides" \
     cases "$work/v" "$m/db" "$work/local" <"$top_srcdir/tests/system/volume/volume_kernel.py"
 # LeakSanitizer reads /proc when the mount ends.

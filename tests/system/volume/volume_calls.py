@@ -1,7 +1,7 @@
 """Cases for volume-calls.sh (see cases.py). `a` is a directory in a volume, and `b` the same through a shared mount.
-The third argument is a directory on a local disk."""
-import collections, itertools, mmap, re, stat, struct, subprocess
-from typing import Any, Callable
+The third argument is a directory on a local disk, and the fourth the process of a mount whose /proc is covered."""
+import collections, contextlib, itertools, mmap, re, stat, struct, subprocess
+from typing import Any, Callable, Iterator
 
 OWNER, MEMBER, OTHER, GROUP = 5001, 5002, 5003, 6001
 
@@ -11,6 +11,15 @@ def requests() -> collections.Counter[str]:
     text = read(f"{top_a}/.ctrl/metrics").decode()
     counts = re.findall(r'^rgkv_mount_operation_seconds_count\{op="(\w+)"\} (\d+)', text, re.M)
     return collections.Counter({op: int(n) for op, n in counts})
+
+
+@contextlib.contextmanager
+def proc_uncovered() -> Iterator[None]:
+    """Shows the mount its /proc, without which it refuses snapshots and writes to control files."""
+    in_mount = ["nsenter", "--mount", "--target", sys.argv[4]]
+    subprocess.run([*in_mount, "umount", "/proc"], check=True)
+    try: yield
+    finally: subprocess.run([*in_mount, "mount", "-t", "tmpfs", "none", "/proc"], check=True)
 
 
 def cost(action: Callable[[], Any]) -> collections.Counter[str]:
@@ -133,6 +142,7 @@ def only_the_root_has_the_control_tree_and_the_snapshots(a: str, b: str) -> None
 
 
 @case
+@proc_uncovered()
 def a_snapshot_shows_the_volume(a: str, b: str) -> None:
     put(f"{a}/f", b"old"), sync(a)
     os.mkdir(f"{top_a}/.snapshots/one")
@@ -143,6 +153,7 @@ def a_snapshot_shows_the_volume(a: str, b: str) -> None:
 
 
 @case
+@proc_uncovered()
 def the_owners_snapshot_has_what_was_not_synced(a: str, b: str) -> None:
     for n, entrance in enumerate((".snapshots", ".ctrl/snapshots") * 3):
         snapshot = f"{top_a}/{entrance}/s{n}"
@@ -264,6 +275,7 @@ def a_refused_write_leaves_nothing_in_the_pages(a: str, b: str) -> None:
 
 
 @case
+@proc_uncovered()
 def small_memory_makes_a_recent_kernel_forget_files(a: str, b: str) -> None:
     put(f"{top_a}/.ctrl/mount/options", b"cache_size=256K")
     try:

@@ -339,6 +339,20 @@ static void a_key_file_is_parsed_as_printed_and_after_editing(void **state)
     assert_false(read.has_node);
 }
 
+static void a_key_file_keeps_the_name_of_its_credential(void **state)
+{
+    struct key_text t = {.has_pin = true, .has_own = true, .name = "web-1"}, read;
+    struct buf text = {0};
+    key_text_print(&t, &text);
+    assert_int_equal(parse(buf_string(&text), &read), RGKV_OK);
+    assert_string_equal(read.name, "web-1");
+    buf_release(&text);
+    assert_int_equal(parse(" # credential: web \r\nrgkv1 cluster=" SECRET "\r\n", &read), RGKV_OK);
+    assert_string_equal(read.name, "web");
+    assert_int_equal(parse("rgkv1 cluster=" SECRET "\n# credential: ask Ann\n# credential: x" SECRET, &read), RGKV_OK);
+    assert_string_equal(read.name, "");
+}
+
 static void a_wrapped_key_file_is_understood(void **state)
 {
     static const char whole[] = "rgkv1 pin=" SECRET " key=" SECRET " once path=projects/web at=h1:7400,h2:7400";
@@ -389,6 +403,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_the_clusters_key_can_sign_its_successor, setup, teardown),
         cmocka_unit_test_setup_teardown(data_survives_a_key_update, setup, teardown),
         cmocka_unit_test(a_key_file_is_parsed_as_printed_and_after_editing),
+        cmocka_unit_test(a_key_file_keeps_the_name_of_its_credential),
         cmocka_unit_test(a_wrapped_key_file_is_understood),
         cmocka_unit_test(an_invalid_key_file_is_refused_and_changes_nothing),
     };
