@@ -99,7 +99,7 @@ static enum rgkv_err enter_namespace(const struct run *r, struct buf *why)
 static void warn_of_hidden_lists(const struct run *r)
 {
     if (r->tree.is_on_rgkvfs && getxattr(r->source, "system.posix_acl_access", NULL, 0) < 0 && errno == EOPNOTSUPP)
-        r->job->note(r->job->arg, "the source's mount lacks -o acl, so no access control list is copied");
+        r->job->note(r->job->arg, "the source's mount shows no access control lists, so none is copied");
 }
 
 static enum rgkv_err survey(struct run *r, struct buf *why)

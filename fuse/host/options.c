@@ -41,7 +41,7 @@ const char options_usage[] =
     "  -o ctrl=ro        .ctrl can only be read           -o ctrl=none      no .ctrl: for containers\n"
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
-    "  -o acl            access control lists and file capabilities; volumes always have them\n"
+    "  -o noacl          turn access control lists and file capabilities off\n"
     "  -o reexport       for a mount that virtiofsd, mergerfs or bindfs shares again\n"
     "  -o nfs            for a mount that an NFS server exports; implies reexport and commit=write\n"
     "  -o nonempty       accept a mount point with files  -o idmap          allow idmapped binds\n"
@@ -314,7 +314,7 @@ static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
                                         "snapshot", "reexport",
-                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "nfs", "nofail", "_netdev", "noauto", "defaults"};
+                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "noacl", "nfs", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         suggestion_consider(&s, names[i]);
@@ -358,8 +358,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         o->idmap = true;
     else if (!strcmp(word, "nocreate") || !strcmp(word, "private=false"))
         return RGKV_OK; /* options_choice() finds it. */
-    else if (!strcmp(word, "acl"))
-        o->acl = true;
+    else if (!strcmp(word, "acl") || !strcmp(word, "noacl"))
+        o->acl = word[0] == 'a';
     else if (!strcmp(word, "nfs"))
         o->nfs = o->reexport = true;
     else if (!strcmp(word, "reexport"))
@@ -630,7 +630,7 @@ MUST_USE static enum rgkv_err use_volume(struct options *o, struct buf *why)
     if (options_choice(o, "sync", NULL) > 0)
         o->commit = COMMIT_WRITE;
     o->dirsync = options_choice(o, "dirsync", NULL) > 0;
-    o->inotify_off = o->acl = true;
+    o->inotify_off = true;
     return RGKV_OK;
 }
 
@@ -639,7 +639,7 @@ MUST_USE static enum rgkv_err use_snapshot(struct options *o, struct buf *why)
 {
     if (o->volume[0] || is_given(o, "prefix=") || is_given(o, "wait="))
         return FAILURE(why, RGKV_INVALID, "snapshot= does not go with volume=, prefix= or wait=");
-    o->read_only = o->inotify_off = o->acl = true;
+    o->read_only = o->inotify_off = true;
     o->control = CONTROL_NONE;
     o->idmap = o->allow_other;
     return RGKV_OK;
@@ -670,6 +670,7 @@ enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, 
     ret_o->timeout_us = TIMEOUT_S_DEFAULT * 1000000u;
     ret_o->cache_bytes = CACHE_BYTES_DEFAULT;
     ret_o->wait_us = WAIT_S_DEFAULT * 1000000u;
+    ret_o->acl = ret_o->checks_modes = true;
     strcpy(ret_o->snapdir, ".snapshots");
     struct words w = {.n = 0};
     enum rgkv_err err = RGKV_OK;

@@ -2,10 +2,6 @@
 
 #include <linux/fuse.h>
 
-/* FUSE_POSIX_ACL turns default_permissions on, which costs root's own mount a request for each new name. The kernel
- * passes lists on without it. A default list replaces the umask, so the kernel must not apply that. */
-uint32_t init_acls_flags(bool enforced) { return FUSE_DONT_MASK | FUSE_SETXATTR_EXT | (enforced ? FUSE_POSIX_ACL : 0); }
-
 static bool kernel_has_long_head(struct bytes init)
 {
     size_t at = sizeof(struct fuse_in_header) + offsetof(struct fuse_init_in, flags);

@@ -20,9 +20,9 @@ static void print_options(const struct options *o, struct buf *out)
     if (o->timeout_us && o->timeout_us / 1000000 != TIMEOUT_S_DEFAULT)
         buf_printf(out, ",timeout=%lu", o->timeout_us / 1000000);
     put_option(out, o->commit != COMMIT_AUTO, o->commit == COMMIT_WRITE ? "commit=write" : "commit=close");
+    put_option(out, !o->acl, "noacl");
     if (!o->volume[0]) {
         put_option(out, o->locks_local, "locks=local");
-        put_option(out, o->acl, "acl");
         put_option(out, o->inotify_off, "inotify=off");
         put_option(out, o->cache_none || o->cache_kernel, o->cache_none ? "cache=none" : "cache=kernel");
     }

@@ -87,7 +87,7 @@ static struct fixed_options fixed_options_of(const struct options *o)
 static enum rgkv_err check_changes(const struct options *o, struct fixed_options present, const struct buf *changes,
                                    struct buf *why)
 {
-    int locks = options_choice(o, "locks=cluster", "locks=local");
+    int locks = options_choice(o, "locks=cluster", "locks=local"), acl = options_choice(o, "acl", "noacl");
     if (strstr(o->given, ",ctrl=") && o->control != present.control)
         buf_printf(why, "a remount cannot change the option ctrl: unmount %s first", o->mountpoint);
     else if (present.control != CONTROL_RW && (changes->len || (locks && present.control == CONTROL_NONE)))
@@ -95,8 +95,9 @@ static enum rgkv_err check_changes(const struct options *o, struct fixed_options
                    o->mountpoint, options_control_name(present.control));
     else if (o->volume[0] && !present.same_volume && present.control != CONTROL_NONE)
         buf_printf(why, "a remount cannot change the option volume: unmount %s first", o->mountpoint);
-    else if (options_choice(o, "acl", NULL) > 0 && !present.acl && present.control != CONTROL_NONE)
-        buf_printf(why, "a remount cannot add the option acl: unmount %s first", o->mountpoint);
+    else if (acl && (acl > 0) != present.acl && present.control != CONTROL_NONE)
+        buf_printf(why, "a remount cannot add the option %s: unmount %s first", acl > 0 ? "acl" : "noacl",
+                   o->mountpoint);
     else if (options_choice(o, "reexport", NULL) > 0 && !present.reexport && present.control != CONTROL_NONE)
         buf_printf(why, "a remount cannot add the option reexport: unmount %s first", o->mountpoint);
     else if (locks && present.volume)

@@ -397,7 +397,7 @@ static void init_says_more(const struct mount *m, struct fuse_init_out *o, size_
     o->flags |= FUSE_PARALLEL_DIROPS; /* kernels since 4.7 offer it: always */
     o->flags |= FUSE_HANDLE_KILLPRIV_V2;
     if (m->options->acl)
-        o->flags |= init_acls_flags(mount_kernel_checks_modes(m) || options_choice(m->options, "default_permissions", NULL) > 0);
+        o->flags |= INIT_ACLS_FLAGS;
     if (bytes < offsetof(struct fuse_init_out, unused))
         return;
     o->flags |= INIT_EXT;
@@ -437,8 +437,8 @@ static struct fuse_session *fuse_new(struct mount *m)
             buf_put_u8(&list, '\\');
         buf_put_u8(&list, (uint8_t)*at);
     }
-    buf_printf(&list, "%s%s%s%s%s", o->read_only ? ",ro" : "", o->allow_other ? ",allow_other" : "",
-               mount_kernel_checks_modes(m) ? ",default_permissions" : "", o->debug ? ",debug" : "", o->kernel);
+    buf_printf(&list, ",default_permissions%s%s%s%s", o->read_only ? ",ro" : "", o->allow_other ? ",allow_other" : "",
+               o->debug ? ",debug" : "", o->kernel);
     buf_put_u8(&list, 0);
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
     struct fuse_session *fuse = NULL;

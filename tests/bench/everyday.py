@@ -13,7 +13,9 @@ import sys
 import time
 
 import everyday_programs  # It adds its rows to ROWS.
-from everyday_rows import ROWS, Sample, Steps, System, WrongResult
+from everyday_rows import ROWS, Sample, Steps, System, WrongResult, run, tree_source
+
+STRANGER = 65534
 
 
 def sample(system: System, steps: Steps) -> Sample:
@@ -82,12 +84,27 @@ def is_installed(name: str) -> bool:
     return True
 
 
+def become_stranger(systems: list[System], counts: dict[str, int]) -> None:
+    """Continues as an ordinary user. Root keeps each system's top directory, and the tree that git, ls and grep read."""
+    for system in systems:
+        os.chmod(system.top, 0o777)
+        for count in {counts[name] for name in ("git", "ls", "grep") if name in counts}:
+            path = system.repository(count)
+            run("chown", "-R", str(STRANGER), f"{path}/.git", tree_source(system.work, count))
+            os.chown(path, STRANGER, STRANGER)
+        os.chmod(system.work, 0o777)
+    os.setgroups([])
+    os.setgid(STRANGER)
+    os.setuid(STRANGER)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="everyday.sh", allow_abbrev=False)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1)
     parser.add_argument("--rows", default="")
     parser.add_argument("--commit-delay", type=int, default=0, metavar="MS")
+    parser.add_argument("--as", choices=("root", "owner", "stranger"), default="root", dest="user")
     parser.add_argument("--work", help=argparse.SUPPRESS)
     parser.add_argument("--system", nargs=4, action="append", default=[], help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -102,6 +119,9 @@ def main() -> int:
         return 0
     counts = {name: count for name, count in counts.items() if is_installed(name)}
     os.umask(0o022)
+    if options.user == "stranger":
+        counts.pop("pgbench", None)  # It changes its user.
+        become_stranger(systems, counts)
     for turn in range(options.rounds):
         print(f"round {turn + 1} of {options.rounds}", file=sys.stderr)
         first = turn % len(systems)  # Each round begins with another system.

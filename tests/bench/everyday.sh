@@ -5,7 +5,7 @@
 # changes. The peers promise less than a shared mount: both may answer from stale caches, and before a change is synced.
 # The script needs root, and prints its progress on the standard error. `make bench-everyday` runs a short form.
 #
-#     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [--commit-delay MS] [SYSTEM…]
+#     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [--commit-delay MS] [--as WHO] [SYSTEM…]
 #
 #     --rounds        The systems take turns N times, and a figure is the median. Default 3.
 #     --scale         Multiplies the numbers of files, calls and bytes. Default 1.
@@ -13,6 +13,8 @@
 #                     npm, wal, pgbench. Default: all.
 #     --commit-delay  Each sync of the disk takes so much longer, in all servers and programs (slow_sync.c). Cheap SSDs
 #                     need about 3 ms.
+#     --as            root: the default. owner: root, on mounts of rgkvfs without allow_other. stranger: an ordinary
+#                     user, below directories of root; without the row pgbench.
 #     SYSTEM          local, volume, rgkvfs, oldvolume, old, moosefs or gluster. `SYSTEM:OPTIONS` is a further mount of
 #                     rgkvfs with these options. `SYSTEM@ROW,ROW…` runs only these rows.
 #
@@ -25,10 +27,12 @@
 
 arguments=()
 commit_delay_ms=0
+access=allow_other,
 while [[ ${1:-} == --* ]]; do
     [ $# -ge 2 ] || die "$1 needs a value; the head of $0 has the usage"
     [[ $1 != *=* ]] || die "$1: the value of an option is a word of its own"
     [ "$1" != --commit-delay ] || commit_delay_ms=$2
+    [ "$1 $2" != "--as owner" ] || access=
     arguments+=("$1" "$2")
     shift 2
 done
@@ -65,7 +69,7 @@ rgkvfs_start() {
         quiet_mount admin timeout=30 && echo "101 ${controllers//,/ }" >"$work/admin/.ctrl/join" && settled admin &&
             mount_stop admin || return 1
     fi
-    quiet_mount "$2" "allow_other,timeout=30${3:+,$3}"
+    quiet_mount "$2" "${access}timeout=30${3:+,$3}"
 }
 
 # Every process that starts from now on waits after each sync of the disk that holds $work.

@@ -7,13 +7,13 @@ setfacl -m u:1:r "$work/local" && setfacl -b "$work/local" || skip "the temporar
 hold_timers
 one_group
 mkdir "$m/shared" "$m/private"
-mount_start plain allow_other || exit 1
-mount_start lists acl,allow_other || exit 1
-mount_start second acl,allow_other || exit 1
-mount_start prefix acl,allow_other,prefix=shared,cache=kernel,commit=close || exit 1
-mount_start own acl || exit 1
-volume_start volume db allow_other
-volume_start own-volume private
+mount_start plain noacl,allow_other || exit 1
+mount_start lists allow_other || exit 1
+mount_start second allow_other || exit 1
+mount_start prefix allow_other,prefix=shared,cache=kernel,commit=close || exit 1
+mount_start own || exit 1
+volume_start volume db allow_other,private=false
+volume_start own-volume private private=false
 
 # run PATTERN A MOUNT_OF_A B: B is A on a mount with lists. The cases also get it on a mount without.
 run() {

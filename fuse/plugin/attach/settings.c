@@ -15,7 +15,7 @@ void settings_print_options(const char *options, const char *name, bool shared, 
 {
     buf_printf(out, "%s%sallow_other,hard,ctrl=none,snapdir=none,", options, *options ? "," : "");
     if (shared)
-        buf_printf(out, "prefix=%s,acl", name);
+        buf_printf(out, "prefix=%s", name);
     else
         buf_printf(out, "volume=%s,nocreate,wait=%u", name, wait_s);
 }

@@ -1,7 +1,7 @@
 /* Extended attributes: user.* are the store's (kv/fs/xattr.c);
  * user.rgkv.* are what the cluster knows of a file, its lifetime (lifetime.h), and the usage of a directory (kv/usage/names.h).
  * They are never listed, so that copying programs do not try to set them.
- * security.* and system.* are asked before every write and by every ls. Only a mount with -o acl asks the cluster. */
+ * security.* and system.* are asked before every write and by every ls. A mount with -o noacl does not ask the cluster. */
 #include <sys/xattr.h>
 #include <unistd.h>
 

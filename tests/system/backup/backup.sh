@@ -74,9 +74,9 @@ if has restic "the recipe for restic"; then
     check "and makes a repository" types "With restic" 2
     check "and a backup" backs_up alpha
     mkdir /mnt/kv/.snapshots/rgkvfs-backup
-    mount_start b allow_other && mount --bind "$work/b" /mnt/kv
+    mount_start b allow_other,noacl && mount --bind "$work/b" /mnt/kv
     check "and another one on another machine, although a snapshot has the name" backs_up bravo
-    check_same "a mount without -o acl gives the backup all lists" \
+    check_same "a mount with -o noacl gives the backup all lists" \
         "$("$rgkvfs" backup /mnt/kv -- getfacl -n docs docs/note)" "$(cd "$work/a" && getfacl -n docs docs/note)"
     check_errno EACCES "and lets no other user in" "$rgkvfs" backup /mnt/kv -- \
         setpriv --reuid 7 ls /mnt/kv/.snapshots/rgkvfs-backup

@@ -39,12 +39,13 @@ on 1 sh -ec 'cd /mnt/kv; mkdir -m 750 d; seq 300000 >d/large; ln d/large d/hard;
     chown 12:34 d/large; setfattr -n user.colour -v red d/large' || die "no files"
 describe() {
     on "$1" sh -c 'cd /mnt/kv; find . -mindepth 1 -printf "%p %M %n %U:%G %T@ %l\n" | sort
-        cksum link; getfattr -d link'
+        cksum link; getfattr -d link; getfacl -n link'
 }
 only_the_node_runs() { [ "$(processes 1 'rgkvd|rgkvfs' | wc -l)" = 1 ]; }
 handles_on() { on "$1" python3 -B "$top_srcdir/tests/lib/handles.py" "${@:2}"; }
 on 1 mkdir /mnt/kv/tree && handles_on 1 make /mnt/kv/tree && handles_on 1 take /mnt/kv/tree "$work/handles" ||
     die "no handles"
+on 1 setfacl -m u:4001:rw,g::- /mnt/kv/link || die "no access control list"
 files=$(describe 1)
 survives_each_sync has_node 1 init /mnt/kv
 start_printed 1

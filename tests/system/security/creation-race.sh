@@ -4,11 +4,11 @@
 limit 180
 hold_timers
 cluster_start 1 1 64
-mount_start winner acl,allow_other || exit 1
+mount_start winner allow_other || exit 1
 join_all 101 || exit 1
 
 for options in cache=0 cache=kernel cache=3600 commit=close; do
-    mount_start creator acl,allow_other,$options || exit 1
+    mount_start creator allow_other,$options || exit 1
     check "$options" cases "$work/creator" "$work/winner" "$rgkvfs" \
         <"$top_srcdir/tests/system/security/creation_race.py"
     mount_stop creator

@@ -9,7 +9,7 @@ run 'any_root_*' own-volume own-volume private
 # ---- the roots of mounts ----
 
 check_errno ENOTSUP "the cluster's root has no list" setfacl -m u:5001:r "$work/lists"
-check_errno ENOTSUP "a mount without the option sets no list" setfacl -m u:5001:r "$work/plain/shared"
+check_errno ENOTSUP "a mount with noacl sets no list" setfacl -m u:5001:r "$work/plain/shared"
 check_errno ENOTSUP "and no capabilities" setfattr -n security.NTACL -v x "$work/plain/shared"
 for name in volume prefix; do
     chmod 750 "$work/$name"
@@ -31,7 +31,7 @@ check "and inherits them" grep -q '^user:5001:r--' <(getfacl -np "$work/volume/l
 
 # ---- a mode that the kernel has kept ----
 
-mount_start keeps acl,allow_other,cache=600 || exit 1
+mount_start keeps allow_other,cache=600 || exit 1
 file=shared/kept
 echo text >"$work/lists/$file" && chown :5002 "$work/lists/$file"
 setfacl --set u::rw,u:5001:rw,g::-,o::- "$work/lists/$file"
@@ -53,6 +53,7 @@ done
 check_same "the option shows" "$(grep -h '^acl' "$work"/{lists,volume,plain}/.ctrl/mount/options | xargs)" \
     "acl 1 acl 1 acl 0"
 check "a remount cannot add it" says 32 "cannot add the option acl" "$rgkvfs" none "$work/plain" -o remount,acl
+check "or remove it" says 32 "cannot add the option noacl" "$rgkvfs" none "$work/lists" -o remount,noacl
 check "but may repeat it" "$rgkvfs" none "$work/lists" -o remount,acl
 
 node_stop 1
