@@ -403,7 +403,7 @@ static struct refusal refusal_of(const struct conn *c)
     if (conn_key(c))
         return (
             struct refusal){"this cluster does not know the key: it was removed or renewed, or is a used invite. A new "
-                            "one comes from the file invite, or rgkvfs connect --client --fresh",
+                            "one comes from rgkvfs invite, or rgkvfs connect --client --fresh",
                             "its key was removed or renewed, or is a used invite"};
     if (is_privileged(c->peer_user))
         return (struct refusal){
