@@ -297,9 +297,9 @@ static void created(struct volume_lease *l, const struct client_effect *done, ui
         return;
     }
     failed(l, "its directory cannot be created: ", done, now_us);
-    if (done->err == RGKV_NOT_PERMITTED && done->reply && l->options.creates_private)
-        say(l, "the credential may not create it. Nodes before 0.17.0 let a credential for one directory create no ",
-            bytes_str("private volume; " OPEN_VOLUME_HINT));
+    if (done->err == RGKV_NOT_PERMITTED && l->options.creates_private)
+        (void)snprintf(l->why + strlen(l->why), sizeof l->why - strlen(l->why), "%s",
+                       ". Nodes before 0.17.0 refuse a private volume to a key for one directory; " OPEN_VOLUME_HINT);
 }
 
 /* Nodes of older releases cannot decode the other requests. */

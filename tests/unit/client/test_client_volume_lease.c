@@ -133,6 +133,18 @@ static void a_private_directory_gets_its_flag_in_the_request_that_creates_it(voi
     assert_int_equal(next(f), KV_VOLUME_TAKE);
 }
 
+static void a_refused_private_directory_names_the_cause_and_the_way_out(void **state)
+{
+    struct fixture *f = begin_private(state, FORMAT_RESERVES);
+    serve(f, KV_STAT, RGKV_NOT_FOUND);
+    serve(f, KV_XATTR_SET, RGKV_NOT_FOUND);
+    assert_int_equal(next(f), KV_TXN);
+    const struct client_effect refusal = {.err = RGKV_NOT_PERMITTED, .why = "the key may not do that"};
+    volume_lease_replied(f->lease, f->request.id, &refusal, f->now_us);
+    assert_ended(f, VOLUME_LEASE_REFUSED, "the key may not do that");
+    assert_ended(f, VOLUME_LEASE_REFUSED, "private=false");
+}
+
 static void a_cluster_without_private_directories_gets_no_open_one_instead(void **state)
 {
     struct fixture *f = begin_private(state, FORMAT_RESERVES - 1);
@@ -369,6 +381,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_missing_directory_is_created_and_a_renewal_confirms_the_take),
         TEST(a_private_directory_gets_its_flag_in_the_request_that_creates_it),
+        TEST(a_refused_private_directory_names_the_cause_and_the_way_out),
         TEST(a_cluster_without_private_directories_gets_no_open_one_instead),
         TEST(a_directory_that_must_exist_is_never_created),
         TEST(a_second_mount_waits_with_few_entries_and_then_names_the_owner),
