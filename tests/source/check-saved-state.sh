@@ -104,6 +104,13 @@ fuse/core/call/root.c
     fuse/core/call/root.c root m sources view_version waiters missing
 fuse/virtual/control/control_file.c
     fuse/virtual/control/control_file.c control_file m fh held released
+fuse/virtual/control/invite_file.c
+    fuse/virtual/control/invite_file.c invites
+    fuse/virtual/control/invite_file.c invite_file
+fuse/virtual/control/invite_box.c
+    fuse/virtual/control/invite_box.h invite_boxes
+    fuse/virtual/control/invite_box.h invite_box
+    fuse/virtual/control/invite_box.h invite_origin
 fuse/core/state/errlog.c
     fuse/core/state/errlog.h errlog
     fuse/core/state/errlog.h errlog_line
