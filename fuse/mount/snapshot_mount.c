@@ -1,16 +1,58 @@
 #include "fuse/mount/snapshot_mount.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "fuse/catalog/private.h"
 #include "fuse/catalog/registry.h"
 #include "fuse/catalog/snapshots.h"
 #include "fuse/host/target.h"
 #include "fuse/virtual/snapshot/snapshot.h"
+#include "kv/private.h"
+
+/* True if a directory above the absolute `path` admits only root and this user. */
+static bool is_closed_to_others(const char *path)
+{
+    char dir[PATH_MAX];
+    struct stat st;
+    (void)snprintf(dir, sizeof dir, "%s", path);
+    for (char *slash; (slash = strrchr(dir, '/')) && slash != dir;) {
+        *slash = '\0';
+        if (!stat(dir, &st) && !(st.st_mode & (S_IXGRP | S_IXOTH)) && (!st.st_uid || st.st_uid == geteuid()))
+            return true;
+    }
+    return false;
+}
+
+/* Refuses to show the snapshot of a private volume to this machine's other users. The private flag guards the lookup of
+ * a directory, and the kernel sends none for the root of a mount. */
+static enum rgkv_err check_privacy(struct cluster *c, const struct options *o, const struct volume_snapshot *s,
+                                   struct buf *why)
+{
+    char volume[sizeof o->snapshot];
+    bool is_private = attr_is_private(&s->attr);
+    if (!o->allow_other || is_closed_to_others(o->mountpoint))
+        return RGKV_OK;
+    (void)snprintf(volume, sizeof volume, "%.*s", (int)(strlen(o->snapshot) - strlen(s->name) - 1), o->snapshot);
+    enum rgkv_err err = is_private ? RGKV_OK : private_get(c, volume, &is_private, why);
+    if (err && err != RGKV_NOT_FOUND)
+        return err;
+    buf_clear(why);
+    if (!is_private)
+        return RGKV_OK;
+    return FAILURE(why, RGKV_NOT_PERMITTED,
+                   "%s is private, but allow_other would show its snapshot to all users of this machine: "
+                   "put the mount point inside a directory of mode 700, or omit allow_other",
+                   volume);
+}
 
 static enum rgkv_err set_root(struct cluster *c, struct mount *m, struct buf *why)
 {
     struct volume_snapshot s;
     enum rgkv_err err = snapshots_find_to_read(c, m->options->snapshot, &s, why);
+    if (!err)
+        err = check_privacy(c, m->options, &s, why);
     if (err)
         return err;
     if (s.is_incomplete)

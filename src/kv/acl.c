@@ -86,6 +86,24 @@ uint32_t acl_safe_mode(struct bytes list)
     return mode_of(list, TAG_OWNING_GROUP | TAG_USER | TAG_MASK, TAG_OTHER | (has_names ? TAGS_NAMED | TAG_MASK : 0));
 }
 
+uint32_t acl_granted(struct bytes list, uint32_t owner, uint32_t group, const struct acl_user *user)
+{
+    uint32_t mask = common_rights(list, TAG_MASK), of_groups = 0;
+    bool is_member = false;
+    struct entry e;
+    for (struct reader r = entries_of(list); entry_next(&r, &e);) {
+        if (e.tag == TAG_OWNER && user->uid == owner)
+            return e.rights;
+        if (e.tag == TAG_USER && user->uid == e.id)
+            return e.rights & mask;
+        if (e.tag & (TAG_OWNING_GROUP | TAG_GROUP) && user->is_member(user->arg, e.tag == TAG_GROUP ? e.id : group)) {
+            is_member = true;
+            of_groups |= e.rights;
+        }
+    }
+    return is_member ? of_groups & mask : common_rights(list, TAG_OTHER);
+}
+
 void acl_put_with_mode(struct buf *out, struct bytes list, uint32_t mode)
 {
     struct entry e;

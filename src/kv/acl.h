@@ -19,6 +19,15 @@ uint32_t acl_mode(struct bytes list);
 /* The largest part of that mode which allows nobody more than the list, whoever owns the file. */
 uint32_t acl_safe_mode(struct bytes list);
 
+struct acl_user {
+    uint32_t uid;
+    bool (*is_member)(const void *arg, uint32_t gid);
+    const void *arg;
+};
+/* The rights (4, 2 and 1) that the list of a file with this owner and group grants to the user. Each right is judged by
+ * itself: a member of several groups may have two rights, and still be refused a call that needs both. */
+uint32_t acl_granted(struct bytes list, uint32_t owner, uint32_t group, const struct acl_user *user);
+
 /* Appends the list as chmod(2) leaves it, so that `mode` is its mode. */
 void acl_put_with_mode(struct buf *out, struct bytes list, uint32_t mode);
 void acl_put_minimal(struct buf *out, uint32_t mode);

@@ -25,10 +25,10 @@ only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" \
     core/caller/procfs.c mount/polling.c plugin/attach/containers.c shared/open/race.c
 unless='^$'
 only '\b(fuse_req_getgroups|process_vm_readv|ptrace)\(' "this call can wait for the program" core/caller/uring.c
-only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|task_namespace|identity_of_thread)\(' \
+only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|task_namespace|identity_of_(thread|program))\(' \
     "add the file to this check if the thread surely waits for a reply: see caller/procfs.h" \
     core/caller/procfs.c core/caller/proc.c core/caller/identity.c core/call/interrupt.c core/call/privacy.c \
     shared/ops/lifetime.c shared/ops/ops_file.c shared/ops/ops_xattr.c virtual/control/control_file.c \
     shared/open/race.c virtual/control/container.c virtual/control/invite_file.c \
-    virtual/snapshot/lists.c virtual/txn/file.c virtual/watch/reader.c
+    core/call/caller_view.c virtual/snapshot/lists.c virtual/txn/file.c virtual/watch/reader.c
 exit $bad

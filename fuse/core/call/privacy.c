@@ -11,9 +11,9 @@
 
 /* Prefers the request's uid, which is right even for a thread that acts for another user. On a mount that allows
  * idmapping the kernel sends no uid, so the thread's own counts. */
-static struct identity caller_of(const struct call *c)
+struct identity privacy_caller(const struct call *c)
 {
-    struct identity user = identity_of_thread(call_thread(c), c->uid, fuse_req_ctx(c->req)->gid);
+    struct identity user = identity_of_program(call_thread(c), c->uid, fuse_req_ctx(c->req)->gid);
     if (c->uid != UID_UNKNOWN && c->uid != user.uid) {
         user.uid = c->uid;
         user.capabilities = 0;
@@ -28,7 +28,7 @@ bool privacy_admits(const struct identity *user)
 
 bool privacy_reads_trusted(const struct call *c)
 {
-    struct identity user = caller_of(c);
+    struct identity user = privacy_caller(c);
     bool reads = identity_can(&user, CAP_SYS_ADMIN);
     identity_release(&user);
     return reads;
@@ -84,7 +84,7 @@ static void restore_name_soon(struct mount *m, struct inode *dir)
 
 bool privacy_refuses(struct call *c, struct inode *known)
 {
-    struct identity user = caller_of(c);
+    struct identity user = privacy_caller(c);
     bool refuses = !privacy_admits(&user);
     identity_release(&user);
     if (refuses && known && !c->m->uid && user.uid != UID_UNKNOWN) /* Otherwise our own lookup might be refused. */

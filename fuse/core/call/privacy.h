@@ -24,6 +24,7 @@ static inline bool privacy_guards(const struct mount *m, const struct kv_attr *a
     return attr_is_private(a) && privacy_guards_directory_of(m, a->uid);
 }
 
+struct identity privacy_caller(const struct call *c); /* The caller must release the result. */
 bool privacy_admits(const struct identity *user); /* Root, and users whose capabilities override modes. */
 /* For the lookup of a guarded directory. True: the caller is refused, and the call has ended. `known` is the node that
  * the mount has at that name, or NULL. */

@@ -6,8 +6,9 @@
 
 bool txn_checks_modes(const struct mount *m, const struct identity *caller)
 {
-    bool kernel_checks = mount_kernel_checks_modes(m) || strstr(m->options->kernel, ",default_permissions");
-    return kernel_checks && !(identity_can(caller, CAP_DAC_OVERRIDE) && identity_can(caller, CAP_FOWNER));
+    if (caller->groups_unknown && !m->options->allow_other && !m->uid) /* Only root can call, but /proc hides it. */
+        return false;
+    return !(identity_can(caller, CAP_DAC_OVERRIDE) && identity_can(caller, CAP_FOWNER));
 }
 
 static uint8_t powers_of(const struct identity *caller)

@@ -34,17 +34,25 @@ bool identity_parse(const char *status, struct identity *ret_id)
     return true;
 }
 
+/* A kernel thread has no address space. */
+bool identity_is_of_program(const char *status) { return *field_of(status, "\nVmSize:"); }
+
 /* Any user can make a user namespace, and has all capabilities in it. */
-struct identity identity_of_thread(int tid, uint32_t uid, uint32_t gid)
+static struct identity identity_read(int tid, uint32_t uid, uint32_t gid, bool needs_program)
 {
     struct identity id = {.uid = uid, .gid = gid, .umask = 022, .groups_unknown = true};
     struct buf status = {0};
-    bool seen = procfs_read_waiter_status(tid, &status) && identity_parse((const char *)status.data, &id);
+    bool seen = procfs_read_waiter_status(tid, &status) &&
+                (!needs_program || identity_is_of_program((const char *)status.data)) &&
+                identity_parse((const char *)status.data, &id);
     buf_release(&status);
     if (seen && id.capabilities && !procfs_waiter_shares_user_namespace(tid))
         id.capabilities = 0;
     return id;
 }
+
+struct identity identity_of_thread(int tid, uint32_t uid, uint32_t gid) { return identity_read(tid, uid, gid, false); }
+struct identity identity_of_program(int tid, uint32_t uid, uint32_t gid) { return identity_read(tid, uid, gid, true); }
 
 void identity_release(struct identity *id) { buf_release(&id->groups); }
 

@@ -18,6 +18,10 @@ MUST_USE bool identity_parse(const char *status, struct identity *ret_id);
 /* Only for a waiter (procfs.h). Capabilities count only in this process's user namespace. A thread that cannot be seen
  * gets `uid`, `gid` and unknown groups. */
 struct identity identity_of_thread(int tid, uint32_t uid, uint32_t gid);
+/* The same, but a kernel thread counts as unseen. /proc shows it as root even while it acts for another user, as the
+ * threads of the NFS server do. */
+struct identity identity_of_program(int tid, uint32_t uid, uint32_t gid);
+bool identity_is_of_program(const char *status); /* Pure. */
 void identity_release(struct identity *id);
 void identity_archive(struct archive *a, struct identity *id);
 

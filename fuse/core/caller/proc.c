@@ -230,6 +230,19 @@ static enum answer shares_mounts(const void *arg, struct buf *text)
 
 enum answer process_shares_mounts(int process) { return reader_run(process, shares_mounts, bytes_of(&process, sizeof process), NULL); }
 
+static enum answer read_mounts(const void *arg, struct buf *text)
+{
+    if (!procfs_read(*(const int *)arg, "mountinfo", text))
+        return ANSWER_NO;
+    text->len = text->len > PROC_BYTES_MAX ? 0 : text->len - 1; /* Drops a truncated table, or else the NUL. */
+    return ANSWER_YES;
+}
+
+enum answer task_read_mounts(int tid, struct buf *out)
+{
+    return tid > 0 ? reader_run(tid, read_mounts, bytes_of(&tid, sizeof tid), out) : ANSWER_NO;
+}
+
 bool process_name(int process, struct buf *out) { return procfs_read_name(process, out); }
 
 int proc_user(int tid, uint64_t number) { return tid ? tid : -1 - (int)(number % INT32_MAX); }

@@ -247,8 +247,8 @@ void handover_complete(struct handover *h)
     for (unsigned i = 0; i < h->n_waiting; i++)
         repeat(h, &h->waiting[i]);
     locker_resume(h->m->locker);
-    if (strverscmp(h->old_version, "0.13.0") < 0) /* Those releases let the kernel keep such names for a day. */
-        snap_expire_markable_names(h->m);
+    if (strverscmp(h->old_version, "0.17.0") < 0) /* Those releases let the kernel keep such names for a day. */
+        snap_expire_directory_names(h->m);
     mem_free(h->waiting);
     h->waiting = NULL;
     h->n_waiting = 0;

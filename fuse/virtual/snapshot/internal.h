@@ -14,11 +14,23 @@ struct snapshots {
 struct snapshots *snapshots_of(struct mount *m); /* The first call makes them. */
 void snapshots_free(struct mount *m);
 
+/* The state of snap_guard(). */
+struct snap_call;
+struct snap_guard {
+    struct kv_attr recorded, live; /* The file that is being checked, in the snapshot and now. */
+    unsigned wanted;
+    bool by_name;           /* Requests address the live file by its name, not by its number. */
+    bool is_private;        /* Result: the directory has the private flag now. */
+    bool depends_on_caller; /* Result: the live file may refuse other users. */
+    void (*then)(struct snap_call *c);
+};
+
 /* The head of every call of this tree. The kernel does not forget a node during a call on it. */
 struct snap_call {
     struct call call;
     struct snap_node *node;
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* Of a child, or "". */
+    struct snap_guard guard;
 };
 /* The node, or NULL after the reply ESTALE. */
 struct snap_node *snap_node_of(fuse_req_t req, fuse_ino_t id);
@@ -32,10 +44,15 @@ void snap_ask(struct snap_call *c, struct kv_request q, call_done *done);
 bool snap_failed(struct snap_call *c, const struct client_effect *e);
 void snap_note_dropped(struct mount *m, uint64_t snapshot);
 void snap_stat(const struct mount *m, const struct snap_node *n, struct stat *ret_st);
-/* True if that child of `dir` is also private while the present directory is, which closes a volume's old snapshots. */
-bool snap_follows_mark(const struct mount *m, const struct snap_node *dir, const struct kv_attr *a);
 double snap_timeout_s(const struct snap_node *n);           /* For the kernel's copy of its attributes. */
 void snap_reply_entry(struct call *c, struct snap_node *n); /* Counts a lookup. */
+void snap_reply_uncached_entry(struct call *c, struct snap_node *n); /* The same, for a name that only some may use. */
+
+/* ---- guard.c ---- */
+/* Calls `then`, perhaps at once, if the caller may use the call's file, or its child if the call has a name. Otherwise
+ * the call is answered. `wanted` is the right that the live file must grant: R_OK, X_OK, or 0 for none. */
+void snap_guard(struct snap_call *c, const struct kv_attr *recorded, unsigned wanted,
+                void (*then)(struct snap_call *c));
 
 /* ---- listing.c ---- */
 /* Calls `visit` for each name of the call's directory, or only for `name` if the call has one; then calls `end`. After

@@ -1,6 +1,7 @@
 /* The kernel's calls for the nodes of snapshots. Files are read through the page cache, so the kernel reads ahead and
  * can map them. */
 #include <fcntl.h>
+#include <linux/limits.h>
 #include <poll.h>
 #include <unistd.h>
 
@@ -10,6 +11,8 @@
 #include "fuse/core/call/security_xattr.h"
 #include "fuse/core/call/xattr_reply.h"
 #include "fuse/virtual/snapshot/internal.h"
+
+#define OPEN_EXECUTES 040 /* The kernel's FMODE_EXEC, in the flags of an open by execve(2). */
 
 static bool is_entrance(fuse_ino_t id) { return id < SNAP_ID_MIN + SNAP_ENTRANCES; }
 
@@ -45,30 +48,29 @@ static void lookup_reply(struct snap_scan *s)
         n->attr = c->attr;
     }
     n->attr.security = c->attr.security;
-    snap_reply_entry(&s->call.call, n);
-}
-
-static void present_found(struct call *call, const struct client_effect *e)
-{
-    struct lookup_call *c = (struct lookup_call *)call;
-    if (!e->err)
-        c->attr.security |= e->reply->attr.security & SECURITY_PRIVATE;
-    if (e->err && e->err != RGKV_NOT_FOUND)
-        call_reply_err(call, e->err, e->why);
+    if (s->call.guard.depends_on_caller)
+        snap_reply_uncached_entry(&s->call.call, n);
     else
-        lookup_reply(&c->scan);
+        snap_reply_entry(&s->call.call, n);
 }
 
+static void directory_admitted(struct snap_call *head)
+{
+    struct lookup_call *c = (struct lookup_call *)head;
+    c->attr.security |= head->guard.is_private ? SECURITY_PRIVATE : 0;
+    lookup_reply(&c->scan);
+}
+
+/* The kernel checks the right to search a directory without a request, so the lookup of the directory is guarded
+ * instead. A file is guarded when it is opened. */
 static void lookup_found(struct lookup_call *c, const struct kv_attr *a)
 {
     struct snap_call *head = &c->scan.call;
-    uint8_t room[KEY_NUMBER_BYTES];
-    const struct kv_request q = {.op = KV_STAT, .key = a->indexed ? key_for_ino(a->ino, room) : bytes_str(head->name)};
     c->attr = *a;
     if (snap_withholds(head, a))
         snap_refuse_half(head);
-    else if (!attr_is_private(a) && snap_follows_mark(head->call.m, head->node, a))
-        snap_send(head, &q, present_found);
+    else if (a->type == KV_DIR)
+        snap_guard(head, a, X_OK, directory_admitted);
     else
         lookup_reply(&c->scan);
 }
@@ -171,6 +173,7 @@ struct xattr_call {
     struct snap_call head;
     size_t size;
     bool reads_list; /* The access list, which the node's attributes announce. */
+    char name[XATTR_NAME_MAX + 1]; /* Empty for listxattr. */
 };
 
 /* The top of a snapshot may show the present attributes of a directory that was renamed, and has no list then. */
@@ -191,6 +194,14 @@ static void names_replied(struct call *call, const struct client_effect *e)
                           c->size, e->reply->data);
 }
 
+static void xattr_ask(struct snap_call *head)
+{
+    const char *name = ((struct xattr_call *)head)->name;
+    snap_ask(head, (struct kv_request){.op = *name ? KV_XATTR_GET : KV_XATTR_LIST, .xattr_name = bytes_str(name)},
+             *name ? xattr_replied : names_replied);
+}
+
+/* Only the values of `user.*` need the right to read. The kernel reads the others for its own checks. */
 static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
 {
     struct xattr_call *c = snap_begin(req, id, NULL, name ? "getxattr" : "listxattr", sizeof(*c));
@@ -200,6 +211,7 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
     bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n);
     uint16_t flag = !name ? 0 : private_is_xattr(bytes_str(name)) ? SECURITY_PRIVATE : rights_flag_of(bytes_str(name));
     c->size = size;
+    (void)snprintf(c->name, sizeof c->name, "%s", name ? name : "");
     c->reads_list = flag == SECURITY_ACCESS_ACL;
     if (name && (has_none || (flag && !(n->attr.security & flag))))
         call_reply_errno(&c->head.call, ENODATA);
@@ -207,11 +219,10 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
         xattr_reply(&c->head.call, size, bytes_str(PRIVATE_VALUE));
     else if (has_none)
         xattr_reply(&c->head.call, size, BYTES_EMPTY);
+    else if (text_starts(c->name, "user."))
+        snap_guard(&c->head, &n->attr, R_OK, xattr_ask);
     else
-        snap_ask(&c->head,
-                 (struct kv_request){.op = name ? KV_XATTR_GET : KV_XATTR_LIST,
-                                     .xattr_name = name ? bytes_str(name) : BYTES_EMPTY},
-                 name ? xattr_replied : names_replied);
+        xattr_ask(&c->head);
 }
 
 static void getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
@@ -248,21 +259,36 @@ static void link_replied(struct call *call, const struct client_effect *e)
     call_end(call);
 }
 
+static void link_ask(struct snap_call *c)
+{
+    snap_ask(c, (struct kv_request){.op = KV_GET, .length = SYMLINK_BYTES_MAX}, link_replied);
+}
+
 static void read_link(fuse_req_t req, fuse_ino_t id)
 {
     struct snap_call *c = snap_begin(req, id, NULL, "readlink", sizeof(*c));
     if (c)
-        snap_ask(c, (struct kv_request){.op = KV_GET, .length = SYMLINK_BYTES_MAX}, link_replied);
+        snap_guard(c, &c->node->attr, 0, link_ask);
 }
+
+struct open_call {
+    struct snap_call head;
+    struct fuse_file_info fi;
+};
+
+static void file_admitted(struct snap_call *c) { (void)!call_reply_open(&c->call, &((struct open_call *)c)->fi); }
 
 static void open_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 {
-    struct snap_call *c = snap_begin(req, id, NULL, "open", sizeof(*c));
-    fi->noflush = true;
-    if (c && ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC))
-        call_reply_errno(&c->call, EROFS);
-    else if (c)
-        (void)!call_reply_open(&c->call, fi);
+    struct open_call *c = snap_begin(req, id, NULL, "open", sizeof(*c));
+    if (!c)
+        return;
+    c->fi = *fi;
+    c->fi.noflush = true;
+    if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
+        call_reply_errno(&c->head.call, EROFS);
+    else
+        snap_guard(&c->head, &c->head.node->attr, fi->flags & OPEN_EXECUTES ? X_OK : R_OK, file_admitted);
 }
 
 static void read_replied(struct call *call, const struct client_effect *e)
@@ -334,12 +360,23 @@ static bool clone_source_of(const struct mount *m, uint64_t id, struct clone_sou
 
 /* ---- directories ---- */
 
+static void dir_admitted(struct snap_call *c)
+{
+    struct snap_node *n = c->node;
+    if (call_reply_open(&c->call, &((struct open_call *)c)->fi))
+        n->opens++;
+}
+
 static void open_dir(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 {
-    struct snap_call *c = snap_begin(req, id, NULL, "opendir", sizeof(*c));
-    struct snap_node *n = c ? c->node : NULL;
-    if (n && call_reply_open(&c->call, fi))
-        n->opens++;
+    struct open_call *c = snap_begin(req, id, NULL, "opendir", sizeof(*c));
+    if (!c)
+        return;
+    c->fi = *fi;
+    if (is_entrance(id))
+        dir_admitted(&c->head);
+    else
+        snap_guard(&c->head, &c->head.node->attr, R_OK, dir_admitted);
 }
 
 static void read_dir(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi)

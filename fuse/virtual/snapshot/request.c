@@ -4,7 +4,7 @@
 #include "fuse/virtual/snapshot/internal.h"
 
 #define KEPT_S 86400.0
-#define UNMARKED_S 1.0
+#define DIRECTORY_NAME_S 1.0 /* The delay with which closing a live directory takes effect in its snapshots. */
 #define DROPPED "the snapshot was dropped"
 
 static struct snapshots *snapshots_new(void)
@@ -151,18 +151,15 @@ void snap_stat(const struct mount *m, const struct snap_node *n, struct stat *re
 
 double snap_timeout_s(const struct snap_node *n) { return snap_is_entrance(n) ? 0 : KEPT_S; }
 
-bool snap_follows_mark(const struct mount *m, const struct snap_node *dir, const struct kv_attr *a)
-{
-    return a->type == KV_DIR && snap_is_cluster_root(dir) && privacy_is_enforced(m);
-}
+static bool is_inner_directory(const struct snap_node *n) { return n->top && n != n->top && n->attr.type == KV_DIR; }
 
-void snap_expire_markable_names(struct mount *m)
+void snap_expire_directory_names(struct mount *m)
 {
     struct notifier *notifier = m->notifier;
     if (!m->snapshots || !notifier)
         return;
     for (const struct snap_node *n = m->snapshots->nodes.by_id; n; n = n->by_id.next) {
-        if (n->parent && snap_follows_mark(m, n->parent, &n->attr))
+        if (is_inner_directory(n))
             notifier_drop_name(notifier, n->parent->id, n->name);
     }
     notifier_send(notifier, NULL, NULL);
@@ -173,20 +170,23 @@ static double name_timeout_s(const struct mount *m, const struct snap_node *n)
 {
     if (privacy_guards(m, &n->attr))
         return 0;
-    if (n->parent && snap_follows_mark(m, n->parent, &n->attr))
-        return UNMARKED_S;
+    if (is_inner_directory(n))
+        return DIRECTORY_NAME_S;
     return n == n->top || (snap_is_entrance(n) && n->key.entrance == SNAP_IN_ROOT) ? 0 : KEPT_S;
 }
 
-void snap_reply_entry(struct call *c, struct snap_node *n)
+static void reply_entry(struct call *c, struct snap_node *n, double name_s)
 {
     struct fuse_entry_param e = {.ino = n->id,
                                  .generation = c->m->generation,
                                  .attr_timeout = snap_timeout_s(n),
-                                 .entry_timeout = name_timeout_s(c->m, n)};
+                                 .entry_timeout = name_s};
     snap_stat(c->m, n, &e.attr);
     n->lookups++;
     if (fuse_reply_entry(c->req, &e) == -ENOENT) /* The caller is gone, and the kernel counts no lookup. */
         snap_node_forget(&c->m->snapshots->nodes, n, 1);
     call_end(c);
 }
+
+void snap_reply_entry(struct call *c, struct snap_node *n) { reply_entry(c, n, name_timeout_s(c->m, n)); }
+void snap_reply_uncached_entry(struct call *c, struct snap_node *n) { reply_entry(c, n, 0); }

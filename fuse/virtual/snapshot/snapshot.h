@@ -2,13 +2,15 @@
  *
  *   nodes.c      the nodes that the kernel knows, and their paths in requests
  *   request.c    calls on these nodes, and their replies
+ *   guard.c      who may use a node: the live file's rights (live_rights.h), and the caller's mounts
  *   listing.c    the names of a directory
  *   entrance.c   `.snapshots` itself: finding, listing, taking and dropping snapshots
  *   ops.c        the calls of the kernel
  *   archive.c    the nodes during an upgrade
  *
- * Nothing in a snapshot changes, so the kernel may keep names and attributes without a lease. Only the name of the
- * snapshot itself is checked with the controller on each path walk. An open file has no state here. */
+ * Nothing in a snapshot changes, so the kernel may keep names and attributes without a lease. The name of the
+ * snapshot itself is checked with the controller on each path walk, and that of a directory expires after a second,
+ * because the live directory may be closed. An open file has no state here. */
 #ifndef RGKV_FUSE_SNAPSHOT_SNAPSHOT_H
 #define RGKV_FUSE_SNAPSHOT_SNAPSHOT_H
 
@@ -29,7 +31,7 @@ static inline uint64_t snap_route(const struct mount *m, uint64_t id)
 {
     return id == INODE_ROOT && m->options->snapshot[0] ? SNAP_ID_MOUNTED : id;
 }
-/* Makes the kernel look up each name again that a private mark may close. */
-void snap_expire_markable_names(struct mount *m);
+/* Makes the kernel look up the name of each directory again. */
+void snap_expire_directory_names(struct mount *m);
 
 #endif

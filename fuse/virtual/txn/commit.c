@@ -1,5 +1,6 @@
 #include "fuse/virtual/txn/commit.h"
 
+#include "fuse/core/call/caller_view.h"
 #include "fuse/core/call/owned.h"
 #include "fuse/core/call/root.h"
 #include "fuse/shared/kernel/outdated.h"
@@ -273,6 +274,54 @@ static void nodes_are_known(struct call *call, enum rgkv_err err, const char *wh
 
 static void root_is_known(struct call *call) { txn_nodes_find((struct txn_commit *)call, nodes_are_known); }
 
+/* The least access that the view gives to `path` and, if the line changes the name, to its directory. */
+static enum view_access access_to(const struct mount_view *view, struct bytes path, enum txn_verb verb)
+{
+    const uint8_t *slash = memrchr(path.data, '/', path.len);
+    struct bytes dir = bytes_first(path, slash ? (size_t)(slash - path.data) : 0);
+    bool changes_name = verb == TXN_REMOVE || verb == TXN_RENAME || verb == TXN_MKDIR;
+    return MIN(mount_view_access(view, path), changes_name ? mount_view_access(view, dir) : VIEW_WRITABLE);
+}
+
+/* True: the view forbids a line, and the transaction has ended. */
+static bool view_refuses(struct txn_commit *c, const struct mount_view *view)
+{
+    struct bytes rest = lines_of(c);
+    for (struct txn_line l; txn_next(&rest, &l);) {
+        enum view_access access = access_to(view, l.key, l.verb);
+        if (l.verb == TXN_RENAME)
+            access = MIN(access, access_to(view, l.key2, l.verb));
+        if (access == VIEW_WRITABLE || (access == VIEW_READ_ONLY && !txn_verb_changes(l.verb)))
+            continue;
+        if (access == VIEW_HIDDEN)
+            fail_with(c, EACCES, l.number, "another mount hides this path from the writer");
+        else
+            fail_with(c, EROFS, l.number, "the writer sees this path on a read-only mount");
+        return true;
+    }
+    return false;
+}
+
+/* Checks the paths against the writer's mounts. Each commit reads them again, because renames move mount points. */
+static void check_view(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct txn_commit *c = (struct txn_commit *)call;
+    struct mount_view view = {0};
+    if (err) {
+        fail(c, err, 0, NULL);
+        return;
+    }
+    err = caller_view_read(call, TXN_FILE_PATH, check_view, &view, &why);
+    if (err && err != RGKV_PENDING)
+        fail_with(c, EACCES, 0, why);
+    bool admitted = !err && !view_refuses(c, &view);
+    mount_view_release(&view);
+    if (admitted && txn_checks_modes(call->m, c->caller) && inode_is_top(call->node))
+        root_refresh(call, root_is_known);
+    else if (admitted)
+        root_is_known(call);
+}
+
 /* `mount/inflight` and the signal handling find the call's group by its path. */
 static void note_first_path(struct txn_commit *c)
 {
@@ -317,10 +366,8 @@ void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct 
         fail(c, RGKV_STOPPED, 0, NULL);
     else if (checks_modes && caller->groups.len > TXN_GROUPS_MAX * sizeof(uint32_t))
         fail_with(c, E2BIG, 0, "the caller is in too many groups");
-    else if (checks_modes && inode_is_top(call->node))
-        root_refresh(call, root_is_known);
     else
-        root_is_known(call);
+        check_view(call, RGKV_OK, NULL);
 }
 
 void txn_commit_release(struct txn_commit *c)

@@ -1,6 +1,7 @@
 /* Runs one complete transaction for a call of the kernel.
  *
- *     its files are looked up (nodes.h) ──▶ their buffered writes are stored
+ *     its paths are checked against the writer's mounts (caller/mount_view.h)
+ *         ──▶ its files are looked up (nodes.h) ──▶ their buffered writes are stored
  *         ──▶ open files that may lose their name are fetched (victims.h)
  *         ──▶ KV_TXN ──▶ the mount and the kernel forget what has changed ──▶ `then` */
 #ifndef RGKV_FUSE_TXN_COMMIT_H
@@ -10,6 +11,8 @@
 #include "fuse/virtual/txn/nodes.h"
 #include "fuse/virtual/txn/text.h"
 #include "fuse/virtual/txn/victims.h"
+
+#define TXN_FILE_PATH CONTROL_DIR "/txn"
 
 struct txn_commit;
 /* `number` is 0 or an errno. Only after ETIMEDOUT may the transaction have been applied. `why` names the line. */

@@ -6,7 +6,6 @@
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/txn/commit.h"
 
-#define FILE_PATH CONTROL_DIR "/txn"
 #define TEXTS_BYTES_MAX (128u << 20) /* Of all open files together. */
 #define SMALL_TEXT_BYTES 16384u      /* Such a text is always accepted, so that no user can stop all others. */
 
@@ -62,7 +61,7 @@ static void file_release(void *file)
 static void record(struct mount *m, const struct txn_file *f, int number, const char *why)
 {
     struct audience opener = audience_of(NULL, f->opener.uid);
-    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why, &opener});
+    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" TXN_FILE_PATH, number, why, &opener});
 }
 
 static void keep_error(struct mount *m, struct txn_file *f, int number, const char *why)
@@ -82,7 +81,7 @@ static void file_fail(struct mount *m, struct txn_file *f, int number, const cha
 
 static int refuse_open(struct mount *m, int number, const char *why)
 {
-    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why});
+    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" TXN_FILE_PATH, number, why});
     return number;
 }
 

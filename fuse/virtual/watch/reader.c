@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "fuse/core/call/caller_view.h"
 #include "fuse/core/call/fh.h"
 #include "fuse/core/call/privacy.h"
 #include "fuse/core/call/root.h"
@@ -25,6 +26,7 @@ struct watch_reader {
     struct buf path;   /* Of the target when the watch began. */
     struct watch_track track;
     struct identity user;
+    struct mount_view view; /* The user's when the watch began; {0} if that hides nothing. */
     bool lists_root; /* It reports the names in the cluster's root. */
 
     struct buf held;        /* Lines that wait for the check of the root's mode. */
@@ -44,6 +46,7 @@ struct watch_reader {
 struct open_call {
     struct call call;
     struct fuse_file_info fi;
+    const struct watch_node *node;
     bool announces; /* The first line is WATCH_LINE_READY. */
 };
 
@@ -85,6 +88,7 @@ void watch_reader_free(void *reader)
     if (r->root)
         r->root->reader = NULL;
     identity_release(&r->user);
+    mount_view_release(&r->view);
     watch_track_release(&r->track);
     buf_release(&r->held);
     buf_release(&r->path);
@@ -222,6 +226,9 @@ static bool may_pass(const struct watch_reader *r, const struct watch_guard *dir
 /* The user could have found the name by listing, from the watched directory on, when the change was made. */
 static bool may_reach(const void *reader, const struct watch_place *p)
 {
+    const struct mount_view *view = &((const struct watch_reader *)reader)->view;
+    if (mount_view_has_root(view) && (p->shortened || mount_view_access(view, p->path) == VIEW_HIDDEN))
+        return false;
     for (unsigned i = 0; i < p->n_guards; i++)
         if (!may_pass(reader, &p->guards[i]))
             return false;
@@ -406,24 +413,26 @@ static struct watch_spec spec_of(const struct mount *m, const struct watch_node 
 }
 
 /* The request names no groups, and on a mount that allows idmapping no user either. A caller that /proc does not show
- * has the rights of everybody. */
+ * has the rights of everybody, except on a mount that only root can use. */
 static struct identity user_of(const struct call *c)
 {
-    if (!c->m->options->allow_other && c->m->uid == 0) /* Nothing checks modes on root's own mount. */
+    struct identity user = identity_of_thread(call_thread(c), NO_ID, NO_ID);
+    if (user.groups_unknown && !c->m->options->allow_other && c->m->uid == 0)
         return (struct identity){.capabilities = 1u << CAP_DAC_READ_SEARCH};
-    return identity_of_thread(call_thread(c), NO_ID, NO_ID);
+    return user;
 }
 
-void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct fuse_file_info *fi)
+/* Makes the reader, which takes `view`, and starts its watch. */
+static void start(struct open_call *c, struct mount_view view)
 {
-    struct watch_reader *r = reader_new(fuse_req_userdata(req));
-    struct open_call *c = r->opening = call_begin(r->m, req, "watch-open", sizeof *c);
+    const struct watch_node *n = c->node;
+    struct watch_reader *r = reader_new(c->call.m);
     struct watch_spec spec = spec_of(r->m, n);
-    watch_note_path(&c->call, bytes_str(n->path));
+    r->opening = c;
+    r->view = view;
     c->call.cancel = stop_opening;
     c->call.waits = r;
     c->announces = n->position.from == WATCH_FROM_READY;
-    c->fi = *fi;
     c->fi.fh = r->fh;
     c->fi.direct_io = c->fi.noflush = true;
     buf_put(&r->path, buf_bytes(&n->target.path));
@@ -433,6 +442,44 @@ void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct 
     r->user = user_of(&c->call);
     c->call.uid = r->user.uid;
     r->watch = net_watch_start(r->m->client, &spec, reported, r);
+}
+
+/* Starts the watch unless the caller's mounts hide its path. A caller that /proc does not show has no view. */
+static void check_view(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct open_call *c = (struct open_call *)call;
+    struct mount_view view = {0};
+    if (err) {
+        call_reply_err(call, err, why);
+        return;
+    }
+    err = caller_view_read(call, NULL, check_view, &view, &why);
+    struct bytes rules = buf_bytes(&view.rules), hidden;
+    if (!mount_view_next_hidden(&rules, &hidden))
+        mount_view_release(&view);
+    if (err == RGKV_DENIED) {
+        call_refuse_errno(call, EACCES, why);
+    } else if (mount_view_access(&view, buf_bytes(&c->node->target.path)) == VIEW_HIDDEN) {
+        mount_view_release(&view);
+        call_refuse_errno(call, EACCES, "another mount hides this path from the caller");
+    } else if (err != RGKV_PENDING) {
+        start(c, view);
+    }
+}
+
+void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct fuse_file_info *fi)
+{
+    struct open_call *c = call_begin(fuse_req_userdata(req), req, "watch-open", sizeof *c);
+    struct identity caller = privacy_caller(&c->call);
+    bool needs_view = !caller_administers_mounts(&c->call, &caller);
+    identity_release(&caller);
+    c->node = n;
+    c->fi = *fi;
+    watch_note_path(&c->call, bytes_str(n->path));
+    if (needs_view)
+        check_view(&c->call, RGKV_OK, NULL);
+    else
+        start(c, (struct mount_view){0});
 }
 
 /* ---- an upgrade ---- */
@@ -453,6 +500,7 @@ void watch_reader_archive(struct archive *a, struct mount *m, void *reader)
     ARCHIVE_NUMBER(a, 10, r->offset);
     ARCHIVE_NUMBER(a, 11, r->lists_root);
     ARCHIVE_PART(a, 12, watch_track_archive, &r->track);
+    archive_buf(a, 13, &r->view.rules);
     if (r->poll)
         fuse_lowlevel_notify_poll(r->poll);
     if (archive_is_loading(a) && r->watch)

@@ -65,7 +65,9 @@ check_same "with only its files" "$(cat "$work/prefix/.snapshots/alone/"*)" web
 
 # ---- a mount of a snapshot ----
 
+chmod 700 "$work" # The volume is private, so allow_other needs a closed directory.
 mount_start old snapshot=db@one,allow_other || exit 1
+chmod a+x "$work"
 check "it works beside the owner" diff -r --no-dereference "$work/copy" "$old"
 check_same "its root is the directory's" "$(stat -c '%a %u %Y' "$old")" "$(stat -c '%a %u %Y' "$work/copy")"
 check "the owner stays" field_is db owner alpha
