@@ -660,6 +660,7 @@ static void load_standby(struct archive *a, struct program *p)
 {
     load_options(a, &p->options);
     p->options.embedded = false;
+    p->options.checks_modes = true; /* A standby has not mounted yet. */
     ARCHIVE_PART(a, SECTION_STANDBY, standby_archive, p);
     archive_leave(a);
 }

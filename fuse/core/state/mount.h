@@ -102,7 +102,11 @@ static inline uint64_t mount_generation_of(struct mount *m, uint64_t id)
 void mount_configure_cache(struct mount *m);
 struct cache_stats mount_cache_stats(const struct mount *m);
 
-/* On root's own mount the checks would all pass, and each costs a request. */
-static inline bool mount_kernel_checks_modes(const struct mount *m) { return m->options->allow_other || m->uid != 0; }
+/* False only for root's mount without allow_other, if a release before 0.17.0 has mounted it. */
+static inline bool mount_kernel_checks_modes(const struct mount *m)
+{
+    const struct options *o = m->options;
+    return o->checks_modes || o->allow_other || m->uid != 0 || strstr(o->kernel, ",default_permissions");
+}
 
 #endif

@@ -241,6 +241,17 @@ static void watch_listener(struct handover *h)
     uv_poll_start(&h->poll, UV_READABLE, on_connection);
 }
 
+/* Appends what the mount cannot enforce, because it keeps what an older release has agreed with the kernel. */
+static void advise_remount(const struct mount *m, struct buf *sentence)
+{
+    bool lacks_modes = !mount_kernel_checks_modes(m);
+    bool lacks_acls = !m->options->acl && options_choice(m->options, "acl", "noacl") >= 0;
+    if (lacks_modes)
+        buf_printf(sentence, "; it needs a remount to enforce modes and access control lists");
+    else if (lacks_acls)
+        buf_printf(sentence, "; it needs a remount to enforce access control lists");
+}
+
 void handover_complete(struct handover *h)
 {
     struct buf sentence = {0};
@@ -257,6 +268,7 @@ void handover_complete(struct handover *h)
     h->stage = STAGE_PAUSE;
     buf_printf(&sentence, "upgraded from %s to %s, with a pause of %llu ms", h->old_version, PACKAGE_VERSION,
                (unsigned long long)(stage_age_us(h) + 999) / 1000);
+    advise_remount(h->m, &sentence);
     finish(h, UPGRADE_DONE, &sentence);
 }
 
