@@ -12,6 +12,7 @@ case $1 in
 *tests/long/install.sh) exec "$@" ;; # It downloads Debian 13.
 *tests/long/mixed-cluster.sh | *tests/long/small-memory.sh) exec "$@" ;; # They download a system for arm64.
 *tests/long/newest-libraries.sh) [ $# != 1 ] || exec "$@" ;; # It downloads, and then calls itself with an argument.
+*tests/system/machines/readme.sh) [ -z "${RGKVFS_FULL:-}" ] || exec "$@" ;; # Its long form downloads Docker.
 *tests/smoke/* | *tests/system/* | *tests/releases/* | *tests/long/* | *tests/bench/*) ;;
 *) exec "$@" ;;
 esac

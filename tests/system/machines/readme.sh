@@ -60,6 +60,7 @@ add_docker() { make_images && docker_prepare 1; }
 
 distros_start debian12 debian12 debian12
 name_hosts
+rm -rf "$root/root/.rgkvfs-playground" # This system may have one.
 step "kv1 has a clone" add_clone
 cp "$build"/rgkv{d,fs} "$built"
 [ "${DOCKER:-}" != first ] || step "kv1 has Docker" add_docker
