@@ -28,7 +28,7 @@ end() {
 start_node() {
     : >"$dir/$1.log"
     setsid "$build/rgkvd" --listen "127.0.0.1:$1" --data="$dir/$1" --controllers "$(addresses 1,3 ,)" --shards 12 \
-        --memory-bytes 64M --tcp-needs-key </dev/null >>"$dir/$1.log" 2>&1 &
+        --memory-bytes 64M </dev/null >>"$dir/$1.log" 2>&1 &
     echo $! >"$dir/$1.pid"
     until grep -q 'ready on' "$dir/$1.log"; do
         kill -0 $! 2>/dev/null || die "the node for port $1 does not start: $(tail -n 1 "$dir/$1.log")"

@@ -14,7 +14,7 @@
 #include "kv/volume/batch.h"
 #include "wire/shutdown.h"
 
-#define NEW_INVITE "an administrator gives a new one, through the file invite of a mount of the whole cluster"
+#define NEW_INVITE "an administrator gives a new one, with rgkvfs invite"
 
 /* ---- the list ---- */
 

@@ -43,7 +43,7 @@ static enum rgkv_err parse(struct connect *c, struct buf *why)
     c->fresh = c->args.given & ARG_FRESH;
     c->spare = c->args.given & ARG_SPARE;
     if (c->args.n_words != 2)
-        return FAILURE(why, RGKV_INVALID, "write rgkvfs connect TOKEN MOUNTPOINT; - as TOKEN is the standard input");
+        return FAILURE(why, RGKV_INVALID, "write rgkvfs connect - MOUNTPOINT, and give the token on standard input");
     if (c->client && (c->args.address[0] || c->args.data))
         return FAILURE(why, RGKV_INVALID, "a client has no node, and so needs no %s",
                        c->args.data ? "--data" : "--address");

@@ -76,7 +76,7 @@ const struct command commands[] = {
     },
     {
         .name = "token",
-        .operands = "[--client] [--ttl SECONDS] | list | revoke ID|TOKEN|all",
+        .operands = "[--client] [--ttl SECONDS] | list | revoke ID|-|all",
         .summary = "print a new token for connect, or list or revoke tokens",
         .details = "It needs the cluster secret. A token serves any number of machines. See rgkv-security(7).\n\n"
                    "  --client        the token works only with connect --client\n"
@@ -87,10 +87,11 @@ const struct command commands[] = {
     },
     {
         .name = "connect",
-        .operands = "[--client|--spare] [--fresh] [--data DIR] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
+        .operands = "[--client|--spare] [--fresh] [--data DIR] [--address HOST[:PORT]] - MOUNTPOINT",
         .summary = "add this machine to a cluster, and mount it",
         .details =
-            "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n"
+            "It needs root, and can be repeated. It reads the token from the standard input, or asks for it.\n"
+            "The token can also replace the -, but other users then see it with ps.\n"
             "It reuses the data of an earlier node while the cluster still lists that node.\n\n"
             "  --client                only mount, with a credential instead of the cluster secret\n"
             "  --spare                 keep the machine free for healing, even if growth is on\n"
@@ -286,7 +287,7 @@ const struct command commands[] = {
                    "    --default                     make its StorageClass the default one\n"
                    "    --snapshots                   add snapshots; Kubernetes needs their CRDs and controller\n"
                    "    --registry HOST[/PATH]        take the sidecars' images from this mirror\n"
-                   "  private --all                   make all volumes private, also future ones\n"
+                   "  private --all                   make all volumes private\n"
                    "  flexvolume CALL...              be the driver that the kubelet calls\n\n"
                    "rgkvfs volume replaces the actions list, create, remove and restore, which stay for scripts.\n",
         .syntax = SYNTAX_RAW, /* Each action has its own. */

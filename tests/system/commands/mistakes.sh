@@ -75,8 +75,8 @@ check "an embedded node needs rgkvd" says 32 "install the package rgkvd" unshare
 joins() { says "$1" "$2" "$rgkvfs" join "${@:3}" "$work/a"; }
 check "a word between addresses" joins 1 "'and' is not a host" 101 127.0.0.1 and 127.0.0.2
 check "a letter for a digit" joins 1 "a character that is no digit" 101 127.0.0.l
-check "a host in place of the group, as in Docker Swarm" joins 1 "rgkvfs connect TOKEN" kv4
-check "or its address" joins 1 "rgkvfs connect TOKEN" 127.0.0.4
+check "a host in place of the group, as in Docker Swarm" joins 1 "rgkvfs connect - MOUNTPOINT" kv4
+check "or its address" joins 1 "rgkvfs connect - MOUNTPOINT" 127.0.0.4
 check "a host that is to leave" says 1 "rgkvfs remove HOST" "$rgkvfs" leave kv4 "$work/a"
 check "a volume that is to move" says 1 "rgkvfs volume mount" "$rgkvfs" move db kv4 "$work/a"
 check "a wrong address gets no such advice" no_match connect <<<"$("$rgkvfs" join 101 127.0.0.l "$work/a" 2>&1)"

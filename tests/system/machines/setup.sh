@@ -41,6 +41,7 @@ if has nft "blocked ports" && block 1; then
     says 2 "cannot connect to this machine at 10.0.0.2:7400" 2 connect "$token" /mnt/kv
     on 2 nft delete table inet t
 fi
+says 2 "127.0.0.1:7400 is a loopback address" 2 connect --address 127.0.0.1 "$token" /mnt/kv
 check_same "a refused connect writes nothing" "$(settings 2)" "$blank"
 # The function shows the arguments that ps would show.
 check "the printed line works" on 2 bash -c \
