@@ -209,7 +209,7 @@ def any_snapshot_keeps_and_enforces_the_list(a: str, b: str) -> None:
     before, rights = describe(f"{a}/f"), allowed(f"{a}/f")
     root, name = os.path.dirname(top_b), os.path.basename(a)
     os.mkdir(f"{root}/.snapshots/{name}")
-    os.chmod(f"{a}/f", 0o600), run("setfacl", "-b", f"{a}/f"), sync(a)
+    run("setfacl", "-b", f"{a}/f"), os.chmod(f"{a}/f", 0o644), sync(a)
     for mount in root, os.path.dirname(top_plain):
         old = f"{mount}/.snapshots/{name}/{os.path.basename(top_b)}/{name}/f"
         with acting_as(ALICE): equal(outcome(read, old), "EACCES")
@@ -217,6 +217,8 @@ def any_snapshot_keeps_and_enforces_the_list(a: str, b: str) -> None:
     old = f"{root}/.snapshots/{name}/{os.path.basename(top_b)}/{name}/f"
     equal(describe(old), before)
     with acting_as(BOB): equal(read(old), b"text")
+    os.chmod(f"{a}/f", 0o600), sync(a)
+    with acting_as(BOB): equal(outcome(read, old), "EACCES")
 
 
 @case
