@@ -1,17 +1,11 @@
-/* call_ask() and call_ask_node(): a request about a file, and what its reply means for the mount's root. */
+/* call_ask(): a request about a file, and what its reply means for the mount's root. */
 #include "fuse/core/call/call.h"
-#include "fuse/core/call/later.h"
 #include "fuse/core/call/owned.h"
 #include "fuse/core/call/root.h"
 
-/* True if the reply is about another file than the request was for. A read for a buffered creation reaches whatever has
- * its name now, and before FORMAT_INODES so does a read of a file that is gone. */
+/* Before FORMAT_INODES a read of a file that is gone reaches whatever has its name now. */
 static bool found_another(const struct call *c, const struct client_effect *e)
 {
-    if (c->about_creation && c->reads && !e->err) {
-        struct inode *n = inode_find(&c->m->inodes, c->about_creation);
-        return !n || !inode_meets(&c->m->inodes, n, &e->reply->attr);
-    }
     if (!c->about)
         return false;
     return e->err ? e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR
@@ -47,49 +41,16 @@ static bool changes_root(const struct kv_request *q)
     return ((one_name || two_names) && in_root(q->key)) || (two_names && in_root(q->key2));
 }
 
-/* `ino` is the file that the request is for, or 0. */
-static void ask(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done)
+void call_ask_about(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done)
 {
     struct kv_request copy = *q;
     if (!copy.now_ns)
         copy.now_ns = mount_wall_ns();
-    c->about = c->about_creation = 0;
+    c->about = 0;
+    c->about_creation = false;
     c->root_changed_ns = changes_root(q) ? copy.now_ns : 0;
     c->asked = done;
     call_send(c, &copy, ino, answered);
 }
 
-void call_ask(struct call *c, const struct kv_request *q, call_done *done) { ask(c, q, 0, done); }
-
-static void not_addressed(struct call *c) { c->asked(c, &file_gone); }
-
-/* Restricts a request for a buffered creation, which can name its file only by its path. Another user's file may be
- * there by now, so the request must neither change that file nor reveal more than found_another() can withhold. */
-static enum rgkv_err restrict_to_creation(struct kv_request *q)
-{
-    if (q->op == KV_PUT || q->op == KV_APPEND) {
-        q->flags |= KV_CREATE_ONLY;
-        return RGKV_OK;
-    }
-    bool uploads = q->op == KV_UPLOAD_OPEN || q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP;
-    return uploads || q->op == KV_STAT || q->op == KV_GET ? RGKV_OK : RGKV_NOT_FOUND;
-}
-
-void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done)
-{
-    struct kv_request copy = *q;
-    struct key room;
-    enum rgkv_err err = tree_address(n, call_numbers(c) ? call_format(c) : FORMAT_FIRST, &room, &copy);
-    if (!err && !n->ino)
-        err = restrict_to_creation(&copy);
-    c->asked_nameless = n->nameless && !c->needs_name && kv_by_number(&copy);
-    copy.flags |= c->asked_nameless ? KV_NAMELESS : 0;
-    if (err) {
-        c->asked = done;
-        later(c, 0, not_addressed);
-    } else
-        ask(c, &copy, n->ino, done);
-    c->about = n->ino;
-    c->about_creation = n->ino ? 0 : n->id;
-    c->reads = kv_op_reads(q->op);
-}
+void call_ask(struct call *c, const struct kv_request *q, call_done *done) { call_ask_about(c, q, 0, done); }

@@ -18,6 +18,15 @@ struct call;
 typedef void call_done(struct call *c, const struct client_effect *e);
 typedef void call_then(struct call *c, enum rgkv_err err, const char *why); /* something that the call waited for is over */
 
+/* A read of a buffered creation, which may have to be repeated (ask_node.c). */
+struct creation_read {
+    uint64_t node_id;
+    enum kv_op op;
+    uint32_t flags;
+    uint64_t offset, length;
+    call_done *done;
+};
+
 struct call {
     struct mount *m;
     fuse_req_t req;                /* NULL: nobody waits */
@@ -32,7 +41,7 @@ struct call {
     struct inode *node, *node2;    /* references, dropped when the call ends */
     uint64_t node_id;              /* the id by which the kernel names `node`; 0: it named none */
     uint64_t about;                /* the store's number of the file that the last request was for (call_ask_node); 0: it was for a name */
-    uint64_t about_creation;       /* the id of that request's node, if its creation was still buffered; else 0 */
+    bool about_creation;           /* that request was for a buffered creation (inode/creation.h) */
     bool reads;                    /* that request was a read */
     int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
     bool clears_suid;              /* a write by this caller clears setuid and setgid */
@@ -50,7 +59,8 @@ struct call {
     } timeouts;                    /* for the kernel, in the reply (kernel/timeouts.h) */
     call_done *done;               /* gets the reply to the request in flight */
     call_done *asked;              /* the `done` of the last call_ask or call_ask_node */
-    call_then *after_race;         /* repeats a write whose creation has lost its race (shared/open/race.h) */
+    struct creation_read creation_read;
+    struct join *join;             /* while it decides whether a buffered creation joins another file (join.h) */
     struct owned_search *owned_search; /* while it waits for the name of a volume's owner (owned.h) */
     uint64_t ticket;               /* of net_client; 0: nothing is asked */
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */
@@ -77,6 +87,7 @@ void call_path(struct call *c, struct bytes key);  /* a private one; a later cal
 
 /* Asks the cluster. `done` is called from the loop, never from inside. Client, fence and timeout are filled in, and the time if it is 0. */
 void call_ask(struct call *c, const struct kv_request *q, call_done *done);
+void call_ask_about(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done); /* with the fence of the file `ino` */
 /* The same for the file or directory `n` itself, wherever it is now (tree_address). NOT_FOUND: it is gone, and call_reply_err answers that as ESTALE.
  * If n's creation is buffered, a write can only create the file (else EXISTS), and a read reaches only a file that n may join. */
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);

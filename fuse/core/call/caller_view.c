@@ -24,7 +24,7 @@ enum rgkv_err caller_view_read(struct call *c, const char *written, call_then *a
         call_sleep(c, BUSY_PAUSE_MS, again);
         err = RGKV_PENDING;
     } else if (was_read == ANSWER_UNKNOWN) {
-        *ret_why = "the caller's mount table in /proc stayed busy";
+        *ret_why = "reading the caller's mount table in /proc timed out";
         err = RGKV_DENIED;
     } else if (was_read == ANSWER_NO) {
         *ret_why = "the mount cannot see the caller in /proc, so it cannot check permissions";

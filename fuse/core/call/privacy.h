@@ -12,8 +12,8 @@ static inline bool privacy_is_enforced(const struct mount *m)
     return inode_is_top(m->inodes.root) && (m->options->allow_other || m->uid);
 }
 
-/* True if the mount checks who enters a private directory of the user `owner`. A user reaches their own volumes through
- * a mount that nobody else can use: the key of that mount can mount those volumes anyway. */
+/* True if the mount checks who enters a private directory of the user `owner`. The check is skipped if that user has
+ * mounted without allow_other, because the mount's key would let the user mount the directory directly anyway. */
 static inline bool privacy_guards_directory_of(const struct mount *m, uint32_t owner)
 {
     return privacy_is_enforced(m) && (m->options->allow_other || owner != m->uid);
@@ -24,7 +24,7 @@ static inline bool privacy_guards(const struct mount *m, const struct kv_attr *a
     return attr_is_private(a) && privacy_guards_directory_of(m, a->uid);
 }
 
-struct identity privacy_caller(const struct call *c); /* The caller must release the result. */
+struct identity privacy_caller(const struct call *c); /* The calling thread's identity. Release the result. */
 bool privacy_admits(const struct identity *user); /* Root, and users whose capabilities override modes. */
 /* For the lookup of a guarded directory. True: the caller is refused, and the call has ended. `known` is the node that
  * the mount has at that name, or NULL. */

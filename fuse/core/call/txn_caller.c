@@ -6,7 +6,7 @@
 
 bool txn_checks_modes(const struct mount *m, const struct identity *caller)
 {
-    if (caller->groups_unknown && !m->options->allow_other && !m->uid) /* Only root can call, but /proc hides it. */
+    if (caller->groups_unknown && !m->options->allow_other && !m->uid) /* An unseen caller must be root here. */
         return false;
     return !(identity_can(caller, CAP_DAC_OVERRIDE) && identity_can(caller, CAP_FOWNER));
 }

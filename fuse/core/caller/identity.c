@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fuse/core/caller/procfs.h"
+#include "kv/acl.h"
 
 static const char *field_of(const char *status, const char *name)
 {
@@ -34,10 +35,11 @@ bool identity_parse(const char *status, struct identity *ret_id)
     return true;
 }
 
-/* A kernel thread has no address space. */
+/* False for a kernel thread, which has no address space and therefore no VmSize. */
 bool identity_is_of_program(const char *status) { return *field_of(status, "\nVmSize:"); }
 
-/* Any user can make a user namespace, and has all capabilities in it. */
+/* Reads the thread's identity from /proc. Drops the capabilities of a thread in another user namespace, because any
+ * user can make such a namespace, and has all capabilities in it. */
 static struct identity identity_read(int tid, uint32_t uid, uint32_t gid, bool needs_program)
 {
     struct identity id = {.uid = uid, .gid = gid, .umask = 022, .groups_unknown = true};
@@ -83,4 +85,13 @@ unsigned identity_granted(const struct identity *id, uint32_t mode, uint32_t uid
     if (!id->groups_unknown)
         return mode & 7;
     return (believe(CALLER_HAS_GROUP_RIGHT, ANSWER_UNKNOWN) ? mode | mode >> 3 : mode & mode >> 3) & 7;
+}
+
+static bool is_member(const void *id, uint32_t gid) { return identity_in_group(id, gid); }
+
+unsigned identity_granted_by(const struct identity *id, const struct kv_attr *a, struct bytes list)
+{
+    if (id->groups_unknown || !acl_valid(list))
+        return identity_granted(id, a->mode, a->uid, a->gid);
+    return acl_granted(list, a->uid, a->gid, &(struct acl_user){id->uid, is_member, id});
 }

@@ -4,6 +4,7 @@
 
 #include "base/archive.h"
 #include "fuse/core/caller/answer.h"
+#include "rows/attr.h"
 
 struct identity {
     uint32_t uid, gid; /* The ids for file access. */
@@ -21,7 +22,7 @@ struct identity identity_of_thread(int tid, uint32_t uid, uint32_t gid);
 /* The same, but a kernel thread counts as unseen. /proc shows it as root even while it acts for another user, as the
  * threads of the NFS server do. */
 struct identity identity_of_program(int tid, uint32_t uid, uint32_t gid);
-bool identity_is_of_program(const char *status); /* Pure. */
+bool identity_is_of_program(const char *status); /* False if this /proc/TID/status is a kernel thread's. Pure. */
 void identity_release(struct identity *id);
 void identity_archive(struct archive *a, struct identity *id);
 
@@ -29,6 +30,8 @@ bool identity_in_group(const struct identity *id, uint32_t gid);
 /* The bits R_OK, W_OK and X_OK that a file's mode grants, without capabilities. A caller with unknown groups gets only
  * those that both the group and others have. */
 unsigned identity_granted(const struct identity *id, uint32_t mode, uint32_t uid, uint32_t gid);
+/* The same for the file `a` with its access control list. The safe mode counts if `list` is empty. */
+unsigned identity_granted_by(const struct identity *id, const struct kv_attr *a, struct bytes list);
 static inline bool identity_can(const struct identity *id, unsigned capability)
 {
     bool has = id->capabilities >> capability & 1;

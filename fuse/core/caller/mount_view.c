@@ -153,8 +153,8 @@ static bool rule_next(struct bytes *rules, struct rule *ret_r)
     return true;
 }
 
-/* Appends the rule for the mount `e`, which lies at `path` below a root. Only a bind of that very path shows the files
- * that are there. */
+/* Appends the rule for the mount `e`, which lies at `path` below a root. The mount hides `path`, unless it is a bind
+ * mount of that same path of our file system. */
 static void rule_put(const struct entry *e, struct bytes path, struct buf *out)
 {
     bool shows_path = e->is_ours && bytes_eq(e->root, path);

@@ -40,8 +40,8 @@ enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int ac
 /* Is it a child of `parent` that is neither in execve(2) nor at its end? */
 enum answer process_is_running_child(long process, long parent);
 enum answer process_shares_mounts(int process); /* Does it have this process's mount namespace and root? */
-/* Appends the thread's `mountinfo`, or nothing if that is too large. No: /proc does not show the thread. Unknown: the
- * read was given up, and may succeed later. */
+/* Appends the thread's `mountinfo`, or nothing if that is too large. Returns ANSWER_NO if /proc does not show the
+ * thread, and ANSWER_UNKNOWN if the read was abandoned but may succeed later. */
 enum answer task_read_mounts(int tid, struct buf *out);
 /* Appends its name, a newline and a NUL. False: it cannot be seen. The caller releases `out` in any case. */
 MUST_USE bool process_name(int process, struct buf *out);

@@ -409,21 +409,18 @@ void inode_is(struct inodes *t, struct inode *n, uint64_t ino)
         table_add(t, BY_INO, n);
 }
 
-bool inode_meets(struct inodes *t, struct inode *n, const struct kv_attr *a)
+bool inode_is_file(struct inodes *t, struct inode *n, uint64_t ino)
 {
-    if (n->ino)
-        return n->ino == a->ino;
-    if (!n->names || n->names->stale)
-        return false;
-    bool is_own = a->ino == inode_reserved(n); /* The reply to its commit is late, or was lost. */
-    if (!is_own && !(n->creation && creation_may_join(n->creation, a))) {
-        name_lose(t, n->names);
-        return false;
-    }
-    n->joined = !is_own && !creation_has_rights_of(n->creation, a);
+    if (ino == inode_reserved(n))
+        inode_is(t, n, ino);
+    return n->ino == ino;
+}
+
+void inode_join(struct inodes *t, struct inode *n, const struct kv_attr *a)
+{
+    n->joined = !creation_has_rights_of(n->creation, a);
     n->last = *a;
     inode_is(t, n, a->ino);
-    return true;
 }
 
 static struct inode *node_of(struct inodes *t, uint64_t ino, enum kv_type type)
@@ -435,7 +432,7 @@ static struct inode *node_of(struct inodes *t, uint64_t ino, enum kv_type type)
 struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type)
 {
     struct inode *n = inode_child(t, parent, name);
-    if (!n || n->type != type || n->ino != ino)
+    if (!n || n->type != type || !inode_is_file(t, n, ino))
         n = node_of(t, ino, type);
     n->lookups++;
     inode_is(t, n, ino);

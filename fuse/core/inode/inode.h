@@ -123,15 +123,16 @@ void inodes_release(struct inodes *t); /* frees every node, whatever its counts 
 struct inode *inode_find(struct inodes *t, uint64_t id);                                   /* by any of its ids; or NULL */
 struct inode *inode_of_file(const struct inodes *t, uint64_t ino);                         /* by the store's number; or NULL */
 struct inode *inode_child(struct inodes *t, const struct inode *parent, const char *name); /* or NULL */
-/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name, and so does a buffered
- * creation that has not passed inode_meets. */
+/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name, even a buffered
+ * creation, so the caller first lets that join the file (call/join.h). */
 struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type);
 struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type);          /* the same without a name */
 /* Counts a lookup of a file that is made here and stored later as `number` (0: the store chooses). Takes `creation`. */
 struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number, struct creation *creation);
-/* The store has the file `a` under n's name. Returns true if n is that file. A buffered creation becomes that file if it
- * may (creation.h), and otherwise loses its name, so that no request reaches the file. */
-bool inode_meets(struct inodes *t, struct inode *n, const struct kv_attr *a);
+/* True if n is the stored file `ino`. A buffered creation recognises its own number, if the reply to its commit is late or lost. */
+bool inode_is_file(struct inodes *t, struct inode *n, uint64_t ino);
+/* Makes a buffered creation the file `a` of another mount. Only after creation_may_join(). */
+void inode_join(struct inodes *t, struct inode *n, const struct kv_attr *a);
 uint64_t inode_reserved(const struct inode *n);                       /* that number, until the file is stored; 0: none */
 void inode_is(struct inodes *t, struct inode *n, uint64_t ino);       /* a buffered creation was stored as `ino` */
 uint64_t inodes_new_id(struct inodes *t);                             /* an id that no node has or gets */

@@ -102,7 +102,8 @@ static inline uint64_t mount_generation_of(struct mount *m, uint64_t id)
 void mount_configure_cache(struct mount *m);
 struct cache_stats mount_cache_stats(const struct mount *m);
 
-/* False only for root's mount without allow_other, if a release before 0.17.0 has mounted it. */
+/* True if the kernel checks permissions (default_permissions). False only for root's mount without allow_other, if a
+ * release before 0.17.0 has mounted it. */
 static inline bool mount_kernel_checks_modes(const struct mount *m)
 {
     const struct options *o = m->options;

@@ -377,7 +377,7 @@ static void commit_done(struct call *c, const struct client_effect *e)
         close_notice_stored(&h->notice, c, h->node, e->reply);
     bool again = retry_as_patch(h, e->err);
     bool creates = !h->node->ino && !inode_name_is_stale(h->node) && h->commit.batch.buffer.whole;
-    bool gone = e->err == RGKV_NOT_FOUND && !creates; /* A creation lacks its directory, not its file. */
+    bool gone = e->err == RGKV_NOT_FOUND && !creates; /* A creation can miss only its directory. */
     bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value, or changed the file, first. */
     enum rgkv_err err = gone || beaten ? RGKV_STALE : e->err;
     if (again && !write_buffer_empty(&h->commit.batch.buffer)) {

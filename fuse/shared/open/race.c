@@ -3,6 +3,7 @@
 #include <linux/capability.h>
 #include <stdio.h>
 
+#include "fuse/core/call/join.h"
 #include "fuse/core/caller/record.h"
 #include "fuse/core/inode/creation.h"
 
@@ -29,15 +30,13 @@ static struct identity caller_identity(const struct call *c)
 struct creation *race_creation_new(const struct call *c, int flags, uint32_t mode, uint32_t gid)
 {
     const struct fuse_ctx *who = fuse_req_ctx(c->req);
-    const struct kv_attr *dir = &c->node->last;
     struct creation *new = mem_alloc(sizeof *new);
     *new = (struct creation){.creator = caller_identity(c),
                              .access = access_of_open(flags),
                              .mode = mode,
                              .uid = who->uid,
                              .gid = gid,
-                             .dir_uid = dir->uid,
-                             .joins = protects_regular_files(dir) ? JOINS_TRUSTED_OWNER : JOINS_ANY_OWNER};
+                             .is_protected = protects_regular_files(&c->node->last)};
     /* Through an idmapped mount, the groups and capabilities in /proc are not those that count. */
     if (new->creator.uid != who->uid || new->creator.gid != who->gid) {
         identity_release(&new->creator);
@@ -46,31 +45,25 @@ struct creation *race_creation_new(const struct call *c, int flags, uint32_t mod
     return new;
 }
 
-/* Repeats the write. By now, call_ask_node has made the node join the file, or has taken the node's name. */
-static void winner_found(struct call *c, const struct client_effect *e)
-{
-    bool failed = e->err && e->err != RGKV_NOT_FOUND;
-    c->after_race(c, failed ? e->err : RGKV_OK, failed ? e->why : "");
-}
-
 bool race_retries(struct call *c, struct inode *n, const struct client_effect *e, call_then *again)
 {
     if (e->err != RGKV_EXISTS || !c->about_creation)
         return false;
-    c->after_race = again;
-    call_ask_node(c, n, &(struct kv_request){.op = KV_GET}, winner_found); /* Unlike a STAT, a GET reports IS_DIR. */
+    join_winner(c, n, again);
     return true;
 }
 
-/* The mount's own check knows neither access control lists nor idmapped mounts. It therefore refuses with ESTALE, which
- * makes the kernel repeat the call and check the right attributes, and it accepts that second attempt. */
+/* Checks the caller's access to a joined file. This check knows neither access control lists nor idmapped mounts, so it
+ * refuses with ESTALE. The kernel then repeats the call, and checks it against the joined file's attributes. That
+ * second attempt is therefore accepted here. */
 bool race_refuses_access(struct call *c, unsigned access)
 {
     if (!c->node->joined)
         return false;
     struct attempt attempt = {RETRY_JOINED, call_thread(c), c->node->id, NULL};
     struct identity user = caller_identity(c);
-    bool allowed = access_is_granted(&user, &c->node->last, access) || retry_of(attempt, mount_now_us(c->m));
+    const struct stored_rights file = {.attr = c->node->last};
+    bool allowed = access_is_granted(&user, &file, access) || retry_of(attempt, mount_now_us(c->m));
     identity_release(&user);
     if (!allowed) {
         retry_begin(attempt, mount_now_us(c->m));
@@ -79,7 +72,8 @@ bool race_refuses_access(struct call *c, unsigned access)
     return !allowed;
 }
 
-/* A second attempt proves nothing here, because the kernel fetches no attributes before it compares the owner. */
+/* Refuses a caller who neither owns the joined file nor has CAP_FOWNER or CAP_CHOWN. A retry after ESTALE would prove
+ * nothing here, because the kernel does not refresh the attributes before it compares the owner. */
 bool race_refuses_non_owner(struct call *c)
 {
     if (!c->node->joined)

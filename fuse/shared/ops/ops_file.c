@@ -240,25 +240,12 @@ static struct kv_attr created_attr(const struct open_call *c, const struct clien
 
 static void create_numbered(struct open_call *c, const struct key *k);
 
-/* Continues an open whose file another mount has created first. After ESTALE the kernel finds that file, and checks its
- * access control list. The kernel repeats an open only once, so a second attempt buffers the creation instead. */
-static void create_lost(struct open_call *c, const struct key *k)
-{
-    struct call *call = &c->call;
-    if (replaced_retry(call, call->node, c->name)) {
-        create_numbered(c, k);
-        return;
-    }
-    retry_begin((struct attempt){RETRY_FILE_GONE, call_thread(call), call->node->id, c->name}, mount_now_us(call->m));
-    call_reply_errno(call, ESTALE);
-}
-
 static void create_excl_done(struct call *call, const struct client_effect *e)
 {
     struct open_call *c = (struct open_call *)call;
     struct key k;
     if (e->err == RGKV_EXISTS && !(c->fi.flags & O_EXCL) && !tree_child_key(call->node, c->name, &k)) {
-        create_lost(c, &k);
+        create_numbered(c, &k); /* Another mount was faster, as it may be with any buffered creation. */
         return;
     }
     if (e->err) {

@@ -42,9 +42,6 @@ static void listed(struct call *call, const struct client_effect *e)
     while (kv_dirent_next(&page, &d)) {
         if (d.attr.ino == c->ino) {
             snprintf(name, sizeof name, "%.*s", (int)d.name.len, (const char *)d.name.data);
-            struct inode *there = inode_child(&call->m->inodes, call->m->inodes.root, name);
-            if (there)
-                inode_meets(&call->m->inodes, there, &d.attr);
             reply(call, inode_lookup(&call->m->inodes, call->m->inodes.root, name, c->ino, d.attr.type), &d.attr);
             return;
         }

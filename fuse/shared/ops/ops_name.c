@@ -1,3 +1,4 @@
+#include "fuse/core/call/join.h"
 #include "fuse/core/call/privacy.h"
 #include "fuse/core/caller/proc.h"
 #include "fuse/core/inode/moved.h"
@@ -52,9 +53,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     struct call *call = &c->call;
     struct mount *m = call->m;
     struct inode *known = inode_of_file(&m->inodes, a->ino);
-    struct inode *there = inode_child(&m->inodes, call->node, c->name);
-    if (there)
-        inode_meets(&m->inodes, there, a);
+    const struct inode *there = inode_child(&m->inodes, call->node, c->name);
     if (privacy_guards(m, a) && privacy_refuses(call, known == there ? known : NULL))
         return;
     /* For the kernel a second id of the parent is another directory. */
@@ -124,16 +123,36 @@ static bool asked_again(const struct call *c, enum rgkv_err err)
     return number == EHOSTDOWN || number == ETIMEDOUT || (err == RGKV_CANCELLED && c->aborted);
 }
 
+static void lookup_failed(struct name_call *c, enum rgkv_err err, const char *why)
+{
+    struct call *call = &c->call;
+    if (asked_again(call, err))
+        retry_begin((struct attempt){RETRY_LOOKUP_FAILED, call_thread(call), call->node->id, c->name}, mount_now_us(call->m))->err = err;
+    call_reply_err(call, err, why);
+}
+
+static void lookup_closed(struct call *call, enum rgkv_err err, const char *why);
+
+/* Repeats the lookup, now that the buffered creation at its name has joined the stored file or has lost the name. */
+static void lookup_joined(struct call *call, enum rgkv_err err, const char *why)
+{
+    if (err && err != RGKV_IS_DIR)
+        lookup_failed((struct name_call *)call, err, why);
+    else
+        lookup_closed(call, RGKV_OK, "");
+}
+
 static void lookup_done(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;
+    struct inode *there = inode_child(&call->m->inodes, call->node, c->name);
     if (e->err == RGKV_NOT_FOUND)
         reply_buffered_entry(c);
-    else if (e->err) {
-        if (asked_again(call, e->err))
-            retry_begin((struct attempt){RETRY_LOOKUP_FAILED, call_thread(call), call->node->id, c->name}, mount_now_us(call->m))->err = e->err;
-        call_reply_err(call, e->err, e->why);
-    } else
+    else if (e->err)
+        lookup_failed(c, e->err, e->why);
+    else if (there && there->creation && e->reply->attr.type == KV_FILE && e->reply->attr.ino != inode_reserved(there))
+        join_winner(call, there, lookup_joined);
+    else
         reply_entry(c, &e->reply->attr);
 }
 
@@ -145,8 +164,6 @@ static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
     else
         call_ask(&c->call, &(struct kv_request){.op = op, .key = key_bytes_of(&k), .length = op == KV_GET ? PIN_HEAD_BYTES_MAX : 0}, done);
 }
-
-static void lookup_closed(struct call *call, enum rgkv_err err, const char *why);
 
 /* The retry of an open needs a fetched version. So a buffered creation is stored first, as the open would do anyway. */
 static void lookup_fetched(struct call *call, const struct client_effect *e)

@@ -66,6 +66,15 @@ static void understand(struct setattr_call *c, const struct stat *attr, int to_s
     c->clears = c->call.node->type == KV_FILE && (to_set & FUSE_SET_ATTR_KILL_SUID || nothing_else);
 }
 
+static bool needs_owner(const struct setattr_call *c) { return c->set & ~SET_TIMES || (c->set && !c->now && !c->resize); }
+
+/* Records changes that go along with a buffered creation, which may then join only a file that agrees with them. */
+static void note_in_creation(const struct setattr_call *c, uint32_t set)
+{
+    if (c->call.node->creation)
+        creation_change(c->call.node->creation, set, c->mode, c->uid, c->gid);
+}
+
 /* ---- the last step: mode, owner, times ---- */
 
 static void set_detached(struct setattr_call *c);
@@ -180,6 +189,8 @@ static void set_send(struct call *call, enum rgkv_err err, const char *why)
         ops_reply_getattr(call);
     else if (call->node->orphan)
         set_detached(c);
+    else if (needs_owner(c) && race_refuses_non_owner(call)) /* The file may have joined another during this call. */
+        return;
     else if (c->clears && call_format(call) < FORMAT_OWNERS) /* as the kernel would do it: in two steps */
         call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, mode_fetched);
     else if (is_worth_checking(c))
@@ -202,6 +213,7 @@ static void join_creation(struct setattr_call *c, struct handle *h)
         h->dirty.uid = c->uid;
     if (c->set & KV_SET_GID)
         h->dirty.gid = c->gid;
+    note_in_creation(c, c->set & ~SET_TIMES);
     c->set &= SET_TIMES;
 }
 
@@ -237,7 +249,7 @@ static void set_after_buffers(struct call *call, enum rgkv_err err, const char *
         commit_await(deferring, call, set_after_buffers);
         return;
     }
-    if (h && h->dirty.created && !handle_committing(h) && !attr_passes_acl_on(inode_parent(call->node)))
+    if (h && h->dirty.created && !call->node->ino && !handle_committing(h) && !attr_passes_acl_on(inode_parent(call->node)))
         join_creation(c, h);
     if (h && c->now)
         c->set &= ~(uint32_t)SET_TIMES; /* its Put sets the time */
@@ -270,6 +282,7 @@ static void set_deferred(struct setattr_call *c, struct handle *h)
                                    .mtime_ns = c->mtime_ns, .clears_suid = c->clears, .ctime_ns = mount_wall_ns()};
     struct stat st;
     dirty_defer_attrs(h, call, &attrs);
+    note_in_creation(c, needs_owner(c) ? c->set : 0);
     bool known = call->m->options->cache_s == 0 && (h->dirty.created || attr_whole(&call->node->last));
     if (known && attr_seen_by(c->call.m, call->node, h->dirty.created ? NULL : &call->node->last, call_user(call), &st))
         call_reply_attr(call, &st);
@@ -455,21 +468,6 @@ static void resize_unless_data_is_lost(struct call *call, const struct client_ef
     }
 }
 
-static bool needs_owner(const struct setattr_call *c) { return c->set & ~SET_TIMES || (c->set && !c->now && !c->resize); }
-
-/* Records that a program has changed a buffered creation as its owner. The change must not reach a file of another
- * owner, and the program's data must not reach a file that is more open than the program has asked for. */
-static void note_owners_change(const struct setattr_call *c, struct creation *creation)
-{
-    creation->joins = JOINS_SAME_RIGHTS;
-    if (c->set & KV_SET_MODE)
-        creation->mode = c->mode;
-    if (c->set & KV_SET_UID)
-        creation->uid = c->uid;
-    if (c->set & KV_SET_GID)
-        creation->gid = c->gid;
-}
-
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
     struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c);
@@ -481,8 +479,6 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
     understand(c, attr, to_set);
     if (needs_owner(c) && race_refuses_non_owner(&c->call))
         return;
-    if (needs_owner(c) && c->call.node->creation)
-        note_owners_change(c, c->call.node->creation);
     if (c->resize && may_come_from_kernel(c))
         call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, resize_unless_data_is_lost);
     else if (c->resize)

@@ -1,7 +1,5 @@
 #include "fuse/virtual/snapshot/live_rights.h"
 
-#include "kv/acl.h"
-
 bool live_rights_may_be_narrower(const struct kv_attr *recorded, const struct kv_attr *live, unsigned wanted)
 {
     uint32_t for_all = wanted * 0111;
@@ -12,13 +10,9 @@ bool live_rights_may_be_narrower(const struct kv_attr *recorded, const struct kv
     return recorded->uid != live->uid || recorded->gid != live->gid || recorded->mode & ~live->mode & for_all;
 }
 
-static bool is_member(const void *user, uint32_t gid) { return identity_in_group(user, gid); }
-
 bool live_rights_admit(const struct kv_attr *live, struct bytes list, const struct identity *user, unsigned wanted)
 {
     if (user->groups_unknown && user->uid == (uint32_t)-1) /* The user may be the owner, too. */
         return (live->mode & wanted * 0111) == wanted * 0111;
-    if (user->groups_unknown || !acl_valid(list))
-        return identity_granted(user, live->mode, live->uid, live->gid) & wanted;
-    return acl_granted(list, live->uid, live->gid, &(struct acl_user){user->uid, is_member, user}) & wanted;
+    return identity_granted_by(user, live, list) & wanted;
 }

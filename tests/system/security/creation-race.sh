@@ -2,6 +2,7 @@
 # A new file that another mount has beaten to its name joins that mount's file only if its creator could have opened it.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 limit 180
+has setfacl "access control lists" || done_testing
 hold_timers
 cluster_start 1 1 64
 mount_start winner allow_other || exit 1

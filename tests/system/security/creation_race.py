@@ -139,6 +139,60 @@ def two_users_share_a_log_that_both_may_write(a: str, b: str) -> None:
 
 
 @case
+def access_control_lists_decide_who_shares_a_log(a: str, b: str) -> None:
+    for entry, mode, added in (f"u:{USER}:rw", 0o600, b" job"), (f"u:{USER}:-", 0o666, b""):
+        here, there = new_name(a, b)
+        job = creator(here, os.O_WRONLY | os.O_APPEND, lambda fd: outcome(append, fd))
+        take_name(there, mode)
+        subprocess.run(["setfacl", "-m", entry, there], check=True)
+        job.step()
+        equal(read(there), SECRET + added)
+
+
+@case
+def two_users_share_a_log_whose_mode_both_have_set(a: str, b: str) -> None:
+    here, there = new_name(a, b)
+
+    def steps() -> Iterator[None]:
+        become(USER, [STAFF])
+        fd = os.open(here, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+        os.fchown(fd, -1, STAFF)
+        os.fchmod(fd, 0o660)
+        yield
+        append(fd)
+
+    job = Process(steps)
+    take_name(there, 0o660, group=STAFF)
+    job.step()
+    equal(read(there), SECRET + b" job")
+
+
+@case
+def racing_writers_lose_no_line(a: str, b: str) -> None:
+    """A directory with a default access control list stores a new file at its open, so its race takes another path."""
+    os.mkdir(f"{a}/plain")
+    os.mkdir(f"{a}/listed")
+    subprocess.run(["setfacl", "-m", f"d:u:{USER}:rwx", f"{a}/listed"], check=True)
+    names = [f"{directory}/{i}" for directory in ("plain", "listed") for i in range(40)]
+    script = 'cd "$0" && for name; do echo line >>"$name" || exit; done'
+    writers = [subprocess.Popen(["sh", "-c", script, top, *names]) for top in (a, a, b, b)]
+    equal([writer.wait() for writer in writers], [0] * 4)
+    equal({read(f"{b}/{name}") for name in names}, {b"line\n" * 4})
+
+
+@case
+def no_file_is_joined_in_a_directory_that_was_restricted(a: str, b: str) -> None:
+    for looks in False, True:
+        here, there = new_name(a, b)
+        job = creator(here, os.O_RDWR, lambda fd: equal(outcome(os.pread, fd, 99, 0) in (b"", "ESTALE"), True))
+        os.chmod(b, 0o700)
+        take_name(there, 0o666)
+        if looks:
+            os.stat(here)
+        job.step()
+
+
+@case
 def root_joins_the_log_of_another_user(a: str, b: str) -> None:
     here, there = new_name(a, b)
     fd = os.open(here, os.O_WRONLY | os.O_APPEND | os.O_CREAT)

@@ -137,7 +137,6 @@ static void a_buffered_creation_becomes_the_file_that_the_store_made(void **stat
     inodes_init(&t);
     struct inode *n = inode_create(&t, t.root, "f", STORE_INO(1), NULL);
     uint64_t shown = n->st_ino;
-    assert_true(inode_meets(&t, n, &(struct kv_attr){.type = KV_FILE, .ino = STORE_INO(1)}));
     assert_ptr_equal(node(&t, t.root, "f", STORE_INO(1), KV_FILE), n);
     assert_int_equal(n->ino, STORE_INO(1));
     assert_true(n->st_ino == shown);
@@ -157,9 +156,12 @@ static void a_lookup_alone_never_makes_a_buffered_creation_another_file(void **s
 
 static void a_creation_in_a_protected_directory_joins_only_a_trusted_owner(void **state)
 {
-    struct creation c = {.creator = {.uid = 1}, .access = W_OK, .dir_uid = 2, .joins = JOINS_TRUSTED_OWNER};
-    for (uint32_t owner = 1; owner <= 3; owner++)
-        assert_int_equal(creation_may_join(&c, &(struct kv_attr){.type = KV_FILE, .mode = 0666, .uid = owner}), owner != 3);
+    const struct creation c = {.creator = {.uid = 1}, .access = W_OK, .is_protected = true};
+    const struct stored_rights dir = {.attr = {.mode = 01777, .uid = 2}};
+    for (uint32_t owner = 1; owner <= 3; owner++) {
+        const struct stored_rights file = {.attr = {.type = KV_FILE, .mode = 0666, .uid = owner}};
+        assert_int_equal(creation_may_join(&c, &file, &dir), owner != 3);
+    }
 }
 
 static void a_node_lives_until_the_last_lookup_is_forgotten_and_the_last_reference_dropped(void **state)
