@@ -12,8 +12,8 @@ one_group
 # advice MOUNT: upgrades the mount, and prints what follows the report of the pause.
 advice() { "$rgkvfs" upgrade "$work/$1" | sed -n 's/.*: upgraded from .* ms/>/p'; }
 
-modes=">; it needs a remount to enforce modes and access control lists"
-lists=">; it needs a remount to enforce access control lists"
+modes=">; it needs a remount to enforce modes and access control lists: unmount it and mount it again"
+lists=">; it needs a remount to enforce access control lists: unmount it and mount it again"
 while read -r name options wanted; do
     rgkvfs=$old/rgkvfs mount_start "$name" "$options" || exit 1
     check_same "the upgrade of $options" "$(advice "$name")" "$wanted"

@@ -215,6 +215,19 @@ static void get_lock_state(fuse_req_t req, fuse_ino_t ino, size_t size)
     reply_value(c, buf_bytes(&c->value));
 }
 
+/* True if a program that has the file open for writing asks only whether it has capabilities. The kernel does that
+ * before a truncation or a buffered write, in order to remove them. The store removes them itself, so the last known
+ * attributes are good enough for the reply, and `echo >` needs no additional round trip. */
+static bool is_probe_of_writer(const struct xattr_call *c, uint16_t flag)
+{
+    if (flag != SECURITY_CAPABILITY || c->size)
+        return false;
+    for (const struct handle *h = c->call.node->handles; h && handle_may_write(h); h = h->node_next)
+        if (handle_used_by(h, call_user(&c->call)))
+            return true;
+    return false;
+}
+
 /* The kernel asks for these by itself, in permission checks and before writes. So a buffered file stays buffered, unless
  * its writes are about to clear its capabilities. The way to .ctrl leads through the root, which therefore does not wait
  * for a cluster that is down. */
@@ -224,7 +237,8 @@ static void get_rights(struct xattr_call *c, uint16_t flag)
     bool seen = n->last.security & flag;
     if (n->id == INODE_ROOT)
         c->call.patience_us = ROOT_LIST_TIMEOUT_US;
-    if (!seen && (n->id == INODE_ROOT || handle_creating(n) || call_format(&c->call) < FORMAT_APPLICATIONS))
+    if (!seen && (n->id == INODE_ROOT || handle_creating(n) || call_format(&c->call) < FORMAT_APPLICATIONS ||
+                  is_probe_of_writer(c, flag)))
         call_reply_errno(&c->call, ENODATA);
     else if (seen && flag == SECURITY_CAPABILITY)
         handles_settle(n, &c->call, settled);

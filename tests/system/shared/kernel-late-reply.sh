@@ -11,7 +11,7 @@ mount_env=(env "LD_PRELOAD=$library" "ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS
 
 # The leader lets a mount cache less after it has missed a recall, so each case gets a new mount.
 for name in getattr lookup_of_a_file lookup_of_a_directory; do
-    mount_start late cache=kernel || exit 1
+    RGKV_LATE_CALL=$name mount_start late cache=kernel || exit 1
     CASES="a_late_${name}_*" check "a late $name" cases "$work/other" "$work/late" "$(mount_pid late)" \
         <"$top_srcdir/tests/system/shared/kernel_late_reply.py"
     mount_stop late

@@ -266,7 +266,7 @@ class Model:
     def setxattr(self, mount, path, name, value, flags):
         node = self.find(path)
         if len(value) > 65536: raise Fails("E2BIG")
-        if node is self.root or not name.startswith("user."): raise Fails("ENOTSUP")
+        if node is self.root or not name.startswith(("user.", "security.")): raise Fails("ENOTSUP")
         if name.startswith("user.rgkv."): raise Fails("EPERM")
         if name in node.xattrs and flags & os.XATTR_CREATE: raise Fails("EEXIST")
         if name not in node.xattrs and flags & os.XATTR_REPLACE: raise Fails("ENODATA")

@@ -91,7 +91,8 @@ os.execvp(sys.argv[1], sys.argv[1:])' cat "$work/a/x" >/dev/null 2>&1 &
     wait $(cat "$work/all.pids")
     check_same "five were ended" "$(cat "$work"/all.err? | grep -c "Operation canceled")" 5
     rm -f "$work"/all.err? "$work/all.pids"
-    check_same "nothing waits any more" "$(grep -vc 'path=/.ctrl' "$work/hard/.ctrl/mount/inflight")" 0
+    # The mount keeps reading the root's attributes in the background, for no program.
+    check_same "nothing waits any more" "$(grep -vcE 'path=/.ctrl|op=getattr path=/ ' "$work/hard/.ctrl/mount/inflight")" 0
 }
 
 # While a name is made the kernel holds its directory, and a first lookup beside that waits with it: the control files must not.

@@ -117,7 +117,8 @@ def warm_work_sends_only_renewals(work):
     sent = {op: after[op] - before.get(op, 0) for op in after if after[op] != before.get(op, 0)}
     sent.pop("cache_renew", None)
     sent.pop("time", None)  # The mounts' health probes.
-    assert sent == {"stat": 2, "symlink": 1}, sent  # The mark: its mount has no cache for the name and the directory.
+    # The mark: its mount has no cache for the name, nor for the directory, whose mode the kernel checks twice.
+    assert sent == {"stat": 3, "symlink": 1}, sent
 
 
 @case

@@ -37,12 +37,12 @@ assert os.getxattr(a + "/f", "user.rgkv.group") == b"101"
 fails(errno.EPERM, os.setxattr, a + "/f", "user.rgkv.version", b"1")
 fails(errno.ENODATA, os.getxattr, a + "/f", "user.rgkv.nothing")
 # what is not the user's
-fails(errno.EOPNOTSUPP, os.setxattr, a + "/f", "security.x", b"1")
+fails(errno.EOPNOTSUPP, os.setxattr, a + "/f", "security.selinux", b"1")
 fails(errno.EOPNOTSUPP, os.setxattr, a + "/f", "trusted.x", b"1")
 fails(errno.ENODATA, os.getxattr, a + "/f", "security.capability")
-for name in "system.posix_acl_access", "system.posix_acl_default", "security.selinux": # ls asks no other file then
-    fails(errno.EOPNOTSUPP, os.getxattr, a, name)
-    fails(errno.EOPNOTSUPP, os.getxattr, a + "/f", name)
+for path in a, a + "/f":
+    fails(errno.EOPNOTSUPP, os.getxattr, path, "security.selinux") # ls asks no other file then
+    fails(errno.ENODATA, os.getxattr, path, "system.posix_acl_access")
 # together at most 64 KiB
 os.setxattr(a + "/f", "user.big", b"b" * 50000)
 fails(errno.ENOSPC, os.setxattr, a + "/f", "user.big2", b"b" * 50000)

@@ -20,7 +20,7 @@ def append(fd: int, data: bytes) -> None:
 def postgres_cannot_run_twice() -> None:
     """PostgreSQL takes no lock, and its pid file proves nothing on another machine."""
     with Machine() as one, Machine() as two:
-        mount = one.mount("twice").wait()
+        mount = one.mount("twice", "private=false").wait()
         first = PostgreSQL(one, mount.path)
         first.install()
         first.ask(first.commit_command("before", False))
