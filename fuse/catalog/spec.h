@@ -40,7 +40,7 @@ struct volume_claim {
 
 struct spec {
     enum { SPEC_DEFAULT, SPEC_OWNED, SPEC_SHARED } sharing;
-    enum { SPEC_PRIVACY_STAYS, SPEC_PRIVATE, SPEC_PUBLIC } privacy; /* Only SPEC_PUBLIC opens a new volume. */
+    enum { SPEC_PRIVACY_STAYS, SPEC_PRIVATE, SPEC_PUBLIC } privacy; /* A new volume is private unless SPEC_PUBLIC. */
     enum { SPEC_SNAPSHOTS_STAY, SPEC_SNAPSHOTS_ON, SPEC_SNAPSHOTS_OFF } snapshots; /* The scheduled ones. */
     uint64_t max_bytes;                                                            /* 0: none is given. */
     bool unlimited;                                                                /* size=none */

@@ -49,7 +49,7 @@ struct options {
     uint64_t cache_bytes;          /* -o cache_size=: the limit of the mount's own cache */
     bool read_only, allow_other, nonempty;
     bool idmap;                    /* The kernel may make idmapped bind mounts. It then names no callers. */
-    /* The kernel fixes these two when it mounts, so a mount that was upgraded in place may lack them. */
+    /* The next two cannot change after mounting, so they may be false on a mount that was upgraded in place. */
     bool acl;                      /* Access control lists count; -o noacl turns that off. */
     bool checks_modes;             /* The kernel checks the modes even for the user who mounted. */
     bool dirsync;                  /* -o dirsync: in a volume, changes of names wait for the store */

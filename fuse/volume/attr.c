@@ -81,7 +81,8 @@ static void reply_executable(struct request *r, const struct volume_result *resu
     call_reply_errno(&r->call, S_ISDIR(mode) || mode & 0111 ? 0 : EACCES);
 }
 
-/* Sent only without mount_kernel_checks_modes(). Root may do all but run a file without an execute bit. */
+/* The kernel sends ACCESS only if mount_kernel_checks_modes() is false, so the caller is root. Root may do everything
+ * except run a file without an execute bit. */
 void vol_access(fuse_req_t req, fuse_ino_t id, int mask)
 {
     request_done *done = mask & X_OK ? reply_executable : request_reply_ok;

@@ -17,8 +17,8 @@ static bool is_local_ipv6(const struct in6_addr *a)
            (IN6_IS_ADDR_V4MAPPED(a) && is_local_ipv4(&a->s6_addr[12]));
 }
 
-/* Knows the names of RFC 6761 and of the distributions' /etc/hosts. No name is resolved: Debian maps a machine's own
- * name to 127.0.1.1, but other machines reach it by that name. */
+/* True for the loopback names of RFC 6761 and of the distributions' /etc/hosts. No name is resolved, because Debian
+ * maps a machine's own name to 127.0.1.1, although other machines reach it by that name. */
 static bool is_local_name(const char *host)
 {
     static const char *const patterns[] = {"localhost", "*.localhost", "localhost.localdomain", "ip6-localhost",
@@ -53,8 +53,8 @@ static bool has_local_controller(const struct ctrl_view *v)
     return false;
 }
 
-/* A node that an older release has admitted stays usable, because a group that has left can only rejoin with its old
- * addresses. */
+/* True if `addr` is local and belongs to no known node. A node that an older release has admitted at such an address
+ * stays usable, because a group that has left can only rejoin with its old addresses. */
 static bool is_stray(const struct ctrl_view *v, const char *addr)
 {
     ARRAY_FOR_EACH(const struct ctrl_group, g, v->groups, v->n_groups) {

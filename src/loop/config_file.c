@@ -39,8 +39,8 @@ static bool is_of_node_or_mount(enum config_variable v)
 
 static bool may_hold_passwords(const struct file *f) { return config_definitions[f->required].is_command; }
 
-/* True if a period or a path has taken in the next assignment, because a newline or a closing quote is missing. Such a
- * value is never used, since a message about it would quote that assignment. */
+/* True if the value of an interval or a path includes the next assignment, because a newline or a closing quote is
+ * missing. Such a value is never used, since a message about it would quote that assignment, perhaps a password. */
 static bool swallows_assignment(const struct file *f, const struct config_line *line)
 {
     enum config_variable v = config_variable_named(line->name);
@@ -211,7 +211,7 @@ static bool is_doubtful(const struct config *c, const struct file *f, const stru
     return meant != CONFIG_VARIABLES || !is_foreign(line->name);
 }
 
-/* Appends the line's place and its first word. That word may be a password if it is not followed by `=`. */
+/* Appends the line's place and its first word. In a file with passwords, omits a word that is not followed by `=`. */
 static void cite(const struct file *f, const struct config_line *line, struct buf *out)
 {
     buf_printf(out, "%s:%u: ", f->path, line->number);
@@ -253,7 +253,7 @@ static bool judge(const struct config *c, const struct file *f, const struct con
 {
     if (swallows_assignment(f, line)) {
         cite(f, line, out);
-        buf_printf(out, " has a = in its value: close its quotes, and give each assignment its own line");
+        buf_printf(out, " has '=' in its value: close its quotes, and give each assignment its own line");
         return true;
     }
     if (!is_doubtful(c, f, line))

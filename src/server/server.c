@@ -453,8 +453,8 @@ static enum rgkv_err start_listener(struct server *s, const struct server_option
     return listener_start(&s->listener, s->addr, on_connection, why);
 }
 
-/* A node with a secret admits its own user and root without a key only on its local socket, because a TCP connection
- * may come from a forwarder (net/local.h). */
+/* Starts the local socket of a node with a secret. Root and the node's user may omit the key only there, because a
+ * TCP connection may come from a forwarder (net/local.h). */
 static enum rgkv_err start_local(struct server *s, struct buf *why)
 {
     if (!s->identity || s->both)

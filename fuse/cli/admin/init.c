@@ -256,8 +256,8 @@ static enum rgkv_err start_mount(struct init *in, struct buf *why)
     return err ? err : services_start_mount(&in->services, why);
 }
 
-/* Prints the command for the other machines. It passes the token in a here-string, which no process has among its
- * arguments, even behind sudo or ssh. With `echo TOKEN |`, a sudo in front would log the token. */
+/* Prints the command for the other machines. The token is in a here-string, so that it appears in no process's
+ * arguments, even if the user prefixes sudo or ssh. In `sudo echo TOKEN | …`, sudo would log the token. */
 static enum rgkv_err print_next_line(struct init *in, struct buf *why)
 {
     const char *mountpoint = in->services.mountpoint;

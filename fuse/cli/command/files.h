@@ -16,7 +16,7 @@ bool command_read_file(const char *mount, const char *name, struct buf *out);
 void command_complain(const char *mount, const char *name, int number); /* Prints the errno of that file. */
 /* Writes the words as one line to MOUNT/.ctrl/NAME. Returns the exit code. */
 int command_write_file(const char *mount, const char *name, char *const *words, int n);
-/* The same, and after a success it appends the answer that the same descriptor reads, unless `answer` is NULL. */
+/* Like command_write_file(). After a successful write, reads the same descriptor into `answer` if it is not NULL. */
 int command_ask_file(const char *mount, const char *name, char *const *words, int n, struct buf *answer);
 
 #endif

@@ -13,8 +13,9 @@ static bool is_quota(const struct invocation *in, int i)
     return i < in->n_words && text_starts(in->words[i], "max=");
 }
 
-/* PATH is required, because a line without it gives access to all files. So neither an empty variable nor a directory
- * that is mistaken for MOUNTPOINT can widen a credential. */
+/* Checks the operands, and counts those before MOUNTPOINT. `read` and `write` require PATH, because a line without it
+ * gives access to all files. Otherwise an empty variable, or a PATH that is mistaken for MOUNTPOINT, could widen the
+ * credential. */
 enum rgkv_err command_invite_operands(const struct invocation *in, int *ret_n, struct buf *why)
 {
     struct mounted there;
@@ -22,12 +23,11 @@ enum rgkv_err command_invite_operands(const struct invocation *in, int *ret_n, s
     int n = is_admin ? 2 : 3;
     if (in->n_words < n || (!is_admin && is_quota(in, 2)))
         return FAILURE(why, RGKV_INVALID,
-                       "write rgkvfs invite NAME read|write PATH, with the PATH / for all files, or NAME admin");
+                       "write rgkvfs invite NAME read|write PATH (/ means all files), or rgkvfs invite NAME admin");
     for (int i = 0; i < n; i++)
         if (!*in->words[i] || strpbrk(in->words[i], " \t\n\v\f\r"))
             return FAILURE(why, RGKV_INVALID, "the arguments of invite cannot be empty, or contain spaces");
-    if (!is_admin && in->n_words == 3 && in->words[2][0] == '/' && mountpoint_probe(in->words[2], &there) &&
-        there.rgkvfs) {
+    if (!is_admin && in->words[2][0] == '/' && mountpoint_probe(in->words[2], &there) && there.rgkvfs) {
         quote_name(why, bytes_str(in->words[2]));
         return FAILURE(why, RGKV_INVALID,
                        " is on a mount, but PATH begins at the cluster's root: write it as projects/web, or as / for "

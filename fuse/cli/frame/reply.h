@@ -42,8 +42,8 @@ struct written {
 
 /* Writes the text with one call. The caller releases `reasons`. */
 struct written reply_write(const char *mount, const char *name, struct bytes text);
-/* The same, and after a success it appends the answer that the same descriptor reads, unless `answer` is NULL. If that
- * read fails, `number` is its errno. */
+/* Like reply_write(). If the write succeeds and `answer` is not NULL, then reads from the same descriptor and appends
+ * to `answer`. If that read fails, the result's `number` is its errno. */
 struct written reply_ask(const char *mount, const char *name, struct bytes text, struct buf *answer);
 /* True if the text of the file `version` names that release or a later one. Pure. */
 bool reply_version_is_since(const char *version, const char *release);

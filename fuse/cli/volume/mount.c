@@ -81,7 +81,7 @@ const struct verb verb_mount = {
     .operands = "[-o OPTIONS] NAME DIRECTORY",
     .summary = "mount a volume on this machine, which becomes its owner",
     .details = "It is the same as rgkvfs DIRECTORY -o volume=NAME, with the cluster and the key of the other verbs.\n"
-               "A missing volume is created, unless -o nocreate is given. It is private without -o private=false.\n"
+               "A missing volume is created, unless -o nocreate is given. It is private unless -o private=false is.\n"
                "rgkvfs umount DIRECTORY releases it.\n\n"
                "  rgkvfs volume mount db /mnt/db -o allow_other\n",
     .words_min = 2,

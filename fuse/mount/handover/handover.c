@@ -241,15 +241,14 @@ static void watch_listener(struct handover *h)
     uv_poll_start(&h->poll, UV_READABLE, on_connection);
 }
 
-/* Appends what the mount cannot enforce, because it keeps what an older release has agreed with the kernel. */
+/* Appends the advice to remount if an older release has mounted without the kernel's checks of modes or ACLs. */
 static void advise_remount(const struct mount *m, struct buf *sentence)
 {
     bool lacks_modes = !mount_kernel_checks_modes(m);
     bool lacks_acls = !m->options->acl && options_choice(m->options, "acl", "noacl") >= 0;
-    if (lacks_modes)
-        buf_printf(sentence, "; it needs a remount to enforce modes and access control lists");
-    else if (lacks_acls)
-        buf_printf(sentence, "; it needs a remount to enforce access control lists");
+    if (lacks_modes || lacks_acls)
+        buf_printf(sentence, "; it needs a remount to enforce %saccess control lists: unmount it and mount it again",
+                   lacks_modes ? "modes and " : "");
 }
 
 void handover_complete(struct handover *h)
@@ -258,7 +257,7 @@ void handover_complete(struct handover *h)
     for (unsigned i = 0; i < h->n_waiting; i++)
         repeat(h, &h->waiting[i]);
     locker_resume(h->m->locker);
-    if (strverscmp(h->old_version, "0.17.0") < 0) /* Those releases let the kernel keep such names for a day. */
+    if (strverscmp(h->old_version, "0.17.0") < 0) /* Older releases gave directories a timeout of a day. */
         snap_expire_directory_names(h->m);
     mem_free(h->waiting);
     h->waiting = NULL;

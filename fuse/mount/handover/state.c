@@ -39,7 +39,7 @@ void state_options_archive(struct archive *a, struct options *o)
     memcpy(&cache_s_bits, &o->cache_s, sizeof cache_s_bits);
     ARCHIVE_NUMBER(a, 10, cache_s_bits);
     memcpy(&o->cache_s, &cache_s_bits, sizeof cache_s_bits);
-    ARCHIVE_NUMBER(a, 11, o->acl); /* A mount of an earlier release may lack it, whatever its words mean now. */
+    ARCHIVE_NUMBER(a, 11, o->acl); /* Saved, because the same option string had other defaults in older releases. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, o->checks_modes);
 }
 

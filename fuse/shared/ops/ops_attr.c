@@ -120,7 +120,7 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         getattr_closed(c, RGKV_OK, "");
 }
 
-/* ---- access: sent only without mount_kernel_checks_modes(). Root may do all but run a file that has no execute bit ---- */
+/* ---- access: sent only if the kernel checks no modes. Root may do all but run a file without an execute bit ---- */
 
 static void access_done(struct call *c, const struct client_effect *e)
 {

@@ -66,7 +66,7 @@ MUST_USE enum rgkv_err control_obey(struct mount *m, enum control_kind kind, str
 struct keys_writer {
     struct buf *reasons;        /* reasons.h */
     struct invite_file *invite; /* NULL for the file `keys`. */
-    void (*ended)(void *file);  /* The write calls this last, and uses the two pointers until then. */
+    void (*ended)(void *file);  /* Called when the write ends. `reasons` and `invite` must live until then. */
     void *file;
 };
 void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size, off_t off);

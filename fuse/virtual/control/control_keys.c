@@ -144,7 +144,8 @@ static void dir_replied(struct call *call, const struct client_effect *e)
     key_dir_replied(&c->dir, e->err, e->reply);
     if (c->dir.step == KEY_DIR_DONE && !c->dir.err && !c->dir.number)
         reasons_warn(c->writer.reasons, call,
-                     "the directory of this invite does not exist: create it before the other machine mounts");
+                     "the directory of this invite does not exist: create it before the other machine mounts, "
+                     "unless that machine mounts it as a volume");
     find_dir(c);
 }
 

@@ -1,10 +1,11 @@
 /* Passes the key file of an invite from `echo … > invite` to `cat invite`. Pure.
  *
- * Nothing connects these two descriptors: they may belong to two ssh sessions, and two jobs may share one shell. So the
- * mount counts. Each request announces one reader, even if the request fails, and a reader gets a key only if no other
- * request has overlapped that key's request. Requests overlap until as many readers have come as were announced.
+ * Nothing connects these two descriptors: they may belong to two ssh sessions, and two jobs may share one shell. The
+ * mount therefore counts writes and reads. A *request* is one write, and expects one reader even if it fails. If a
+ * second request begins while a reader is still expected, the requests *overlap*: no reader gets a key until all
+ * expected readers have come.
  *
- * No timeout ends a request, because its reader would then come for the key of a later one. */
+ * A request never times out, because its late reader would then take the key of a later request. */
 #ifndef RGKV_FUSE_CONTROL_INVITE_BOX_H
 #define RGKV_FUSE_CONTROL_INVITE_BOX_H
 
@@ -31,7 +32,7 @@ struct invite_box {
     enum invite_state state;
     uint64_t readers; /* The number of readers that are due. */
     uint64_t ticket;  /* The number of the latest request. */
-    int thread;       /* The thread that has made it; 0: unknown. */
+    int thread;       /* The thread of the latest request; 0: unknown. */
     struct buf key;
 };
 
@@ -43,7 +44,7 @@ struct invite_boxes {
 };
 
 /* Begins a request, and returns its ticket, which is never 0. A thread that repeats its own failed request, as after a
- * typing error, announces no second reader. */
+ * typing error, still expects only one reader. */
 uint64_t invite_boxes_ask(struct invite_boxes *b, struct invite_origin origin, int thread);
 /* Stores the result of a request: a copy of `key`, which is empty after a failure. Only the first result counts. */
 void invite_boxes_answer(struct invite_boxes *b, uint64_t ticket, struct bytes key);

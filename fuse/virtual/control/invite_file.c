@@ -14,7 +14,7 @@
 #define AMBIGUOUS                                                                                                      \
     "this file was written again before it was read, so a key could reach the wrong program. Use rgkvfs invite"
 
-/* A mount has none before the first write. */
+/* The mount's pending invites. Allocated at the first write. */
 struct invites {
     struct invite_boxes boxes;
     size_t key_bytes; /* The length of the latest key file for a box. */
@@ -55,7 +55,7 @@ void invites_release(struct mount *m)
 
 /* ---- open and read ---- */
 
-/* A mount that allows idmapping gets no uid from the kernel. */
+/* Returns the caller's user and mount namespace. If the kernel sends no uid (idmapping), /proc supplies it. */
 static struct invite_origin origin_of(const struct fuse_ctx *who)
 {
     struct identity user = identity_of_thread(who->uid == UID_UNKNOWN ? who->pid : 0, who->uid, who->gid);

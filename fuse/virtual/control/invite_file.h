@@ -10,9 +10,9 @@
 
 struct invite_file;
 
-/* Opens the file for the caller of `req`. A read-only descriptor takes its key at once, because ssh(1) and others
- * ignore an error of their input, while a shell reports an open that fails. Returns NULL, with an errno and a sentence,
- * if there is no key for that descriptor. */
+/* Opens the file for the caller of `req`. A read-only descriptor takes its key at the open, because ssh(1) and
+ * others ignore a read error on their input, whereas a shell reports a failed open. Returns NULL, with an errno and a
+ * sentence, if there is no key for that descriptor. */
 struct invite_file *invite_file_open(fuse_req_t req, int flags, int *ret_number, const char **ret_why);
 void invite_file_free(struct invite_file *f);                                            /* NULL is fine. */
 void invite_file_read(struct invite_file *f, struct call *c, size_t size, uint64_t off); /* Ends the call. */
@@ -31,6 +31,6 @@ void invites_release(struct mount *m);
 /* For an upgrade in place. `*f` is NULL for loading. */
 void invite_file_archive(struct archive *a, unsigned tag, struct mount *m, struct invite_file **f);
 void invites_archive(struct archive *a, unsigned tag, struct invites **v);
-void invites_inherit(struct mount *m, struct bytes key); /* The key file in the state of release 0.16.0, or nothing. */
+void invites_inherit(struct mount *m, struct bytes key); /* Adopts the key file that 0.16.0 has saved, if any. */
 
 #endif

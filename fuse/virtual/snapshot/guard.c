@@ -27,8 +27,8 @@ static bool overrides_modes(const struct identity *user)
 
 static void find_live(struct snap_call *c);
 
-/* On a mount with `snapshot=` the top is the mount's root, for which the kernel sends no lookup. Each call below it
- * therefore checks the top, too. */
+/* Continues the call after a file has passed. On a mount with `snapshot=`, first checks the snapshot's top directory,
+ * too, because that is the mount's root, for which the kernel sends no lookup. */
 static void admit(struct snap_call *c)
 {
     struct snap_guard *g = &c->guard;
@@ -97,7 +97,8 @@ static void ask_live(struct snap_call *c, struct kv_request q, call_done *done)
     buf_release(&path);
 }
 
-/* A file in the cluster's root cannot be found by its number, so it always needs the second request. */
+/* Handles the STAT of the live file. If the inode number finds nothing, a second STAT tries the name. A file in the
+ * cluster's root cannot be found by its number, so it always needs that second request. */
 static void live_found(struct call *call, const struct client_effect *e)
 {
     struct snap_call *c = snap_call_of(call);
@@ -131,7 +132,8 @@ static void find_live(struct snap_call *c)
 
 /* ---- the caller's mounts ---- */
 
-/* The inode number of the live file at `path`, or 0. A shared mount knows each file that is a mount point. */
+/* The inode number of the live file at `path`, or 0 if it is not in the inode table. On a shared mount, that table has
+ * each file that is a mount point, so no request is needed. */
 static uint64_t known_number(struct mount *m, struct bytes path)
 {
     const struct inode *n = m->inodes.root;
@@ -196,8 +198,8 @@ static void check_view(struct call *call, enum rgkv_err err, const char *why)
         after_view(snap_call_of(call));
 }
 
-/* The kernel itself applies mounts to a mount with `snapshot=`. A backup must be complete, although its service has a
- * mount namespace of its own. */
+/* True if the caller's mount table must be checked. With `snapshot=` the kernel applies that table itself. A backup is
+ * exempt because it must be complete, although its service has a mount namespace of its own. */
 static bool needs_view(const struct snap_call *c, const struct identity *user)
 {
     bool is_backup = snap_is_of_backup(c->node) && identity_can(user, CAP_SYS_ADMIN);

@@ -46,7 +46,7 @@ void snap_note_dropped(struct mount *m, uint64_t snapshot);
 void snap_stat(const struct mount *m, const struct snap_node *n, struct stat *ret_st);
 double snap_timeout_s(const struct snap_node *n);           /* For the kernel's copy of its attributes. */
 void snap_reply_entry(struct call *c, struct snap_node *n); /* Counts a lookup. */
-void snap_reply_uncached_entry(struct call *c, struct snap_node *n); /* The same, for a name that only some may use. */
+void snap_reply_uncached_entry(struct call *c, struct snap_node *n); /* The same, with an entry timeout of 0. */
 
 /* ---- guard.c ---- */
 /* Calls `then`, perhaps at once, if the caller may use the call's file, or its child if the call has a name. Otherwise

@@ -1,5 +1,5 @@
 /* Which snapshots show access control lists. A backup must have the lists of volumes, also if it reads from a mount
- * without -o acl. So the backup's snapshot shows them on every mount. The kernel does not enforce them there, and
+ * with -o noacl. The backup's snapshot thus shows them on every mount. The kernel does not enforce them there, and
  * therefore only the mount's owner and root may enter it. */
 #ifndef RGKV_FUSE_SNAPSHOT_LISTS_H
 #define RGKV_FUSE_SNAPSHOT_LISTS_H

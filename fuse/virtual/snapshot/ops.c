@@ -159,7 +159,7 @@ static void getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
     fuse_reply_attr(req, &st, snap_timeout_s(n));
 }
 
-/* The kernel sends this only without mount_kernel_checks_modes(). */
+/* The kernel sends ACCESS only if mount_kernel_checks_modes() is false. */
 static void check_access(fuse_req_t req, fuse_ino_t id, int mask)
 {
     const struct snap_node *n = snap_node_of(req, id);

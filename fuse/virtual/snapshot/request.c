@@ -4,7 +4,7 @@
 #include "fuse/virtual/snapshot/internal.h"
 
 #define KEPT_S 86400.0
-#define DIRECTORY_NAME_S 1.0 /* The delay with which closing a live directory takes effect in its snapshots. */
+#define DIRECTORY_NAME_S 1.0 /* The delay until a chmod of a live directory takes effect in its snapshots. */
 #define DROPPED "the snapshot was dropped"
 
 static struct snapshots *snapshots_new(void)

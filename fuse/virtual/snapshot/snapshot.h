@@ -10,7 +10,7 @@
  *
  * Nothing in a snapshot changes, so the kernel may keep names and attributes without a lease. The name of the
  * snapshot itself is checked with the controller on each path walk, and that of a directory expires after a second,
- * because the live directory may be closed. An open file has no state here. */
+ * because the live directory's rights may change. An open file has no state here. */
 #ifndef RGKV_FUSE_SNAPSHOT_SNAPSHOT_H
 #define RGKV_FUSE_SNAPSHOT_SNAPSHOT_H
 

@@ -26,7 +26,7 @@ struct watch_reader {
     struct buf path;   /* Of the target when the watch began. */
     struct watch_track track;
     struct identity user;
-    struct mount_view view; /* The user's when the watch began; {0} if that hides nothing. */
+    struct mount_view view; /* The opener's mounts when the watch began; {0} if they hide nothing. */
     bool lists_root; /* It reports the names in the cluster's root. */
 
     struct buf held;        /* Lines that wait for the check of the root's mode. */

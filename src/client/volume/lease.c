@@ -458,7 +458,7 @@ void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct clie
     case STEP_LOOK:
         looked(l, done, now_us);
         break;
-    case STEP_AWAIT_FORMAT: /* The creation finds out about any refusal. */
+    case STEP_AWAIT_FORMAT: /* A refusal is ignored here, because STEP_MKDIR will meet it again. */
         if (is_unanswered(done->err))
             failed(l, "", done, now_us);
         else

@@ -9,9 +9,9 @@ struct volume_directory {
     bool is_private; /* kv/private.h */
 };
 
-/* Returns the request that creates the top-level directory `name`, without `now_ns`. A private directory and its flag
- * are one transaction, because a user who entered before the flag would stay in. The result borrows `name` and
- * `room`, whose content it replaces. */
+/* Returns the request that creates the top-level directory `name`, without `now_ns`. One transaction creates a
+ * private directory and sets its flag, because a user who entered in between would keep access. The result points into
+ * `name` and `room`; the contents of `room` are replaced. */
 struct kv_request volume_directory_request(const struct volume_directory *d, struct bytes name, struct buf *room);
 
 #endif

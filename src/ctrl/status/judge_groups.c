@@ -65,7 +65,7 @@ void problems_add_placement(struct problems *list, const struct ctrl_view *v)
         add_unserved(list, v, unserved, wanted);
 }
 
-/* Appends the command that joins a group again which has left, but still holds shards. */
+/* Appends the command that rejoins `g`, a group that has left but still holds shards. */
 static void print_rejoin(const struct ctrl_group *g, struct buf *out)
 {
     buf_printf(out, "echo \"%lu", g->gid);

@@ -137,8 +137,8 @@ static enum rgkv_err check_repair(const struct node *n, const struct replica *r,
     return err;
 }
 
-/* Refuses a loopback address in a cluster of real machines. A refusal needs all of the log, because a leader of an
- * older release may have logged an earlier copy of the request. */
+/* Refuses a loopback address in a cluster of real machines. Returns BUSY until the whole log is applied, because a
+ * leader of an older release may have logged an earlier copy of the request, which would then succeed. */
 static enum rgkv_err check_loopback(const struct replica *r, const struct ctrl_command *c, struct ctrl_result *result)
 {
     const char *addr = ctrl_stray_loopback(ctrl_view(r->ctrl), c);
