@@ -17,6 +17,7 @@
 #     the kernel does not say which close is the last.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
+over_tcp
 ip link set lo up
 minutes=${RGKVFS_MINUTES:-60}
 gib=${RGKVFS_GIB:-64}

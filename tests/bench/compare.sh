@@ -23,6 +23,7 @@
 #     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
+over_tcp
 rounds=${1:-3}
 seconds=${2:-5}
 peers=("${@:3}")

@@ -11,6 +11,7 @@
 #     apt-get install etcd-server nghttp2-client curl
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
+over_tcp
 export BENCH_ROUNDS=${1:-5} BENCH_SECONDS=${2:-1}
 limit $((200 + BENCH_ROUNDS * BENCH_SECONDS * 30))
 txn_clients=16

@@ -24,6 +24,7 @@
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/bench/everyday-peers.sh" || exit 1
+over_tcp
 
 arguments=()
 commit_delay_ms=0

@@ -6,6 +6,7 @@
 #     gluster.sh [ROUNDS]     default 3; a figure is the median. It needs: apt-get install glusterfs-server
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+over_tcp
 command -v glusterd >/dev/null || skip "GlusterFS is not installed"
 rounds=${1:-3}
 limit $((rounds * 90 + 120))

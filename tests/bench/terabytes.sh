@@ -12,6 +12,7 @@
 # Without options and without RGKVFS_FULL=1 it is a short test, which judges only the bytes sent.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+over_tcp
 ip link set lo up
 
 if [ $# = 0 ] && [ -z "${RGKVFS_FULL:-}" ]; then

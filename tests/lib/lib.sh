@@ -32,6 +32,7 @@ n_nodes=0
 declare -A node_pid node_addr mounted
 mount_pids=()
 mount_env=()
+node_transport=()
 
 skip() { echo "SKIP: $*"; exit 77; }
 . "$top_srcdir/tests/lib/failures-lib.sh" || exit 1
@@ -173,13 +174,17 @@ ext4_start() {
 
 node_is_ready() { grep -q "ready on" "$work/node$1.log"; }
 
+# over_tcp: the nodes that start from now on use TCP in clear text, for tests that count the traffic on loopback or
+# compare with other systems. With a secret, the nodes and mounts of one machine would use Unix sockets.
+over_tcp() { node_transport=(--insecure); }
+
 # node_start I [options…]: starts (or starts again) node I, whose address is known; waits for `ready`.
 node_start() {
     local i=$1
     shift
     : >"$work/node$i.log"
-    "$rgkvd" --listen "${node_addr[$i]}" --data "$work/node$i" --controllers "$controllers" --shards "$shards" "$@" \
-        >>"$work/node$i.log" 2>&1 </dev/null &
+    "$rgkvd" --listen "${node_addr[$i]}" --data "$work/node$i" --controllers "$controllers" --shards "$shards" \
+        "${node_transport[@]}" "$@" >>"$work/node$i.log" 2>&1 </dev/null &
     node_pid[$i]=$!
     echo $! >>"$work/pids"
     disown "${node_pid[$i]}"

@@ -4,6 +4,7 @@
 #     parts_done
 . "${top_srcdir:-.}/tests/lib/rollback-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/free-space-lib.sh" || exit 1
+over_tcp
 if [ -n "${RGKVFS_FULL:-}" ]; then limit 3000; else limit 400; fi
 mkdir "$work/disk"
 mount -t tmpfs -o size=4g tmpfs "$work/disk" || skip "no tmpfs"

@@ -36,7 +36,7 @@ class Store:
         self.leader, self.follower, self.third = self.members
         self.wait = self.cluster.wait
         for node in self.cluster.nodes:
-            node.options = NODE_OPTIONS
+            node.options = [*NODE_OPTIONS, "--insecure"]  # The meter counts TCP, not Unix sockets.
         self.cluster.start("off")
         self.photos = self.cluster.shared / "photos"
         self.photos.mkdir()
