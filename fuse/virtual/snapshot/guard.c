@@ -206,8 +206,7 @@ static bool needs_view(const struct snap_call *c, const struct identity *user)
     return !c->call.m->options->snapshot[0] && !is_backup && !caller_administers_mounts(&c->call, user);
 }
 
-void snap_guard(struct snap_call *c, const struct kv_attr *recorded, unsigned wanted,
-                void (*then)(struct snap_call *c))
+void snap_guard(struct snap_call *c, const struct kv_attr *recorded, unsigned wanted, void (*then)(struct snap_call *c))
 {
     struct identity user = privacy_caller(&c->call);
     /* Other users share the dentry of a lookup, so a lookup needs the live file even if its caller may do anything. */

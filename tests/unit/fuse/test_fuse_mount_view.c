@@ -127,7 +127,7 @@ static void a_changed_file_with_a_list_may_be_narrower(void **state)
 static bool list_admits(uint32_t uid, uint32_t gid, unsigned wanted)
 {
     /* u::r-x, u:2:r-x, u:3:---, g::---, g:20:r--, m::r--, o::--x */
-    static const uint32_t entries[][3] = {{1, 5, 0}, {2, 5, 2}, {2, 0, 3}, {4, 0, 0},
+    static const uint32_t entries[][3] = {{1, 5, 0},  {2, 5, 2},  {2, 0, 3}, {4, 0, 0},
                                           {8, 4, 20}, {16, 4, 0}, {32, 1, 0}};
     struct buf list = {0};
     buf_put_le32(&list, 2);
