@@ -52,6 +52,7 @@ check "the old machine needs no attention" wait_until 60 lacks "^needs attention
 
 node_again 5
 says "a spare is listed" "${node_addr[5]} +spare"
+says "and stored, once it has sent its host name" "${node_addr[5]}\) was added"
 node_kill 5
 says "a silent spare" "^sound: .*${node_addr[5]} is unused, and has been silent"
 says "its loss is stored" "${node_addr[5]}\) was lost"
