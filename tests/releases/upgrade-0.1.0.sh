@@ -80,6 +80,7 @@ mv "$work/b/e" "$work/b/d"
 check_errno EPERM "a top-level directory that the new mount renamed is not for the old one" ls "$work/a/d/below"
 
 node_addr[4]=127.0.0.1:$(free_ports 1)
+node_extra[4]=--insecure # The cluster has no secret.
 node_again 4
 echo "copies 5" >"$work/b/.ctrl/machines"
 check "a fourth machine becomes a non-voter" wait_until 60 grep -q role=non-voter "$work/b/.ctrl/machines"
