@@ -20,6 +20,8 @@ check "the controller stores a change" timeout 60 "$rgkvfs" join 102 "${node_add
 node_again 2
 
 node_kill 3
+# Until then the checks below would pass on the node's last report, and meet the silence of its restart.
+check "the node counts as silent" wait_until 60 status_prints "${node_addr[3]} has been silent"
 rm "$work/node3/headroom"
 fill_disk
 node_again 3
