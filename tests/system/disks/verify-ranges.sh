@@ -53,14 +53,18 @@ check "they were mended when the run ended" ended_with 0 "agree"
 
 for i in 1 2 3; do must cp "$work/photo$i" "$kv/photos/kept$i"; done
 has_done() { [ "$(sed -n 's/^running .* done_bytes=\([0-9]*\).*/\1/p' "$kv/.ctrl/verify")" -ge "$1" ]; }
-echo "start 128K" >"$kv/.ctrl/verify"
-check "a slow run advances" wait_until 60 has_done 500000
+# Each check also reads a block of every table file, and their number varies with the load. At the lowest rates those
+# blocks can outweigh the data.
+echo "start 1M" >"$kv/.ctrl/verify"
+check "a slow run advances" wait_until 60 has_done 4000000
 before=$(read_kib) began=$SECONDS # The compaction after the last copies has ended by now.
-check "and goes on" wait_until 60 has_done 1500000
+check "and goes on" wait_until 60 has_done 14000000
 bytes=$(($(read_kib) - before))
 echo "$bytes KiB were read in $((SECONDS - began)) s"
 # The count also has the sockets, and blocks from the page cache.
-check "at its rate: $bytes KiB" test "$bytes" -lt $((150 * (SECONDS - began + 2)))
+check "at its rate: $bytes KiB" test "$bytes" -lt $((1200 * (SECONDS - began + 2)))
+echo stop >"$kv/.ctrl/verify" && echo "start 128K" >"$kv/.ctrl/verify"
+check "a slower run advances" wait_until 60 has_done 500000
 dictate_free 100 "$work"/node[12]
 must rm "$kv"/photos/[0-9]*
 check "deleted files give their space back" wait_until 60 extents_are_freed
