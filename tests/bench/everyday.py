@@ -119,8 +119,9 @@ def main() -> int:
         return 0
     counts = {name: count for name, count in counts.items() if is_installed(name)}
     os.umask(0o022)
+    if options.user != "root":
+        counts.pop("pgbench", None)  # It runs as a user of its own.
     if options.user == "stranger":
-        counts.pop("pgbench", None)  # It changes its user.
         become_stranger(systems, counts)
     for turn in range(options.rounds):
         print(f"round {turn + 1} of {options.rounds}", file=sys.stderr)

@@ -14,7 +14,7 @@
 #     --commit-delay  Each sync of the disk takes so much longer, in all servers and programs (slow_sync.c). Cheap SSDs
 #                     need about 3 ms.
 #     --as            root: the default. owner: root, on mounts of rgkvfs without allow_other. stranger: an ordinary
-#                     user, below directories of root; without the row pgbench.
+#                     user, below directories of root. Both leave out the row pgbench.
 #     SYSTEM          local, volume, rgkvfs, oldvolume, old, moosefs or gluster. `SYSTEM:OPTIONS` is a further mount of
 #                     rgkvfs with these options. `SYSTEM@ROW,ROW…` runs only these rows.
 #

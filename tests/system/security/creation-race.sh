@@ -8,7 +8,7 @@ cluster_start 1 1 64
 mount_start winner allow_other || exit 1
 join_all 101 || exit 1
 
-for options in cache=0 cache=kernel cache=3600 commit=close; do
+for options in cache=0 cache=3600 commit=close ${RGKVFS_FULL:+cache=kernel}; do
     mount_start creator allow_other,$options || exit 1
     check "$options" cases "$work/creator" "$work/winner" "$rgkvfs" \
         <"$top_srcdir/tests/system/security/creation_race.py"
