@@ -11,6 +11,7 @@
  * --verify reads every key back after the clock has stopped. No other program may write these keys meanwhile.
  * Prints one line; exit status 1 if any request failed or any value is wrong. */
 #include <getopt.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -390,6 +391,7 @@ static void bench_release(struct bench *b)
 
 int main(int argc, char **argv)
 {
+    (void)signal(SIGPIPE, SIG_IGN); /* A write to the socket of a killed node must not end the program. */
     static struct bench b;
     parse(argc, argv, &b.o);
     bench_init(&b);

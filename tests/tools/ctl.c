@@ -8,6 +8,7 @@
  *     ctl CONTROLLERS settled           waits until every shard is where it should be
  *
  * Exit status 0; 1 refused or not in time (20 s); 2 usage. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -90,6 +91,7 @@ static void on_closed(void *arg) { ((struct ctl *)arg)->closed = true; }
 
 int main(int argc, char **argv)
 {
+    (void)signal(SIGPIPE, SIG_IGN); /* A write to the socket of a killed node must not end the program. */
     static struct ctl c;
     struct net_client_options o = {0};
     if (argc < 3 || argc > 4 || ctrl_parse_addrs(bytes_str(argv[1]), o.controllers, MEMBERS_MAX, &o.n_controllers, &(struct buf){0}))

@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <getopt.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
@@ -146,6 +147,7 @@ static struct load *load_new(void)
 
 int main(int argc, char **argv)
 {
+    (void)signal(SIGPIPE, SIG_IGN); /* A write to the socket of a killed node must not end the program. */
     struct load *l = load_new();
     parse(argc, argv, &l->o);
     unlink(l->o.out);

@@ -12,6 +12,7 @@
  * `run` was told), and beyond it at most the one of unknown outcome. A journal in which nothing was acknowledged shows nothing and is
  * refused. Exit status: 0; 1 a promise is broken (the sentence says which); 2 usage, or the cluster cannot be reached. */
 #include <getopt.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -450,6 +451,7 @@ static void ledger_release(struct ledger *l)
 
 int main(int argc, char **argv)
 {
+    (void)signal(SIGPIPE, SIG_IGN); /* A write to the socket of a killed node must not end the program. */
     static struct ledger l;
     bool check = argc > 1 && strcmp(argv[1], "check") == 0;
     if (argc < 2 || (!check && strcmp(argv[1], "run") != 0))

@@ -84,6 +84,7 @@ static void run(struct watch *w)
 
 int main(int argc, char **argv)
 {
+    (void)signal(SIGPIPE, SIG_IGN); /* A write to the socket of a killed node must not end the program. */
     static struct watch w;
     struct net_client_options o = {0};
     if (argc != 6 || strcmp(argv[2], "--controllers") != 0 ||
