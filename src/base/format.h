@@ -68,7 +68,8 @@
     X(MARGINS, "0.16.0", "buffered writes in place that are safe from limits and full disks")                          \
     X(GUIDED, "0.16.0", "comparing old copies with the survivor of a recovery")                                        \
     X(ABSENCES, "0.16.0", "locks and uploads that outlast an absence; exact block counts; unique file handles")        \
-    X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")
+    X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")           \
+    X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")
 
 enum format {
     FORMAT_NONE, /* not known yet */
