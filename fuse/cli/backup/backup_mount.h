@@ -12,6 +12,12 @@ int backup_mount_send(const char *mount, const struct backup_command *k, struct 
 int backup_mount_enter_snapshot(const char *mount, struct buf *why); /* Takes the snapshot, and enters it. */
 int backup_mount_drop_snapshot(const char *mount, struct buf *why);
 
+/* Records that `rgkvfs restore --check` has succeeded with the backup whose manifest has the time `backup_s`. */
+int backup_mount_report_rehearsal(const char *mount, uint64_t backup_s, struct buf *why);
+/* Records that all files were restored from a backup of `cluster`. From then on, this cluster's backups may replace
+ * those of that cluster. Call it only after the last directory is in place. */
+int backup_mount_report_restore(const char *mount, uint64_t cluster, struct buf *why);
+
 /* Looks a name of the snapshot up. EBUSY: a rollback was changing that directory. EUCLEAN: its rollback is interrupted.
  * The mount lets no command read such a directory (virtual/snapshot/withheld.c). */
 int backup_mount_look_up(const char *name);
