@@ -53,7 +53,7 @@
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_BUSY_CHUNK_BYTES_MIN 1000u /* Smaller pieces make the moves of a busy run too slow. */
-#define SIM_RELEASES 8u
+#define SIM_RELEASES 9u
 #define SIM_RELEASE_0_13 4u /* Its index in upgrades.c. */
 #define SIM_RELEASE_0_14 5u
 #define SIM_COUNT_NAME_BYTES 32u
