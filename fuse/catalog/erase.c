@@ -7,6 +7,7 @@ struct level {
     struct buf key;  /* The directory's name in its parent. */
     uint64_t ino;    /* 0: only the key is known. */
     struct buf last; /* The names up to this one are deleted. */
+    bool stays;      /* The directory is only emptied. */
     struct level *parent;
 };
 
@@ -75,7 +76,7 @@ static enum rgkv_err step(struct cluster *c, struct level **top, struct buf *why
         buf_set(&page, buf_bytes(&c->reply.data));
         err = erase_page(c, buf_bytes(&page), top, why);
     } else if (!err || err == RGKV_NOT_FOUND) {
-        err = remove_key(c, KV_RMDIR, buf_bytes(&(*top)->key), why);
+        err = (*top)->stays ? RGKV_OK : remove_key(c, KV_RMDIR, buf_bytes(&(*top)->key), why);
         *top = pop(*top);
     }
     buf_release(&key);
@@ -83,9 +84,10 @@ static enum rgkv_err step(struct cluster *c, struct level **top, struct buf *why
     return err;
 }
 
-enum rgkv_err erase_directory(struct cluster *c, const char *name, struct buf *why)
+static enum rgkv_err erase(struct cluster *c, const char *name, bool stays, struct buf *why)
 {
     struct level *top = push(NULL, bytes_str(name), 0);
+    top->stays = stays;
     enum rgkv_err err = RGKV_OK;
     while (top && !err)
         err = step(c, &top, why);
@@ -93,3 +95,10 @@ enum rgkv_err erase_directory(struct cluster *c, const char *name, struct buf *w
         top = pop(top);
     return err;
 }
+
+enum rgkv_err erase_directory(struct cluster *c, const char *name, struct buf *why)
+{
+    return erase(c, name, false, why);
+}
+
+enum rgkv_err erase_contents(struct cluster *c, const char *name, struct buf *why) { return erase(c, name, true, why); }

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -18,6 +17,7 @@
 #include "fuse/catalog/import_tree.h"
 #include "fuse/catalog/placing.h"
 #include "fuse/catalog/private.h"
+#include "fuse/catalog/private_mount.h"
 #include "fuse/catalog/staging.h"
 #include "fuse/host/files.h"
 #include "fuse/host/mountpoint.h"
@@ -25,8 +25,7 @@
 #include "kv/usage/names.h"
 #include "loop/clock.h"
 
-#define RUN_DIR "/run/rgkvfs" /* A mount has its sockets here. A tmpfs covers it, so that a killed one leaves none. */
-#define COPY "/run/rgkvfs/import"
+#define COPY PRIVATE_MOUNTS_DIR "/import"
 #define OWN "rgkvfs: " /* Begins the line of a child that cannot run cp. */
 #define POLL_MS 20
 
@@ -36,7 +35,7 @@ struct run {
     char source[PATH_MAX];
     struct import_tree tree;
     struct staging staging;
-    pid_t mount; /* 0: there is none. */
+    struct private_mount mount;
 };
 
 static enum rgkv_err check_not_stopped(const struct run *r, struct buf *why)
@@ -81,16 +80,13 @@ static enum rgkv_err check_source_whole(struct run *r, struct buf *why)
     return is_top ? registry_check_unmarked(name, &d, why) : RGKV_OK;
 }
 
-/* MS_SLAVE lets the host's unmounts propagate; otherwise this namespace would keep other volumes mounted for days. The
- * read-only bind only preserves the source's access times, so its failure is ignored. */
+/* The read-only bind only preserves the source's access times, so its failure is ignored. */
 static enum rgkv_err enter_namespace(const struct run *r, struct buf *why)
 {
     const unsigned long read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
-    if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL))
-        return file_failure("a mount namespace", "made", why);
-    if ((mkdir(RUN_DIR, 0700) && errno != EEXIST) || mount("tmpfs", RUN_DIR, "tmpfs", 0, "mode=0700") ||
-        mkdir(COPY, 0700))
-        return file_failure(COPY, "made", why);
+    enum rgkv_err err = private_mounts_enter(why);
+    if (err)
+        return err;
     if (strcmp(r->source, "/") != 0 && !mount(r->source, r->source, NULL, MS_BIND | MS_REC, NULL))
         (void)mount(NULL, r->source, NULL, read_only, NULL);
     return RGKV_OK;
@@ -137,35 +133,10 @@ static enum rgkv_err check_limit(const struct run *r, struct buf *why)
 
 /* ---- the mount ---- */
 
-/* In a session of its own the mount keeps its lease during Ctrl-Z, and does not unmount under cp at Ctrl-C. */
-_Noreturn static void exec_mount(const struct run *r)
-{
-    char program[PATH_MAX];
-    struct buf controllers = {0}, options = {0};
-    const struct addr_list list = addr_list_of_view(&r->c->view);
-    addr_list_print(&list, &controllers);
-    buf_printf(&options, "volume=%s,nocreate,hard,ctrl=none,snapdir=none", r->staging.dir);
-    program_find("rgkvfs", program);
-    (void)setsid();
-    if (!access(net_client_key_file(r->c->client), R_OK))
-        setenv("RGKVFS_KEY", net_client_key_file(r->c->client), 1);
-    unsetenv("NOTIFY_SOCKET");
-    unsetenv("SUDO_UID"); /* The mount would say that only root can use it. */
-    program_exec(PROGRAM_ARGV(program, buf_string(&controllers), COPY, "-f", "-o", buf_string(&options)));
-}
-
 static enum rgkv_err start_mount(struct run *r, struct buf *why)
 {
-    pid_t child = program_fork();
-    if (!child)
-        exec_mount(r);
-    r->mount = MAX(child, 0);
-    while (!is_on_rgkvfs(COPY) && !*r->job->stop) {
-        if (program_has_ended(child))
-            return FAILURE(why, RGKV_IO, "the new volume cannot be mounted");
-        (void)poll(NULL, 0, POLL_MS);
-    }
-    return check_not_stopped(r, why);
+    private_mount_start(r->c, r->staging.dir, COPY, &r->mount);
+    return private_mount_await(&r->mount, r->job->stop, why);
 }
 
 static enum rgkv_err check_room(const struct run *r, struct buf *why)
@@ -201,11 +172,8 @@ static enum rgkv_err store_and_unmount(struct run *r, struct buf *why)
         close(top);
     if (err || (err = mark_private_dirs(r, why)) || (err = staging_seal(r->c, &r->staging, why)))
         return err;
-    if (umount2(COPY, 0))
-        return file_failure("the copy", "unmounted", why);
-    int status = program_wait(r->mount);
-    r->mount = 0;
-    return status ? FAILURE(why, RGKV_IO, "the mount of the new volume has failed") : check_not_stopped(r, why);
+    err = private_mount_finish(&r->mount, why);
+    return err ? err : check_not_stopped(r, why);
 }
 
 /* ---- the copy ---- */
@@ -236,7 +204,7 @@ static int run_cp(struct run *r, int errors)
     }
     for (uint64_t due_us = clock_now_us() + IMPORT_REPORT_US; !program_has_ended(child); (void)poll(NULL, 0, POLL_MS)) {
         if (*r->job->stop) {
-            (void)kill(r->mount, SIGKILL); /* In an outage, cp may wait for the mount. */
+            (void)kill(r->mount.process, SIGKILL); /* In an outage, cp may wait for the mount. */
             end_child(child);
             return -1;
         }
@@ -348,10 +316,7 @@ enum rgkv_err import_run(struct cluster *c, const struct import *job, struct buf
         err = fill(&r, why);
     if (!err)
         err = staging_finish(c, &r.staging, why);
-    if (r.mount) {
-        end_child(r.mount);
-        mountpoint_detach(COPY);
-    }
+    private_mount_kill(&r.mount);
     staging_end(c, &r.staging);
     buf_release(&r.tree.private_dirs);
     return err;

@@ -90,8 +90,6 @@ static enum rgkv_err check_room(struct cluster *c, struct rollback *r, uint32_t 
 {
     const struct mirror_source source = mirror_source_of(&r->source);
     struct mirror_cost cost;
-    mirror_on_names(r->target, r->observer.counted, r->observer.arg);
-    mirror_stop_on(r->target, r->observer.stop);
     enum rgkv_err err = mirror_estimate(r->target, &source, &cost, why);
     if (!err)
         err = check_limit(c, r->name, cost.usage_bytes, why);
@@ -194,6 +192,8 @@ static enum rgkv_err take(struct cluster *c, struct rollback *r, const struct to
         return err;
     if (d.ino != seen->ino || d.ino != mirror_root(r->target))
         return FAILURE(why, RGKV_BUSY, "another directory has just got the volume's name");
+    mirror_on_names(r->target, r->observer.counted, r->observer.arg);
+    mirror_stop_on(r->target, r->observer.stop);
     r->mark = d.mark;
     r->resumes = d.mark.source.id != 0;
     return RGKV_OK;
@@ -215,6 +215,15 @@ static enum rgkv_err take_undo(struct cluster *c, struct rollback *r, struct buf
     return err;
 }
 
+static void drop_undo(struct rollback *r)
+{
+    struct buf unused = {0};
+    if (r->mark.undo.id)
+        (void)!snapshots_drop(r->cluster, r->name, r->mark.undo.name, &unused);
+    r->mark.undo = (struct marked_snapshot){0};
+    buf_release(&unused);
+}
+
 /* A shared mount adds its share and then checks the marker. We do the reverse, so one sees the other (shares.h). */
 static enum rgkv_err set_mark(struct cluster *c, struct rollback *r, struct buf *why)
 {
@@ -222,11 +231,26 @@ static enum rgkv_err set_mark(struct cluster *c, struct rollback *r, struct buf 
     r->mark.source = marked(&r->source);
     enum rgkv_err err = store_mark(r, &r->mark, why);
     if (!err && !r->resumes && (err = check_unshared(c, r->name, why)) && !store_mark(r, NULL, &unused))
-        (void)!snapshots_drop(c, r->name, r->mark.undo.name, &unused);
+        drop_undo(r);
     else if (err)
         buf_printf(why, "\nthe volume may not start until the same command has succeeded");
     buf_release(&unused);
     return err;
+}
+
+enum rgkv_err rollback_own(struct cluster *c, const char *name, struct walk_observer observer, struct rollback *ret_r,
+                           struct buf *why)
+{
+    struct top_dir d;
+    *ret_r = (struct rollback){.cluster = c, .observer = observer, .name = name};
+    enum rgkv_err err = registry_stat(c, name, &d, why);
+    return err ? err : take(c, ret_r, &d, why);
+}
+
+enum rgkv_err rollback_set_mark(struct rollback *r, bool takes_undo, struct buf *why)
+{
+    enum rgkv_err err = takes_undo && !r->resumes ? take_undo(r->cluster, r, why) : RGKV_OK;
+    return err ? err : set_mark(r->cluster, r, why);
 }
 
 enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *snapshot, bool force,
@@ -248,9 +272,7 @@ enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *sn
         err = take(c, ret_r, &d, why);
     if (!err)
         err = check_room(c, ret_r, shard, force, why);
-    if (!err && !ret_r->resumes)
-        err = take_undo(c, ret_r, why);
-    return err ? err : set_mark(c, ret_r, why);
+    return err ? err : rollback_set_mark(ret_r, true, why);
 }
 
 /* Checks the marker first: if another command has taken over, the advice to resume would destroy newer data. */
@@ -275,12 +297,20 @@ static void explain_failure(const struct rollback *r, enum rgkv_err err, struct 
     }
 }
 
+enum rgkv_err rollback_copy(struct rollback *r, struct buf *why)
+{
+    struct mirror_source source = mirror_source_of(&r->source);
+    source.path = r->path;
+    return mirror_walk(r->target, &source, r->observer.report, r->observer.arg, why);
+}
+
+enum rgkv_err rollback_unmark(struct rollback *r, struct buf *why) { return store_mark(r, NULL, why); }
+
 enum rgkv_err rollback_finish(struct rollback *r, struct buf *why)
 {
-    const struct mirror_source source = mirror_source_of(&r->source);
-    enum rgkv_err err = mirror_walk(r->target, &source, r->observer.report, r->observer.arg, why);
+    enum rgkv_err err = rollback_copy(r, why);
     if (!err)
-        err = store_mark(r, NULL, why);
+        err = rollback_unmark(r, why);
     if (err == RGKV_QUOTA) { /* Only before FORMAT_RESTORES. A repetition alone would fail in the same way. */
         buf_printf(why, "\nremoved files that are still open, and reserved ranges, count against the limit");
         advise_higher_limit(r->name, why);

@@ -25,6 +25,7 @@ struct rollback {
     const char *name; /* The directory's name. Borrowed. */
     struct mirror_target *target;
     struct volume_snapshot source;
+    struct bytes path; /* As in a mirror_source. Borrowed. */
     struct rollback_mark mark;
     bool resumes; /* An earlier rollback has left its marker. */
 };
@@ -36,6 +37,21 @@ MUST_USE enum rgkv_err rollback_begin(struct cluster *c, const char *name, const
 /* After an error the rollback marker may remain, and `why` names the commands that resume or undo the rollback. */
 MUST_USE enum rgkv_err rollback_finish(struct rollback *r, struct buf *why);
 void rollback_end(struct rollback *r); /* Releases the directory. A zeroed struct is fine. */
+
+/* ---- the single steps, for a restore ----
+ *
+ *     rollback_own ──▶ rollback_set_mark ──▶ rollback_copy ──▶ rollback_unmark; rollback_end follows in each case
+ *
+ * They check neither the limit nor the disks, and their errors give no advice about resuming. */
+
+/* Takes the directory, and changes nothing. BUSY, OWNED: it is in use. NOT_FOUND. */
+MUST_USE enum rgkv_err rollback_own(struct cluster *c, const char *name, struct walk_observer observer,
+                                    struct rollback *ret_r, struct buf *why);
+/* Sets the marker for `r->source`, which may be a snapshot of another directory. With `takes_undo`, it first takes the
+ * undo snapshot, unless the directory has a marker already. */
+MUST_USE enum rgkv_err rollback_set_mark(struct rollback *r, bool takes_undo, struct buf *why);
+MUST_USE enum rgkv_err rollback_copy(struct rollback *r, struct buf *why);
+MUST_USE enum rgkv_err rollback_unmark(struct rollback *r, struct buf *why);
 
 /* The result borrows from `s`. */
 static inline struct mirror_source mirror_source_of(const struct volume_snapshot *s)

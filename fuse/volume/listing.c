@@ -70,7 +70,7 @@ static void reply_page(struct request *r, const struct volume_result *result)
         const char *name = (const char *)e->name.data;
         if (!fits(&p, name))
             break;
-        if (is_control_name(id_of_ino(vm, dir), name))
+        if (is_control_name(vm, id_of_ino(vm, dir), name))
             continue;
         uint32_t offset = dir_offsets_add(&vm->m->dir_offsets, dir, name);
         dir_position_put(positions, offset, e->name);

@@ -64,7 +64,7 @@ static void change_name(struct request *r, fuse_ino_t id, const char *name, stru
     c.umask = who->umask;
     c.uid = who->uid;
     c.gid = who->gid;
-    if (is_control_name(id, name))
+    if (is_control_name(r->vm, id, name))
         call_reply_errno(&r->call, EPERM);
     else
         request_run(r, &c, done);
@@ -113,7 +113,7 @@ void vol_link(fuse_req_t req, fuse_ino_t id, fuse_ino_t id2, const char *name)
                             .ino = ino_of_id(r->vm, id),
                             .dir2 = ino_of_id(r->vm, id2),
                             .name2 = bytes_str(name)};
-    if (is_control_name(id2, name))
+    if (is_control_name(r->vm, id2, name))
         call_reply_errno(&r->call, EPERM);
     else
         request_run(r, &c, reply_entry);
@@ -136,7 +136,7 @@ void vol_rename(fuse_req_t req, fuse_ino_t id, const char *name, fuse_ino_t id2,
     c.flags = (flags & RENAME_NOREPLACE ? VOLUME_NOREPLACE : 0) | (flags & RENAME_EXCHANGE ? VOLUME_EXCHANGE : 0);
     if (flags & ~(unsigned)(RENAME_NOREPLACE | RENAME_EXCHANGE))
         call_reply_errno(&r->call, EINVAL);
-    else if (is_control_name(id2, name2))
+    else if (is_control_name(r->vm, id2, name2))
         call_reply_errno(&r->call, EPERM);
     else
         change_name(r, id, name, c, request_reply_ok);

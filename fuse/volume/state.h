@@ -2,6 +2,7 @@
 #ifndef RGKV_FUSE_VOLUME_STATE_H
 #define RGKV_FUSE_VOLUME_STATE_H
 
+#include "base/staging_name.h"
 #include "client/volume/volume.h"
 #include "fuse/core/call/call.h"
 #include "fuse/core/state/notify.h"
@@ -43,10 +44,17 @@ static inline uint64_t id_of_ino(const struct volume_mount *vm, uint64_t ino)
     return ino == volume_root(vm->volume) ? INODE_ROOT : ino;
 }
 
-/* The name belongs to the control tree, whatever the store has there. */
-static inline bool is_control_name(uint64_t dir_id, const char *name)
+/* True if a restore extracts a backup into the volume. The mount then has no virtual trees, because the backup may have
+ * any name. */
+static inline bool is_of_restore(const struct volume_mount *vm)
 {
-    return dir_id == INODE_ROOT && !strcmp(name, CONTROL_DIR);
+    return staging_is_of_restore(bytes_str(vm->m->options->volume));
+}
+
+/* The name belongs to the control tree, whatever the store has there. */
+static inline bool is_control_name(const struct volume_mount *vm, uint64_t dir_id, const char *name)
+{
+    return dir_id == INODE_ROOT && !strcmp(name, CONTROL_DIR) && !is_of_restore(vm);
 }
 
 #endif

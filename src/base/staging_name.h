@@ -1,4 +1,5 @@
-/* The name of the top-level directory in which an import or a clone is built (fuse/catalog/staging.h). */
+/* The name of the top-level directory in which an import or a clone is built (fuse/catalog/staging.h), or into which a
+ * restore extracts a backup (fuse/cli/restore/restore.h). Backups omit such directories. */
 #ifndef RGKV_BASE_STAGING_NAME_H
 #define RGKV_BASE_STAGING_NAME_H
 
@@ -17,5 +18,23 @@ static inline bool staging_is_name(struct bytes name)
         at++;
     return at == dash && name.data[at] == '-';
 }
+
+/* In the names of a restore's directories, RESTORE_SUFFIX follows the hex digits. A restore and a rehearsal each have
+ * one *workspace* of a fixed name, which exists while they are running or unfinished. */
+#define RESTORE_SUFFIX "-restore"
+#define RESTORE_WORKSPACE STAGING_PREFIX "0000000000000000" RESTORE_SUFFIX
+#define REHEARSAL_WORKSPACE STAGING_PREFIX "0000000000000001" RESTORE_SUFFIX
+
+static inline bool staging_is_of_restore(struct bytes name)
+{
+    return staging_is_name(name) &&
+           bytes_starts(bytes_from(name, sizeof STAGING_PREFIX - 1 + 16), bytes_str(RESTORE_SUFFIX));
+}
+
+/* A mount of a restore's directory *holds* a directory's setting SETTING_XATTR_PREFIX NAME: it stores the value as the
+ * unlisted attribute HELD_XATTR_PREFIX NAME, which has no effect. So no limit stops the extraction, and the restore
+ * learns which directories were private. */
+#define SETTING_XATTR_PREFIX "trusted.rgkv."
+#define HELD_XATTR_PREFIX "security.rgkv.held."
 
 #endif

@@ -65,9 +65,10 @@ static void put_options(const struct overview_row *row, struct buf *out)
 {
     const struct volume_entry *e = &row->entry;
     const char *words[] = {
-        row->kind != OVERVIEW_DIRECTORY ? NULL
-        : staging_is_name(e->name)      ? "unfinished copy"
-                                        : "plain directory",
+        row->kind != OVERVIEW_DIRECTORY  ? NULL
+        : staging_is_of_restore(e->name) ? "unfinished restore"
+        : staging_is_name(e->name)       ? "unfinished copy"
+                                         : "plain directory",
         row->kind == OVERVIEW_SHARED ? "shared" : NULL,
         e->is_private ? "private" : NULL,
         e->snapshots_off ? "snapshots=off" : NULL,

@@ -72,10 +72,10 @@ static enum rgkv_err roll_back(struct verb_call *call, struct buf *why)
     observer.stop = stop_signal_catch();
     err = rollback_begin(&call->cluster, ref.name, ref.snapshot, call->in.given & ARG_FORCE, observer, &r, why);
     progress_bar_clear(&call->bar);
-    if (!err) {
+    if (!err && r.mark.undo.id)
         print_undo(call, &r);
+    if (!err)
         err = rollback_finish(&r, why);
-    }
     rollback_end(&r);
     progress_bar_clear(&call->bar);
     if (err)

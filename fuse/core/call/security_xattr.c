@@ -1,5 +1,6 @@
 #include "fuse/core/call/security_xattr.h"
 
+#include "base/staging_name.h"
 #include "fuse/core/call/privacy.h"
 #include "fuse/core/call/xattr_reply.h"
 #include "fuse/host/origin.h"
@@ -25,7 +26,8 @@ void xattr_reply_names(struct call *c, bool with_lists, bool with_mark, size_t s
         buf_put(&shown, bytes_of(PRIVATE_XATTR, sizeof PRIVATE_XATTR));
     while (names.len) {
         struct bytes name = bytes_take_field(&names, 0);
-        if ((!with_lists && rights_is_xattr(name)) || bytes_eq(name, bytes_str(ORIGINS_XATTR)))
+        if ((!with_lists && rights_is_xattr(name)) || bytes_eq(name, bytes_str(ORIGINS_XATTR)) ||
+            bytes_starts(name, bytes_str(HELD_XATTR_PREFIX)))
             continue;
         buf_put(&shown, name);
         buf_put_u8(&shown, 0);

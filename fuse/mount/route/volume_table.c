@@ -74,12 +74,23 @@ static void route_getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size
     (is_clusters || virtual_tree_of(id) ? ops_table.getxattr : vol_getxattr)(req, id, name, size);
 }
 
-/* A restore brings the mark of a private directory back, and what else its backup carries. */
+/* Stores a setting from a backup without applying it (base/staging_name.h). */
+static void hold_setting(fuse_req_t req, fuse_ino_t id, const char *name, const char *value, size_t size)
+{
+    struct buf held = {0};
+    buf_printf(&held, HELD_XATTR_PREFIX "%s", name + strlen(SETTING_XATTR_PREFIX));
+    route_setxattr(req, id, buf_string(&held), value, size, 0);
+    buf_release(&held);
+}
+
+/* A backup tool brings the mark of a private directory back, and what else its backup carries. */
 static void route_setxattr_or_mark(fuse_req_t req, fuse_ino_t id, const char *name, const char *value, size_t size,
                                    int flags)
 {
     bool is_mark = id == INODE_ROOT && (private_is_xattr(bytes_str(name)) || carried_find(name));
-    if (!is_mark && carried_find(name) && !virtual_tree_of(id))
+    if ((private_is_xattr(bytes_str(name)) || carried_find(name)) && is_of_restore(volume_mount_of(req)))
+        hold_setting(req, id, name, value, size);
+    else if (!is_mark && carried_find(name) && !virtual_tree_of(id))
         fuse_reply_err(req, 0);
     else
         (is_mark ? ops_table.setxattr : route_setxattr)(req, id, name, value, size, flags);
@@ -87,7 +98,8 @@ static void route_setxattr_or_mark(fuse_req_t req, fuse_ino_t id, const char *na
 
 static void route_lookup(fuse_req_t req, fuse_ino_t id, const char *name)
 {
-    (virtual_tree_of(id) || virtual_tree_at(id, name) ? ops_table.lookup : vol_lookup)(req, id, name);
+    bool enters_tree = virtual_tree_at(id, name) && !is_of_restore(volume_mount_of(req));
+    (virtual_tree_of(id) || enters_tree ? ops_table.lookup : vol_lookup)(req, id, name);
 }
 
 static void route_mkdir_or_snapshot(fuse_req_t req, fuse_ino_t id, const char *name, mode_t mode)

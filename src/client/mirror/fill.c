@@ -10,8 +10,9 @@ uint64_t fill_work_bytes(const struct task *t)
     return NAME_WORK_BYTES + (is_dir(&t->source) ? 0 : kv_attr_allocated(&t->source));
 }
 
-/* A directory's attributes come last, because adding entries changes its times. */
-static void descend(struct task *t) { task_descend(t, attrs_restore); }
+/* A directory's attributes come last, because adding entries changes its times. A directory above the source's `path`
+ * keeps its own. */
+static void descend(struct task *t) { task_descend(t, t->way.len ? task_end : attrs_restore); }
 
 static void mark_private(struct task *t)
 {
@@ -33,7 +34,7 @@ static void check_privacy(struct task *t)
 
 static void restore(struct task *t)
 {
-    if (is_dir(&t->source) && t->parent && !is_unchanged(&t->source, &t->target))
+    if (is_dir(&t->source) && t->parent && !t->way.len && !is_unchanged(&t->source, &t->target))
         task_read_source(t, (struct kv_request){.op = KV_STAT}, check_privacy);
     else if (is_dir(&t->source))
         descend(t);

@@ -100,6 +100,12 @@ static void count_name(struct mirror_cost *cost, const struct kv_attr *a)
     cost->usage_bytes += USAGE_NAME_BYTES + (has_several_names(a) ? 0 : kv_attr_allocated(a));
 }
 
+static bool is_off_the_way(const struct task *t, struct bytes name)
+{
+    struct bytes rest = t->way;
+    return rest.len && !bytes_eq(name, bytes_take_field(&rest, '/'));
+}
+
 /* False: a page is used up, or both listings have ended. */
 static bool merge_one(struct task *t)
 {
@@ -113,6 +119,8 @@ static bool merge_one(struct task *t)
     target.len = order < 0 ? 0 : target.len;
     l->source.used_bytes += source.len;
     l->target.used_bytes += target.len;
+    if (is_off_the_way(t, source.len ? s.name : d.name))
+        return true;
     if (t->m->status.surveys && source.len)
         count_name(&t->m->status.cost, &s.attr);
     if (!order && is_unchanged(&s.attr, &d.attr) && !is_dir(&s.attr) && !has_several_names(&s.attr))
@@ -147,6 +155,8 @@ static void visit_next(struct task *t)
     struct task *child = task_new(t->m, t, sides & HAS_SOURCE ? source.name : target.name, t->m->visit);
     child->source = source.attr;
     child->target = target.attr;
+    child->way = t->way;
+    (void)bytes_take_field(&child->way, '/');
     go_on(t);
 }
 

@@ -20,6 +20,7 @@ static void visit_top(struct task *t)
     t->source.xattrs = true;   /* A STAT does not report this, so assume that there are some. */
     t->source.indexed = false; /* The top directory is addressed by name, never by inode number. */
     t->target = (struct kv_attr){.type = KV_DIR, .ino = volume_root(t->m->volume)};
+    t->way = t->m->source.path;
     t->m->visit(t);
 }
 
@@ -90,6 +91,8 @@ struct mirror *mirror_new(struct volume *v, const struct mirror_source *source, 
     *m = (struct mirror){.volume = v, .source = *source, .cache_bytes = cache_bytes, .status.why = ""};
     buf_set(&m->source_name, source->name);
     m->source.name = buf_bytes(&m->source_name);
+    buf_set(&m->source_path, source->path);
+    m->source.path = buf_bytes(&m->source_path);
     task_new(m, NULL, BYTES_EMPTY, survey);
     return m;
 }
@@ -112,6 +115,7 @@ void mirror_free(struct mirror *m)
         task_free(m->all);
     forget_survey(m);
     buf_release(&m->source_name);
+    buf_release(&m->source_path);
     buf_release(&m->why);
     buf_release(&m->key);
     buf_release(&m->path);

@@ -34,7 +34,8 @@ static void ask_reservation(struct task *t)
 static void keep_file(struct task *t)
 {
     bool has_links = has_several_names(&t->source) || has_several_names(&t->target);
-    if (has_links && !pair_claim(t, t->target.ino))
+    bool may_have_name_outside = t->m->source.path.len && has_several_names(&t->target);
+    if (may_have_name_outside || (has_links && !pair_claim(t, t->target.ino)))
         remove_name(t);
     else if (t->source.type != KV_FILE || is_unchanged(&t->source, &t->target))
         task_end(t);

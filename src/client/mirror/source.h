@@ -4,11 +4,16 @@
 
 #include "base/bytes.h"
 
+#define MIRROR_CLONED_BYTES_MIN (64u << 10) /* A smaller file is cheaper to copy than to clone. */
+
 struct mirror_source { /* A top-level directory of a snapshot. */
     uint64_t fs_snapshot;
     uint32_t shard;
     struct bytes name; /* Its name in the snapshot. */
     uint64_t ino;      /* Its inode number as the shard stores it. Another inode under `name` is an error. */
+    /* Empty: the whole directory is copied. Otherwise only the file or tree at this path below it is, and all other
+     * names of the target stay as they are. The source must then be another directory than the target. */
+    struct bytes path;
 };
 
 struct mirror_cost {

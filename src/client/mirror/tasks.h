@@ -11,8 +11,8 @@
 #include "client/mirror/mirror.h"
 #include "kv/mode.h"
 
-#define LARGE_FILE_BYTES (64u << 10) /* A smaller file is cheaper to copy than to clone. */
-#define NAME_WORK_BYTES 4096u        /* The weight of one name in the progress. */
+#define LARGE_FILE_BYTES MIRROR_CLONED_BYTES_MIN
+#define NAME_WORK_BYTES 4096u /* The weight of one name in the progress. */
 
 struct task;
 typedef void step(struct task *t);
@@ -60,6 +60,7 @@ struct task {
     struct kv_attr source, target; /* As they were listed. The type is 0 if that side lacks the name. */
     uint64_t ino;                  /* The file of the volume that the task holds, or 0. */
     uint64_t work_bytes;           /* The task's share of the progress that is not done yet. */
+    struct bytes way;              /* In a directory above the source's `path`: the rest of that path. Else empty. */
     unsigned n_children;
     bool joins; /* The task waits for its children. */
 
@@ -102,8 +103,8 @@ struct pair {
 
 struct mirror {
     struct volume *volume;
-    struct mirror_source source; /* `source.name` points into `source_name`. */
-    struct buf source_name;
+    struct mirror_source source; /* It borrows from the next two members. */
+    struct buf source_name, source_path;
     struct mirror_status status;
     struct buf why;
     uint64_t now_us;

@@ -1,5 +1,6 @@
 /* Notices about volumes and other top-level directories: their limits, unfinished rollbacks and silent owners. */
 #include "base/quote.h"
+#include "base/staging_name.h"
 #include "ctrl/near_limit_rows.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
@@ -55,6 +56,10 @@ static void add_rollback_notice(struct status *s, const struct unfinished_rollba
     buf_printf(&p->text, " is unfinished");
     struct remedy *r =
         remedy_add(p, REMEDY_RUN, NULL, "The volume does not start until a rollback has ended. This command goes on:");
+    if (staging_is_of_restore(bytes_str(u->snapshot))) {
+        remedy_put_words(r, "rgkvfs restore --resume");
+        return;
+    }
     struct buf source = {0};
     buf_printf(&source, "%s@%s", u->volume, u->snapshot);
     remedy_put_words(r, "rgkvfs volume rollback");

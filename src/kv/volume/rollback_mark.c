@@ -2,6 +2,7 @@
 #include "kv/volume/rollback_mark.h"
 
 #include "base/quote.h"
+#include "base/staging_name.h"
 
 static void snapshot_put(struct buf *out, const struct marked_snapshot *s)
 {
@@ -50,6 +51,12 @@ void rollback_command_put(struct buf *out, struct bytes volume, const char *snap
 
 void rollback_mark_explain(struct buf *out, struct bytes volume, const struct rollback_mark *m, bool is_running)
 {
+    if (staging_is_of_restore(bytes_str(m->source.name))) {
+        buf_printf(out, "%s `rgkvfs restore --resume` goes on%s",
+                   is_running ? "it is being restored; after an interruption" : "its restore is unfinished;",
+                   m->undo.id && !is_running ? ", and `rgkvfs restore --undo` undoes it" : "");
+        return;
+    }
     buf_printf(out, is_running ? "it is being rolled back; after an interruption `" : "its rollback is unfinished; `");
     rollback_command_put(out, volume, m->source.name);
     buf_printf(out, "` goes on");
