@@ -6,13 +6,14 @@
  *
  *         2 GiB  32 GiB   4 TiB   mark            below the mark
  *           256    4096  524288   DUTY_CYCLE      a copy for balancing takes no rests (P104)
+ *           204    3276  419430   FILLING         `status` warns, as RgkvfsDiskNearlyFull of alerts.yml does
  *           102    1638  209715   PLANNED         the planner of growth places no more data here
  *     |    8192    8192    8192   BALLAST         the node holds its ballast (P29)
  *     |     409    3276    8192   SPARES          the logs keep no spare segments (P109) [1]
  *           204    3276    4096   ABSENT_LOG      no log is kept for an absent voter (P61) [1]; a pass may yield (P139)
  *           204    3276    4096   EARLY_TRIM      smaller amounts of garbage are compacted, without a pause (P110)
  *     |     204    1638    4096   STEP            a step of growth is cancelled (P100; but see P136) [4]
- *     |     128    1638    4096   NEARLY_FULL     `status` warns
+ *     |     128    1638    4096   NEARLY_FULL     the cluster is degraded
  *     |     128    1024    2048   RECLAIM         old versions go after 10 s, and nearly all garbage goes (P29)
  *     |     128     576    1088     + BATCH       the leader computes what each batch of a volume adds (V12)
  *     |      72     520    1032     + MOVE        the controller aborts a move to this disk (P103)
@@ -50,6 +51,7 @@
 
 enum disk_mark {
     MARK_DUTY_CYCLE,
+    MARK_FILLING,
     MARK_PLANNED,
     MARK_BALLAST,
     MARK_SPARES,
@@ -95,6 +97,7 @@ static inline uint64_t disk_mark_bytes(uint64_t total_bytes, enum disk_mark mark
     /* clang-format off */
     switch (mark) {
     case MARK_DUTY_CYCLE:   return total_bytes / 8;
+    case MARK_FILLING:      return total_bytes / 10 + (total_bytes % 10 != 0);
     case MARK_PLANNED:      return total_bytes / 20;
     case MARK_BALLAST:      return 8 * gib;
     case MARK_SPARES:       return 2 * step;

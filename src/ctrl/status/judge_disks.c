@@ -5,6 +5,7 @@
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/room.h"
 
 static bool is_nearly_full(const struct ctrl_report *r)
 {
@@ -38,6 +39,28 @@ static void judge_disk(struct status *s, const struct plan_node *n)
         advise_successor(s, r->node, p);
     else if (full)
         advise_removal(s, r->node, p, "If that does not help, remove the machine.");
+}
+
+/* Warns of a disk that is more than 90% full, unless judge_disk() has reported it. The warning also covers a machine
+ * without copies, which needs its free space to replace another one. */
+static void warn_of_filling(struct status *s, const struct status_machine *m)
+{
+    const struct ctrl_report *r = m->report;
+    if (!m->up || r->disk_free >= disk_mark_bytes(r->disk_total, MARK_FILLING) ||
+        problems_name(&s->problems, PROBLEM_DISK_FULL, r->addr) ||
+        problems_name(&s->problems, PROBLEM_DISK_LOW, r->addr))
+        return;
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_DISK_FILLING, r->addr, "%s: the disk is %u%% full (%s of %s free)", r->addr,
+                    room_of_machine(s, m).fill_percent, phrase_bytes(r->disk_free).text,
+                    phrase_bytes(r->disk_total).text);
+    advise_free_space(p, r->addr);
+    if (!r->n_replicas)
+        return;
+    buf_printf(&p->detail, "The node refuses new data below %s.",
+               phrase_bytes(disk_low_water_bytes(r->disk_total)).text);
+    advise_deleting(s, r->node, p);
+    growth_advise_room(s, p);
 }
 
 static struct member_health health_of(const struct status *s, const struct status_group *g, const struct ctrl_member *m)
@@ -256,6 +279,8 @@ void judge_disks(struct status *s)
             judge_wait(s, n);
             judge_spare(s, &n->report);
         }
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
+        warn_of_filling(s, m);
     for (unsigned i = 0; i < s->n_groups; i++)
         judge_members(s, &s->groups[i]);
     for (unsigned i = 0; i < s->n_groups; i++)

@@ -36,7 +36,9 @@ static void advise_on_disks(struct status *s)
 {
     uint64_t held_bytes = s->plan->snapshots.held_bytes;
     ARRAY_FOR_EACH(struct problem, p, s->problems.all, s->problems.n) {
-        if (!held_bytes || (p->kind != PROBLEM_DISK_FULL && p->kind != PROBLEM_DISK_LOW))
+        bool lacks_space =
+            p->kind == PROBLEM_DISK_FULL || p->kind == PROBLEM_DISK_LOW || p->kind == PROBLEM_DISK_FILLING;
+        if (!held_bytes || !lacks_space)
             continue;
         struct remedy *r =
             remedy_add(p, REMEDY_INSPECT, NULL,

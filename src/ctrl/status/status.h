@@ -77,6 +77,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(ROLLBACK_UNFINISHED, "rollback_unfinished", SOUND)                                                               \
     X(VOLUME_FULL, "volume_full", SOUND)                                                                               \
     X(OWNER_SILENT, "owner_silent", SOUND)                                                                             \
+    X(DISK_FILLING, "disk_filling", SOUND)                                                                             \
     X(VOLUME_NEARLY_FULL, "volume_nearly_full", SOUND)                                                                 \
     X(COPY_YIELDS, "copy_gives_way", SOUND)                                                                            \
     X(DRAIN_BLOCKED, "drain_blocked", SOUND)                                                                           \

@@ -7,8 +7,9 @@ const MOVES_SHOWN = 6;
 const COLOURS = 8; // --group-0 and so on, in page.css
 const UNKNOWN = "–";
 // Notices that announce trouble.
-const ALARMS = ["rollback_unfinished", "volume_full", "owner_silent", "volume_nearly_full", "backup_never_succeeded",
-    "disk_unreliable", "replica_repaired", "directory_near_maximum", "drain_blocked", "balancing_blocked"];
+const ALARMS = ["rollback_unfinished", "volume_full", "owner_silent", "disk_filling", "volume_nearly_full",
+    "backup_never_succeeded", "disk_unreliable", "replica_repaired", "directory_near_maximum", "drain_blocked",
+    "balancing_blocked"];
 
 // A sentence that begins with an address keeps its spelling.
 const sentence = text => text.replace(/^[a-z](?=[a-z]* )/, letter => letter.toUpperCase()) + ".";

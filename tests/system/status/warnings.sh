@@ -11,7 +11,8 @@ limited() { mkdir "$m/$1" && setfattr -n user.rgkv.max -v "$2" "$m/$1"; }
 fill() { head -c "$2" /dev/urandom >>"$1"; }
 warnings() {
     python3 -c 'import json, sys
-print(*sorted(w["kind"] + ":" + w["subject"] for w in json.load(sys.stdin)["warnings"]))' <"$1/.ctrl/json/state"
+found = [w for w in json.load(sys.stdin)["warnings"] if w["kind"] != "disk_filling"]  # The host may have a full disk.
+print(*sorted(w["kind"] + ":" + w["subject"] for w in found))' <"$1/.ctrl/json/state"
 }
 as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
 rgkvfs() { "$rgkvfs" "$@"; }

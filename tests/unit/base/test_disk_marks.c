@@ -20,6 +20,7 @@ static const struct row {
     uint64_t mib[ARRAY_LEN(drawn_totals)];
 } drawing[] = {
     ROW(DUTY_CYCLE, 0, false, 256, 4096, 524288),
+    ROW(FILLING, 0, false, 204, 3276, 419430),
     ROW(PLANNED, 0, false, 102, 1638, 209715),
     ROW(BALLAST, 0, true, 8192, 8192, 8192),
     ROW(SPARES, 0, true, 409, 3276, 8192),

@@ -161,7 +161,7 @@ static int set_up_empty(void **state)
     world_init(&c->w, 4);
     c->plan = ctrl_plan_new(0);
     for (unsigned i = 0; i < 3; i++)
-        c->machines[i] = (struct machine){.node = FIRST_NODE + i, .disk_free = 10 * GIB, .speed = 1000};
+        c->machines[i] = (struct machine){.node = FIRST_NODE + i, .disk_free = 500 * GIB, .speed = 1000};
     return 0;
 }
 
@@ -602,6 +602,25 @@ static void a_new_leader_of_the_controller_names_the_address_that_a_machine_has_
     assert_stays(c, 2, "degraded: the controller has just got a new leader, which has not heard of d:7401 yet");
 }
 
+static bool warns_of_filling(struct cluster *c, uint64_t free_bytes, const char *summary)
+{
+    c->machines[1].disk_free = free_bytes;
+    assert_stays(c, 1, summary);
+    return strstr(printed(c, ctrl_print_metrics), "\nrgkv_problems{kind=\"disk_filling\"} 1\n");
+}
+
+static void a_disk_above_90_percent_is_a_warning_until_it_degrades_the_cluster(void **state)
+{
+    static const char sound[] = "sound: all files can be read and written";
+    struct cluster *c = *state;
+    assert_false(warns_of_filling(c, 100 * GIB, sound));
+    assert_true(warns_of_filling(c, 100 * GIB - 1, sound));
+    assert_non_null(strstr(printed(c, ctrl_print_status), "b:7401: the disk is 91% full"));
+    assert_true(warns_of_filling(c, 4 * GIB, sound));
+    assert_false(warns_of_filling(c, 4 * GIB - 1, "degraded: b:7401: the disk is nearly full"));
+    assert_false(warns_of_filling(c, 0, "degraded: b:7401: the disk is full"));
+}
+
 static void writes_are_refused_when_a_majority_of_the_disks_is_full(void **state)
 {
     struct cluster *c = *state;
@@ -839,6 +858,7 @@ int main(void)
         ON_SOUND(an_election_is_no_outage_unless_it_lasts),
         ON_SOUND(a_new_leader_of_the_controller_does_not_guess),
         ON_SOUND(a_new_leader_of_the_controller_names_the_address_that_a_machine_has_announced),
+        ON_SOUND(a_disk_above_90_percent_is_a_warning_until_it_degrades_the_cluster),
         ON_SOUND(writes_are_refused_when_a_majority_of_the_disks_is_full),
         ON_SOUND(a_group_without_room_for_deletions_is_down),
         cmocka_unit_test(without_a_controller_the_state_is_down),
