@@ -124,7 +124,6 @@ suggest_next_steps() {
     [ -n "$(one_of_each_cluster)" ] || return 0
     suggest "rgkvfs status" "the state, and what to do"
     suggest "rgkvfs page on" "the state as a web page"
-    suggest "man rgkv-backup" "backups, because copies do not undo a deletion"
     suggest "man rgkv-notify" "notifications when a machine or a disk fails"
 }
 

@@ -12,7 +12,8 @@ without_hints() {
             "status 0") return 0 ;;
             "status "*) break ;;
             '' | *rgkv1-* | "Run this as root"* | "Keep the line"* | "For volumes in"*) continue ;;
-            *"fits with all its copies"*) continue ;; # show_state warns once, when all machines have joined.
+            # show_state says these once, when all machines have joined.
+            *"fits with all its copies"* | "This cluster has no"*) continue ;;
             "rgkvfs: "*--fresh*) failure=4 ;;
             esac
             printf '%s\n' "$line"

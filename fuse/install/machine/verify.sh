@@ -108,9 +108,25 @@ report_idle_parts() {
     done
 }
 
+# note_missing_protection STATUS_JSON: prints one line if the cluster has no snapshot schedule, or has made no backup.
+# Both fields are null if the controller cannot be asked, and then nothing is known.
+note_missing_protection() {
+    local lacks='' pages=''
+    case $1 in *'"snapshots": null'*) return ;; esac
+    case $1 in *'"schedule":"off"'*) lacks="no snapshot schedule" pages=rgkv-snapshots ;; esac
+    case $1 in *'"backup": null'* | *'"backup": {"age_s":null'*)
+        lacks="${lacks:+$lacks and }no backup" pages="${pages:+$pages and man }rgkv-backup"
+        ;;
+    esac
+    [ -z "$lacks" ] || printf '\nThis cluster has %s. For the setup, see man %s.\n' "$lacks" "$pages"
+}
+
 show_state() {
+    local json
     rgkvfs status --cluster || return
-    rgkvfs status --cluster --json | sed -n 's/.*"small_disks": {"text":"\([^"]*\)".*/\nWarning: \1./p'
+    json=$(rgkvfs status --cluster --json)
+    printf '%s\n' "$json" | sed -n 's/.*"small_disks": {"text":"\([^"]*\)".*/\nWarning: \1./p'
+    note_missing_protection "$json"
 }
 
 # ---- the test file of a new cluster ----

@@ -19,7 +19,10 @@ rm "$work/2/root/usr/local/bin/cat"
 step "then the command ends well" installs "${setup[@]}"
 step "and has removed its file" eval '! on 2 ls -A /mnt/kv | grep install'
 step "no step is unfinished" all has_no_unfinished_step
-for hint in "rgkvfs page on" "man rgkv-backup" "man rgkv-notify"; do step "it names \"$hint\"" said "  $hint "; done
+for hint in "rgkvfs page on" "man rgkv-notify"; do step "it names \"$hint\"" said "  $hint "; done
+step "and the protection that is missing" \
+    said "has no snapshot schedule and no backup. For the setup, see man rgkv-snapshots and man rgkv-backup."
+on 1 sh -c 'echo "every 1d keep 2" >/mnt/kv/.ctrl/schedule'
 
 # ---- what has no effect ----
 
@@ -29,10 +32,13 @@ step "a run with options that come too late" installs --data /srv/rgkv --rejoin 
 step "names --data" said "Note for kv2: --data has no effect there, because its node has its data elsewhere already."
 step "with the remedy" said "rgkvd-move-data /srv/rgkv"
 for option in --rejoin --replace; do step "and $option" said "$option has no effect"; done
+step "with a schedule, only the backup is missing" said "has no backup. For the setup, see man rgkv-backup."
 step "it writes no file into a cluster that exists" said_not "Writing a file"
 step "a disabled plug-in stays off" eval '! has_plugin 1 && ! on 1 systemctl -q is-enabled rgkvfs-plugin'
+step "a backup is made" runs rgkvfs backup /mnt/kv -- true
 step "a run with an unused bundle" installs --bundle "$clone/.build/quickstart/bundle/${unpacked##*/}.tar.gz"
 step "names that" said "--bundle for $(uname -m) has no effect"
+step "and misses no protection" said_not "This cluster has no"
 
 # ---- an upgrade ----
 

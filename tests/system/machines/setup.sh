@@ -18,6 +18,7 @@ says 1 "not an address of this machine" 1 init --address 10.0.0.2 /mnt/kv
 check_same "a refused init writes nothing" "$(settings 1)" "$blank"
 on 1 sh -c 'ip addr del 10.9.0.1/24 dev eth0; ip link add docker0 up type bridge; ip addr add 10.8.0.1/24 dev docker0'
 init_first
+check "init says what protection is missing" printed "has no snapshot schedule and no backup"
 check "the first machine serves files" put 1 a first
 check "the mount has allow_other and hard" grep -qx RGKVFS_OPTIONS=allow_other,hard "$work/1/etc/default/rgkvfs"
 check "the node keeps its options" grep -q -e '--memory-bytes 64M' "$work/1/etc/default/rgkvd"
@@ -25,6 +26,7 @@ check "the policy can be changed" put 1 .ctrl/machines "heal off"
 before=$(settings 1; get 1 .ctrl/machines | grep heal)
 says 0 "rgkvfs connect - /mnt/kv <<< rgkv1-" 1 init /mnt/kv
 connect_line=$(grep rgkv1- "$work/out")
+check "a second init does not guess at the protection" no_match "no backup" "$work/out"
 check_same "a second init changes nothing" "$(settings 1; get 1 .ctrl/machines | grep heal)" "$before"
 
 # ---- connect ----
