@@ -3,10 +3,12 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <linux/limits.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -61,6 +63,40 @@ static void walk(struct import_tree *t, void (*visit)(struct import_tree *t, con
         (void)fts_close(tree);
 }
 
+/* ---- open files ---- */
+
+/* NFS and SMB refuse a lease unless their server has delegated the file, so their refusal does not imply a writer. */
+static bool has_remote_leases(int fd)
+{
+    struct statfs fs;
+    if (fstatfs(fd, &fs))
+        return false;
+    const uint32_t type = (uint32_t)fs.f_type;
+    return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
+}
+
+/* The kernel refuses a read lease while the file is open or mapped for writing. A writer that comes during the lease
+ * causes a signal, so F_SETSIG chooses one that is ignored by default. */
+static bool has_writer(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool has =
+        !fcntl(fd, F_SETSIG, SIGURG) && fcntl(fd, F_SETLEASE, F_RDLCK) && errno == EAGAIN && !has_remote_leases(fd);
+    close(fd);
+    return has;
+}
+
+/* Fails the import if a program has the file open for writing. Through a mapping, such a program can change bytes and
+ * change them back without a trace, so even a copy that compares equal may mix old and new data. The check precedes the
+ * copy, because the program may have ended by the comparison, and follows it, because one may have started. */
+static void refuse_writer(struct import_tree *t, const FTSENT *e)
+{
+    if (S_ISREG(e->fts_statp->st_mode) && has_writer(e->fts_path))
+        import_tree_note(t, &t->failures, e->fts_path, " is open for writing: stop the program that uses it");
+}
+
 /* ---- before the copy ---- */
 
 static void count(struct import_tree *t, const FTSENT *e, void *unused)
@@ -75,6 +111,7 @@ static void count(struct import_tree *t, const FTSENT *e, void *unused)
         import_tree_note(t, &t->mounts, e->fts_path, " is another file system, whose files are not copied");
     else if (S_ISREG(st->st_mode))
         t->bytes += MIN((uint64_t)st->st_size, (uint64_t)st->st_blocks * 512) / MAX(st->st_nlink, 1u);
+    refuse_writer(t, e);
 }
 
 void import_tree_survey(struct import_tree *t)
@@ -202,18 +239,6 @@ static bool piece_compared(void *arg, uint64_t piece_bytes)
     return !*job->stop;
 }
 
-/* The kernel refuses a read lease while the file is open or mapped for writing. A writer that comes during the lease
- * causes a signal, so F_SETSIG chooses one that is ignored by default. */
-static bool has_writer(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool has = !fcntl(fd, F_SETSIG, SIGURG) && fcntl(fd, F_SETLEASE, F_RDLCK) && errno == EAGAIN;
-    close(fd);
-    return has;
-}
-
 /* Equal bytes may have changed, and changed back, since cp read them. The ctime shows that, except for a mapping. */
 static void find_undone_change(struct import_tree *t, const FTSENT *e)
 {
@@ -221,8 +246,8 @@ static void find_undone_change(struct import_tree *t, const FTSENT *e)
     uint64_t changed_us = (uint64_t)changed->tv_sec * 1000000 + (uint64_t)changed->tv_nsec / 1000;
     if (changed_us > t->surveyed_us && changed_us <= clock_wall_us())
         import_tree_note(t, &t->failures, e->fts_path, " was changed during the import");
-    else if (has_writer(e->fts_path))
-        import_tree_note(t, &t->open_files, e->fts_path, " is open for writing, so its copy may be torn");
+    else
+        refuse_writer(t, e);
 }
 
 /* Equal times prove nothing: a write through mmap(2) may not update them, and a program may set them back. So the bytes

@@ -136,11 +136,23 @@ rm small/{table,table2,sparse,punched}
 start undone no
 chmod +t small/f && chmod -t small/f
 check "a change that was undone fails it" ends undone 1 "small/f was changed during the import"
+refuses_writer() { exits 1 "small/f is open for writing" "$@"; }
+mkdir failing && ln -s /bin/false failing/cp
 exec {writer}>>small/f
-"$rgkvfs" volume import small written "$m" 2>"$work/written.said" {writer}>&-
-check_same "a file that is open for writing gets a warning" \
-    "$? $(grep -c "small/f is open for writing" "$work/written.said")" "0 1"
+check "a file that is open for writing fails it before the copy" \
+    refuses_writer env PATH="$PWD/failing:$PATH" "$rgkvfs" volume import small no "$m" {writer}>&-
+check "also with --force" refuses_writer "$rgkvfs" volume import --force small no "$m" {writer}>&-
 exec {writer}>&-
+check "so does a mapping without a descriptor" refuses_writer python3 -c 'import ctypes, os, subprocess, sys
+fd = os.open("small/f", os.O_RDWR)
+ctypes.CDLL(None).mmap(None, ctypes.c_size_t(1), 3, 1, fd, ctypes.c_long(0))  # PROT_READ | PROT_WRITE, MAP_SHARED
+os.close(fd)
+sys.exit(subprocess.call(sys.argv[1:]))' "$rgkvfs" volume import small no "$m"
+start late no
+exec {writer}>>small/f
+check "and a writer that comes during the copy" ends late 1 "small/f is open for writing"
+exec {writer}>&-
+check "a reader does not" import small beside-reader 9<small/f
 start stopped no
 kill -TERM "$importer"
 check "a signal ends it" ends stopped 1 interrupted
