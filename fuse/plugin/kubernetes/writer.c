@@ -57,41 +57,48 @@ static bool only_reads(const struct pod_bind *b, const json_t *persistent_volume
 
 /* ---- the choice ---- */
 
-/* If the modes are unknown but the volume has an owner, the role is that of the only writer. The owner's machine has
- * learnt the modes, and a shared mount could not write to an owned volume anyway. */
+/* Returns the pod's role, which is never CLAIM_UNKNOWN_WRITER. A pod that may be its claim's only writer is treated as
+ * such, because two writing machines could corrupt the files. */
 static enum claim_role find_role(const struct pod_bind *b, const struct registry_entry *e)
 {
     struct buf reason = {0};
     bool is_reader = claim_role_of(b->mode, e->claim.modes, (struct claim_modes){0}) == CLAIM_READER;
     json_t *persistent_volume = is_reader ? NULL : get_persistent_volume(b, &reason);
     enum claim_role role = claim_role_of(b->mode, e->claim.modes, claim_modes_of(persistent_volume, b->volume));
-    if (role == CLAIM_UNKNOWN_WRITER && e->dir.owner.token)
-        role = CLAIM_ONLY_WRITER;
-    if (role == CLAIM_ONLY_WRITER && only_reads(b, persistent_volume))
-        role = CLAIM_READER;
-    if (role == CLAIM_UNKNOWN_WRITER)
-        local_log("warning: several machines can write to the shared volume %s, even if its claim lacks "
-                  "ReadWriteMany, because its PersistentVolume is unknown: %s",
+    if (role == CLAIM_UNKNOWN_WRITER) {
+        local_log("only one machine can write to the shared volume %s, even if its claim has ReadWriteMany, because "
+                  "its PersistentVolume is unknown: %s",
                   b->volume, reason.len ? buf_string(&reason) : "the one of that name belongs to another volume");
+        role = CLAIM_ONLY_WRITER;
+    }
+    bool competes = role == CLAIM_ONLY_WRITER || (role == CLAIM_SHARING_WRITER && e->dir.owner.is_alive);
+    if (competes && only_reads(b, persistent_volume))
+        role = CLAIM_READER;
     json_decref(persistent_volume);
     buf_release(&reason);
     return role;
 }
 
-/* A running pod may be writing through the shared mount, because an older release mounted it or its modes were unknown.
- * A new owner would fence that pod in the middle of its work. So a writer on another machine waits for that pod, and a
- * writer on the same machine gets the shared mount, too. */
+/* A running pod may be writing through the shared mount, because an older release mounted it or the claim had
+ * ReadWriteMany. A new owner would fence that pod in the middle of its work. So a writer on another machine waits for
+ * that pod, and a writer on the same machine gets the shared mount, too. */
 static enum rgkv_err grant_shared(struct cluster *c, const struct pod_bind *b, const struct registry_entry *e,
                                   struct pod_grant *g, struct buf *why)
 {
     enum claim_role role = find_role(b, e);
     g->writes = role != CLAIM_READER;
+    if (role == CLAIM_SHARING_WRITER && e->dir.owner.is_alive) /* The pod would start, but could not write. */
+        return FAILURE(why, RGKV_OWNED,
+                       "the volume %s is owned by a mount on %s, which did not know of ReadWriteMany: delete the pod "
+                       "there",
+                       b->volume, e->dir.owner.host);
     if (role != CLAIM_ONLY_WRITER)
         return RGKV_OK;
     g->slot = slot_name_of(b->volume, e->dir.owner.token || !pod_files_have_writer(b->volume));
     enum rgkv_err err = e->dir.owner.is_alive ? RGKV_OK : shares_check_no_writer(c, b->volume, why);
     if (err == RGKV_OWNED)
-        buf_printf(why, ", and its claim lacks ReadWriteMany: stop that pod, or give this pod readOnly: true");
+        buf_printf(why, ", and its claim is not known to have ReadWriteMany: stop that pod, or give this pod "
+                        "readOnly: true");
     return err;
 }
 

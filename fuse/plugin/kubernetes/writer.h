@@ -15,7 +15,8 @@ struct pod_grant {
 };
 
 /* Chooses the mount for a new target. It may ask the cluster, and the API server. OWNED: a pod of another machine
- * writes through the shared mount. The other errors are those of an outage. */
+ * writes through the shared mount, or the claim has ReadWriteMany but the volume has an owner. The other errors are
+ * those of an outage. */
 MUST_USE enum rgkv_err writer_grant(const struct pod_bind *b, struct pod_grant *ret_g, struct buf *why);
 
 #endif

@@ -208,17 +208,17 @@ on 1 flock ${users%/*}/lock sed -i -E 's/("used_us": )[0-9]+/\10/' $users
 check "the chore visits a volume that seems idle" wait_until 60 eval "! on 1 grep -qs 'used_us.: 0' $users"
 check "and leaves it to its pod" is_mounted 1 db
 
-pod=
+many=MULTI_NODE_MULTI_WRITER pod=
 for pair in name=db-0 namespace=shop uid=uid-1; do
     pod+=" volume_context { key: 'csi.storage.k8s.io/pod.${pair%=*}' value: '${pair#*=}' }"
 done
-publish OK 1 web d "" "$pod"
+publish OK 1 web d $many "$pod"
 check "no pod is deleted so far" test ! -e "$work/k3s.log"
 kill -KILL "$(mount_of 1 web)"
 check "the pod of a dead mount is deleted by its UID" \
     wait_until 30 grep -q 'delete --raw /api/v1/namespaces/shop/pods/db-0 .*"uid": "uid-1"' "$work/k3s.log"
-check "a repetition does not hide that" publish UNAVAILABLE 1 web d "" "$pod"
-check "the next pod gets a new mount" publish OK 1 web w
+check "a repetition does not hide that" publish UNAVAILABLE 1 web d $many "$pod"
+check "the next pod gets a new mount" publish OK 1 web w $many
 check "the old one goes" unpublish OK 1 web d
 check_same "and the files stay" "$(on 1 cat $pods/w/index)" page
 unpublish OK 1 web w
@@ -232,14 +232,14 @@ set_up 3 init /mnt/kv
 for words in db "web shared=true" "aside shared=true"; do run 3 volume create $words; done
 cp "$work/3/etc/rgkvfs/key" "$work/other.key"
 csi_start 1 "$work/other.sock" 10.0.0.3 -o "key=$work/other.key"
-publish OK 1 web w
-for words in "db b" "db a" "web b"; do
+publish OK 1 web w $many
+for words in "db b" "db a" "web b $many"; do
     check "the mount of $words does not serve it" publish FAILED_PRECONDITION other $words
     check "and it hears why" said "of another cluster, at 10.0.0.1"
 done
 check_same "the shared mount goes on" "$(on 1 cat $volumes/web/index)" page
 unpublish OK 1 web w
-check "it mounts a volume with another name" publish OK other aside o
+check "it mounts a volume with another name" publish OK other aside o $many
 check "which the plug-in does not hand out" refuses "of another cluster, at 10.0.0.3" 1 Mount "$(named aside id)"
 
 plugin_stop 1

@@ -57,14 +57,17 @@ check "a writer gets a claim that begins with ReadOnlyMany" publish OK 1 back fi
 check "and writes" writes 1 back first
 
 # These volumes have no access modes in their records, like the volumes of release 0.13.0.
-for name in old wide blind; do succeeds 1 Create "$(with_options $name '{"shared":"true"}')"; done
+for name in old wide blind narrowed; do succeeds 1 Create "$(with_options $name '{"shared":"true"}')"; done
 persistent old '"ReadWriteOnce", "ReadOnlyMany"'
 persistent wide '"ReadWriteOnce", "ReadWriteMany"'
 check "a claim without recorded modes gets a writer" publish OK 1 old first $once
+check "so does a claim whose modes are unknown" eval "publish OK 1 blind first $once && writes 1 blind first"
+check "and the log names the cause" grep -q "only one machine can write to the shared volume blind, .* is unknown" \
+    "$work/node-csi1.log"
 
 # Each of these calls waits for the owner.
 declare -A calls
-for words in "db $once" "back $readers" "old $once"; do
+for words in "db $once" "back $readers" "old $once" "blind $once"; do
     aside waits 2 "${words% *}" second "${words#* }" "owned by a mount on kv1"
     calls[${words% *}]=$!
 done
@@ -78,19 +81,29 @@ check "and cannot write" is_read_only 2 old modest
 for i in 1 2; do
     check "ReadWriteMany in the record lets machine $i write" eval "publish OK $i both w $readers && writes $i both w"
     check "as it does in the PersistentVolume" eval "publish OK $i wide w $once && writes $i wide w"
-    check "unknown modes refuse nobody" eval "publish OK $i blind w $once && writes $i blind w"
-    check "but give a warning" grep -q "warning: several machines can write to the shared volume blind" \
-        "$work/node-csi$i.log"
 done
-check "which known modes do not" test "$(cat "$work"/node-csi?.log | grep -c warning:)" = 2
+check_same "known modes leave no such line" "$(cat "$work"/node-csi?.log | grep "only one" | grep -vc blind)" 0
 
-unpublish 2 blind w
-persistent blind '"ReadWriteOnce", "ReadOnlyMany"'
-check "a writer on the shared mount keeps a second machine out" waits 2 blind second $once "a pod on kv1 can write"
-check "but not a pod of its own machine" eval "publish OK 1 blind next $once && writes 1 blind next"
-check "and goes on" writes 1 blind w
+persistent narrowed '"ReadWriteOnce", "ReadWriteMany"'
+must publish OK 1 narrowed w $once
+persistent narrowed '"ReadWriteOnce", "ReadOnlyMany"'
+check "a writer on the shared mount keeps a second machine out" waits 2 narrowed second $once "a pod on kv1 can write"
+check "but not a pod of its own machine" eval "publish OK 1 narrowed next $once && writes 1 narrowed next"
+check "and goes on" writes 1 narrowed w
 
-for name in db back old; do check "$name refuses a second writing machine" wait "${calls[$name]}"; done
+for name in db back old blind; do check "$name refuses a second writing machine" wait "${calls[$name]}"; done
+
+# ---- unknown modes turn out to have ReadWriteMany ----
+
+check "a reader needs no modes" eval "publish OK 2 blind far $once 'readonly: true' && reads 2 blind far first"
+persistent blind '"ReadWriteOnce", "ReadWriteMany"'
+check "no pod starts that the owner would keep from writing" waits 2 blind third $once "did not know of ReadWriteMany"
+check "a pod with read-only volumeMounts does" publish OK 2 blind modest $once
+unpublish 1 blind first
+for i in 1 2; do
+    check "after the owner's pod, machine $i writes" \
+        eval "wait_until 20 publish OK $i blind w $once && writes $i blind w"
+done
 
 # ---- the writer changes ----
 
@@ -106,8 +119,8 @@ kill -CONT "$frozen"
 check "and cannot write after its return" eval '! writes 1 back first 2>/dev/null'
 check "its successor can" eval 'writes 2 back second && reads 2 back second "first second"'
 
-kill -KILL "$(mount_of 1 blind)"
-check "a dead writer on the shared mount blocks nobody" wait_until 120 publish OK 2 blind second $once
+kill -KILL "$(mount_of 1 narrowed)"
+check "a dead writer on the shared mount blocks nobody" wait_until 120 publish OK 2 narrowed second $once
 unpublish 2 db second
 check "the writer's mount ends with its pod" wait_until 20 is_gone 2 db:writer
 done_testing
