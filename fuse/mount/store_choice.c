@@ -15,7 +15,6 @@ struct choice {
     bool has_cluster; /* The machine belongs to a cluster. `cluster` may still lack its addresses. */
     struct target cluster;
     char store[PRIVATE_STORE_PATH_BYTES];
-    const char *exception; /* The reason why a volume stays private against the rule, or NULL. */
 };
 
 /* ---- the machine's cluster ---- */
@@ -109,25 +108,31 @@ static enum rgkv_err look_up_privately(const struct options *given, struct buf *
     return err;
 }
 
-/* Sets ch->exception if the volume stays private. A store that cannot be examined may have the volume, so that is an
- * error. */
-static enum rgkv_err find_exception(struct choice *ch, const struct options *o, struct buf *why)
+/* Refuses a volume for which the user may mean the private store instead of the cluster. A store that cannot be
+ * examined may have the volume, so that is an error, too. */
+static enum rgkv_err check_cluster_is_meant(const struct choice *ch, const struct options *o, struct buf *why)
 {
     struct buf cause = {0};
     if (lacks_key(&ch->cluster, o))
-        ch->exception = "this user cannot read the cluster's key";
-    if (ch->exception || !private_store_exists(ch->store) || private_store_is_taken_over(ch->store))
+        return FAILURE(why, RGKV_INVALID,
+                       "this machine belongs to a cluster, but this user cannot read the cluster's key. For the "
+                       "cluster's volume, mount as root or give -o key=FILE. For a private store, give the word none "
+                       "before the mount point");
+    if (!private_store_exists(ch->store) || private_store_is_taken_over(ch->store))
         return RGKV_OK;
     enum rgkv_err err = look_up_privately(o, &cause);
     if (!err)
-        ch->exception = "that store has the volume already";
+        buf_printf(why, "this machine belongs to a cluster, but the private store %s has a volume %s", ch->store,
+                   o->volume);
     else if (err != RGKV_NOT_FOUND)
-        buf_printf(why,
-                   "the private store %s may have this volume, but cannot be examined (%s). Before the mount point, "
-                   "give HOST,HOST,HOST for the cluster's volume, or the word none for the private one",
-                   ch->store, buf_string(&cause));
+        buf_printf(why, "the private store %s may have this volume, but cannot be examined (%s)", ch->store,
+                   buf_string(&cause));
     buf_release(&cause);
-    return err == RGKV_NOT_FOUND ? RGKV_OK : err;
+    if (err == RGKV_NOT_FOUND)
+        return RGKV_OK;
+    buf_printf(why, ". Before the mount point, or in RGKVFS_CONTROLLERS, give HOST,HOST,HOST for the cluster's volume, "
+                    "or the word none for the private one");
+    return err ? err : RGKV_INVALID;
 }
 
 static void print_place(const struct choice *ch, const struct options *o)
@@ -135,18 +140,10 @@ static void print_place(const struct choice *ch, const struct options *o)
     struct addr_list controllers = {0};
     struct buf line = {0}, safe = {0};
     addr_list_add_all(&controllers, ch->cluster.addrs, ch->cluster.n);
-    if (ch->exception)
-        buf_printf(&line, "warning: the volume %s is", o->volume);
-    else
-        buf_printf(&line, "the files of %s are", o->mountpoint);
+    buf_printf(&line, "the files of %s are", o->mountpoint);
     buf_printf(&line, " in the private store %s, on this machine alone, and not in its cluster%s", ch->store,
                controllers.n ? " at " : "");
     addr_list_print(&controllers, &line);
-    if (ch->exception)
-        buf_printf(&line,
-                   ", because %s. For the cluster's volume, give the controllers before the mount point; "
-                   "to keep the private one without this warning, write the word none there",
-                   ch->exception);
     quote_text(&safe, buf_bytes(&line));
     (void)fprintf(stderr, "rgkvfs: %s\n", buf_string(&safe));
     buf_release(&line);
@@ -159,13 +156,12 @@ enum rgkv_err store_choose(struct config *c, struct options *o, struct buf *why)
     private_store_path(o->data_dir, ch.store);
     find_cluster(&ch);
     if (ch.has_cluster && o->volume[0] && !o->data_dir[0] && !o->source_is_none) {
-        enum rgkv_err err = find_exception(&ch, o, why);
-        if (err || !ch.exception)
-            return err ? err : use_cluster(&ch.cluster, o, why);
+        enum rgkv_err err = check_cluster_is_meant(&ch, o, why);
+        return err ? err : use_cluster(&ch.cluster, o, why);
     }
     if (private_store_check(c, o, private_store_exists(ch.store), why))
         return RGKV_INVALID;
-    if (ch.has_cluster && (ch.exception || !c->first_path || o->data_dir[0]))
+    if (ch.has_cluster && (!c->first_path || o->data_dir[0]))
         print_place(&ch, o);
     else
         config_note_private_store(c);

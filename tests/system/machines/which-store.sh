@@ -28,8 +28,9 @@ check "a store that init has taken over is left alone" writes 1 new /mnt/v -o vo
 check "without a word" said_nothing
 check_same "the cluster has the volume" "$(get 1 db/file | paste -sd' ')" "old1 new"
 
-check "another store keeps its volume" writes 2 private /mnt/v -o volume=db
-check "with a warning that names both places" said_once "warning: the volume db is in the private store $store"
+says 1 "the private store $store has a volume db" 2 /mnt/v -o volume=db
+check "the source none chooses that volume" writes 2 private none /mnt/v -o volume=db
+check "with a line that names both places" said_once "the files of /mnt/v are in the private store $store"
 check_same "and with its files" "$content" "old2 private"
 check "but a volume that it lacks is the cluster's" writes 2 one /mnt/v -o volume=logs
 check "also with the source rgkvfs of fstab" writes 2 two rgkvfs /mnt/v -o volume=logs
@@ -58,10 +59,14 @@ check_same "and stays the cluster's" "$(on 1 grep -c '^controller 10.0.0.1' /mnt
 
 chmod 755 "$work"
 on 1 install -d -o 4242 /var/lib/user /mnt/user
-on 1 env HOME=/var/lib/user setpriv --reuid 4242 --regid 4242 --clear-groups "$rgkvfs" /mnt/user -o volume=db \
-    >"$work/out" 2>&1
-check "a user without the key is warned" printed "warning: the volume db is in the private store /var/lib/user/"
-check "with the reason" printed "at 10.0.0.1:7400, because this user cannot read the cluster's key"
+as_user() {
+    on 1 env HOME=/var/lib/user setpriv --reuid 4242 --regid 4242 --clear-groups "$rgkvfs" "$@" >"$work/out" 2>&1
+}
+check_status 1 "a user without the key is refused" as_user /mnt/user -o volume=db
+check "with the reason" printed "this user cannot read the cluster's key"
+check_fails "and gets no private store" on 1 test -e /var/lib/user/.local
+as_user none /mnt/user -o volume=db
+check "except with the source none" printed "are in the private store /var/lib/user/"
 
 on 3 sh -c 'mkdir /mnt/v /etc/rgkvfs; : >/etc/rgkvfs/key'
 says 1 "this machine has /etc/rgkvfs/key of a cluster" 3 /mnt/v -o volume=db
