@@ -532,6 +532,7 @@ _Noreturn static void change_mount(struct program *p)
 
 static void reach_and_mount(struct program *p)
 {
+    boot_seal_mountpoint(&p->options);
     init_mount(p);
     p->shared.retain_dir = retain_open_dir();
     handover_prepare(p->handover);

@@ -4,9 +4,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include <linux/fs.h> /* After sys/mount.h, which has some of its names. */
 
 #include "fuse/host/mount_table.h"
 #include "fuse/host/program.h"
@@ -107,4 +110,33 @@ enum rgkv_err mountpoint_check(const struct options *o, struct buf *why)
     else
         return RGKV_OK;
     return RGKV_INVALID;
+}
+
+static bool set_immutable(int fd, bool is_immutable)
+{
+    int flags;
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags))
+        return false;
+    flags = is_immutable ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
+    return !ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
+void mountpoint_seal(const char *path)
+{
+    struct statx st;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_MODE, &st) ||
+        st.stx_attributes & STATX_ATTR_MOUNT_ROOT || !mountpoint_is_empty(path))
+        return;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && st.stx_mode & ALLPERMS) {
+        (void)set_immutable(fd, false); /* The flag would refuse the new mode. */
+        (void)fchmod(fd, 0);
+    }
+    if (fd < 0 || !set_immutable(fd, true))
+        (void)fprintf(stderr,
+                      "rgkvfs: warning: the mount point cannot be made immutable (%s), so root can write there "
+                      "while nothing is mounted\n",
+                      strerror(errno));
+    if (fd >= 0)
+        close(fd);
 }

@@ -24,5 +24,8 @@ void mountpoint_detach(const char *path);
 bool mountpoint_is_empty(const char *path);
 /* May something be mounted there? A dead mount of ours (ENOTCONN) is detached first. INVALID with a sentence. */
 MUST_USE enum rgkv_err mountpoint_check(const struct options *o, struct buf *why);
+/* Gives an empty directory the mode 0 and the immutable flag: nobody can create files there, and only root can enter.
+ * Both are permanent, and affect no file system that is mounted on the directory. The root of a mount is left alone. */
+void mountpoint_seal(const char *path);
 
 #endif

@@ -4,9 +4,11 @@
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/quote.h"
 #include "fuse/host/instance.h"
+#include "fuse/host/mountpoint.h"
 #include "fuse/host/output.h"
 #include "fuse/mount/contact.h"
 #include "loop/notify.h"
@@ -19,19 +21,39 @@ static bool is_booting(void)
     return program_has_systemd() && (output_is(state, "initializing") || output_is(state, "starting"));
 }
 
-/* Reads /etc/fstab, because systemd does not pass nofail on. Without nofail, logins would wait for the mount. */
-static bool is_optional_in_fstab(const struct options *o)
+/* True if /etc/fstab has a line for this mount point that `matches`. systemd does not pass all options of a line on. */
+static bool is_in_fstab(const struct options *o, bool (*matches)(const struct mntent *line))
 {
     char path[PATH_MAX];
-    bool is_optional = false;
-    FILE *fstab = options_choice(o, "_netdev", NULL) > 0 ? setmntent(_PATH_MNTTAB, "re") : NULL;
+    bool found = false;
+    FILE *fstab = setmntent(_PATH_MNTTAB, "re");
     if (!fstab)
         return false;
-    for (const struct mntent *line; !is_optional && (line = getmntent(fstab));)
-        is_optional = strstr(line->mnt_type, "rgkvfs") && hasmntopt(line, "nofail") && realpath(line->mnt_dir, path) &&
-                      !strcmp(path, o->mountpoint);
+    for (const struct mntent *line; !found && (line = getmntent(fstab));)
+        found = strstr(line->mnt_type, "rgkvfs") && matches(line) && realpath(line->mnt_dir, path) &&
+                !strcmp(path, o->mountpoint);
     endmntent(fstab);
-    return is_optional;
+    return found;
+}
+
+static bool has_nofail(const struct mntent *line) { return hasmntopt(line, "nofail"); }
+
+static bool is_for_root(const struct mntent *line)
+{
+    return !hasmntopt(line, "user") && !hasmntopt(line, "users") && !hasmntopt(line, "owner") &&
+           !hasmntopt(line, "group");
+}
+
+/* Without nofail, logins would wait for the mount. */
+static bool is_optional_in_fstab(const struct options *o)
+{
+    return options_choice(o, "_netdev", NULL) > 0 && is_in_fstab(o, has_nofail);
+}
+
+void boot_seal_mountpoint(const struct options *o)
+{
+    if (o->volume[0] && !geteuid() && (instance_is_this_process() || is_in_fstab(o, is_for_root)))
+        mountpoint_seal(o->mountpoint);
 }
 
 static bool is_silent(uv_loop_t *loop, struct net_client *client, const struct options *o, struct buf *why)

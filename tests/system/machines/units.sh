@@ -137,10 +137,7 @@ step "the containers start" containers_start
 
 # ---- another target ----
 
-# Each start of a mount runs rgkvfs-standby.service for a moment.
-our_units() {
-    on "$1" systemctl list-units --state=active --plain --no-legend 'rgkv*' | cut -d' ' -f1 | grep -v ^rgkvfs-standby
-}
+our_units() { on "$1" systemctl list-units --state=active --plain --no-legend 'rgkv*' | cut -d' ' -f1; }
 keeps_units() {
     local before
     unit "$1" other.target AllowIsolate=yes Requires=basic.target "Wants=$db app.service cancelled.service" \
@@ -163,7 +160,8 @@ step "and they work" sh_on 2 'echo new >/mnt/kv/file; rgkvfs volume list >/dev/n
 # The first attempts after the crash fail, because the mount point is not empty.
 has_failed_twice() { [ "$(property 2 "$mount" NRestarts)" -gt 2 ]; }
 has_started() { [ "$(on 2 grep -c start /srv/my-db/log)" = "$1" ]; }
-sh_on 2 'unshare -m sh -ec "umount -l /srv/my-db; : >/srv/my-db/obstacle"; ls -ld /srv/my-db >/dev/null'
+sh_on 2 'unshare -m sh -ec "umount -l /srv/my-db; chattr -i /srv/my-db; : >/srv/my-db/obstacle"
+    ls -ld /srv/my-db >/dev/null'
 # Before the mount tries again, it waits for app and slow, which are slow to stop. The database stops only after app.
 are_queued() { [ "$(on 2 systemctl list-jobs "$db" {app,slow,quick}.service | grep -cE ' (re)?start ')" = 4 ]; }
 has_queued() { are_queued && is 2 "${mount/rgkvfs/rgkvfs-dependents}" inactive; }
