@@ -35,7 +35,8 @@ resume_units() {
         [ ! -s "$stopped" ] || invoke start $(cat "$stopped") || true
         rm -f "$stopped"
     fi
-    find_links -printf '%f\n' | sort -u | while read -r unit; do
+    # An instance of rgkvfs-standby@.service runs only for a moment.
+    find_links ! -name 'rgkvfs-standby@*' -printf '%f\n' | sort -u | while read -r unit; do
         [ "$(systemctl is-active "$unit")" != inactive ] || [ -n "$(systemctl show -P Job "$unit")" ] ||
             say "$unit is enabled, but does not run. To start it: systemctl start '$unit'"
     done

@@ -1,8 +1,13 @@
 #include "fuse/mount/standby.h"
 
+#include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/host/files.h"
 #include "fuse/host/instance.h"
 #include "fuse/host/program.h"
 #include "fuse/mount/presence.h"
@@ -10,6 +15,7 @@
 #include "kv/lock/protocol.h"
 #include "loop/notify.h"
 
+#define STANDBYS_DIR "/run/rgkvfs-standby" /* The units in fuse/data name the same path. */
 #define NOTIFY_US 5000000u
 #define BOOT_WAIT_US_MAX 90000000u /* A unit may hold up a boot for systemd's usual time-out, but no longer. */
 #define OWNER_LIVES_US (LEASE_EXPIRY_US + 2000000u) /* A dead owner would have lost the volume by then. */
@@ -60,7 +66,52 @@ static bool tells_systemd(const struct mount *m)
     return m->options->wait_us > BOOT_WAIT_US_MAX && instance_is_this_process();
 }
 
-/* Renews the unit's status. Once the owner is surely alive, it starts rgkvfs-standby.service. */
+/* Appends the name of the unit's instance. It differs from the escaped mount point if the path has a symbolic link. A
+ * standby that was upgraded in place may lack the variable. */
+static const char *put_instance(const struct mount *m, struct buf *out)
+{
+    const char *name = getenv("RGKVFS_INSTANCE");
+    if (name)
+        buf_printf(out, "%s", name);
+    else
+        instance_put_name(m->options->mountpoint, out);
+    return buf_string(out);
+}
+
+static const char *put_gate_file(const struct mount *m, struct buf *out)
+{
+    buf_printf(out, STANDBYS_DIR "/");
+    return put_instance(m, out);
+}
+
+/* Makes the unit's gate refuse each start from now on, and starts the gate once for the jobs that wait already. */
+static void close_gate(const struct mount *m)
+{
+    struct buf path = {0}, instance = {0}, gate = {0}, why = {0};
+    buf_printf(&gate, "rgkvfs-gate@%s.target", put_instance(m, &instance));
+    put_gate_file(m, &path);
+    int fd = file_make_dirs(STANDBYS_DIR, 0755, &why) ? -1 : open(buf_string(&path), O_CREAT | O_CLOEXEC, 0644);
+    if (fd < 0) {
+        (void)fprintf(stderr, "rgkvfs: warning: %s cannot be created (%s), so jobs will wait for this standby\n",
+                      buf_string(&path), strerror(errno));
+    } else {
+        close(fd);
+        (void)PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "--no-block", "start", buf_string(&gate));
+    }
+    buf_release(&path);
+    buf_release(&instance);
+    buf_release(&gate);
+    buf_release(&why);
+}
+
+static void open_gate(const struct mount *m)
+{
+    struct buf path = {0};
+    (void)unlink(put_gate_file(m, &path));
+    buf_release(&path);
+}
+
+/* Renews the unit's status, and closes the gate once the owner is surely alive. */
 static void tell_systemd(struct standby *s, const char *obstacle, uint64_t now_us)
 {
     if (!s->notified_us || now_us - s->notified_us >= NOTIFY_US) {
@@ -71,9 +122,9 @@ static void tell_systemd(struct standby *s, const char *obstacle, uint64_t now_u
         buf_release(&lines);
         s->notified_us = now_us;
     }
-    if (!s->has_released_jobs && now_us - s->since_us >= OWNER_LIVES_US) {
-        s->has_released_jobs = true;
-        (void)PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "--no-block", "start", "rgkvfs-standby.service");
+    if (!s->has_closed_gate && now_us - s->since_us >= OWNER_LIVES_US) {
+        s->has_closed_gate = true;
+        close_gate(s->m);
     }
 }
 
@@ -113,7 +164,9 @@ bool standby_take(struct standby *s, struct mount *m, struct buf *why)
     if (caught)
         standby_leave(s);
     release_signals();
-    if (tells_systemd(m))
+    if (tells_systemd(m)) {
+        open_gate(m);
         notify_systemd("STATUS=");
+    }
     return is_owned;
 }

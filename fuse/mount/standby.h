@@ -3,8 +3,9 @@
  *
  *     to the cluster      presence.h, for `status --verbose`
  *     to rgkvfs upgrade   handover/standby_upgrade.h
- *     to systemd          with a long wait=: the unit's status, which begins with "standby:", and data/rgkvfs-standby,
- *                         which lets the boot finish. READY comes only with the mount. */
+ *     to systemd          with a long wait=: the unit's status, which begins with "standby:", and a file that closes
+ *                         data/rgkvfs-gate@.target, so that no job waits for the unit. READY comes only with the mount,
+ *                         and data/rgkvfs-takeover then starts the services. */
 #ifndef RGKV_FUSE_MOUNT_STANDBY_H
 #define RGKV_FUSE_MOUNT_STANDBY_H
 
@@ -15,7 +16,7 @@ struct standby {
     struct mount *m;
     uint64_t since_us;    /* When the volume was first refused. 0: the standby has not announced itself. */
     uint64_t notified_us; /* When systemd last got the status. */
-    bool has_released_jobs;
+    bool has_closed_gate;
 };
 
 bool standby_is_meant(const struct options *o); /* True for a cluster's volume whose wait= exceeds the default. */

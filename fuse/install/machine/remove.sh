@@ -150,6 +150,9 @@ with_dependents() {
     done
 }
 
+# Replaces the marker of each unit that waits for a standby by that unit, because a stopped marker cannot be started.
+markers_to_units() { sed 's/^rgkvfs-waiting@\(.*\)\.service$/\1/'; }
+
 # Docker and Podman stop their own containers. Stopping a volume's unit ends the containers of other engines, as at a
 # shutdown.
 # shellcheck disable=SC2046,SC2086 # No unit has a space in its name.
@@ -159,7 +162,7 @@ unmount_all() {
     services=$(mounting_services; for unit in $(fstab_units); do active_units "$unit"; done)
     put_marker mount_points "$(unit_mount_points)"
     put_marker stopped_by_removal "$(expected_services
-        with_dependents $(related_units Id 'rgkvfs@*' 'rgkvfs-plugin.*') $services)"
+        with_dependents $(related_units Id 'rgkvfs@*' 'rgkvfs-plugin.*') $services | markers_to_units)"
     if systemctl -q is-active rgkvfs-plugin.service; then
         refuse_new_volume_mounts
         if has_program podman; then stop_containers podman; fi
@@ -226,7 +229,10 @@ uninstall() {
     local path packages
     lock
     systemctl stop 'rgkvd*' 'rgkvfs*' || fail "the node cannot be stopped"
-    grep -s . $state/mount_points | while IFS= read -r path; do chattr -i "$path" 2>/dev/null; done
+    grep -s . $state/mount_points | while IFS= read -r path; do
+        chattr -i "$path" 2>/dev/null
+        [ "$(stat -c %a "$path" 2>/dev/null)" != 0 ] || chmod 755 "$path" # A volume's mount point is sealed.
+    done
     mkdir -p $removed && grep -s . $state/stopped_by_removal >>$removed/stopped
     find /etc/systemd/system -mindepth 2 -type l -name 'rgkv*' -printf '%f\n' >>$removed/enabled
     grep -sH '^ *RGKV[A-Z]*_OPTIONS=' /etc/default/rgkvd /etc/default/rgkvfs /etc/default/rgkvfs@* | sed 's/:/ had: /'

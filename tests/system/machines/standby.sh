@@ -23,11 +23,10 @@ step "a cluster" installs "${setup[@]}"
 
 # ---- the recipes ----
 
-# Each service notes a start without the volume in /too-early. `app` has only an order, and `later` needs no volume.
+# Each service notes a start without the volume in /too-early. `later` needs no volume.
 add_services() {
     local guard="ExecStartPre=sh -c 'mountpoint -q /srv/db || echo %n >>/too-early'"
     unit "$1" db.service '[Service]' "$guard" "ExecStart=sh -c 'hostname >>/srv/db/table; exec sleep infinity'"
-    unit "$1" app.service After=db.service '[Service]' "$guard" 'ExecStart=sleep infinity'
     unit "$1" web.service {Requires,After}=db.service '[Service]' "$guard" 'ExecStart=sleep infinity'
     unit "$1" later.service After=multi-user.target '[Service]' 'ExecStart=sleep infinity'
 }
@@ -43,7 +42,7 @@ add_samba() {
 types_recipes() {
     add_services "$1" && add_samba "$1" && block "$samba" 1 >"$work/$1/root/etc/systemd/system/smbd.service" &&
         sh_on "$1" "$(block "man/rgkv-volumes.7.md#A standby" 1)" &&
-        sh_on "$1" "$(block "$samba" 2)" && sh_on "$1" 'systemctl -q enable --now --no-block app web later'
+        sh_on "$1" "$(block "$samba" 2)" && sh_on "$1" 'systemctl -q enable --now --no-block web later'
 }
 has_address() { [ -n "$(ip -n "m$1" address show to 10.0.0.9)" ]; }
 runs_db() {
@@ -52,7 +51,8 @@ runs_db() {
 }
 waits_for_db() {
     [ "$(state "$1" rgkvfs@srv-db db web)" = "activating inactive inactive" ] &&
-        [ "$(on "$1" systemctl list-jobs --no-legend db.service web.service | grep -c ' start ')" = 2 ]
+        [ "$(state "$1" rgkvfs-waiting@{db,web}.service.service)" = "active active" ] &&
+        [ -z "$(on "$1" systemctl list-jobs --no-legend rgkvfs@srv-db.service db.service web.service)" ]
 }
 is_listed() { [ "$(on 1 rgkvfs status --verbose /mnt/kv | grep -c "^  kv$1 .* now .*standby for $2\$")" = "${3:-1}" ]; }
 owns_all() { runs_db "$1" && has_address "$1"; }
@@ -65,21 +65,14 @@ step "and on the second" types_recipes 2
 step "which stands by, as the owner's status says" wait_until 60 stands_by 2
 returns() { local status=0 && sh_on "$1" "$2" 2>/dev/null || status=$?; [ $status = 1 ]; }
 step "a start that would wait for the volume returns" returns 2 'systemctl start web'
-step "and stays queued" wait_until 60 stands_by 2
+step "and the service waits on" wait_until 60 stands_by 2
 
 # ---- a boot ----
 
 has_booted() { [[ $(on "$1" systemctl is-system-running) =~ running|degraded ]] && [ "$(state "$1" later)" = active ]; }
-unit 2 slow.service '[Service]' Type=oneshot "ExecStart=sh -c 'until [ -e /run/go ]; do sleep .3; done'"
-on 2 systemctl -q enable slow
 step "the standby boots" eval 'halt 2 && boot 2'
-step "and prepares to release its jobs" wait_until 60 eval \
-    'stands_by 2 && [ "$(on 2 journalctl -b -u rgkvfs-standby | grep -c Started)" -ge 2 ]'
-step "a start during the slow boot is queued" sh_on 2 'systemctl stop app; systemctl start --no-block app'
-step "behind the jobs, which are still there" waits_for_db 2
-on 2 touch /run/go
 step "the boot ends" wait_until 60 eval 'has_booted 2 && has_sshd 2'
-step "no unit of ours has failed" eval '! on 2 systemctl --failed --no-legend | grep -E "rgkv|db|web|app"'
+step "no unit of ours has failed" eval '! on 2 systemctl --failed --no-legend | grep -E "rgkv|db|web"'
 step "it stands by" wait_until 60 stands_by 2
 step "without a time-out" test "$(on 2 systemctl show -P TimeoutStartUSec rgkvfs@srv-db)" = infinity
 step "no service has started" none_was_early
@@ -105,9 +98,8 @@ step "and stand by" wait_until 60 stands_by 2
 
 # ---- a fail-over ----
 
-on 1 systemctl stop smbd app rgkvfs@srv-db
+on 1 systemctl stop smbd rgkvfs@srv-db
 step "the standby takes over" wait_until 60 owns_all 2
-step "with the service that has only an order" wait_until 60 on 2 systemctl -q is-active app
 step "and is no standby any more" wait_until 60 eval 'is_listed 2 db 0 && is_listed 2 nas 0'
 on 1 systemctl start --no-block smbd web
 step "the former owner stands by" wait_until 60 stands_by 1
@@ -126,17 +118,15 @@ if [ -n "${RGKVFS_FULL:-}" ]; then
     printf '%s\n' '[Service]' ExecStart= \
         'ExecStart=/opt/old/rgkvfs --config /etc/default/rgkvfs --config /etc/default/rgkvfs@%i /%I -f' \
         >"$drop_ins/old.conf"
-    sh_on 1 'systemctl daemon-reload; systemctl start --no-block web app'
+    sh_on 1 'systemctl daemon-reload; systemctl start --no-block web'
     step "a standby of 0.15.0 waits" wait_until 60 on 1 pgrep -f '^/opt/old/rgkvfs'
     rm "$drop_ins/old.conf"
     step "the clone gets a third build" use_build third
     step "the upgrade" installs kv2
     step "has replaced that standby" wait_until 60 eval 'stands_by 1 && all_run third 1'
-    on 1 systemctl stop app
 fi
 on 1 systemctl start --no-block web
 step "it stands by again" wait_until 60 stands_by 1
-on 2 systemctl stop app # Without a dependency on the volume, a removal leaves it running.
 
 # ---- a removal that is cancelled ----
 
