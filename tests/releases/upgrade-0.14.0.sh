@@ -53,6 +53,13 @@ replace_in_mid_move() {
     check_work "replaced-$((++replaced))"
 }
 
+# Stores a file in which random data alternates with text, which is no extent. Each segment has several stripes, so it
+# gets a hole between two extents wherever the timing puts its ends. The few holes of `churn` may all lie at those ends.
+store_striped() {
+    for _ in {1..16}; do head -c 100K /dev/urandom && seq 8000; done >"$twin/striped"
+    copy_synced "$twin/striped" "$v/striped"
+}
+
 node_options+=("${extent_options[@]}")
 rgkvd=${node_program[old]} nodes_start 4 3 8
 rgkvfs=${mount_program[old]} mount_start a timeout=60 && mount_start b timeout=60 || exit 1
@@ -65,6 +72,7 @@ check "the balance settles" wait_until 90 lists "^balance settled"
 own old db
 own old v
 mkdir "$work/twin-db"
+must store_striped
 for round in 1 2 3; do check "round $round of large files" churn; done
 check "extent files have holes" eventually extents holes "$work"/node?/replicas/1??-*
 shard=$(of_volume shard) replaced=0
