@@ -75,7 +75,8 @@ extern void (*base_fail_hook)(void);
     X(REPEATED,           EINVAL,       "an earlier line changes the same file")                         \
     X(ABORTED,            EAGAIN,       "another change was in the way, or a shard did not reply")       \
     X(OWNED,              EROFS,        "it is in a volume that another mount owns")                     \
-    X(DISOWNED,           EIO,          "this mount has lost its volume")
+    X(DISOWNED,           EIO,          "this mount has lost its volume")                                \
+    X(ROLLED_BACK,        ESTALE,       "the file was opened before a rollback or restore of its directory")
 
 enum rgkv_err {
 #define X(name, number, sentence) RGKV_##name,

@@ -354,6 +354,12 @@ uint32_t client_key_shard(const struct client *c, struct bytes key)
     return names_shard(c, key);
 }
 
+uint64_t client_shard_time_us(const struct client *c, uint32_t shard)
+{
+    ASSERT(c->has_view && shard < c->view.nshards);
+    return c->sessions[shard] ? c->sessions[shard]->time_us : 0;
+}
+
 static bool group_is_reached(const struct client *c, const struct group *g) { return group_is_heard(c, g, CLIENT_REACHED_US); }
 
 const char *client_unreached_leader(const struct client *c)

@@ -111,6 +111,8 @@ const struct ctrl_view *client_view(const struct client *c);
 void client_set_hints(struct client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n, uint64_t now_us);
 /* The shard that is asked about this key: that of its top-level directory, as far as is known. After the first contact. */
 uint32_t client_key_shard(const struct client *c, struct bytes key);
+/* The newest logged time of a shard that any reply has reported. 0: none has. After the first contact. */
+uint64_t client_shard_time_us(const struct client *c, uint32_t shard);
 /* Counters and health for people and metrics. */
 struct client_stats {
     uint64_t submitted, done, refused, unknown, retries, sends, inflight;

@@ -19,6 +19,8 @@ static enum rgkv_err file_check(struct op *o, enum change_origin from)
         err = confine_check(o);
     if (!err)
         err = volume_guard(o, from == CHANGE_LINE);
+    if (!err)
+        err = rolled_back_guard(o);
     if (err || (from == CHANGE_ARRIVAL && MUTANT(target_unfenced)))
         return err;
     return from == CHANGE_REQUEST ? fencing_check(o) : fencing_check_names(o);
@@ -45,6 +47,8 @@ void guard_probe(struct op *o)
         txn_blocks_change(o);
     }
     enum rgkv_err refusal = volume_guard(o, false);
+    if (!refusal)
+        refusal = rolled_back_guard(o);
     (void)refusal;
     if (!o->q->fence.len && o->q->op != KV_VOLUME_BATCH)
         return;

@@ -58,7 +58,7 @@ static bool snapshot_fields_fit(const struct kv_request *q)
         return !(q->flags & KV_ONLY_NAME) && (!q->fs_snapshot || q->flags & KV_CLONE);
     if (q->lease.len || (q->data.len && !q->key.len))
         return false;
-    uint32_t flags = q->flags & ~(routing | KV_EXTENT);
+    uint32_t flags = q->flags & ~(routing | KV_EXTENT | KV_LIFETIMES);
     return !flags || (q->op == KV_LIST && (flags & ~(uint32_t)KV_ONLY_NAME) == KV_ALL_SHARDS);
 }
 
@@ -71,7 +71,7 @@ static uint32_t flags_allowed(enum kv_op op)
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
         [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT,
-        [KV_XATTR_SET] = KV_CLEAR_SGID};
+        [KV_XATTR_SET] = KV_CLEAR_SGID, [KV_XATTR_LIST] = KV_LIFETIMES};
     bool on_open_file = kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_UPLOAD) || op == KV_PIN || op == KV_LOCK;
     return own[op] | (on_open_file ? KV_NAMELESS : 0) | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE |
            KV_CLEAR_SUID | KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED |
@@ -121,7 +121,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
         return RGKV_INVALID;
-    if (q->omits_zeros && q->op != KV_GET)
+    if ((q->omits_zeros && q->op != KV_GET) || (q->opened.wall_ns && !kv_changes_contents(q)))
         return RGKV_INVALID;
     if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
         return RGKV_INVALID;
@@ -329,6 +329,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->opened.wall_ns || (q->op == KV_XATTR_LIST && q->flags & KV_LIFETIMES))
+        return FORMAT_HISTORIES;
     if (q->local.version)
         return FORMAT_LOCAL_FILES;
     if (kv_flags_ask_hole_map(q->flags) || (q->op == KV_LOCK && lock_update_has_flags(q->data)))

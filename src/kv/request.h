@@ -132,6 +132,12 @@ struct kv_read_hints {
 static inline bool kv_flags_ask_hole_map(uint32_t flags) { return (flags & KV_HOLE_MAP) == KV_HOLE_MAP; }
 
 /* Bytes and ranges are borrowed. Numbers come from outside: only kv_request_check makes them trustworthy. */
+/* When the descriptor that makes a change was opened (volume/rolled_back.c; FORMAT_HISTORIES). {0}: there is none. */
+struct kv_opened {
+    uint64_t shard, time_us; /* The file's shard at that moment, and its newest logged time that the client knew. */
+    uint64_t wall_ns;        /* The client's wall clock. It is not 0. */
+};
+
 struct kv_request {
     uint64_t client, seq; /* The sequence counts from 1 for each client and shard; reads have 0. */
     uint64_t floor;       /* The client has finished or abandoned every lower sequence. */
@@ -183,10 +189,17 @@ struct kv_request {
     struct kv_intent_ref intent;    /* RENAME_TARGET, SETTLE, RELEASE */
     struct kv_target target;        /* RENAME_TARGET */
     struct kv_local_read local;     /* GET, STAT, LIST, XATTR_GET and XATTR_LIST */
+    struct kv_opened opened;        /* Only if kv_changes_contents(). */
     struct kv_read_hints hints;     /* GET */
 };
 
 static inline bool kv_is_local_read(const struct kv_request *q) { return q->local.token || q->local.version; }
+
+/* True for the operations by which a descriptor writes to its file, or changes its size. */
+static inline bool kv_changes_contents(const struct kv_request *q)
+{
+    return q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND || q->op == KV_SETATTR;
+}
 
 static inline bool kv_has_key2(const struct kv_request *q)
 {

@@ -136,6 +136,7 @@ size_t kv_request_bulk_bytes(const struct kv_request *q)
     return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0) +
            (q->fs_snapshot ? sizeof(q->fs_snapshot) : 0) + (q->max_bytes ? sizeof(q->max_bytes) : 0) +
            (q->local.token ? 2 * sizeof(uint64_t) : 0) + (q->local.version ? sizeof(q->local.version) : 0) +
+           (q->opened.wall_ns ? sizeof(q->opened) : 0) +
            (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0) + (q->lease.len ? sizeof(uint32_t) + q->lease.len : 0);
 }
 
@@ -176,7 +177,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
                               (q->fs_snapshot ? HAS_SNAPSHOT : 0) | (q->large ? IS_LARGE : 0) | (q->max_bytes ? HAS_LIMIT : 0) |
                               (q->acls ? KNOWS_ACLS : 0) | (q->local.token ? IS_LOCAL : 0) |
                               (q->local.version ? NAMES_VERSION : 0) | (q->omits_zeros ? OMITS_ZEROS : 0) |
-                              (q->asks_margin ? HAS_MARGIN : 0) | (q->acknowledged ? IS_ACKNOWLEDGED : 0));
+                              (q->asks_margin ? HAS_MARGIN : 0) | (q->acknowledged ? IS_ACKNOWLEDGED : 0) |
+                              (q->opened.wall_ns ? HAS_OPENED : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode | q->umask << ABOVE_MODE_SHIFT);
@@ -199,6 +201,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     if (q->local.token)
         put_tail(o, (uint64_t[]){q->local.token, q->local.batch}, 2);
     put_tail(o, &q->local.version, 1);
+    if (q->opened.wall_ns)
+        put_tail(o, (uint64_t[]){q->opened.shard, q->opened.time_us, q->opened.wall_ns}, 3);
     put_ranges(o, q, table);
 }
 
@@ -229,6 +233,14 @@ static void take_local_read(struct body_in *in, struct kv_local_read *ret_l)
     *ret_l = (struct kv_local_read){.token = numbers[0], .batch = numbers[1]};
 }
 
+static void take_opened(struct body_in *in, struct kv_opened *ret_o)
+{
+    uint64_t numbers[3];
+    take_tail(in, true, numbers, ARRAY_LEN(numbers));
+    in_refuse(in, !numbers[2]);
+    *ret_o = (struct kv_opened){.shard = numbers[0], .time_us = numbers[1], .wall_ns = numbers[2]};
+}
+
 void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
 {
     uint32_t op, key_len, key2_len, data_len;
@@ -236,7 +248,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT | KNOWS_ACLS |
-                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED | NAMES_VERSION | OMITS_ZEROS));
+                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED | NAMES_VERSION | OMITS_ZEROS | HAS_OPENED));
     q->large = op & IS_LARGE;
     q->acls = op & KNOWS_ACLS;
     q->asks_margin = op & HAS_MARGIN;
@@ -266,6 +278,8 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     if (op & IS_LOCAL)
         take_local_read(in, &q->local);
     take_tail(in, op & NAMES_VERSION, &q->local.version, 1);
+    if (op & HAS_OPENED)
+        take_opened(in, &q->opened);
     take_ranges(in, q, table);
     data_decode(in, q);
 

@@ -76,7 +76,8 @@ static bool request_eq(const struct kv_request *a, const struct kv_request *b)
               EQ(asks_margin) && EQ(acknowledged) &&
               EQ_BYTES(key) && EQ_BYTES(key2) && EQ_BYTES(data) && EQ(version) && EQ(offset) && EQ(length) && EQ(mode) &&
               EQ(uid) && EQ(gid) && EQ(atime_ns) && EQ(mtime_ns) && EQ(now_ns) && EQ(n_ranges) && EQ(within) &&
-              EQ(local.token) && EQ(local.batch) && EQ(local.version) && EQ(omits_zeros) && EQ(target.version) &&
+              EQ(local.token) && EQ(local.batch) && EQ(local.version) && EQ(omits_zeros) &&
+              EQ(opened.shard) && EQ(opened.time_us) && EQ(opened.wall_ns) && EQ(target.version) &&
               EQ(target.base) && EQ(root_changes) && EQ(ino) && EQ(new_ino) && EQ(new_size) && EQ(n_numbers) && EQ(list.names_max) &&
               EQ(list.path_dirs) && EQ(upload.id) && EQ(upload.pieces) && EQ(upload.length) && EQ(upload.hash) && EQ(clone.ino) &&
               EQ(clone.version) && EQ(key2_hint.known) && EQ(key2_hint.shard) && EQ(intent.source) && EQ(intent.number) &&

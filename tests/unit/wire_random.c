@@ -257,6 +257,8 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         q.local = (struct kv_local_read){.token = random_number(p) | 1, .batch = random_number(p)};
     q.local.version = q.flags & 8 ? q.born_us : 0;
     q.omits_zeros = q.flags & 16;
+    if (q.flags & 32)
+        q.opened = (struct kv_opened){q.client, q.seq, q.born_us | 1};
     return q;
 }
 

@@ -136,6 +136,8 @@ void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_do
         return;
     }
     c->fenced = copy.fence.len > 0;
+    if (kv_changes_contents(q) && call_format(c) >= FORMAT_HISTORIES)
+        copy.opened = c->opened;
     call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy, .waits_for_space = !c->skips_space_wait}, done);
 }
 

@@ -54,6 +54,7 @@ struct call {
     bool droppable;                /* a background read that an upgrade need not wait for (handover/quiet.h) */
     uint64_t stamp;                /* locker_stamp() when its change was accepted */
     bool fenced;                   /* the request in flight has a fence */
+    struct kv_opened opened;       /* of the descriptor through which it changes a file; {0}: there is none */
     struct {
         double name_s, attr_s;
     } timeouts;                    /* for the kernel, in the reply (kernel/timeouts.h) */

@@ -120,6 +120,13 @@ static void close_notice_archive(struct archive *a, struct close_notice *n)
     ARCHIVE_NUMBER(a, 3, n->name_hash);
 }
 
+static void opened_archive(struct archive *a, struct kv_opened *o)
+{
+    ARCHIVE_NUMBER(a, 1, o->shard);
+    ARCHIVE_NUMBER(a, 2, o->time_us);
+    ARCHIVE_NUMBER(a, 3, o->wall_ns);
+}
+
 /* ---- reads ---- */
 
 static void pin_archive(struct archive *a, struct pin *p)
@@ -265,6 +272,8 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 7, h->sqlite.saw_holder);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 8, h->lmdb.tried_early);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 9, h->lmdb.initialized_here);
+    if (!archive_is_loading(a) || archive_has(a, ARCHIVE_OPTIONAL + 10)) /* Else the file counts as opened now. */
+        ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 10, opened_archive, &h->opened);
     if (!archive_is_loading(a))
         return;
     add_creator(h);

@@ -433,6 +433,7 @@ static void commit_send(struct handle *h)
     struct commit_call *c = call_begin(h->m, NULL, h->released ? "release" : "commit", sizeof *c);
     c->h = h;
     c->call.stamp = h->commit.batch.stamp;
+    c->call.opened = h->opened;
     call_node(&c->call, h->node);
     h->commit.call = &c->call;
     dirty_update_lists(h);

@@ -16,6 +16,18 @@ static struct freshness freshness_at_open(const struct mount *m, const struct in
                               .has_descriptor = true};
 }
 
+static struct kv_opened opened_now(const struct mount *m, const struct inode *n)
+{
+    const struct client *engine = net_client_engine(m->client);
+    struct kv_opened opened = {.shard = UINT64_MAX, .wall_ns = (uint64_t)MAX(mount_wall_ns(), 1)};
+    struct key k;
+    if (!client_view(engine) || tree_key(n, &k))
+        return opened;
+    opened.shard = client_key_shard(engine, key_bytes_of(&k));
+    opened.time_us = client_shard_time_us(engine, (uint32_t)opened.shard);
+    return opened;
+}
+
 struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi, const struct fuse_ctx *who)
 {
     struct handle *h = mem_zalloc(sizeof *h);
@@ -26,6 +38,7 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
     program_files_set(h, PROGRAM_UNRESOLVED, PROGRAM_UNRESOLVED);
     h->dirty = (struct dirty){.uid = who->uid, .gid = who->gid};
     h->version.pin.may_write = handle_may_write(h);
+    h->opened = handle_may_write(h) ? opened_now(m, n) : (struct kv_opened){0};
     if (handle_may_write(h))
         DL_PREPEND2(n->handles, h, node_prev, node_next);
     else

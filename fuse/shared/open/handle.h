@@ -48,7 +48,8 @@ struct handle {
      * UINT64_MAX: there are several. */
     uint64_t guard_ino;
 
-    struct users users; /* The programs that opened and wrote the file. */
+    struct kv_opened opened; /* It goes with each change, so that none follows a rollback (V20). */
+    struct users users;      /* The programs that opened and wrote the file. */
 
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */

@@ -139,6 +139,7 @@ void fs_copy(fuse_req_t req, const struct virtual_tree *tree, fuse_ino_t in, str
     c->to = handle_ref(to);
     c->call.release = copy_release;
     c->call.changes = true;
+    c->call.opened = to->opened;
     call_node(&c->call, to->node);
     c->offset = (uint64_t)offset;
     c->result =

@@ -209,6 +209,7 @@ void fs_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t 
     c->h = handle_ref(handle_of(fi));
     c->call.release = fallocate_release;
     c->call.changes = true;
+    c->call.opened = c->h->opened;
     c->size_min = mode & FALLOC_FL_KEEP_SIZE ? 0 : end;
     if (mode & zeroing) {
         c->from = (uint64_t)offset;

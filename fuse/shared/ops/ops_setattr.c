@@ -476,6 +476,7 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
     c->call.release = setattr_release;
     c->call.changes = true;
     c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_ref(handle_of(fi)) : NULL;
+    c->call.opened = c->h ? c->h->opened : (struct kv_opened){0};
     understand(c, attr, to_set);
     if (needs_owner(c) && race_refuses_non_owner(&c->call))
         return;

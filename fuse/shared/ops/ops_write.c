@@ -50,6 +50,7 @@ static struct write_call *write_new(fuse_req_t req, struct fuse_file_info *fi, o
     h->direct.writes++;
     c->call.release = write_release;
     c->call.changes = true;
+    c->call.opened = h->opened;
     c->offset = (uint64_t)off;
     call_node(&c->call, h->node);
     return c;

@@ -36,6 +36,7 @@ static_assert(BATCH_HEAD_BYTES + CHANGE_HEAD_BYTES_MAX <= CHANGE_WEIGHT, "the we
 static_assert(BATCH_HEAD_BYTES + CHANGE_HEAD_BYTES_MAX + CHANGE_DATA_BYTES_MAX <= DATA_BYTES_MAX, "a change fits");
 
 struct queued_batch {
+    int64_t mark_ns; /* The wall clock of its CHANGE_MARK, which has no field for that; or 0. */
     struct queued_batch *prev, *next;
     struct buf data;
     uint64_t last_serial;
@@ -313,6 +314,8 @@ static void append(struct queue *q, struct queued_batch *b, const struct change 
         change_put(&b->data, c);
         weight += CHANGE_WEIGHT;
     }
+    if (c->kind == CHANGE_MARK)
+        b->mark_ns = c->now_ns;
     b->weight += weight;
     b->charge_bytes += charge_bytes;
     q->bytes += b->data.len - before;
@@ -458,9 +461,12 @@ bool queue_next(struct queue *q, uint64_t now_us, struct queue_request *ret_r)
     b->overtakes = b != q->batches;
     b->request = ++q->last_request;
     b->sent_us = now_us;
-    *ret_r = (struct queue_request){
-        b->request,
-        {.op = KV_VOLUME_BATCH, .large = true, .key = key_for_ino(q->dir, q->key), .data = buf_bytes(&b->data)}};
+    *ret_r = (struct queue_request){b->request,
+                                    {.op = KV_VOLUME_BATCH,
+                                     .large = true,
+                                     .key = key_for_ino(q->dir, q->key),
+                                     .data = buf_bytes(&b->data),
+                                     .now_ns = b->mark_ns}};
     return true;
 }
 

@@ -218,12 +218,24 @@ static bool has_rows(uint32_t shard, enum usage_kind kind, struct scan *s)
     return scan_next(s);
 }
 
+static uint64_t newest_rollback_us(uint32_t shard, struct scan *s)
+{
+    uint64_t newest_us = 0;
+    for (bool found = has_rows(shard, USAGE_ROLLED_BACK, s); found; found = scan_next(s)) {
+        struct reader r = reader_of(s->value);
+        uint64_t time_us = read_le64(&r);
+        newest_us = MAX(newest_us, time_us);
+    }
+    return newest_us;
+}
+
 void usage_load(struct kv *k, uint32_t shard, struct scan *s)
 {
     k->shards[shard].has_limits = has_rows(shard, USAGE_LIMIT, s);
     k->shards[shard].has_snapshots_off = k->format >= FORMAT_ROLLBACK && has_rows(shard, USAGE_OFF, s);
     k->shards[shard].has_marks =
         k->format >= FORMAT_ROLLBACK && has_rows(shard, USAGE_MARK, s) && !MUTANT(mark_not_loaded);
+    k->shards[shard].rolled_back_us = k->format >= FORMAT_HISTORIES ? newest_rollback_us(shard, s) : 0;
 }
 
 bool usage_is_counting(struct ledger l, struct bytes dentry, const struct meta *top)

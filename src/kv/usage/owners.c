@@ -170,6 +170,8 @@ void usage_forget_dir(struct op *o, struct bytes dentry, const struct meta *dir)
     settings_forget(ledger_of(o), dir->attr.ino);
     if (dir->attr.security & SECURITY_ROLLBACK)
         row_delete(o->k, row_usage(o->q->shard, USAGE_MARK, dir->attr.ino));
+    if (o->shard->rolled_back_us && row_get(o->k, row_usage(o->q->shard, USAGE_ROLLED_BACK, dir->attr.ino)))
+        row_delete(o->k, row_usage(o->q->shard, USAGE_ROLLED_BACK, dir->attr.ino));
     if (!key_parent(dentry).len)
         spread_forget(ledger_of(o), dir->attr.ino);
 }
@@ -228,6 +230,8 @@ void usage_probe(struct op *o, struct bytes dentry)
     if (m.attr.type == KV_DIR) {
         tag_probe(l, dir_prefix(&m, dentry, room));
         usage_probe_top(l, m.attr.ino);
+        if (l.k->shards[l.shard].rolled_back_us)
+            row_get(l.k, row_usage(l.shard, USAGE_ROLLED_BACK, m.attr.ino));
     } else if (m.attr.alias || o->q->op == KV_HARD_LINK) {
         tag_probe(l, key_for_ino(m.attr.ino, room));
         row_get(l.k, row_children(l.shard, key_for_ino(m.attr.ino, room)));

@@ -123,6 +123,8 @@ bool usage_row_valid(struct bytes key, struct bytes value)
         return rest == sizeof(uint64_t) && !value.len;
     case USAGE_MARK:
         return rest == sizeof(uint64_t) && rollback_mark_parse(value, &(struct rollback_mark){0});
+    case USAGE_ROLLED_BACK:
+        return rest == sizeof(uint64_t) && value.len == ROLLED_BACK_ROW_BYTES;
     case USAGE_SUSPECT:
         return rest == sizeof(uint64_t) && value.len <= KEY_BYTES_MAX;
     case USAGE_UPLOAD:
@@ -136,6 +138,8 @@ enum format usage_row_format(struct bytes key, struct bytes value)
     uint8_t kind = key.len >= USAGE_KEY_HEAD_BYTES ? key.data[USAGE_KEY_HEAD_BYTES - 1] : 0;
     struct usage_tag t;
     struct usage_counter c;
+    if (kind == USAGE_ROLLED_BACK)
+        return FORMAT_HISTORIES;
     if (kind == USAGE_OFF || kind == USAGE_MARK)
         return FORMAT_ROLLBACK;
     if (kind == USAGE_COUNTER && usage_counter_decode(value, &c) && c.overdrawn)

@@ -1,5 +1,7 @@
 /* The rows of the usage counters (usage.h), as bytes and back. Their keys begin with be16 shard 'Q'.
  *
+ *   'b' be64 top      the end of the last rollback (FORMAT_HISTORIES; volume/rolled_back.c): le64 the shard's time,
+ *                     and the wall clock in nanoseconds
  *   'c' be64 top      counter: le64 files, bytes, uploading, passes, since. A counter of zeros has no row
  *                     Since FORMAT_RESERVES then le64 overdrawn, unless that is 0
  *   'd' prefix        tag: le64 owner, next, wanted, u8 flags (1: running, 2: spread, 4: searched), then
@@ -18,6 +20,7 @@
 #include "rows/rows.h"
 
 enum usage_kind {
+    USAGE_ROLLED_BACK = 'b',
     USAGE_COUNTER = 'c',
     USAGE_TAG = 'd',
     USAGE_LIMIT = 'm',
@@ -27,6 +30,7 @@ enum usage_kind {
     USAGE_UPLOAD = 'u',
 };
 #define USAGE_KEY_HEAD_BYTES 4u
+#define ROLLED_BACK_ROW_BYTES 16u
 
 /* Differences are amounts, too: all arithmetic is modulo 2^64. */
 struct amount {

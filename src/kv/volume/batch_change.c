@@ -161,7 +161,7 @@ static void step_init(struct step *s, const struct op *batch, uint64_t volume, c
                                .large = true,
                                .within = volume,
                                .max_bytes = outer->max_bytes,
-                               .now_ns = c->now_ns,
+                               .now_ns = c->kind == CHANGE_MARK ? outer->now_ns : c->now_ns,
                                .data = c->data,
                                .set = c->set,
                                .mode = c->mode,

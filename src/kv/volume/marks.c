@@ -25,6 +25,8 @@ enum rgkv_err volume_mark_change(struct op *o)
         memcpy(row_put(o->k, key, mark.len), mark.data, mark.len);
     else
         row_delete(o->k, key);
+    if (!mark.len)
+        rolled_back_note(o, dir.attr.ino);
     o->shard->has_marks |= mark.len != 0;
     return RGKV_OK;
 }

@@ -25,6 +25,11 @@ enum rgkv_err volume_mark_change(struct op *o); /* The directory `ino`, which mu
 struct unfinished_rollbacks;
 void volume_marks_find_unfinished(struct kv *k, struct unfinished_rollbacks *list); /* Removed volumes are left out. */
 
+/* ---- rolled_back.c ---- */
+void rolled_back_note(struct op *o, uint64_t dir); /* A rollback of that top-level directory ends now. */
+/* For guard_change(). ROLLED_BACK: the request's descriptor is older than the end of its directory's last rollback. */
+enum rgkv_err rolled_back_guard(const struct op *o);
+
 /* ---- border.c: what lies in a volume. All but the first function need an earlier op_lookup(). ---- */
 /* These give the inode number of the top-level directory that contains something, or is that thing. 0: none. */
 uint64_t volume_dir_of(struct op *o, struct bytes dentry);

@@ -4,6 +4,7 @@
 #include "kv/pin/protocol.h"
 #include "kv/usage/limit_scan.h"
 #include "kv/usage/names.h"
+#include "kv/usage/usage_rows.h"
 #include "kv/volume/protocol.h"
 #include "tests/unit/kv_batch_help.h"
 #include "tests/unit/kv_snapshot_help.h"
@@ -299,6 +300,48 @@ static void a_mark_survives_a_recount_a_restart_a_move_and_a_recovery(void **sta
     to->client = r->client + 1;
     assert_marked(to, "v");
     assert_int_equal(rig_do(to, by(KV_PUT, "v/f")), RGKV_OWNED);
+    rig_free(to);
+}
+
+static enum rgkv_err write_opened(struct rig *r, const char *key, struct kv_opened opened)
+{
+    struct kv_request q = by(KV_PUT, key);
+    q.opened = opened;
+    return rig_do(r, q);
+}
+
+/* Returns what a mount records at an open. */
+static struct kv_opened open_now(struct rig *r)
+{
+    assert_int_equal(stat_of(r, "v"), RGKV_OK);
+    return (struct kv_opened){.time_us = r->reply.shard_time_us, .wall_ns = 1};
+}
+
+static void a_descriptor_from_before_the_end_of_a_rollback_changes_nothing(void **state)
+{
+    struct rig *r = *state, *to = rig_new_blank(1);
+    const struct kv_opened before = open_now(r);
+    clock_to(r, r->time_us + SECOND);
+    interrupt_rollback(r, "v");
+    const struct kv_opened during = open_now(r);
+    clock_to(r, r->time_us + SECOND);
+    finish_rollback(r, "v");
+    const struct kv_opened after = open_now(r);
+    clock_to(r, r->time_us + SECOND);
+    interrupt_rollback(r, "w"); /* The shard's newest rollback is now that of another directory. */
+    finish_rollback(r, "w");
+    rig_reopen(r);
+    assert_int_equal(write_opened(r, "v/f", before), RGKV_ROLLED_BACK);
+    move(r, to, 2);
+    to->client = r->client + 1;
+    assert_int_equal(write_opened(to, "v/d/g", during), RGKV_ROLLED_BACK);
+    assert_int_equal(write_opened(to, "v/new", before), RGKV_ROLLED_BACK);
+    assert_value(to, "v/f", "old");
+    assert_int_equal(write_opened(to, "v/f", after), RGKV_OK);
+    assert_int_equal(write_opened(to, "w/f", after), RGKV_ROLLED_BACK);
+    assert_int_equal(write_opened(to, "in-the-root", before), RGKV_OK);
+    assert_int_equal(on(to, KV_DELETE, "w/f") || on(to, KV_DELETE, "w/large") || on(to, KV_RMDIR, "w"), RGKV_OK);
+    assert_int_equal(rows_of_table(to, (const char[]){0, 0, 'Q', USAGE_ROLLED_BACK}, 4), 1);
     rig_free(to);
 }
 
@@ -783,6 +826,7 @@ int main(void)
         ONE(a_volume_with_a_mark_can_be_limited_removed_and_deleted),
         ONE(the_limit_scan_names_the_owner_of_an_unfinished_rollback),
         ONE(a_mark_survives_a_recount_a_restart_a_move_and_a_recovery),
+        ONE(a_descriptor_from_before_the_end_of_a_rollback_changes_nothing),
         ONE(only_the_snapshots_of_its_time_have_a_mark),
         ONE(a_mark_needs_no_room_and_fits_only_the_volume_itself),
         cmocka_unit_test(the_commands_in_a_sentence_are_quoted),

@@ -1,0 +1,39 @@
+/* Refuses the changes of descriptors that were opened before the last rollback of their top-level directory ended
+ * (V20). The cluster does not know which files are open, so each such change says when its descriptor was opened.
+ *
+ * The comparison uses the shard's logged time: the reply that precedes an open tells the client a time that is not
+ * before the end of any earlier rollback. A file that has come from another shard since its open has no such time, and
+ * only then are the two machines' wall clocks compared. */
+#include "kv/usage/usage.h"
+#include "kv/volume/owners.h"
+
+static struct rowkey row_rolled_back(uint32_t shard, uint64_t dir) { return row_usage(shard, USAGE_ROLLED_BACK, dir); }
+
+void rolled_back_note(struct op *o, uint64_t dir)
+{
+    if (o->k->format < FORMAT_HISTORIES)
+        return;
+    struct buf row = {.data = row_put(o->k, row_rolled_back(o->q->shard, dir), ROLLED_BACK_ROW_BYTES),
+                      .cap = ROLLED_BACK_ROW_BYTES};
+    o->shard->rolled_back_us = MAX(kv_shard_time(o->k, o->shard), 1);
+    buf_put_le64(&row, o->shard->rolled_back_us);
+    buf_put_le64(&row, (uint64_t)o->q->now_ns);
+}
+
+/* Most descriptors are newer than each rollback of their shard, and then no row is read. */
+enum rgkv_err rolled_back_guard(const struct op *o)
+{
+    const struct kv_request *q = o->q;
+    uint64_t newest_us = o->k->shards[q->shard].rolled_back_us;
+    bool same_shard = q->opened.shard == q->shard;
+    if (!q->opened.wall_ns || !newest_us || (same_shard && q->opened.time_us >= newest_us))
+        return RGKV_OK;
+    struct op copy = *o;
+    uint64_t dir = q->flags & KV_IF_INO ? volume_dir_of_file(&copy, q->ino) : volume_dir_of_key(&copy);
+    if (!dir || !row_get(o->k, row_rolled_back(q->shard, dir)))
+        return RGKV_OK;
+    struct reader r = reader_of(buf_bytes(&o->k->row));
+    uint64_t time_us = read_le64(&r), wall_ns = read_le64(&r);
+    bool is_older = same_shard ? q->opened.time_us < time_us : q->opened.wall_ns < wall_ns;
+    return is_older ? RGKV_ROLLED_BACK : RGKV_OK;
+}
