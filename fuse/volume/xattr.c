@@ -8,6 +8,7 @@
 #include "fuse/volume/caches.h"
 #include "fuse/volume/ops.h"
 #include "fuse/volume/setid.h"
+#include "kv/lifetime.h"
 
 static bool is_users(const char *name) { return text_starts(name, "user."); }
 static bool is_clusters(const char *name) { return text_starts(name, "user.rgkv."); }
@@ -101,11 +102,12 @@ static void change(struct request *r, fuse_ino_t id, const char *name, struct vo
 {
     c.ino = ino_of_id(r->vm, id);
     c.name = bytes_str(name);
+    bool restores_ttl = c.op == VOLUME_SETXATTR && lifetime_is_kept_xattr(c.name);
     r->failed = xattr_is_acl(name) ? list_change_failed : NULL;
     if (is_clusters(name))
         call_refuse_errno(&r->call, EPERM,
                           "the files of a volume have no lifetimes, and its limit is set from a shared mount");
-    else if (!xattr_is_stored(r->call.m->options->acl, name))
+    else if (!xattr_is_stored(r->call.m->options->acl, name) && !restores_ttl)
         call_reply_errno(&r->call, foreign);
     else if (xattr_is_oversized_acl(name, c.data.len))
         call_reply_errno(&r->call, E2BIG);

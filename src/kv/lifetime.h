@@ -3,7 +3,8 @@
  *     user.rgkv.ttl      seconds. The file is removed so long after its last change, by logged time
  *     user.rgkv.owner    `mount`. The file is *ephemeral*: it is removed when the sender's *owner session* ends
  *
- * They are no part of the file's xattr row, so they are never listed, and neither copies nor snapshots have them.
+ * They are no part of the file's xattr row, so they are never listed, and copies lack them. Since FORMAT_HISTORIES a
+ * snapshot has LIFETIME_KEPT_XATTR in their place, by which backups and rollbacks let the restored file expire too.
  * In a KV_XATTR_SET the value may be followed by a NUL and a struct txn_caller, for whom the shard checks modes.
  *
  * An owner session is a lock session (lock/protocol.h) with the directory LOCK_OWNER and without claims. The first
@@ -18,6 +19,10 @@
 #define OWNER_RENEW_US 1000000u /* Between two renewals of an owner session. */
 #define LIFETIME_TTL_XATTR "user.rgkv.ttl"
 #define LIFETIME_OWNER_XATTR "user.rgkv.owner"
+/* The TTL that a copy of the file should get. Only a KV_XATTR_LIST with KV_LIFETIMES lists it. */
+#define LIFETIME_KEPT_XATTR "trusted.rgkv.ttl"
+#define LIFETIME_KEPT_OWNED_S 10u     /* The longest such TTL of an ephemeral file, whose copy has no mount. */
+#define LIFETIME_KEPT_BYTES_MAX 64u   /* What that attribute adds to an xattr row. */
 #define LIFETIME_OWNER_VALUE "mount"  /* A mount adds a space and its host, for operators. */
 #define LIFETIME_TTL_S_MAX 315360000u /* Ten years. */
 /* A file stays so much longer, because its program learns of a change later than the log. */
@@ -25,6 +30,7 @@
 #define SHARD_LIFETIMES_MAX 1048576u /* Files with a lifetime in one shard. A further one is FULL. */
 
 bool lifetime_is_xattr(struct bytes name);
+static inline bool lifetime_is_kept_xattr(struct bytes name) { return bytes_eq(name, bytes_str(LIFETIME_KEPT_XATTR)); }
 bool lifetime_is_owner_xattr(struct bytes name);
 /* Accepts a whole number from 1 to LIFETIME_TTL_S_MAX in decimal digits. Groups apply it, so it never changes. */
 MUST_USE bool lifetime_ttl_parse(struct bytes value, uint32_t *ret_s);

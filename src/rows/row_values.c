@@ -386,7 +386,9 @@ void xattr_row_with(struct bytes row, struct bytes name, const struct bytes *val
         xattr_append(out, &(struct xattr){name, *value});
 }
 
-bool xattr_row_shaped(struct bytes in)
+bool xattr_row_shaped(struct bytes in) { return xattr_row_shaped_within(in, XATTR_ROW_BYTES_MAX); }
+
+bool xattr_row_shaped_within(struct bytes in, size_t bytes_max)
 {
     struct reader r = reader_of(in);
     struct xattr x;
@@ -396,7 +398,7 @@ bool xattr_row_shaped(struct bytes in)
             return false;
         last = x.name;
     }
-    return r.ok && in.len > 0 && in.len <= XATTR_ROW_BYTES_MAX;
+    return r.ok && in.len > 0 && in.len <= bytes_max;
 }
 
 /* ---- totals ---- */

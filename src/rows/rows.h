@@ -371,6 +371,7 @@ bool xattr_find(struct bytes row, struct bytes name, struct xattr *ret_x);
 /* Appends the row without `name`, or with its new value if that is not NULL. */
 void xattr_row_with(struct bytes row, struct bytes name, const struct bytes *value, struct buf *out);
 bool xattr_row_shaped(struct bytes in);
+bool xattr_row_shaped_within(struct bytes in, size_t bytes_max);
 
 struct session_result {
     uint64_t seq;

@@ -325,6 +325,8 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
         set_carried(req, ino, carried_find(name), bytes_of(value, size));
         return;
     }
+    if (lifetime_is_kept_xattr(bytes_str(name))) /* A backup is being restored. */
+        name = LIFETIME_TTL_XATTR;
     int no = xattr_is_oversized_acl(name, size) ? E2BIG : may_change(req, ino, name);
     if (mount_of(req)->options->acl && xattr_is_empty_acl(name, size)) {
         fs_removexattr(req, ino, name);

@@ -11,6 +11,7 @@
 #include "fuse/core/call/security_xattr.h"
 #include "fuse/core/call/xattr_reply.h"
 #include "fuse/virtual/snapshot/internal.h"
+#include "kv/lifetime.h"
 
 #define OPEN_EXECUTES 040 /* The kernel's FMODE_EXEC, in the flags of an open by execve(2). */
 
@@ -189,16 +190,34 @@ static void xattr_replied(struct call *call, const struct client_effect *e)
 static void names_replied(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
-    if (!snap_failed(&c->head, e))
-        xattr_reply_names(call, snap_shows_lists(call->m, c->head.node), privacy_lists_mark(call, &c->head.node->attr),
-                          c->size, e->reply->data);
+    if (snap_failed(&c->head, e))
+        return;
+    struct buf names = {0};
+    for (struct bytes rest = e->reply->data; rest.len;) {
+        struct bytes name = bytes_take_field(&rest, 0);
+        if (lifetime_is_kept_xattr(name) && !privacy_reads_trusted(call)) /* A copy fails at an unreadable name. */
+            continue;
+        buf_put(&names, name);
+        buf_put_u8(&names, 0);
+    }
+    xattr_reply_names(call, snap_shows_lists(call->m, c->head.node), privacy_lists_mark(call, &c->head.node->attr),
+                      c->size, buf_bytes(&names));
+    buf_release(&names);
+}
+
+/* Only the backup's snapshot lists LIFETIME_KEPT_XATTR. Like any copy, one from another snapshot is permanent. */
+static bool lists_lifetime(struct snap_call *c)
+{
+    return snap_is_of_backup(c->node) && c->node->attr.type == KV_FILE && call_format(&c->call) >= FORMAT_HISTORIES;
 }
 
 static void xattr_ask(struct snap_call *head)
 {
     const char *name = ((struct xattr_call *)head)->name;
-    snap_ask(head, (struct kv_request){.op = *name ? KV_XATTR_GET : KV_XATTR_LIST, .xattr_name = bytes_str(name)},
-             *name ? xattr_replied : names_replied);
+    struct kv_request q = {.op = *name ? KV_XATTR_GET : KV_XATTR_LIST, .xattr_name = bytes_str(name)};
+    if (!*name && lists_lifetime(head))
+        q.flags = KV_LIFETIMES;
+    snap_ask(head, q, *name ? xattr_replied : names_replied);
 }
 
 /* Only the values of `user.*` need the right to read. The kernel reads the others for its own checks. */
@@ -229,7 +248,7 @@ static void getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t siz
 {
     struct mount *m = fuse_req_userdata(req);
     if (xattr_is_stored(snap_shows_lists(m, snap_node_by_id(&snapshots_of(m)->nodes, id)), name) ||
-        private_is_xattr(bytes_str(name)))
+        private_is_xattr(bytes_str(name)) || lifetime_is_kept_xattr(bytes_str(name)))
         xattr_read(req, id, name, size);
     else if (carried_find(name))
         snap_get_carried(req, id, carried_find(name), size);

@@ -118,7 +118,36 @@ static void restore_xattrs(struct task *t)
         fetch_next(t);
 }
 
-/* ---- the lifetime (TTL or owner). Snapshots store none, so a file that has changed loses its lifetime. ---- */
+/* ---- the lifetime (TTL or owner) ----
+ *
+ * In a rollback, a file that has changed loses its lifetime, and gets the TTL that the snapshot has kept
+ * (LIFETIME_KEPT_XATTR). The files of a clone are permanent, like any copy. */
+
+static void got_kept(struct task *t)
+{
+    if (t->reply.err == RGKV_NO_DATA) {
+        restore_xattrs(t);
+    } else if (t->reply.err) {
+        task_fail(t, t->reply.err);
+    } else {
+        buf_set(&t->xattrs.names, buf_bytes(&t->reply.data));
+        const struct volume_call c = {.op = VOLUME_SETXATTR,
+                                      .name = bytes_str(LIFETIME_KEPT_XATTR),
+                                      .data = buf_bytes(&t->xattrs.names)};
+        task_must(t, c, restore_xattrs);
+    }
+}
+
+static void ask_kept(struct task *t)
+{
+    if (t->source.type != KV_FILE || !t->source.xattrs || !volume_is_for_rollback(t->m->volume)) {
+        restore_xattrs(t);
+        return;
+    }
+    task_read_source(t, (struct kv_request){.op = KV_XATTR_GET, .xattr_name = bytes_str(LIFETIME_KEPT_XATTR)},
+                     got_kept);
+    t->may_fail = true;
+}
 
 static void ask_lifetime(struct task *t, const char *name, step *then)
 {
@@ -137,7 +166,7 @@ static void remove_if_found(struct task *t, step *then)
         task_must(t, (struct volume_call){.op = VOLUME_REMOVEXATTR, .name = t->xattrs.name}, then);
 }
 
-static void got_owner(struct task *t) { remove_if_found(t, restore_xattrs); }
+static void got_owner(struct task *t) { remove_if_found(t, ask_kept); }
 static void ask_owner(struct task *t) { ask_lifetime(t, LIFETIME_OWNER_XATTR, got_owner); }
 static void got_ttl(struct task *t) { remove_if_found(t, ask_owner); }
 
@@ -146,7 +175,7 @@ static void drop_lifetime(struct task *t)
     if (t->target.type == KV_FILE)
         ask_lifetime(t, LIFETIME_TTL_XATTR, got_ttl);
     else
-        restore_xattrs(t);
+        ask_kept(t);
 }
 
 void attrs_restore(struct task *t)

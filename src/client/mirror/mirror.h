@@ -9,8 +9,8 @@
  *
  * A mirror has no persistent state. It may be freed at any time, and a new mirror continues the work, even from another
  * source. Nothing else may change the volume's files meanwhile. The ctimes and the top directory's settings are not
- * restored. A copied file lacks the ranges that fallocate reserved in its holes or beyond its end. A changed file loses
- * its lifetime (kv/lifetime.h); for that the volume must have been taken `for_rollback`.
+ * restored. A copied file lacks the ranges that fallocate reserved in its holes or beyond its end. A changed file gets
+ * the snapshot's lifetime in place of its own (kv/lifetime.h); for that the volume must have been taken `for_rollback`.
  *
  * Memory grows with the depth of the tree, and by about 200 bytes for each file with hard links.
  *

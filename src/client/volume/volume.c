@@ -45,6 +45,8 @@ void volume_free(struct volume *v)
 }
 
 void volume_set_cache(struct volume *v, uint64_t cache_bytes) { v->memory.limit_bytes = cache_bytes; }
+bool volume_is_for_rollback(const struct volume *v) { return v->for_rollback; }
+
 uint64_t volume_root(const struct volume *v) { return volume_lease_grant(v->lease).dir; }
 
 struct volume_status volume_status(const struct volume *v, uint64_t now_us)

@@ -67,6 +67,7 @@ struct volume_status {
 };
 struct volume_status volume_status(const struct volume *v, uint64_t now_us);
 uint64_t volume_root(const struct volume *v);
+bool volume_is_for_rollback(const struct volume *v);
 
 /* Drains the queue, and then releases the volume. Calls that have changed nothing yet, and later ones, are STOPPED. */
 void volume_stop(struct volume *v);

@@ -1,6 +1,6 @@
 /* Extended attributes. Memory has all of a file's or none, so it can tell whether a new one fits. The attributes
- * user.rgkv.* are what the store says once it has the changes so far; they are never listed, and only a rollback
- * changes any: it removes lifetimes. */
+ * user.rgkv.* are what the store says once it has the changes so far; they are never listed, and only a restore
+ * changes any: it sets a TTL by the name LIFETIME_KEPT_XATTR, and a rollback also removes lifetimes. */
 #include <inttypes.h>
 
 #include "client/volume/calls.h"
@@ -129,20 +129,34 @@ static enum rgkv_err commit_xattr(struct volume *v, struct call *c, struct right
     return RGKV_OK;
 }
 
-/* Memory has no lifetimes, so the caller must know that the file has this one. */
-static enum rgkv_err remove_lifetime(struct volume *v, struct call *c)
+/* Memory has no lifetimes, so the caller must know that the file has one that it removes. */
+static enum rgkv_err change_lifetime(struct volume *v, struct call *c, struct change change)
 {
-    const struct change change = {.kind = CHANGE_XATTR_REMOVE, .ino = c->args.ino, .name = c->args.name};
+    change.ino = c->args.ino;
     enum rgkv_err err = call_commit(v, c, &change);
     if (!err)
         call_stamp(v, c, c->file);
     return err;
 }
 
+/* Checks first what the store would refuse, because a refused change ends the ownership. */
+static enum rgkv_err set_ttl(struct volume *v, struct call *c)
+{
+    uint32_t ttl_s;
+    if (!S_ISREG(c->file->stat.mode) || file_is_removed(c->file))
+        return RGKV_NOT_PERMITTED;
+    if (!lifetime_ttl_parse(c->args.data, &ttl_s))
+        return RGKV_INVALID;
+    return change_lifetime(
+        v, c, (struct change){.kind = CHANGE_XATTR_SET, .name = bytes_str(LIFETIME_TTL_XATTR), .data = c->args.data});
+}
+
 enum rgkv_err call_change_xattr(struct volume *v, struct call *c)
 {
     if (v->for_rollback && c->args.op == VOLUME_REMOVEXATTR && lifetime_is_xattr(c->args.name))
-        return remove_lifetime(v, c);
+        return change_lifetime(v, c, (struct change){.kind = CHANGE_XATTR_REMOVE, .name = c->args.name});
+    if (c->args.op == VOLUME_SETXATTR && lifetime_is_kept_xattr(c->args.name))
+        return set_ttl(v, c);
     enum rgkv_err err = name_check(c);
     if (!err)
         err = is_own(c) ? RGKV_NOT_PERMITTED : need_attrs(v, c, c->file);

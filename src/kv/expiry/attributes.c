@@ -68,12 +68,13 @@ void lifetime_xattr_execute(struct op *o, struct meta *m)
 {
     struct lifetime life = lifetime_of(o->k, o->q->shard, m->attr.ino);
     lifetime_change(o, &life);
-    lifetime_store(o->k, o->q->shard, m->attr.ino, life);
     if (!m->attr.indexed) /* KV_EXPIRE finds the file by its number. */
         index_put(o, o->at.key, m);
     m->attr.ctime_ns = o->q->now_ns;
     m->attr.version = o->revision;
-    op_store(o, o->at.key, m); /* This starts the TTL. */
+    op_store(o, o->at.key, m); /* First, because it may copy the old lifetime for a snapshot. */
+    lifetime_store(o->k, o->q->shard, m->attr.ino, life);
+    lifetime_renew(o->k, o->q->shard, m->attr.ino);
     o->attr = m->attr;
 }
 

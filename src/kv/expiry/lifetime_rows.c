@@ -186,6 +186,12 @@ struct lifetime lifetime_of(const struct kv *k, uint32_t shard, uint64_t ino)
     return e ? e->life : (struct lifetime){0};
 }
 
+uint32_t lifetime_kept_s(const struct kv *k, uint32_t shard, uint64_t ino)
+{
+    struct lifetime life = k->format >= FORMAT_HISTORIES ? lifetime_of(k, shard, ino) : (struct lifetime){0};
+    return life.owner && (!life.ttl_s || life.ttl_s > LIFETIME_KEPT_OWNED_S) ? LIFETIME_KEPT_OWNED_S : life.ttl_s;
+}
+
 bool lifetime_fits(const struct kv *k, uint32_t shard, uint64_t ino)
 {
     return k->lifetimes->shards[shard].n < SHARD_LIFETIMES_MAX || entry_find(k, shard, ino);

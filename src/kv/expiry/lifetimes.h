@@ -22,6 +22,7 @@ void lifetimes_load(struct kv *k, uint32_t shard, struct scan *s); /* After lock
 bool lifetime_row_valid(struct bytes key, struct bytes value);
 
 struct lifetime lifetime_of(const struct kv *k, uint32_t shard, uint64_t ino);
+uint32_t lifetime_kept_s(const struct kv *k, uint32_t shard, uint64_t ino); /* LIFETIME_KEPT_XATTR. 0: none. */
 bool lifetime_fits(const struct kv *k, uint32_t shard, uint64_t ino); /* Within SHARD_LIFETIMES_MAX. */
 bool lifetime_is_over(const struct kv *k, uint32_t shard, uint64_t ino);
 void lifetime_store(struct kv *k, uint32_t shard, uint64_t ino, struct lifetime life);

@@ -173,7 +173,7 @@ static void list_names(const struct kv_request *q, struct bytes all, struct buf 
     struct reader r = reader_of(all);
     struct xattr x;
     while (xattr_next(&r, &x)) {
-        if (!q->acls && rights_is_xattr(x.name))
+        if ((!q->acls && rights_is_xattr(x.name)) || (!(q->flags & KV_LIFETIMES) && lifetime_is_kept_xattr(x.name)))
             continue;
         buf_put(out, x.name);
         buf_put_u8(out, 0);

@@ -116,7 +116,7 @@ static bool old_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, str
     memcpy(live.data, key.data, live.len);
     live.data[2] = ROW_META;
     return meta_row_valid(format, shard, nshards, rowkey_bytes(&live), row.meta, scratch) &&
-           (!row.xattrs.len || xattr_row_shaped(row.xattrs));
+           (!row.xattrs.len || xattr_row_shaped_within(row.xattrs, XATTR_ROW_BYTES_MAX + LIFETIME_KEPT_BYTES_MAX));
 }
 
 static bool old_root_valid(struct bytes value)

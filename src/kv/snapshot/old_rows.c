@@ -2,7 +2,11 @@
  *
  * A read at revision r takes the live row if its version is at most r. Otherwise it takes the first old row that ended
  * after r, if that had begun by then. So a row that is stored under a new key must get a new version. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/mutant.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 #include "kv/snapshot/cells.h"
 
@@ -27,11 +31,35 @@ static bool live_row_needed(struct kv *k, uint32_t shard, const struct rowkey *k
     return false;
 }
 
+/* The file's extended attributes as a snapshot has them: with LIFETIME_KEPT_XATTR if the file has a lifetime. */
 static struct bytes live_xattrs(struct kv *k, uint32_t shard, const struct kv_attr *a)
 {
     struct rowkey key = row_xattr(shard, a->ino);
     struct buf *row = &k->catalog->xattr_row;
-    return a->xattrs && overlay_get(&k->rows, rowkey_bytes(&key), row) ? buf_bytes(row) : BYTES_EMPTY;
+    struct bytes stored = a->xattrs && overlay_get(&k->rows, rowkey_bytes(&key), row) ? buf_bytes(row) : BYTES_EMPTY;
+    uint32_t ttl_s = lifetime_kept_s(k, shard, a->ino);
+    if (!ttl_s)
+        return stored;
+    char text[16];
+    struct bytes value = bytes_of(text, (size_t)snprintf(text, sizeof text, "%" PRIu32, ttl_s));
+    struct buf all = {0};
+    xattr_row_with(stored, bytes_str(LIFETIME_KEPT_XATTR), &value, &all);
+    buf_release(row);
+    *row = all;
+    return buf_bytes(row);
+}
+
+/* Makes the meta row in the catalog's scratch say that the file has extended attributes. */
+static void announce_xattrs(struct kv *k)
+{
+    struct buf all = {0};
+    struct meta m;
+    if (!meta_decode(buf_bytes(&k->catalog->meta_row), &m))
+        return;
+    m.attr.xattrs = true;
+    meta_encode(&m, buf_grow(&all, meta_size(&m)));
+    buf_release(&k->catalog->meta_row);
+    k->catalog->meta_row = all;
 }
 
 void old_row_save(struct kv *k, uint32_t shard, struct bytes dentry, uint64_t revision, uint64_t next_version)
@@ -40,7 +68,10 @@ void old_row_save(struct kv *k, uint32_t shard, struct bytes dentry, uint64_t re
     struct kv_attr a;
     if (!live_row_needed(k, shard, &key, &a) || a.version == next_version)
         return;
-    struct bytes meta = buf_bytes(&k->catalog->meta_row), xattrs = live_xattrs(k, shard, &a);
+    struct bytes xattrs = live_xattrs(k, shard, &a);
+    if (xattrs.len && !a.xattrs && !a.alias)
+        announce_xattrs(k);
+    struct bytes meta = buf_bytes(&k->catalog->meta_row);
     size_t len = sizeof(uint32_t) + meta.len + xattrs.len;
     key = row_old(key, MUTANT(ownversion) ? a.version : revision);
     struct buf row = {.data = overlay_put(&k->rows, rowkey_bytes(&key), len), .cap = len};

@@ -57,7 +57,7 @@ static enum rgkv_err read_file(struct op *o, const struct snapshot_view *v, stru
     if (asks_if_left_out(o->q)) /* Any client could have stored that name. */
         return RGKV_NO_DATA;
     if (o->q->op == KV_XATTR_GET || o->q->op == KV_XATTR_LIST) {
-        if (f->meta.attr.xattrs)
+        if (snapshot_attr(o, &f->meta).xattrs)
             old_row_find(v, f->dentry, &f->meta, &xattrs);
         return xattrs_reply(o->q, xattrs, out);
     }

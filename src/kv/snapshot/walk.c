@@ -1,5 +1,6 @@
 /* Path lookup in a snapshot. It goes only downwards, because the indexes that lead upwards are not kept. */
 #include "base/mutant.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/snapshot/read.h"
 
 enum rgkv_err snapshot_view_open(const struct op *o, struct snapshot_view *ret_v)
@@ -24,6 +25,7 @@ struct bytes snapshot_follow_link(const struct snapshot_view *v, struct meta *m,
 struct kv_attr snapshot_attr(const struct op *o, const struct meta *m)
 {
     struct kv_attr a = kv_attr_for(o->q, m->attr);
+    a.xattrs |= lifetime_kept_s(o->k, o->q->shard, a.ino) != 0; /* If that lifetime is newer, this only costs a read. */
     a.indexed = a.type == KV_DIR && dir_prefix_is_number(m) && !o->q->within;
     return a;
 }
