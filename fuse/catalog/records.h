@@ -3,6 +3,7 @@
  *
  *     NAME                 The top-level directory NAME is a volume, if it exists (registry.h).
  *     NAME@HOST@RANDOM     That machine has mounted the shared volume (shares.h).
+ *     .creator-ID          One machine has created the volume with that identity, and no other uses it (creator.h).
  *     .removed-NAME-TIME   The top-level directory of the same name was the volume NAME (removal.h).
  *     .staging-RANDOM      The top-level directory of the same name is to become a volume (staging.h).
  *     .snapshot-NAME       The snapshot of that name outlives its volume (lasting.h).

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/quote.h"
+#include "fuse/catalog/creator.h"
 #include "fuse/catalog/erase.h"
 #include "fuse/catalog/rename.h"
 #include "fuse/catalog/restored.h"
@@ -125,30 +126,34 @@ static enum rgkv_err record_removal(struct cluster *c, const char *name, const s
     return err;
 }
 
-static enum rgkv_err move_aside(struct cluster *c, const char *name, bool force, bool is_kept,
+static enum rgkv_err move_aside(struct cluster *c, const char *name, enum removal_right right, bool is_kept,
                                 char ret_removed[static NAME_MAX + 1], struct buf *why)
 {
     struct registry_entry e;
     enum rgkv_err err = registry_find(c, name, &e, why);
-    if (!err && force && !e.adopted)
+    if (!err && right == REMOVAL_FORCED && !e.adopted)
         err = shares_delete_all(c, name, why);
     if (!err)
         err = check_removable(c, name, &e, why);
+    if (!err && right == REMOVAL_OWN)
+        err = creator_check(c, name, &e.dir, why);
     if (!err)
         err = renew_earlier_removals(c, name, why);
     if (!err)
         err = record_removal(c, name, &e, is_kept, ret_removed, why);
     if (!err)
         err = rename_unshared(c, name, ret_removed, why);
-    if (!err)
-        records_drop_if_free(c, name);
-    return err;
+    if (err)
+        return err;
+    records_drop_if_free(c, name);
+    creator_forget(c, &e.dir);
+    return RGKV_OK;
 }
 
-enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why)
+enum rgkv_err removal_remove(struct cluster *c, const char *name, enum removal_right right, struct buf *why)
 {
     char removed[NAME_MAX + 1];
-    enum rgkv_err err = move_aside(c, name, force, true, removed, why);
+    enum rgkv_err err = move_aside(c, name, right, true, removed, why);
     if (err == RGKV_NO_DATA)
         buf_printf(why, "; rm -r in a mount deletes a plain directory");
     if (err == RGKV_NO_SPACE)
@@ -261,7 +266,7 @@ enum rgkv_err removal_discard(struct cluster *c, const char *name, struct buf *w
 {
     char removed[NAME_MAX + 1];
     struct registry_entry e;
-    enum rgkv_err err = move_aside(c, name, false, false, removed, why);
+    enum rgkv_err err = move_aside(c, name, REMOVAL_UNUSED, false, removed, why);
     if (!err && delete_directory(c, removed, why))
         local_log("%s cannot be deleted yet: %s", removed, buf_string(why));
     if (err == RGKV_NO_SPACE && !(err = registry_find(c, name, &e, why)) && !(err = check_removable(c, name, &e, why)))

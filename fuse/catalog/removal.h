@@ -1,4 +1,4 @@
-/* Removes volumes. A removal has two steps, because `volume prune` on one machine removes the volumes of all machines.
+/* Removes volumes. A removal has two steps, because it affects all machines and is easily done by mistake.
  *
  *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ expired ──an hour──▶ deleted
  *          ◀─restore──
@@ -12,9 +12,17 @@
 #include "base/removed_volume.h"
 #include "fuse/catalog/registry.h"
 
-/* BUSY: a machine uses the volume. `force` overrides the machines that share it, but never a live owner. NOT_PERMITTED:
- * the directory existed before the volume. */
-MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why);
+/* Which volumes a caller may remove. None may remove a volume that has a live owner. */
+enum removal_right {
+    REMOVAL_OWN,    /* Unused ones that only this machine knows (creator.h). This is a container engine's right. */
+    REMOVAL_UNUSED, /* All that no machine uses now. */
+    REMOVAL_FORCED, /* Also those that machines share. */
+};
+static inline enum removal_right removal_right_of(bool force) { return force ? REMOVAL_FORCED : REMOVAL_UNUSED; }
+
+/* BUSY: a machine uses the volume. NOT_PERMITTED: the directory existed before the volume, or REMOVAL_OWN does not
+ * cover the volume. */
+MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, enum removal_right right, struct buf *why);
 /* Removes the volume without a way back, and deletes it. That can take hours; removal_purge() resumes an interrupted
  * deletion. It works on full disks, too. The errors are those of removal_remove(). */
 MUST_USE enum rgkv_err removal_discard(struct cluster *c, const char *name, struct buf *why);

@@ -181,7 +181,7 @@ enum rgkv_err controller_delete_volume(struct controller *k)
     release_settle(id);
     bool force = e.shared && !e.dir.owner.is_alive && shares_are_abandoned(&k->cluster, id);
     err = e.claim.is_discarded && !force ? removal_discard(&k->cluster, id, k->why)
-                                         : removal_remove(&k->cluster, id, force, k->why);
+                                         : removal_remove(&k->cluster, id, removal_right_of(force), k->why);
     if (err == RGKV_OWNED) /* A mount has just taken it. */
         return RGKV_BUSY;
     return registry_is_absent(err) ? RGKV_OK : err;

@@ -49,7 +49,9 @@ on 1 docker rm --force web >/dev/null
 step "the mount ends with its container" wait_until 20 is_released 1 web
 step "a new volume gets the files and the owner of the image's directory" on 1 sh -ec \
     'docker run --rm --volume-driver rgkvfs -v lib:/var/lib/postgresql -v own:/var/lib/postgresql/data postgres:17 true
-    test -d /mnt/kv/lib/data -a "$(stat -c %U /mnt/kv/own)" = postgres; docker volume rm lib own web'
+    test -d /mnt/kv/lib/data -a "$(stat -c %U /mnt/kv/own)" = postgres; docker volume rm lib own'
+step "Docker does not remove a volume that another machine has used" says "may still need" on 1 docker volume rm web
+on 1 rgkvfs volume remove web >/dev/null
 step "the database has not noticed" test "$(sql 1 "select pg_postmaster_start_time()")" = "$started"
 
 # ---- a dead mount ----

@@ -71,7 +71,8 @@ check_same "so has the shared one" "$(get 1 web/log | xargs)" "old upgraded swit
 check "one command makes the volumes private" run 1 plugin private --all
 for path in db by-old .snapshots/old/db; do check_errno EACCES "also $path" user cat /mnt/kv/$path/log; done
 check "the old plug-in mounts a private volume" turn 2 db there
-check "the new plug-in removes an old volume" succeeds 1 Remove "$(named db)"
+check "an engine cannot remove an old volume" refuses "may still need" 1 Remove "$(named db)"
+check "the new plug-in's command removes it" run 1 plugin remove db
 check "and the old one a new volume" succeeds 2 Remove "$(named late)"
 check_same "both list the rest" "$(listed 1), $(listed 2)" "by-old early web, by-old early web"
 done_testing

@@ -82,7 +82,7 @@ static enum rgkv_err make_private(const struct invocation *in, struct buf *why)
 static enum rgkv_err remove_volume(const struct invocation *in, struct buf *why)
 {
     enum rgkv_err err = spec_check_name(in->words[0], why);
-    return err ? err : action_remove(in->words[0], in->given & ARG_FORCE, why);
+    return err ? err : action_remove(in->words[0], removal_right_of(in->given & ARG_FORCE), why);
 }
 
 static enum rgkv_err restore(const struct invocation *in, struct buf *why)

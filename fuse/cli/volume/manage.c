@@ -133,7 +133,7 @@ static enum rgkv_err remove_volume(struct verb_call *call, struct buf *why)
     enum rgkv_err err = spec_check_name(name, why);
     if (!err)
         err = connect_after_release(call, name, why);
-    return err ? err : removal_remove(&call->cluster, name, call->in.given & ARG_FORCE, why);
+    return err ? err : removal_remove(&call->cluster, name, removal_right_of(call->in.given & ARG_FORCE), why);
 }
 
 const struct verb verb_remove = {

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "fuse/catalog/creator.h"
 #include "fuse/catalog/removal.h"
 #include "fuse/catalog/shares.h"
 #include "fuse/host/listener.h"
@@ -165,6 +166,8 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
         err = registry_check_unmarked(s->volume, &a->volume.dir, why);
     if (!err)
         err = check_sharing(a, a->volume.shared, why);
+    if (!err)
+        err = creator_note_use(&a->cluster, &a->volume.dir, why);
     if (!err && mounts_shared(a))
         err = shared_begin(&a->cluster, s->volume, why);
     if (!err)
@@ -177,6 +180,8 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
         err = await_mount(a, why);
     if (!err)
         err = check_same_volume(a, why);
+    if (!err)
+        err = creator_note_use(&a->cluster, &a->volume.dir, why);
     if (err)
         slot_stop_supervisor(s);
     return err;

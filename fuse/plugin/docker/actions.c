@@ -5,21 +5,22 @@
 
 #include "base/quote.h"
 #include "base/size.h"
+#include "fuse/catalog/creator.h"
 #include "fuse/catalog/manage.h"
 #include "fuse/catalog/private.h"
-#include "fuse/catalog/removal.h"
 #include "fuse/host/local.h"
 #include "fuse/plugin/attach/known.h"
 #include "fuse/plugin/attach/release.h"
 #include "fuse/plugin/attach/settings.h"
 
-static bool is_plain_directory(struct cluster *c, const char *name)
+/* Returns the result of registry_find(). */
+static enum rgkv_err look_up(struct cluster *c, const char *name)
 {
     struct registry_entry unused;
     struct buf why = {0};
     enum rgkv_err err = registry_find(c, name, &unused, &why);
     buf_release(&why);
-    return err == RGKV_NO_DATA;
+    return err;
 }
 
 enum rgkv_err action_create(const char *name, json_t *options, enum registry_existing existing, struct buf *why)
@@ -29,10 +30,12 @@ enum rgkv_err action_create(const char *name, json_t *options, enum registry_exi
     enum rgkv_err err = spec_parse(options, &spec, why);
     if (!err)
         err = settings_connect(&c, SETTINGS_REQUEST_US, why);
-    const bool adopts = !err && is_plain_directory(&c, name);
+    const enum rgkv_err before = err ? err : look_up(&c, name);
     if (!err)
         err = manage_create(&c, name, &spec, existing, why);
-    if (!err && adopts)
+    if (!err && before == RGKV_NOT_FOUND)
+        creator_note(&c, name);
+    if (!err && before == RGKV_NO_DATA)
         (void)fprintf(stderr, "rgkvfs: the directory %s existed, and is a volume now, with its files\n", name);
     if (!err)
         known_note(name, true);
@@ -56,7 +59,7 @@ static enum rgkv_err check_unclaimed(struct cluster *c, const char *name, struct
                    name);
 }
 
-enum rgkv_err action_remove(const char *name, bool force, struct buf *why)
+enum rgkv_err action_remove(const char *name, enum removal_right right, struct buf *why)
 {
     struct cluster c;
     release_settle(name);
@@ -64,7 +67,7 @@ enum rgkv_err action_remove(const char *name, bool force, struct buf *why)
     if (!err)
         err = check_unclaimed(&c, name, why);
     if (!err)
-        err = removal_remove(&c, name, force, why);
+        err = removal_remove(&c, name, right, why);
     if (!err)
         known_note(name, false);
     cluster_close(&c);

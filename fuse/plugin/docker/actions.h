@@ -3,13 +3,13 @@
 #ifndef RGKV_FUSE_PLUGIN_DOCKER_ACTIONS_H
 #define RGKV_FUSE_PLUGIN_DOCKER_ACTIONS_H
 
-#include "fuse/catalog/registry.h"
+#include "fuse/catalog/removal.h"
 
 /* Creates the volume with `options` as the user typed them. spec_parse() and manage_create() have the errors. */
 MUST_USE enum rgkv_err action_create(const char *name, json_t *options, enum registry_existing existing,
                                      struct buf *why);
 /* See removal_remove(). NOT_PERMITTED also for the volume of a claim. */
-MUST_USE enum rgkv_err action_remove(const char *name, bool force, struct buf *why);
+MUST_USE enum rgkv_err action_remove(const char *name, enum removal_right right, struct buf *why);
 /* See removal_restore(). That function checks both names, so the caller need not. */
 MUST_USE enum rgkv_err action_restore(const char *removed, const char *name, struct buf *why);
 /* Appends a line for each volume, and then for each removed one. */

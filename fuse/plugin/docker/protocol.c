@@ -74,7 +74,7 @@ static enum rgkv_err call_create(const struct request *q, json_t *reply, struct 
 
 static enum rgkv_err call_remove(const struct request *q, json_t *reply, struct buf *why)
 {
-    return action_remove(q->name, false, why);
+    return action_remove(q->name, REMOVAL_OWN, why);
 }
 
 /* `podman volume ls` sends a Get for one volume after the other. Only the first waits for a silent cluster. */

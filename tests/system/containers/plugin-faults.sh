@@ -112,8 +112,8 @@ container_kill second
 container_kill second-web
 check "a silent machine still counts as a user" refuses "in use on kv2" 1 Remove "$(named web)"
 plugin_start 2
-check "until it is back" wait_until 30 call 1 Remove "$(named web)"
-check "a dead owner does not stand in the way" wait_until 30 call 1 Remove "$(named db)"
+check "until it is back" wait_until 30 run 1 plugin remove web
+check "a dead owner does not stand in the way" wait_until 30 run 1 plugin remove db
 
 # ---- a supervisor is stopped, as at a shutdown ----
 

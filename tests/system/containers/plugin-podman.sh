@@ -94,8 +94,11 @@ step "with a majority the database is back" has_all_rows
 
 # ---- volume prune ----
 
-on 1 sh -ec 'systemctl stop db; podman volume prune --force >/dev/null'
-step "prune removes the stopped database" on 3 test ! -e /mnt/kv/db
+on 1 systemctl stop db
+step "prune refuses to remove the stopped database" on 1 sh -c \
+    'podman volume prune --force 2>&1 | grep "run: rgkvfs volume remove db" >/dev/null'
+step "which keeps its files" on 3 test -s /mnt/kv/db/PG_VERSION
+step "that command removes it" on 1 sh -ec 'rgkvfs volume remove db >/dev/null; test ! -e /mnt/kv/db'
 step "one command restores it" types 3 "man/rgkv-plugin.7.md#Removing and restoring" restore
 on 1 systemctl start db
 step "with all rows" has_all_rows

@@ -89,7 +89,7 @@ post 2 VolumeDriver.Mount "$(named db late)" >"$work/waiter" &
 must wait_until 20 mount_of 2 db
 kill -STOP "$(mount_of 2 db)"
 container_stop one
-check "a volume is removed while a standby waits for it" wait_until 20 call 1 Remove "$(named db)"
+check "a volume is removed while a standby waits for it" wait_until 20 run 1 plugin remove db
 kill -CONT "$(mount_of 2 db)"
 wait $!
 check "the standby fails" grep -q "no such directory" "$work/waiter"
@@ -107,7 +107,8 @@ check_same "its calls never time out" "$(tr '\0,' '\n' <"/proc/$(mount_of 2 web)
 container_stop web1
 check "it cannot be removed while another machine uses it" refuses "in use on kv2" 1 Remove "$(named web)"
 container_stop web2
-check "but afterwards" succeeds 1 Remove "$(named web)"
+check "an engine cannot afterwards either" refuses "may still need the volume web" 1 Remove "$(named web)"
+check "but a command can" run 1 volume remove web
 check "a shared volume is restored" run 2 plugin restore web
 check "a restored volume is still shared" eval 'container_start 1 web web1 && container_start 2 web web2'
 container_stop web1
@@ -149,7 +150,21 @@ check "a file is no volume" refuses "no directory" 1 Create "$(with_options note
 
 # ---- removing and restoring ----
 
-check "a standby removes a stopped database" succeeds 2 Remove "$(named db)"
+# An engine's `volume prune` sends the same request as its `volume rm`.
+is_spared() { refuses "run: rgkvfs volume remove $2" "$1" Remove "$(named "$2")"; } # MACHINE VOLUME
+uses() { succeeds "$1" Mount "$(named "$2" brief)" && succeeds "$1" Unmount "$(named "$2" brief)"; }
+for name in own moved; do must succeeds 1 Create "$(with_options $name {})" && must uses 1 $name; done
+must succeeds 2 Create "$(with_options own {})"
+check "a standby does not remove a stopped database" is_spared 2 own
+on 2 hostname kv1 && on 2 sh -c 'echo 0123456789abcdef0123456789abcdef >/etc/machine-id'
+check "even with the creator's host name" is_spared 2 own
+on 2 hostname kv2
+must run 1 volume rename moved renamed && must uses 2 renamed && must run 1 volume rename renamed moved
+for i in 1 2; do check "machine $i does not remove a volume that both have used" is_spared $i moved; done
+must run 1 volume create by-hand && must succeeds 1 Create "$(with_options by-hand {})"
+check "no engine removes a volume that it has not created" is_spared 1 by-hand
+check "the only machine of a volume removes it" succeeds 1 Remove "$(named own)"
+for name in moved by-hand db; do check "the command removes $name" run 2 volume remove $name; done
 check_same "for all machines" "$(listed 1)" photos
 says 0 "was=db kept_until=$(date -u -d '7 days' +%Y-%m)" 1 plugin list
 check "the name is free" succeeds 1 Create "$(with_options db {})"
@@ -174,7 +189,7 @@ os.chdir("/mnt/kv/old")
 for i in range(150): os.symlink("/mnt/kv/photos", str(i))
 for i in range(30): os.mkdir("d" * 100); os.chdir("d" * 100); open("f", "w").close(); os.link("f", "g")'
 run 1 volume snapshot old@last && run 1 volume snapshot db@last || die "no snapshots"
-succeeds 1 Remove "$(named old)"
+must run 1 volume remove old
 succeeds 1 Remove "$(named db)"
 expire db expires_s
 expire old expires_s
@@ -211,15 +226,18 @@ succeeds 1 Remove "$(named elsewhere)"
 expire elsewhere expires_s
 expire elsewhere delete_logged_s
 says 1 "not among the removed" 1 plugin restore elsewhere
+must succeeds 1 Create "$(with_options cramped '{"shared":"true"}')"
 dictate_free 20 "$(data_of 1)"
 check "the cluster is full" wait_until 60 eval '! put 1 probe more'
 check "an existing volume needs no space for a Create" succeeds 2 Create "$(with_options photos '{"size":"1G"}')"
 check "a shared volume is still mounted" container_start 2 photos cleaner
 check "so that its files can be deleted" inside cleaner 'rm 1.jpg'
+must uses 2 cramped
 plugin_stop 1
 plugin_start 1
 check "an expired volume is deleted" wait_until 60 eval '! is_kept elsewhere'
 restore_free "$(data_of 1)"
+check "a use on full disks counts against the creator" is_spared 1 cramped
 check "with space, the use is recorded" wait_until 60 refuses "in use on kv2" 1 Remove "$(named photos)"
 container_stop cleaner
 done_testing
