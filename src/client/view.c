@@ -181,6 +181,9 @@ void view_start(struct client *c, struct request *r)
         refuse_for_format(c, r, GROWTH_NEEDS_UPGRADE);
     else if (is_for_backups(r) && c->view.format < FORMAT_APPLICATIONS)
         refuse_for_format(c, r, BACKUPS_NEED_UPGRADE);
+    else if (is_for_backups(r) && r->kind == CLIENT_ADMIN &&
+             c->view.format < backup_action_format(r->admin->backup.action))
+        refuse_for_format(c, r, REHEARSALS_NEED_UPGRADE);
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))

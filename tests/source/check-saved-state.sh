@@ -59,6 +59,7 @@ fuse/mount/handover/open_files.c
     fuse/shared/ops/dirhandle.h dir_entry
 fuse/virtual/snapshot/archive.c
     fuse/virtual/snapshot/internal.h snapshots list
+    fuse/virtual/snapshot/internal.h snap_manifest
     fuse/virtual/snapshot/nodes.h snap_nodes by_key prefix dir dir_shard listings
     fuse/virtual/snapshot/nodes.h snap_node top children by_key
     fuse/virtual/snapshot/nodes.h snap_listing charge

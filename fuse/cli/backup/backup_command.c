@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/quote.h"
-#include "ctrl/backup/backup_text.h"
 #include "fuse/cli/backup/backup_mount.h"
+#include "fuse/cli/backup/steps.h"
 #include "fuse/cli/frame/patience.h"
 #include "fuse/cli/frame/reply.h"
 #include "fuse/cli/guard/descendants.h"
@@ -17,17 +17,9 @@
 #include "fuse/cli/guard/supervise.h"
 #include "kv/lock/protocol.h"
 #include "loop/clock.h"
-#include "fuse/host/own_mount.h"
-#include "loop/config_file.h"
 
 #define RENEW_US 3000000u
 #define ROLLBACK_WAIT_US 600000000u
-
-struct job {
-    const char *mount;
-    uint32_t period_s;    /* 0: the backup is due at once. */
-    char *const *command; /* NULL: the settings are wrong, and the run only records a failure. */
-};
 
 struct run {
     const char *mount; /* An absolute path. */
@@ -71,9 +63,9 @@ static void name_host(char host[static HOST_BYTES_MAX])
 }
 
 /* With a period, most runs find that they are not needed, and that is no failure. */
-static int status_of_refusal(uint32_t period_s, int error, const char *why)
+static int status_of_refusal(const struct backup_job *j, int error, const char *why)
 {
-    if (period_s && (error == EBUSY || error == EEXIST)) {
+    if (j->period_s && j->urgency == BACKUP_IF_DUE && (error == EBUSY || error == EEXIST)) {
         printf("no backup is due: %s\n", why);
         return 0;
     }
@@ -132,13 +124,10 @@ static bool enter_new_snapshot(struct run *r)
     return !error;
 }
 
-/* The signal mask is restored, so that Ctrl-C can end a report that waits for the cluster. */
-static struct supervised_end run_command(struct run *r, char *const *command)
+/* Runs the command, or else the function, under the lease. The signal mask is restored, so that Ctrl-C can end a report
+ * that waits for the cluster. */
+static struct supervised_end run_guarded(struct run *r, char *const *command, struct guard_function function)
 {
-    if (!enter_new_snapshot(r))
-        return (struct supervised_end){.status = EX_TEMPFAIL};
-    if (!command) /* Only now, or the failure would be recorded as one of the snapshot. */
-        return (struct supervised_end){.status = EX_CONFIG};
     if (r->lease.state != LEASE_HELD) {
         guard_complain("the cluster does not confirm this run, so the command is not started");
         return (struct supervised_end){.status = EX_TEMPFAIL};
@@ -146,8 +135,25 @@ static struct supervised_end run_command(struct run *r, char *const *command)
     struct lease_source source = {.query = renew, .context = r, .fd = -1, .interval_us = RENEW_US};
     sigset_t mask;
     sigprocmask(SIG_SETMASK, NULL, &mask);
-    struct supervised_end end = supervise(&(struct supervised){r->mount, command, source, r->lease, explain_stop});
+    struct supervised_end end =
+        supervise(&(struct supervised){r->mount, command, source, r->lease, explain_stop, function});
     sigprocmask(SIG_SETMASK, &mask, NULL);
+    return end;
+}
+
+/* An incomplete snapshot is still backed up, because its other files matter, but the run then fails. */
+static struct supervised_end run_command(struct run *r, const struct backup_job *j)
+{
+    if (!enter_new_snapshot(r))
+        return (struct supervised_end){.status = EX_TEMPFAIL};
+    if (j->has_wrong_settings) /* Only now, or the failure would be recorded as one of the snapshot. */
+        return (struct supervised_end){.status = EX_CONFIG};
+    struct supervised_end prepared = run_guarded(r, NULL, (struct guard_function){backup_step_prepare, j});
+    if (prepared.status && prepared.status != EX_DATAERR)
+        return prepared;
+    renew_now(r);
+    struct supervised_end end = run_guarded(r, j->command, (struct guard_function){backup_step_run_tool, j});
+    end.status = end.status ? end.status : prepared.status;
     if (r->halves.len) {
         guard_complain("the backup lacks %s because of an unfinished rollback: see rgkvfs status",
                        buf_string(&r->halves));
@@ -169,86 +175,104 @@ static int report(const struct run *r, int status)
     return status || !error ? status : EX_TEMPFAIL;
 }
 
-static int back_up(const char *mount, const struct job *j)
+/* Returns 0 or an errno, whose reason is then in `why`. A cluster or a mount of an older release refuses BEGIN_NOW, but
+ * there a run without a period counts as regular. */
+static int begin(const struct run *r, const struct backup_job *j, struct buf *why)
 {
-    struct run r = {.mount = mount, .id = clock_random() | 1};
-    struct backup_command begin = {.action = BACKUP_BEGIN, .run = r.id, .period_s = j->period_s};
-    name_host(begin.host);
+    bool is_early = j->period_s && j->urgency != BACKUP_IF_DUE;
+    struct backup_command k = {.action = is_early ? BACKUP_BEGIN_NOW : BACKUP_BEGIN,
+                               .run = r->id,
+                               .period_s = j->period_s};
+    memcpy(k.host, j->host, sizeof k.host);
+    int error = backup_mount_send(r->mount, &k, why);
+    if (!is_early || (error != EPERM && error != EINVAL))
+        return error;
+    buf_clear(why);
+    k.action = BACKUP_BEGIN;
+    k.period_s = 0;
+    return backup_mount_send(r->mount, &k, why);
+}
+
+/* A regular backup waits for a restore, because it would replace the backup that the restore still needs. */
+static int back_up(const struct backup_job *j)
+{
+    struct run r = {.mount = j->mount, .id = clock_random() | 1};
     struct buf why = {0};
-    reply_adopt_timeout(mount);
-    int error = backup_mount_send(mount, &begin, &why);
-    int status = error ? status_of_refusal(j->period_s, error, buf_string(&why)) : 0;
+    reply_adopt_timeout(j->mount);
+    bool waits = j->period_s && j->urgency != BACKUP_REPLACING && backup_mount_has_restore(j->mount);
+    int error = waits ? FAILURE(&why, EBUSY, "a restore is running or unfinished; see rgkvfs restore --help")
+                      : begin(&r, j, &why);
+    int status = error ? status_of_refusal(j, error, buf_string(&why)) : 0;
     buf_release(&why);
     if (error)
         return status;
-    struct supervised_end end = run_command(&r, j->command);
+    struct supervised_end end = run_command(&r, j);
     end.status = report(&r, end.status);
     buf_release(&r.halves);
     return supervise_exit(end);
 }
 
-static int run_job(const struct job *j)
+static int run_job(struct backup_job j)
 {
     struct buf why = {0};
     char mount[PATH_MAX];
+    const char *given = j.mount;
     int status = EX_CONFIG;
+    j.mount = mount;
+    name_host(j.host);
     if (!descendants_visible())
         buf_printf(&why, "/proc of this pid namespace is not mounted");
-    else if (!realpath(j->mount, mount))
-        buf_printf(&why, "%s: %s", j->mount, strerror(errno));
+    else if (!realpath(given, mount))
+        buf_printf(&why, "%s: %s", given, strerror(errno));
     else if (backup_mount_check(mount, &why))
-        status = back_up(mount, j);
+        status = back_up(&j);
     if (why.len)
         guard_complain("%s", buf_string(&why));
     buf_release(&why);
     return status;
 }
 
-/* ---- --config ---- */
+/* ---- the settings ---- */
 
-/* False for only blank lines and comments: a shell would run those with success, which would count as a backup. */
-static bool has_command(const char *text)
+static enum backup_urgency urgency_of(const struct invocation *a)
 {
-    for (struct bytes rest = bytes_str(text ? text : ""), line; (line = bytes_take_word(&rest, "\n")).len;) {
-        struct bytes word = bytes_take_word(&line, " \t");
-        if (word.len && word.data[0] != '#')
-            return true;
-    }
-    return false;
-}
-
-static enum rgkv_err check_settings(const struct config *c, uint32_t *ret_period_s, struct buf *why)
-{
-    const struct config_value *every = &c->values[CONFIG_BACKUP_EVERY];
-    buf_printf(why, "%s: ", every->origin);
-    if (backup_parse_period(bytes_str(every->text), ret_period_s, why))
-        return RGKV_INVALID;
-    buf_clear(why);
-    if (!has_command(c->values[CONFIG_BACKUP_COMMAND].text))
-        return FAILURE(why, RGKV_INVALID, "RGKVFS_BACKUP_COMMAND is not set in %s", c->first_path);
-    return RGKV_OK;
+    return a->backup.replace ? BACKUP_REPLACING : a->backup.now ? BACKUP_NOW : BACKUP_IF_DUE;
 }
 
 /* Nobody reads the log of a timer, so wrong settings become a failed backup, which each machine shows. */
-static int run_configured(const char *path)
+static int run_configured(const char *path, enum backup_urgency urgency)
 {
     static char *const shell[] = {"bash", "-e", "-o", "pipefail", "-c", "eval \"$RGKVFS_BACKUP_COMMAND\"", NULL};
-    struct config c;
+    struct backup_settings s;
     struct buf why = {0};
-    struct job j = {0};
-    bool wrong = config_read_file(&c, path, CONFIG_BACKUP_COMMAND, &why) || check_settings(&c, &j.period_s, &why);
-    own_mount_fill_in(&c, CONFIG_BACKUP_MOUNT);
-    const struct config_value *mount = &c.values[CONFIG_BACKUP_MOUNT];
-    config_print_notes(&c, "rgkvfs backup");
+    bool wrong = backup_settings_read(&s, path, "rgkvfs backup", &why);
     if (wrong)
         guard_complain("%s", buf_string(&why));
-    config_export(&c);
-    j.mount = mount->text;
-    j.command = wrong ? NULL : shell;
-    int status = run_job(&j);
-    config_release(&c);
+    int status = run_job((struct backup_job){.mount = s.mount,
+                                             .period_s = s.period_s,
+                                             .urgency = urgency,
+                                             .settings = &s,
+                                             .command = s.command ? shell : NULL,
+                                             .has_wrong_settings = wrong});
+    backup_settings_release(&s);
     buf_release(&why);
     return wrong ? EX_CONFIG : status;
+}
+
+/* Replaces this process by the command, with the variables of the settings. */
+static int run_with_settings(const char *path, char *const *command)
+{
+    struct backup_settings s;
+    struct buf why = {0};
+    int status = EX_CONFIG;
+    if (!backup_settings_read(&s, path, "rgkvfs backup", &why)) {
+        execvp(command[0], command);
+        status = FAILURE(&why, EX_UNAVAILABLE, "cannot run %s: %s", command[0], strerror(errno));
+    }
+    guard_complain("%s", buf_string(&why));
+    backup_settings_release(&s);
+    buf_release(&why);
+    return status;
 }
 
 /* ---- the command line ---- */
@@ -256,8 +280,13 @@ static int run_configured(const char *path)
 /* Returns NULL if the operands are right. */
 static const char *mistake_in(const struct invocation *a)
 {
+    if (a->backup.run)
+        return a->n_before_dashes || !a->n_words || a->period_s || urgency_of(a) ? "-- and COMMAND must follow --run"
+                                                                                 : NULL;
     if (a->config)
         return a->n_words || a->period_s ? "--config takes the place of all other arguments" : NULL;
+    if (!a->n_words && !a->period_s)
+        return access(BACKUP_SETTINGS_PATH, F_OK) ? "MOUNTPOINT is missing, and so is " BACKUP_SETTINGS_PATH : NULL;
     if (!a->n_before_dashes || !a->words[0][0])
         return "MOUNTPOINT is missing";
     if (a->n_before_dashes > 1)
@@ -273,5 +302,12 @@ int backup_command_run(const struct invocation *a)
         guard_complain("%s; see rgkvfs backup --help", mistake_in(a));
         return EX_USAGE;
     }
-    return a->config ? run_configured(a->config) : run_job(&(struct job){a->words[0], a->period_s, a->words + 1});
+    if (a->backup.run)
+        return run_with_settings(a->config ? a->config : BACKUP_SETTINGS_PATH, a->words);
+    if (a->config)
+        return run_configured(a->config, urgency_of(a));
+    if (!a->n_words)
+        return run_configured(BACKUP_SETTINGS_PATH, MAX(urgency_of(a), BACKUP_NOW));
+    return run_job((struct backup_job){
+        .mount = a->words[0], .period_s = a->period_s, .urgency = urgency_of(a), .command = a->words + 1});
 }

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/staging_name.h"
 #include "ctrl/backup/backup_text.h"
 #include "fuse/cli/frame/patience.h"
 #include "fuse/cli/frame/reply.h"
@@ -50,6 +51,57 @@ int backup_mount_send(const char *mount, const struct backup_command *k, struct 
     struct written w = reply_write(mount, "backup", buf_bytes(&line));
     buf_release(&line);
     return explain(w.number, &w.reasons, why);
+}
+
+int backup_mount_report_rehearsal(const char *mount, uint64_t backup_s, struct buf *why)
+{
+    return backup_mount_send(mount, &(struct backup_command){.action = BACKUP_REHEARSED, .backup_s = backup_s}, why);
+}
+
+int backup_mount_report_restore(const char *mount, uint64_t cluster, struct buf *why)
+{
+    return backup_mount_send(mount, &(struct backup_command){.action = BACKUP_RESTORED, .cluster = cluster}, why);
+}
+
+static struct bytes line_of(struct bytes text, const char *first_word)
+{
+    for (struct bytes line; (line = bytes_take_word(&text, "\n")).len;)
+        if (bytes_eq(bytes_take_word(&line, " "), bytes_str(first_word)))
+            return line;
+    return BYTES_EMPTY;
+}
+
+/* The record has a line for the last regular backup only if that is not the last success. */
+static struct cluster_facts facts_of(struct bytes options, struct bytes record)
+{
+    struct bytes regular = line_of(record, "regular");
+    return (struct cluster_facts){
+        .id = strtoull(reply_field(options, "cluster").text, NULL, 16),
+        .restored_cluster = strtoull(reply_field(line_of(record, "restored"), "cluster").text, NULL, 16),
+        .has_regular_backup = reply_number(regular.len ? regular : line_of(record, "success"), "time_s"),
+        .is_held_back = reply_number(line_of(record, "failure"), "exit_status") == BACKUP_EXIT_HELD_BACK};
+}
+
+int backup_mount_read_facts(const char *mount, struct cluster_facts *ret_c)
+{
+    struct buf options = {0}, record = {0};
+    int error = reply_read(mount, "backup", &record);
+    if (!error)
+        error = reply_read(mount, "mount/options", &options);
+    if (!error)
+        *ret_c = facts_of(buf_bytes(&options), buf_bytes(&record));
+    buf_release(&options);
+    buf_release(&record);
+    return error;
+}
+
+bool backup_mount_has_restore(const char *mount)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%s/" RESTORE_WORKSPACE, mount);
+    int error = backup_mount_look_up(buf_string(&path));
+    buf_release(&path);
+    return !error || error == EACCES;
 }
 
 /* The path never changes, so that restic and borg find their last backup, and skip unchanged files. */

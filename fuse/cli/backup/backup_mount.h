@@ -3,6 +3,7 @@
 #define RGKV_FUSE_BACKUP_MOUNT_H
 
 #include "ctrl/backup/backup.h"
+#include "fuse/cli/backup/takeover.h"
 
 /* Returns false, and a sentence in `why`, unless `mount` is a running mount of all files with .ctrl/backup. */
 bool backup_mount_check(const char *mount, struct buf *why);
@@ -11,6 +12,10 @@ bool backup_mount_check(const char *mount, struct buf *why);
 int backup_mount_send(const char *mount, const struct backup_command *k, struct buf *why);
 int backup_mount_enter_snapshot(const char *mount, struct buf *why); /* Takes the snapshot, and enters it. */
 int backup_mount_drop_snapshot(const char *mount, struct buf *why);
+
+/* Returns 0 or an errno. */
+int backup_mount_read_facts(const char *mount, struct cluster_facts *ret_c);
+bool backup_mount_has_restore(const char *mount); /* True if a restore is running or unfinished. */
 
 /* Records that `rgkvfs restore --check` has succeeded with the backup whose manifest has the time `backup_s`. */
 int backup_mount_report_rehearsal(const char *mount, uint64_t backup_s, struct buf *why);

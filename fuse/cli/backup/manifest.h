@@ -3,8 +3,8 @@
  * A tool saves the manifest even in a run that fails, so its presence proves nothing. A reader instead compares each
  * top-level name with its tally. The text has one line for the backup, one for each top-level name, and an end:
  *
- *     rgkvfs-manifest 1 cluster=HEX time_s=N host=NAME
- *     directory db names=41 bytes=N allocated=N links=0 digest=HEX uid=0 gid=0 mode=755 private=1 max=N
+ *     rgkvfs-manifest 1 cluster=HEX time_s=N host=NAME links_cross=0
+ *     directory db names=41 bytes=N allocated=N links=0 digest=HEX uid=0 gid=0 mode=755 private=1 snapshots=1 max=N
  *     missing web
  *     end 2
  *
@@ -14,11 +14,10 @@
 
 #include "base/bytes.h"
 #include "ctrl/inventory/presence.h"
-
-#define MANIFEST_NAME ".rgkvfs-manifest"
+#include "fuse/host/manifest_file.h"
 
 /* The sums over a top-level name and all names below it. Sockets are left out, because most tools skip them. */
-struct tally {
+struct backup_tally {
     uint64_t names;
     uint64_t bytes;     /* The sizes of the regular files, for each name: what a tool without holes and links writes. */
     uint64_t allocated; /* The same without the holes. */
@@ -35,7 +34,7 @@ enum manifest_kind {
 struct manifest_entry {
     char *name;
     enum manifest_kind kind;
-    struct tally tally;
+    struct backup_tally tally;
     uint32_t uid, gid, mode; /* The mode lacks the type. */
     /* The settings of a directory. They are here because a tool or its target may drop the attributes trusted.*. */
     bool is_private;
@@ -43,19 +42,23 @@ struct manifest_entry {
     uint64_t max_bytes; /* 0: it has no limit. */
 };
 
-struct manifest {
+struct backup_manifest {
     uint64_t cluster;
     uint64_t time_s; /* Of the snapshot, since 1970. */
     char host[HOST_BYTES_MAX];
+    bool links_cross;               /* A file has hard links below several top-level names. */
     struct manifest_entry *entries; /* Sorted by name, as by strcmp(). */
-    size_t n_entries;
+    size_t n_entries, capacity;
 };
 
-void manifest_print(const struct manifest *m, struct buf *out);
+void manifest_format(const struct backup_manifest *m, struct buf *out);
 /* Fails with INVALID if the text is malformed or cut short. `ret_m` is unchanged then. */
-MUST_USE enum rgkv_err manifest_parse(struct bytes text, struct manifest *ret_m);
+MUST_USE enum rgkv_err manifest_parse(struct bytes text, struct backup_manifest *ret_m);
 /* Returns the entry of the first component of `path`, or NULL. */
-const struct manifest_entry *manifest_find(const struct manifest *m, struct bytes path);
-void manifest_release(struct manifest *m);
+const struct manifest_entry *manifest_find(const struct backup_manifest *m, struct bytes path);
+/* Appends an entry, which is zero except for its name. The pointer is valid until the next call. */
+struct manifest_entry *manifest_add(struct backup_manifest *m, struct bytes name);
+void manifest_sort(struct backup_manifest *m);
+void manifest_release(struct backup_manifest *m);
 
 #endif

@@ -11,13 +11,7 @@
 
 #include "fuse/cli/backup/manifest.h"
 #include "fuse/cli/backup/settings.h"
-
-/* Follows long work. `goes_on` is called a few times per second. If it returns false, the tool is ended. Each function
- * accepts NULL for its watcher. A tool also ends when the calling process dies. */
-struct backup_watcher {
-    bool (*goes_on)(void *context);
-    void *context;
-};
+#include "fuse/cli/backup/watcher.h"
 
 enum backup_proof {
     BACKUP_COMPLETE,    /* The tool's listing matches the manifest. */
@@ -28,8 +22,10 @@ enum backup_proof {
 struct chosen_backup {
     char *id; /* The name by which repository_choose() finds this backup again. */
     enum backup_proof proof;
-    struct manifest manifest; /* Empty with BACKUP_NO_MANIFEST. */
-    struct buf flaw;          /* With BACKUP_INCOMPLETE, a clause such as "it lacks db". */
+    /* With BACKUP_NO_MANIFEST, it is made from the listing, and has only names, kinds and numbers of names. */
+    struct backup_manifest manifest;
+    uint64_t fingerprint; /* It changes if rsync or tar replaces the backup that has this id. */
+    struct buf flaw;      /* With BACKUP_INCOMPLETE, a clause such as "it lacks db". */
 };
 
 /* Chooses a backup, and reads its manifest. The caller releases `ret_b` after a success.
@@ -44,26 +40,30 @@ MUST_USE enum rgkv_err repository_choose(const struct backup_settings *s, const 
                                          const struct backup_watcher *w, struct chosen_backup *ret_b, struct buf *why);
 void chosen_backup_release(struct chosen_backup *b);
 
-/* Extracts `path` to `directory`/`path`, with numeric owners, modes, times, ACLs, extended attributes, hard links and
- * holes, as far as the tool can. `directory` is an absolute path, and is empty. Its own owner, mode and attributes stay
- * as they are only if `path` is not "": tar, borg and rsync otherwise give it those of the cluster's root. So its
- * *parent* must be what keeps other users out. For a deeper path, `directory` may also receive other files of the same
- * top-level name, and the directories above `path` may lack their attributes. The manifest is not left there.
+/* Extracts each path to `directory`/PATH, with numeric owners, modes, times, ACLs, extended attributes, hard links and
+ * holes, as far as the tool can. The paths do not overlap, and "" is not among them. `directory` is absolute, and may
+ * already contain empty top-level directories. For a deeper path, it may also receive other files of the same top-level
+ * name, and the directories above the path may lack their attributes.
  *
- * NOT_FOUND: the backup does not contain `path`. */
+ * NOT_FOUND: the backup does not contain one of the paths. */
 MUST_USE enum rgkv_err repository_extract(const struct backup_settings *s, const struct chosen_backup *b,
-                                          const char *path, const char *directory, const struct backup_watcher *w,
-                                          struct buf *why);
+                                          const char *const *paths, size_t n_paths, const char *directory,
+                                          const struct backup_watcher *w, struct buf *why);
 
-/* Checks the result of repository_extract() with the same arguments, for a backup that is BACKUP_COMPLETE. It compares
- * the tree with the manifest. The manifest has no tally for a deeper path, so the function then compares the number of
- * names with the tool's listing, and checks that the backup was not replaced meanwhile. DAMAGED: they differ. */
+/* Checks one path that repository_extract() has extracted from a backup that is BACKUP_COMPLETE, by comparing the tree
+ * with the manifest. The manifest has no tally for a deeper path, so the function then compares the number of names
+ * with the tool's listing, and checks that the backup was not replaced meanwhile. DAMAGED: they differ. */
 MUST_USE enum rgkv_err repository_verify(const struct backup_settings *s, const struct chosen_backup *b,
                                          const char *path, const char *directory, const struct backup_watcher *w,
                                          struct buf *why);
 
 /* Returns an upper bound for the bytes of file contents that the extraction of `e` allocates with this tool. */
 uint64_t repository_bytes_needed(const struct backup_settings *s, const struct manifest_entry *e);
+
+/* Tells which cluster made the newest backup that has the settings' name, complete or not. The number is 0 if that
+ * backup has no manifest. NOT_FOUND: the destination has no backup. */
+MUST_USE enum rgkv_err repository_newest_cluster(const struct backup_settings *s, uint64_t *ret_cluster,
+                                                 struct buf *why);
 
 /* Appends a table of the backups that have the settings' name, the newest last, with the ids that a user can name. */
 MUST_USE enum rgkv_err repository_print_list(const struct backup_settings *s, struct buf *out, struct buf *why);

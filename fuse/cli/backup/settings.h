@@ -15,7 +15,7 @@ struct backup_settings {
     uint32_t period_s;              /* RGKVFS_BACKUP_EVERY */
     const char *command;            /* The free command for a shell. NULL: the tool's own command makes the backups. */
     const struct backup_tool *tool; /* NULL: the file has only a free command. */
-    const char *repository;         /* A repository, rsync's directory or tar's archive. NULL without a tool. */
+    const char *repository;         /* Or rsync's directory, or tar's archive. NULL: the tool has its own variable. */
     const char *name;               /* Tells this cluster's backups from the others in a repository. */
 };
 

@@ -148,15 +148,20 @@ const struct command commands[] = {
     },
     {
         .name = "backup",
-        .operands = "[--every PERIOD] MOUNTPOINT -- COMMAND...",
-        .summary = "run a command in a new snapshot, on one machine at a time",
-        .details = "status shows the age of the last success. rgkvfs-backup.timer runs this. See rgkv-backup(7).\n\n"
-                   "  --every PERIOD   do nothing if this period, such as 1d, has its backup, or one is running\n"
-                   "  --config FILE    take all other arguments from FILE, as the timer does\n\n"
-                   "  rgkvfs backup /mnt/kv -- rsync -aAXH --delete . far:/backups/kv\n\n"
-                   "Exit status: that of COMMAND; 64 wrong usage; 65 a rollback kept a volume out of the backup;\n"
-                   "69 COMMAND cannot be run; 75 another backup is running, or the cluster has failed this one;\n"
-                   "77 not permitted; 78 no mount of all files.\n",
+        .operands = "[[--every PERIOD] MOUNTPOINT -- COMMAND...]",
+        .summary = "back up a new snapshot, on one machine at a time",
+        .details = "Without arguments, it backs up now, as /etc/default/rgkvfs-backup says. A COMMAND runs in the\n"
+                   "snapshot. status shows the age of the last success. See rgkv-backup(7).\n\n"
+                   "  --every PERIOD    do nothing if this period, such as 1d, has its backup, or one is running\n"
+                   "  --config FILE     take the settings from FILE, including the period, as the timer does\n"
+                   "  --now             back up even if the period has its backup\n"
+                   "  --replace         back up now, even over the backup of another cluster\n"
+                   "  --run -- COMMAND  make no backup, but run COMMAND with the variables of the settings\n\n"
+                   "  rgkvfs backup --run -- restic init\n"
+                   "  rgkvfs backup /mnt/kv -- restic backup --host rgkvfs .\n\n"
+                   "Exit status: that of the tool or COMMAND; 64 wrong usage; 65 the backup lacks a directory;\n"
+                   "69 the tool cannot be run; 75 another backup is running, or the cluster has failed this one;\n"
+                   "77 not permitted; 78 wrong settings or mount; 79 it might replace another cluster's backup.\n",
         .syntax = ARG_EVERY | ARG_CONFIG,
         .usage_status = EX_USAGE,
         .own_operands = true,

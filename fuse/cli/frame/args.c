@@ -40,6 +40,9 @@ static const struct spelling {
     {ARG_SAME_PATH, "--same-path"},
     {ARG_OUTDATED, "--outdated"},
     {ARG_EVERY, "--every", required_argument},
+    {ARG_EVERY, "--now"},
+    {ARG_EVERY, "--replace"},
+    {ARG_EVERY, "--run"},
     {ARG_CONFIG, "--config", required_argument},
     {ARG_SNAPSHOTS, "--snapshots"},
     {ARG_DEFAULT, "--default"},
@@ -109,6 +112,14 @@ static enum rgkv_err take_recover_option(const char *name, const char *value, st
     return RGKV_OK;
 }
 
+static enum rgkv_err take_backup_option(const char *name, const char *value, struct invocation *in, struct buf *why)
+{
+    in->backup.now |= !strcmp(name, "--now");
+    in->backup.replace |= !strcmp(name, "--replace");
+    in->backup.run |= !strcmp(name, "--run");
+    return value ? backup_parse_period(bytes_str(value), &in->period_s, why) : RGKV_OK;
+}
+
 static enum rgkv_err take_option(const struct spelling *s, const char *value, struct invocation *in, struct buf *why)
 {
     in->given |= s->bit;
@@ -145,7 +156,7 @@ static enum rgkv_err take_option(const struct spelling *s, const char *value, st
         in->config = value;
         return *value ? RGKV_OK : FAILURE(why, RGKV_INVALID, "--config needs a file");
     case ARG_EVERY:
-        return backup_parse_period(bytes_str(value), &in->period_s, why);
+        return take_backup_option(s->name, value, in, why);
     case ARG_RECOVER:
         return take_recover_option(s->name, value, in, why);
     case ARG_LOCK:

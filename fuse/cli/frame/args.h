@@ -23,9 +23,9 @@ enum {
     ARG_READY = 1 << 10,
     ARG_PROGRAM = 1 << 11,
     ARG_SAME_PATH = 1 << 12,
-    ARG_EVERY = 1 << 13,
-    ARG_LOCK = 1 << 14, /* All options of flock(1) that `lock` has. */
-    ARG_HELP = 1 << 15, /* The parser stops at this option. */
+    ARG_EVERY = 1 << 13, /* All options that only `backup` has. */
+    ARG_LOCK = 1 << 14,  /* All options of flock(1) that `lock` has. */
+    ARG_HELP = 1 << 15,  /* The parser stops at this option. */
     ARG_ALL = 1 << 16,
     ARG_MOUNT_OPTIONS = 1 << 17,
     ARG_IGNORED_O = 1 << 18,
@@ -64,6 +64,9 @@ struct invocation {
     bool yes;
     uint32_t ttl_s;
     uint32_t period_s; /* 0 without --every. */
+    struct {
+        bool now, replace, run;
+    } backup;
     bool shared;
     uint64_t wait_us; /* 0 with -n. */
     int conflict_status;

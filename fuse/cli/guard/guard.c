@@ -34,6 +34,10 @@ _Noreturn static void exec_command(const struct guard_options *o)
 {
     sigaction(SIGCHLD, &o->command_sigchld, NULL);
     sigprocmask(SIG_SETMASK, &o->command_mask, NULL);
+    if (!o->command) {
+        close(o->parent); /* Otherwise the parent would not notice the death of the guard. */
+        _exit(o->function.run(o->function.context));
+    }
     execvp(o->command[0], o->command);
     int error = errno;
     guard_complain("cannot run %s: %s", o->command[0], strerror(error));

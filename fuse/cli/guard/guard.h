@@ -8,8 +8,15 @@
 #include "base/base.h"
 #include "fuse/cli/guard/deadline.h"
 
+/* A function that a child runs in place of a program. It returns the exit status. */
+struct guard_function {
+    int (*run)(const void *context);
+    const void *context;
+};
+
 struct guard_options {
-    char *const *command;
+    char *const *command; /* NULL: `function` takes its place. */
+    struct guard_function function;
     sigset_t command_mask;            /* The command starts with this signal mask … */
     struct sigaction command_sigchld; /* … and this action. */
     struct lease lease;               /* As it was last confirmed. */

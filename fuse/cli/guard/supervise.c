@@ -189,7 +189,7 @@ static struct supervised_end end_of(const struct supervisor *s)
 struct supervised_end supervise(const struct supervised *job)
 {
     struct supervisor s = {.job = job};
-    struct guard_options o = {.command = job->command, .lease = job->lease};
+    struct guard_options o = {.command = job->command, .function = job->function, .lease = job->lease};
     sigemptyset(&s.received);
     if (!start_children(&s, &o))
         return cannot_start(errno);

@@ -10,7 +10,7 @@
 #ifndef RGKV_FUSE_GUARD_SUPERVISE_H
 #define RGKV_FUSE_GUARD_SUPERVISE_H
 
-#include "fuse/cli/guard/deadline.h"
+#include "fuse/cli/guard/guard.h"
 
 struct supervised {
     const char *path; /* For messages. */
@@ -18,6 +18,7 @@ struct supervised {
     struct lease_source source;
     struct lease lease;                            /* As it was last confirmed. */
     const char *(*explain)(enum stop_cause cause); /* The message when the command is being ended. */
+    struct guard_function function;                /* It runs in place of a `command` that is NULL. */
 };
 
 struct supervised_end {

@@ -63,6 +63,13 @@ static void node_load(struct archive *a, struct snap_nodes *t)
     snap_listing_used(t, n);
 }
 
+static void manifest_archive(struct archive *a, struct snap_manifest *f)
+{
+    ARCHIVE_NUMBER(a, 1, f->snapshot);
+    ARCHIVE_NUMBER(a, 2, f->shown_ns);
+    archive_buf(a, 3, &f->text);
+}
+
 /* The table is in the order of creation, so a parent precedes its children. */
 static void snapshots_archive(struct archive *a, struct mount *m)
 {
@@ -72,6 +79,8 @@ static void snapshots_archive(struct archive *a, struct mount *m)
         ARCHIVE_PART(a, 4, node_save, n);
     while (archive_has(a, 4))
         ARCHIVE_PART(a, 4, node_load, t);
+    if (m->snapshots->manifest.snapshot || archive_has(a, 5))
+        ARCHIVE_PART(a, 5, manifest_archive, &m->snapshots->manifest);
 }
 
 void snap_archive(struct archive *a, struct mount *m)

@@ -3,12 +3,18 @@
 #define RGKV_FUSE_SNAPSHOT_INTERNAL_H
 
 #include "fuse/core/call/carried.h"
+#include "fuse/host/manifest_file.h"
 #include "fuse/virtual/snapshot/lists.h"
 #include "fuse/virtual/snapshot/snapshot.h"
 
 /* ---- request.c ---- */
 struct snapshots {
     struct snap_nodes nodes;
+    struct snap_manifest {
+        uint64_t snapshot; /* The snapshot that `text` describes. */
+        int64_t shown_ns;  /* The time at which the file appeared. 0: `text` is still being sent. */
+        struct buf text;
+    } manifest;
     struct buf list; /* The controller's last list (ctrl/snapshot/list.h). It only hints at the id of a name. */
 };
 struct snapshots *snapshots_of(struct mount *m); /* The first call makes them. */
@@ -44,8 +50,8 @@ void snap_ask(struct snap_call *c, struct kv_request q, call_done *done);
 bool snap_failed(struct snap_call *c, const struct client_effect *e);
 void snap_note_dropped(struct mount *m, uint64_t snapshot);
 void snap_stat(const struct mount *m, const struct snap_node *n, struct stat *ret_st);
-double snap_timeout_s(const struct snap_node *n);           /* For the kernel's copy of its attributes. */
-void snap_reply_entry(struct call *c, struct snap_node *n); /* Counts a lookup. */
+double snap_timeout_s(const struct snap_node *n);                    /* For the kernel's copy of its attributes. */
+void snap_reply_entry(struct call *c, struct snap_node *n);          /* Counts a lookup. */
 void snap_reply_uncached_entry(struct call *c, struct snap_node *n); /* The same, with an entry timeout of 0. */
 
 /* ---- guard.c ---- */
@@ -86,6 +92,15 @@ void snap_get_carried(fuse_req_t req, fuse_ino_t id, const struct carried *k, si
 bool snap_omits(const struct snap_node *dir, struct bytes name); /* True if the listing of `dir` lacks that name. */
 bool snap_withholds(const struct snap_call *lookup, const struct kv_attr *found);
 void snap_refuse_half(struct snap_call *lookup); /* Ends a lookup for which snap_withholds() is true. */
+
+/* ---- manifest.c ---- */
+void snap_manifest_receive(fuse_req_t req, fuse_ino_t id, const char *name, const char *value, size_t size, int flags);
+bool snap_names_manifest(const struct snap_node *dir, struct bytes name); /* True even before the file exists. */
+bool snap_is_manifest(const struct snap_node *n);
+/* True if the call's directory has a manifest. The function then also gives the file's attributes. */
+bool snap_find_manifest(const struct snap_call *c, struct kv_attr *ret_a);
+bool snap_manifest_admits(const struct call *c); /* False: the caller does not see the file. */
+void snap_manifest_read(struct snap_call *c, size_t size, off_t off);
 
 /* ---- archive.c ---- */
 void snap_archive(struct archive *a, struct mount *m);

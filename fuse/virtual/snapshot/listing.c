@@ -130,8 +130,11 @@ void snap_listing_reply(struct snap_call *c, size_t size, off_t off)
     bool room = true;
     for (off_t i = off; i < (off_t)DIR_OFFSET_START && room; i++)
         room = put_entry(c->call.req, &page, i ? ".." : ".", &dots[i]);
-    for (unsigned i = ARRAY_SEARCH(l->entries, l->n, offset, (uint64_t)off + 1); i < l->n && room; i++)
-        room = put_entry(c->call.req, &page, (const char *)l->names.data + l->entries[i].name_at, &l->entries[i]);
+    for (unsigned i = ARRAY_SEARCH(l->entries, l->n, offset, (uint64_t)off + 1); i < l->n && room; i++) {
+        const char *name = (const char *)l->names.data + l->entries[i].name_at;
+        if (!snap_names_manifest(n, bytes_str(name)) || snap_manifest_admits(&c->call))
+            room = put_entry(c->call.req, &page, name, &l->entries[i]);
+    }
     snap_listing_used(&snapshots_of(c->call.m)->nodes, c->node);
     call_reply_data(&c->call, buf_bytes(&page));
     mem_free(page.data);
@@ -152,7 +155,7 @@ static void readdir_release(struct call *call)
 
 static void readdir_visit(struct snap_scan *s, uint32_t shard, const struct kv_dirent *d)
 {
-    if (snap_omits(s->call.node, d->name))
+    if (snap_omits(s->call.node, d->name) || snap_names_manifest(s->call.node, d->name))
         return;
     snap_listing_add(&((struct readdir_call *)s)->listing, d->name,
                      (struct snap_entry){.st_ino = snap_st_ino(s->call.node->key.snapshot, &d->attr),
@@ -169,6 +172,10 @@ static void readdir_end(struct snap_scan *s)
 {
     struct readdir_call *c = (struct readdir_call *)s;
     struct snap_listing *l = &s->call.node->listing;
+    struct kv_attr a;
+    if (snap_find_manifest(&s->call, &a))
+        snap_listing_add(&c->listing, bytes_str(MANIFEST_NAME),
+                         (struct snap_entry){.st_ino = snap_st_ino(s->call.node->key.snapshot, &a), .mode = S_IFREG});
     snap_listing_release(l);
     *l = c->listing;
     c->listing = (struct snap_listing){0};

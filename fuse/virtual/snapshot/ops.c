@@ -49,7 +49,7 @@ static void lookup_reply(struct snap_scan *s)
         n->attr = c->attr;
     }
     n->attr.security = c->attr.security;
-    if (s->call.guard.depends_on_caller)
+    if (s->call.guard.depends_on_caller || snap_is_manifest(n))
         snap_reply_uncached_entry(&s->call.call, n);
     else
         snap_reply_entry(&s->call.call, n);
@@ -126,6 +126,13 @@ static bool cannot_have(const struct snap_node *dir, const char *name)
     return snap_is_cluster_root(dir) && !strcmp(name, CONTROL_DIR);
 }
 
+static void lookup_manifest(struct lookup_call *c)
+{
+    if (snap_manifest_admits(&c->scan.call.call))
+        (void)snap_find_manifest(&c->scan.call, &c->attr);
+    lookup_reply(&c->scan);
+}
+
 static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
 {
     if (is_dots(name)) {
@@ -139,6 +146,8 @@ static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
     struct lookup_call *c = snap_begin(req, id, name, "lookup", sizeof(*c));
     if (c && cannot_have(c->scan.call.node, name))
         lookup_reply(&c->scan);
+    else if (c && snap_names_manifest(c->scan.call.node, bytes_str(name)))
+        lookup_manifest(c);
     else if (c)
         snap_ask(&c->scan.call, (struct kv_request){.op = KV_STAT}, looked_up);
 }
@@ -173,7 +182,7 @@ static void check_access(fuse_req_t req, fuse_ino_t id, int mask)
 struct xattr_call {
     struct snap_call head;
     size_t size;
-    bool reads_list; /* The access list, which the node's attributes announce. */
+    bool reads_list;               /* The access list, which the node's attributes announce. */
     char name[XATTR_NAME_MAX + 1]; /* Empty for listxattr. */
 };
 
@@ -227,7 +236,7 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
     if (!c)
         return;
     const struct snap_node *n = c->head.node;
-    bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n);
+    bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n) || snap_is_manifest(n);
     uint16_t flag = !name ? 0 : private_is_xattr(bytes_str(name)) ? SECURITY_PRIVATE : rights_flag_of(bytes_str(name));
     c->size = size;
     (void)snprintf(c->name, sizeof c->name, "%s", name ? name : "");
@@ -306,6 +315,8 @@ static void open_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
     c->fi.noflush = true;
     if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
         call_reply_errno(&c->head.call, EROFS);
+    else if (snap_is_manifest(c->head.node))
+        file_admitted(&c->head);
     else
         snap_guard(&c->head, &c->head.node->attr, fi->flags & OPEN_EXECUTES ? X_OK : R_OK, file_admitted);
 }
@@ -322,7 +333,9 @@ static void read_replied(struct call *call, const struct client_effect *e)
 static void read_file(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct snap_call *c = snap_begin(req, id, NULL, "read", sizeof(*c));
-    if (c)
+    if (c && snap_is_manifest(c->node))
+        snap_manifest_read(c, size, off);
+    else if (c)
         snap_ask(c, (struct kv_request){.op = KV_GET, .offset = (uint64_t)off, .length = size}, read_replied);
 }
 
@@ -362,7 +375,7 @@ static bool clone_source_of(const struct mount *m, uint64_t id, struct clone_sou
     const struct snap_node *n = snap_node_by_id(&m->snapshots->nodes, id);
     struct kv_request q = {.op = KV_GET};
     struct buf path = {0};
-    if (!n || n->attr.type != KV_FILE)
+    if (!n || n->attr.type != KV_FILE || snap_is_manifest(n))
         return false;
     snap_address(&m->snapshots->nodes, n, NULL, &path, &q);
     bool fits = path.len <= KEY_BYTES_MAX;
@@ -451,6 +464,7 @@ const struct virtual_tree snapshot_tree = {
     .ops.readdir = read_dir,
     .ops.releasedir = release_dir,
     .ops.getxattr = getxattr,
+    .ops.setxattr = snap_manifest_receive,
     .ops.listxattr = listxattr,
     .ops.access = check_access,
     .ops.poll = poll_file,

@@ -46,6 +46,7 @@ void snapshots_free(struct mount *m)
         return;
     snap_nodes_release(&s->nodes);
     buf_release(&s->list);
+    buf_release(&s->manifest.text);
     mem_free(s);
 }
 

@@ -5,6 +5,7 @@
  *   guard.c      who may use a node: the live file's rights (live_rights.h), and the caller's mounts
  *   listing.c    the names of a directory
  *   entrance.c   `.snapshots` itself: finding, listing, taking and dropping snapshots
+ *   manifest.c   the file that describes the backup's snapshot
  *   ops.c        the calls of the kernel
  *   archive.c    the nodes during an upgrade
  *

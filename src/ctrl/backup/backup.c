@@ -17,9 +17,10 @@ enum rgkv_err backup_command_check(const struct backup_command *k, struct buf *w
 {
     if (k->action >= BACKUP_ACTION_COUNT)
         return FAILURE(why, RGKV_INVALID, "there is no such command");
-    if (k->action != BACKUP_OFF && !k->run)
-        return FAILURE(why, RGKV_INVALID, "the number of a run is not 0");
-    if (k->action != BACKUP_BEGIN)
+    if (k->action != BACKUP_OFF && k->action != BACKUP_REHEARSED && !k->run)
+        return FAILURE(why, RGKV_INVALID, "the number of a %s is not 0",
+                       k->action == BACKUP_RESTORED ? "cluster" : "run");
+    if (!backup_action_begins(k->action))
         return RGKV_OK;
     if (!is_host(bytes_of(k->host, strnlen(k->host, sizeof(k->host)))))
         return FAILURE(why, RGKV_INVALID, "a host name has 1 to 64 letters, digits, dots, hyphens and underscores");
@@ -33,7 +34,7 @@ enum rgkv_err backup_command_check(const struct backup_command *k, struct buf *w
 /* A success in a later period is from a wrong clock, and must not stop the backups until then. */
 bool backup_is_due(const struct backup_record *r, uint32_t period_s, uint64_t wall_s)
 {
-    return !period_s || !r->success.exists || r->failure.fault || r->success.snapshot_s / period_s != wall_s / period_s;
+    return !period_s || !r->regular.exists || r->failure.fault || r->regular.snapshot_s / period_s != wall_s / period_s;
 }
 
 bool backup_lease_has_expired(const struct backup_record *r, uint64_t time_us)
@@ -60,6 +61,34 @@ static void put_host(struct buf *out, const char *host)
     buf_put(out, bytes_str(host));
 }
 
+/* The fields of FORMAT_HISTORIES end the row. They are left out while they follow from the older fields, which is
+ * always the case before that format. */
+static bool has_newer_fields(const struct backup_record *r)
+{
+    return r->run.is_additional || r->regular.exists != r->success.exists ||
+           r->regular.snapshot_s != r->success.snapshot_s || r->rehearsal.time_s || r->restored_cluster;
+}
+
+static void put_newer_fields(const struct backup_record *r, struct buf *out)
+{
+    buf_put_u8(out, r->run.is_additional);
+    buf_put_u8(out, r->regular.exists);
+    buf_put_le64(out, r->regular.snapshot_s);
+    buf_put_le64(out, r->rehearsal.time_s);
+    buf_put_le64(out, r->rehearsal.backup_s);
+    buf_put_le64(out, r->restored_cluster);
+}
+
+static void read_newer_fields(struct reader *value, struct backup_record *r)
+{
+    r->run.is_additional = read_u8(value) != 0;
+    r->regular.exists = read_u8(value) != 0;
+    r->regular.snapshot_s = read_le64(value);
+    r->rehearsal.time_s = read_le64(value);
+    r->rehearsal.backup_s = read_le64(value);
+    r->restored_cluster = read_le64(value);
+}
+
 void backup_record_encode(const struct backup_record *r, struct buf *out)
 {
     buf_put_le64(out, r->first_run_s);
@@ -75,6 +104,8 @@ void backup_record_encode(const struct backup_record *r, struct buf *out)
     buf_put_u8(out, r->failure.exit_status);
     buf_put_le64(out, r->failure.began_s);
     put_host(out, r->failure.host);
+    if (has_newer_fields(r))
+        put_newer_fields(r, out);
 }
 
 static void read_host(struct reader *value, char to[static HOST_BYTES_MAX])
@@ -101,6 +132,10 @@ void backup_record_decode(struct reader *value, struct backup_record *ret_r)
     r.failure.exit_status = read_u8(value);
     r.failure.began_s = read_le64(value);
     read_host(value, r.failure.host);
+    r.regular.exists = r.success.exists;
+    r.regular.snapshot_s = r.success.snapshot_s;
+    if (value->rest.len)
+        read_newer_fields(value, &r);
     value->ok &= r.failure.fault < BACKUP_FAULT_COUNT && r.period_s <= BACKUP_PERIOD_S_MAX;
     if (value->ok)
         *ret_r = r;

@@ -29,24 +29,34 @@ static void succeed(struct ctrl *c, uint64_t snapshot_s)
     b->failure = (struct backup_failure){0};
     b->success = (struct backup_success){.exists = true, .snapshot_s = snapshot_s};
     memcpy(b->success.host, b->run.host, sizeof(b->success.host));
+    if (!b->run.is_additional) {
+        b->regular.exists = true;
+        b->regular.snapshot_s = snapshot_s;
+    }
     end_run(c);
+}
+
+static struct backup_record *record_in_use(struct ctrl *c, const struct backup_command *k)
+{
+    if (!c->backup.in_use)
+        c->backup = (struct backup_record){.in_use = true, .first_run_s = k->wall_s};
+    return &c->backup;
 }
 
 /* A refused run still sets the period, so a longer one counts before the old one is overdue. */
 static void apply_begin(struct ctrl *c, const struct backup_command *k, struct ctrl_result *r)
 {
-    struct backup_record *b = &c->backup;
-    if (!b->in_use)
-        *b = (struct backup_record){.in_use = true, .first_run_s = k->wall_s};
+    struct backup_record *b = record_in_use(c, k);
     if (k->period_s)
         b->period_s = k->period_s;
     if (b->run.id) {
         ctrl_refuse(r, RGKV_BUSY, "a backup is running on %s", b->run.host);
-    } else if (!backup_is_due(b, k->period_s, k->wall_s)) {
+    } else if (k->action == BACKUP_BEGIN && !backup_is_due(b, k->period_s, k->wall_s)) {
         ctrl_refuse(r, RGKV_EXISTS, "%s has made the backup of this period", b->success.host);
     } else {
         ctrl_snapshots_drop(c, BACKUP_SNAPSHOT_NAME);
         b->run = (struct backup_run){.id = k->run, .began_s = k->wall_s, .renewed_us = c->time_us};
+        b->run.is_additional = !k->period_s && c->view.format >= FORMAT_HISTORIES;
         snprintf(b->run.host, sizeof(b->run.host), "%s", k->host);
     }
 }
@@ -76,8 +86,14 @@ static void refuse_ended_run(struct ctrl *c, struct ctrl_result *r)
 
 static void apply_action(struct ctrl *c, const struct backup_command *k, struct ctrl_result *r)
 {
-    if (k->action == BACKUP_BEGIN) {
+    if (c->view.format < backup_action_format(k->action)) {
+        ctrl_refuse(r, RGKV_NOT_PERMITTED, REHEARSALS_NEED_UPGRADE);
+    } else if (backup_action_begins(k->action)) {
         apply_begin(c, k, r);
+    } else if (k->action == BACKUP_REHEARSED) {
+        record_in_use(c, k)->rehearsal = (struct backup_rehearsal){.time_s = k->wall_s, .backup_s = k->backup_s};
+    } else if (k->action == BACKUP_RESTORED) {
+        record_in_use(c, k)->restored_cluster = k->cluster;
     } else if (k->action == BACKUP_OFF) {
         end_run(c);
         c->backup = (struct backup_record){0};

@@ -6,10 +6,9 @@
 #define SPACES " \t\r\n"
 
 static const char *const verbs[BACKUP_ACTION_COUNT] = {
-    [BACKUP_BEGIN] = "begin",
-    [BACKUP_RENEW] = "renew",
-    [BACKUP_END] = "end",
-    [BACKUP_OFF] = "off",
+    [BACKUP_BEGIN] = "begin",       [BACKUP_RENEW] = "renew",         [BACKUP_END] = "end",
+    [BACKUP_OFF] = "off",           [BACKUP_BEGIN_NOW] = "begin-now", [BACKUP_REHEARSED] = "rehearsed",
+    [BACKUP_RESTORED] = "restored",
 };
 
 static bool take_number(struct bytes *text, uint64_t *ret_n)
@@ -48,8 +47,9 @@ static enum rgkv_err take_operands(struct bytes *text, struct backup_command *k,
 {
     uint64_t status = 0;
     if (k->action != BACKUP_OFF && !take_number(text, &k->run))
-        return FAILURE(why, RGKV_INVALID, "the number of the run must follow %s", verbs[k->action]);
-    if (k->action == BACKUP_BEGIN)
+        return FAILURE(why, RGKV_INVALID, "%s must follow %s",
+                       k->action < BACKUP_REHEARSED ? "the number of the run" : "a number", verbs[k->action]);
+    if (backup_action_begins(k->action))
         return take_begin(text, k, why);
     if (k->action == BACKUP_END && (!take_number(text, &status) || status > UINT8_MAX))
         return FAILURE(why, RGKV_INVALID, "an exit status from 0 to 255 must follow the number of the run");
@@ -80,9 +80,9 @@ void backup_print_command(const struct backup_command *k, struct buf *out)
     buf_printf(out, "%s", verbs[k->action]);
     if (k->action != BACKUP_OFF)
         buf_printf(out, " %lu", k->run);
-    if (k->action == BACKUP_BEGIN)
+    if (backup_action_begins(k->action))
         buf_printf(out, " %s", k->host);
-    if (k->action == BACKUP_BEGIN && k->period_s)
+    if (backup_action_begins(k->action) && k->period_s)
         buf_printf(out, " %us", k->period_s);
     if (k->action == BACKUP_END)
         buf_printf(out, " %u", k->exit_status);
@@ -107,6 +107,8 @@ void backup_print(const struct backup_record *r, uint64_t wall_s, struct buf *ou
     if (r->success.exists)
         buf_printf(out, "success host=%s time_s=%lu age_s=%lu\n", r->success.host, r->success.snapshot_s,
                    backup_age_s(r, wall_s));
+    if (r->regular.exists != r->success.exists || r->regular.snapshot_s != r->success.snapshot_s)
+        buf_printf(out, "regular time_s=%lu\n", r->regular.snapshot_s);
     if (r->failure.fault)
         buf_printf(out, "failure host=%s time_s=%lu cause=%s", r->failure.host, r->failure.began_s,
                    backup_fault_word(r->failure.fault));
@@ -116,4 +118,8 @@ void backup_print(const struct backup_record *r, uint64_t wall_s, struct buf *ou
         buf_printf(out, "\n");
     if (r->run.id)
         buf_printf(out, "running host=%s time_s=%lu\n", r->run.host, r->run.began_s);
+    if (r->rehearsal.time_s)
+        buf_printf(out, "rehearsal time_s=%lu backup_s=%lu\n", r->rehearsal.time_s, r->rehearsal.backup_s);
+    if (r->restored_cluster)
+        buf_printf(out, "restored cluster=%016lx\n", r->restored_cluster);
 }

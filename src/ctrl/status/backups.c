@@ -20,6 +20,20 @@ static struct phrase time_since(const struct status *s, uint64_t then_s)
     return phrase_duration((wall_s(s) - MIN(wall_s(s), then_s)) * 1000000);
 }
 
+static bool is_held_back(const struct backup_record *r)
+{
+    return r && r->failure.fault == BACKUP_FAULT_COMMAND && r->failure.exit_status == BACKUP_EXIT_HELD_BACK;
+}
+
+/* The remedy has no command, because the right one depends on whether the destination's backup is still needed. */
+static void add_held_back(struct status *s, const struct backup_failure *f)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_BACKUP_FAILED, NULL,
+                                    "the last backup failed on %s: it might replace that of another cluster", f->host);
+    remedy_add(p, REMEDY_INSPECT, NULL,
+               "Restore that backup first, or allow its replacement: see \"A new cluster\" in rgkv-backup(7).");
+}
+
 static void add_failure(struct status *s, const struct backup_failure *f)
 {
     struct problem *p =
@@ -72,11 +86,13 @@ static void note_idle_timers(struct status *s)
 void judge_backups(struct status *s)
 {
     const struct backup_record *r = record_of(s);
-    if (r && r->failure.fault)
+    if (is_held_back(r))
+        add_held_back(s, &r->failure);
+    else if (r && r->failure.fault)
         add_failure(s, &r->failure);
     if (r && backup_is_overdue(r, wall_s(s)))
         add_overdue(s, r);
-    if (s->plan->backup.record && !(r && r->success.exists))
+    if (s->plan->backup.record && !(r && r->success.exists) && !is_held_back(r))
         note_idle_timers(s);
 }
 
@@ -95,6 +111,8 @@ void backups_print_line(const struct status *s, struct buf *out)
     }
     if (r->run.id)
         buf_printf(out, "; running on %s for %s", r->run.host, time_since(s, r->run.began_s).text);
+    if (r->rehearsal.time_s)
+        buf_printf(out, "; restore checked %s ago", time_since(s, r->rehearsal.time_s).text);
     buf_printf(out, "\n");
 }
 
@@ -114,6 +132,8 @@ void backups_print_metrics(const struct status *s, struct buf *out)
         {"rgkv_backup_overdue", "1: the age exceeds two periods.", r && backup_is_overdue(r, wall_s(s))},
         {"rgkv_backup_failed", "1: the last backup has failed.", r && r->failure.fault},
         {"rgkv_backup_running", "1: a backup is running.", r && r->run.id},
+        {"rgkv_backup_rehearsal_timestamp_seconds", "Time of the last successful restore --check. 0: there is none.",
+         r ? r->rehearsal.time_s : 0},
     };
     for (size_t i = 0; i < ARRAY_LEN(gauges); i++)
         if (r)
@@ -135,6 +155,13 @@ static json_t *failure_json(const struct backup_failure *f)
     return o;
 }
 
+static json_t *rehearsal_json(const struct status *s, const struct backup_rehearsal *r)
+{
+    return json_pack("{s:o, s:o, s:o}", "time_s", json_count(r->time_s), "age_s",
+                     json_count(wall_s(s) - MIN(wall_s(s), r->time_s)), "backup_time_s",
+                     r->backup_s ? json_count(r->backup_s) : json_null());
+}
+
 json_t *backups_json(const struct status *s)
 {
     const struct backup_record *r = record_of(s);
@@ -147,5 +174,6 @@ json_t *backups_json(const struct status *s)
     json_put(o, "success", r->success.exists ? run_json(r->success.host, r->success.snapshot_s) : json_null());
     json_put(o, "failure", r->failure.fault ? failure_json(&r->failure) : json_null());
     json_put(o, "running", r->run.id ? run_json(r->run.host, r->run.began_s) : json_null());
+    json_put(o, "rehearsal", r->rehearsal.time_s ? rehearsal_json(s, &r->rehearsal) : json_null());
     return o;
 }

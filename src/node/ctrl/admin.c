@@ -74,7 +74,8 @@ static enum rgkv_err check(const struct ctrl_command *c, uint32_t format, struct
         err = RGKV_NOT_LEADER;
     if (c->op == CTRL_GROWTH && format < FORMAT_GROWTH)
         err = RGKV_NOT_LEADER;
-    if ((c->op == CTRL_BACKUP && format < FORMAT_APPLICATIONS) || (c->snapshot.scope.ino && format < FORMAT_ROLLBACK))
+    if ((c->op == CTRL_BACKUP && format < backup_action_format(c->backup.action)) ||
+        (c->snapshot.scope.ino && format < FORMAT_ROLLBACK))
         err = RGKV_NOT_LEADER;
     if (err)
         snprintf(result->why, sizeof(result->why), "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
