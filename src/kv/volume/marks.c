@@ -11,6 +11,16 @@ struct bytes volume_mark_read(struct kv *k, uint32_t shard, uint64_t dir)
     return found ? buf_bytes(&k->row) : BYTES_EMPTY;
 }
 
+/* Records that the directory's rollback ends now, for rolled_back_guard(). */
+static void note_end(struct op *o, uint64_t dir)
+{
+    struct rowkey key = row_usage(o->q->shard, USAGE_ROLLED_BACK, dir);
+    struct buf row = {.data = row_put(o->k, key, ROLLED_BACK_ROW_BYTES), .cap = ROLLED_BACK_ROW_BYTES};
+    o->shard->rolled_back_us = MAX(kv_shard_time(o->k, o->shard), 1);
+    buf_put_le64(&row, o->shard->rolled_back_us);
+    buf_put_le64(&row, (uint64_t)o->q->now_ns);
+}
+
 enum rgkv_err volume_mark_change(struct op *o)
 {
     struct bytes mark = o->q->data;
@@ -25,8 +35,8 @@ enum rgkv_err volume_mark_change(struct op *o)
         memcpy(row_put(o->k, key, mark.len), mark.data, mark.len);
     else
         row_delete(o->k, key);
-    if (!mark.len)
-        rolled_back_note(o, dir.attr.ino);
+    if (!mark.len && o->k->format >= FORMAT_HISTORIES)
+        note_end(o, dir.attr.ino);
     o->shard->has_marks |= mark.len != 0;
     return RGKV_OK;
 }

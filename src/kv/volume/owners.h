@@ -26,7 +26,6 @@ struct unfinished_rollbacks;
 void volume_marks_find_unfinished(struct kv *k, struct unfinished_rollbacks *list); /* Removed volumes are left out. */
 
 /* ---- rolled_back.c ---- */
-void rolled_back_note(struct op *o, uint64_t dir); /* A rollback of that top-level directory ends now. */
 /* For guard_change(). ROLLED_BACK: the request's descriptor is older than the end of its directory's last rollback. */
 enum rgkv_err rolled_back_guard(const struct op *o);
 

@@ -7,19 +7,6 @@
 #include "kv/usage/usage.h"
 #include "kv/volume/owners.h"
 
-static struct rowkey row_rolled_back(uint32_t shard, uint64_t dir) { return row_usage(shard, USAGE_ROLLED_BACK, dir); }
-
-void rolled_back_note(struct op *o, uint64_t dir)
-{
-    if (o->k->format < FORMAT_HISTORIES)
-        return;
-    struct buf row = {.data = row_put(o->k, row_rolled_back(o->q->shard, dir), ROLLED_BACK_ROW_BYTES),
-                      .cap = ROLLED_BACK_ROW_BYTES};
-    o->shard->rolled_back_us = MAX(kv_shard_time(o->k, o->shard), 1);
-    buf_put_le64(&row, o->shard->rolled_back_us);
-    buf_put_le64(&row, (uint64_t)o->q->now_ns);
-}
-
 /* Most descriptors are newer than each rollback of their shard, and then no row is read. */
 enum rgkv_err rolled_back_guard(const struct op *o)
 {
@@ -30,7 +17,7 @@ enum rgkv_err rolled_back_guard(const struct op *o)
         return RGKV_OK;
     struct op copy = *o;
     uint64_t dir = q->flags & KV_IF_INO ? volume_dir_of_file(&copy, q->ino) : volume_dir_of_key(&copy);
-    if (!dir || !row_get(o->k, row_rolled_back(q->shard, dir)))
+    if (!dir || !row_get(o->k, row_usage(q->shard, USAGE_ROLLED_BACK, dir)))
         return RGKV_OK;
     struct reader r = reader_of(buf_bytes(&o->k->row));
     uint64_t time_us = read_le64(&r), wall_ns = read_le64(&r);
