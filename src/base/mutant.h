@@ -382,6 +382,15 @@
     X(former_copy_deleted,   "P146: a tombstone deletes a copy from before a recovery")                          \
     X(old_copy_never_ahead,  "P146: an old copy is deleted although it has later changes")                       \
     X(old_copy_goes_unread,  "P146: an old copy is deleted before the survivor was read")                        \
+    X(twin_history_ids,      "P151: two recoveries in one second have the same id")                              \
+    X(twin_revisions,        "P151: two recoveries give out the same revisions")                                 \
+    X(twin_inode_numbers,    "P151: two recoveries give out the same inode numbers")                             \
+    X(twin_empty_shards,     "P151: a shard that begins empty in two histories has the same numbers")            \
+    X(twin_controllers,      "P151: two recovered controllers give out the same ids")                            \
+    X(lost_node_marks,       "P151: a node obeys the marks of a node that it has given up")                      \
+    X(lost_node_orders,      "P151: a node obeys the orders of a node that it has given up")                     \
+    X(lost_marks_relayed,    "P151: an earlier history retires the copies of a later one")                       \
+    X(lost_marks_kept,       "P151: a node keeps the marks of the history that it has left")                     \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

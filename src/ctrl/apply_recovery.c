@@ -1,5 +1,6 @@
 /* The commands of a recovery, as drawn in recovery.h. */
 #include "base/array.h"
+#include "base/history_id.h"
 #include "base/mutant.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
@@ -9,6 +10,8 @@
 #define LOST_SNAPSHOTS_MAX (1ull << 32)
 #define LOST_VERSIONS_MAX (1ull << 32)
 #define VERSIONS_PER_SECOND_MAX (1ull << 20)
+#define RANDOM_MEMBERS (1u << 24)
+#define ID_BITS_BELOW_VERSION 11u /* Versions stay below 2^53, which every reader of JSON can represent. */
 
 bool ctrl_recovery_runs(const struct ctrl_view *v)
 {
@@ -56,13 +59,24 @@ static void begin_for_group(struct ctrl *c, uint64_t gid)
     }
 }
 
-/* The version also follows the clock, because another survivor may have been tried before this one. */
+/* Returns the first version of the history. Versions rank like the ids of histories, so nodes and mounts prefer the
+ * views of the later of two survivors. Incarnations are made from this version too. */
+static uint64_t first_version(const struct ctrl *c, uint64_t id)
+{
+    if (!history_is_random(id))
+        return MAX(c->view.version + LOST_VERSIONS_MAX, id * VERSIONS_PER_SECOND_MAX);
+    return MAX(c->view.version + VERSIONS_PER_SECOND_MAX, id >> ID_BITS_BELOW_VERSION);
+}
+
+/* Skips the numbers that the lost part of the log may have given out, and then a random amount, because another
+ * survivor may skip from the same point (P151). */
 static void begin_for_controller(struct ctrl *c, uint64_t id)
 {
     struct fs_snapshots *snapshots = &c->snapshots;
-    c->view.version = MAX(c->view.version + LOST_VERSIONS_MAX, id * VERSIONS_PER_SECOND_MAX);
-    c->member_next += LOST_MEMBERS_MAX;
-    snapshots->last_id += MUTANT(lost_snapshot_ids) ? 0 : LOST_SNAPSHOTS_MAX;
+    const uint32_t random = history_is_random(id) && !MUTANT(twin_controllers) ? (uint32_t)id : 0;
+    c->view.version = first_version(c, id);
+    c->member_next += LOST_MEMBERS_MAX + random % RANDOM_MEMBERS;
+    snapshots->last_id += MUTANT(lost_snapshot_ids) ? 0 : LOST_SNAPSHOTS_MAX + random;
     if (snapshots->pending.id)
         snapshots->pending.id = snapshots->last_id;
     ctrl_rows_put_snapshot_state(c);

@@ -29,7 +29,7 @@ struct recovery_fork {
 
 /* The last recovery of a group, or of the controller. Nodes are sent only `id` and `running`. */
 struct ctrl_recovery {
-    uint64_t id;      /* Its time at the survivor, in seconds since 1970. 0: there was none. */
+    uint64_t id;      /* Of the history that it has begun (base/history_id.h). 0: there was none. */
     uint64_t version; /* A report counts only if its node had this view. */
     bool running;
     bool acknowledged;

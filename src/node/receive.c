@@ -179,13 +179,22 @@ static void receive_mend(struct node *n, uint64_t conn, const struct msg *m)
         mender_reply(n, r, &m->mend);
 }
 
+/* True if the sender is a node that was given up. It speaks for a history that has ended (P151). Between the nodes of
+ * one machine no id is proven, and only a report names its node. */
+static bool is_from_lost_node(const struct node *n, const struct node_input *i)
+{
+    const struct msg *m = i->message;
+    const uint64_t node = !i->peer && m->kind == MSG_POLL && m->poll.has_report ? m->poll.report.node : i->peer;
+    return node && boot_epoch_is_lost(n, node) && !MUTANT(lost_node_orders);
+}
+
 void receive_message(struct node *n, const struct node_input *i)
 {
     const struct msg *m = i->message;
     struct replica *r;
     if (!of_our_cluster(n, i->conn, m))
         return;
-    if (identity_stands_by(n) && m->kind != MSG_IDENTITY && m->kind != MSG_BOOT_EPOCHS)
+    if ((identity_stands_by(n) || is_from_lost_node(n, i)) && m->kind != MSG_IDENTITY && m->kind != MSG_BOOT_EPOCHS)
         return;
     switch (m->kind) {
     case MSG_RAFT: receive_raft(n, i, &m->raft); break;

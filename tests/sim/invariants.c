@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <uthash.h>
 
+#include "base/history_id.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/usage.h"
 
@@ -294,7 +295,7 @@ static void shard_served(struct sim *s, struct group_truth *g, uint32_t shard, u
 static void check_serving(struct sim *s, struct sim_machine *m, const struct node_replica_info *i, const struct raft_status *st)
 {
     struct group_truth *g = group_of(s->truth, i);
-    if (st->applied <= g->applied || g->given_up || kv_recovery_id(i->kv) < g->rewound_s)
+    if (st->applied <= g->applied || g->given_up || history_time_s(kv_recovery_id(i->kv)) < g->rewound_s)
         return;
     g->applied = st->applied;
     imports_applied(s, s->truth->imports, i, st->applied);

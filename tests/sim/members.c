@@ -407,6 +407,8 @@ void members_check_delete(struct sim *s, uint64_t gid, uint64_t incarnation, uin
     const struct ctrl_group *g = v && gid ? ctrl_view_group(v, gid) : NULL;
     if (!v || (gid && (!g || g->incarnation != incarnation)))
         return; /* the whole group is over */
+    if (s->histories_fork) /* No configuration is recorded meanwhile. */
+        return;
     const struct raft_member *m = raft_config_member(&config_of(&s->members, gid, incarnation)->config, member);
     if (m && m->voter)
         sim_fail(s, "group %" PRIu64 ": member %" PRIu64 " deletes what it holds while its group counts on it", gid, member);

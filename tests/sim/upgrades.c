@@ -12,9 +12,9 @@
 
 /* The newest format of each release in tests/releases/commits, and of this one (tests/source/check-releases.sh).
  * Releases with the same format are the same program here, so they share an entry. */
-static const uint32_t formats[] = {FORMAT_FIRST,    FORMAT_UNREAD,  FORMAT_WATCHES, FORMAT_APPLICATIONS,
-                                   FORMAT_ROLLBACK, FORMAT_EXTENTS, FORMAT_SURVEY,  FORMAT_LOCAL_FILES,
-                                   FORMAT_NEWEST};
+static const uint32_t formats[] = {FORMAT_FIRST,        FORMAT_UNREAD,      FORMAT_WATCHES,
+                                   FORMAT_APPLICATIONS, FORMAT_ROLLBACK,    FORMAT_EXTENTS,
+                                   FORMAT_SURVEY,       FORMAT_LOCAL_FILES, FORMAT_NEWEST};
 _Static_assert(ARRAY_LEN(formats) == SIM_RELEASES, "SIM_RELEASES counts the formats");
 
 static unsigned oldest_release_with(uint32_t format)

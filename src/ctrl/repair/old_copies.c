@@ -1,6 +1,7 @@
 #include "ctrl/repair/old_copies.h"
 
 #include "base/disk_marks.h"
+#include "base/history_id.h"
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
@@ -125,15 +126,24 @@ bool old_copy_can_continue(const struct fleet *f, const struct ctrl_group *g)
 
 /* ---- the verdict ---- */
 
+/* True if the copy is known to have the group's current history. An equal clock id proves that only for a member that
+ * still has its vote, because a recovery takes the votes of all other copies (P151). */
+static bool has_same_history(const struct old_copy *c, const struct plan_leader *l)
+{
+    return c->history == l->group->recovery.id && (!history_is_ambiguous(c->history) || has_vote(l, c->member));
+}
+
 /* Compares the copy's last change with the last entry that the survivor had. In one history, an entry that is not later
  * than the end of a log is either in that log or was never committed (3.6.1 of the raft dissertation). */
-static enum old_copy_verdict compare(const struct old_copy *c, const struct ctrl_recovery *r)
+static enum old_copy_verdict compare(const struct old_copy *c, const struct plan_leader *l)
 {
-    if (c->history == r->id || MUTANT(old_copy_never_ahead))
+    const struct ctrl_recovery *r = &l->group->recovery;
+    if (has_same_history(c, l) || MUTANT(old_copy_never_ahead))
         return OLD_COPY_MAY_GO;
     if (!(c->flags & OLD_COPY_INSPECTED))
         return OLD_COPY_WAITS;
-    if (!r->fork.term || c->history != r->fork.parent || c->change_term == UINT64_MAX)
+    if (!r->fork.term || c->history != r->fork.parent || history_is_ambiguous(c->history) ||
+        c->change_term == UINT64_MAX)
         return OLD_COPY_MAY_BE_AHEAD;
     bool is_later = c->change_term != r->fork.term ? c->change_term > r->fork.term : c->change_index > r->fork.index;
     return is_later ? OLD_COPY_IS_AHEAD : OLD_COPY_MAY_GO;
@@ -159,19 +169,19 @@ static struct member_set healthy_voters(const struct fleet *f, const struct ctrl
 
 /* True if another old copy of the group is usable, and stays at least as long as this one. Of two copies that could
  * both go, the one with the lower id goes. */
-static bool other_old_copy_stays(const struct fleet *f, const struct old_copy_cursor *c, const struct ctrl_group *g)
+static bool other_old_copy_stays(const struct fleet *f, const struct old_copy_cursor *c, const struct plan_leader *l)
 {
     for (struct old_copy_cursor o = {0}; old_copies_next(f, &o);) {
-        if (o.copy.member == c->copy.member || !is_usable_member(&o.copy, g))
+        if (o.copy.member == c->copy.member || !is_usable_member(&o.copy, l->group))
             continue;
         if (o.copy.member > c->copy.member || !(c->copy.flags & OLD_COPY_USABLE) ||
-            compare(&o.copy, &g->recovery) != OLD_COPY_MAY_GO)
+            compare(&o.copy, l) != OLD_COPY_MAY_GO)
             return true;
     }
     return false;
 }
 
-/* The subject of an audit for an old copy. Its time is that of the recovery, so no earlier audit counts. */
+/* The subject of an audit for an old copy. The recovery's id stands for its time, so no earlier audit counts. */
 static struct copy_damage subject_for(const struct ctrl_group *g, uint64_t member)
 {
     return (struct copy_damage){.gid = g->gid, .member = member, .cause = DAMAGE_NO_ROOM, .wall_s = g->recovery.id};
@@ -197,7 +207,7 @@ enum old_copy_verdict old_copy_verdict(const struct fleet *f, const struct old_c
         return OLD_COPY_MAY_BE_AHEAD;
     const struct plan_leader leader = plan_leader(f->plan, &g, f->now_us);
     const bool is_member = ctrl_member_find(g.members, g.n, c->copy.member);
-    const enum old_copy_verdict compared = compare(&c->copy, &g.recovery);
+    const enum old_copy_verdict compared = compare(&c->copy, &leader);
     if (compared != OLD_COPY_MAY_GO)
         return is_member && !has_settled(f, &g, &leader) ? OLD_COPY_WAITS : compared;
     if (!has_settled(f, &g, &leader) || (is_member && !old_copy_missing_bytes(f, c)))
@@ -205,7 +215,7 @@ enum old_copy_verdict old_copy_verdict(const struct fleet *f, const struct old_c
     const struct member_set healthy = healthy_voters(f, &g, &leader);
     if (!member_set_has(&healthy, leader.replica->member))
         return OLD_COPY_HAS_BLOCKS;
-    if (healthy.n < 2 && (!is_member || !other_old_copy_stays(f, c, &g)))
+    if (healthy.n < 2 && (!is_member || !other_old_copy_stays(f, c, &leader)))
         return OLD_COPY_IS_SECOND;
     if (healthy.n >= 2 && (!is_member || c->copy.history != g.recovery.id))
         return OLD_COPY_MAY_GO;

@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include "base/history_id.h"
 #include "ctrl/plan/plan_recovery.h"
 #include "ctrl/status/outage_advice.h"
 
@@ -55,7 +56,7 @@ static void print_groups(const struct status *s, struct buf *out)
         struct tm parts;
         if (!is_shown(&g->group))
             continue;
-        if (gmtime_r(&(time_t){(time_t)g->group.recovery.id}, &parts))
+        if (gmtime_r(&(time_t){(time_t)history_time_s(g->group.recovery.id)}, &parts))
             strftime(date, sizeof(date), "%Y-%m-%d %H:%M", &parts);
         buf_printf(out, "%s%s (%s UTC)", separator, ctrl_group_name(g->group.gid, name), date);
         separator = ", ";
@@ -122,7 +123,7 @@ json_t *recovery_json(const struct status *s)
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         if (is_shown(&g->group))
             json_add(groups, json_pack("{s:o, s:o}", "gid", json_count(g->group.gid), "time_s",
-                                       json_count(g->group.recovery.id)));
+                                       json_count(history_time_s(g->group.recovery.id))));
         if (is_awaited(s, &g->group))
             json_add(awaited, json_count(g->group.gid));
     }

@@ -1,5 +1,6 @@
 /* `metrics`: what all nodes reported last, in Prometheus' text format (0.0.4): all samples of one name together, below its HELP and TYPE.
  * A silent node's samples are left out: an old number would pass for a new one. */
+#include "base/history_id.h"
 #include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/backups.h"
@@ -105,7 +106,8 @@ static void print_sample(const struct ctrl_report *r, const struct ctrl_report_m
     buf_printf(out, "%s", row->name);
     print_scope(r, m->scope, out);
     buf_printf(out, "%s} ", label);
-    print_value(m->value, m->id == CTRL_METRIC_LOOP_WORK, out);
+    const uint64_t value = m->id == CTRL_METRIC_RECOVERED ? history_time_s(m->value) : m->value;
+    print_value(value, m->id == CTRL_METRIC_LOOP_WORK, out);
 }
 
 static void print_histogram(const char *addr, enum traffic_kind kind, const struct latency *l, struct buf *out)

@@ -107,6 +107,10 @@ bool number_was_never_given(const struct op *o); /* KV_AS_INO names a number tha
 uint64_t number_take_arriving(struct op *o, const struct meta *replaced);
 bool number_is_taken(const struct op *o, uint64_t ino);
 uint64_t numbers_take(struct op *o, uint64_t count); /* Reserves so many, and returns the first. */
+#define LOST_NUMBERS_MAX (1ull << 32) /* Inode numbers that a shard has given out in the changes that it has lost. */
+/* Moves the shard's next number above all earlier ones, to the place that `random` chooses. The shard must have the
+ * revision of its new life already (move/life.c). */
+void numbers_jump(struct shard *s, uint32_t nshards, uint64_t random);
 enum rgkv_err op_numbers(struct op *o);
 void numbers_forget_grants(struct op *o, uint64_t dir); /* For a directory that is removed. */
 void numbers_prefetch(struct op *o);

@@ -3,8 +3,9 @@
  *     before FORMAT_INODES    the revision that made the file
  *     since                   life (11 bits) | 1 | serial (39 bits)
  *
- * The serial counts the numbers that the shard gave out. The life is 0 until the shard is abandoned and begins empty;
- * then it grows, as in a revision. The marker bit is never set in a revision: that would take 2^39 changes of a shard.
+ * The serial counts the numbers that the shard gave out. The life is 0 until the shard is abandoned or revived; then
+ * it grows, and the serial begins at a random place. The marker bit is never set in a revision: that would take 2^39
+ * changes of a shard.
  *
  * The number that programs see interleaves the serials of all shards, so it stays below 2^32 until a shard has given
  * out 2^32 / nshards numbers. A later life has its own range above 2^50, with room for 2^39 / nshards numbers of each
@@ -15,6 +16,7 @@
 #define INO_MARKER (1ull << (LIFE_SHIFT - 1))
 #define INO_SERIAL (INO_MARKER - 1)
 #define SHOWN_LATER_LIVES (1ull << 50)
+#define RANDOM_LIVES 64u
 
 uint64_t kv_ino_shown(uint64_t ino, uint32_t nshards)
 {
@@ -43,6 +45,19 @@ static uint64_t next_number(const struct op *o)
     if (o->k->format >= FORMAT_INODES)
         return shard | next_of(o->shard);
     return shard ^ (o->k->format >= FORMAT_DIR_PREFIXES ? o->revision & INO_REVISION : o->revision);
+}
+
+/* The new place is in one of the next 64 lives, in the lower half of the serials that programs see below 2^53. That
+ * makes 2^44 / nshards places. When the lives are used up, the numbers continue after a random gap. */
+void numbers_jump(struct shard *s, uint32_t nshards, uint64_t random)
+{
+    const uint64_t next = s->totals.next_number, serial = random / RANDOM_LIVES;
+    const uint64_t first_life = MAX((next >> LIFE_SHIFT) + 1, (s->revision & INO_REVISION) >> LIFE_SHIFT);
+    const uint64_t life = first_life + random % RANDOM_LIVES;
+    if (life <= INO_REVISION >> LIFE_SHIFT)
+        s->totals.next_number = life << LIFE_SHIFT | INO_MARKER | serial % (INO_MARKER / 2 / nshards);
+    else
+        s->totals.next_number = (next_of(s) + LOST_NUMBERS_MAX + serial % LOST_NUMBERS_MAX) | INO_MARKER;
 }
 
 static bool is_yet_to_come(const struct op *o, uint64_t ino)

@@ -2,19 +2,54 @@
  * shards still know them. So it begins a new life, and the epoch of that moment is in the high bits of its revisions,
  * its inode numbers and its time. That happens when it is abandoned (P19), and when it is revived (P34).
  *
- * Revisions also number versions, uploads, lock and owner sessions, renames, transactions and the events of watches. */
+ * Revisions also number versions, uploads, lock and owner sessions, renames, transactions and the events of watches.
+ *
+ * Two survivors that know nothing of each other get the same epoch. So each begins at a random revision of the life,
+ * and from FORMAT_HISTORIES on at a random inode number too (P151). */
 #include "base/mutant.h"
 #include "kv/expiry/lifetimes.h"
+#include "kv/fs/fs.h"
 #include "kv/lock/locks.h"
 #include "kv/move/move.h"
 #include "kv/watch/history.h"
 
 #define RANDOM_REVISIONS (1ull << 36) /* Far below the marker bit of fs/numbers.c. */
-#define LOST_NUMBERS_MAX (1ull << 32) /* Inode numbers that a shard has given out in the lost changes. */
 
 static uint64_t first_revision(uint64_t epoch) { return MUTANT(revision_reused) ? 0 : (epoch - 1) << LIFE_SHIFT; }
 /* A request from an earlier life is then too old to be executed (P5). */
 static uint64_t first_time_us(uint64_t epoch) { return (epoch - 1) << LIFE_TIME_SHIFT; }
+
+/* Returns the random number of a new life. Each replica of the group computes the same one. */
+static uint64_t draw(const struct kv *k, uint32_t shard)
+{
+    const uint64_t seed[] = {htole64(k->recovery_id), htole64(k->time_us), htole64(k->gid), htole64(shard)};
+    return hash64(bytes_of(seed, k->format >= FORMAT_HISTORIES ? sizeof(seed) : 2 * sizeof(*seed)));
+}
+
+static void jump_revision(struct kv *k, uint32_t shard, uint64_t epoch)
+{
+    struct shard *s = &k->shards[shard];
+    const uint64_t random = MUTANT(twin_revisions) ? 0 : draw(k, shard) % RANDOM_REVISIONS;
+    if (MUTANT(lost_revisions_reused))
+        return;
+    s->revision = MAX(s->revision + 1, first_revision(epoch) + random);
+    s->totals.root_changes = MAX(s->totals.root_changes + 1, s->revision);
+}
+
+/* Call it after jump_revision(). Before FORMAT_HISTORIES, a counter of 0 begins at the life of the revision. But files
+ * of earlier lives remain, so the numbers must not go back when the 11 bits of the life wrap around. */
+static void jump_inode_numbers(struct kv *k, uint32_t shard)
+{
+    struct shard *s = &k->shards[shard];
+    if (k->format >= FORMAT_HISTORIES) {
+        numbers_jump(s, k->nshards, MUTANT(twin_inode_numbers) ? 0 : draw(k, shard));
+        return;
+    }
+    uint64_t above = s->totals.next_number + LOST_NUMBERS_MAX;
+    s->totals.next_number = 0;
+    number_take(&(struct op){.k = k, .rows = &k->rows, .shard = s, .q = &(struct kv_request){.shard = shard}});
+    s->totals.next_number = MAX(s->totals.next_number, above);
+}
 
 void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch)
 {
@@ -22,6 +57,10 @@ void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch)
     s->revision = first_revision(epoch);
     s->clock_us = first_time_us(epoch);
     s->totals.root_changes = k->format >= FORMAT_INODES ? s->revision : 0; /* The count must not go back. */
+    if (epoch > 1 && k->format >= FORMAT_HISTORIES && !MUTANT(twin_empty_shards)) {
+        jump_revision(k, shard, epoch);
+        jump_inode_numbers(k, shard);
+    }
     index_backfill_begin(k, shard, true);
     if (epoch > 1)
         catalog_note_abandoned(k, shard);
@@ -33,28 +72,6 @@ static void delete_kind(struct kv *k, uint32_t shard, uint8_t kind)
 {
     struct rowkey from = row_kind(shard, kind), to = rowkey_end(from);
     overlay_delete_range(&k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-}
-
-/* An administrator may try one survivor, and then another that knows nothing of the first. Both get the same epoch, so
- * they begin at different revisions of it. */
-static void jump_revision(struct kv *k, struct shard *s, uint64_t epoch)
-{
-    const uint64_t seed[] = {htole64(k->recovery_id), htole64(k->time_us)};
-    if (MUTANT(lost_revisions_reused))
-        return;
-    s->revision = MAX(s->revision + 1, first_revision(epoch) + hash64(bytes_of(seed, sizeof(seed))) % RANDOM_REVISIONS);
-    s->totals.root_changes = MAX(s->totals.root_changes + 1, s->revision);
-}
-
-/* A counter of 0 begins at the life of the revision. But files of earlier lives remain, so the numbers must not go back
- * when the 11 bits of the life wrap around. */
-static void jump_inode_numbers(struct kv *k, uint32_t shard)
-{
-    struct shard *s = &k->shards[shard];
-    uint64_t above = s->totals.next_number + LOST_NUMBERS_MAX;
-    s->totals.next_number = 0;
-    number_take(&(struct op){.k = k, .rows = &k->rows, .shard = s, .q = &(struct kv_request){.shard = shard}});
-    s->totals.next_number = MAX(s->totals.next_number, above);
 }
 
 /* The files keep the time that they had left. */
@@ -103,7 +120,7 @@ static void end_lock_sessions(struct kv *k, uint32_t shard)
 
 void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch)
 {
-    jump_revision(k, &k->shards[shard], epoch);
+    jump_revision(k, shard, epoch);
     jump_inode_numbers(k, shard);
     if (!MUTANT(lost_sessions_stay))
         jump_time(k, shard, epoch);

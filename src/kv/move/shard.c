@@ -19,6 +19,7 @@
  *
  * IMPORT with a higher epoch is taken in every state but SERVING and SUSPENDED. It and DROP clear the shard's whole range themselves
  * (P10). A frozen shard's clock stands (P9); ACTIVATE and THAW let it go on from there (P18). */
+#include "base/history_id.h"
 #include "base/mutant.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/forest.h"
@@ -395,6 +396,9 @@ enum rgkv_err shards_suspend(struct kv *k, uint64_t recovery_id)
 {
     if (k->format < FORMAT_RECOVERY)
         return RGKV_INVALID;
+    /* The node may have chosen the id before it had applied an earlier recovery in its log. */
+    if (history_is_random(recovery_id) && recovery_id <= k->recovery_id)
+        recovery_id = history_next(k->recovery_id, 0, (uint32_t)recovery_id);
     k->recovery_id = MAX(recovery_id, k->recovery_id + 1);
     k->time_dirty = true;
     for (uint32_t i = 0; i < k->nshards; i++) {

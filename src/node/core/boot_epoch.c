@@ -19,7 +19,12 @@
  * A second process with the same node id would answer each such restart with its own. identity.c prevents that: it
  * decides whether the epoch of an unknown process is accepted.
  *
- * An epoch also carries the node's address, so nodes find each other even if all their addresses have changed. */
+ * An epoch also carries the node's address, so nodes find each other even if all their addresses have changed.
+ *
+ * A recovery gives a node up with a *mark*: an epoch of that node that no process has, and whose number is at least the
+ * id of the new history (P151). The node learns of it like a node that was set back. Until then it speaks for a history
+ * that was given up, and is ignored. If two nodes have given each other up, the later mark decides. */
+#include "base/history_id.h"
 #include "base/mutant.h"
 #include "node/internal.h"
 
@@ -317,28 +322,90 @@ static bool is_newer(const struct boot_epoch *s, const struct boot_epoch *mine)
     return s->number > mine->number || (s->number == mine->number && s->boot != mine->boot);
 }
 
+/* Returns the list's epoch of `node`, or NULL. */
+static const struct boot_epoch *listed(const struct msg_boot_epochs *m, uint64_t node)
+{
+    ARRAY_FOR_EACH(const struct boot_epoch, e, m->epochs, m->n)
+        if (e->node == node)
+            return e;
+    return NULL;
+}
+
+static bool is_mark(const struct boot_epoch *e) { return e && e->number && !e->boot; }
+
+/* True if the list comes from a history that this node has given up: the sender is marked as lost, and has not obeyed
+ * the mark yet. If the sender has given this node up too, exactly one of the two must yield, so the later mark decides.
+ * Marks from before FORMAT_HISTORIES have no order. Both nodes then yield, and the user must recover again. */
+static bool is_from_lost_history(const struct node *n, const struct msg_boot_epochs *m)
+{
+    const struct boot_epoch *ours = boot_epoch_of(n, m->node), *sender = listed(m, m->node);
+    const struct boot_epoch *theirs = listed(m, n->manifest.node);
+    if (!is_mark(ours) || (sender && sender->number > ours->number) || MUTANT(lost_node_marks))
+        return false;
+    return !is_mark(theirs) || (history_is_random(ours->number) && ours->number > theirs->number);
+}
+
+/* True if each of this node's current copies has a later history than the mark. Such a mark can arrive from a node that
+ * was never given up, because it has joined only the earlier history. */
+static bool is_outdated_mark(const struct node *n, const struct boot_epoch *e)
+{
+    bool has_copy = false;
+    ARRAY_FOR_EACH(const struct manifest_replica, r, n->manifest.replicas, n->manifest.n_replicas) {
+        if (!r->old && (!history_is_random(r->history.id) || r->history.id <= e->number))
+            return false;
+        has_copy |= !r->old;
+    }
+    return has_copy && is_mark(e) && !MUTANT(lost_marks_relayed);
+}
+
+/* Drops the marks of the history that this node leaves, because they would retire the nodes of the history that it
+ * joins. The epochs in that history's list replace them. An epoch with the number 0 is older than any other. */
+static void drop_marks(struct node *n, const struct msg_boot_epochs *m)
+{
+    for (unsigned i = 1; i < n->manifest.n_epochs && !MUTANT(lost_marks_kept); i++) {
+        struct boot_epoch *e = &n->manifest.epochs[i];
+        const struct boot_epoch *theirs = listed(m, e->node);
+        if (!is_mark(e))
+            continue;
+        e->number = theirs ? theirs->number : 0;
+        e->boot = theirs ? theirs->boot : 1;
+        n->epochs.peers[i].tag = tag_of(e);
+    }
+}
+
+/* Reacts to a newer epoch of this node in the list. */
+static void take_newer(struct node *n, const struct msg_boot_epochs *m, const struct boot_epoch *newer)
+{
+    if (!n->epochs.set_back && is_outdated_mark(n, newer)) {
+        advance(n, newer->number);
+        return;
+    }
+    if (!n->epochs.set_back && is_mark(newer))
+        drop_marks(n, m);
+    set_back(n, newer);
+}
+
 /* Two nodes that wait to accept each other would exchange replies without end, so an untrusted sender gets one only on
  * request. */
 void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg, bool trusted)
 {
     const struct msg_boot_epochs *m = &msg->epochs;
-    const struct boot_epoch *mine = own_epoch(n);
-    bool known = false;
+    const struct boot_epoch *mine = own_epoch(n), *told = listed(m, n->manifest.node);
     if (is_recovering(n)) /* The groups must first drop the lost nodes. */
         return;
-    for (unsigned i = 0; i < m->n; i++) {
-        const struct boot_epoch *s = &m->epochs[i];
-        if (s->node != n->manifest.node) {
-            if (mine && s->node && (trusted || s->node != m->node))
-                learn(n, s, s->node == m->node);
-            continue;
-        }
-        if (is_newer(s, mine)) {
-            set_back(n, s);
-            return;
-        }
-        known = mine && s->number == mine->number;
+    if (is_from_lost_history(n, m)) {
+        if (msg->id)
+            boot_epoch_announce_on(n, conn);
+        return;
     }
+    if (told && is_newer(told, mine)) {
+        take_newer(n, m, told);
+        return;
+    }
+    const bool known = told && mine && told->number == mine->number;
+    ARRAY_FOR_EACH(const struct boot_epoch, s, m->epochs, m->n)
+        if (mine && s->node && s->node != n->manifest.node && (trusted || s->node != m->node))
+            learn(n, s, s->node == m->node);
     if (known) {
         n->epochs.accepted = !n->epochs.outdated;
         n->epochs.restart_us = n->now_us;
@@ -383,6 +450,20 @@ void boot_epoch_give_up(struct node *n, uint64_t node)
     mark_lost(&lost);
     learn(n, &lost, true);
     advance(n, 0);
+}
+
+void boot_epoch_raise_marks(struct node *n, uint64_t history)
+{
+    bool has_changed = false;
+    for (unsigned i = 1; i < n->manifest.n_epochs && history_is_random(history) && !MUTANT(lost_counts); i++) {
+        struct boot_epoch *e = &n->manifest.epochs[i];
+        if (!is_mark(e) || e->number >= history)
+            continue;
+        e->number = history;
+        has_changed = true;
+    }
+    if (has_changed)
+        advance(n, 0); /* The changed list is announced to all peers. */
 }
 
 enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], unsigned n, struct buf *why)

@@ -43,6 +43,8 @@ bool boot_epoch_has_tag(const struct node *n, uint64_t node, uint32_t tag);  /* 
 bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag);
 void boot_epoch_give_up(struct node *n, uint64_t node);           /* If the node returns, all its copies become old. */
 bool boot_epoch_is_lost(const struct node *n, uint64_t node);     /* True if the node was given up. */
+/* Raises the number of each mark to the id of the history that this node has begun, unless that is a clock id. */
+void boot_epoch_raise_marks(struct node *n, uint64_t history);
 const char *boot_epoch_addr(const struct node *n, uint64_t node); /* NULL if none was learned in this run. */
 /* The address of a member of the view: the one that its node has announced in this run, or else the view's. */
 const char *boot_epoch_present_addr(const struct node *n, const struct ctrl_member *m);

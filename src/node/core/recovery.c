@@ -1,5 +1,7 @@
 #include "node/core/recovery.h"
 
+#include "base/history_id.h"
+#include "base/mutant.h"
 #include "node/core/first_command.h"
 #include "node/internal.h"
 
@@ -17,13 +19,14 @@ bool recovery_choose_format(struct manifest *m)
 static unsigned encode_entries(const struct node *n, const struct replica *r, struct blob *ret_entries[static 2])
 {
     const uint64_t id = r->desc.history.id;
+    const enum format format = history_is_random(id) ? FORMAT_HISTORIES : FORMAT_RECOVERY;
     if (n->manifest.format < FORMAT_RECOVERY)
         return 0;
     if (r->kv) {
-        ret_entries[0] = kv_command_encode(&(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_RECOVERY});
+        ret_entries[0] = kv_command_encode(&(struct kv_command){.kind = KV_FORMAT, .epoch = format});
         ret_entries[1] = kv_command_encode(&(struct kv_command){.kind = KV_RECOVER, .recovery_id = id});
     } else {
-        ret_entries[0] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_RECOVERY});
+        ret_entries[0] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_FORMAT, .epoch = format});
         const struct recovery_fork *f = &r->desc.history.fork;
         ret_entries[1] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_RECOVER,
                                                                     .recovery_id = id,
@@ -46,8 +49,28 @@ static unsigned encode_first_command(const struct node *n, const struct replica 
     return 1;
 }
 
-/* Gives the replica a new history, which forks from the old one at the end of its log. The ids of one history rise,
- * also if the clock is behind. */
+/* True if the replica has begun its history by the order with this ticket, which is 0 after `rgkvd --lost`. A replica
+ * that has stepped aside has the ticket too. */
+static bool has_begun_by_order(const struct replica *r, uint64_t ticket)
+{
+    return r->order.begun_us && r->order.ticket == ticket && (r->desc.alone || !r->desc.old) &&
+           history_is_random(r->desc.history.id);
+}
+
+/* Returns an id above `after` for the replica's new history. The groups that one run of `recover`, or one start,
+ * recovers on this node share an id if they can. Two such recoveries then rank the same way in each of their groups. */
+static uint64_t choose_id(struct node *n, const struct replica *r, uint64_t after)
+{
+    const uint64_t wall_s = node_wall_us(n) / 1000000u;
+    if (n->manifest.format < FORMAT_HISTORIES)
+        return MAX(wall_s, after + 1);
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        if (has_begun_by_order(n->replicas[i], r->order.ticket) && n->replicas[i]->desc.history.id > after)
+            return n->replicas[i]->desc.history.id;
+    return history_next(after, wall_s, MUTANT(twin_history_ids) ? 0 : (uint32_t)prng_next(&n->prng));
+}
+
+/* Gives the replica a new history, which forks from the old one at the end of its log. */
 static void begin_history(struct node *n, struct replica *r)
 {
     struct raft_status s;
@@ -55,11 +78,12 @@ static void begin_history(struct node *n, struct replica *r)
     const uint64_t parent = r->desc.history.id;
     if (n->manifest.format < FORMAT_RECOVERY)
         return;
-    r->desc.history.id = MAX(node_wall_us(n) / 1000000u, MAX(parent, r->order.newest_history) + 1);
+    r->desc.history.id = choose_id(n, r, MAX(parent, r->order.newest_history));
     if (n->manifest.format >= FORMAT_GUIDED)
         r->desc.history.fork = (struct recovery_fork){parent, s.last_index, raft_term_at(r->raft, s.last_index)};
     r->order.begun_us = n->now_us;
     replica_save_flags(n, r);
+    boot_epoch_raise_marks(n, r->desc.history.id);
 }
 
 void recovery_follow_history(struct node *n, struct replica *r)

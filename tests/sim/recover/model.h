@@ -137,6 +137,12 @@ void troubles_bring_back(struct sim *s, unsigned machine);
 void troubles_free_space(struct sim *s, struct sim_machine *m);
 bool troubles_draw_mishap(struct sim *s, unsigned one_in);
 
+/* ---- twice.c ---- */
+
+void recovery_on_both_sides(struct sim *s);
+void given_up_machine_returns(struct sim *s);
+void machine_of_lost_history_returns(struct sim *s);
+
 /* ---- admin.c ---- */
 
 void admins_begin(struct sim *s);

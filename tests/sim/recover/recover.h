@@ -4,6 +4,7 @@
  *   scenarios.c  the course of a run              troubles.c  what goes wrong, and how it ends
  *   changes.c    the files and settings written   admin.c     people who run `rgkvfs recover`
  *   trial.c      what a copy really holds         checks.c    the choice, the orders and the deletions
+ *   twice.c      two histories from one ancestor (P151), in scenarios of their own
  *
  * The simulator calls these functions only if `s->recovery` is set. */
 #ifndef RGKV_TESTS_SIM_RECOVER_H

@@ -224,10 +224,15 @@ static void damaged_logs(struct sim *s) { run(s, FOCUS_LOGS); }
 static void bad_blocks(struct sim *s) { run(s, FOCUS_BLOCKS); }
 
 #define WITH .nshards = 1, .as_daemons = true, .extra_s = 600
+#define TWICE .nshards = 2, .extra_s = 120
 const struct scenario scenarios_guided[] = {
     {"GU1", "Administrators recover a cluster from several troubles", .run = SCRIPT(any_troubles), .vary = vary, WITH},
     {"GU2", "Two administrators choose among three damaged logs", 3, -1, SCRIPT(damaged_logs), WITH},
     {"GU3", "Old copies on half-full disks repair the survivor", 3, 2000, SCRIPT(bad_blocks), .has_extents = true,
      WITH},
+    {"GU4", "Recoveries on both sides of a partition share no identity", 3, -1, SCRIPT(recovery_on_both_sides), TWICE},
+    {"GU5", "The survivor of an earlier recovery returns", 3, -1, SCRIPT(given_up_machine_returns), TWICE},
+    {"GU6", "A machine that has joined only the lost history returns", 4, -1, SCRIPT(machine_of_lost_history_returns),
+     TWICE},
     {0},
 };

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/history_id.h"
 #include "ctrl/repair/old_copies.h"
 #include "ctrl/repair/repair_plan.h"
 #include "ctrl/status/remedy.h"
@@ -43,7 +44,7 @@ static struct fleet report(struct fixture *f)
                                         .members = {{C, true, true}},
                                         .n_shards = 1,
                                         .shards = &shard};
-        struct ctrl_report_metric rows[OLD_COPY_ROWS] = {{1, CTRL_METRIC_RECOVERED, .value = RECOVERY},
+        struct ctrl_report_metric rows[OLD_COPY_ROWS] = {{1, CTRL_METRIC_RECOVERED, .value = group(f)->recovery.id},
                                                          {1, CTRL_METRIC_SHARDS_EXACT, .value = 1},
                                                          {1, CTRL_METRIC_BAD_ROWS, .value = f->bad_rows}};
         struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 3, rows};
@@ -61,9 +62,9 @@ static struct fleet report(struct fixture *f)
 }
 
 /* The restart shows that the fork is stored. */
-static int set_up(void **state)
+static struct fixture *recovered(uint64_t parent, uint64_t id)
 {
-    struct fixture *f = *state = mem_zalloc(sizeof(*f));
+    struct fixture *f = mem_zalloc(sizeof(*f));
     world_init(&f->w, 1);
     assert_int_equal(world_join(&f->w, GID, "a:1 b:1 c:1").err, RGKV_OK);
     world_bind(&f->w, GID, 1);
@@ -71,7 +72,8 @@ static int set_up(void **state)
     struct ctrl_command k = {CTRL_RECOVER,
                              .gid = GID,
                              .incarnation = group(f)->incarnation,
-                             .recovery_id = RECOVERY,
+                             .recovery_id = id,
+                             .fork_parent = parent,
                              .fork_index = FORK_INDEX,
                              .fork_term = FORK_TERM};
     assert_int_equal(world_do(&f->w, k).err, RGKV_OK);
@@ -88,6 +90,12 @@ static int set_up(void **state)
                                          .change_index = FORK_INDEX,
                                          .change_term = FORK_TERM,
                                          .flags = OLD_COPY_INSPECTED | OLD_COPY_USABLE};
+    return f;
+}
+
+static int set_up(void **state)
+{
+    *state = recovered(0, RECOVERY);
     return 0;
 }
 
@@ -180,6 +188,26 @@ static void a_copy_stays_unless_its_last_change_is_known_to_precede_the_fork(voi
     assert_int_equal(verdict(f, A), OLD_COPY_WAITS);
 }
 
+/* A copy with a clock id may be the survivor of another recovery in the same second. */
+static void P151_a_copy_can_be_compared_by_a_random_id_but_not_by_a_clock_id(void **state)
+{
+    const uint64_t first = history_next(0, 0, 1), second = history_next(first, 0, 1);
+    const struct {
+        uint64_t parent, group, copy;
+        enum old_copy_verdict verdict;
+    } cases[] = {
+        {0, RECOVERY, RECOVERY, OLD_COPY_MAY_BE_AHEAD}, {RECOVERY, first, RECOVERY, OLD_COPY_MAY_BE_AHEAD},
+        {0, first, first + 1, OLD_COPY_MAY_BE_AHEAD},   {first, second, first + 1, OLD_COPY_MAY_BE_AHEAD},
+        {0, first, first, OLD_COPY_NEEDS_AUDIT},        {first, second, first, OLD_COPY_NEEDS_AUDIT},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+        struct fixture *f = recovered(cases[i].parent, cases[i].group);
+        f->copies[0].history = cases[i].copy;
+        assert_int_equal(verdict(f, A), cases[i].verdict);
+        tear_down((void **)&f);
+    }
+}
+
 static void the_status_offers_to_free_space_before_it_offers_to_discard(void **state)
 {
     struct fixture *f = *state;
@@ -207,6 +235,7 @@ int main(void)
         TEST(a_copy_that_could_not_continue_goes_first),
         TEST(no_copy_goes_while_the_survivor_has_damage),
         TEST(a_copy_stays_unless_its_last_change_is_known_to_precede_the_fork),
+        TEST(P151_a_copy_can_be_compared_by_a_random_id_but_not_by_a_clock_id),
         TEST(the_status_offers_to_free_space_before_it_offers_to_discard),
     };
     return cmocka_run_group_tests_name("ctrl_old_copies", tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* A shard that is suspended and revived after a lost majority (P34). */
+#include "base/history_id.h"
 #include "kv/expiry/state.h"
 #include "kv/lock/state.h"
 #include "tests/unit/kv_help.h"
@@ -99,6 +100,44 @@ static void two_survivors_at_one_epoch_give_out_different_versions(void **state)
     assert_true(MAX(versions[0], versions[1]) - MIN(versions[0], versions[1]) > 1000000);
 }
 
+static void two_survivors_at_one_epoch_give_out_different_inode_numbers_below_2_to_the_53(void **state)
+{
+    uint64_t numbers[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        struct rig *r = rig_with_file();
+        recover(r, history_next(0, 0, i));
+        revive(r, 2, false);
+        assert_int_equal(run(r, ask(KV_PUT, "d/g")), RGKV_OK);
+        numbers[i] = attr_of(r, "d/g").ino;
+        assert_true(kv_ino_shown(numbers[i], 1) < UINT64_C(1) << 51);
+        rig_free(r);
+    }
+    assert_true(MAX(numbers[0], numbers[1]) - MIN(numbers[0], numbers[1]) > 1000000);
+}
+
+/* The node chose the second id before it had applied the first one, and its clock is behind. */
+static void an_id_that_is_raised_keeps_its_random_bits(void **state)
+{
+    struct rig *r = rig_with_file();
+    const uint64_t first = history_next(0, 2000000000, 7);
+    recover(r, first);
+    recover(r, history_next(0, 1900000000, 12345));
+    assert_true(kv_recovery_id(r->kv) > first);
+    assert_int_equal((uint32_t)kv_recovery_id(r->kv), 12345);
+    rig_free(r);
+}
+
+static void ids_rise_and_are_random_whatever_the_clock_says(void **state)
+{
+    const uint64_t clocks_s[] = {0, 1, 1800000000, UINT32_MAX, UINT64_MAX / 1000000};
+    for (unsigned i = 0; i < ARRAY_LEN(clocks_s) * ARRAY_LEN(clocks_s); i++) {
+        const uint64_t clock_id = clocks_s[i / ARRAY_LEN(clocks_s)], wall_s = clocks_s[i % ARRAY_LEN(clocks_s)];
+        const uint64_t first = history_next(clock_id, wall_s, UINT32_MAX), second = history_next(first, wall_s, 0);
+        assert_true(!history_is_random(clock_id) && history_is_random(first));
+        assert_true(clock_id < first && first < second);
+    }
+}
+
 static void a_ttl_keeps_the_time_that_it_had_left(void **state)
 {
     struct rig *r = rig_with_file();
@@ -158,15 +197,33 @@ static void inode_numbers_grow_when_the_bits_of_the_life_wrap_around(void **stat
     rig_free(r);
 }
 
+static void inode_numbers_grow_through_more_recoveries_than_the_lives_last_for(void **state)
+{
+    struct rig *r = rig_with_file();
+    uint64_t last = attr_of(r, "d/f").ino;
+    for (uint64_t epoch = 2; epoch < 120; epoch++) {
+        recover(r, epoch);
+        revive(r, epoch, true);
+        const uint64_t ino = attr_of(r, "d/f").ino;
+        assert_true(ino > last + 1000000 && ino >> INO_SHARD_BIT == 1);
+        last = ino;
+    }
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_command_of_a_move_ends_a_suspension),
         cmocka_unit_test(two_survivors_at_one_epoch_give_out_different_versions),
+        cmocka_unit_test(two_survivors_at_one_epoch_give_out_different_inode_numbers_below_2_to_the_53),
+        cmocka_unit_test(an_id_that_is_raised_keeps_its_random_bits),
+        cmocka_unit_test(ids_rise_and_are_random_whatever_the_clock_says),
         cmocka_unit_test(a_ttl_keeps_the_time_that_it_had_left),
         cmocka_unit_test(sessions_end_and_their_ephemeral_files_become_due),
         cmocka_unit_test(every_file_is_renumbered_once_and_keeps_its_version),
         cmocka_unit_test(inode_numbers_grow_when_the_bits_of_the_life_wrap_around),
+        cmocka_unit_test(inode_numbers_grow_through_more_recoveries_than_the_lives_last_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

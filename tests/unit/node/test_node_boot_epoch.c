@@ -1,4 +1,5 @@
 /* Boot epochs (P33): which messages a node admits, and how it reacts to a newer epoch of itself. */
+#include "base/history_id.h"
 #include "node/core/recovery.h"
 #include "tests/unit/node_outside.h"
 
@@ -152,6 +153,30 @@ static void P34_a_member_does_not_go_on_alone_while_another_one_is_left(void **s
     stop(&w);
 }
 
+/* This node has given the other one up with the mark `ours`. That node then sends the epoch `theirs` of this node. */
+static bool yields(uint64_t ours, struct boot_epoch theirs)
+{
+    struct outside w = with_epochs();
+    const struct boot_epoch list[] = {w.manifest.epochs[1], theirs};
+    w.manifest.epochs[1] = (struct boot_epoch){.node = OTHER_NODE, .number = ours, .addr = OTHER};
+    start(&w);
+    receive_epochs(&w, 1, list, ARRAY_LEN(list));
+    const bool is_old = w.n->manifest.replicas[0].old;
+    assert_int_equal(boot_epoch_is_lost(w.n, OTHER_NODE), !is_old);
+    stop(&w);
+    return is_old;
+}
+
+static void P151_a_node_that_was_given_up_is_obeyed_only_for_a_mark_that_is_not_earlier(void **state)
+{
+    const uint64_t unordered = UINT64_C(1) << 32, earlier = history_next(0, 0, 9), later = history_next(earlier, 0, 1);
+    assert_false(yields(later, (struct boot_epoch){.node = NODE, .number = earlier}));
+    assert_true(yields(earlier, (struct boot_epoch){.node = NODE, .number = later}));
+    assert_false(yields(earlier, (struct boot_epoch){.node = NODE, .number = unordered}));
+    assert_true(yields(unordered + 9, (struct boot_epoch){.node = NODE, .number = unordered}));
+    assert_false(yields(unordered, (struct boot_epoch){.node = NODE, .number = 9, .boot = 20})); /* A newer start. */
+}
+
 static void P34_only_the_last_node_raises_an_older_format(void **state)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));
@@ -176,6 +201,7 @@ int main(void)
         cmocka_unit_test(P33_epoch_0_is_ignored_before_the_cluster_has_epochs),
         cmocka_unit_test(P34_only_a_known_node_can_be_given_up),
         cmocka_unit_test(P34_a_member_does_not_go_on_alone_while_another_one_is_left),
+        cmocka_unit_test(P151_a_node_that_was_given_up_is_obeyed_only_for_a_mark_that_is_not_earlier),
         cmocka_unit_test(P34_only_the_last_node_raises_an_older_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
