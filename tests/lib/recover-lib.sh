@@ -11,6 +11,25 @@ recover_exits() {
 }
 reported() { grep -e "$1" "$work/report"; }
 
+# recover_ask NAME ARGUMENT...: starts the command on a terminal, where it waits at its question for `recover_confirm`.
+# Its output goes to $work/NAME.report.
+declare -A asker_pid
+recover_ask() {
+    : >"$work/$1.report"
+    python3 "$top_srcdir/tests/lib/confirm_later.py" "$work/$1.yes" "$rgkvfs" recover "${@:2}" >"$work/$1.report" &
+    asker_pid[$1]=$!
+    mount_pids+=($!)
+}
+has_asked() { grep -q "enter yes" "$work/$1.report"; }
+recover_confirm() { (cd "$work" && touch "${@/%/.yes}"); } # NAME...
+# recover_ends NAME STATUS
+recover_ends() {
+    wait "${asker_pid[$1]}"
+    local status=$?
+    sed 's/^/# /' "$work/$1.report"
+    [ $status = "$2" ]
+}
+
 copies_of() { echo "$work/node$1"/replicas/101-*; }
 append() { for n in $(seq "$1" "$2"); do echo "line-$n-" >>"$m/log" || die "append $n fails"; done; }
 has_lines() { seq -f 'line-%g-' "$1" | cmp - "$m/log"; }

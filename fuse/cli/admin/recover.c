@@ -118,18 +118,16 @@ static int finish_orders(struct recovery *r, int code_if_done)
 static int discard(struct recovery *r)
 {
     unsigned n = 0, needed = 0, machines = 0;
-    char group[32];
+    struct buf text = {0};
     ARRAY_FOR_EACH(const struct recover_machine, m, r->run.census.machines, r->run.census.n_machines)
         machines += m->is_named && m->state.node;
     for (struct copy_at at = {0}; recover_census_next_copy(&r->run.census, &at);) {
-        if (!at.machine->is_named || !at.copy->is_old || !at.copy->has_files)
-            continue;
-        const bool goes = recover_may_discard(&r->plan, &at);
-        printf("The old copy of %s on ", ctrl_group_name(at.copy->gid, group));
-        print_about(at.machine, goes ? " will be deleted." : " stays, because its group is down and may need it.");
-        n += goes;
-        needed += !goes;
+        const enum discard_verdict verdict = recover_judge_discard(&r->plan, &at);
+        n += verdict >= DISCARD_GROUP_WORKS;
+        needed += verdict == DISCARD_REFUSED;
     }
+    recover_plan_print_discards(&r->run.census, &r->plan, &text);
+    print_text(&text);
     if (!n && !needed)
         printf(machines ? "That machine has no old copy.\n" : "That machine does not answer.\n");
     if (!n)
@@ -213,14 +211,24 @@ static int without_nodes(const struct recovery *r)
     return has_answered || trouble ? COMMAND_REFUSED : COMMAND_DOWN;
 }
 
+static int with_several_clusters(const struct recovery *r)
+{
+    struct buf text = {0};
+    recover_print_clusters(&r->run.census, &text);
+    print_text(&text);
+    return COMMAND_REFUSED;
+}
+
 /* Surveys a node without peers, and returns true if it must be recovered through its directory. Such a node exits on
  * damage, and its service restarts it, so it may answer now and then. Returns false, so that the node keeps running,
- * if all groups work, if a copy lacks space, or if the node refuses this client or does not know MSG_RECOVER. */
+ * if all groups work, if several clusters answer, if a copy lacks space, or if the node refuses this client or does not
+ * know MSG_RECOVER. */
 static bool lone_node_is_down(struct recovery *r)
 {
     await_end_of(r, RECOVER_SURVEYING, clock_now_us() + LONE_SURVEY_US);
     make_plan(r);
-    bool stays = net_client_trouble(r->cluster.client) || recover_plan_count(&r->plan, RECOVER_WORKS) == r->plan.n;
+    bool stays = net_client_trouble(r->cluster.client) || recover_plan_count(&r->plan, RECOVER_WORKS) == r->plan.n ||
+                 r->run.phase == RECOVER_AMBIGUOUS;
     ARRAY_FOR_EACH(const struct recover_machine, m, r->run.census.machines, r->run.census.n_machines)
         stays |= m->reply_id && !m->knows_recover;
     for (struct copy_at at = {0}; recover_census_next_copy(&r->run.census, &at);)
@@ -239,6 +247,8 @@ static int make_attempts(struct recovery *r)
         await_end_of(r, RECOVER_SURVEYING, UINT64_MAX);
         if (!r->run.census.cluster)
             return without_nodes(r);
+        if (r->run.phase == RECOVER_AMBIGUOUS)
+            return with_several_clusters(r);
         make_plan(r);
         code = r->in->discard ? discard(r) : recover_groups(r);
     }

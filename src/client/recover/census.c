@@ -35,16 +35,23 @@ struct recover_machine *recover_census_add(struct recover_census *c, const char 
 
 /* ---- replies ---- */
 
+static void mention(struct recover_census *c, const char *addr)
+{
+    struct recover_machine *m = recover_census_add(c, addr);
+    if (m)
+        m->is_mentioned = true;
+}
+
 static void add_members(struct recover_census *c, const struct raft_config *config)
 {
     ARRAY_FOR_EACH(const struct raft_member, m, config->members, config->n)
-        recover_census_add(c, m->addr);
+        mention(c, m->addr);
 }
 
 static void add_mentioned(struct recover_census *c, const struct node_state *s)
 {
     ARRAY_FOR_EACH(const struct peer_state, p, s->peers, s->n_peers)
-        recover_census_add(c, p->addr);
+        mention(c, p->addr);
     ARRAY_FOR_EACH(const struct group_state_in_view, g, s->groups, s->n_groups)
         add_members(c, &g->members);
     ARRAY_FOR_EACH(const struct copy_state, copy, s->copies, s->n_copies)
@@ -58,6 +65,8 @@ static void take_state(struct recover_census *c, struct recover_machine *m, stru
     const struct recover_machine *same = recover_census_of_node(c, s.node);
     memcpy(m->host, s.host, sizeof(m->host));
     if (same && same != m && !strcmp(same->state.addr, s.addr)) {
+        m->is_mentioned = true;
+        c->machines[same - c->machines].is_first_contact |= m->is_first_contact;
         node_state_release(&s);
         return;
     }
@@ -129,15 +138,46 @@ static void watch_leader(struct recover_census *c, const struct copy_state *copy
  * when that time has passed since the census began. */
 void recover_census_watch_leaders(struct recover_census *c)
 {
-    for (struct copy_at at = {0}; recover_census_next_copy(c, &at);)
-        if (at.copy->leads && at.machine->state.now_us > at.machine->since_us + at.machine->state.election_us)
+    for (struct copy_at at = {0}; recover_census_next_copy(c, &at);) {
+        const struct recover_machine *m = at.machine;
+        if (at.copy->leads && m->since_us && m->state.now_us > m->since_us + m->state.election_us)
             watch_leader(c, at.copy);
+    }
+}
+
+void recover_census_forget_leaders(struct recover_census *c, uint64_t last_id)
+{
+    c->n_leaders = 0;
+    ARRAY_FOR_EACH(struct recover_machine, m, c->machines, c->n_machines) {
+        m->since_us = 0;
+        m->reply_id = MAX(m->reply_id, last_id);
+    }
 }
 
 bool recover_census_group_works(const struct recover_census *c, uint64_t gid, uint64_t incarnation)
 {
     ARRAY_FOR_EACH(const struct leader_watch, w, c->leaders, c->n_leaders)
         if (w->gid == gid && w->incarnation == incarnation && w->works)
+            return true;
+    return false;
+}
+
+bool recover_census_is_ambiguous(const struct recover_census *c)
+{
+    bool has_other = false, contact_has_own = false, contact_has_other = false;
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines) {
+        const bool is_other = m->state.cluster && m->state.cluster != c->cluster;
+        has_other |= is_other;
+        contact_has_other |= m->is_first_contact && is_other;
+        contact_has_own |= m->is_first_contact && m->state.cluster == c->cluster;
+    }
+    return contact_has_other || (has_other && !contact_has_own);
+}
+
+bool recover_census_awaits_stranger(const struct recover_census *c)
+{
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        if (m->is_first_contact && !m->state.node && !m->is_mentioned)
             return true;
     return false;
 }

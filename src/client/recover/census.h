@@ -11,8 +11,10 @@ struct recover_machine {
     bool has_answered;         /* At any time. Such a machine is never given up. */
     bool knows_recover;        /* Its release understands MSG_RECOVER. */
     bool is_named;             /* The user has named it. */
+    bool is_mentioned;         /* A node of the cluster lists this address, or answers at it and at another. */
+    bool is_first_contact;     /* The command was given its address, and has not learned it from a reply. */
     struct node_state state;   /* Its `node` is 0 if there is none, or if another address reaches the same node. */
-    uint64_t since_us;         /* The node's clock at its first state. */
+    uint64_t since_us;         /* The node's clock at its first state that counts. 0: there is none yet. */
     uint64_t replied_us, reply_id;
 };
 
@@ -22,7 +24,7 @@ struct leader_watch { /* A group works once a leader has applied all entries tha
 };
 
 struct recover_census { /* {0} is empty. */
-    uint64_t cluster;
+    uint64_t cluster; /* That of the first state. It is reliable only if the census is not ambiguous. */
     struct recover_machine *machines;
     struct leader_watch *leaders;
     unsigned n_machines, n_leaders;
@@ -39,12 +41,18 @@ struct recover_machine *recover_census_add(struct recover_census *c, const char 
 void recover_census_add_reply(struct recover_census *c, const char *addr, uint64_t id, struct bytes text,
                               uint64_t now_us);
 void recover_census_watch_leaders(struct recover_census *c); /* Takes one sample of each leader's progress. */
+/* Forgets which groups work. From now on, only replies to the requests after `last_id` can show that again. */
+void recover_census_forget_leaders(struct recover_census *c, uint64_t last_id);
 /* Marks the machines with this address, with or without its port, or with this host name. False: there is none. */
 bool recover_census_name(struct recover_census *c, struct bytes name);
 void recover_census_release(struct recover_census *c);
 
 bool recover_census_next_copy(const struct recover_census *c, struct copy_at *at);
 bool recover_census_group_works(const struct recover_census *c, uint64_t gid, uint64_t incarnation);
+/* True if nodes of several clusters have answered, and the first contacts do not single out the census's cluster. */
+bool recover_census_is_ambiguous(const struct recover_census *c);
+/* True if a first contact has sent no state, and no node mentions it. It may belong to another cluster. */
+bool recover_census_awaits_stranger(const struct recover_census *c);
 const struct recover_machine *recover_census_at(const struct recover_census *c, const char *addr);   /* Or NULL. */
 const struct recover_machine *recover_census_of_node(const struct recover_census *c, uint64_t node); /* Or NULL. */
 /* Returns a machine whose node gets replies from the node `node` or from `addr`, or NULL. */

@@ -225,12 +225,11 @@ static void add_group(struct recover_plan *p, uint64_t gid, uint64_t incarnation
 void recover_plan(const struct recover_census *c, struct recover_plan *ret_p)
 {
     const struct node_state *informed = best_informed(c);
-    const bool trusts_view = informed->view && recover_census_group_works(c, 0, 0);
-    *ret_p = (struct recover_plan){0};
+    *ret_p = (struct recover_plan){.has_current_view = informed->view && recover_census_group_works(c, 0, 0)};
     add_group(ret_p, 0, 0);
     ARRAY_FOR_EACH(const struct group_state_in_view, g, informed->groups, informed->n_groups)
         add_group(ret_p, g->gid, g->incarnation);
-    for (struct copy_at at = {0}; !trusts_view && recover_census_next_copy(c, &at);)
+    for (struct copy_at at = {0}; !ret_p->has_current_view && recover_census_next_copy(c, &at);)
         if (!at.copy->is_removed)
             add_group(ret_p, at.copy->gid, at.copy->incarnation);
     ARRAY_FOR_EACH(struct group_recovery, g, ret_p->groups, ret_p->n)
@@ -254,6 +253,16 @@ bool recover_plan_loses_nothing(const struct recover_plan *p)
             return false;
     }
     return true;
+}
+
+enum discard_verdict recover_judge_discard(const struct recover_plan *p, const struct copy_at *at)
+{
+    if (!at->machine->is_named || !at->copy->is_old || !at->copy->has_files)
+        return DISCARD_NOT_ASKED;
+    ARRAY_FOR_EACH(const struct group_recovery, g, p->groups, p->n)
+        if (g->gid == at->copy->gid && g->incarnation == at->copy->incarnation)
+            return g->verdict == RECOVER_WORKS ? DISCARD_GROUP_WORKS : DISCARD_REFUSED;
+    return p->has_current_view ? DISCARD_GROUP_IS_GONE : DISCARD_REFUSED;
 }
 
 void recover_plan_release(struct recover_plan *p)

@@ -36,12 +36,21 @@ struct group_recovery {
 struct recover_plan { /* It borrows the census, and is valid until that changes. The controller comes first. */
     struct group_recovery *groups;
     unsigned n;
+    bool has_current_view; /* The controller works, and `groups` are all the groups that it knows. */
+};
+
+enum discard_verdict {
+    DISCARD_NOT_ASKED,     /* The copy is not old, has no files, or is on a machine that the user has not named. */
+    DISCARD_REFUSED,       /* Nothing shows that the cluster can do without the copy. */
+    DISCARD_GROUP_WORKS,   /* The copy may go. */
+    DISCARD_GROUP_IS_GONE, /* The copy may go, but it may be the last one: a working controller lacks its group. */
 };
 
 void recover_plan(const struct recover_census *c, struct recover_plan *ret_p);
 void recover_plan_release(struct recover_plan *p);
 unsigned recover_plan_count(const struct recover_plan *p, enum recover_verdict verdict);
 bool recover_plan_loses_nothing(const struct recover_plan *p);
+enum discard_verdict recover_judge_discard(const struct recover_plan *p, const struct copy_at *at);
 /* Visits the copies that could take part in the group: those that have files, unless they are both removed and old. */
 bool recover_next_copy(const struct recover_census *c, const struct group_recovery *g, struct copy_at *at);
 /* True if `copy` may have a change that `survivor` would lack. */
@@ -52,6 +61,9 @@ bool recover_copy_is_ahead(const struct copy_state *copy, const struct copy_stat
 void recover_plan_print(const struct recover_census *c, const struct recover_plan *p, struct buf *out);
 /* Appends the addresses of the unreachable machines that the plan would give up, separated by commas. */
 void recover_plan_print_lost(const struct recover_census *c, const struct recover_plan *p, struct buf *out);
+/* Says which copies `recover --discard` would delete, and which stay. */
+void recover_plan_print_discards(const struct recover_census *c, const struct recover_plan *p, struct buf *out);
+void recover_print_clusters(const struct recover_census *c, struct buf *out); /* For an ambiguous census. */
 void recover_print_machine(const struct recover_machine *m, struct buf *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* The report that the user of `rgkvfs recover` confirms. */
+/* The reports that the user of `rgkvfs recover` reads and confirms. */
 #include <inttypes.h>
 
 #include "client/recover/plan.h"
@@ -189,6 +189,26 @@ static bool may_have_old_release(const struct recover_census *c)
     return true;
 }
 
+static bool has_survivor(const struct recover_plan *p, const struct recover_machine *machine)
+{
+    ARRAY_FOR_EACH(const struct group_recovery, g, p->groups, p->n)
+        if (g->survivor.machine == machine && g->verdict >= RECOVER_NEEDS_NAMES)
+            return true;
+    return false;
+}
+
+/* Says when the lost machines may start again. Nothing on their disks shows that they were given up, so they serve
+ * whenever they have a quorum of their own, until a survivor tells them. */
+static void print_return(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
+{
+    unsigned survivors = 0;
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        if (has_survivor(p, m))
+            print_around(survivors++ ? ", " : "Afterwards, start them only while they can reach ", m, "", out);
+    buf_printf(out, ".\nOtherwise they may form a second cluster, which serves old files, and whose writes this "
+                    "cluster never receives.\n");
+}
+
 void recover_plan_print(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
 {
     unsigned lost = 0;
@@ -199,9 +219,44 @@ void recover_plan_print(const struct recover_census *c, const struct recover_pla
     ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
         if (is_given_up(p, m))
             print_around(lost++ ? ", " : "\nThese machines must stay off until the recovery has ended: ", m, "", out);
-    if (lost)
-        buf_printf(out, ".\nIf you can start them, or if only their network has failed, repair that instead.\n");
-    if (lost && may_have_old_release(c))
+    if (!lost)
+        return;
+    buf_printf(out, ".\n");
+    print_return(c, p, out);
+    if (may_have_old_release(c))
         buf_printf(out, "Install release %s on them before they return: an older release may delete their copies.\n",
                    FORMAT_RELEASE(FORMAT_GUIDED));
+    buf_printf(out, "If you can start them now, or if only their network has failed, repair that instead.\n");
+}
+
+/* ---- other reports ---- */
+
+void recover_plan_print_discards(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
+{
+    static const char *const fates[] = {
+        [DISCARD_REFUSED] = " stays, because its group is down and may need it.\n",
+        [DISCARD_GROUP_WORKS] = " will be deleted.\n",
+        [DISCARD_GROUP_IS_GONE] = " will be deleted. The cluster no longer has that group, so this may be the LAST "
+                                  "COPY of its files.\n",
+    };
+    for (struct copy_at at = {0}; recover_census_next_copy(c, &at);) {
+        const enum discard_verdict verdict = recover_judge_discard(p, &at);
+        char group[32];
+        if (verdict == DISCARD_NOT_ASKED)
+            continue;
+        buf_printf(out, "The old copy of %s", ctrl_group_name(at.copy->gid, group));
+        print_around(" on ", at.machine, fates[verdict], out);
+    }
+}
+
+void recover_print_clusters(const struct recover_census *c, struct buf *out)
+{
+    buf_printf(out, "Nodes of several clusters answer:\n");
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        if (m->state.cluster) {
+            print_around("    ", m, ": ", out);
+            buf_printf(out, "cluster %016" PRIx64 "\n", m->state.cluster);
+        }
+    buf_printf(out, "Nothing was changed. Run this command with --cluster=ADDRESS, and give one machine of the cluster "
+                    "that you mean.\n");
 }

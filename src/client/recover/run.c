@@ -54,14 +54,24 @@ static void inspect(struct recover_run *r, const struct recover_plan *p)
                 send_step(r, at.machine, step_for(r, RECOVER_INSPECT, at.copy));
 }
 
-/* Returns the time after which the survey ends with this plan. */
-static uint64_t survey_us(const struct recover_plan *p, uint64_t election_us)
+static uint64_t longest_election_us(const struct recover_census *c)
 {
-    if (recover_plan_count(p, RECOVER_WORKS) == p->n)
+    uint64_t election_us = 0;
+    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
+        election_us = MAX(election_us, m->state.election_us);
+    return election_us;
+}
+
+static uint64_t down_us(const struct recover_census *c) { return DOWN_US + 2 * longest_election_us(c); }
+
+/* Returns the time after which the survey ends with this plan. */
+static uint64_t survey_us(const struct recover_census *c, const struct recover_plan *p)
+{
+    if (recover_plan_count(p, RECOVER_WORKS) == p->n && !recover_census_awaits_stranger(c))
         return 0;
     if (recover_plan_count(p, RECOVER_UNINSPECTED))
         return INSPECTION_US;
-    return recover_plan_count(p, RECOVER_STARTS) ? START_US : DOWN_US + 2 * election_us;
+    return recover_plan_count(p, RECOVER_STARTS) ? START_US : down_us(c);
 }
 
 /* One tick of the survey: forgets unreachable machines, plans again, and ends the phase when its time is up. Because
@@ -69,18 +79,19 @@ static uint64_t survey_us(const struct recover_plan *p, uint64_t election_us)
 static void survey(struct recover_run *r, uint64_t now_us)
 {
     struct recover_plan p;
-    uint64_t election_us = 0;
     r->begun_us = r->requests ? r->begun_us : now_us;
     ARRAY_FOR_EACH(struct recover_machine, m, r->census.machines, r->census.n_machines) {
         if (now_us > m->replied_us + SILENT_US)
             node_state_release(&m->state);
-        election_us = MAX(election_us, m->state.election_us);
+        m->is_first_contact |= !r->requests;
     }
     recover_census_watch_leaders(&r->census);
     recover_plan(&r->census, &p);
-    if (now_us >= r->begun_us + survey_us(&p, election_us))
+    if (recover_census_is_ambiguous(&r->census))
+        r->phase = now_us >= r->begun_us + DOWN_US / 2 ? RECOVER_AMBIGUOUS : RECOVER_SURVEYING; /* Others may reply. */
+    else if (now_us >= r->begun_us + survey_us(&r->census, &p))
         r->phase = RECOVER_SURVEYED;
-    else if (now_us >= r->begun_us + DOWN_US / 2 + election_us)
+    else if (now_us >= r->begun_us + down_us(&r->census) / 2)
         inspect(r, &p);
     recover_plan_release(&p);
 }
@@ -127,21 +138,23 @@ void recover_run_confirm(struct recover_run *r, const struct recover_plan *p, ui
     r->begun_us = now_us + RECHECK_US;
 }
 
-bool recover_may_discard(const struct recover_plan *p, const struct copy_at *at)
+/* Begins to observe the groups from scratch. */
+static void observe_again(struct recover_run *r, uint64_t now_us)
 {
-    ARRAY_FOR_EACH(const struct group_recovery, g, p->groups, p->n)
-        if (g->gid == at->copy->gid && g->verdict != RECOVER_WORKS)
-            return false;
-    return at->machine->is_named && at->copy->is_old && at->copy->has_files;
+    recover_census_forget_leaders(&r->census, first_id(r) + r->requests);
+    r->observed_us = now_us;
 }
 
 void recover_run_discard(struct recover_run *r, const struct recover_plan *p, uint64_t now_us)
 {
-    for (struct copy_at at = {0}; recover_census_next_copy(&r->census, &at);)
-        if (recover_may_discard(p, &at))
-            add_order(r, r->n_orders, RECOVER_DISCARD, at);
+    for (struct copy_at at = {0}; recover_census_next_copy(&r->census, &at);) {
+        const enum discard_verdict verdict = recover_judge_discard(p, &at);
+        if (verdict >= DISCARD_GROUP_WORKS)
+            add_order(r, r->n_orders, RECOVER_DISCARD, at)->confirmed = verdict;
+    }
     r->phase = RECOVER_ORDERING;
     r->begun_us = now_us;
+    observe_again(r, now_us);
 }
 
 static bool missing_machine_is_back(const struct recover_run *r)
@@ -206,6 +219,32 @@ static void send_order(struct recover_run *r, const struct recover_order *o)
     buf_release(&lost);
 }
 
+/* True if the current observation shows again why the order's copy may go. */
+static bool discard_is_justified(struct recover_run *r, const struct recover_order *o)
+{
+    struct recover_plan p;
+    bool is_justified = false;
+    recover_census_watch_leaders(&r->census);
+    recover_plan(&r->census, &p);
+    for (struct copy_at at = {0}; recover_census_next_copy(&r->census, &at);)
+        if (at.machine == &r->census.machines[o->machine] && at.copy->gid == o->message.gid &&
+            at.copy->member == o->message.member)
+            is_justified = recover_judge_discard(&p, &at) == o->confirmed;
+    recover_plan_release(&p);
+    return is_justified;
+}
+
+/* Sends a RECOVER_DISCARD once it is justified. Each message needs an observation of its own, because a node may ignore
+ * the order for a long time. Returns the next phase. */
+static enum recover_phase try_discard(struct recover_run *r, const struct recover_order *o, uint64_t now_us)
+{
+    if (discard_is_justified(r, o)) {
+        observe_again(r, now_us);
+        send_order(r, o);
+    }
+    return now_us > r->observed_us + down_us(&r->census) ? RECOVER_OVERTAKEN : RECOVER_ORDERING;
+}
+
 /* Repeats the first order that has not been obeyed. Returns the next phase. */
 static enum recover_phase give_orders(struct recover_run *r, uint64_t now_us)
 {
@@ -220,6 +259,8 @@ static enum recover_phase give_orders(struct recover_run *r, uint64_t now_us)
     if (now_us > heard_us + ORDER_US ||
         now_us > r->begun_us + (o->message.step == RECOVER_DISCARD ? DISCARD_US : ORDER_US))
         return RECOVER_STUCK;
+    if (o->message.step == RECOVER_DISCARD)
+        return try_discard(r, o, now_us);
     if (now_us >= r->begun_us)
         send_order(r, o);
     return RECOVER_ORDERING;

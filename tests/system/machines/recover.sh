@@ -44,11 +44,14 @@ check "the loss is reported" reported "LOST: .* later change.* on .*${node_addr[
 check "the controller is left alone" reported "The controller works"
 check "a machine that answers is not given up" recover_exits 1 --lost "${node_addr[1]},${node_addr[3]}" --yes
 check_fails "no order was given so far" grep -e "steps aside" -e "was chosen" "$work"/node[12].log
-"$rgkvfs" recover --lost "${node_addr[3]}" --yes "$m" >"$work/second" 2>&1 &
-second=$!
-check "the group is recovered" recover_exits 0 --lost "${node_addr[3]}" --yes
-wait $second
-check_same "a second command at the same time succeeds too" $? 0
+recover_ask first --cluster="$controllers" --lost "${node_addr[3]}"
+recover_ask second --lost "${node_addr[3]}" "$m"
+must wait_until 60 has_asked first
+must wait_until 60 has_asked second
+recover_confirm first second
+check "the group is recovered" recover_ends first 0
+check "a second command with the same plan succeeds too" recover_ends second 0
+check "one command has noticed the other" grep "The cluster has changed meanwhile" "$work"/{first,second}.report
 check_same "one copy has continued, once" "$(cat "$work"/node[12].log | grep -c "was chosen")" 1
 check "the files of the intact log are served" wait_until 30 has_lines 20
 
@@ -66,6 +69,17 @@ node_again 3
 check "a restart keeps the copy" wait_until 30 status_prints "recover --discard ${node_addr[3]}"
 check "--discard needs a confirmation" recover_exits 1 --discard "${node_addr[3]}"
 check "the copy is still there" has_copies 3 2
+recover_ask late --cluster="$controllers" --discard "${node_addr[3]}"
+must wait_until 60 has_asked late
+node_kill 1
+node_kill 2
+recover_confirm late
+check "--discard fails if the group goes down before the confirmation" recover_ends late 1
+check "it says why" grep "stays, because its group is down" "$work/late.report"
+check "it has deleted nothing" has_copies 3 2
+node_again 1
+node_again 2
+must wait_until 60 is_healthy 3
 check "--discard succeeds" recover_exits 0 --discard "${node_addr[3]}" --yes
 check "it has deleted the copy" has_copies 3 1
 check "it has left the other machine alone" has_copies 1 2
