@@ -105,17 +105,13 @@ static void check_gap(struct subscription *s)
     s->gap_from_ns = 0;
 }
 
-static void record_loss(struct mount *m)
-{
-    replay_record(m, EOVERFLOW, "changes came faster than they could be reported; watchers get one event for them all");
-}
-
 static void take_event(struct subscription *s, const struct watch_event *e)
 {
     if (steps_add_event(&s->all->queue, e))
         return;
     if (!s->all->overflowed)
-        record_loss(s->all->m);
+        replay_record(s->all->m, EOVERFLOW,
+                      "changes came faster than they could be reported; watchers get one event for them all");
     s->all->overflowed = true;
     s->catch_up = CATCH_UP_ALWAYS;
 }
@@ -129,7 +125,9 @@ static void take_end(struct subscription *s, const struct watch_report *r)
         replay_record(s->all->m, rgkv_err_errno(r->err), *r->why ? r->why : rgkv_err_sentence(r->err));
     }
     if (r->end == WATCH_END_LOST)
-        record_loss(s->all->m);
+        replay_record(s->all->m, EOVERFLOW,
+                      "the cluster no longer has the list of recent changes, because of a recovery or because this "
+                      "mount fell behind; watchers get one event for them all");
     if (r->end == WATCH_END_LOST || r->end == WATCH_END_MOVED)
         start_for_node(s, r->end == WATCH_END_LOST ? CATCH_UP_ALWAYS : CATCH_UP_IF_CHANGED);
 }

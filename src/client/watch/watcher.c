@@ -1,7 +1,8 @@
 #include "client/watch/internal.h"
 
 #define NOT_RESUMABLE "the cluster does not have the events after that revision"
-#define LOST "events were lost: the watch fell further behind than the cluster's history goes"
+#define LOST                                                                                                           \
+    "events were lost: the watch fell further behind than the cluster's history goes, or its group was recovered"
 
 struct watcher *watcher_new(const struct client *engine)
 {

@@ -20,6 +20,23 @@ static void add_reinstalled(struct status *s, const struct status_machine *m)
     advise_replacement(s, m, p);
 }
 
+/* True if a recovery has continued a group without this machine: the controller lists its member as a voter, but the
+ * leader does not. A member also loses its vote to a successor on its own machine, which does not count. */
+static bool was_given_up(const struct status *s, const struct status_machine *m)
+{
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
+        const struct plan_leader leader = plan_leader(s->plan, &g->group, s->now_us);
+        ARRAY_FOR_EACH(const struct ctrl_member, member, g->group.members, g->group.n) {
+            const struct ctrl_member *next = ctrl_member_successor(g->group.members, g->group.n, member->id);
+            const struct ctrl_report_member *known = plan_member(&leader, member->id);
+            if (leader.replica && member->node == m->node && member->state == CTRL_MEMBER_IN && !member->non_voter &&
+                !(known && known->voter) && !(next && !strcmp(next->addr, member->addr)))
+                return true;
+        }
+    }
+    return false;
+}
+
 static void add_lost(struct status *s, const struct status_machine *m)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s has been silent for %s", m->addr,
@@ -31,7 +48,9 @@ static void add_lost(struct status *s, const struct status_machine *m)
         advise_outage(s, stuck, p);
         return;
     }
-    if (m->silent_us < REBOOT_US)
+    if (was_given_up(s, m))
+        buf_printf(&p->detail, "A recovery has given it up. Start it only while it can reach the recovered machines.");
+    else if (m->silent_us < REBOOT_US)
         remedy_add(p, REMEDY_WAIT, NULL, "If it is rebooting, wait: it catches up by itself.");
     advise_start(p, m->addr);
     advise_network(p, m->addr);
