@@ -1,6 +1,7 @@
 #include "client/recover/plan.h"
 
 #include "base/array.h"
+#include "base/history_id.h"
 #include "base/mutant.h"
 
 bool recover_next_copy(const struct recover_census *c, const struct group_recovery *g, struct copy_at *at)
@@ -140,9 +141,17 @@ static bool has_healthy_quorum(const struct recover_census *c, const struct grou
 
 /* ---- the loss ---- */
 
+/* Two recoveries can share a clock id (P151), so that id proves nothing about a copy that has left its group. */
+bool recover_copies_are_comparable(const struct copy_state *copy, const struct copy_state *survivor)
+{
+    return copy->history == survivor->history &&
+           (copy == survivor || !copy->is_old || !history_is_ambiguous(copy->history));
+}
+
 bool recover_copy_is_ahead(const struct copy_state *copy, const struct copy_state *survivor)
 {
-    return copy->history != survivor->history || raft_entry_is_before(survivor->found.reach, copy->found.change);
+    return !recover_copies_are_comparable(copy, survivor) ||
+           raft_entry_is_before(survivor->found.reach, copy->found.change);
 }
 
 /* True if the survivor has every acknowledged change. Each such change is in the logs of a quorum, so none is lost if a

@@ -53,6 +53,8 @@ bool recover_plan_loses_nothing(const struct recover_plan *p);
 enum discard_verdict recover_judge_discard(const struct recover_plan *p, const struct copy_at *at);
 /* Visits the copies that could take part in the group: those that have files, unless they are both removed and old. */
 bool recover_next_copy(const struct recover_census *c, const struct group_recovery *g, struct copy_at *at);
+/* True if the two copies are known to have one history, so that positions in their logs can be compared. */
+bool recover_copies_are_comparable(const struct copy_state *copy, const struct copy_state *survivor);
 /* True if `copy` may have a change that `survivor` would lack. */
 bool recover_copy_is_ahead(const struct copy_state *copy, const struct copy_state *survivor);
 

@@ -59,9 +59,10 @@ static void print_copies(const struct recover_census *c, const struct group_reco
 static void print_lost_changes(const struct copy_at *at, const struct copy_state *survivor, struct buf *out)
 {
     const uint64_t last = at->copy->found.change.index, reach = survivor->found.reach.index;
-    if (at->copy->history == survivor->history && last == reach + 1)
+    const bool is_comparable = recover_copies_are_comparable(at->copy, survivor);
+    if (is_comparable && last == reach + 1)
         buf_printf(out, "  LOST: one later change");
-    else if (at->copy->history == survivor->history && last > reach)
+    else if (is_comparable && last > reach)
         buf_printf(out, "  LOST: up to %" PRIu64 " later changes", last - reach);
     else
         buf_printf(out, "  MAY BE LOST: later changes");

@@ -62,6 +62,16 @@ static void the_later_changes_of_another_copy_are_counted(void **state)
     expect(w, true, "LOST: up to 3 later changes on a:1. Its copy stays on its disk.");
 }
 
+static void an_old_copy_with_the_same_clock_id_may_have_other_changes(void **state)
+{
+    struct world *w = *state;
+    stop_group(w);
+    copy_on(w, A)->is_old = true;
+    copy_on(w, A)->history = copy_on(w, B)->history = 1700000000;
+    print(w, "c", recover_plan_print);
+    expect(w, true, "MAY BE LOST: later changes on a:1.");
+}
+
 static void the_suggested_command_names_all_lost_machines(void **state)
 {
     struct world *w = *state;
@@ -110,6 +120,7 @@ int main(void)
         TEST(without_lost_machines_none_must_stay_off),
         TEST(a_single_survivor_may_have_missed_changes),
         TEST(the_later_changes_of_another_copy_are_counted),
+        TEST(an_old_copy_with_the_same_clock_id_may_have_other_changes),
         TEST(the_suggested_command_names_all_lost_machines),
         TEST(each_old_copy_is_listed_with_its_fate),
         TEST(the_copy_of_an_unknown_group_may_be_the_last),
