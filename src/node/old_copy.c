@@ -1,8 +1,11 @@
 #include "node/old_copy.h"
 
+#include "base/history_id.h"
 #include "base/mutant.h"
 #include "node/internal.h"
 #include "node/lifecycle.h"
+
+#define TOMBSTONE_FRESH_US 30000000u /* Far longer than the time from a removal to its tombstone. */
 
 /* Copies the replica's group from the view. False: the view lacks the group. */
 static bool find_group(const struct node *n, const struct replica *r, struct ctrl_group *ret_g)
@@ -12,7 +15,8 @@ static bool find_group(const struct node *n, const struct replica *r, struct ctr
 
 /* True if the copy has missed its group's last recovery. A returning machine may see a tombstone before it learns that
  * it was given up, so the history decides even for a copy that is not marked as old.
- * Older manifests store no history, and there only the mark can be trusted. */
+ * Older manifests store no history, and there only the mark can be trusted. The survivor of a recovery with a clock id
+ * counts as former too, because another recovery may have had the same id (P151). */
 static bool is_former(const struct node *n, const struct replica *r)
 {
     struct ctrl_group g;
@@ -20,7 +24,8 @@ static bool is_former(const struct node *n, const struct replica *r)
         return false;
     if (r->desc.kept || !n->view.version || !find_group(n, r, &g))
         return r->desc.old;
-    return g.recovery.id != r->desc.history.id && (r->desc.old || n->manifest.format >= FORMAT_GUIDED);
+    const bool may_be_twin = history_is_ambiguous(r->desc.history.id) && r->desc.history.fork.term;
+    return (g.recovery.id != r->desc.history.id || may_be_twin) && (r->desc.old || n->manifest.format >= FORMAT_GUIDED);
 }
 
 bool old_copy_has_tombstone(const struct node *n, const struct replica *r)
@@ -31,18 +36,47 @@ bool old_copy_has_tombstone(const struct node *n, const struct replica *r)
     return false;
 }
 
+/* True unless the copy is known to be empty, incomplete, damaged or old. */
+static bool may_be_intact(const struct replica *r)
+{
+    const bool is_usable = r->state == REPLICA_RUNNING ? r->applied.index : r->state == REPLICA_OPENING;
+    return is_usable && replica_has_files(r) && !r->desc.blank && !r->desc.rebuilding && !r->desc.old &&
+           !r->desc.alone && !r->faults.damaged;
+}
+
+/* True if a copy that may be intact was removed while it had no contact with its group. Its tombstone shows only that
+ * the group could do without it at that time. The other copies may have been lost or damaged since. */
+static bool was_removed_in_absence(const struct node *n, const struct replica *r)
+{
+    struct ctrl_group g;
+    const bool has_contact = r->healths.led_us && n->now_us < r->healths.led_us + TOMBSTONE_FRESH_US;
+    return n->manifest.format >= FORMAT_GUIDED && !has_contact && may_be_intact(r) && find_group(n, r, &g);
+}
+
 /* A kept copy leaves the node's list of replicas in the reports, so the controller forgets the tombstone, and the node
  * can become a member of the same group again. */
+static void keep(struct node *n, struct replica *r)
+{
+    r->desc.kept = n->view_state.saving = true;                /* No report goes out until the manifest is durable. */
+    n->manifest.view = MAX(n->manifest.view, n->view.version); /* Older views still list the member. */
+    replica_save_flags(n, r);
+}
+
 void old_copy_obey_tombstone(struct node *n, struct replica *r)
 {
-    if (!is_former(n, r)) {
-        lifecycle_delete(n, r);
-    } else if (!r->desc.old && !r->desc.alone) {
+    if (is_former(n, r)) {
+        if (!r->desc.old && !r->desc.alone)
+            lifecycle_step_aside(n, r);
+        else if (!r->desc.kept && !r->desc.alone && n->manifest.format >= FORMAT_GUIDED)
+            keep(n, r);
+    } else if (was_removed_in_absence(n, r)) {
+        node_event(n, "group %lu: member %lu was removed while away: its files stay until the group is healthy",
+                   r->desc.gid, r->desc.member);
+        r->desc.kept = true; /* No manifest may call it old without this, or the next start would delete it. */
         lifecycle_step_aside(n, r);
-    } else if (!r->desc.kept && !r->desc.alone && n->manifest.format >= FORMAT_GUIDED) {
-        r->desc.kept = n->view_state.saving = true; /* No report goes out until the manifest is durable. */
-        n->manifest.view = MAX(n->manifest.view, n->view.version); /* Older views still list the member. */
-        replica_save_flags(n, r);
+        keep(n, r);
+    } else {
+        lifecycle_delete(n, r);
     }
 }
 

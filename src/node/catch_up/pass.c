@@ -12,6 +12,9 @@
  * up to 256 MiB, and sends about 64 bytes for each range. Where the member has no rows, the leader sends no list.
  * A pass that began before FORMAT_MENDING reads all rows, and offers each range in a DIGEST of its own.
  *
+ * If the group has a damaged copy, the leader first lists its whole snapshot, and sends nothing until that *rehearsal*
+ * has succeeded. The member may have the last intact copy, which a pass that cannot end would leave marked (P152).
+ *
  * A message counts as lost only if a later probe has arrived without it, so a thin link carries nothing twice. Writes
  * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). The snapshot keeps the space of deleted
  * rows, so on a nearly full disk one copy takes several passes (node/space/pass_room.h). */
@@ -53,6 +56,7 @@ struct pass {
     uint64_t index, term; /* Until `applied` is read, the table has at least `index`. */
     struct buf applied;
     bool positioned;  /* `applied` is read. */
+    bool rehearses;   /* `cursor` is that of the rehearsal. */
     uint64_t attempt; /* Of the member. 0: it has not replied yet. */
     bool member_is_empty;
     bool lists;                  /* The pass began with FORMAT_MENDING. */
@@ -388,6 +392,26 @@ static void offer_list(struct node *n, struct replica *r, struct pass *p)
     buf_set(&p->cursor, buf_bytes(&offer_of(p, p->end - 1)->range.to));
 }
 
+/* Lists the next ranges of the rehearsal. The lists are not used. */
+static void rehearse(struct node *n, struct replica *r, struct pass *p)
+{
+    p->give_up_us = n->now_us + GIVE_UP_US;
+    read_list(n, r, p);
+}
+
+static void rehearsal_job_done(struct node *n, struct replica *r, struct pass *p)
+{
+    buf_set(&p->cursor, buf_bytes(&p->job.batch[p->job.n_batch - 1]->to));
+    for (unsigned i = 0; i < RANGE_BATCH_MAX; i++)
+        range_release(p->job.batch[i]);
+    p->stored.number = UINT64_MAX; /* The next list must seek. */
+    p->rehearses = p->cursor.len;
+    if (p->rehearses)
+        rehearse(n, r, p);
+    else
+        probe(n, r, p);
+}
+
 static void log_unreadable(struct node *n, const struct replica *r, const struct pass *p, enum rgkv_err err)
 {
     node_event(n, "group %llu: no snapshot for member %llu: the table here cannot be read: %s",
@@ -427,7 +451,9 @@ void pass_job_done(struct node *n, struct replica *r, const struct node_input *i
         fail(n, p);
     } else if (!p->positioned) {
         p->positioned = true;
-        probe(n, r, p);
+        (p->rehearses ? rehearse : probe)(n, r, p);
+    } else if (p->rehearses) {
+        rehearsal_job_done(n, r, p);
     } else if (!p->failed) {
         (p->job.work == RANGE_LIST ? offer_list : offer_rows)(n, r, p);
         renew_sources(n, r, p);
@@ -518,6 +544,23 @@ static void watch_obstacle(struct node *n, struct replica *r, struct pass *p)
     }
 }
 
+static bool group_has_damage(const struct node *n, const struct replica *r)
+{
+    const struct ctrl_group *g = ctrl_view_group(&n->view, r->desc.gid);
+    for (unsigned i = 0; g && i < g->n; i++)
+        if (g->members[i].unsound)
+            return true;
+    return disk_watch_signs(n, r).flags & DISK_DAMAGED;
+}
+
+/* True if the member is a voter whose table is not marked yet, and any copy of the group is known to be damaged. */
+static bool needs_rehearsal(const struct node *n, const struct replica *r, uint64_t peer)
+{
+    struct raft_peer_status status;
+    return n->manifest.format >= FORMAT_MENDING && raft_config_has_voter(raft_config(r->raft), peer) &&
+           raft_peer_status(r->raft, peer, &status) && !status.mark_index && group_has_damage(n, r);
+}
+
 static struct pass *add_pass(struct node *n, struct replica *r, uint64_t peer, uint64_t table_bytes)
 {
     struct pass *p = mem_alloc(sizeof(*p));
@@ -526,6 +569,7 @@ static struct pass *add_pass(struct node *n, struct replica *r, uint64_t peer, u
                        .id = prng_next(&n->prng) | 1,
                        .leader_term = r->role_term,
                        .table_bytes = table_bytes,
+                       .rehearses = needs_rehearsal(n, r, peer),
                        .lists = n->manifest.format >= FORMAT_MENDING,
                        .offers = mem_zalloc(RANGE_WINDOW * sizeof(*p->offers)),
                        .log_bytes = r->disk_bytes,
@@ -578,7 +622,7 @@ static void tick_one(struct node *n, struct replica *r, struct pass *p)
         end(n, r, p, RAFT_SNAPSHOT_FAILED);
     else if (!p->job.snapshot)
         open_snapshot(n, r, p, peer.mark_index);
-    else if (p->positioned && !p->failed && n->now_us >= p->probe_us)
+    else if (p->positioned && !p->failed && !p->rehearses && n->now_us >= p->probe_us)
         probe(n, r, p);
     else if (p->is_held && !p->failed)
         read_next(n, r, p);

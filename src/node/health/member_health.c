@@ -20,6 +20,8 @@ void member_health_heard(const struct node *n, struct replica *r, const struct m
     to->at_us = n->now_us;
     to->disk = m->signs;
     to->full = m->full;
+    if (m->message.kind == RAFT_HEARTBEAT || m->message.kind == RAFT_APPEND || replica_is_leader(r))
+        r->healths.led_us = n->now_us;
 }
 
 const struct member_heard *member_last_heard(const struct replica *r, uint64_t member)

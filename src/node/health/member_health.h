@@ -20,6 +20,7 @@ struct member_healths {
         bool full;
         uint64_t pause_ended_us[PAUSES_KEPT]; /* Ends of the last pauses between its messages, the newest first. */
     } of[MEMBERS_MAX];                        /* The last message of each member. */
+    uint64_t led_us; /* When the replica last got a message from a leader, or as the leader. 0: never. */
 };
 
 void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m);
