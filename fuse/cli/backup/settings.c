@@ -8,6 +8,15 @@
 
 #define TOOLS "restic, borg, rsync or tar"
 
+static const struct backup_tool *tool_named(const char *name)
+{
+    static const struct backup_tool *const tools[] = {&tool_restic, &tool_borg, &tool_rsync, &tool_tar};
+    for (size_t i = 0; i < ARRAY_LEN(tools); i++)
+        if (!strcmp(name, tools[i]->name))
+            return tools[i];
+    return NULL;
+}
+
 /* False for only blank lines and comments: a shell would run those with success, which would count as a backup. */
 static bool has_command(const char *text)
 {

@@ -18,15 +18,6 @@
 #define WATCH_MS 100
 #define READ_BYTES 65536u
 
-const struct backup_tool *tool_named(const char *name)
-{
-    static const struct backup_tool *const tools[] = {&tool_restic, &tool_borg, &tool_rsync, &tool_tar};
-    for (size_t i = 0; i < ARRAY_LEN(tools); i++)
-        if (!strcmp(name, tools[i]->name))
-            return tools[i];
-    return NULL;
-}
-
 /* ---- command lines ---- */
 
 void tool_add_words(struct tool_command *c, const char *const *words)

@@ -63,8 +63,6 @@ struct backup_tool {
 
 extern const struct backup_tool tool_restic, tool_borg, tool_rsync, tool_tar;
 
-const struct backup_tool *tool_named(const char *name); /* Or NULL. */
-
 /* ---- for the files of the tools ---- */
 
 /* A command line under construction. {0} is empty. */
