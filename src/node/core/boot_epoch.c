@@ -333,14 +333,23 @@ static const struct boot_epoch *listed(const struct msg_boot_epochs *m, uint64_t
 
 static bool is_mark(const struct boot_epoch *e) { return e && e->number && !e->boot; }
 
-/* True if the list comes from a history that this node has given up: the sender is marked as lost, and has not obeyed
- * the mark yet. If the sender has given this node up too, exactly one of the two must yield, so the later mark decides.
- * Marks from before FORMAT_HISTORIES have no order. Both nodes then yield, and the user must recover again. */
+/* True if a node had yet to obey a mark when it had the epoch `sent`. `known` is that mark, or an epoch after it,
+ * because a list can arrive late. Such an epoch has the mark's time in its number. */
+static bool precedes_mark(const struct boot_epoch *sent, const struct boot_epoch *known)
+{
+    if (is_mark(known))
+        return sent->number <= known->number;
+    return history_is_random(known->number) && sent->number >> HISTORY_RANDOM_BITS < history_time_s(known->number);
+}
+
+/* True if the list comes from a history that this node has given up. If the sender has given this node up too, exactly
+ * one of the two must yield, so the later mark decides. Marks from before FORMAT_HISTORIES have no order. Both nodes
+ * then yield, and the user must recover again. */
 static bool is_from_lost_history(const struct node *n, const struct msg_boot_epochs *m)
 {
     const struct boot_epoch *ours = boot_epoch_of(n, m->node), *sender = listed(m, m->node);
     const struct boot_epoch *theirs = listed(m, n->manifest.node);
-    if (!is_mark(ours) || (sender && sender->number > ours->number) || MUTANT(lost_node_marks))
+    if (!ours || !sender || !precedes_mark(sender, ours) || MUTANT(lost_node_marks))
         return false;
     return !is_mark(theirs) || (history_is_random(ours->number) && ours->number > theirs->number);
 }

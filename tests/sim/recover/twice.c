@@ -197,19 +197,22 @@ void recovery_on_both_sides(struct sim *s)
 
 /* ---- one after the other ---- */
 
-/* Sends the order with which a controller on machine 0 would retire the copy on machine 1. */
-static void order_retirement(struct sim *s)
+/* Sends the order with which a controller on machine 0 would retire the copy on machine 2, if that one is back. */
+static void check_order_is_ignored(struct sim *s)
 {
-    const struct replica *r = current_copy(s, 1, FIRST);
+    const struct replica *r = current_copy(s, 2, FIRST);
     struct buf frame = {0};
-    if (s->failed)
+    if (!r)
         return;
+    const uint64_t member = r->desc.member;
     msg_encode(&(struct msg){.kind = MSG_RETIRE,
                              .cluster = node_cluster(s->machines[1].node),
-                             .retire = {r->desc.gid, r->desc.incarnation, r->desc.member}},
+                             .retire = {r->desc.gid, r->desc.incarnation, member}},
                &frame);
-    network_send(s, 0, 1, buf_bytes(&frame));
+    network_send(s, 0, 2, buf_bytes(&frame));
     buf_release(&frame);
+    pass(s, 1000);
+    check(s, member_on(s, 2, FIRST) == member, "no order of a node that was given up is obeyed");
 }
 
 /* Machine 1 recovers, although machine 0 has done so before. Returns the member that continues. */
@@ -250,7 +253,7 @@ void given_up_machine_returns(struct sim *s)
     abandon_second_group(s);
     create(s, caller_new(s, LIE_NONE), "first", 0);
     const uint64_t continues = recover_again(s);
-    order_retirement(s);
+    check_order_is_ignored(s);
     check_return_of_machine_0(s, continues, yields);
 }
 
@@ -270,8 +273,8 @@ void machine_of_lost_history_returns(struct sim *s)
     memcpy(add.addr, s->machines[3].addr, sizeof(add.addr));
     check(s, !bed_command(s, &add), "a member is added");
     pass(s, SETTLE_MS);
-    machine_down(s, 3); /* At its start it exchanges epochs as a member of the group. */
-    machine_up(s, 3);
+    machine_down(s, 0); /* At its start it announces the marks to the new member. */
+    machine_up(s, 0);
     pass(s, SETTLE_MS);
     check(s, !s->failed && boot_epoch_is_lost(s->machines[3].node, s->machines[1].id), "its node learns the marks");
     const uint64_t continues = recover_again(s);

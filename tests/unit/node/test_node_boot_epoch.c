@@ -177,6 +177,18 @@ static void P151_a_node_that_was_given_up_is_obeyed_only_for_a_mark_that_is_not_
     assert_false(yields(unordered, (struct boot_epoch){.node = NODE, .number = 9, .boot = 20})); /* A newer start. */
 }
 
+static void P151_a_late_list_from_before_its_sender_obeyed_a_mark_is_ignored(void **state)
+{
+    const uint64_t earlier = history_next(0, 0, 9), later = history_next(earlier, 0, 1);
+    struct outside w = with_epochs();
+    const struct boot_epoch list[] = {w.manifest.epochs[1], {.node = NODE, .number = earlier}};
+    w.manifest.epochs[1].number = later + 1;
+    start(&w);
+    receive_epochs(&w, 1, list, ARRAY_LEN(list));
+    assert_false(w.n->manifest.replicas[0].old);
+    stop(&w);
+}
+
 static void P34_only_the_last_node_raises_an_older_format(void **state)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));
@@ -202,6 +214,7 @@ int main(void)
         cmocka_unit_test(P34_only_a_known_node_can_be_given_up),
         cmocka_unit_test(P34_a_member_does_not_go_on_alone_while_another_one_is_left),
         cmocka_unit_test(P151_a_node_that_was_given_up_is_obeyed_only_for_a_mark_that_is_not_earlier),
+        cmocka_unit_test(P151_a_late_list_from_before_its_sender_obeyed_a_mark_is_ignored),
         cmocka_unit_test(P34_only_the_last_node_raises_an_older_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
