@@ -57,8 +57,9 @@ void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch)
     s->revision = first_revision(epoch);
     s->clock_us = first_time_us(epoch);
     s->totals.root_changes = k->format >= FORMAT_INODES ? s->revision : 0; /* The count must not go back. */
-    if (epoch > 1 && k->format >= FORMAT_HISTORIES && !MUTANT(twin_empty_shards) && !MUTANT(revision_reused)) {
-        jump_revision(k, shard, epoch);
+    if (epoch > 1 && k->format >= FORMAT_HISTORIES && !MUTANT(twin_empty_shards)) {
+        if (!MUTANT(revision_reused))
+            jump_revision(k, shard, epoch);
         jump_inode_numbers(k, shard);
     }
     index_backfill_begin(k, shard, true);
