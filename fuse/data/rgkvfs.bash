@@ -79,7 +79,7 @@ _rgkvfs() {
         mapfile -t COMPREPLY < <(compgen -W "--config --help" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = watch ] && [ "$COMP_CWORD" -gt 1 ]; then
         mapfile -t COMPREPLY < <(compgen -f -W "${cur:+--json --ready --list --after}" -- "$cur")
-    elif [[ ${COMP_WORDS[1]} =~ ^(init|connect|resume|token|recover)$ && $cur == -* ]]; then
+    elif [[ ${COMP_WORDS[1]} =~ ^(init|connect|resume|token|recover|restore)$ && $cur == -* ]]; then
         verbs=$("${COMP_WORDS[0]}" "${COMP_WORDS[1]}" --help 2>/dev/null | grep -oE '^  --[a-z-]+')
         mapfile -t COMPREPLY < <(compgen -W "$verbs --help" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = token ] && [ "$COMP_CWORD" = 2 ]; then

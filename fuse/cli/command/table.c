@@ -168,6 +168,27 @@ const struct command commands[] = {
         .run = backup_command_run,
     },
     {
+        .name = "restore",
+        .operands = "[OPTION...] PATH|--all",
+        .summary = "bring a volume, a directory or all files back from a backup",
+        .details = "PATH begins at the cluster's root. The command takes the newest complete backup, and changes no\n"
+                   "file until the download is complete. Each directory gets an undo snapshot. See rgkv-restore(7).\n\n"
+                   "  --all           restore all files; names that the backup lacks stay\n"
+                   "  --check         rehearse the restore, and change no file; without PATH, of all files\n"
+                   "  --list          list the backups\n"
+                   "  --from BACKUP   take that backup, even if it has no manifest\n"
+                   "  --incomplete    accept that the backup of --from lacks files\n"
+                   "  --resume        finish an interrupted restore\n"
+                   "  --undo          take an interrupted restore back\n"
+                   "  --overwrite     if old and new files do not both fit, DELETE the old ones first\n"
+                   "  --force         skip the check of the free space\n"
+                   "  --config FILE   read FILE instead of /etc/default/rgkvfs-backup\n\n"
+                   "  rgkvfs restore db\n",
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_restore,
+    },
+    {
         .name = "heal",
         .heading = "More commands",
         .topic = "Copies and repairs",

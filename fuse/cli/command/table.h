@@ -52,6 +52,7 @@ int command_page(const struct invocation *in);
 int command_plugin(const struct invocation *in);
 int command_recover(const struct invocation *in);
 int command_repair(const struct invocation *in);
+int command_restore(const struct invocation *in);
 int command_settled(const struct invocation *in);
 int command_snapshots(const struct invocation *in);
 int command_token(const struct invocation *in);

@@ -115,7 +115,7 @@ check "the usage fits on a screen" test "$(wc -l <<<"$usage")" -le 24 -a "$(wc -
 check_same "it lists all commands" "$(sed -n '/^Commands/,/^$/s/^  .*   //p' <<<"$usage" | xargs -n 1)" "$commands"
 listed() { sed -n "$1" <<<"$usage" | sed -n 's/^  .*   //p' | xargs; }
 check_same "a dozen everyday commands come first" "$(listed '/^Commands/,/^More/p')" \
-    "status check machines init token connect remove replace volume umount snapshots backup"
+    "status check machines init token connect remove replace volume umount snapshots backup restore"
 check_same "those for groups and shards come last" "$(listed '/^More/,/^$/p' | grep -o 'nodes .*')" \
     "nodes shards moves settled join leave move"
 check_same "version is a command, too" "$(run version)" "$(run --version)"
