@@ -3,7 +3,7 @@
 #     service db '[Service]' …        # writes db.service, which notes each start without the volume
 #     bind_service db BindsTo         # gives it the drop-in of release 0.16.0
 #     hold_volume; release_volume     # the other owner comes and goes
-#     wait_until 60 stands_by db web  # exactly these services wait, and no job does
+#     eventually stands_by db web     # exactly these services wait, and no job does
 # shellcheck disable=SC2016 # the machine's shell expands it
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "${BASH_SOURCE[0]}")/machines-lib.sh"
@@ -11,6 +11,9 @@ root=$work/1/root
 units=$root/etc/systemd/system
 
 runs() { on 1 timeout 60 bash -ec "$@"; }
+# Polls only once a second, because a standby takes 11 seconds, and each poll runs systemctl.
+succeeds_or_pauses() { "$@" || { sleep 1 && false; }; }
+eventually() { wait_until 90 succeeds_or_pauses "$@"; }
 all_are() { [ "$(on 1 systemctl is-active "${@:2}" | sort -u)" = "$1" ]; }
 
 # unit NAME LINE…

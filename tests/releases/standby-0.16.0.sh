@@ -36,10 +36,10 @@ has_requeued() {
 start_old_standby() {
     runs 'systemctl stop rgkvfs@srv-db' && hold_volume && use_old_units &&
         runs 'systemctl start --no-block web stopped' &&
-        wait_until 60 has_requeued "$(on 1 systemctl show -P Job db)" && use_new_units
+        eventually has_requeued "$(on 1 systemctl show -P Job db)" && use_new_units
 }
 takes_over() {
-    runs 'systemctl stop stopped' && release_volume && wait_until 60 has_taken_over db web && all_are inactive stopped
+    runs 'systemctl stop stopped' && release_volume && eventually has_taken_over db web && all_are inactive stopped
 }
 
 step "an old standby waits under the new units" start_old_standby
@@ -47,6 +47,6 @@ step "and takes over" takes_over
 
 step "another one waits" start_old_standby
 step "and is upgraded in place" runs 'rgkvfs upgrade /srv/db | grep "as a standby"'
-step "its services then wait without a job" wait_until 60 stands_by db web stopped
+step "its services then wait without a job" eventually stands_by db web stopped
 step "and it takes over" takes_over
 step "no service has started without its volume" none_was_early

@@ -7,6 +7,10 @@ machines_start 1
 step "make install" install_build "$build"
 step "a cluster" make_cluster
 step "another mount owns the volume" hold_volume
+# The system may have failed units of its own.
+failed_units() { on 1 systemctl list-units --failed --plain --no-legend --full | cut -d ' ' -f 1; }
+failed_before=$(failed_units)
+none_has_failed() { ! failed_units | grep -vxF -- "$failed_before"; }
 recipe=$(block "man/rgkv-volumes.7.md#A standby" 1)
 
 # ---- the recipe, and the drop-ins of 0.16.0 ----
@@ -27,7 +31,7 @@ on 1 systemctl -q enable db # As its package would.
 for name in db stopped disabled; do step "the recipe for $name" runs "${recipe/service=db/service=$name}"; done
 on 1 systemctl -q enable --now --no-block "${old[@]}" old-stopped old-disabled behind-stopped
 waiting=(db "${old[@]}" migrate behind-stopped {,old-}{stopped,disabled})
-step "the services wait without a job" wait_until 60 stands_by "${waiting[@]}"
+step "the services wait without a job" eventually stands_by "${waiting[@]}"
 
 is_refused() { local status=0 && runs "$1" || status=$?; [ $status = 1 ]; }
 for name in db old-required rgkvfs@srv-db; do step "a reload of $name returns" is_refused "systemctl reload $name"; done
@@ -38,20 +42,20 @@ step "and so does a restart" is_refused 'systemctl restart old-required'
 burst=(burst@{1..6})
 service burst@ && bind_service burst@ BindsTo
 runs 'systemctl daemon-reload; for name; do systemctl start --no-block "$name"; done' sh "${burst[@]}"
-step "no start of a quick series is lost" wait_until 60 stands_by "${waiting[@]}" "${burst[@]}"
+step "no start of a quick series is lost" eventually stands_by "${waiting[@]}" "${burst[@]}"
 on 1 systemctl stop "${burst[@]:1}"
 waiting+=(burst@1)
 
 on 1 systemctl kill --kill-who=main --signal=KILL rgkvfs@srv-db
 has_restarted() { [ "$(on 1 systemctl show -P NRestarts rgkvfs@srv-db)" = 1 ] && stands_by "${waiting[@]}"; }
-step "the services outlast a crash of the standby" wait_until 60 has_restarted
+step "the services outlast a crash of the standby" eventually has_restarted
 
 # ---- a takeover ----
 
 runs 'systemctl stop stopped old-stopped; systemctl -q disable disabled old-disabled'
-step "no unit has failed" test "$(on 1 systemctl is-system-running)" = running
+step "no unit has failed" none_has_failed
 step "the owner unmounts" release_volume
-step "the takeover starts the services" wait_until 60 has_taken_over db "${old[@]}" burst@1
+step "the takeover starts the services" eventually has_taken_over db "${old[@]}" burst@1
 step "but none that was stopped or disabled" all_are inactive {,old-}{stopped,disabled} behind-stopped "${burst[@]:1}"
 step "a waiting oneshot that another service requires has run once" test "$(on 1 cat /run/migrations)" = ran
 step "the oneshot has run once" test "$(on 1 cat /run/runs)" = ran
@@ -68,20 +72,21 @@ unit owner Before=rgkvfs@srv-db.service After=rgkvfs@mnt-kv.service '[Service]' 
 unit later After=multi-user.target '[Service]' 'ExecStart=sleep infinity'
 runs 'systemctl -q enable careless unprivileged owner later; systemctl stop rgkvfs@srv-db'
 step "the machine boots" eval 'halt 1 && power_on 1'
-has_booted() { [ "$(on 1 systemctl is-system-running)" = running ] && all_are active later; }
-step "the boot finishes" wait_until 90 has_booted
+has_booted() { [[ $(on 1 systemctl is-system-running) =~ running|degraded ]] && all_are active later; }
+step "the boot finishes" eventually has_booted
+step "no unit has failed" none_has_failed
 waiting=(db "${old[@]}" migrate {,old-,behind-}stopped)
-step "the enabled services wait" wait_until 60 stands_by "${waiting[@]}"
+step "the enabled services wait" eventually stands_by "${waiting[@]}"
 step "root cannot write to the mount point" on 1 grep -q "Operation not permitted" /run/careless
 step "and other users cannot read it" on 1 grep -q "Permission denied" /run/unprivileged
 
 on 1 systemctl restart --no-block rgkvfs@srv-db
-step "the services outlast a restart of the standby" wait_until 60 stands_by "${waiting[@]}"
+step "the services outlast a restart of the standby" eventually stands_by "${waiting[@]}"
 on 1 systemctl stop rgkvfs@srv-db
-step "a stop of the mount ends all waits" wait_until 60 eval '[ -z "$(waiting_services)" ]'
+step "a stop of the mount ends all waits" eventually eval '[ -z "$(waiting_services)" ]'
 on 1 systemctl start rgkvfs-standby@db
 step "the owner unmounts" release_volume
-step "rgkvfs-standby@db starts the mount, and then the service" wait_until 60 has_taken_over db
+step "rgkvfs-standby@db starts the mount, and then the service" eventually has_taken_over db
 step "and no other" all_are inactive "${old[@]}" stopped old-stopped
 step "the oneshot has run once" test "$(on 1 cat /run/runs)" = ran
 step "no service has started without its volume" none_was_early
