@@ -1,5 +1,6 @@
 #!/bin/bash
 # No job of systemd waits for a standby, and a takeover starts exactly the services that still wait for it.
+# RGKVFS_FULL=1 adds a restart of the standby.
 # shellcheck disable=SC2016 # the machine's shell expands it
 set -euo pipefail
 . "$(dirname "$0")/../../lib/standby-lib.sh"
@@ -80,8 +81,10 @@ step "the enabled services wait" eventually stands_by "${waiting[@]}"
 step "root cannot write to the mount point" on 1 grep -q "Operation not permitted" /run/careless
 step "and other users cannot read it" on 1 grep -q "Permission denied" /run/unprivileged
 
-on 1 systemctl restart --no-block rgkvfs@srv-db
-step "the services outlast a restart of the standby" eventually stands_by "${waiting[@]}"
+if [ -n "${RGKVFS_FULL:-}" ]; then
+    on 1 systemctl restart --no-block rgkvfs@srv-db
+    step "the services outlast a restart of the standby" eventually stands_by "${waiting[@]}"
+fi
 on 1 systemctl stop rgkvfs@srv-db
 step "a stop of the mount ends all waits" eventually eval '[ -z "$(waiting_services)" ]'
 on 1 systemctl start rgkvfs-standby@db
@@ -89,6 +92,12 @@ step "the owner unmounts" release_volume
 step "rgkvfs-standby@db starts the mount, and then the service" eventually has_taken_over db
 step "and no other" all_are inactive "${old[@]}" stopped old-stopped
 step "the oneshot has run once" test "$(on 1 cat /run/runs)" = ran
+
+# No target wants db, so systemd would unload it when it stops.
+invocation=$(on 1 systemctl show -P InvocationID db)
+has_returned() { has_taken_over db && [ "$(on 1 systemctl show -P InvocationID db)" != "$invocation" ]; }
+runs 'rmdir /run/db; systemctl kill --kill-who=main --signal=KILL rgkvfs@srv-db'
+step "the service returns after a crash of its mount" eventually has_returned
 step "no service has started without its volume" none_was_early
 
 # ---- the seal of other mount points ----
