@@ -11,7 +11,8 @@ case $1 in
 *tests/long/nfs.sh | *tests/long/samba-address.sh | *tests/long/lxc.sh) exec "$@" ;; # They install their servers.
 *tests/long/install.sh) exec "$@" ;; # It downloads Debian 13.
 *tests/long/mixed-cluster.sh | *tests/long/small-memory.sh) exec "$@" ;; # They download a system for arm64.
-*tests/long/newest-libraries.sh) [ $# != 1 ] || exec "$@" ;; # It downloads, and then calls itself with an argument.
+# These download, and then call themselves with an argument.
+*tests/long/newest-libraries.sh | *tests/long/backup-s3.sh) [ $# != 1 ] || exec "$@" ;;
 *tests/system/machines/readme.sh) [ -z "${RGKVFS_FULL:-}" ] || exec "$@" ;; # Its long form downloads Docker.
 *tests/smoke/* | *tests/system/* | *tests/releases/* | *tests/long/* | *tests/bench/*) ;;
 *) exec "$@" ;;

@@ -74,7 +74,7 @@ _rgkvfs() {
     elif [ "${COMP_WORDS[1]}" = lock ] && [ "$COMP_CWORD" -gt 1 ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$cur")
     elif [ "${COMP_WORDS[1]}" = backup ] && [[ $cur == -* ]]; then
-        mapfile -t COMPREPLY < <(compgen -W "--every --config --help" -- "$cur")
+        mapfile -t COMPREPLY < <(compgen -W "--every --config --now --replace --run --help" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = notify ] && [[ $cur == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "--config --help" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = watch ] && [ "$COMP_CWORD" -gt 1 ]; then

@@ -6,6 +6,8 @@ ip link set lo up
 mkdir "$work/etc" "$work/etc-work"
 mount -t overlay overlay -o "lowerdir=/etc,upperdir=$work/etc,workdir=$work/etc-work" /etc || skip "no overlayfs"
 mount -t tmpfs tmpfs /mnt && mount -t tmpfs tmpfs /var/backups && mkdir -p /mnt/kv /etc/rgkvfs || die "no tmpfs"
+mount -t tmpfs tmpfs /run && mount -t tmpfs tmpfs /var/lib || die "no tmpfs"
+unset TRIGGER_UNIT INVOCATION_ID
 PATH=$(dirname "$rgkvfs"):$PATH
 export XDG_CACHE_HOME=$work/cache XDG_CONFIG_HOME=$work/config
 
@@ -22,16 +24,16 @@ block() {
 types() {
     local commands
     commands=$(block "$1" "$2") || die "the manual has no block $2 in \"$1\""
-    bash -ec "$commands" >"$work/typed" 2>&1 || { cat "$work/typed"; return 1; }
+    logged bash -ec "$commands"
 }
 
-# backs_up HOST: runs the command of /etc/default/rgkvfs-backup, as the service would on a machine of that name.
+# logged COMMAND…: keeps the output in $work/typed, and prints it after a failure.
+logged() { "$@" >"$work/typed" 2>&1 || { cat "$work/typed"; return 1; }; }
+printed() { grep -qE -- "$1" "$work/typed"; }
+
+# backs_up HOST [OPTION…]: makes a backup with /etc/default/rgkvfs-backup, on a machine of that name.
 # shellcheck disable=SC2016 # the inner shell expands it
-backs_up() {
-    unshare --uts bash -ec 'printf %s "$0" >/proc/sys/kernel/hostname; set -a; . /etc/default/rgkvfs-backup
-        rgkvfs backup /mnt/kv -- bash -e -o pipefail -c "$RGKVFS_BACKUP_COMMAND"' "$1" >"$work/typed" 2>&1 ||
-        { cat "$work/typed"; return 1; }
-}
+backs_up() { logged unshare --uts bash -ec 'printf %s "$0" >/proc/sys/kernel/hostname; rgkvfs backup "$@"' "$@"; }
 
 # new_cluster: an empty cluster of one node replaces the previous cluster at /mnt/kv.
 new_cluster() {

@@ -113,6 +113,11 @@ all remove_copy
 configure 'sleep infinity' 1
 step "the record is cleared" on 1 sh -c 'echo off >/mnt/kv/.ctrl/backup'
 hurry 1
+step "the timer makes no first backup with a free command" wait_until 30 record_has 2 '^failure .* exit_status=79$'
+step "the timer pauses" on 1 systemctl stop rgkvfs-backup.timer rgkvfs-backup
+step "a person makes one" wait_until 60 on 1 rgkvfs backup --replace --every 366d /mnt/kv -- true
+step "a failure makes the next one due" fails on 1 rgkvfs backup /mnt/kv -- false
+hurry 1
 step "the timer begins a backup" wait_until 30 on 1 test -e /mnt/kv/.ctrl/snapshots/rgkvfs-backup/note
 hurry 2
 hurry 3

@@ -193,13 +193,13 @@ static int begin(const struct run *r, const struct backup_job *j, struct buf *wh
     return backup_mount_send(r->mount, &k, why);
 }
 
-/* A regular backup waits for a restore, because it would replace the backup that the restore still needs. */
+/* A backup waits for a restore, because it would replace the backup that the restore still needs. */
 static int back_up(const struct backup_job *j)
 {
     struct run r = {.mount = j->mount, .id = clock_random() | 1};
     struct buf why = {0};
     reply_adopt_timeout(j->mount);
-    bool waits = j->period_s && j->urgency != BACKUP_REPLACING && backup_mount_has_restore(j->mount);
+    bool waits = backup_job_is_checked(j) && backup_mount_has_restore(j->mount);
     int error = waits ? FAILURE(&why, EBUSY, "a restore is running or unfinished; see rgkvfs restore --help")
                       : begin(&r, j, &why);
     int status = error ? status_of_refusal(j, error, buf_string(&why)) : 0;
@@ -239,17 +239,19 @@ static enum backup_urgency urgency_of(const struct invocation *a)
     return a->backup.replace ? BACKUP_REPLACING : a->backup.now ? BACKUP_NOW : BACKUP_IF_DUE;
 }
 
-/* Nobody reads the log of a timer, so wrong settings become a failed backup, which each machine shows. */
+/* Nobody reads the log of a timer, so wrong settings become a failed backup, which each machine shows. A run by
+ * hand with other settings than the timer's is an additional copy. */
 static int run_configured(const char *path, enum backup_urgency urgency)
 {
     static char *const shell[] = {"bash", "-e", "-o", "pipefail", "-c", "eval \"$RGKVFS_BACKUP_COMMAND\"", NULL};
     struct backup_settings s;
     struct buf why = {0};
     bool wrong = backup_settings_read(&s, path, "rgkvfs backup", &why);
+    bool is_additional = urgency == BACKUP_NOW && strcmp(path, BACKUP_SETTINGS_PATH) != 0;
     if (wrong)
         guard_complain("%s", buf_string(&why));
     int status = run_job((struct backup_job){.mount = s.mount,
-                                             .period_s = s.period_s,
+                                             .period_s = is_additional ? 0 : s.period_s,
                                              .urgency = urgency,
                                              .settings = &s,
                                              .command = s.command ? shell : NULL,

@@ -42,7 +42,7 @@ static int check_destination(const struct backup_job *j, const struct cluster_fa
     uint64_t owner = 0;
     enum rgkv_err err = repository_newest_cluster(j->settings, &owner, &why);
     if (err && err != RGKV_NOT_FOUND)
-        guard_complain("cannot read the destination: %s", buf_string(&why));
+        guard_complain("cannot read the destination: %s; --replace skips this check", buf_string(&why));
     buf_release(&why);
     if (err)
         return err == RGKV_NOT_FOUND ? 0 : EX_UNAVAILABLE;
@@ -68,7 +68,7 @@ int backup_step_prepare(const void *job)
         guard_complain("%s: %s", j->mount, strerror(error));
         return EX_TEMPFAIL;
     }
-    bool is_checked = j->period_s && j->urgency != BACKUP_REPLACING, has_tool = j->settings && j->settings->tool;
+    bool is_checked = backup_job_is_checked(j), has_tool = j->settings && j->settings->tool;
     int status = is_checked && has_tool ? check_destination(j, &c) : 0;
     if (status)
         return status;

@@ -22,6 +22,12 @@ struct backup_job {
     bool has_wrong_settings;                /* The run only records a failure. */
 };
 
+/* False if a person has typed the command that writes the backup, or has allowed it to replace any other. */
+static inline bool backup_job_is_checked(const struct backup_job *j)
+{
+    return (j->period_s || j->settings) && j->urgency != BACKUP_REPLACING;
+}
+
 /* Checks that the backup may be written (takeover.h), and puts the manifest into the snapshot. EX_DATAERR: the backup
  * can be made, but will be incomplete. */
 int backup_step_prepare(const void *job);

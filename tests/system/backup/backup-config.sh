@@ -9,6 +9,8 @@ nodes_start 1
 mount_start a || exit 1
 join_all 101 || exit 1
 m=$work/a file=$work/rgkvfs-backup
+echo text >"$m/note" # An empty cluster gets no first backup by a free command.
+unset TRIGGER_UNIT
 export SEEN=$work/seen
 unset A B C count # The environment would override the file.
 
@@ -75,6 +77,15 @@ refuses "$file:3: A is followed by another assignment" "$prints" "export A=1 RGK
 refuses "$file:3: A has a $" "$prints" 'export A=$HOME/copy'
 refuses "$file:2: this line is not an assignment" 'restic backup .'
 refuses "RGKVFS_BACKUP_COMMAND is not set in $file" 'RGKVFS_BACKUP_COMMAND= # later'
+refuses "$file:2: RGKVFS_BACKUP_TOOL must be restic, borg, rsync or tar" RGKVFS_BACKUP_TOOL=cp
+refuses "$file: RGKVFS_BACKUP_REPOSITORY must be the absolute path" RGKVFS_BACKUP_TOOL=tar
+refuses "$file:3: RGKVFS_BACKUP_REPOSITORY must be a dir" RGKVFS_BACKUP_TOOL=rsync RGKVFS_BACKUP_REPOSITORY=copy
+refuses "$file:3: RGKVFS_BACKUP_NAME must be a word" RGKVFS_BACKUP_TOOL=borg 'RGKVFS_BACKUP_NAME=*'
+configure RGKVFS_BACKUP_TOOL=restic "RGKVFS_BACKUP_REPOSITORY=$work/a b" "A=\$(touch $SEEN)"
+sed -i '1s/^/\xef\xbb\xbf/' "$file"
+check_same "--run gives a command the settings, after a byte order mark" \
+    "$("$rgkvfs" backup --config "$file" --run -- printenv RESTIC_REPOSITORY A)" "$work/a b"$'\n'"\$(touch $SEEN)"
+check "and makes no backup" record_has '^off$'
 configure 'RGKVFS_BACKUP_COMMAND=false | cat'
 check "a failure within a pipe counts" exits 1 "failed with status 1" backup
 check "--config stands alone" exits 64 "all other arguments" "$rgkvfs" backup --config "$file" "$m"

@@ -5,7 +5,6 @@
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
 limit 240
 has rsync "a backup" && has curl "the plug-in's requests" && has setfattr "attributes" || exit 77
-mount -t tmpfs tmpfs /run && mount -t tmpfs tmpfs /var/lib || die "no tmpfs"
 kv=/mnt/kv staging=.staging-0123456789abcdef-7
 
 volume() { rgkvfs volume "$@" $kv >"$work/out" 2>&1; }
@@ -45,11 +44,10 @@ keeps() {
     done
     rm -r "$work/records"
 }
-# restores TOOL BLOCK
+# restores TOOL
 restores() {
     new_cluster
-    types "Restore all files" 1 || die "no mount for the restore"
-    check "$1 restores into a new cluster" types "Restore all files" "$2"
+    check "$1 restores into a new cluster" logged rgkvfs restore --all
     keeps "$1"
 }
 
@@ -90,7 +88,7 @@ plugin_stop
 
 # ---- one volume, in the same cluster ----
 
-restores_db() { types "Restore one volume" 1 && types "Restore one volume" 3 && rmdir $kv/.snapshots/before-restore; }
+restores_db() { logged rgkvfs restore db; }
 setfattr -n user.rgkv.max -v 5M $kv/db
 check "a volume is restored in place" restores_db
 check "with its limit" is_restored
@@ -104,19 +102,24 @@ check "a backup is unpacked in a deeper directory" rsync -aX /var/backups/kv/{db
 
 # ---- new clusters ----
 
-restores rsync 5
+restores rsync
 check "the seven days of a removed volume count in the new cluster" \
     grep -Eq '"delete_logged_s": 6[0-9]{5}\b' $kv/.volumes/.removed-gone-*
-check "tar makes a backup" types "With tar" 1
-restores tar 3
+types "With tar" 1
+check "tar makes a backup" backs_up alpha
+new_cluster
+check "tar alone unpacks it" tar -C $kv --numeric-owner --xattrs --xattrs-include='*' -xf /var/backups/kv.tar.gz
+keeps "tar alone"
+check "a backup hides the manifest that tar has left" \
+    rgkvfs backup $kv -- sh -c "! cmp -s .rgkvfs-manifest $kv/.rgkvfs-manifest && ls -A | uniq -d | cmp - /dev/null"
+restores tar
 if [ -n "${RGKVFS_FULL:-}" ] && has restic "its recipe" && has borg "its recipe"; then
     types "With restic" 1 && types "With restic" 2
     check "restic makes a backup" backs_up alpha
-    restores restic 2
-    echo secret >/etc/rgkvfs/borg-password
-    types "With borg" 1 && (set -a && . /etc/default/rgkvfs-backup && borg init -e repokey 2>"$work/out")
+    restores restic
+    types "With borg" 1 && types "With borg" 2
     check "borg makes a backup" backs_up alpha
-    restores borg 4
+    restores borg
 fi
 check "the removed volume comes back" succeeds restore gone
 check_same "with its file and its limit" "$(cat $kv/gone/file) $(limit_of gone)" "data 41943040"

@@ -5,6 +5,7 @@
 . "${top_srcdir:-.}/tests/lib/http-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/volume-lib.sh" || exit 1
 limit 300
+unset TRIGGER_UNIT
 rgkvfs=$(realpath "$rgkvfs")
 nodes_start 3
 for name in a b c; do mount_start $name || exit 1; done
@@ -29,7 +30,8 @@ alerts_are() { [ "$(backup_alerts)" = "$1" ]; }
 holds() {
     rm -f "$work/go" "$work/command"
     "$rgkvfs" backup "${@:2}" "$work/$1" -- \
-        sh -c 'echo $$ >"$0/command"; until [ -e "$0/go" ]; do sleep 0.1; done' "$work" 2>"$work/said" &
+        sh -c 'echo $$ >"$0/command"; until [ -e "$0/go" ]; do sleep 0.1; done
+            tail -n 1 .rgkvfs-manifest | grep -q ^end' "$work" 2>"$work/said" &
     runner=$!
     echo $runner >>"$work/pids"
     wait_until 30 test -s "$work/command" || die "the backup does not begin: $(cat "$work/said")"
@@ -89,7 +91,7 @@ check "and so have the metrics" grep -qx "rgkv_backup_success_timestamp_seconds 
 holds c
 check "a mount is upgraded during its backup" exits 0 "" "$rgkvfs" upgrade "$work/c"
 touch "$work/go"
-check "which succeeds" ends_with 0
+check "which succeeds, with its manifest" ends_with 0
 
 # ---- a machine stops in the middle ----
 

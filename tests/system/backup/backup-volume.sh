@@ -1,5 +1,5 @@
 #!/bin/bash
-# Types the recipes of rgkv-backup(7) that back up a cluster and restore one volume. PostgreSQL is busy on that volume
+# Types the recipes of rgkv-backup(7) that back up a cluster, and restores one volume. PostgreSQL is busy on that volume
 # during the backup, and must come back consistent, with all that it had committed before.
 . "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/lib/volume-lib.sh" || exit 1
@@ -13,9 +13,9 @@ volume_stop() { "$rgkvfs" umount "$work/db" && unset "mounted[db]"; }
 # What the directory itself has.
 own_attributes() { stat -c '%a %u:%g' "$1" && (cd "$1" && getfattr -d . data && getfacl -n . data data/PG_VERSION); }
 
-# restores TOOL BLOCK: BLOCK is that of the tool in "Restore one volume".
+# restores TOOL
 restores() {
-    local tool=$1 before after attributes
+    local tool=$1 before after attributes undo
     load_start
     check "$tool: PostgreSQL is busy" commits_more
     check "$tool: a first backup succeeds" backs_up alpha
@@ -33,11 +33,9 @@ restores() {
     echo "$tool" >/mnt/kv/docs/note
     volume_stop
 
-    check "$tool: the volume is owned and emptied" types "Restore one volume" 1
-    check "$tool: and restored" types "Restore one volume" "$2"
-    ! mountpoint -q /mnt/restore/db || umount /mnt/restore/db
-    check "$tool: the state before that is kept" test -e /mnt/kv/.snapshots/before-restore/db/data/later
-    rmdir /mnt/kv/.snapshots/before-restore
+    check "$tool: the volume is restored" logged rgkvfs restore db
+    undo=$(sed -n 's/.*rgkvfs volume rollback \([^ ]*\).*/\1/p' "$work/typed")
+    check "$tool: the state before that is kept" logged rgkvfs volume remove "$undo" /mnt/kv
     check_same "$tool: other directories stay as they are" "$(cat /mnt/kv/docs/note)" "$tool"
     volume_start
     check_same "$tool: the directory has its attributes" "$(own_attributes "$work/db")" "$attributes"
@@ -67,8 +65,8 @@ pgbench -iq 2>/dev/null && sql "create table marks (mark text)" || die "pgbench 
 
 check "restic gets its settings" types "With restic" 1
 check "and its repository" types "With restic" 2
-restores restic 2
+restores restic
 check "rsync gets its settings" types "With rsync" 1
-restores rsync 3
+restores rsync
 server_stop
 done_testing

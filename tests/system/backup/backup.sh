@@ -6,13 +6,12 @@ limit 180
 
 # describe DIRECTORY: all that a restore must bring back.
 describe() {
-    (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %Ts %l\n' | sort &&
+    (cd "$1" && find . -mindepth 1 ! -name .volumes -printf '%p %y %m %U:%G %Ts %l\n' | sort &&
         find . -type f | sort | xargs sha256sum && getfacl -n docs docs/* && getcap app/data &&
         python3 -c 'import os; print(os.getxattr("app/conf/settings", "user.note"))')
 }
 is_restored() { describe /mnt/kv | diff "$work/original" -; }
-printed() { grep -qE -- "$1" "$work/typed"; }
-with_settings() (set -a && . /etc/default/rgkvfs-backup && "$@")
+with_settings() { rgkvfs backup --run -- "$@"; }
 has_scheduled() { ls -d /mnt/kv/.snapshots/@GMT-*; }
 # name_ids OWNER READER: gives two names these numbers, as users and as groups. They differ between machines.
 name_ids() {
@@ -20,12 +19,12 @@ name_ids() {
     printf 'backup-%s:x:%s:0::/:\n' owner "$1" reader "$2" >>/etc/passwd
     printf 'backup-%s:x:%s:\n' owner "$1" reader "$2" >>/etc/group
 }
-# restores TOOL BLOCK: into a new cluster, on another machine.
+# restores TOOL: into a new cluster, on another machine.
 restores() {
     new_cluster
     name_ids 4403 4404
-    check "a mount for the restore" types "Restore all files" 1
-    check "$1 restores into a new cluster" types "Restore all files" "$2"
+    check "$1 gets its settings again" types "With $1" 1
+    check "$1 restores into a new cluster" logged rgkvfs restore --all
     check "all that was there" is_restored
 }
 
@@ -59,12 +58,12 @@ manual=rgkv-backup.7.md
 check "as it was last" is_restored
 
 install -m 644 /dev/null /var/backups/kv.tar.gz
-check "tar makes a backup" types "With tar" 1
+check "tar gets its settings" types "With tar" 1
+check "and makes a backup" backs_up alpha
 check_errno EACCES "which no other user reads" setpriv --reuid 7 head -c 0 /var/backups/kv.tar.gz
 if has borg "the recipe for borg"; then
-    echo secret >/etc/rgkvfs/borg-password
     check "borg gets its settings" types "With borg" 1
-    check "and makes a repository" with_settings borg init -e repokey 2>"$work/borg-init"
+    check "and makes a repository" types "With borg" 2
     check "and a backup" backs_up alpha
     check_same "which has the files" "$(with_settings borg extract --stdout \
         "::$(with_settings borg list --short)" app/conf/settings)" new
@@ -81,13 +80,10 @@ if has restic "the recipe for restic"; then
     check_errno EACCES "and lets no other user in" "$rgkvfs" backup /mnt/kv -- \
         setpriv --reuid 7 ls /mnt/kv/.snapshots/rgkvfs-backup
     umount /mnt/kv && mount_stop b
-    check "in which no file is new or changed" printed '^Files: +0 new, +0 changed, +[1-9][0-9]* unmodified'
-    restores restic 2
+    check "in which only the manifest has changed" printed '^Files: +0 new, +1 changed, +[1-9][0-9]* unmodified'
+    restores restic
 fi
-restores tar 3
-if command -v borg >/dev/null; then
-    check "borg gets its settings again" types "With borg" 1
-    restores borg 4
-fi
+restores tar
+! command -v borg >/dev/null || restores borg
 umount /mnt/kv # A mount that ends under a bind leaves a string of libfuse to its exit, which counts as a leak.
 done_testing

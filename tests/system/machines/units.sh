@@ -88,7 +88,8 @@ echo 'RGKVFS_BACKUP_COMMAND="pwd >/backed-up"' >"$work/1/root/etc/default/rgkvfs
 echo 'RGKVFS_NOTIFY_COMMAND="cat >/notified"' >"$work/1/root/etc/default/rgkvfs-notify"
 echo RGKVFS_OPTIONS=prefix=db >"$work/1/root/etc/default/rgkvfs@app"
 sh_on 1 'mkdir /app /data; systemctl -q disable --now rgkvfs@mnt-kv; systemctl -q enable --now rgkvfs@{app,data}'
-step "a backup uses the machine's mount" sh_on 1 'systemctl start rgkvfs-backup; grep -q ^/data/ /backed-up'
+step "a backup uses the machine's mount" sh_on 1 \
+    'echo text >/data/note; systemctl start rgkvfs-backup; grep -q ^/data/ /backed-up'
 step "and so does a notification" sh_on 1 'systemctl start rgkvfs-notify; grep -q sound /notified'
 sh_on 1 'systemctl -q disable --now rgkvfs@{app,data}; systemctl -q enable --now rgkvfs@mnt-kv'
 

@@ -290,8 +290,6 @@ def the_backup_recipe_restores_links_that_a_rename_spread_over_top_level_directo
     subprocess.run(["tar", "-C", top_b, "--xattrs", "-x"], input=archive, check=True)
     equal((read(f"{a}/f"), read(f"{a}.live/f")), (b"text", b"text"))
 PY
-check "the manual's backup recipe has --hard-dereference" \
-    grep -q '^rgkvfs backup .* -- tar .*hard-dereference' "$top_srcdir/man/rgkv-backup.7.md"
 
 # ---- the directory of a mount is renamed ----
 

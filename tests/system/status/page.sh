@@ -13,7 +13,7 @@ mount_start a cache=none || exit 1
 join_group 101 1 2 3 || exit 1
 mkdir "$work/a/photos" && "$rgkvfs" volume set photos size=1M snapshots=off "$work/a"
 volume_on bravo v db
-check "a backup is made" "$rgkvfs" backup --every 1d "$work/a" -- true
+check "a backup is made" "$rgkvfs" backup --replace --every 1d "$work/a" -- true
 check "the page shows the cluster" python3 -B "$top_srcdir/tests/system/status/page.py" "$(url_of 1)" "$work" \
     "${node_pid[1]}" "${node_pid[2]}" "${node_pid[3]}" "${node_addr[3]}" "${node_addr[4]}"
 done_testing

@@ -219,6 +219,55 @@ static void an_older_format_stores_no_backup(void **state)
     world_release(&w);
 }
 
+static void an_additional_copy_does_not_take_the_turn_of_the_regular_backup(void **state)
+{
+    struct world w;
+    world_begin(&w, FORMAT_HISTORIES);
+    succeed(&w, MIDNIGHT - DAY);
+    begin(&w, "begin 2 bravo", MIDNIGHT);
+    assert_int_equal(writes(&w, "end 2 0", MIDNIGHT), RGKV_OK);
+    file_is(&w, MIDNIGHT, "every 1d\nsuccess host=bravo time_s=1801353600 age_s=0\nregular time_s=1801267200\n");
+    succeed(&w, MIDNIGHT + HOUR);
+    assert_int_equal(writes(&w, "begin 3 alpha 1d", MIDNIGHT + HOUR), RGKV_EXISTS);
+    assert_int_equal(writes(&w, "begin-now 3 alpha 1d", MIDNIGHT + HOUR), RGKV_OK);
+    world_release(&w);
+}
+
+static void before_its_format_the_record_is_as_older_nodes_keep_it(void **state)
+{
+    struct world w;
+    world_begin(&w, FORMAT_HISTORIES - 1);
+    begin(&w, "begin 2 bravo", MIDNIGHT);
+    assert_int_equal(writes(&w, "end 2 0", MIDNIGHT), RGKV_OK);
+    assert_int_equal(writes(&w, "begin 3 alpha 1d", MIDNIGHT), RGKV_EXISTS);
+    assert_int_equal(writes(&w, "begin-now 3 alpha 1d", MIDNIGHT), RGKV_NOT_PERMITTED);
+    assert_int_equal(writes(&w, "rehearsed 5", MIDNIGHT), RGKV_NOT_PERMITTED);
+    assert_int_equal(writes(&w, "restored 5", MIDNIGHT), RGKV_NOT_PERMITTED);
+    struct buf row = {0};
+    backup_record_encode(ctrl_backup(w.c), &row);
+    assert_int_equal(row.len, 58 + strlen("bravo"));
+    buf_release(&row);
+    world_release(&w);
+}
+
+static void the_status_shows_the_last_rehearsal(void **state)
+{
+    struct world w;
+    world_begin(&w, FORMAT_HISTORIES);
+    succeed(&w, MIDNIGHT);
+    assert_true(shows(&w, MIDNIGHT, "\"rehearsal\": null"));
+    assert_int_equal(writes(&w, "rehearsed 1801353600", MIDNIGHT + HOUR), RGKV_OK);
+    assert_int_equal(writes(&w, "restored 255", MIDNIGHT + HOUR), RGKV_OK);
+    succeed(&w, MIDNIGHT + DAY);
+    file_is(&w, MIDNIGHT + DAY,
+            "every 1d\nsuccess host=alpha time_s=1801440000 age_s=0\n"
+            "rehearsal time_s=1801357200 backup_s=1801353600\nrestored cluster=00000000000000ff\n");
+    assert_true(shows(&w, MIDNIGHT + DAY, "; restore checked 23 hours ago\n"));
+    assert_true(shows(&w, MIDNIGHT + DAY, "\nrgkv_backup_rehearsal_timestamp_seconds 1801357200\n"));
+    assert_true(shows(&w, MIDNIGHT + DAY, "\"age_s\": 82800, \"backup_time_s\": 1801353600"));
+    world_release(&w);
+}
+
 static void a_command_is_printed_or_its_mistake_is_named(void **state)
 {
     static const char *const rows[][2] = {
@@ -260,6 +309,9 @@ int main(void)
         cmocka_unit_test(a_backup_is_overdue_after_two_periods),
         cmocka_unit_test(backups_that_never_succeed_are_overdue_until_they_are_switched_off),
         cmocka_unit_test(an_older_format_stores_no_backup),
+        cmocka_unit_test(an_additional_copy_does_not_take_the_turn_of_the_regular_backup),
+        cmocka_unit_test(before_its_format_the_record_is_as_older_nodes_keep_it),
+        cmocka_unit_test(the_status_shows_the_last_rehearsal),
         cmocka_unit_test(a_command_is_printed_or_its_mistake_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
