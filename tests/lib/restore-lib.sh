@@ -1,4 +1,4 @@
-# For the tests of rgkvfs restore. The cluster is mounted at $m, and $settings is the file of the backup's settings. Bash.
+# For the tests of rgkvfs restore. The cluster is mounted at $m, and $settings has the backup's settings. Bash.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1

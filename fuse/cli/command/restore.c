@@ -38,7 +38,8 @@ static enum rgkv_err take_option(struct request *q, char *const **words, struct 
     if (o == OPTIONS) {
         buf_printf(why, "restore has no option ");
         quote_name(why, name);
-        return FAILURE(why, RGKV_INVALID, "%s", suggest(name, names, OPTIONS, why) ? "" : "; see rgkvfs restore --help");
+        return FAILURE(why, RGKV_INVALID, "%s",
+                       suggest(name, names, OPTIONS, why) ? "" : "; see rgkvfs restore --help");
     }
     if (o < FROM && word[name.len])
         return FAILURE(why, RGKV_INVALID, "%s takes no value", names[o]);
@@ -135,7 +136,8 @@ static enum rgkv_err restore(const struct request *q, const char *mount, const s
     enum rgkv_err err = backup_mount_check(mount, why) ? verb_connect(&call, why) : RGKV_INVALID;
     if (!err)
         err = restore_run(&call.cluster, &job, why);
-    if (err && q->given[CONFIG] && memmem(buf_bytes(why).data, why->len, "`rgkvfs restore", strlen("`rgkvfs restore"))) {
+    if (err && q->given[CONFIG] &&
+        memmem(buf_bytes(why).data, why->len, "`rgkvfs restore", strlen("`rgkvfs restore"))) {
         buf_printf(why, "\nadd to each such command: --config ");
         quote_shell(why, bytes_str(q->given[CONFIG]));
     }

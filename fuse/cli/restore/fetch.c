@@ -41,7 +41,8 @@ static void report(struct batch *b)
     struct buf unused = {0};
     struct top_dir d;
     uint64_t done_bytes = 0, total_bytes = 0;
-    FOR_EACH_ITEM(i, b->r) {
+    FOR_EACH_ITEM(i, b->r)
+    {
         total_bytes += i->bytes + i->names * USAGE_NAME_BYTES;
         done_bytes += i->state == ITEM_WANTED ? 0 : i->bytes + i->names * USAGE_NAME_BYTES;
     }
@@ -161,7 +162,8 @@ static enum rgkv_err extract(struct batch *b, struct buf *why)
         run_title(r, "downloading %s and %zu more", run_quote(r, b->paths[0]), b->n_items - 1);
     else
         run_title(r, "downloading %s", run_quote(r, b->paths[0]));
-    enum rgkv_err err = repository_extract(r->job->settings, &r->backup, b->paths, b->n_paths, EXTRACTED, &watcher, why);
+    enum rgkv_err err =
+        repository_extract(r->job->settings, &r->backup, b->paths, b->n_paths, EXTRACTED, &watcher, why);
     for (size_t i = 0; i < b->n_paths && !err && r->backup.proof == BACKUP_COMPLETE; i++)
         err = repository_verify(r->job->settings, &r->backup, b->paths[i], EXTRACTED, &watcher, why);
     return err;
@@ -197,7 +199,8 @@ static void add_items(struct batch *b, size_t paths_max)
 {
     struct run *r = b->r;
     uint64_t bytes = 0;
-    FOR_EACH_ITEM(i, r) {
+    FOR_EACH_ITEM(i, r)
+    {
         if (i->state != ITEM_WANTED)
             continue;
         bytes += i->bytes;

@@ -87,7 +87,8 @@ static enum rgkv_err choose_shard(struct run *r, const struct item *i, uint32_t 
     enum rgkv_err err = registry_stat(r->c, i->name, &d, why);
     *ret_shard = r->c->reply.shard;
     if (run_is_rehearsal(r) || err == RGKV_NOT_FOUND)
-        err = placing_choose_shard(r->c, i->name, (struct expected_size){i->bytes, i->wanted.max_bytes}, ret_shard, why);
+        err =
+            placing_choose_shard(r->c, i->name, (struct expected_size){i->bytes, i->wanted.max_bytes}, ret_shard, why);
     return cluster_forgive(err, !err, why);
 }
 
@@ -147,8 +148,8 @@ enum rgkv_err workspace_discard(struct run *r, struct buf *why)
 {
     enum rgkv_err err = journal_end(&r->journal, why);
     FOR_EACH_ITEM(i, r)
-        if (!err)
-            err = hidden_erase_staging(r, i, why);
+    if (!err)
+        err = hidden_erase_staging(r, i, why);
     if (!err)
         err = journal_delete(&r->journal, why);
     return err ? err : hidden_empty_tree(WORKSPACE_MOUNT, why);

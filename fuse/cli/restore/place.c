@@ -276,10 +276,13 @@ static enum rgkv_err undo_rollback(struct run *r, const struct item *i, struct b
 enum rgkv_err place_undo_item(struct run *r, struct item *i, struct buf *why)
 {
     struct top_dir d = {0};
-    enum rgkv_err err = i->state == ITEM_UNDONE ? RGKV_NOT_FOUND : registry_stat(r->c, i->name, &d, why);
-    if ((err = cluster_forgive(err, err == RGKV_NOT_FOUND, why)) || i->state == ITEM_UNDONE)
+    if (i->state == ITEM_UNDONE)
+        return RGKV_OK;
+    enum rgkv_err err = registry_stat(r->c, i->name, &d, why);
+    if ((err = cluster_forgive(err, err == RGKV_NOT_FOUND, why)))
         return err;
-    if (i->state >= ITEM_PLACING && is_marked_by_restore(&d) && !*i->undo) { /* The command died before it saved that. */
+    /* A killed restore may have set the marker, but not saved the name of the undo snapshot. */
+    if (i->state >= ITEM_PLACING && is_marked_by_restore(&d) && !*i->undo) {
         memcpy(i->undo, d.mark.undo.name, sizeof i->undo);
         err = journal_save_item(&r->journal, i, why);
     }

@@ -69,8 +69,8 @@ static enum rgkv_err empty_targets(struct run *r, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     FOR_EACH_ITEM(i, r)
-        if (!err && !(err = run_check_not_stopped(r, why)))
-            err = place_empty_target(r, i, why);
+    if (!err && !(err = run_check_not_stopped(r, why)))
+        err = place_empty_target(r, i, why);
     return err ? err : enter_stage(r, STAGE_FETCHING, why);
 }
 
@@ -87,8 +87,8 @@ static enum rgkv_err place_items(struct run *r, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     FOR_EACH_ITEM(i, r)
-        if (!err && !(err = run_check_not_stopped(r, why)))
-            err = place_item(r, i, why);
+    if (!err && !(err = run_check_not_stopped(r, why)))
+        err = place_item(r, i, why);
     return err ? err : enter_stage(r, STAGE_PLACING_FILES, why);
 }
 
@@ -169,8 +169,8 @@ static enum rgkv_err undo(struct run *r, struct buf *why)
         if (!(err = enter_stage(r, STAGE_UNDOING, why)))
             err = root_files_undo(r, why);
         FOR_EACH_ITEM(i, r)
-            if (!err && !(err = run_check_not_stopped(r, why)))
-                err = place_undo_item(r, i, why);
+        if (!err && !(err = run_check_not_stopped(r, why)))
+            err = place_undo_item(r, i, why);
     }
     bool has_emptied = r->journal.has_emptied;
     if (!err && !(err = workspace_discard(r, why)))
@@ -222,8 +222,8 @@ static enum rgkv_err act(struct run *r, struct buf *why)
 static bool has_fetched_any(const struct run *r)
 {
     FOR_EACH_ITEM(i, r)
-        if (i->state != ITEM_WANTED)
-            return true;
+    if (i->state != ITEM_WANTED)
+        return true;
     return false;
 }
 
@@ -246,7 +246,8 @@ static void wind_up(struct run *r, enum rgkv_err err, struct buf *why)
         buf_printf(why, "\nno file has changed: `rgkvfs restore --resume` goes on, and `rgkvfs restore --undo` deletes "
                         "the download");
     else
-        buf_printf(why, "\nthe restore is unfinished: `rgkvfs restore --resume` goes on, and `rgkvfs restore --undo` %s",
+        buf_printf(why,
+                   "\nthe restore is unfinished: `rgkvfs restore --resume` goes on, and `rgkvfs restore --undo` %s",
                    j->has_emptied ? "gives it up" : "undoes it");
 }
 
@@ -278,7 +279,8 @@ enum rgkv_err restore_run(struct cluster *c, const struct restore_job *job, stru
     if (geteuid())
         return FAILURE(why, RGKV_NOT_PERMITTED, "only root can restore the owners of files: run the command with sudo");
     if (net_client_has_own_key(c->client))
-        return FAILURE(why, RGKV_NOT_PERMITTED, "limits and options need the cluster secret: run the restore on a node");
+        return FAILURE(why, RGKV_NOT_PERMITTED,
+                       "limits and options need the cluster secret: run the restore on a node");
     enum rgkv_err err = cluster_check_format(c, FORMAT_RESTORES, "restores", why);
     if (err || (err = private_mounts_enter(why)))
         return err;

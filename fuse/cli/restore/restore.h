@@ -2,10 +2,10 @@
  *
  *     plan ──▶ fetch each top-level directory ──▶ place each ──▶ place the root's files ──▶ remove the workspace
  *
- * The *fetch* extracts a directory of the backup into a private staging directory in the shard of its target, and checks
- * it against the manifest. No old file changes before all directories are fetched. *Placing* rolls an existing directory
- * "back" to a snapshot of its staging directory (catalog/rollback.h), or renames the staging directory if the name is
- * free. A rehearsal only fetches.
+ * The *fetch* extracts a directory of the backup into a private staging directory in the shard of its target, and
+ * checks it against the manifest. No old file changes before all directories are fetched. *Placing* rolls an existing
+ * directory "back" to a snapshot of its staging directory (catalog/rollback.h), or renames the staging directory if the
+ * name is free. A rehearsal only fetches.
  *
  * The *workspace* is a private top-level directory with the journal (journal.h). Its owner is the only restore that
  * runs. A step is recorded before it begins and may be repeated, so any machine can resume or undo a restore. */

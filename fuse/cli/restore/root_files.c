@@ -1,5 +1,5 @@
-/* The cluster's root is no volume, so it cannot be rolled back. Its files are copied from the workspace through a shared
- * mount, and a snapshot of the whole cluster keeps the files that they replace. */
+/* The cluster's root is no volume, so it cannot be rolled back. Its files are copied from the workspace through a
+ * shared mount, and a snapshot of the whole cluster keeps the files that they replace. */
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,8 +45,9 @@ static enum rgkv_err find(const char *dir, const char *name, bool *ret_has, stru
 /* Each file is replaced by a new one, so a program that has the old one open cannot write into it. */
 static enum rgkv_err copy_into_root(const char *dir, struct dirent *const *names, int n, struct buf *why)
 {
-    const char *argv[COPIES_MAX + 9] = {"cp", "-a", "--preserve=xattr", "--no-preserve=links", "--remove-destination",
-                                        "-t", ALL_FILES, "--"};
+    const char *root = ALL_FILES;
+    const char *argv[COPIES_MAX + 9] = {
+        "cp", "-a", "--preserve=xattr", "--no-preserve=links", "--remove-destination", "-t", root, "--"};
     for (int i = 0; i < n; i++)
         argv[8 + i] = names[i]->d_name;
     pid_t child = program_fork();
@@ -117,8 +118,8 @@ static bool is_restored(const struct run *r, const char *name)
     bool has = false;
     struct buf unused = {0};
     FOR_EACH_ITEM(i, r)
-        if (!strcmp(i->name, name))
-            return true;
+    if (!strcmp(i->name, name))
+        return true;
     (void)!find(EXTRACTED, name, &has, &unused);
     buf_release(&unused);
     return has;

@@ -34,7 +34,7 @@ struct run {
 /* ---- run.c ---- */
 
 void run_say(struct run *r, const char *format, ...) PRINTF(2, 3);   /* Prints a line at once. */
-void run_title(struct run *r, const char *format, ...) PRINTF(2, 3); /* Off a terminal, the title is printed as a line. */
+void run_title(struct run *r, const char *format, ...) PRINTF(2, 3); /* Sets the bar's title, or prints it. */
 const char *run_quote(struct run *r, const char *name);              /* The result is valid until the next call. */
 struct walk_observer run_observer(struct run *r);
 struct backup_watcher run_watcher(struct run *r); /* It only follows the job's `stop`. */

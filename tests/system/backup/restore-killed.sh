@@ -34,7 +34,8 @@ kills() {
             "$rgkvfs" "$controllers" "$work/mount" -o volume=db
         check "$what: another restore is refused" refuses "must be finished or undone" db
     else
-        check "$what: the volume is whole" grep -qxE 'old old|new new' <<<"$(cat "$m"/db/{1,2,later} 2>/dev/null | xargs)"
+        check "$what: the volume is whole" \
+            grep -qxE 'old old|new new' <<<"$(cat "$m"/db/{1,2,later} 2>/dev/null | xargs)"
     fi
     check "$what: it succeeds" gets_out "$3"
     [ "$3" = undo ] || grep -q "no restore is unfinished" "$work/out" || wanted=backup
@@ -82,7 +83,7 @@ killed_when() { # TEXT ARGUMENT…: kills the restore when it is about to print 
 killed_when "putting fresh in place" --all
 echo written | tee "$m"/{db,fresh}/since >/dev/null
 check "a resume succeeds" restores --resume
-check_same "and keeps what was written into finished directories" "$(cat "$m"/{db,fresh}/since | xargs)" "written written"
+check_same "and keeps later files in finished directories" "$(cat "$m"/{db,fresh}/since | xargs)" "written written"
 
 rm "$m/db/since"
 killed_when "putting fresh in place" --all

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Restores one volume, one directory and all files, into the same cluster and into a new one. Each tool has a script that
-# sets $tool and sources this one, which runs with tar.
+# Restores one volume, one directory and all files, into the same cluster and into a new one. Each tool has a script
+# that sets $tool and sources this one, which runs with tar.
 . "${top_srcdir:-.}/tests/lib/restore-lib.sh" || exit 1
 limit 240
 tool=${tool:-tar}
@@ -31,7 +31,8 @@ setfattr -n trusted.rgkv.private -v 1 "$m/plain/secret"
 head -c 2M /dev/urandom >"$m/over/file" && volume set over size=1M && volume remove gone || die "no volumes"
 setfattr -n user.rgkv.ttl -v 86400 "$m"/{note,db/conf/deep/more} || die "no TTL"
 echo '{}' >"$m/.volumes/shared@far@0123"
-describe "${names[@]}" >"$work/all" && describe db >"$work/db" && describe over >"$work/over" && volumes >"$work/volumes"
+describe "${names[@]}" >"$work/all" && describe db >"$work/db" && describe over >"$work/over"
+volumes >"$work/volumes"
 check "the list of volumes has a limit" grep -q "'db'.* 20971520" "$work/volumes"
 check "$tool makes a backup" backs_up
 rm "$m/.volumes/shared@far@0123"
@@ -84,6 +85,10 @@ check_same "a deeper directory is private" "$(attribute plain/secret trusted.rgk
 check_same "nothing else is left" "$(hidden)$(find "$m" -maxdepth 1 -name '.rgkvfs*')" ""
 if [ "$tool" != restic ] || restic restore --help | grep -q -- --sparse; then
     check "holes come back" test "$(stat -c %b "$m/db/data/sparse")" -lt 4096
+fi
+if [ "$tool" = restic ] && [ -z "${RGKVFS_FULL:-}" ]; then # Each run of restic derives its key for half a second.
+    done_testing
+    exit
 fi
 check "a restored volume is restored again" restores db
 for name in db shared; do check "$name can be removed" volume remove "$name"; done
