@@ -69,6 +69,8 @@ start_all() {
     start "$1-txn" "2|4" "line 2: .*($outcome)" txn "$m"
     start "$1-watch" 2 "does not answer" watch "$m/dir"
     start "$1-backup" 75 "$outcome" backup "$m" -- true
+    printf 'RGKVFS_BACKUP_%s\n' TOOL=tar "REPOSITORY=$work/archive" "MOUNT=$work/$1" >"$1.settings"
+    start "$1-restore" 2 "controller could not be reached" restore --config "$1.settings" --all
     start "$1-lock" "1|65|66" "^$|did not answer" lock -n "$m/dir/lock" -- true
     start "$1-recover" "1|2" "no node answers|is down" recover "$m"
     start "$1-help" 0 "join" help "$m"
