@@ -5,7 +5,8 @@
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 set -euo pipefail
 . "$(dirname "$0")/../lib/standby-lib.sh"
-old=${RGKVFS_OLD:-$build/releases/0.16.0}
+builddir=$build # The plan of CI finds the release that a script needs by this name.
+old=${RGKVFS_OLD:-$builddir/releases/0.16.0}
 [ -x "$old/rgkvfs" ] || skip "release 0.16.0 is not built in $old"
 machines_start 1
 step "make install" install_build "$build"
