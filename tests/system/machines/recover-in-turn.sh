@@ -13,9 +13,11 @@ append_to_old_descriptor() { echo stray >&"$old" && sync "/dev/fd/$old"; }
 must mkdir "$m/app"
 echo ancestor-marker >"$m/app/ancestor"
 for i in 1 2; do wait_until 20 has_app $i || die "node $i lacks the ancestor"; done
+mount_stop a # It has reserved inode numbers of the ancestor, which it would use first.
 node_kill 2
 node_kill 3
 check "node 1 is recovered" recover_exits 0 --lost "${node_addr[2]},${node_addr[3]}" --yes
+mount_start a timeout=60 || exit 1
 echo first >"$m/app/first"
 exec {old}>>"$m/app/first"
 first_copy=$(copies_of 1)
