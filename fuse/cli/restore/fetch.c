@@ -41,8 +41,7 @@ static void report(struct batch *b)
     struct buf unused = {0};
     struct top_dir d;
     uint64_t done_bytes = 0, total_bytes = 0;
-    FOR_EACH_ITEM(i, b->r)
-    {
+    FOR_EACH_ITEM(i, b->r) {
         total_bytes += i->bytes + i->names * USAGE_NAME_BYTES;
         done_bytes += i->state == ITEM_WANTED ? 0 : i->bytes + i->names * USAGE_NAME_BYTES;
     }
@@ -199,8 +198,7 @@ static void add_items(struct batch *b, size_t paths_max)
 {
     struct run *r = b->r;
     uint64_t bytes = 0;
-    FOR_EACH_ITEM(i, r)
-    {
+    FOR_EACH_ITEM(i, r) {
         if (i->state != ITEM_WANTED)
             continue;
         bytes += i->bytes;

@@ -148,8 +148,8 @@ enum rgkv_err workspace_discard(struct run *r, struct buf *why)
 {
     enum rgkv_err err = journal_end(&r->journal, why);
     FOR_EACH_ITEM(i, r)
-    if (!err)
-        err = hidden_erase_staging(r, i, why);
+        if (!err)
+            err = hidden_erase_staging(r, i, why);
     if (!err)
         err = journal_delete(&r->journal, why);
     return err ? err : hidden_empty_tree(WORKSPACE_MOUNT, why);

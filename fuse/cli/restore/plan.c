@@ -103,8 +103,8 @@ enum rgkv_err plan_check_targets(struct run *r, struct buf *why)
         if (!err && run_wants_file(r, e))
             err = check_type(r, e->name, false, &exists, why);
     FOR_EACH_ITEM(i, r)
-    if (!err && !(err = check_type(r, i->name, true, &exists, why)) && exists)
-        err = place_check_unused(r, i, why);
+        if (!err && !(err = check_type(r, i->name, true, &exists, why)) && exists)
+            err = place_check_unused(r, i, why);
     return err;
 }
 
@@ -141,8 +141,7 @@ static enum rgkv_err sum_up(struct run *r, struct demand *demands, struct buf *w
     ARRAY_FOR_EACH(const struct manifest_entry, e, m->entries, m->n_entries)
         if (run_wants_file(r, e)) /* Such a file is copied out of the workspace. */
             all->kept_bytes += 2 * repository_bytes_needed(r->job->settings, e);
-    FOR_EACH_ITEM(i, r)
-    {
+    FOR_EACH_ITEM(i, r) {
         struct top_dir d;
         if (run_is_rehearsal(r)) {
             all->passing_bytes = MAX(all->passing_bytes, bytes_of_item(i));

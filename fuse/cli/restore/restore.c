@@ -69,8 +69,8 @@ static enum rgkv_err empty_targets(struct run *r, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     FOR_EACH_ITEM(i, r)
-    if (!err && !(err = run_check_not_stopped(r, why)))
-        err = place_empty_target(r, i, why);
+        if (!err && !(err = run_check_not_stopped(r, why)))
+            err = place_empty_target(r, i, why);
     return err ? err : enter_stage(r, STAGE_FETCHING, why);
 }
 
@@ -87,8 +87,8 @@ static enum rgkv_err place_items(struct run *r, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     FOR_EACH_ITEM(i, r)
-    if (!err && !(err = run_check_not_stopped(r, why)))
-        err = place_item(r, i, why);
+        if (!err && !(err = run_check_not_stopped(r, why)))
+            err = place_item(r, i, why);
     return err ? err : enter_stage(r, STAGE_PLACING_FILES, why);
 }
 
@@ -169,8 +169,8 @@ static enum rgkv_err undo(struct run *r, struct buf *why)
         if (!(err = enter_stage(r, STAGE_UNDOING, why)))
             err = root_files_undo(r, why);
         FOR_EACH_ITEM(i, r)
-        if (!err && !(err = run_check_not_stopped(r, why)))
-            err = place_undo_item(r, i, why);
+            if (!err && !(err = run_check_not_stopped(r, why)))
+                err = place_undo_item(r, i, why);
     }
     bool has_emptied = r->journal.has_emptied;
     if (!err && !(err = workspace_discard(r, why)))
@@ -222,8 +222,8 @@ static enum rgkv_err act(struct run *r, struct buf *why)
 static bool has_fetched_any(const struct run *r)
 {
     FOR_EACH_ITEM(i, r)
-    if (i->state != ITEM_WANTED)
-        return true;
+        if (i->state != ITEM_WANTED)
+            return true;
     return false;
 }
 

@@ -118,8 +118,8 @@ static bool is_restored(const struct run *r, const char *name)
     bool has = false;
     struct buf unused = {0};
     FOR_EACH_ITEM(i, r)
-    if (!strcmp(i->name, name))
-        return true;
+        if (!strcmp(i->name, name))
+            return true;
     (void)!find(EXTRACTED, name, &has, &unused);
     buf_release(&unused);
     return has;
