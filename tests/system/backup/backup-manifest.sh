@@ -26,7 +26,10 @@ touch -d 1960-01-01 $kv/app/old && touch -d 2200-01-01 $kv/app/future && touch -
 
 # ---- rsync ----
 
-types "With rsync" 1
+# The host `far` is a shell on this machine, which reads its command as ssh's would.
+printf '#!/bin/sh\nshift\nexec sh -c "$*"\n' >"$work/far" && chmod +x "$work/far"
+printf '%s\n' RGKVFS_BACKUP_TOOL=rsync RGKVFS_BACKUP_REPOSITORY=far:/var/backups/kv "RSYNC_RSH=$work/far" \
+    >/etc/default/rgkvfs-backup
 rehearses rsync
 check "status shows the rehearsal" grep -q '^backup .*; restore checked .* ago$' $kv/.ctrl/status
 cp -a /var/backups/kv/db/1 "$work/older"
