@@ -20,12 +20,13 @@ configure() {
     printf "RGKVFS_BACKUP_COMMAND='%s'\nRGKVFS_BACKUP_EVERY=366d\nTARGET=/var/backups/kv\n" "$1" \
         >"$work/$2/root/etc/default/rgkvfs-backup"
 }
-# The timer fires every two seconds instead of every hour.
+# The timer fires every two seconds instead of every hour. The service lacks TRIGGER_UNIT, as before systemd 252.
 hurry() {
     mkdir -p "$work/$1/root/etc/systemd/system/rgkvfs-backup."{timer,service}.d
     printf '[Timer]\nOnCalendar=*:*:0/2\nRandomizedDelaySec=0\nAccuracySec=1ms\n' \
         >"$work/$1/root/etc/systemd/system/rgkvfs-backup.timer.d/test.conf"
-    printf '[Unit]\nStartLimitIntervalSec=0\n' >"$work/$1/root/etc/systemd/system/rgkvfs-backup.service.d/test.conf"
+    printf '[Unit]\nStartLimitIntervalSec=0\n[Service]\nUnsetEnvironment=TRIGGER_UNIT\n' \
+        >"$work/$1/root/etc/systemd/system/rgkvfs-backup.service.d/test.conf"
     on "$1" systemctl daemon-reload && on "$1" systemctl restart rgkvfs-backup.timer
 }
 enables() { types_block "$1" "$page#The timer" 1; }
