@@ -47,8 +47,9 @@ static enum rgkv_err find_own(struct cluster *c, const struct top_dir *d, struct
     return err;
 }
 
-/* Another machine may mount the volume before the record exists. So the creator looks for users after it has written
- * the record, and a mount looks for the record after it has become a user: at least one sees the other. */
+/* Writes the record. Another machine may mount the volume before the record exists. To close that race, the creator
+ * looks for users after writing the record, and a mount looks for the record after becoming a user, so at least one of
+ * the two sees the other. */
 void creator_note(struct cluster *c, const char *name)
 {
     struct top_dir d;

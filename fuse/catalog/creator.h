@@ -14,7 +14,7 @@
 void creator_note(struct cluster *c, const char *name);
 /* Deletes the record unless it names this machine. Call this before a mount, and again after it. */
 MUST_USE enum rgkv_err creator_note_use(struct cluster *c, const struct top_dir *d, struct buf *why);
-/* NOT_PERMITTED: no record names this machine. */
+/* Checks that this machine's engine may remove the volume. NOT_PERMITTED: no record names this machine. */
 MUST_USE enum rgkv_err creator_check(struct cluster *c, const char *name, const struct top_dir *d, struct buf *why);
 void creator_forget(struct cluster *c, const struct top_dir *d); /* Deletes the record, and ignores errors. */
 

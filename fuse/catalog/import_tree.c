@@ -75,8 +75,8 @@ static bool has_remote_leases(int fd)
     return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
 }
 
-/* The kernel refuses a read lease while the file is open or mapped for writing. A writer that comes during the lease
- * causes a signal, so F_SETSIG chooses one that is ignored by default. */
+/* The kernel refuses a read lease while the file is open or mapped for writing. A writer that opens the file during the
+ * lease causes a signal, so F_SETSIG selects a signal that is ignored by default. */
 static bool has_writer(const char *path)
 {
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -89,8 +89,8 @@ static bool has_writer(const char *path)
 }
 
 /* Fails the import if a program has the file open for writing. Through a mapping, such a program can change bytes and
- * change them back without a trace, so even a copy that compares equal may mix old and new data. The check precedes the
- * copy, because the program may have ended by the comparison, and follows it, because one may have started. */
+ * change them back without a trace, so even a copy that compares equal may mix old and new data. The check runs both
+ * before the copy and after it, because a writer may exit or start during the copy. */
 static void refuse_writer(struct import_tree *t, const FTSENT *e)
 {
     if (S_ISREG(e->fts_statp->st_mode) && has_writer(e->fts_path))

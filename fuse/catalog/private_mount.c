@@ -26,7 +26,8 @@ enum rgkv_err private_mounts_enter(struct buf *why)
     return RGKV_OK;
 }
 
-/* In a session of its own the mount keeps its lease during Ctrl-Z, and does not unmount under its user at Ctrl-C. */
+/* Executes the mount in a session of its own, so that the terminal's signals do not reach it: it keeps its lease during
+ * Ctrl-Z, and Ctrl-C does not unmount it while it is in use. */
 _Noreturn static void exec_mount(const struct cluster *c, const char *volume, const char *path)
 {
     char program[PATH_MAX];

@@ -16,16 +16,16 @@ struct private_mount {
     char path[PATH_MAX];
 };
 
-/* Moves the calling thread into a new mount namespace, for good. IO. */
+/* Moves the calling thread permanently into a new mount namespace. Fails with IO. */
 MUST_USE enum rgkv_err private_mounts_enter(struct buf *why);
 
-/* Makes the directory `path`, and starts a mount there that owns the top-level directory `volume`. With NULL, it is a
- * shared mount of all files. Several mounts can start at once, because only private_mount_await() waits. */
+/* Makes the directory `path`, and starts a mount there that owns the top-level directory `volume`. If `volume` is NULL,
+ * it is a shared mount of all files. Several mounts can start at once, because only private_mount_await() waits. */
 void private_mount_start(const struct cluster *c, const char *volume, const char *path, struct private_mount *ret_m);
-/* IO: the mount has failed, and has printed why. CANCELLED: `*stop` is not 0. */
+/* Waits until the mount is ready. IO: the mount has failed, and has printed why. CANCELLED: `*stop` is not 0. */
 MUST_USE enum rgkv_err private_mount_await(const struct private_mount *m, const volatile sig_atomic_t *stop,
                                            struct buf *why);
-/* Unmounts, and waits until the cluster has stored all changes. IO. */
+/* Unmounts, and waits until the cluster has stored all changes. Fails with IO. */
 MUST_USE enum rgkv_err private_mount_finish(struct private_mount *m, struct buf *why);
 /* Kills the mount, if there is one. Its ownership lasts until the lease ends, or until somebody ends it. */
 void private_mount_kill(struct private_mount *m);

@@ -14,9 +14,9 @@
 
 /* Which volumes a caller may remove. None may remove a volume that has a live owner. */
 enum removal_right {
-    REMOVAL_OWN,    /* Unused ones that only this machine knows (creator.h). This is a container engine's right. */
-    REMOVAL_UNUSED, /* All that no machine uses now. */
-    REMOVAL_FORCED, /* Also those that machines share. */
+    REMOVAL_OWN,    /* Unused volumes that only this machine knows (creator.h). For container engines. */
+    REMOVAL_UNUSED, /* Any volume that no machine is using. */
+    REMOVAL_FORCED, /* Also a shared volume that machines are using. */
 };
 static inline enum removal_right removal_right_of(bool force) { return force ? REMOVAL_FORCED : REMOVAL_UNUSED; }
 

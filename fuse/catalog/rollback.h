@@ -44,7 +44,7 @@ void rollback_end(struct rollback *r); /* Releases the directory. A zeroed struc
  *
  * They check neither the limit nor the disks, and their errors give no advice about resuming. */
 
-/* Takes the directory, and changes nothing. BUSY, OWNED: it is in use. NOT_FOUND. */
+/* Takes ownership of the directory, and changes no file. BUSY, OWNED: it is in use. NOT_FOUND: it does not exist. */
 MUST_USE enum rgkv_err rollback_own(struct cluster *c, const char *name, struct walk_observer observer,
                                     struct rollback *ret_r, struct buf *why);
 /* Sets the marker for `r->source`, which may be a snapshot of another directory. With `takes_undo`, it first takes the

@@ -84,7 +84,8 @@ static const char *put_gate_file(const struct mount *m, struct buf *out)
     return put_instance(m, out);
 }
 
-/* Makes the unit's gate refuse each start from now on, and starts the gate once for the jobs that wait already. */
+/* Makes the unit's gate refuse each start from now on, and starts the gate once, which fails the jobs that are already
+ * waiting. */
 static void close_gate(const struct mount *m)
 {
     struct buf path = {0}, instance = {0}, gate = {0}, why = {0};

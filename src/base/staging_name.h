@@ -31,9 +31,9 @@ static inline bool staging_is_of_restore(struct bytes name)
            bytes_starts(bytes_from(name, sizeof STAGING_PREFIX - 1 + 16), bytes_str(RESTORE_SUFFIX));
 }
 
-/* A mount of a restore's directory *holds* a directory's setting SETTING_XATTR_PREFIX NAME: it stores the value as the
- * unlisted attribute HELD_XATTR_PREFIX NAME, which has no effect. So no limit stops the extraction, and the restore
- * learns which directories were private. */
+/* A mount of a restore's directory does not apply a setting SETTING_XATTR_PREFIX NAME, but *holds* it: the mount stores
+ * the value in the unlisted attribute HELD_XATTR_PREFIX NAME, which has no effect. A restored limit therefore cannot
+ * stop the extraction, and the restore can find out afterwards which directories were private. */
 #define SETTING_XATTR_PREFIX "trusted.rgkv."
 #define HELD_XATTR_PREFIX "security.rgkv.held."
 

@@ -131,13 +131,13 @@ struct kv_read_hints {
 
 static inline bool kv_flags_ask_hole_map(uint32_t flags) { return (flags & KV_HOLE_MAP) == KV_HOLE_MAP; }
 
-/* Bytes and ranges are borrowed. Numbers come from outside: only kv_request_check makes them trustworthy. */
 /* When the descriptor that makes a change was opened (volume/rolled_back.c; FORMAT_HISTORIES). {0}: there is none. */
 struct kv_opened {
     uint64_t shard, time_us; /* The file's shard at that moment, and its newest logged time that the client knew. */
     uint64_t wall_ns;        /* The client's wall clock. It is not 0. */
 };
 
+/* Bytes and ranges are borrowed. Numbers come from outside: only kv_request_check makes them trustworthy. */
 struct kv_request {
     uint64_t client, seq; /* The sequence counts from 1 for each client and shard; reads have 0. */
     uint64_t floor;       /* The client has finished or abandoned every lower sequence. */

@@ -72,7 +72,7 @@ void old_copy_obey_tombstone(struct node *n, struct replica *r)
     } else if (was_removed_in_absence(n, r)) {
         node_event(n, "group %lu: member %lu was removed while away: its files stay until the group is healthy",
                    r->desc.gid, r->desc.member);
-        r->desc.kept = true; /* No manifest may call it old without this, or the next start would delete it. */
+        r->desc.kept = true; /* Set this first: the next start deletes an old copy that is not `kept`. */
         lifecycle_step_aside(n, r);
         keep(n, r);
     } else {

@@ -179,8 +179,9 @@ static void receive_mend(struct node *n, uint64_t conn, const struct msg *m)
         mender_reply(n, r, &m->mend);
 }
 
-/* True if the sender is a node that was given up. It speaks for a history that has ended (P151). Between the nodes of
- * one machine no id is proven, and only a report names its node. */
+/* True if a recovery has given the sender up, so that its messages belong to a history that has ended (P151). A
+ * connection between nodes of one machine has no authenticated node id, so there the sender is known only if the
+ * message is a report. */
 static bool is_from_lost_node(const struct node *n, const struct node_input *i)
 {
     const struct msg *m = i->message;

@@ -272,7 +272,7 @@ static enum rgkv_err print_next_line(struct init *in, struct buf *why)
                in->cluster.view.n_controllers < COPIES ? " They rest on one disk until the cluster has three machines."
                                                        : "",
                buf_string(&line));
-    if (!err && in->stage != STAGE_FOUNDED) /* An earlier run's cluster may have both by now. */
+    if (!err && in->stage != STAGE_FOUNDED) /* An existing cluster may have a schedule and a backup. */
         printf("This cluster has no snapshot schedule and no backup. For the setup, see man rgkv-snapshots and man "
                "rgkv-backup.\n");
     if (!err)

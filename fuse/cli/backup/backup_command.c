@@ -146,7 +146,7 @@ static struct supervised_end run_command(struct run *r, const struct backup_job 
 {
     if (!enter_new_snapshot(r))
         return (struct supervised_end){.status = EX_TEMPFAIL};
-    if (j->has_wrong_settings) /* Only now, or the failure would be recorded as one of the snapshot. */
+    if (j->has_wrong_settings) /* Without a snapshot, the cluster would record a snapshot failure. */
         return (struct supervised_end){.status = EX_CONFIG};
     struct supervised_end prepared = run_guarded(r, NULL, (struct guard_function){backup_step_prepare, j});
     if (prepared.status && prepared.status != EX_DATAERR)
@@ -175,8 +175,8 @@ static int report(const struct run *r, int status)
     return status || !error ? status : EX_TEMPFAIL;
 }
 
-/* Returns 0 or an errno, whose reason is then in `why`. A cluster or a mount of an older release refuses BEGIN_NOW, but
- * there a run without a period counts as regular. */
+/* Begins the run. Returns 0, or an errno with its reason in `why`. A cluster or a mount of an older release refuses
+ * BEGIN_NOW, so the function falls back to BEGIN without a period, which such a release counts as a regular run. */
 static int begin(const struct run *r, const struct backup_job *j, struct buf *why)
 {
     bool is_early = j->period_s && j->urgency != BACKUP_IF_DUE;
@@ -193,7 +193,8 @@ static int begin(const struct run *r, const struct backup_job *j, struct buf *wh
     return backup_mount_send(r->mount, &k, why);
 }
 
-/* A backup waits for a restore, because it would replace the backup that the restore still needs. */
+/* Makes one backup, and returns the exit status. A checked job (steps.h) does not begin while a restore is unfinished,
+ * because it would replace the backup that the restore still needs. */
 static int back_up(const struct backup_job *j)
 {
     struct run r = {.mount = j->mount, .id = clock_random() | 1};
@@ -239,8 +240,9 @@ static enum backup_urgency urgency_of(const struct invocation *a)
     return a->backup.replace ? BACKUP_REPLACING : a->backup.now ? BACKUP_NOW : BACKUP_IF_DUE;
 }
 
-/* Nobody reads the log of a timer, so wrong settings become a failed backup, which each machine shows. A run by
- * hand with other settings than the timer's is an additional copy. */
+/* Makes a backup with the settings in `path`. Nobody reads a timer's log, so invalid settings are recorded as a failed
+ * backup, which `status` shows on each machine. A run with --now and a file other than the timer's is an additional
+ * copy. */
 static int run_configured(const char *path, enum backup_urgency urgency)
 {
     static char *const shell[] = {"bash", "-e", "-o", "pipefail", "-c", "eval \"$RGKVFS_BACKUP_COMMAND\"", NULL};

@@ -71,7 +71,8 @@ static struct bytes line_of(struct bytes text, const char *first_word)
     return BYTES_EMPTY;
 }
 
-/* The record has a line for the last regular backup only if that is not the last success. */
+/* Parses the mount's options and the backup record. The record has a separate line for the last regular backup only if
+ * the last success was an additional copy. */
 static struct cluster_facts facts_of(struct bytes options, struct bytes record)
 {
     struct bytes regular = line_of(record, "regular");

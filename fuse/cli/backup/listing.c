@@ -54,7 +54,8 @@ static bool is_at_or_below(struct bytes path, struct bytes directory)
            (bytes_starts(path, directory) && (path.len == directory.len || path.data[directory.len] == '/'));
 }
 
-/* Most names have the same top-level name as the one before them, and share its entry. */
+/* Adds one listed path to the tally of its top-level name. Consecutive paths usually share that name, and then reuse
+ * its entry. */
 static void take_name(void *context, struct bytes path, const struct stat *st)
 {
     struct reading *r = context;

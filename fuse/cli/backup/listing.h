@@ -7,7 +7,7 @@
 struct backup_listing {
     struct backup_manifest found; /* An entry for each listed top-level name, spelled as the tool lists it. */
     uint64_t names_at_path;       /* The number of names at and below `path`. */
-    bool has_manifest;            /* It is known only if `path` is "". */
+    bool has_manifest;            /* Valid only if `path` is "". */
 };
 
 /* Lists the top-level name of `path`, or all names. `snapshot_s` is the time in the manifest, if that is known. The

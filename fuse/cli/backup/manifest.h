@@ -1,7 +1,8 @@
 /* The manifest that each backup has at its top, as the file MANIFEST_NAME. It describes the backup's snapshot.
  *
- * A tool saves the manifest even in a run that fails, so its presence proves nothing. A reader instead compares each
- * top-level name with its tally. The text has one line for the backup, one for each top-level name, and an end:
+ * A tool saves the manifest even in a run that fails, so its presence proves nothing. A reader instead compares the
+ * tree of each top-level name with its *tally*, a set of counts and a digest. The text has one line for the backup, one
+ * for each top-level name, and an end:
  *
  *     rgkvfs-manifest 1 cluster=HEX time_s=N host=NAME links_cross=0
  *     directory db names=41 bytes=N allocated=N links=0 digest=HEX uid=0 gid=0 mode=755 private=1 snapshots=1 max=N
@@ -19,7 +20,7 @@
 /* The sums over a top-level name and all names below it. Sockets are left out, because most tools skip them. */
 struct backup_tally {
     uint64_t names;
-    uint64_t bytes;     /* The sizes of the regular files, for each name: what a tool without holes and links writes. */
+    uint64_t bytes;     /* Total size of the regular files, counting holes, and each hard link separately. */
     uint64_t allocated; /* The same without the holes. */
     uint64_t links;     /* The number of names of regular files that have several names. */
     uint64_t digest;    /* Of each path and type, and of the size and modification time of each regular file. */

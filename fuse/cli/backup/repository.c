@@ -40,8 +40,8 @@ static enum rgkv_err fetch_manifest(const struct backup_tool *tool, const struct
     return err || !l->has_manifest ? err : tool->read_manifest(b, false, text);
 }
 
-/* Sets the manifest and the fingerprint. The proof is BACKUP_COMPLETE if there is a manifest that remains to be
- * compared with the backup. */
+/* Sets the manifest and the fingerprint of `c`. If there is a manifest, `proof` is provisionally BACKUP_COMPLETE, and
+ * the caller must still compare the manifest with the backup. */
 static enum rgkv_err read_manifest(const struct backup_tool *tool, const struct tool_source *b, struct chosen_backup *c)
 {
     struct buf text = {0};
@@ -104,8 +104,8 @@ static enum rgkv_err find_backups(const struct backup_settings *s, struct tool_b
     return err;
 }
 
-/* A backup that the tool cannot read ends the search. The cause may be transient, and an older backup would then be
- * restored although a newer one is intact. */
+/* Chooses the newest complete backup. The search fails at a backup that the tool cannot read: the cause may be
+ * transient, and skipping that backup could restore an older one although the newer one is intact. */
 static enum rgkv_err choose_newest(const struct backup_settings *s, struct tool_source b, const char *path,
                                    struct chosen_backup *c, uint64_t *ret_names)
 {
@@ -187,7 +187,7 @@ uint64_t repository_bytes_needed(const struct backup_settings *s, const struct m
     return has_holes && (!s->tool->restores_holes || s->tool->restores_holes()) ? e->tally.allocated : e->tally.bytes;
 }
 
-/* Returns how many of the paths one run of the tool gets. */
+/* Returns how many of the paths fit into one command line of the tool. */
 static size_t paths_of_one_run(const char *const *paths, size_t n_paths)
 {
     size_t n = 0;
@@ -196,7 +196,7 @@ static size_t paths_of_one_run(const char *const *paths, size_t n_paths)
     return n;
 }
 
-/* restic succeeds even if a path matches nothing. */
+/* Checks that each path was extracted, because restic succeeds even if a path matches nothing. */
 static enum rgkv_err check_presence(const struct chosen_backup *b, const struct tool_extraction *x, struct buf *why)
 {
     struct stat st;

@@ -22,7 +22,7 @@ enum backup_proof {
 struct chosen_backup {
     char *id; /* The name by which repository_choose() finds this backup again. */
     enum backup_proof proof;
-    /* With BACKUP_NO_MANIFEST, it is made from the listing, and has only names, kinds and numbers of names. */
+    /* With BACKUP_NO_MANIFEST, the manifest is built from the listing, and has only names, kinds and file counts. */
     struct backup_manifest manifest;
     uint64_t fingerprint; /* It changes if rsync or tar replaces the backup that has this id. */
     struct buf flaw;      /* With BACKUP_INCOMPLETE, a clause such as "it lacks db". */
@@ -31,9 +31,9 @@ struct chosen_backup {
 /* Chooses a backup, and reads its manifest. The caller releases `ret_b` after a success.
  *
  * If `id` is NULL, the function takes the newest complete backup that has the settings' name, and prints a line to the
- * standard error for each newer one that it passes over. Otherwise it takes that backup whatever its proof is, and the
- * caller decides. An id is that of a restic snapshot, the name of a borg archive, or the path of rsync's directory or
- * tar's archive, which need not be the one in the settings.
+ * standard error for each newer one that it skips. Otherwise it takes the named backup even if that is not complete,
+ * and the caller must check `proof`. An id is that of a restic snapshot, the name of a borg archive, or the path of
+ * rsync's directory or tar's archive, which need not be the one in the settings.
  *
  * NOT_FOUND: there is no such backup, or the chosen one has a manifest and does not contain `path`. */
 MUST_USE enum rgkv_err repository_choose(const struct backup_settings *s, const char *id, const char *path,

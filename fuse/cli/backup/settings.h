@@ -13,8 +13,8 @@ struct backup_settings {
     struct config config;
     const char *mount;              /* It is set even after an error. */
     uint32_t period_s;              /* RGKVFS_BACKUP_EVERY */
-    const char *command;            /* The free command for a shell. NULL: the tool's own command makes the backups. */
-    const struct backup_tool *tool; /* NULL: the file has only a free command. */
+    const char *command;            /* The user's own shell command. NULL: the tool's usual command is used. */
+    const struct backup_tool *tool; /* NULL: the file has only a command. */
     const char *repository;         /* Or rsync's directory, or tar's archive. NULL: the tool has its own variable. */
     const char *name;               /* Tells this cluster's backups from the others in a repository. */
 };

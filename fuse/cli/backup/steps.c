@@ -10,8 +10,8 @@
 #include "fuse/cli/guard/guard.h"
 #include "fuse/host/files.h"
 
-/* True if rgkvfs-backup.timer has started this run. systemd sets TRIGGER_UNIT only since release 252, so a service
- * without it also looks whether the timer is waiting for the unit that it has started. */
+/* True if rgkvfs-backup.timer has started this run. systemd sets TRIGGER_UNIT only since release 252, so without that
+ * variable a service checks whether the timer is waiting for its unit to finish. */
 static bool is_from_timer(void)
 {
     struct buf state = {0}, why = {0};

@@ -22,7 +22,8 @@ struct backup_job {
     bool has_wrong_settings;                /* The run only records a failure. */
 };
 
-/* False if a person has typed the command that writes the backup, or has allowed it to replace any other. */
+/* True if the job must pass the checks that protect existing backups. They are skipped with --replace, and for a
+ * COMMAND on the command line without --every. */
 static inline bool backup_job_is_checked(const struct backup_job *j)
 {
     return (j->period_s || j->settings) && j->urgency != BACKUP_REPLACING;

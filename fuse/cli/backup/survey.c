@@ -80,8 +80,9 @@ static int describe(struct manifest_entry *e, const struct tally_walk *w)
     return error ? error : backup_tally_tree(&e->tally, AT_FDCWD, e->name, w);
 }
 
-/* Returns false if the name is missing for a reason that must fail the backup. The caller reports rollbacks itself, and
- * the command of a user who may not read a directory may well exclude it. */
+/* Adds the entry of a top-level name, which is MANIFEST_MISSING if its tree cannot be read. Returns false if that must
+ * fail the backup. Two causes do not: a rollback, which the caller reports itself, and a lack of permission, because
+ * the user's command may exclude that directory. */
 static bool add_entry(struct backup_manifest *m, const char *name, const struct tally_walk *w)
 {
     struct manifest_entry *e = manifest_add(m, bytes_str(name));

@@ -5,7 +5,7 @@
 #include "fuse/cli/backup/manifest.h"
 
 enum survey_outcome {
-    SURVEY_DONE,   /* This includes names that this user may not read, or that a rollback withholds. */
+    SURVEY_DONE,   /* Names may still be missing, for lack of permission or because of a rollback. */
     SURVEY_FLAWED, /* A name is missing for another reason, which was printed. */
     SURVEY_FAILED, /* There is no manifest. The reason was printed. */
 };

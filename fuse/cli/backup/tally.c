@@ -7,8 +7,9 @@
 
 #define FUTURE_S 86400
 
-/* The time tells two versions of the same size apart in the mixture that a failed rsync leaves. It counts in seconds,
- * as in rsync's listing. Tools and file systems clamp times that are far away, so those all count as the same. */
+/* Returns the modification time for the digest. It distinguishes two versions of equal size in the mixture that a
+ * failed rsync leaves. The unit is seconds, as in rsync's listing. Tools and file systems clamp extreme times, so this
+ * function clamps them too. */
 static uint64_t digested_time(const struct stat *st, uint64_t snapshot_s)
 {
     return st->st_mtime < 0 ? 0 : MIN((uint64_t)st->st_mtime, snapshot_s + FUTURE_S);

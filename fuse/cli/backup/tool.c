@@ -74,7 +74,7 @@ static bool redirect_streams(const struct tool_command *c, int output)
            dup2(input, STDIN_FILENO) >= 0 && dup2(output, STDOUT_FILENO) >= 0 && dup2(errors, STDERR_FILENO) >= 0;
 }
 
-/* Passes on what is complete in `pending`, and keeps the rest. Returns false if the output is malformed. */
+/* Delivers the complete records in `pending`, and keeps the rest. Returns false if the output is malformed. */
 static bool deliver(const struct tool_command *c, struct buf *pending)
 {
     struct bytes rest = buf_bytes(pending);
@@ -94,7 +94,7 @@ static bool deliver(const struct tool_command *c, struct buf *pending)
 }
 
 /* Reads until the tool has ended and the pipe is empty. The end of the pipe is not enough, because a process that the
- * tool has started, such as a master of ssh, may keep it open. */
+ * tool has started, such as an ssh control master, may keep it open. */
 static enum rgkv_err read_output(const struct tool_command *c, pid_t child, int fd, const struct backup_watcher *w)
 {
     struct buf pending = {0};

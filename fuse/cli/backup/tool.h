@@ -1,4 +1,4 @@
-/* The backup tools. Each has a file that knows its command lines and its output, and nothing else does.
+/* The backup tools. Each tool has one source file, and only that file knows its command lines and its output.
  *
  * Each function that returns an error also appends a sentence to `why`: IO if the tool cannot be run, has failed or has
  * printed something unexpected, and CANCELLED if the watcher has ended it. */
@@ -43,11 +43,12 @@ struct tool_extraction {
 struct backup_tool {
     const char *name;
     const char *repository_variable; /* The tool's own variable. NULL: the repository is a path on its command line. */
-    /* The listing has all types, sizes and times. Other tools write a backup only once, so a failed run can omit names,
-     * but cannot mix two versions, and the number of names proves that the backup is complete. */
+    /* True if the listing has all types, sizes and times, so that the digest can be checked. The other tools never
+     * update a backup in place. Their failed runs can omit names but cannot mix two versions, so the number of names is
+     * enough to prove completeness. */
     bool lists_digest;
     const char
-        *replacement; /* The listing has this for each byte that is not part of valid UTF-8. NULL: it is exact. */
+        *replacement; /* What the listing prints for each byte of invalid UTF-8. NULL: names are listed exactly. */
 
     /* Backs up the current directory, whose manifest is `m`. Returns the exit status. It may replace the process. */
     int (*back_up)(const struct backup_settings *s, const struct backup_manifest *m);
@@ -72,8 +73,8 @@ struct tool_command {
     const char *variable;  /* NAME=VALUE for its environment, or NULL. */
     struct bytes input;
     bool is_quiet;
-    /* Where the standard output goes: into `output`, or to `record` in parts that end with `separator`, which returns
-     * false for a malformed one. Without either, it is discarded. */
+    /* The standard output is appended to `output`, or is split at `separator` and passed to `record`, which returns
+     * false for a malformed record. If neither is set, the output is discarded. */
     struct buf *output;
     bool (*record)(const void *context, struct bytes text);
     const void *context;

@@ -50,7 +50,8 @@ static mode_t type_of(char letter)
     return found ? types[found - letters] : 0;
 }
 
-/* rsync prints an unusual byte as \#ooo, and does so for the backslash of a name that contains such a text. */
+/* Decodes a listed name. rsync prints an unprintable byte as \#ooo, and escapes the backslash of a literal \#ooo in the
+ * same way. */
 static void unescape(const char *text, struct buf *out)
 {
     while (*text) {
@@ -75,7 +76,8 @@ static const char *parse_line(const char *line, struct stat *ret_st)
     return at && *at == ' ' ? at + 1 : NULL;
 }
 
-/* The output may have other lines, such as a daemon's greeting. Skipping a name by mistake would fail the digest. */
+/* Takes one line of the listing, and ignores other lines, such as a daemon's greeting. That is safe, because a name
+ * that is skipped by mistake makes the digest differ. */
 static bool take_line(const void *context, struct bytes text)
 {
     const struct tool_listener *l = context;
@@ -115,7 +117,7 @@ static void add_source(struct tool_command *c, const char *id)
     tool_add_word(c, "%s/", id);
 }
 
-/* rsync demands a destination with a list of files, although it writes nothing. */
+/* With a list of files, rsync requires a destination argument even for a listing, which writes nothing. */
 static enum rgkv_err list(const struct tool_source *b, const char *top, const struct tool_listener *l)
 {
     struct buf input = {0};
@@ -133,7 +135,7 @@ static enum rgkv_err list(const struct tool_source *b, const char *top, const st
     return err;
 }
 
-/* A new file system has lost+found, and is still empty. */
+/* Notes that the directory is not empty. lost+found does not count, because a new file system has it. */
 static void note_name(void *has_names, struct bytes path, const struct stat *st)
 {
     *(bool *)has_names |= !bytes_eq(path, bytes_str(".")) && !bytes_eq(path, bytes_str("lost+found"));

@@ -1,4 +1,5 @@
-/* Follows long work on a backup. Each function that takes a watcher also accepts NULL. */
+/* A callback that can report progress and cancel long work on a backup. Each function that takes a watcher also accepts
+ * NULL. */
 #ifndef RGKV_FUSE_BACKUP_WATCHER_H
 #define RGKV_FUSE_BACKUP_WATCHER_H
 

@@ -1,5 +1,5 @@
-/* rgkvfs restore: parses the command line, and finds the settings and the cluster. The parser of frame/args.h has no
- * free bit, so the command takes its words raw. */
+/* rgkvfs restore: parses the command line, and finds the settings and the cluster. The option mask of frame/args.h has
+ * no unused bit, so this command parses its arguments itself. */
 #include "fuse/cli/restore/restore.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Extracts the backup in *batches*. One run of the tool fills the staging directories of a batch, each through a mount
- * of its own below EXTRACTED. A run for each directory would read a tar archive that many times. */
+ * of its own below EXTRACTED. A separate run for each directory would read a tar archive once per directory. */
 #include <fcntl.h>
 #include <fts.h>
 #include <inttypes.h>
@@ -53,7 +53,8 @@ static void report(struct batch *b)
     buf_release(&unused);
 }
 
-/* After a stop the mounts are killed first, because in an outage the tool may be waiting for them. */
+/* Draws the progress, and returns false once the job is stopped. It then kills the mounts before the tool ends, because
+ * in an outage the tool may be blocked on them. */
 static bool goes_on(void *context)
 {
     struct batch *b = context;
@@ -79,9 +80,9 @@ static enum rgkv_err take_held(const char *path, const char *name, char ret_valu
     return (n < 0 ? errno == ENODATA : !lremovexattr(path, held)) ? RGKV_OK : file_failure(path, "read", why);
 }
 
-/* Adds the settings of the top directory's attributes to those of the manifest, and stores its origins. A backup lists
- * the origins of each volume, so a volume without them has lost all its attributes. Without a manifest, such a volume
- * comes back private. */
+/* Merges the settings in the top directory's held attributes with those from the manifest, and restores the directory's
+ * origins (host/origin.h). Each volume in a backup has the attribute for origins, so a volume without it has lost all
+ * its attributes. If there is no manifest either, such a volume is made private, to be safe. */
 static enum rgkv_err take_settings(struct run *r, struct item *i, const char *top, struct buf *why)
 {
     char value[XATTR_SIZE_MAX];

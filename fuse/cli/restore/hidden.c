@@ -1,5 +1,5 @@
-/* These directories have no records, so no purge of leftovers (catalog/staging.h) erases them. Only the journal names
- * them, and only the workspace's owner touches them. */
+/* The workspace and the staging directories of a restore. They have no records, so no purge of leftovers
+ * (catalog/staging.h) erases them. Only the journal names them, and only the workspace's owner touches them. */
 #include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 
 #define ERASING_MOUNT PRIVATE_MOUNTS_DIR "/erasing"
 #define WALK_DESCRIPTORS 32
-#define FEW_NAMES 64u /* A directory with fewer names is erased sooner than it is mounted. */
+#define FEW_NAMES 64u /* With fewer names, erasing a directory takes less time than mounting it. */
 
 static enum rgkv_err make_private_directory(struct cluster *c, const char *name, struct buf *why)
 {
@@ -80,7 +80,8 @@ enum rgkv_err hidden_erase_staging(struct run *r, const struct item *i, struct b
     return cluster_forgive(err, !err, why);
 }
 
-/* The shard of an existing target lets the rollback share the data of large files, instead of copying it. */
+/* Chooses the staging directory's shard. If the target exists, its shard is used, so that the rollback can share the
+ * data of large files instead of copying it. */
 static enum rgkv_err choose_shard(struct run *r, const struct item *i, uint32_t *ret_shard, struct buf *why)
 {
     struct top_dir d;

@@ -14,7 +14,7 @@
 
 /* ---- fields ---- */
 
-/* A name may have any bytes, and JSON only UTF-8. */
+/* Quotes a name, because it may contain any bytes, whereas JSON allows only UTF-8. */
 static json_t *quoted(const char *name)
 {
     struct buf text = {0};
@@ -60,7 +60,7 @@ static struct local_path path_of_item(const struct journal *j, const struct item
     return local_path(j->dir, index);
 }
 
-/* Takes the value. */
+/* Saves `value`, and releases it. */
 static enum rgkv_err save(struct local_path path, json_t *value, struct buf *why)
 {
     struct buf text = {0};

@@ -1,6 +1,6 @@
 /* The state of a restore, as JSON files in a directory: `plan`, and one file for each item, named by its index. Each
  * save is atomic and durable. The empty file `valid` exists until the restore has ended, because on full disks a file
- * can be deleted, but not saved. Another release may resume the restore, so a field keeps its meaning. */
+ * can be deleted, but not saved. Another release may resume the restore, so never change the meaning of a field. */
 #ifndef RGKV_FUSE_RESTORE_JOURNAL_H
 #define RGKV_FUSE_RESTORE_JOURNAL_H
 
@@ -57,7 +57,7 @@ struct journal {
     size_t n_items;
 };
 
-/* Loads the journal in `j->dir`. A missing plan is no error. IO, DAMAGED. */
+/* Loads the journal in `j->dir`. A missing plan is not an error. Fails with IO or DAMAGED. */
 MUST_USE enum rgkv_err journal_load(struct journal *j, struct buf *why);
 /* Saves all items, and then the plan. */
 MUST_USE enum rgkv_err journal_create(struct journal *j, struct buf *why);
@@ -69,7 +69,7 @@ MUST_USE enum rgkv_err journal_end(struct journal *j, struct buf *why);
 MUST_USE enum rgkv_err journal_delete(struct journal *j, struct buf *why);
 void journal_clear(struct journal *j); /* Frees the items, and keeps only `dir`. */
 
-/* True if the restore has changed no file but its own. */
+/* True if the restore has changed only its workspace and its staging directories. */
 static inline bool journal_is_harmless(const struct journal *j)
 {
     return j->stage == STAGE_FETCHING && !j->has_emptied;

@@ -59,8 +59,9 @@ static enum rgkv_err note_before(struct run *r, struct item *i, const struct top
     return journal_save_item(&r->journal, i, why);
 }
 
-/* Gives the backup's record of the directory, or NULL if it was no volume. The place of a removed volume's record is
- * made foreign (catalog/restored.h), so that its seven days begin again, in the same cluster too. */
+/* Reads the directory's volume record from the backup; the result is NULL if the directory was not a volume. The record
+ * of a removed volume gets a foreign "place" (catalog/restored.h), so that its retention of seven days begins again,
+ * even after a restore into the same cluster. */
 static enum rgkv_err read_record(struct run *r, const struct item *i, json_t **ret_record, struct buf *why)
 {
     struct buf text = {0};
@@ -77,7 +78,8 @@ static enum rgkv_err read_record(struct run *r, const struct item *i, json_t **r
     return err;
 }
 
-/* With `is_new`, the name must be free, and a leftover record of that name does not stay. */
+/* Stores the directory's volume record from the backup, if there is one. With `is_new`, the name must be unused, and a
+ * leftover record of that name is replaced or deleted. */
 static enum rgkv_err put_record(struct run *r, const struct item *i, bool is_new, struct buf *why)
 {
     json_t *record;
@@ -91,8 +93,8 @@ static enum rgkv_err put_record(struct run *r, const struct item *i, bool is_new
     return err;
 }
 
-/* A volume keeps its record, which may name one of the directory's origins (host/origin.h). The rollback copies that
- * attribute like any other, so the staging directory gets the target's. */
+/* Copies the target's origins (host/origin.h) to the staging directory. An existing volume keeps its record, which may
+ * refer to one of those origins, and the rollback would otherwise overwrite that attribute like any other. */
 static enum rgkv_err keep_origins(struct cluster *c, const struct item *i, struct buf *why)
 {
     struct buf origins = {0};
@@ -131,7 +133,8 @@ enum rgkv_err place_check_unused(struct run *r, const struct item *i, struct buf
     return err;
 }
 
-/* No snapshot has the marker's id, so only a restore or a rollback to another snapshot clears the marker. */
+/* The marker has an id that belongs to no snapshot, so only a restore or a rollback to another snapshot clears the
+ * marker. */
 enum rgkv_err place_empty_target(struct run *r, const struct item *i, struct buf *why)
 {
     struct rollback b;
@@ -145,7 +148,8 @@ enum rgkv_err place_empty_target(struct run *r, const struct item *i, struct buf
     return err ? cluster_forgive(err, err == RGKV_NOT_FOUND, why) : erase_contents(r->c, i->name, why);
 }
 
-/* The snapshot has the name of the staging directory, by which the marker shows that it is a restore's. */
+/* Finds or takes the snapshot of the staging directory. The snapshot is named after that directory, so its name in the
+ * rollback marker shows that a restore has set the marker. */
 static enum rgkv_err snapshot_staging(struct run *r, const struct item *i, struct volume_snapshot *ret_s,
                                       struct buf *why)
 {
@@ -166,8 +170,9 @@ static enum rgkv_err copy_and_settle(struct run *r, struct item *i, struct rollb
     return err || !is_whole || i->had_record ? err : put_record(r, i, false, why);
 }
 
-/* The directory is private meanwhile, because a rollback restores the mode of a directory after its files. PLACED is
- * recorded before the marker goes; otherwise a resume could overwrite what a program has written since. */
+/* Rolls the existing target to the snapshot of its staging directory. The target is private meanwhile, because a
+ * rollback restores a directory's mode only after its files. ITEM_PLACED is saved before the marker is removed;
+ * otherwise a resume could overwrite what a program has written since. */
 static enum rgkv_err place_over(struct run *r, struct item *i, const struct top_dir *d, struct buf *why)
 {
     struct rollback b;
@@ -236,7 +241,7 @@ enum rgkv_err place_item(struct run *r, struct item *i, struct buf *why)
 
 /* ---- undo ---- */
 
-/* Takes a directory that the restore has created away again. A snapshot keeps what programs have written into it. */
+/* Removes a directory that the restore has created. A snapshot keeps what programs have written into it. */
 static enum rgkv_err undo_creation(struct run *r, const struct item *i, struct buf *why)
 {
     char name[64];

@@ -11,7 +11,7 @@
 
 /* ---- the items ---- */
 
-/* Backups omit unfinished copies, but those of early releases have them. */
+/* False for the directory of volume records, and for staging directories, which backups of early releases contain. */
 static bool is_restorable(const char *name)
 {
     return strcmp(name, RECORDS_DIR) != 0 && !staging_is_name(bytes_str(name));
@@ -113,8 +113,8 @@ enum rgkv_err plan_check_targets(struct run *r, struct buf *why)
 /* The space that a restore takes in one group, or in the whole cluster. */
 struct demand {
     uint64_t kept_bytes;    /* The files of the backup. */
-    uint64_t passing_bytes; /* The most that one directory takes only for a while. */
-    uint64_t old_bytes;     /* The present files of the targets. */
+    uint64_t passing_bytes; /* The largest temporary need of any one directory. */
+    uint64_t old_bytes;     /* The current files of the targets. */
     bool takes_snapshots;
 };
 
@@ -159,7 +159,8 @@ static enum rgkv_err sum_up(struct run *r, struct demand *demands, struct buf *w
     return RGKV_OK;
 }
 
-/* `space` counts what lies above the low-water mark, but snapshots are refused earlier on some disks. */
+/* Fails with NO_SPACE unless the demand fits. `space` counts the free bytes above the low-water mark. Some disks refuse
+ * snapshots before they reach that mark, so a restore that takes snapshots can use less. */
 static enum rgkv_err check_demand(const struct demand *d, const struct space *space, bool deletes_old, struct buf *why)
 {
     uint64_t mark = disk_mark_bytes(space->total, MARK_SNAPSHOT), low_water = disk_low_water_bytes(space->total);

@@ -48,7 +48,8 @@ static bool is_of_chosen_backup(const struct run *r)
 
 /* ---- the stages ---- */
 
-/* Tells whether the old files must go first. Without a manifest the size is unknown, so the option alone decides. */
+/* Checks the free space, and decides whether the old files must be deleted first. Without a manifest the size is
+ * unknown, so --overwrite alone decides. */
 static enum rgkv_err check_space(struct run *r, bool *ret_deletes_old, struct buf *why)
 {
     const struct restore_job *job = r->job;
@@ -74,7 +75,7 @@ static enum rgkv_err empty_targets(struct run *r, struct buf *why)
     return err ? err : enter_stage(r, STAGE_FETCHING, why);
 }
 
-/* The targets are checked again after the download, so that a busy one does not leave half a restore. */
+/* Downloads the backup, and then checks the targets again, so that a busy target does not stop the restore halfway. */
 static enum rgkv_err fetch(struct run *r, struct buf *why)
 {
     enum rgkv_err err = fetch_all(r, why);
@@ -104,7 +105,7 @@ static void report_restore(struct run *r)
     buf_release(&cause);
 }
 
-/* Runs the stages from the journal's on. */
+/* Runs the remaining stages, beginning with the one that the journal records. */
 static enum rgkv_err go_on(struct run *r, struct buf *why)
 {
     const struct journal *j = &r->journal;
@@ -120,7 +121,8 @@ static enum rgkv_err go_on(struct run *r, struct buf *why)
 
 /* ---- the actions ---- */
 
-/* Keeps the directories that an interrupted command has fetched, if they are those that this command wants. */
+/* Makes a new plan, unless an interrupted restore has one for the same backup and path. That plan and its fetched
+ * directories are reused. */
 static enum rgkv_err make_plan(struct run *r, struct buf *why)
 {
     const struct journal *j = &r->journal;
@@ -179,7 +181,8 @@ static enum rgkv_err undo(struct run *r, struct buf *why)
     return err;
 }
 
-/* Only a rehearsal of a complete backup with all its files says that the backup can be trusted. */
+/* Runs a rehearsal. The cluster records it only if it covers all files of a complete backup, because only that proves
+ * that the backup can be trusted. */
 static enum rgkv_err rehearse(struct run *r, struct buf *why)
 {
     bool unused;
@@ -227,7 +230,8 @@ static bool has_fetched_any(const struct run *r)
     return false;
 }
 
-/* Leaves nothing behind, unless that would lose a finished download or the way to undo a change. */
+/* Discards the failed restore, unless that would lose a finished download or the ability to undo a change. If the
+ * restore remains, appends to `why` how to continue. */
 static void wind_up(struct run *r, enum rgkv_err err, struct buf *why)
 {
     const struct journal *j = &r->journal;

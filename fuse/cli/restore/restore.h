@@ -7,8 +7,9 @@
  * directory "back" to a snapshot of its staging directory (catalog/rollback.h), or renames the staging directory if the
  * name is free. A rehearsal only fetches.
  *
- * The *workspace* is a private top-level directory with the journal (journal.h). Its owner is the only restore that
- * runs. A step is recorded before it begins and may be repeated, so any machine can resume or undo a restore. */
+ * The *workspace* is a private top-level directory with the journal (journal.h). A restore must own the workspace, so
+ * only one restore runs at a time. A step is recorded before it begins and may be repeated, so any machine can resume
+ * or undo a restore. */
 #ifndef RGKV_FUSE_RESTORE_RESTORE_H
 #define RGKV_FUSE_RESTORE_RESTORE_H
 
@@ -21,7 +22,7 @@ enum restore_action { RESTORE_BEGIN, RESTORE_CHECK, RESTORE_RESUME, RESTORE_UNDO
 
 struct restore_job {
     enum restore_action action;
-    const struct backup_settings *settings; /* NULL: they are unusable, which only a resume or an undo tolerates. */
+    const struct backup_settings *settings; /* NULL if unusable, which only a resume or an undo tolerates. */
     const char *mount;                      /* The mount through which the cluster learns of a success. */
     const char *path;                       /* As in backup/repository.h. "": all files. */
     const char *from;                       /* The id of a backup. NULL: the newest complete one. */

@@ -34,7 +34,7 @@ static void names_release(struct names *names)
 
 static int is_no_directory(const struct dirent *d) { return d->d_type != DT_DIR; }
 
-/* Tells whether `dir` has the name. Any doubt is an error. */
+/* Tells whether `dir` contains the name. Fails if that cannot be determined. */
 static enum rgkv_err find(const char *dir, const char *name, bool *ret_has, struct buf *why)
 {
     struct stat st;
@@ -58,7 +58,7 @@ static enum rgkv_err copy_into_root(const char *dir, struct dirent *const *names
     return program_wait(child) ? FAILURE(why, RGKV_IO, "cp cannot copy the files of the cluster's root") : RGKV_OK;
 }
 
-/* cp does not copy a TTL, because no mount lists it. An empty `ttl` is none. */
+/* Sets the file's TTL, unless `ttl` is empty. cp does not copy a TTL, because no mount lists that attribute. */
 static enum rgkv_err set_ttl(const char *name, struct bytes ttl, struct buf *why)
 {
     bool ok = !ttl.len || !lsetxattr(local_path(ALL_FILES, name).text, LIFETIME_KEPT_XATTR, ttl.data, ttl.len, 0);

@@ -22,7 +22,7 @@ struct run {
     struct private_mount workspace_mount;
     struct journal journal;
     struct chosen_backup backup; /* Its `id` is NULL until it is chosen. */
-    uint64_t batch_bytes;        /* A rehearsal fetches at most so much at once, but at least one directory. */
+    uint64_t batch_bytes;        /* Size limit for a rehearsal's batch, which has at least one directory. */
 
     struct progress_bar bar;
     char title[2 * NAME_MAX]; /* The line above the bar. */
@@ -37,7 +37,7 @@ void run_say(struct run *r, const char *format, ...) PRINTF(2, 3);   /* Prints a
 void run_title(struct run *r, const char *format, ...) PRINTF(2, 3); /* Sets the bar's title, or prints it. */
 const char *run_quote(struct run *r, const char *name);              /* The result is valid until the next call. */
 struct walk_observer run_observer(struct run *r);
-struct backup_watcher run_watcher(struct run *r); /* It only follows the job's `stop`. */
+struct backup_watcher run_watcher(struct run *r); /* The watcher only checks the job's `stop`. */
 MUST_USE enum rgkv_err run_check_not_stopped(const struct run *r, struct buf *why);
 bool run_is_rehearsal(const struct run *r);
 /* Returns the part of the restored path below its top-level directory. Empty: whole directories are restored. */
@@ -49,7 +49,8 @@ bool run_wants_file(const struct run *r, const struct manifest_entry *e);
 
 /* Creates the workspace if necessary, mounts it, and loads the journal. OWNED: another command has it. */
 MUST_USE enum rgkv_err workspace_open(struct run *r, struct buf *why);
-/* Ends the restore: erases the staging directories, and deletes the journal. workspace_open() resumes that. */
+/* Ends the restore: erases the staging directories, and deletes the journal. If this is interrupted, the next
+ * workspace_open() finishes it. */
 MUST_USE enum rgkv_err workspace_discard(struct run *r, struct buf *why);
 void workspace_close(struct run *r); /* Releases the workspace, and removes it if it has no journal. */
 /* Gives the item a new, empty staging directory. */
@@ -73,14 +74,16 @@ MUST_USE enum rgkv_err fetch_all(struct run *r, struct buf *why);
 /* ---- place.c ---- */
 
 MUST_USE enum rgkv_err place_check_unused(struct run *r, const struct item *i, struct buf *why);
-/* Deletes the target's files without an undo snapshot, and leaves a rollback marker, so that nothing starts on it. */
+/* Deletes the target's files without an undo snapshot, and leaves a rollback marker, so that no mount can own or write
+ * to the empty directory. */
 MUST_USE enum rgkv_err place_empty_target(struct run *r, const struct item *i, struct buf *why);
 MUST_USE enum rgkv_err place_item(struct run *r, struct item *i, struct buf *why);
 MUST_USE enum rgkv_err place_undo_item(struct run *r, struct item *i, struct buf *why);
 
 /* ---- root_files.c: the files and symbolic links in the cluster's root ---- */
 
-/* After a restore of all files, it also names what the cluster's root has and the backup lacks. */
+/* Puts these files in place. In a restore of all files, it also prints the names in the cluster's root that the backup
+ * lacks. */
 MUST_USE enum rgkv_err root_files_place(struct run *r, struct buf *why);
 MUST_USE enum rgkv_err root_files_undo(struct run *r, struct buf *why);
 

@@ -83,7 +83,7 @@ static void hold_setting(fuse_req_t req, fuse_ino_t id, const char *name, const 
     buf_release(&held);
 }
 
-/* A backup tool brings the mark of a private directory back, and what else its backup carries. */
+/* Routes setxattr(2), by which a backup tool also restores a directory's private flag and its other settings. */
 static void route_setxattr_or_mark(fuse_req_t req, fuse_ino_t id, const char *name, const char *value, size_t size,
                                    int flags)
 {

@@ -48,7 +48,7 @@ struct handle {
      * UINT64_MAX: there are several. */
     uint64_t guard_ino;
 
-    struct kv_opened opened; /* It goes with each change, so that none follows a rollback (V20). */
+    struct kv_opened opened; /* Sent with each change; a change after a rollback is refused (V20). */
     struct users users;      /* The programs that opened and wrote the file. */
 
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */

@@ -204,7 +204,7 @@ static void names_replied(struct call *call, const struct client_effect *e)
     struct buf names = {0};
     for (struct bytes rest = e->reply->data; rest.len;) {
         struct bytes name = bytes_take_field(&rest, 0);
-        if (lifetime_is_kept_xattr(name) && !privacy_reads_trusted(call)) /* A copy fails at an unreadable name. */
+        if (lifetime_is_kept_xattr(name) && !privacy_reads_trusted(call)) /* Listing it would fail a copy. */
             continue;
         buf_put(&names, name);
         buf_put_u8(&names, 0);
@@ -214,7 +214,8 @@ static void names_replied(struct call *call, const struct client_effect *e)
     buf_release(&names);
 }
 
-/* Only the backup's snapshot lists LIFETIME_KEPT_XATTR. Like any copy, one from another snapshot is permanent. */
+/* Only the backup's snapshot lists LIFETIME_KEPT_XATTR. A file that is copied from any other snapshot is permanent,
+ * like any other copy. */
 static bool lists_lifetime(struct snap_call *c)
 {
     return snap_is_of_backup(c->node) && c->node->attr.type == KV_FILE && call_format(&c->call) >= FORMAT_HISTORIES;

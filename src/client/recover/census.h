@@ -49,9 +49,11 @@ void recover_census_release(struct recover_census *c);
 
 bool recover_census_next_copy(const struct recover_census *c, struct copy_at *at);
 bool recover_census_group_works(const struct recover_census *c, uint64_t gid, uint64_t incarnation);
-/* True if nodes of several clusters have answered, and the first contacts do not single out the census's cluster. */
+/* True if nodes of several clusters have answered, and the addresses that the command was given do not identify the
+ * census's cluster as the intended one. */
 bool recover_census_is_ambiguous(const struct recover_census *c);
-/* True if a first contact has sent no state, and no node mentions it. It may belong to another cluster. */
+/* True if an address that the command was given has not sent its state yet, and no node mentions that address. Its
+ * machine may belong to another cluster. */
 bool recover_census_awaits_stranger(const struct recover_census *c);
 const struct recover_machine *recover_census_at(const struct recover_census *c, const char *addr);   /* Or NULL. */
 const struct recover_machine *recover_census_of_node(const struct recover_census *c, uint64_t node); /* Or NULL. */

@@ -129,7 +129,8 @@ static enum rgkv_err commit_xattr(struct volume *v, struct call *c, struct right
     return RGKV_OK;
 }
 
-/* Memory has no lifetimes, so the caller must know that the file has one that it removes. */
+/* Commits a change of the file's lifetime. Lifetimes are not cached in memory, so a caller that removes one must
+ * already know that it exists. */
 static enum rgkv_err change_lifetime(struct volume *v, struct call *c, struct change change)
 {
     change.ino = c->args.ino;

@@ -61,8 +61,8 @@ static void put_host(struct buf *out, const char *host)
     buf_put(out, bytes_str(host));
 }
 
-/* The fields of FORMAT_HISTORIES end the row. They are left out while they follow from the older fields, which is
- * always the case before that format. */
+/* The fields of FORMAT_HISTORIES end the row. They are omitted as long as they can be derived from the older fields,
+ * which is always the case before that format. */
 static bool has_newer_fields(const struct backup_record *r)
 {
     return r->run.is_additional || r->regular.exists != r->success.exists ||

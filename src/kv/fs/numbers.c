@@ -47,8 +47,9 @@ static uint64_t next_number(const struct op *o)
     return shard ^ (o->k->format >= FORMAT_DIR_PREFIXES ? o->revision & INO_REVISION : o->revision);
 }
 
-/* The new place is in one of the next 64 lives, in the lower half of the serials that programs see below 2^53. That
- * makes 2^44 / nshards places. When the lives are used up, the numbers continue after a random gap. */
+/* The new starting point is in one of the next 64 lives, in the lower half of the serials whose visible numbers stay
+ * below 2^53. That gives 2^44 / nshards possible starting points. When the lives are used up, the numbers continue
+ * after a random gap. */
 void numbers_jump(struct shard *s, uint32_t nshards, uint64_t random)
 {
     const uint64_t next = s->totals.next_number, serial = random / RANDOM_LIVES;

@@ -36,8 +36,9 @@ static void jump_revision(struct kv *k, uint32_t shard, uint64_t epoch)
     s->totals.root_changes = MAX(s->totals.root_changes + 1, s->revision);
 }
 
-/* Call it after jump_revision(). Before FORMAT_HISTORIES, a counter of 0 begins at the life of the revision. But files
- * of earlier lives remain, so the numbers must not go back when the 11 bits of the life wrap around. */
+/* Advances the shard's inode counter for its new life. Call it after jump_revision(). Before FORMAT_HISTORIES, a
+ * counter of 0 begins at the life of the revision. But files of earlier lives remain, so the numbers must not go back
+ * when the 11 bits of the life wrap around. */
 static void jump_inode_numbers(struct kv *k, uint32_t shard)
 {
     struct shard *s = &k->shards[shard];

@@ -1,8 +1,8 @@
 /* Refuses the changes of descriptors that were opened before the last rollback of their top-level directory ended
  * (V20). The cluster does not know which files are open, so each such change says when its descriptor was opened.
  *
- * The comparison uses the shard's logged time: the reply that precedes an open tells the client a time that is not
- * before the end of any earlier rollback. A file that has come from another shard since its open has no such time, and
+ * The comparison uses the shard's logged time: the last reply before an open gives the client a logged time that is at
+ * or after the end of each earlier rollback. That time is meaningless if the file has since moved to another shard, and
  * only then are the two machines' wall clocks compared. */
 #include "kv/usage/usage.h"
 #include "kv/volume/owners.h"

@@ -13,7 +13,8 @@
  * A pass that began before FORMAT_MENDING reads all rows, and offers each range in a DIGEST of its own.
  *
  * If the group has a damaged copy, the leader first lists its whole snapshot, and sends nothing until that *rehearsal*
- * has succeeded. The member may have the last intact copy, which a pass that cannot end would leave marked (P152).
+ * has succeeded. The member may have the last intact copy, and a pass that cannot finish would leave that copy marked
+ * as incomplete (P152).
  *
  * A message counts as lost only if a later probe has arrived without it, so a thin link carries nothing twice. Writes
  * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). The snapshot keeps the space of deleted

@@ -22,8 +22,9 @@
  * An epoch also carries the node's address, so nodes find each other even if all their addresses have changed.
  *
  * A recovery gives a node up with a *mark*: an epoch of that node that no process has, and whose number is at least the
- * id of the new history (P151). The node learns of it like a node that was set back. Until then it speaks for a history
- * that was given up, and is ignored. If two nodes have given each other up, the later mark decides. */
+ * id of the new history (P151). The node learns of the mark in the same way as a node whose disk was restored from an
+ * older copy. Until then its messages belong to an abandoned history, and are ignored. If two nodes have given each
+ * other up, the later mark decides. */
 #include "base/history_id.h"
 #include "base/mutant.h"
 #include "node/internal.h"
@@ -333,8 +334,8 @@ static const struct boot_epoch *listed(const struct msg_boot_epochs *m, uint64_t
 
 static bool is_mark(const struct boot_epoch *e) { return e && e->number && !e->boot; }
 
-/* True if a node had yet to obey a mark when it had the epoch `sent`. `known` is that mark, or an epoch after it,
- * because a list can arrive late. Such an epoch has the mark's time in its number. */
+/* True if the epoch `sent` is from before its node obeyed a mark. `known` is either that mark or, because a list can
+ * arrive late, a later epoch of the node, whose number still contains the mark's time. */
 static bool precedes_mark(const struct boot_epoch *sent, const struct boot_epoch *known)
 {
     if (is_mark(known))
