@@ -24,7 +24,7 @@ struct leader_watch { /* A group works once a leader has applied all entries tha
 };
 
 struct recover_census { /* {0} is empty. */
-    uint64_t cluster; /* That of the first state. It is reliable only if the census is not ambiguous. */
+    uint64_t cluster;   /* That of the first state. It is reliable only if the census is not ambiguous. */
     struct recover_machine *machines;
     struct leader_watch *leaders;
     unsigned n_machines, n_leaders;
