@@ -241,15 +241,16 @@ static enum backup_urgency urgency_of(const struct invocation *a)
 }
 
 /* Makes a backup with the settings in `path`. Nobody reads a timer's log, so invalid settings are recorded as a failed
- * backup, which `status` shows on each machine. A run with --now and a file other than the timer's is an additional
- * copy. */
+ * backup, which `status` shows on each machine. A run with --now or --replace and a file other than the timer's is an
+ * additional copy. The exception is --replace without a tool, which only a regular backup can make lasting. */
 static int run_configured(const char *path, enum backup_urgency urgency)
 {
     static char *const shell[] = {"bash", "-e", "-o", "pipefail", "-c", "eval \"$RGKVFS_BACKUP_COMMAND\"", NULL};
     struct backup_settings s;
     struct buf why = {0};
     bool wrong = backup_settings_read(&s, path, "rgkvfs backup", &why);
-    bool is_additional = urgency == BACKUP_NOW && strcmp(path, BACKUP_SETTINGS_PATH) != 0;
+    bool is_by_hand = urgency == BACKUP_NOW || (urgency == BACKUP_REPLACING && s.tool);
+    bool is_additional = is_by_hand && strcmp(path, BACKUP_SETTINGS_PATH) != 0;
     if (wrong)
         guard_complain("%s", buf_string(&why));
     int status = run_job((struct backup_job){.mount = s.mount,
@@ -285,10 +286,11 @@ static int run_with_settings(const char *path, char *const *command)
 static const char *mistake_in(const struct invocation *a)
 {
     if (a->backup.run)
-        return a->n_before_dashes || !a->n_words || a->period_s || urgency_of(a) ? "-- and COMMAND must follow --run"
-                                                                                 : NULL;
+        return a->n_before_dashes || !a->n_words || a->period_s || urgency_of(a)
+                   ? "--run needs -- COMMAND, and accepts no option except --config"
+                   : NULL;
     if (a->config)
-        return a->n_words || a->period_s ? "--config takes the place of all other arguments" : NULL;
+        return a->n_words || a->period_s ? "--config cannot be combined with --every, MOUNTPOINT or COMMAND" : NULL;
     if (!a->n_words && !a->period_s)
         return access(BACKUP_SETTINGS_PATH, F_OK) ? "MOUNTPOINT is missing, and so is " BACKUP_SETTINGS_PATH : NULL;
     if (!a->n_before_dashes || !a->words[0][0])

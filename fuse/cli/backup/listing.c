@@ -130,7 +130,7 @@ static bool entry_matches(const struct backup_tool *tool, const struct manifest_
         return note_flaw(flaw, " in ", expected->name, "");
     }
     if (tool->lists_digest && found->tally.digest != expected->tally.digest)
-        return note_flaw(flaw, "it mixes ", expected->name, " with files of another time");
+        return note_flaw(flaw, "", expected->name, " mixes files from different backup runs");
     return true;
 }
 

@@ -122,7 +122,7 @@ static enum rgkv_err choose_newest(const struct backup_settings *s, struct tool_
             buf_printf(b.why, " while reading the backup %s", b.id);
         if (err || c->proof == BACKUP_COMPLETE)
             break;
-        guard_complain("passing over the backup %s: %s", b.id,
+        guard_complain("skipping the backup %s: %s", b.id,
                        c->proof == BACKUP_INCOMPLETE ? buf_string(&c->flaw) : "it has no manifest");
     }
     tool_backups_release(&all);

@@ -31,7 +31,7 @@ static int hold_back(const struct backup_job *j, const char *reason)
     if (!reason)
         return 0;
     guard_complain("nothing was written: %s", reason);
-    guard_complain("restore that backup first, or allow its replacement once: rgkvfs backup --replace%s%s",
+    guard_complain("restore the earlier backup first, or allow its replacement once: rgkvfs backup --replace%s%s",
                    j->settings ? " --config " : " ", j->settings ? j->settings->config.first_path : "--every ...");
     return BACKUP_EXIT_HELD_BACK;
 }

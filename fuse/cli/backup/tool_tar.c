@@ -53,8 +53,9 @@ static int back_up(const struct backup_settings *s, const struct backup_manifest
     struct buf new_path = {0}, why = {0};
     const char *name = strrchr(s->repository, '/') + 1;
     buf_printf(&new_path, "%.*s.new-%s", (int)(name - s->repository), s->repository, name);
-    int status = lacks_a_name(m) ? FAILURE(&why, EX_DATAERR, "%s is left as it is", s->repository)
-                                 : replace_archive(s->repository, buf_string(&new_path), m, &why);
+    int status = lacks_a_name(m)
+                     ? FAILURE(&why, EX_DATAERR, "the snapshot is incomplete, so %s was not replaced", s->repository)
+                     : replace_archive(s->repository, buf_string(&new_path), m, &why);
     if (why.len)
         guard_complain("%s", buf_string(&why));
     buf_release(&new_path);

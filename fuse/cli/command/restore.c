@@ -72,11 +72,11 @@ static const char *mistake_in(const struct request *q)
     for (unsigned o = 0; o < OPTIONS; o++)
         has_more |= given[o] && o != LIST && o != RESUME && o != UNDO && o != CONFIG;
     if (alone)
-        return alone > 1 || has_more ? "--list, --resume and --undo go only with --config" : NULL;
+        return alone > 1 || has_more ? "--list, --resume and --undo accept no option except --config" : NULL;
     if (given[ALL] ? q->operand != NULL : !q->operand && !given[CHECK])
         return "name either a PATH or --all";
     if (given[CHECK] && (given[OVERWRITE] || given[INCOMPLETE]))
-        return "--check goes with neither --overwrite nor --incomplete";
+        return "--check cannot be combined with --overwrite or --incomplete";
     if (given[OVERWRITE] && strchr(q->path, '/'))
         return "--overwrite is for whole top-level directories";
     return given[INCOMPLETE] && !given[FROM] ? "--incomplete needs --from" : NULL;
@@ -138,7 +138,7 @@ static enum rgkv_err restore(const struct request *q, const char *mount, const s
         err = restore_run(&call.cluster, &job, why);
     if (err && q->given[CONFIG] &&
         memmem(buf_bytes(why).data, why->len, "`rgkvfs restore", strlen("`rgkvfs restore"))) {
-        buf_printf(why, "\nadd to each such command: --config ");
+        buf_printf(why, "\nwhen you run these commands, add --config ");
         quote_shell(why, bytes_str(q->given[CONFIG]));
     }
     cluster_close(&call.cluster);

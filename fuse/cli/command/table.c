@@ -160,7 +160,7 @@ const struct command commands[] = {
                    "  rgkvfs backup --run -- restic init\n"
                    "  rgkvfs backup /mnt/kv -- restic backup --host rgkvfs .\n\n"
                    "Exit status: that of the tool or COMMAND; 64 wrong usage; 65 the backup lacks a directory;\n"
-                   "69 the tool cannot be run; 75 another backup is running, or the cluster has failed this one;\n"
+                   "69 the tool cannot be run; 75 a backup or restore is running, or the cluster aborted this run;\n"
                    "77 not permitted; 78 wrong settings or mount; 79 it might replace another cluster's backup.\n",
         .syntax = ARG_EVERY | ARG_CONFIG,
         .usage_status = EX_USAGE,
@@ -179,7 +179,7 @@ const struct command commands[] = {
                    "  --from BACKUP   take that backup, even if it has no manifest\n"
                    "  --incomplete    accept that the backup of --from lacks files\n"
                    "  --resume        finish an interrupted restore\n"
-                   "  --undo          take an interrupted restore back\n"
+                   "  --undo          undo an interrupted restore\n"
                    "  --overwrite     if old and new files do not both fit, DELETE the old ones first\n"
                    "  --force         skip the check of the free space\n"
                    "  --config FILE   read FILE instead of /etc/default/rgkvfs-backup\n\n"

@@ -71,7 +71,8 @@ static enum rgkv_err read_record(struct run *r, const struct item *i, json_t **r
                             : RGKV_OK;
     *ret_record = err ? NULL : json_parse(buf_bytes(&text));
     if (!err && text.len && !json_is_object(*ret_record))
-        run_say(r, "the backup's record of %s is damaged, so it is no volume", run_quote(r, i->name));
+        run_say(r, "the backup's record of %s is damaged, so it is restored as a plain directory",
+                run_quote(r, i->name));
     if (is_removed && json_is_object(*ret_record))
         json_put(*ret_record, "place", json_string("backup"));
     buf_release(&text);

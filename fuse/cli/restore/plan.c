@@ -90,7 +90,8 @@ static enum rgkv_err check_parent(struct run *r, struct buf *why)
     enum rgkv_err err = type_of(r->c, bytes_of(path, (size_t)(strrchr(path, '/') - path)), &type, why);
     if (err || type == KV_DIR)
         return err;
-    return FAILURE(why, RGKV_NOT_FOUND, "the directory above %s does not exist: create it, or restore it instead",
+    return FAILURE(why, RGKV_NOT_FOUND,
+                   "the directory above %s does not exist: create it, or restore that whole directory",
                    run_quote(r, path));
 }
 

@@ -151,7 +151,7 @@ static enum rgkv_err resume(struct run *r, struct buf *why)
 {
     const struct journal *j = &r->journal;
     if (j->stage == STAGE_UNDOING)
-        return FAILURE(why, RGKV_BUSY, "the restore is being undone, so it cannot go on");
+        return FAILURE(why, RGKV_BUSY, "the restore is being undone, so it cannot be resumed");
     if (j->stage != STAGE_FETCHING && j->stage != STAGE_EMPTYING)
         return go_on(r, why);
     if (!r->job->settings)
@@ -176,7 +176,7 @@ static enum rgkv_err undo(struct run *r, struct buf *why)
     }
     bool has_emptied = r->journal.has_emptied;
     if (!err && !(err = workspace_discard(r, why)))
-        run_say(r, has_emptied ? "the restore is given up; a directory that it has emptied needs another restore"
+        run_say(r, has_emptied ? "the restore is abandoned; a directory that it has emptied needs another restore"
                                : "the restore is undone");
     return err;
 }
@@ -202,7 +202,7 @@ static enum rgkv_err fail_as_finished(struct buf *why)
 {
     buf_clear(why);
     return FAILURE(why, RGKV_NOT_FOUND,
-                   "no restore is unfinished; rgkvfs volume list shows the snapshots that undo a finished one");
+                   "there is no unfinished restore; rgkvfs volume list shows the snapshots that undo a finished one");
 }
 
 static enum rgkv_err act(struct run *r, struct buf *why)
@@ -245,14 +245,15 @@ static void wind_up(struct run *r, enum rgkv_err err, struct buf *why)
     if (j->has_ended)
         buf_printf(why, "\nonly the download is left: `rgkvfs restore --undo` deletes it, and changes no other file");
     else if (j->stage == STAGE_UNDOING)
-        buf_printf(why, "\nthe undo is unfinished: `rgkvfs restore --undo` goes on");
+        buf_printf(why, "\nthe undo is unfinished: `rgkvfs restore --undo` continues it");
     else if (journal_is_harmless(j))
-        buf_printf(why, "\nno file has changed: `rgkvfs restore --resume` goes on, and `rgkvfs restore --undo` deletes "
-                        "the download");
-    else
         buf_printf(why,
-                   "\nthe restore is unfinished: `rgkvfs restore --resume` goes on, and `rgkvfs restore --undo` %s",
-                   j->has_emptied ? "gives it up" : "undoes it");
+                   "\nno file has changed: `rgkvfs restore --resume` continues it, and `rgkvfs restore --undo` deletes "
+                   "the download");
+    else
+        buf_printf(
+            why, "\nthe restore is unfinished: `rgkvfs restore --resume` continues it, and `rgkvfs restore --undo` %s",
+            j->has_emptied ? "abandons it" : "undoes it");
 }
 
 static void run_release(struct run *r)

@@ -173,7 +173,7 @@ static enum rgkv_err undo(struct run *r, const struct names *files, struct buf *
     const struct local_path old = local_path(SNAPSHOTS, snapshot);
     enum rgkv_err err = *snapshot && access(old.text, F_OK) ? file_failure(snapshot, "read", why) : RGKV_OK;
     if (!err && !(err = keep_present(files, kept, why)) && *kept)
-        run_say(r, "the present files of the cluster's root are kept in .snapshots/%s", kept);
+        run_say(r, "the current files of the cluster's root are kept in .snapshots/%s", kept);
     for (int i = 0; i < files->n && !err; i++) {
         const char *name = files->all[i]->d_name;
         bool existed = false;

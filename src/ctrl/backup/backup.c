@@ -18,7 +18,7 @@ enum rgkv_err backup_command_check(const struct backup_command *k, struct buf *w
     if (k->action >= BACKUP_ACTION_COUNT)
         return FAILURE(why, RGKV_INVALID, "there is no such command");
     if (k->action != BACKUP_OFF && k->action != BACKUP_REHEARSED && !k->run)
-        return FAILURE(why, RGKV_INVALID, "the number of a %s is not 0",
+        return FAILURE(why, RGKV_INVALID, "the number of a %s must not be 0",
                        k->action == BACKUP_RESTORED ? "cluster" : "run");
     if (!backup_action_begins(k->action))
         return RGKV_OK;

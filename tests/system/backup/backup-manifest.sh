@@ -36,7 +36,7 @@ cp -a /var/backups/kv/db/1 "$work/older"
 echo news >$kv/db/1
 check "a file changes, but keeps its size" backs_up alpha
 cp -a "$work/older" /var/backups/kv/db/1 # As if that run had failed before this file.
-check "the mixture is no complete backup" is_refused "it mixes db with files of another time"
+check "the mixture is no complete backup" is_refused "db mixes files from different backup runs"
 check "but its other directories are complete" checks_out app
 rm /var/backups/kv/app/old
 check "a missing file is noticed, too" is_refused "it has 8 names instead of 9 in app" app/one

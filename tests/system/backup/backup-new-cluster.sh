@@ -53,6 +53,8 @@ reset_copy
 rm $copy/.rgkvfs-manifest
 echo text >/mnt/kv/early
 is_held_back "a backup without a manifest is protected, too" timer
+check "an additional copy is replaced" logged rgkvfs backup --replace --config "$work/usb"
+is_held_back "that does not concern the timer's destination" rgkvfs backup
 check "a person can replace it" logged rgkvfs backup --replace
 check "which happens" copy_has early
 rm $copy/.rgkvfs-manifest

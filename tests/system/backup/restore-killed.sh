@@ -22,7 +22,7 @@ change() {
         touch -d 2020-01-01 "$m"/{db/2,db/later,note} && volume set db size=30M private=false || die "no changes"
 }
 # gets_out WAY: a kill before the plan or after its deletion leaves nothing to resume or undo.
-gets_out() { restores "--$1" >/dev/null || printed "no restore is unfinished"; }
+gets_out() { restores "--$1" >/dev/null || printed "there is no unfinished restore"; }
 
 # kills CALL N WAY: returns 1 if the restore has ended before that call.
 kills() {
@@ -38,7 +38,7 @@ kills() {
             grep -qxE 'old old|new new' <<<"$(cat "$m"/db/{1,2,later} 2>/dev/null | xargs)"
     fi
     check "$what: it succeeds" gets_out "$3"
-    [ "$3" = undo ] || grep -q "no restore is unfinished" "$work/out" || wanted=backup
+    [ "$3" = undo ] || grep -q "there is no unfinished restore" "$work/out" || wanted=backup
     check "$what: the state is the $wanted one" is_in $wanted
     check_same "$what: nothing is left" "$(hidden)" ""
     change

@@ -55,7 +55,7 @@ for words in "" "db --all" "db web" "../db" "/elsewhere/db" "--resume db" "--inc
 done
 check "a name that the backup lacks is refused" refuses missing missing
 check_status 1 "so is a deeper one" restore db/missing
-check "there is nothing to resume" refuses "no restore is unfinished" --resume
+check "there is nothing to resume" refuses "there is no unfinished restore" --resume
 mv "$m/web" "$m/aside"
 check "a path whose directory is missing is refused" refuses "create it" web/file
 touch "$m/web"

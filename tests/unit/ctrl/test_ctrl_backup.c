@@ -278,7 +278,7 @@ static void a_command_is_printed_or_its_mistake_is_named(void **state)
         {"off now", "too many words"},
         {"renew", "number of the run"},
         {"renew 18446744073709551616", "number of the run"},
-        {"renew 0", "is not 0"},
+        {"renew 0", "must not be 0"},
         {"end 7 256", "exit status"},
         {"begin 7", "host name"},
         {"begin 7 <b>", "host name"},
