@@ -193,16 +193,13 @@ static int begin(const struct run *r, const struct backup_job *j, struct buf *wh
     return backup_mount_send(r->mount, &k, why);
 }
 
-/* Makes one backup, and returns the exit status. A checked job (steps.h) does not begin while a restore is unfinished,
- * because it would replace the backup that the restore still needs. */
+/* Makes one backup, and returns the exit status. */
 static int back_up(const struct backup_job *j)
 {
     struct run r = {.mount = j->mount, .id = clock_random() | 1};
     struct buf why = {0};
     reply_adopt_timeout(j->mount);
-    bool waits = backup_job_is_checked(j) && backup_mount_has_restore(j->mount);
-    int error = waits ? FAILURE(&why, EBUSY, "a restore is running or unfinished; see rgkvfs restore --help")
-                      : begin(&r, j, &why);
+    int error = begin(&r, j, &why);
     int status = error ? status_of_refusal(j, error, buf_string(&why)) : 0;
     buf_release(&why);
     if (error)

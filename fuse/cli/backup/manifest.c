@@ -69,8 +69,8 @@ static void print_entry(const struct manifest_entry *e, struct buf *out)
 
 void manifest_format(const struct backup_manifest *m, struct buf *out)
 {
-    buf_printf(out, HEAD "cluster=%016lx time_s=%lu host=%s links_cross=%d\n", m->cluster, m->time_s, m->host,
-               m->links_cross);
+    buf_printf(out, HEAD "cluster=%016lx time_s=%lu host=%s links_cross=%d uid=%u gid=%u mode=%o\n", m->cluster,
+               m->time_s, m->host, m->links_cross, m->root.uid, m->root.gid, m->root.mode);
     ARRAY_FOR_EACH(const struct manifest_entry, e, m->entries, m->n_entries)
         print_entry(e, out);
     buf_printf(out, "end %zu\n", m->n_entries);
@@ -151,6 +151,9 @@ static bool parse_head(struct bytes text, struct backup_manifest *m)
     m->cluster = number_of(&line, field(&line, "cluster"), 16);
     m->time_s = number(&line, "time_s");
     m->links_cross = number(&line, "links_cross");
+    m->root.uid = (uint32_t)number(&line, "uid");
+    m->root.gid = (uint32_t)number(&line, "gid");
+    m->root.mode = (uint32_t)number_of(&line, field(&line, "mode"), 8);
     if (host.len && host.len < sizeof m->host)
         memcpy(m->host, host.data, host.len);
     return line.ok && bytes_starts(text, bytes_str(HEAD)) && quote_is_safe(host);

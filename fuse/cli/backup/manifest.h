@@ -4,7 +4,7 @@
  * tree of each top-level name with its *tally*, a set of counts and a digest. The text has one line for the backup, one
  * for each top-level name, and an end:
  *
- *     rgkvfs-manifest 1 cluster=HEX time_s=N host=NAME links_cross=0
+ *     rgkvfs-manifest 1 cluster=HEX time_s=N host=NAME links_cross=0 uid=0 gid=0 mode=755
  *     directory db names=41 bytes=N allocated=N links=0 digest=HEX uid=0 gid=0 mode=755 private=1 snapshots=1 max=N
  *     missing web
  *     end 2
@@ -43,10 +43,16 @@ struct manifest_entry {
     uint64_t max_bytes; /* 0: it has no limit. */
 };
 
+/* The owner and mode of the cluster's root, which the tools do not bring back. */
+struct root_rights {
+    uint32_t uid, gid, mode; /* The mode lacks the type. */
+};
+
 struct backup_manifest {
     uint64_t cluster;
     uint64_t time_s; /* Of the snapshot, since 1970. */
     char host[HOST_BYTES_MAX];
+    struct root_rights root;
     bool links_cross;               /* A file has hard links below several top-level names. */
     struct manifest_entry *entries; /* Sorted by name, as by strcmp(). */
     size_t n_entries, capacity;

@@ -113,7 +113,9 @@ static enum rgkv_err choose_newest(const struct backup_settings *s, struct tool_
     enum rgkv_err err = find_backups(s, &all, b.why);
     for (size_t i = all.n; !err; chosen_backup_release(c)) {
         if (!i) {
-            err = FAILURE(b.why, RGKV_NOT_FOUND, "no backup is known to be complete");
+            err = FAILURE(
+                b.why, RGKV_NOT_FOUND,
+                "no backup is known to be complete: choose one from `rgkvfs restore --list`, and name it with --from");
             break;
         }
         b.id = all.all[--i].id;

@@ -69,6 +69,10 @@ int backup_step_prepare(const void *job)
         return EX_TEMPFAIL;
     }
     bool is_checked = backup_job_is_checked(j), has_tool = j->settings && j->settings->tool;
+    if (is_checked && backup_mount_has_restore(j->mount)) { /* The run would replace the backup that it still needs. */
+        guard_complain("nothing was written: a restore is running or unfinished; see rgkvfs restore --help");
+        return EX_TEMPFAIL;
+    }
     int status = is_checked && has_tool ? check_destination(j, &c) : 0;
     if (status)
         return status;

@@ -112,6 +112,7 @@ enum survey_outcome survey_snapshot(struct backup_manifest *m)
         return SURVEY_FAILED;
     }
     m->time_s = (uint64_t)st.st_mtime;
+    m->root = (struct root_rights){st.st_uid, st.st_gid, st.st_mode & ALLPERMS};
     const struct tally_walk w = {.snapshot_s = m->time_s, .linked = note_link, .context = &links};
     enum survey_outcome outcome = SURVEY_DONE;
     for (; links.top < (size_t)n; links.top++) {

@@ -173,7 +173,7 @@ const struct command commands[] = {
         .summary = "bring a volume, a directory or all files back from a backup",
         .details = "PATH begins at the cluster's root. The command takes the newest complete backup, and changes no\n"
                    "file until the download is complete. Each directory gets an undo snapshot. See rgkv-restore(7).\n\n"
-                   "  --all           restore all files; names that the backup lacks stay\n"
+                   "  --all           restore all files; directories that the backup lacks stay\n"
                    "  --check         rehearse the restore, and change no file; without PATH, of all files\n"
                    "  --list          list the backups\n"
                    "  --from BACKUP   take that backup, even if it has no manifest\n"

@@ -136,6 +136,10 @@ enum rgkv_err workspace_open(struct run *r, struct buf *why)
         err = make_private_directory(r->c, r->workspace, why);
     else if (!err && d.owner.token)
         err = check_no_rival(r, why);
+    if (err == RGKV_EXISTS) {
+        buf_clear(why);
+        return FAILURE(why, RGKV_OWNED, "another restore is running");
+    }
     if ((err = cluster_forgive(err, !err, why)))
         return err;
     private_mount_start(r->c, r->workspace, WORKSPACE_MOUNT, &r->workspace_mount);

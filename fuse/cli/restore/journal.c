@@ -80,13 +80,27 @@ enum rgkv_err journal_save_item(const struct journal *j, const struct item *i, s
                 why);
 }
 
+static json_t *rights_json(const struct root_rights *r)
+{
+    return json_pack("{so so so}", "uid", json_count(r->uid), "gid", json_count(r->gid), "mode", json_count(r->mode));
+}
+
+static struct root_rights rights_in(const json_t *v)
+{
+    return (struct root_rights){(uint32_t)json_get_count(v, "uid"), (uint32_t)json_get_count(v, "gid"),
+                                (uint32_t)json_get_count(v, "mode")};
+}
+
 enum rgkv_err journal_save_plan(const struct journal *j, struct buf *why)
 {
     return save(local_path(j->dir, PLAN),
-                json_pack("{si so so so so sb sb sb so so}", "stage", (int)j->stage, "path", quoted(j->path), "backup",
-                          quoted(j->backup), "fingerprint", json_id(j->fingerprint), "cluster", json_id(j->cluster),
-                          "emptied", j->has_emptied, "fetched_rest", j->has_fetched_rest, "touched_files",
-                          j->has_touched_files, "files_undo", quoted(j->files_undo), "items", json_count(j->n_items)),
+                json_pack("{si so so so so sb sb sb so sb sb so so so}", "stage", (int)j->stage, "path",
+                          quoted(j->path), "backup", quoted(j->backup), "fingerprint", json_id(j->fingerprint),
+                          "cluster", json_id(j->cluster), "emptied", j->has_emptied, "fetched_rest",
+                          j->has_fetched_rest, "touched_files", j->has_touched_files, "files_undo",
+                          quoted(j->files_undo), "root_rights", j->has_root_rights, "has_root_before",
+                          j->has_root_before, "root_wanted", rights_json(&j->root_wanted), "root_before",
+                          rights_json(&j->root_before), "items", json_count(j->n_items)),
                 why);
 }
 
@@ -179,7 +193,11 @@ enum rgkv_err journal_load(struct journal *j, struct buf *why)
                           .cluster = get_id(v, "cluster"),
                           .has_emptied = get_truth(v, "emptied"),
                           .has_fetched_rest = get_truth(v, "fetched_rest"),
-                          .has_touched_files = get_truth(v, "touched_files")};
+                          .has_touched_files = get_truth(v, "touched_files"),
+                          .has_root_rights = get_truth(v, "root_rights"),
+                          .has_root_before = get_truth(v, "has_root_before"),
+                          .root_wanted = rights_in(json_object_get(v, "root_wanted")),
+                          .root_before = rights_in(json_object_get(v, "root_before"))};
     j->has_ended = access(local_path(j->dir, VALID).text, F_OK) && errno == ENOENT;
     if (j->stage > STAGE_UNDOING || !get_quoted(v, "path", j->path, sizeof j->path) ||
         !get_quoted(v, "backup", j->backup, sizeof j->backup) ||

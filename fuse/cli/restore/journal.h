@@ -6,6 +6,7 @@
 
 #include <limits.h>
 
+#include "fuse/cli/backup/manifest.h"
 #include "base/bytes.h"
 
 struct dir_settings {
@@ -53,6 +54,9 @@ struct journal {
     bool has_fetched_rest;                 /* The root's files and the records of the volumes are in the workspace. */
     bool has_touched_files;                /* The root's files may have changed. */
     char files_undo[NAME_MAX + 1];         /* The cluster's snapshot that has the root's old files, or "". */
+    bool has_root_rights;                  /* The restore sets the owner and mode of the cluster's root. */
+    bool has_root_before;                  /* `root_before` is valid. */
+    struct root_rights root_wanted, root_before;
     struct item *items;
     size_t n_items;
 };

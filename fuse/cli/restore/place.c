@@ -1,4 +1,5 @@
 /* Puts one fetched directory in place, and undoes that. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -134,6 +135,36 @@ enum rgkv_err place_check_unused(struct run *r, const struct item *i, struct buf
     return err;
 }
 
+static enum rgkv_err check_name_of(struct run *r, const char *name, struct buf *why)
+{
+    struct top_dir d;
+    enum rgkv_err err = registry_stat(r->c, name, &d, why);
+    if (err || !is_marked_by_restore(&d))
+        return cluster_forgive(err, err == RGKV_NOT_FOUND, why);
+    FOR_EACH_ITEM(i, r)
+        if (!strcmp(d.mark.source.name, i->staging) && strcmp(name, i->name) != 0) {
+            buf_printf(why, "the half restored directory %s", run_quote(r, i->name));
+            return FAILURE(why, RGKV_BUSY,
+                           " is now called %s: give it its old name with rgkvfs volume %s, or delete it",
+                           run_quote(r, name), text_starts(name, REMOVED_PREFIX) ? "restore" : "rename");
+        }
+    return RGKV_OK;
+}
+
+/* Finds the half restored directories by their undo snapshots, which follow them through a rename. */
+enum rgkv_err place_check_names(struct run *r, struct buf *why)
+{
+    json_t *snapshots = NULL;
+    enum rgkv_err err = snapshots_list(r->c, NULL, BYTES_EMPTY, &snapshots, why);
+    for (size_t i = 0; !err && i < json_array_size(snapshots); i++) {
+        const json_t *s = json_array_get(snapshots, i);
+        if (text_starts(json_get_string(s, "name"), "undo-"))
+            err = check_name_of(r, json_get_string(s, "volume"), why);
+    }
+    json_decref(snapshots);
+    return err;
+}
+
 /* The marker has an id that belongs to no snapshot, so only a restore or a rollback to another snapshot clears the
  * marker. */
 enum rgkv_err place_empty_target(struct run *r, const struct item *i, struct buf *why)
@@ -208,11 +239,26 @@ static enum rgkv_err place_new(struct run *r, struct item *i, struct buf *why)
     return err;
 }
 
+/* If the restore has lowered the limit, appends the command that raises it again, which a rollback may need first. */
+static void put_limit_command(const struct run *r, const struct item *i, struct buf *out)
+{
+    uint64_t before = i->before.max_bytes, now = run_path_below(r).len ? before : merged_settings(i).max_bytes;
+    if (now == before || (before && now > before))
+        return;
+    buf_printf(out, "rgkvfs volume set ");
+    quote_shell(out, bytes_str(i->name));
+    if (before)
+        buf_printf(out, " size=%" PRIu64 " && ", before);
+    else
+        buf_printf(out, " size=none && ");
+}
+
 static void say_placed(struct run *r, const struct item *i, bool is_new)
 {
     struct buf undo = {0};
     if (!is_new && *i->undo) {
         buf_printf(&undo, "; to undo: ");
+        put_limit_command(r, i, &undo);
         rollback_command_put(&undo, bytes_str(i->name), i->undo);
     }
     run_say(r, "%s is restored%s", run_quote(r, *r->journal.path ? r->journal.path : i->name), buf_string(&undo));

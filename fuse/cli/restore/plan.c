@@ -46,6 +46,8 @@ enum rgkv_err plan_make(struct run *r, struct buf *why)
     (void)snprintf(j->backup, sizeof j->backup, "%s", r->backup.id);
     j->fingerprint = r->backup.fingerprint;
     j->cluster = m->cluster;
+    j->has_root_rights = !*j->path && r->backup.proof != BACKUP_NO_MANIFEST;
+    j->root_wanted = m->root;
     const struct manifest_entry *only = *j->path ? manifest_find(m, bytes_str(j->path)) : NULL;
     enum rgkv_err err = *j->path ? check_entry(r, only, why) : RGKV_OK;
     if (err)

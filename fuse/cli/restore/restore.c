@@ -63,7 +63,9 @@ static enum rgkv_err check_space(struct run *r, bool *ret_deletes_old, struct bu
     if (deletion_helps && job->may_overwrite)
         return cluster_forgive(err, true, why);
     return FAILURE(why, err, "\nfree some space, or try it with --force%s",
-                   deletion_helps ? "; or add --overwrite, which first DELETES the old files, without an undo" : "");
+                   deletion_helps ? "; or drop the snapshots that hold the old files, and add --overwrite, which first "
+                                    "DELETES those files, without an undo"
+                                  : "");
 }
 
 static enum rgkv_err empty_targets(struct run *r, struct buf *why)
@@ -81,12 +83,14 @@ static enum rgkv_err fetch(struct run *r, struct buf *why)
     enum rgkv_err err = fetch_all(r, why);
     if (!err)
         err = plan_check_targets(r, why);
+    if (!err)
+        err = root_files_check(r, why);
     return err ? err : enter_stage(r, STAGE_PLACING, why);
 }
 
 static enum rgkv_err place_items(struct run *r, struct buf *why)
 {
-    enum rgkv_err err = RGKV_OK;
+    enum rgkv_err err = root_files_protect(r, why);
     FOR_EACH_ITEM(i, r)
         if (!err && !(err = run_check_not_stopped(r, why)))
             err = place_item(r, i, why);
@@ -152,8 +156,10 @@ static enum rgkv_err resume(struct run *r, struct buf *why)
     const struct journal *j = &r->journal;
     if (j->stage == STAGE_UNDOING)
         return FAILURE(why, RGKV_BUSY, "the restore is being undone, so it cannot be resumed");
-    if (j->stage != STAGE_FETCHING && j->stage != STAGE_EMPTYING)
-        return go_on(r, why);
+    if (j->stage != STAGE_FETCHING && j->stage != STAGE_EMPTYING) {
+        enum rgkv_err err = place_check_names(r, why);
+        return err ? err : go_on(r, why);
+    }
     if (!r->job->settings)
         return FAILURE(why, RGKV_INVALID, "the download is unfinished, so the restore needs the backup's settings");
     enum rgkv_err err = choose_backup(r, j->backup, j->path, why);
@@ -168,7 +174,7 @@ static enum rgkv_err undo(struct run *r, struct buf *why)
 {
     enum rgkv_err err = RGKV_OK;
     if (!journal_is_harmless(&r->journal)) {
-        if (!(err = enter_stage(r, STAGE_UNDOING, why)))
+        if (!(err = place_check_names(r, why)) && !(err = enter_stage(r, STAGE_UNDOING, why)))
             err = root_files_undo(r, why);
         FOR_EACH_ITEM(i, r)
             if (!err && !(err = run_check_not_stopped(r, why)))
@@ -193,7 +199,7 @@ static enum rgkv_err rehearse(struct run *r, struct buf *why)
     run_say(r, "%s can be restored", *r->job->path ? run_quote(r, r->job->path) : "the backup");
     if (*r->job->path || r->backup.proof != BACKUP_COMPLETE)
         return RGKV_OK;
-    buf_printf(why, "the cluster has not recorded the rehearsal: ");
+    buf_printf(why, "the cluster has not recorded the rehearsal, which needs an upgraded mount and upgraded nodes: ");
     err = backup_mount_report_rehearsal(r->job->mount, r->backup.manifest.time_s, why) ? RGKV_IO : RGKV_OK;
     return cluster_forgive(err, !err, why);
 }

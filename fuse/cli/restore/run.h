@@ -77,13 +77,19 @@ MUST_USE enum rgkv_err place_check_unused(struct run *r, const struct item *i, s
 /* Deletes the target's files without an undo snapshot, and leaves a rollback marker, so that no mount can own or write
  * to the empty directory. */
 MUST_USE enum rgkv_err place_empty_target(struct run *r, const struct item *i, struct buf *why);
+/* BUSY: a half restored directory was renamed or removed, so a resume or an undo would leave it as it is. */
+MUST_USE enum rgkv_err place_check_names(struct run *r, struct buf *why);
 MUST_USE enum rgkv_err place_item(struct run *r, struct item *i, struct buf *why);
 MUST_USE enum rgkv_err place_undo_item(struct run *r, struct item *i, struct buf *why);
 
 /* ---- root_files.c: the files and symbolic links in the cluster's root ---- */
 
-/* Puts these files in place. In a restore of all files, it also prints the names in the cluster's root that the backup
- * lacks. */
+/* Refuses files that are locked, and notes the root's owner and mode in the journal, without saving it. */
+MUST_USE enum rgkv_err root_files_check(struct run *r, struct buf *why);
+/* Gives the root the backup's owner and mode. It precedes the directories, which that mode may protect. */
+MUST_USE enum rgkv_err root_files_protect(struct run *r, struct buf *why);
+/* Puts these files in place. A restore of all files also removes the root's other files, and prints the directories
+ * that the backup lacks. */
 MUST_USE enum rgkv_err root_files_place(struct run *r, struct buf *why);
 MUST_USE enum rgkv_err root_files_undo(struct run *r, struct buf *why);
 

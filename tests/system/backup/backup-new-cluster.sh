@@ -43,10 +43,12 @@ check "one directory is restored" logged rgkvfs restore docs
 is_held_back "nor does half a restore" timer
 check "all files are restored" logged rgkvfs restore --all
 mkdir /mnt/kv/.staging-0000000000000000-restore
-check_status 75 "no backup begins during a restore" rgkvfs backup
+check_status 75 "no backup begins during a restore" timer
+check_fails "and the cluster counts as degraded" rgkvfs check /mnt/kv
 rmdir /mnt/kv/.staging-0000000000000000-restore
+echo text >/mnt/kv/late
 check "after it, the timer makes backups" logged timer
-check "of the new cluster" copy_has "db docs early"
+check "of the new cluster" copy_has "db docs late"
 
 new_cluster
 reset_copy

@@ -56,7 +56,7 @@ inode=$(inode_of db)
 describe db >"$work/changed"
 echo new >"$m/note"
 check "a volume is restored" restores db
-undo=$(sed -n 's/.*to undo: rgkvfs volume rollback //p' "$work/out")
+undo=$(sed -n 's/.*to undo: .*rgkvfs volume rollback //p' "$work/out")
 check "exactly, and without inherited lists" is_as db db
 check_same "in its own directory, with its limit" "$(inode_of db) $(settings_of db)" "$inode 20971520 1 off"
 check_same "other names stay" "$(cat "$m/note")" new

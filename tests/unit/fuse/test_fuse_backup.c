@@ -16,7 +16,7 @@ static void a_renewal_keeps_the_command_for_25_s_and_it_is_killed_within_the_lea
     assert_true(d.kill_us < lease.confirmed_us + BACKUP_LEASE_US);
 }
 
-#define HEAD "rgkvfs-manifest 1 cluster=00000000000000ab time_s=7 host=alpha links_cross=0\n"
+#define HEAD "rgkvfs-manifest 1 cluster=00000000000000ab time_s=7 host=alpha links_cross=0 uid=0 gid=0 mode=755\n"
 static const char example[] =
     HEAD "directory \"a b\\n\" names=2 bytes=9 allocated=4 links=1 digest=fedcba9876543210 uid=1 gid=2 mode=2750 "
          "private=1 snapshots=0 max=4096\n"
