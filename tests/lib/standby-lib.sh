@@ -38,7 +38,7 @@ release_volume() { runs 'rgkvfs umount /srv/owner'; }
 has_no_job() { local jobs && jobs=$(on 1 systemctl list-jobs --no-legend) && [ -z "$jobs" ]; }
 waiting_services() {
     on 1 systemctl list-units --state=active --plain --no-legend --full 'rgkvfs-waiting@*' |
-        sed 's/^[^@]*@//; s/\.service\.service .*//' | sort | paste -sd' '
+        sed 's/^[^@]*@//; s/\.service .*//; s/\.service$//' | sort | paste -sd' '
 }
 stands_by() {
     all_are activating rgkvfs@srv-db && has_no_job &&
