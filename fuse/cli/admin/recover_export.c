@@ -27,6 +27,9 @@ struct old_store {
     struct buf draft;         /* The store has this name until it is complete. */
 };
 
+/* Returns a path that has its NUL already. buf_string() would append another, which may move the path. */
+static const char *path_of(const struct buf *path) { return (const char *)path->data; }
+
 /* Returns "DIR/NAME", which is valid until `path` changes. */
 static const char *join(struct buf *path, const char *dir, const char *name)
 {
@@ -64,7 +67,7 @@ static enum rgkv_err write_manifest(struct old_store *x, struct buf *why)
     make_manifest(x, m);
     manifest_encode(m, &content);
     enum rgkv_err err =
-        small_file_write(v, join(&path, buf_string(&x->draft), "node/manifest"), buf_bytes(&content), why);
+        small_file_write(v, join(&path, path_of(&x->draft), "node/manifest"), buf_bytes(&content), why);
     buf_release(&content);
     buf_release(&path);
     vfs_posix_free(v);
@@ -79,11 +82,11 @@ static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
     struct key_text old = {0}, keys = {.has_cluster = true};
     struct buf path = {0};
     key_new(&keys.cluster);
-    enum rgkv_err err = key_file_make(join(&path, buf_string(&x->draft), "key"), &keys, why);
+    enum rgkv_err err = key_file_make(join(&path, path_of(&x->draft), "key"), &keys, why);
     if (!err && file_exists(x->data, "key") && !(err = key_file_read(join(&path, x->data, "key"), &old, why))) {
         keys.has_node = true;
         keys.node = old.node;
-        err = key_file_make(join(&path, buf_string(&x->draft), "node/key"), &keys, why);
+        err = key_file_make(join(&path, path_of(&x->draft), "node/key"), &keys, why);
     }
     key_text_forget(&old);
     key_text_forget(&keys);
@@ -94,7 +97,7 @@ static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
 static enum rgkv_err fill_draft(struct old_store *x, struct buf *why)
 {
     struct buf replicas = {0};
-    const char *from = buf_string(&x->source), *draft = buf_string(&x->draft);
+    const char *from = path_of(&x->source), *draft = path_of(&x->draft);
     enum rgkv_err err = file_make_dirs(draft, 0700, why);
     if (!err)
         err = file_make_dirs(join(&replicas, draft, "node/replicas"), 0700, why);
@@ -113,15 +116,15 @@ static enum rgkv_err inspect_draft(struct old_store *x, struct buf *why)
     struct buf node = {0};
     program_find("rgkvd", rgkvd);
     const bool opens =
-        PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", join(&node, buf_string(&x->draft), "node"), "--inspect");
+        PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", join(&node, path_of(&x->draft), "node"), "--inspect");
     buf_release(&node);
     return opens ? RGKV_OK
-                 : FAILURE(why, RGKV_DAMAGED, "this copy cannot be mounted. Remove %s", buf_string(&x->draft));
+                 : FAILURE(why, RGKV_DAMAGED, "this copy cannot be mounted. Remove %s", path_of(&x->draft));
 }
 
 static enum rgkv_err make_store(struct old_store *x, struct buf *why)
 {
-    const char *store = buf_string(&x->store), *draft = buf_string(&x->draft);
+    const char *store = path_of(&x->store), *draft = path_of(&x->draft);
     if (file_exists(store, ".") || file_exists(draft, "."))
         return FAILURE(why, RGKV_EXISTS, "%s exists. Remove it, or name another directory",
                        file_exists(store, ".") ? store : draft);
@@ -137,7 +140,7 @@ static enum rgkv_err make_store(struct old_store *x, struct buf *why)
 static void print_mount_command(struct old_store *x)
 {
     struct buf options = {0}, quoted = {0};
-    buf_printf(&options, "ro,data=%s", buf_string(&x->store));
+    buf_printf(&options, "ro,data=%s", path_of(&x->store));
     quote_shell(&quoted, buf_bytes(&options));
     printf("To read its files, run:\n    mkdir -p /mnt/old && rgkvfs none /mnt/old -o %s\n", buf_string(&quoted));
     buf_release(&options);
@@ -153,6 +156,7 @@ static bool select_old_copy(struct old_store *x, const struct manifest_replica *
     join(&x->store, dir, name);
     buf_clear(&x->draft);
     buf_printf(&x->draft, "%s/%s.incomplete", dir, name);
+    buf_string(&x->draft);
     buf_clear(&x->source);
     buf_printf(&x->source, "%s/replicas/%s", x->data, name);
     return r->gid && r->old && !r->alone && file_exists(buf_string(&x->source), ".");
