@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/history_id.h"
 #include "base/mutant.h"
+#include "ctrl/incarnation.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 
@@ -9,9 +10,7 @@
 #define LOST_MEMBERS_MAX 10000u
 #define LOST_SNAPSHOTS_MAX (1ull << 32)
 #define LOST_VERSIONS_MAX (1ull << 32)
-#define VERSIONS_PER_SECOND_MAX (1ull << 20)
 #define RANDOM_MEMBERS (1u << 24)
-#define ID_BITS_BELOW_VERSION 11u /* Versions stay below 2^53, which every reader of JSON can represent. */
 
 bool ctrl_recovery_runs(const struct ctrl_view *v)
 {
@@ -65,7 +64,7 @@ static uint64_t first_version(const struct ctrl *c, uint64_t id)
 {
     if (!history_is_random(id))
         return MAX(c->view.version + LOST_VERSIONS_MAX, id * VERSIONS_PER_SECOND_MAX);
-    return MAX(c->view.version + VERSIONS_PER_SECOND_MAX, id >> ID_BITS_BELOW_VERSION);
+    return MAX(c->view.version + VERSIONS_PER_SECOND_MAX, history_lowest_version(id));
 }
 
 /* Skips the numbers that the lost part of the log may have given out, and then a random amount, because another

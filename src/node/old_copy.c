@@ -2,6 +2,7 @@
 
 #include "base/history_id.h"
 #include "base/mutant.h"
+#include "ctrl/incarnation.h"
 #include "node/internal.h"
 #include "node/lifecycle.h"
 
@@ -62,6 +63,13 @@ static void keep(struct node *n, struct replica *r)
     replica_save_flags(n, r);
 }
 
+static void step_aside_and_keep(struct node *n, struct replica *r)
+{
+    r->desc.kept = true; /* Set this first: the next start deletes an old copy that is not `kept`. */
+    lifecycle_step_aside(n, r);
+    keep(n, r);
+}
+
 void old_copy_obey_tombstone(struct node *n, struct replica *r)
 {
     if (is_former(n, r)) {
@@ -72,9 +80,7 @@ void old_copy_obey_tombstone(struct node *n, struct replica *r)
     } else if (was_removed_in_absence(n, r)) {
         node_event(n, "group %lu: member %lu was removed while away: its files stay until the group is healthy",
                    r->desc.gid, r->desc.member);
-        r->desc.kept = true; /* Set this first: the next start deletes an old copy that is not `kept`. */
-        lifecycle_step_aside(n, r);
-        keep(n, r);
+        step_aside_and_keep(n, r);
     } else {
         lifecycle_delete(n, r);
     }
@@ -122,12 +128,27 @@ static bool is_stray(const struct node *n, const struct replica *r)
     return g.recovery.id > r->desc.history.id && !n->view.recovery.running && (!m || m->node != n->manifest.node);
 }
 
+/* True if the copy's group is older than the controller's last recovery, which has ended without adopting it. */
+static bool is_orphan(const struct node *n, const struct replica *r)
+{
+    struct ctrl_group g;
+    const struct ctrl_recovery *recovery = &n->view.recovery;
+    return history_is_random(recovery->id) && !recovery->running &&
+           r->desc.incarnation < history_lowest_version(recovery->id) && may_be_intact(r) && replica_votes(r) &&
+           !find_group(n, r, &g) && !old_copy_has_tombstone(n, r);
+}
+
 /* Follows the history of a running copy, and inspects a former one, so that the controller can judge it. */
 void old_copy_tick(struct node *n, struct replica *r)
 {
     recovery_follow_history(n, r);
     if (is_stray(n, r))
         lifecycle_step_aside(n, r);
+    if (is_orphan(n, r)) {
+        node_event(n, "group %lu is no part of the recovered cluster: member %lu keeps its files as an old copy",
+                   r->desc.gid, r->desc.member);
+        step_aside_and_keep(n, r);
+    }
     if (!lifecycle_is_retiring(r) || replica_votes(r) || !n->view.version)
         return;
     if (r->desc.kept && r->files == FILES_DISCARDED)

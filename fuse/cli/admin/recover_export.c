@@ -66,8 +66,7 @@ static enum rgkv_err write_manifest(struct old_store *x, struct buf *why)
     struct buf content = {0}, path = {0};
     make_manifest(x, m);
     manifest_encode(m, &content);
-    enum rgkv_err err =
-        small_file_write(v, join(&path, path_of(&x->draft), "node/manifest"), buf_bytes(&content), why);
+    enum rgkv_err err = small_file_write(v, join(&path, path_of(&x->draft), "node/manifest"), buf_bytes(&content), why);
     buf_release(&content);
     buf_release(&path);
     vfs_posix_free(v);
@@ -115,11 +114,9 @@ static enum rgkv_err inspect_draft(struct old_store *x, struct buf *why)
     char rgkvd[PATH_MAX];
     struct buf node = {0};
     program_find("rgkvd", rgkvd);
-    const bool opens =
-        PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", join(&node, path_of(&x->draft), "node"), "--inspect");
+    const bool opens = PROGRAM_RUN(PROGRAM_LOUD, rgkvd, "--data", join(&node, path_of(&x->draft), "node"), "--inspect");
     buf_release(&node);
-    return opens ? RGKV_OK
-                 : FAILURE(why, RGKV_DAMAGED, "this copy cannot be mounted. Remove %s", path_of(&x->draft));
+    return opens ? RGKV_OK : FAILURE(why, RGKV_DAMAGED, "this copy cannot be mounted. Remove %s", path_of(&x->draft));
 }
 
 static enum rgkv_err make_store(struct old_store *x, struct buf *why)

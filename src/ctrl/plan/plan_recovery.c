@@ -1,6 +1,9 @@
 #include "ctrl/plan/plan_recovery.h"
 
+#include "base/array.h"
+#include "base/history_id.h"
 #include "base/mutant.h"
+#include "ctrl/incarnation.h"
 
 /* An epoch numbers a shard's revisions only when the shard is abandoned or revived. The reports show the epochs that
  * the remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch
@@ -95,8 +98,46 @@ static void begin_reported(struct plan_round *r)
     }
 }
 
-/* True if some member has yet to be adopted. */
-static bool adopt_members(struct plan_round *r)
+/* ---- groups and members that the controller has missed ---- */
+
+/* True if the view lacks the replica's group, and the history that the controller's survivor continues has not founded
+ * it (P151). A survivor with an empty log has no history, and a clock id does not show in incarnations. */
+static bool is_foreign(const struct ctrl_view *v, const struct ctrl_report_replica *replica)
+{
+    const struct ctrl_group *g = ctrl_view_group(v, replica->gid);
+    const struct recovery_fork *fork = &v->recovery.fork;
+    if (!history_is_random(v->recovery.id) || !fork->term || history_is_ambiguous(fork->parent))
+        return false;
+    return (!g || g->incarnation != replica->incarnation) && !history_has_founded(fork->parent, replica->incarnation);
+}
+
+static bool is_complete(const struct ctrl_report_shard *s) { return s->state != KV_NONE && s->state != KV_IMPORTING; }
+
+/* True if the recovery has yet to place the shard, and no group of the view has a copy of it. */
+static bool is_missing(const struct plan_round *r, uint32_t shard)
+{
+    for (unsigned i = 0; i < r->v->n_groups; i++) {
+        const struct ctrl_report_shard *s = plan_shard(&r->groups[i].leader, shard);
+        if (s && is_complete(s))
+            return false;
+    }
+    return shard < r->v->nshards && r->v->shards[shard].recovery.in_doubt;
+}
+
+/* True if the report of this foreign replica shows that its group would displace no known group, and no shard of one.
+ * Epochs of two histories do not tell which copy has all changes, so neither copy may cause the other's deletion. */
+static bool displaces_nothing(const struct plan_round *r, const struct plan_node *n,
+                              const struct ctrl_report_replica *replica)
+{
+    ARRAY_FOR_EACH(const struct ctrl_report_shard, s, replica->shards, replica->n_shards)
+        if (is_complete(s) && !is_missing(r, s->shard))
+            return false;
+    return replica->leader && plan_replica_metric(n, replica, CTRL_METRIC_SHARDS_EXACT) &&
+           !ctrl_view_group(r->v, replica->gid);
+}
+
+/* Adopts the members of either the foreign groups or the others. True if some member has yet to be adopted. */
+static bool adopt_members(struct plan_round *r, bool foreign)
 {
     bool due = false;
     ARRAY_FOR_EACH(const struct plan_node, n, r->p->nodes, r->p->n_nodes) {
@@ -109,6 +150,8 @@ static bool adopt_members(struct plan_round *r)
                                      .node = n->report.node};
             memcpy(k.addr, n->report.addr, sizeof(k.addr));
             if (!ctrl_recovery_adopts(r->v, &k) || ctrl_command_check(&k, NULL) || MUTANT(lost_members_unadopted))
+                continue;
+            if (is_foreign(r->v, replica) != foreign || (foreign && !displaces_nothing(r, n, replica)))
                 continue;
             plan_ask(r, &k);
             due = true;
@@ -127,7 +170,7 @@ struct copy {
 
 static struct copy copy_of(uint64_t gid, const struct ctrl_report_shard *s)
 {
-    if (s->state == KV_NONE || s->state == KV_IMPORTING)
+    if (!is_complete(s))
         return (struct copy){0};
     return (struct copy){gid, s->state, s->epoch - (s->state == KV_FROZEN)};
 }
@@ -188,13 +231,14 @@ void plan_recovery(struct plan_round *r)
     if (!ctrl_recovery_runs(v))
         return;
     /* A node of an unknown group needs some time to find this leader. */
-    bool all_reported = !adopt_members(r) && ctrl_plan_settled_in(r->p, r->now_us), in_doubt = false;
+    bool all_reported = !adopt_members(r, false) && ctrl_plan_settled_in(r->p, r->now_us), in_doubt = false;
     bool reliable[GROUPS_MAX];
     uint64_t version = newest_beginning(v);
     for (unsigned i = 0; i < v->n_groups; i++) {
         reliable[i] = is_reliable(&r->groups[i].leader, &v->groups[i], version);
         all_reported &= reliable[i] || !plan_recovery_awaits(r->p, v, &v->groups[i], r->now_us);
     }
+    all_reported = all_reported && !adopt_members(r, true); /* They are compared with the reports of all others. */
     for (uint32_t s = 0; s < v->nshards; s++) {
         in_doubt |= v->shards[s].recovery.in_doubt;
         if (v->shards[s].recovery.in_doubt)
