@@ -11,7 +11,7 @@
 static const struct backup_tool *tool_named(const char *name)
 {
     static const struct backup_tool *const tools[] = {&tool_restic, &tool_borg, &tool_rsync, &tool_tar};
-    for (size_t i = 0; i < ARRAY_LEN(tools); i++)
+    for (size_t i = 0; name && i < ARRAY_LEN(tools); i++)
         if (!strcmp(name, tools[i]->name))
             return tools[i];
     return NULL;

@@ -56,7 +56,8 @@ void advise_recover(struct problem *p, struct bytes lost)
 void advise_backup(struct problem *p)
 {
     struct remedy *r = remedy_add(p, REMEDY_RESTORE_BACKUP, NULL,
-                                  "If no copy can ever continue, restore a backup into a new cluster: rgkv-restore(7).");
+                                  "If no copy can ever continue, restore a backup into a new cluster: "
+                                  "rgkv-restore(7).");
     r->loses_data = true;
 }
 
