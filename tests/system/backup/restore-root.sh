@@ -5,6 +5,7 @@ limit 300
 has strace "the kills" || exit 77
 
 rights() { stat -c '%a %u:%g' "$m"; }
+has_rights() { [ "$(rights)" = "$1" ]; } # A mount sees another mount's change of the root after a moment.
 files() { find "$m" -maxdepth 1 -type f -printf '%f\n' | sort | xargs; }
 # killed_after TEXT: kills a restore of all files when it is about to print the line after the one with that text.
 killed_after() {
@@ -26,7 +27,7 @@ must backs_up
 
 new_cluster
 check "all files are restored into a new cluster" restores --all
-check_same "the root has its owner and mode" "$(rights)" "750 0:55"
+check "the root has its owner and mode" wait_until 20 has_rights "750 0:55"
 
 chown 0:0 "$m" && chmod 711 "$m"
 echo new | tee "$m"/{db/file,a.db,a.db-wal} >/dev/null
@@ -38,7 +39,7 @@ killed_after "files of the cluster's root in place"
 check_same "a newer file of the root is removed" "$(files)" a.db
 check "an undo succeeds" restores --undo
 check_same "and brings that file back" "$(files) $(cat "$m"/a.db* | xargs)" "a.db a.db-wal new new"
-check_same "with the root's owner and mode" "$(rights)" "711 0:0"
+check "with the root's owner and mode" wait_until 20 has_rights "711 0:0"
 
 for ((n = 1; n < 20; n++)); do
     killed_at rename $n db || die "no kill meets the marker"
