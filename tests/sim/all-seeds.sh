@@ -2,7 +2,7 @@
 # make check-seeds: what checks/ leaves out to be quick. The random runs must reach every fault, operation and verb.
 set -eu
 sim=${top_builddir:-.}/rgkv-sim
-"$sim" --seeds 1..200 --seconds 6
+"$sim" --seeds 1..240 --seconds 6
 "$sim" --seeds 1 --moves 13
 "$sim" --scenario any_troubles --seeds 29..200
 # Rare combinations that have failed, each in about one of 10,000 seeds.
