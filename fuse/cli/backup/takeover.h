@@ -9,7 +9,7 @@
 
 #include "fuse/cli/backup/manifest.h"
 
-/* What a mount tells about its cluster. */
+/* What a mount reports about its cluster. */
 struct cluster_facts {
     uint64_t id;
     uint64_t restored_cluster; /* The cluster from whose backup all files were restored, or 0. */

@@ -248,7 +248,7 @@ static enum rgkv_err fetch_in_batches(struct run *r, size_t paths_max, struct bu
 }
 
 /* A tool cannot link files of two mounts, so hard links between top-level directories need a run for each directory.
- * Only a manifest tells whether there are such links. */
+ * Only a manifest shows whether there are such links. */
 enum rgkv_err fetch_all(struct run *r, struct buf *why)
 {
     enum rgkv_err err = fetch_in_batches(r, r->backup.manifest.links_cross ? 1 : PATHS_MAX, why);

@@ -1,6 +1,6 @@
 /* The manifest at the top of the backup's snapshot (host/manifest_file.h). The mount keeps the text of the last one.
  *
- * The manifest tells the sizes of private volumes, so only root and the user who mounted see the file. For other users
+ * The manifest shows the sizes of private volumes, so only root and the user who mounted see the file. For other users
  * it is absent and not unreadable, because an unreadable file would fail a backup command that has switched users.
  * A stored file with the same name, which a restore by hand leaves behind, is hidden. */
 #include "fuse/core/call/privacy.h"

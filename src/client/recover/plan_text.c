@@ -199,7 +199,7 @@ static bool has_survivor(const struct recover_plan *p, const struct recover_mach
 }
 
 /* Says when the lost machines may start again. Nothing on their disks shows that they were given up, so they serve
- * whenever they have a quorum of their own, until a survivor tells them. */
+ * whenever they have a quorum of their own, until a survivor informs them. */
 static void print_return(const struct recover_census *c, const struct recover_plan *p, struct buf *out)
 {
     unsigned survivors = 0;
