@@ -88,7 +88,7 @@ check_same "--run gives a command the settings, after a byte order mark" \
 check "and makes no backup" record_has '^off$'
 configure 'RGKVFS_BACKUP_COMMAND=false | cat'
 check "a failure within a pipe counts" exits 1 "failed with status 1" backup
-check "--config stands alone" exits 64 "all other arguments" "$rgkvfs" backup --config "$file" "$m"
+check "--config stands alone" exits 64 "--config cannot be combined" "$rgkvfs" backup --config "$file" "$m"
 
 # ---- times and sizes in other places ----
 
