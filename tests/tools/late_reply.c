@@ -1,8 +1,9 @@
-/* Stops a mount between the check of its leases and its reply to the kernel, for LD_PRELOAD.
+/* Stops a mount right before a reply to the kernel, for LD_PRELOAD.
  *
- * RGKV_LATE_REPLY names a file. If that file exists at a reply that has a timeout, the mount removes it and stops
- * itself with SIGSTOP. RGKV_LATE_CALL selects the replies: those to GETATTR if it is "getattr", else those to LOOKUP.
- * The reply's timeouts become an hour, so they cannot end during a test. */
+ * RGKV_LATE_REPLY names a file. If that file exists at a selected reply, the mount removes it and stops itself with
+ * SIGSTOP. RGKV_LATE_CALL selects the replies: "create" those to CREATE, "getattr" those to GETATTR, and any other word
+ * those to LOOKUP. Of the last two kinds, only a reply with a timeout is selected. Its timeouts become an hour, so they
+ * cannot end during a test. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <linux/fuse.h>
@@ -16,15 +17,22 @@
 #define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
 #define HOUR_S 3600
 
-static void stop_if_armed(uint64_t *seconds, uint64_t *more_seconds)
+/* True if the process has been stopped. */
+static bool stop_if_armed(void)
 {
     const char *path = getenv("RGKV_LATE_REPLY");
     int errno_before = errno;
-    if (path && unlink(path) == 0) {
-        *seconds = *more_seconds = HOUR_S;
+    bool is_armed = path && unlink(path) == 0;
+    if (is_armed)
         (void)raise(SIGSTOP);
-    }
     errno = errno_before;
+    return is_armed;
+}
+
+static void delay_timeouts(uint64_t *seconds, uint64_t *more_seconds)
+{
+    if (stop_if_armed())
+        *seconds = *more_seconds = HOUR_S;
 }
 
 /* libfuse writes a reply as its header and one struct. A notification has no request number. */
@@ -36,10 +44,13 @@ ssize_t writev(int fd, const struct iovec *iovec, int count)
         struct fuse_entry_out *entry = iovec[1].iov_base;
         const char *call = getenv("RGKV_LATE_CALL");
         bool of_getattr = call && !strcmp(call, "getattr");
-        if (of_getattr && iovec[1].iov_len == sizeof *attr && attr->attr_valid_nsec)
-            stop_if_armed(&attr->attr_valid, &attr->attr_valid);
+        if (call && !strcmp(call, "create")) {
+            if (iovec[1].iov_len == sizeof *entry + sizeof(struct fuse_open_out))
+                (void)stop_if_armed();
+        } else if (of_getattr && iovec[1].iov_len == sizeof *attr && attr->attr_valid_nsec)
+            delay_timeouts(&attr->attr_valid, &attr->attr_valid);
         else if (!of_getattr && iovec[1].iov_len == sizeof *entry && entry->entry_valid_nsec)
-            stop_if_armed(&entry->entry_valid, entry->attr_valid_nsec ? &entry->attr_valid : &entry->entry_valid);
+            delay_timeouts(&entry->entry_valid, entry->attr_valid_nsec ? &entry->attr_valid : &entry->entry_valid);
     }
     return REAL(writev)(fd, iovec, count);
 }

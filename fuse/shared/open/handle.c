@@ -152,6 +152,14 @@ bool handles_include_creator(const struct inode *n)
     return false;
 }
 
+bool handles_created_by(const struct inode *n, int tid)
+{
+    for (const struct handle *h = n->handles; h; h = h->node_next)
+        if (h->is_creator && !h->released && h->users.opener == tid)
+            return true;
+    return false;
+}
+
 bool handles_include_writer(const struct inode *n)
 {
     for (const struct handle *h = n->handles; h && handle_may_write(h); h = h->node_next)

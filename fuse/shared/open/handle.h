@@ -97,6 +97,8 @@ struct handle *handle_creating(const struct inode *n); /* It buffers the file's 
 bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */
 bool handles_include_writer(const struct inode *n);    /* A program has the file open for writing. */
 bool handles_may_be_mapped(const struct inode *n);     /* The kernel may have changed pages that the mount lacks. */
+/* True if the thread `tid` has created the file, and that descriptor is still open. */
+bool handles_created_by(const struct inode *n, int tid);
 
 /* users_has_descriptor, users_is_writer, users_include and users_still_open for this file. */
 bool handle_is_open_in(const struct handle *h, long process);

@@ -45,6 +45,17 @@ static void reply_with_timeout(struct call *c, const struct stat *st)
     timeouts_replied(m);
 }
 
+/* Fails a GETATTR that got no attributes. When the kernel checks modes, it sends one within the open(2) that has just
+ * created the file, and that open fails with it. The creator must therefore not be told that nothing was changed. */
+static void reply_failure(struct call *c, const struct client_effect *e)
+{
+    bool is_unanswered = e->err == RGKV_CANCELLED || rgkv_err_errno(e->err) == EHOSTDOWN;
+    if (is_unanswered && handles_created_by(c->node, call_thread(c)))
+        call_reply_err(c, RGKV_UNKNOWN, "no answer in time; the new file may or may not exist");
+    else
+        call_reply_err(c, e->err, e->why);
+}
+
 /* A file that is open for writing goes on changing after its removal, so its last attributes do not suffice. */
 static void reply_attributes(struct call *c, const struct client_effect *e, bool newest)
 {
@@ -55,7 +66,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
     else if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
         reply_absent(c);
     else if (e->err)
-        call_reply_err(c, e->err, e->why);
+        reply_failure(c, e);
     else {
         attr_seen(c->m, n, &e->reply->attr);
         attr_seen_by(c->m, n, &e->reply->attr, call_user(c), &st);
