@@ -4,8 +4,11 @@
  * other nodes are lost, and names a blank controller. At the first mount the copy therefore continues alone, and the
  * controller adopts it, as in any recovery (P34). The store has a new cluster secret and knows no address, so it cannot
  * disturb the real cluster. The node's own directory is only read, and the node may keep running. */
+#include <fts.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "auth/key_file.h"
 #include "base/quote.h"
@@ -18,6 +21,8 @@
 #include "wire/msg.h"
 
 #define ANY_ADDR "127.0.0.1:1" /* The node replaces it by the address that its first mount chooses. */
+#define ATTEMPTS_MAX 5u
+#define SETTLE_S_MAX 60u /* The longest wait between two attempts. */
 
 struct old_store {
     const char *data; /* The node's data directory. */
@@ -93,15 +98,65 @@ static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
     return err;
 }
 
+/* Returns a hash of the names, sizes and times of all files below `dir`. */
+static uint64_t tree_stamp(const char *dir)
+{
+    FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    uint64_t sum = 0;
+    for (const FTSENT *e; tree && (e = fts_read(tree));) {
+        const struct stat *st = e->fts_info == FTS_F || e->fts_info == FTS_D ? e->fts_statp : &(struct stat){0};
+        const uint64_t facts[] = {st->st_ino, (uint64_t)st->st_size, (uint64_t)st->st_mtim.tv_sec,
+                                  (uint64_t)st->st_mtim.tv_nsec};
+        sum += hash64_seeded(bytes_str(e->fts_path), hash64(bytes_of(facts, sizeof(facts))));
+    }
+    if (tree)
+        fts_close(tree);
+    return sum;
+}
+
+/* Waits until no file below `dir` has changed for a second, or for SETTLE_S_MAX. Returns the last stamp. */
+static uint64_t wait_until_settled(const char *dir, uint64_t stamp)
+{
+    for (unsigned s = 0; s < SETTLE_S_MAX; s++) {
+        const uint64_t before = stamp;
+        sleep(1);
+        if ((stamp = tree_stamp(dir)) == before)
+            break;
+    }
+    return stamp;
+}
+
+/* Duplicates the old copy into `replicas`, a new directory of the draft. A node opens its old copies at each start,
+ * which replaces files of their tables, and may compact them. A duplicate from that time can mix two states even if cp
+ * succeeds, so only an attempt during which no file has changed counts. */
+static enum rgkv_err duplicate_files(struct old_store *x, const char *replicas, struct buf *why)
+{
+    const char *from = path_of(&x->source), *draft = path_of(&x->draft);
+    uint64_t before = tree_stamp(from);
+    for (unsigned attempt = 1;; attempt++) {
+        const enum rgkv_err err = file_make_dirs(replicas, 0700, why);
+        if (err)
+            return err;
+        const bool is_copied = PROGRAM_RUN(PROGRAM_LOUD, "cp", "-a", "--", from, replicas);
+        const uint64_t after = tree_stamp(from);
+        if (after == before && is_copied)
+            return RGKV_OK;
+        if (after == before || attempt == ATTEMPTS_MAX || !PROGRAM_RUN(PROGRAM_LOUD, "rm", "-r", "--", replicas))
+            return FAILURE(why, RGKV_IO, "%s %s. Remove %s before you try again", from,
+                           after == before ? "cannot be copied" : "keeps changing", draft);
+        printf("The node has changed files of that copy meanwhile. Duplicating it again...\n");
+        fflush(stdout);
+        before = wait_until_settled(from, after);
+    }
+}
+
 static enum rgkv_err fill_draft(struct old_store *x, struct buf *why)
 {
     struct buf replicas = {0};
-    const char *from = path_of(&x->source), *draft = path_of(&x->draft);
+    const char *draft = path_of(&x->draft);
     enum rgkv_err err = file_make_dirs(draft, 0700, why);
     if (!err)
-        err = file_make_dirs(join(&replicas, draft, "node/replicas"), 0700, why);
-    if (!err && !PROGRAM_RUN(PROGRAM_LOUD, "cp", "-a", "--", from, buf_string(&replicas)))
-        err = FAILURE(why, RGKV_IO, "%s cannot be copied. Remove %s before you try again", from, draft);
+        err = duplicate_files(x, join(&replicas, draft, "node/replicas"), why);
     buf_release(&replicas);
     if (!err)
         err = write_keys(x, why);

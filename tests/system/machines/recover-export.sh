@@ -58,6 +58,33 @@ check "the cluster is still healthy" is_healthy 3
 check "the cluster has kept its own history" no_match late "$m/$dir/note"
 check_same "the old copy is unchanged" "$(sums)" "$before"
 
+# ---- a node that starts during the export ----
+
+# This cp lists the files as the real one does, but at its first call it copies them only after the node has restarted.
+real_cp=$(command -v cp)
+must mkdir "$work/bin"
+must mkfifo "$work/restarted"
+cat >"$work/bin/cp" <<END
+#!/bin/bash
+[ ! -e "$work/listed" ] || exec "$real_cp" "\$@"
+cd "\$3/.." && mapfile -t files < <(find "\${3##*/}" -type f) && touch "$work/listed" && read -r <"$work/restarted" &&
+    exec "$real_cp" -a --parents -- "\${files[@]}" "\$4"
+END
+must chmod +x "$work/bin/cp"
+PATH=$work/bin:$PATH export_from 3 "$work/racing" &
+exporter=$!
+wait_until 20 test -e "$work/listed" || die "the export does not run cp"
+replaced=("$(copies_of 3 | cut -d ' ' -f 1)"/table.*/MANIFEST-*)
+node_kill 3
+node_again 3
+check "a start replaces a file of the old copy" wait_until 30 test ! -e "${replaced[0]}"
+echo >"$work/restarted"
+check "the export succeeds all the same" wait $exporter
+check "its store is mounted" env -u RGKVFS_KEY "$rgkvfs" none "$work/old" -o "${options/stores/racing}"
+mounted[old]=1
+check "and has the lost file" wait_until 30 cmp "$work/photo" "$work/old/$dir/photo"
+mount_stop old
+
 # ---- damaged old copies ----
 
 old_copy=$(copies_of 4 | cut -d ' ' -f 1)
