@@ -12,7 +12,6 @@
 #include "rgkvd/known_groups.h"
 #include "rgkvd/machines.h"
 #include "rgkvd/survivor.h"
-#include "rows/bad_rows.h"
 #include "store/headroom.h"
 #include "store/smallfile.h"
 
@@ -171,8 +170,8 @@ static void note_salvage(struct manifest *m, struct buf *out)
                "A group without another voter then continues, and the changes that were cut off are lost for "
                "ever.\nAny other group fetches those changes from its other members.\n");
     if (m->format >= FORMAT_MENDING)
-        buf_printf(out, "If a change in the log of an only voter needs a lost block, the text " LOST_BLOCK_TEXT
-                        " replaces that block.\n");
+        buf_printf(out, "If a change in the log of an only voter needs a lost block, that block is given up.\n"
+                        "Reading it then fails until it is overwritten.\n");
     if (m->format < FORMAT_BAD_DISKS)
         buf_printf(out, "Until all nodes run release %s, this works only for damage at the end of a log.\n",
                    FORMAT_RELEASE(FORMAT_BAD_DISKS));

@@ -6,7 +6,10 @@
 #include "base/health.h"
 #include "rows/extent.h"
 
-#define LOST_BLOCK_TEXT "RGKV-LOST-BLOCK" /* Users search their files for this text. */
+/* In the head of a data row: the row's bytes were given up, so a read of any of them fails (P135). Releases before
+ * FORMAT_HISTORIES copy the flag with the row, but return the row's bytes, which are lines of LOST_BLOCK_TEXT. */
+#define DATA_IS_LOST 0x10000000u
+#define LOST_BLOCK_TEXT "RGKV-LOST-BLOCK"
 
 enum row_condition {
     ROW_IS_FINE, /* The row is readable after all, or was deleted. */
@@ -32,7 +35,7 @@ struct bad_row_ops {
                              uint8_t ret_fingerprint[ROW_FINGERPRINT_BYTES]);
     /* Stores `value` in place of the row's reference. NOT_FOUND: the row has no reference that matches `value`. */
     enum rgkv_err (*mend)(struct table *t, struct bytes key, struct bytes value);
-    /* Replaces the row's bytes by lines of LOST_BLOCK_TEXT (P135). NOT_FOUND: the row has no reference. */
+    /* Replaces the row by one of the same length with DATA_IS_LOST. NOT_FOUND: the row has no reference. */
     enum rgkv_err (*give_up)(struct table *t, struct bytes key);
     enum rgkv_err (*flush)(struct table *t); /* Makes the mends and the list of bad rows durable. */
 };

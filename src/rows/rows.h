@@ -94,7 +94,7 @@
  *   data           le32 from, then bytes: the chunk now is its content before [0, from), then these bytes, then zeros.
  *                  With DATA_KEEPS_REST set in `from`: what was behind these bytes stays. Since FORMAT_CLONES bits 16 to 23 of `from` may
  *                  tell how many older rows of the chunk still count; 0: not told
- *                  With DATA_FILLS_HOLE (FORMAT_LARGE): the chunk is zeros but for these bytes
+ *                  With DATA_FILLS_HOLE (FORMAT_LARGE): the chunk is zeros but for these bytes. With DATA_IS_LOST: see bad_rows.h
  *                  Among the slices of one write the lower one counts as newer
  *   map node       le32 0, then runs of equal children: u8 count, le32 holes of each; le64 revision if it has a node
  *                  With reserved holes (FORMAT_RESERVES): le32 0, u8 0, then runs of u8 count, le32 holes, le32 reserved, le64 revision

@@ -8,6 +8,7 @@
     extents.py flip-logged FILE REPLICA             flips several in a segment that the log still has
     extents.py unreadable FILE REPLICA CONTROL      makes a block of an extent unreadable on a sick-disk
     extents.py lose FILE REPLICA...       flips the same byte of FILE in each replica, and prints its offset in FILE
+    extents.py lose-first FILE REPLICA...           the same, as near to the beginning of FILE as possible
     extents.py holes REPLICA...           succeeds if an extent file has a hole between two extents
     extents.py pattern NAME               prints 2 MiB that get extents, although gzip compresses them
 """
@@ -80,12 +81,12 @@ def flip(path: Path, at: int) -> None:
         os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, at)[0] ^ 1]), at)
 
 
-def lose(original: Path, replicas: list[Path]) -> int:
+def lose(original: Path, replicas: list[Path], first: bool) -> int:
     content = original.read_bytes()
     found = [{content.index(path.read_bytes()[at:at + SAMPLE_BYTES]): (path, at) for path, at in places(original, r)}
              for r in replicas]
     common = sorted(set(found[0]).intersection(*found))
-    offset = common[len(common) // 2]
+    offset = common[0 if first else len(common) // 2]
     for place_of in found:
         flip(*place_of[offset])
     return offset
@@ -144,8 +145,8 @@ def main(verb: str, original: Path, replica: Path) -> None:
 
 if sys.argv[1] == "holes":
     sys.exit(not any(has_inner_hole(path) for replica in sys.argv[2:] for path in extent_files(Path(replica))))
-elif sys.argv[1] == "lose":
-    print(lose(Path(sys.argv[2]), list(map(Path, sys.argv[3:]))))
+elif sys.argv[1] in ("lose", "lose-first"):
+    print(lose(Path(sys.argv[2]), list(map(Path, sys.argv[3:])), first=sys.argv[1] == "lose-first"))
 elif sys.argv[1] == "pattern":
     sys.stdout.buffer.write(pattern(sys.argv[2]))
 else:

@@ -133,6 +133,16 @@ static void open_done(struct call *call, const struct client_effect *e)
     }
 }
 
+/* A lost block near the beginning of the file must not keep programs from reading the rest, or from overwriting that
+ * block. So the open is repeated without asking for bytes. */
+static void open_fetched(struct call *call, const struct client_effect *e)
+{
+    if (e->err == RGKV_DAMAGED)
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_GET}, open_done);
+    else
+        open_done(call, e);
+}
+
 /* An appender needs nothing of the file, and each write goes to the store. With `cache` no lookup has shown that the file still exists. */
 static bool needs_no_attributes(const struct open_call *c)
 {
@@ -146,8 +156,10 @@ static void open_send(struct call *call)
     struct kv_request get = {.op = KV_GET, .length = PIN_HEAD_BYTES_MAX}, stat = {.op = KV_STAT};
     if (needs_no_attributes(c))
         open_judge(c, &call->node->last, BYTES_EMPTY);
+    else if (opens_for_content(c->fi.flags))
+        call_ask_node(call, call->node, &get, open_fetched);
     else
-        call_ask_node(call, call->node, opens_for_content(c->fi.flags) ? &get : &stat, open_done);
+        call_ask_node(call, call->node, &stat, open_done);
 }
 
 static bool opens_to_change(int flags) { return (flags & O_ACCMODE) != O_RDONLY && !(flags & (O_TRUNC | O_APPEND)); }

@@ -176,7 +176,7 @@ static void lookup_fetched(struct call *call, const struct client_effect *e)
         replaced_remember(call->m, retry, &e->reply->attr, e->reply->data);
     if (creator)
         commit_await(creator, call, lookup_closed);
-    else if (e->err == RGKV_IS_DIR)
+    else if (e->err == RGKV_IS_DIR || e->err == RGKV_DAMAGED)
         lookup_ask(c, KV_STAT, lookup_done);
     else
         lookup_done(call, e);

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 
 #include "client/recover/plan.h"
-#include "rows/bad_rows.h"
 
 void recover_print_machine(const struct recover_machine *m, struct buf *out)
 {
@@ -85,7 +84,7 @@ static void print_losses(const struct recover_census *c, const struct group_reco
                      g->survivor.machine, " has missed.\n", out);
     if (survivor->needs_lost_block)
         buf_printf(out,
-                   "  LOST: the bad block, unless another copy has it. The text " LOST_BLOCK_TEXT " replaces it.\n");
+                   "  LOST: the bad block, unless another copy has it. Reading it fails until it is overwritten.\n");
     if (survivor->found.table_is_damaged)
         buf_printf(out, "  LOST: the files in the damaged parts of its table.\n");
 }

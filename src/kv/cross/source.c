@@ -230,7 +230,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
         q.target.version = m.attr.version;
         q.target.base = m.attr.base;
     }
-    value_read(&k->rows, i->shard, &m, m.attr.version, offset, ret_range->len, out);
+    const bool has_lost = value_read(&k->rows, i->shard, &m, m.attr.version, offset, ret_range->len, out).to;
     if (offset + ret_range->len == m.attr.size && m.attr.xattrs) {
         if (row_get(k, row_xattr(i->shard, m.attr.ino)))
             buf_put(out, buf_bytes(&k->row));
@@ -239,6 +239,8 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
         lifetime_carry_put(k, i->shard, m.attr.ino, out, &q);
     q.data = buf_bytes(out);
     enum rgkv_err err = kv_take_read_error(k);
+    if (!err && has_lost)
+        err = RGKV_CROSS_SHARD;
     if (!err)
         *ret_q = q;
     return err;

@@ -84,9 +84,14 @@ void value_tail_to_rows(struct value *v); /* Must precede the command's other ro
 void value_take(struct meta *m, const struct meta *from); /* `m` gets the size, the holes and the tail. */
 /* Keeps the current version readable for a while. If the value is `gone`, its rows are collected after that. */
 void value_keep_old(struct value *v, struct bytes key, bool gone);
-/* Appends up to `len` bytes from `offset` to `out`, as they were at revision `at`. */
-void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset, uint64_t len,
-                struct buf *out);
+/* Appends up to `len` bytes from `offset` to `out`, as they were at revision `at`. Returns the smallest span of the
+ * value that includes all lost bytes among them (P135), or {0} if there are none. */
+struct kv_span value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
+                          uint64_t len, struct buf *out);
+/* The same for a command. Before FORMAT_HISTORIES it reports no lost bytes, because older members see none. */
+struct kv_span value_read_for_command(const struct value *v, uint64_t offset, uint64_t len, struct buf *out);
+/* True if the tail can hold a result of `size` bytes that keeps the first `kept` bytes. A tail has no lost bytes. */
+bool value_fits_tail(const struct value *v, uint64_t size, uint64_t kept);
 
 /* ---- sparse.c: holes (FORMAT_LARGE) ---- */
 void value_put_sparse(struct value *v, struct bytes data); /* Like value_put, but chunks of zeros become holes. */

@@ -251,7 +251,11 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
     }
     uint64_t offset = MIN(o->q->offset, m->attr.size), len = MIN(o->q->length, DATA_BYTES_MAX);
     len = MIN(len, m->attr.size - offset);
-    value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out);
+    const size_t before = out->len;
+    if (value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out).to) {
+        out->len = before; /* A result, and no error of the table: each member has the same lost bytes (P135). */
+        return RGKV_DAMAGED;
+    }
     r->more = offset + len < m->attr.size;
     r->omits_zeros = o->q->omits_zeros;
     return RGKV_OK;

@@ -117,13 +117,15 @@ static bool meets_open_rename(struct kv *k, uint32_t shard, const struct reserva
 
 /* ---- conditions ---- */
 
-static bool has_value(struct op *o, const struct meta *m, struct bytes value)
+static enum rgkv_err check_value(struct op *o, const struct meta *m, struct bytes value)
 {
     if (m->attr.type != KV_FILE || (m->attr.size != value.len && !MUTANT(txn_value_prefix)))
-        return false;
+        return RGKV_CONDITION;
     buf_clear(&o->k->data);
-    value_read(o->rows, o->q->shard, m, m->attr.version, 0, value.len, &o->k->data);
-    return bytes_eq(buf_bytes(&o->k->data), value);
+    const struct kv_span lost = value_read(o->rows, o->q->shard, m, m->attr.version, 0, value.len, &o->k->data);
+    if (lost.to && o->k->format >= FORMAT_HISTORIES) /* Older members compare the bytes that stand in for lost ones. */
+        return RGKV_DAMAGED;
+    return bytes_eq(buf_bytes(&o->k->data), value) ? RGKV_OK : RGKV_CONDITION;
 }
 
 /* The store follows no symlink, so it cannot tell whether a name behind one is absent. */
@@ -149,7 +151,7 @@ static enum rgkv_err condition_check(struct check *c, struct op *o, const struct
     else if (l->verb == TXN_IF_ETAG)
         holds = found && bytes_eq(txn_etag(&m.attr, etag), l->data);
     else
-        holds = found && has_value(o, &m, l->data);
+        return found ? check_value(o, &m, l->data) : RGKV_CONDITION;
     return holds ? RGKV_OK : RGKV_CONDITION;
 }
 

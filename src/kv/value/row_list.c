@@ -3,6 +3,7 @@
 #include "kv/value/row_list.h"
 
 #include "base/mutant.h"
+#include "rows/bad_rows.h"
 
 #define CHUNK VALUE_CHUNK_BYTES
 #define HEAD_BYTES (DATA_HEAD_BYTES + 12u)
@@ -12,6 +13,7 @@
 
 static_assert(SLICE_BYTES <= UINT16_MAX, "an entry has 16 bits for the length");
 static_assert(SLICES_MAX <= 1u << (64 - DATA_SLICE_SHIFT), "an entry has room for the slice above the revision");
+static_assert(CHUNK / SLICE_BYTES + 2 <= SLICES_MAX, "each end of the lost bytes may split a slice");
 
 /* ---- the row ---- */
 
@@ -75,19 +77,32 @@ void row_list_begin(struct kv *k, uint32_t shard, const struct meta *m, uint32_t
     ret_l->unlisted_bytes = m->n_shared ? 0 : bytes;
 }
 
+static uint32_t lost_flag(const struct chunk_write *w, uint32_t from)
+{
+    return from >= w->lost.from && from < w->lost.to ? DATA_IS_LOST : 0;
+}
+
+/* Returns the end of the slice that begins at `from`. It may lie behind the end of the write. */
+static uint32_t slice_end(const struct chunk_write *w, uint32_t from)
+{
+    const uint32_t end = w->len > w->slice_bytes ? from - from % w->slice_bytes + w->slice_bytes : CHUNK;
+    return from < w->lost.from ? MIN(end, w->lost.from) : from < w->lost.to ? MIN(end, w->lost.to) : end;
+}
+
 /* Only the last slice may zero the rest of the chunk. A scan meets that slice last, so it hides no other slice. */
 static unsigned write_slice(const struct chunk_write *w, struct listed_row ret_slices[static SLICES_MAX])
 {
     uint32_t from = w->head & DATA_FROM, to = from + w->len;
     unsigned n = 0;
-    while (w->len > w->slice_bytes && from / w->slice_bytes < (to - 1) / w->slice_bytes) {
-        uint16_t len = (uint16_t)(w->slice_bytes - from % w->slice_bytes);
-        ret_slices[n] = (struct listed_row){w->revision, from | DATA_KEEPS_REST, len, (uint8_t)n};
+    while (slice_end(w, from) < to) {
+        uint16_t len = (uint16_t)(slice_end(w, from) - from);
+        ret_slices[n] = (struct listed_row){w->revision, from | DATA_KEEPS_REST | lost_flag(w, from), len, (uint8_t)n};
         from += len;
         n++;
     }
     uint32_t flags = n && data_is_whole(w->head) ? DATA_FILLS_HOLE : w->head & ~DATA_FROM;
-    ret_slices[n] = (struct listed_row){w->revision, from | flags, (uint16_t)(to - from), (uint8_t)n};
+    ret_slices[n] =
+        (struct listed_row){w->revision, from | flags | lost_flag(w, from), (uint16_t)(to - from), (uint8_t)n};
     return n + 1;
 }
 

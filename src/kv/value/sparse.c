@@ -32,9 +32,9 @@ static bool edge_punch(struct value *v, uint32_t chunk, uint64_t from, uint64_t 
     if (from == start && to == end)
         return true;
     buf_clear(all);
-    value_read(&v->k->rows, v->shard, v->meta, v->revision, start, CHUNK, all);
+    const struct kv_span lost = value_read_for_command(v, start, CHUNK, all);
     struct bytes part = bytes_of(all->data + (from - start), to - from);
-    bool changes = !is_zeros(part);
+    bool changes = !is_zeros(part) || lost.to;
     memset(all->data + (from - start), 0, part.len);
     if (is_zeros(buf_bytes(all)) && start >= v->meta->reserved.end)
         return true;
@@ -98,7 +98,7 @@ void value_allocate(struct value *v, struct bytes key, const struct kv_request *
     struct meta *m = v->meta;
     uint64_t size = q->flags & KV_GROW ? MAX(m->attr.size, q->span.to) : m->attr.size;
     uint64_t from = q->span.from, to = q->flags & KV_PUNCH ? MIN(q->span.to, m->attr.size) : 0;
-    bool small = size <= VALUE_INLINE_BYTES;
+    bool small = value_fits_tail(v, size, size);
     value_keep_old(v, key, small);
     if (small)
         allocate_small(v, from, to, size);

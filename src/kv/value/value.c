@@ -16,10 +16,14 @@
  * longer writes rows that hide them (append: from its place on; a hole: the cut chunk as a whole and empty rows for every chunk below
  * `high`).
  *
- * Since FORMAT_LARGE the hole map hides them instead (holes.h), and the first row in a hole hides all older ones. */
+ * Since FORMAT_LARGE the hole map hides them instead (holes.h), and the first row in a hole hides all older ones.
+ *
+ * Lost bytes (P135) stay lost until a write replaces them. A rewrite keeps only one span of them for each chunk, so it
+ * also gives up any bytes that were written between two lost parts. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 #include "kv/pin/pins.h"
+#include "rows/bad_rows.h"
 
 #define CHUNK VALUE_CHUNK_BYTES
 
@@ -83,12 +87,13 @@ struct chunk_change {
     uint32_t had_bytes;    /* The chunk's length before. 0: any rows of it are queued for collection, or shared. */
     struct row_list *list; /* Of row_list_begin, if the caller has it. */
     bool rewrites;
+    struct chunk_span lost; /* Only for a rewrite. {0}: no byte is lost. */
 };
 
 static void slices_put(struct value *v, const struct chunk_change *c)
 {
     const struct chunk_write w = {v->revision, c->head, (uint32_t)c->bytes.len,
-                                  c->rewrites ? REWRITE_SLICE_BYTES : SLICE_BYTES};
+                                  c->rewrites && !c->lost.to ? REWRITE_SLICE_BYTES : SLICE_BYTES, c->lost};
     struct row_list own, hidden, *l = c->list ? c->list : &own;
     struct bytes rest = c->bytes;
     if (!c->list)
@@ -110,7 +115,7 @@ static void chunk_put(struct value *v, const struct chunk_change *c)
     if (has_lists(v) && !begins_short_file)
         slices_put(v, c);
     else
-        data_put(v, c->chunk, 0, c->head, c->bytes);
+        data_put(v, c->chunk, 0, c->head | (c->lost.to ? DATA_IS_LOST : 0), c->bytes);
     m->high = MAX(m->high, c->chunk + 1);
 }
 
@@ -202,34 +207,49 @@ static uint32_t chunk_bytes(const struct value *v, uint32_t chunk)
     return v->meta->attr.size <= start ? 0 : (uint32_t)MIN(v->meta->attr.size - start, CHUNK);
 }
 
-/* Fills k->chunk with the chunk's contents, and puts the bytes over them. */
-static void rewrite_begin(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
+/* Puts the bytes into k->chunk, and shortens the span of its lost bytes if they replace an end of that span. */
+static void rewrite_put(struct value *v, uint32_t from, struct bytes bytes, struct chunk_span *lost)
+{
+    const uint32_t to = from + (uint32_t)bytes.len;
+    if (bytes.len)
+        memcpy(v->k->chunk.data + from, bytes.data, bytes.len);
+    if (from <= lost->from)
+        lost->from = MAX(lost->from, to);
+    else if (to >= lost->to)
+        lost->to = MIN(lost->to, from);
+    if (lost->from >= lost->to)
+        *lost = (struct chunk_span){0};
+}
+
+/* Fills k->chunk with the chunk's contents, and puts the bytes over them. Returns the span of its lost bytes. */
+static struct chunk_span rewrite_begin(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
 {
     struct buf *all = &v->k->chunk;
     uint32_t have = chunk_bytes(v, chunk), end = MAX(have, from + (uint32_t)bytes.len);
     buf_clear(all);
     uint32_t skip = from ? 0 : MIN((uint32_t)bytes.len, have); /* A replaced beginning is not read: it may be lost. */
     buf_grow(all, skip);
-    value_read(&v->k->rows, v->shard, v->meta, v->revision, (uint64_t)chunk * CHUNK + skip, have - skip, all);
+    const struct kv_span found = value_read_for_command(v, (uint64_t)chunk * CHUNK + skip, have - skip, all);
+    struct chunk_span lost = {found.from % CHUNK, (uint32_t)(found.from % CHUNK + found.to - found.from)};
     if (end > have)
         memset(buf_grow(all, end - have), 0, end - have);
-    if (bytes.len)
-        memcpy(all->data + from, bytes.data, bytes.len);
+    rewrite_put(v, from, bytes, &lost);
+    return lost;
 }
 
 /* Stores k->chunk in one write. */
-static void rewrite_end(struct value *v, uint32_t chunk)
+static void rewrite_end(struct value *v, uint32_t chunk, struct chunk_span lost)
 {
     struct bytes all = buf_bytes(&v->k->chunk);
-    chunk_put(v, &(struct chunk_change){chunk, .bytes = all, .had_bytes = chunk_bytes(v, chunk), .rewrites = true});
+    const uint32_t had_bytes = chunk_bytes(v, chunk);
+    chunk_put(v, &(struct chunk_change){chunk, .bytes = all, .had_bytes = had_bytes, .rewrites = true, .lost = lost});
     if (!has_lists(v))
         gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
 }
 
 static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
 {
-    rewrite_begin(v, chunk, from, bytes);
-    rewrite_end(v, chunk);
+    rewrite_end(v, chunk, rewrite_begin(v, chunk, from, bytes));
 }
 
 /* True if this command has written a row of the chunk. That row is in memory. */
@@ -367,6 +387,14 @@ static uint64_t patch_end(const struct kv_request *q)
     return end;
 }
 
+bool value_fits_tail(const struct value *v, uint64_t size, uint64_t kept)
+{
+    if (size > VALUE_INLINE_BYTES)
+        return false;
+    buf_clear(&v->k->data);
+    return !value_read_for_command(v, 0, MIN(kept, meta_rows_end(v->meta)), &v->k->data).to;
+}
+
 /* The value that is small before and after: as bytes in memory, then a new generation without rows. */
 static void patch_small(struct value *v, const struct kv_request *q, uint64_t truncated, uint64_t size)
 {
@@ -403,18 +431,18 @@ static bool rewrites_full_chunk(struct value *v, const struct kv_range *r)
 static void ranges_rewrite(struct value *v, const struct kv_range *ranges, unsigned n, struct bytes data, bool *done)
 {
     uint32_t chunk = (uint32_t)(ranges->offset / CHUNK);
-    rewrite_begin(v, chunk, ranges->offset % CHUNK, bytes_first(data, ranges->len));
+    struct chunk_span lost = rewrite_begin(v, chunk, ranges->offset % CHUNK, bytes_first(data, ranges->len));
     for (unsigned i = 1; i < n; i++) {
         const struct kv_range *r = &ranges[i];
         data = bytes_from(data, ranges[i - 1].len);
         if (lies_in_chunk(r, chunk)) {
-            memcpy(v->k->chunk.data + r->offset % CHUNK, data.data, r->len);
+            rewrite_put(v, r->offset % CHUNK, bytes_first(data, r->len), &lost);
             done[i] = true;
         } else if (range_touches_chunk(r, chunk)) {
             break; /* Later ranges may overwrite this one. */
         }
     }
-    rewrite_end(v, chunk);
+    rewrite_end(v, chunk, lost);
 }
 
 static void ranges_write(struct value *v, const struct kv_request *q)
@@ -459,7 +487,7 @@ void value_patch(struct value *v, struct bytes key, const struct kv_request *q)
 {
     uint64_t truncated = patch_truncated(v, q);
     uint64_t end = patch_end(q), size = MAX(truncated, end);
-    bool small = size <= VALUE_INLINE_BYTES;
+    bool small = value_fits_tail(v, size, truncated);
     value_keep_old(v, key, small);
     if (q->flags & KV_TRUNCATE && truncated <= v->meta->attr.size)
         v->meta->reserved.end = MIN(v->meta->reserved.end, truncated);

@@ -8,7 +8,7 @@
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 #include "kv/value/value_map.h"
-#include "rows/extent.h"
+#include "rows/bad_rows.h"
 
 #define CHUNK VALUE_CHUNK_BYTES
 #define LISTED_READ_BYTES_MAX (CHUNK / 2)
@@ -37,6 +37,7 @@ struct row_read {
     uint64_t chunk;      /* The chunk that is being painted; UINT64_MAX: none yet. */
     struct cover cover;  /* The bytes of that chunk that are painted, or not wanted. */
     bool by_key;         /* A scan only lists the rows, and reads those that show. */
+    struct kv_span lost; /* Includes all painted bytes that are lost. {0}: there are none. */
 
     struct row_search *search; /* With `by_key`: if not NULL, the rows that show are tested, and not read. */
 };
@@ -56,13 +57,23 @@ static bool is_painted(const struct row_read *r, uint64_t chunk)
     return r->chunk == chunk && cover_is_full(&r->cover);
 }
 
+/* Returns the smallest span that includes both spans. {0} is the empty span. */
+static struct kv_span span_union(struct kv_span a, struct kv_span b)
+{
+    return !a.to ? b : !b.to ? a : (struct kv_span){MIN(a.from, b.from), MAX(a.to, b.to)};
+}
+
 static void paint(struct row_read *r, struct bytes row)
 {
     struct reader in = reader_of(row);
     uint32_t head = read_le32(&in), from = head & DATA_FROM, to = from + (uint32_t)in.rest.len;
     struct chunk_span s = cover_gap(&r->cover, (struct chunk_span){from, to});
-    for (; s.from < s.to; s = cover_gap(&r->cover, (struct chunk_span){s.to, to}))
-        memcpy(r->out + (r->chunk * CHUNK + s.from - r->offset), in.rest.data + (s.from - from), s.to - s.from);
+    for (; s.from < s.to; s = cover_gap(&r->cover, (struct chunk_span){s.to, to})) {
+        const struct kv_span painted = {r->chunk * CHUNK + s.from, r->chunk * CHUNK + s.to};
+        memcpy(r->out + (painted.from - r->offset), in.rest.data + (s.from - from), s.to - s.from);
+        if (head & DATA_IS_LOST)
+            r->lost = span_union(r->lost, painted);
+    }
     if (!in.ok || !cover_add(&r->cover, data_span(head, to - from)))
         r->rows->err = RGKV_DAMAGED;
 }
@@ -243,8 +254,8 @@ static unsigned layers_of(const struct meta *m, uint64_t at, struct layer ret_la
     return n;
 }
 
-static void rows_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
-                      uint64_t len, uint8_t *out)
+static struct kv_span rows_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
+                                uint64_t len, uint8_t *out)
 {
     struct row_read r = {
         .rows = o, .shard = shard, .offset = offset, .end = offset + len, .out = out, .chunk = UINT64_MAX};
@@ -254,18 +265,20 @@ static void rows_read(struct overlay *o, uint32_t shard, const struct meta *m, u
     bool by_list = at == m->attr.version && len <= LISTED_READ_BYTES_MAX && len < meta_rows_end(m);
     if (n == 1 && !by_list && !layers[0].one_put) {
         chunks_scan(&r, layers[0].generation, layers[0].at, first, last, COLD_ROWS_MAX);
-        return;
+        return r.lost;
     }
     for (uint64_t chunk = first; chunk <= last; chunk++) {
         turn_to(&r, chunk);
         for (unsigned i = 0; i < n; i++)
             layer_paint(&r, &layers[i], by_list);
     }
+    return r.lost;
 }
 
-static void extents_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
-                         uint64_t end, uint8_t *out)
+static struct kv_span extents_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at,
+                                   uint64_t offset, uint64_t end, uint8_t *out)
 {
+    struct kv_span lost = {0};
     while (offset < end) { /* Advances by at least one chunk, even if a node of the hole map is not cached. */
         uint32_t first = (uint32_t)(offset / CHUNK);
         bool hole = chunk_is_hole(o, shard, m, first);
@@ -273,24 +286,32 @@ static void extents_read(struct overlay *o, uint32_t shard, const struct meta *m
         uint64_t len = MIN(next * CHUNK, end) - offset;
         memset(out, 0, len);
         if (!hole)
-            rows_read(o, shard, m, at, offset, len, out);
+            lost = span_union(lost, rows_read(o, shard, m, at, offset, len, out));
         offset += len;
         out += len;
     }
+    return lost;
 }
 
-void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset, uint64_t len,
-                struct buf *out)
+struct kv_span value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
+                          uint64_t len, struct buf *out)
 {
     offset = MIN(offset, m->attr.size);
     len = MIN(len, m->attr.size - offset);
     uint64_t rows_end = meta_rows_end(m), end = offset + len;
     uint8_t *to = buf_grow(out, len);
-    extents_read(o, shard, m, at, offset, MIN(end, rows_end), to);
+    const struct kv_span lost = extents_read(o, shard, m, at, offset, MIN(end, rows_end), to);
     if (end > rows_end && len) {
         uint64_t first = MAX(offset, rows_end);
         memcpy(to + (first - offset), m->tail + (first - rows_end), end - first);
     }
+    return lost;
+}
+
+struct kv_span value_read_for_command(const struct value *v, uint64_t offset, uint64_t len, struct buf *out)
+{
+    const struct kv_span lost = value_read(&v->k->rows, v->shard, v->meta, v->revision, offset, len, out);
+    return v->k->format >= FORMAT_HISTORIES ? lost : (struct kv_span){0};
 }
 
 /* ---- maps ---- */

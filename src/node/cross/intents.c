@@ -98,8 +98,10 @@ static void send_piece(struct node *n, struct replica *r, struct cross_rename *c
 {
     struct kv_range range;
     struct kv_request q;
-    if (kv_rename_target_request(r->kv, i, c->offset, c->failure ? 0 : PIECE_BYTES, &n->scratch, &range, &q)) {
-        const bool fails = !c->failure && read_failed_finally(n, r);
+    const enum rgkv_err err =
+        kv_rename_target_request(r->kv, i, c->offset, c->failure ? 0 : PIECE_BYTES, &n->scratch, &range, &q);
+    if (err) {
+        const bool fails = !c->failure && (err == RGKV_CROSS_SHARD || read_failed_finally(n, r));
         c->failure = fails ? RGKV_DAMAGED : c->failure;
         c->call.due_us = n->now_us + (fails ? 0 : PIECE_TIMEOUT_US);
         return;

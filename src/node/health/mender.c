@@ -181,8 +181,7 @@ static void end_attempt(struct node *n, struct replica *r, enum rgkv_err err)
     ARRAY_FOR_EACH(const struct mend_row, row, m->job.rows, m->job.n) {
         struct bad_row *b = bad_rows_find(&m->rows, buf_bytes(&row->key));
         if (row->condition == ROW_IS_GIVEN_UP)
-            node_event(n, "group %" PRIu64 ": a lost block was given up: a file now has the text " LOST_BLOCK_TEXT,
-                       r->desc.gid);
+            node_event(n, "group %" PRIu64 ": a lost block was given up: reading it now fails", r->desc.gid);
         if (row->condition != ROW_IS_BAD) {
             resolve(n, m, b, row->condition == ROW_IS_MENDED);
             continue;

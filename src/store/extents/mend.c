@@ -135,7 +135,7 @@ static enum rgkv_err give_up(struct table *table, struct bytes key)
     pthread_mutex_lock(&t->writing);
     enum rgkv_err err = read_reference(t, key, &e, (uint8_t[ROW_FINGERPRINT_BYTES]){0});
     if (!err) {
-        buf_put_le32(&row, e.head);
+        buf_put_le32(&row, e.head | DATA_IS_LOST);
         while (row.len < DATA_HEAD_BYTES + e.len)
             buf_put(&row, bytes_str(LOST_BLOCK_TEXT "\n"));
         err = write_note(t, key, false, bytes_first(buf_bytes(&row), DATA_HEAD_BYTES + e.len));

@@ -50,8 +50,6 @@ def read_block(root: Path, block: Block) -> str:
         if error.errno not in (errno.ENOENT, errno.EIO):
             raise
         return "missing" if error.errno == errno.ENOENT else "damaged"
-    if b"RGKV-LOST-BLOCK" in data:
-        return "damaged"
     assert data in (block.data, b""), f"{block.name} has wrong bytes in the block at {block.offset}"
     return "intact" if data else "missing"
 
