@@ -51,7 +51,7 @@ class Plan(unittest.TestCase):
 
     def test_the_core_has_the_last_upgrade_and_the_data_of_all_releases_at_any_cost(self) -> None:
         wanted = [f"tests/releases/upgrade-{REAL.last_release}.sh"]
-        wanted += [f"tests/system/upgrade/{archive.name.removesuffix('.tar.gz')}.sh"
+        wanted += [f"tests/system/upgrade/{archive.name.partition('.tar.')[0]}.sh"
                    for archive in (costs.TOP / "tests/data").iterdir()]
         suite = dataclasses.replace(REAL, costs=REAL.costs | dict.fromkeys(wanted, Cost(100, 100)))
         self.assertGreater(len(wanted), 6)

@@ -7,70 +7,11 @@
 [ $# = 2 ] || { echo "usage: $0 VERSION DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
 version=$1 RGKVD=$2/rgkvd RGKVFS=$2/rgkvfs
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/release-files-lib.sh"
 limit 300
 "$rgkvd" --version | grep -qF "$version" || die "$rgkvd is not release $version"
 top_srcdir=$(realpath "$top_srcdir") # The files are written from within the mount.
 archive=$top_srcdir/tests/data/release-$version.tar.gz
-
-set_xattr() { python3 -c 'import os, sys; os.setxattr(sys.argv[1], sys.argv[2], sys.argv[3].encode())' "$@"; }
-patch_at() { printf %s "$3" | dd of="$1" bs=1 seek="$2" conv=notrunc status=none; }
-
-write_0.1.0() {
-    echo hello >greeting
-    chmod 600 greeting
-    set_xattr greeting user.color blue
-    ln -s greeting link
-    mkdir -p dir/sub
-    seq 3000 >dir/sub/numbers
-    echo gone >gone
-    head -c 300000 /dev/zero >zeros
-    rm gone
-    for i in 1 2 3; do echo "line$i" >>log; done
-}
-
-# The files of 0.1.0, and one of each kind that later formats brought.
-write_0.4.1() {
-    write_0.1.0
-    mkdir links large
-    echo shared >links/one
-    ln links/one links/two
-    ln links/one links/removed
-    rm links/removed
-    set_xattr links user.purpose "hard links"
-
-    yes 0123456789abcde | head -c 1500000 >large/original
-    cp large/original large/clone
-    cp large/original large/patched-clone
-    patch_at large/patched-clone 700000 clone
-    yes edcba9876543210 | head -c 1500000 >large/patched
-    patch_at large/patched 5 first
-    patch_at large/patched 1000000 second
-    truncate -s 1400000 large/patched
-
-    # With four shards, some of these names hash to another shard than the one that holds the contents.
-    for i in 1 2 3 4; do
-        mkdir -p "before$i/inner"
-        echo "$i" >"before$i/inner/file"
-        mv "before$i" "top$i"
-        mv "top$i/inner" "top$i/renamed"
-    done
-    echo travelled >links/traveller
-    for i in 1 2 3 4; do
-        [ "$(shard_of "top$i")" = "$(shard_of links)" ] || break
-    done
-    mv links/traveller "top$i/traveller"
-    mv "top$i/traveller" large/traveller
-
-    mkdir web
-    echo page >web/page
-    echo "web write web max=4M" >.ctrl/invite
-    (umask 77 && cat .ctrl/invite >"$work/web.key")
-    mkdir "$work/web"
-    "$rgkvfs" "$controllers" "$work/web" -o "key=$work/web.key" # The first mount exchanges the invite for a key.
-    umount "$work/web"
-    [ "$(grep -c once "$work/web.key")" = 0 ]
-    echo "last" >>links/two # This entry is only in the log.
-}
 
 # The files of 0.4.1, and the rows of later formats. The node dies while a mount has a lock and an ephemeral file.
 write_0.8.0() {
@@ -79,21 +20,7 @@ write_0.8.0() {
 }
 
 write_later_rows() {
-    chmod 751 .
-    mkdir later
-    for name in kept changed removed; do echo before >"later/$name"; done
-    mkdir .snapshots/dropped .snapshots/first
-    echo after >later/changed
-    rm later/removed
-    rmdir .snapshots/dropped
-    printf '%s\n' "put later/by-txn = 1" "put by-txn"{1..4}" = 1" commit >.ctrl/txn
-    for name in lasting expiring ephemeral locked; do echo "$name" >"later/$name"; done
-    stat -c %i later/kept | tr -d '\n' >later/kept.inode
-    getfattr --only-values -n user.rgkv.etag later/kept >later/kept.etag
-    set_xattr later/lasting user.rgkv.ttl 315360000
-    set_xattr later/ephemeral user.rgkv.owner mount
-    exec 9<later/locked
-    flock 9
+    write_later_files
     set_xattr later/expiring user.rgkv.ttl 5
     node_kill 1
     kill -KILL "${mount_pids[0]}"

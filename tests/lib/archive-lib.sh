@@ -1,0 +1,104 @@
+# Opens the archives of record-archive.sh with today's programs. Bash, after own-net.sh and cases-lib.sh.
+#
+#     check_archive KIND VERSION     checks tests/data/KIND-VERSION.tar.xz
+. "$top_srcdir/tests/lib/archive-layout-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/format-lib.sh" || exit 1
+replay_log=$builddir/tests/tools/replay-log
+poll_seconds=0.3
+
+unpack() {
+    tar -C "$work" --no-overwrite-dir -xJf "$1" || die "$1 does not unpack"
+    [ "$kind" = embedded ] || chown -R --reference="$work/keys" "$work"/node? "$work/keys"
+    cat "$evidence/claims"
+}
+
+# Starts the archive's nodes, and mounts it at $m. No other function of these tests starts a node.
+start_archive() {
+    local i
+    if [ "$kind" = embedded ]; then
+        # The store's port is an ephemeral one, which no outgoing connection may take.
+        must cp "$work/store/port" /proc/sys/net/ipv4/ip_local_reserved_ports
+        mount_store
+    else
+        for i in 1 2 3; do node_start $i; done
+        mount_start a timeout=60 || exit 1
+    fi
+}
+
+# True if each whole log has an entry with today's format. A live log may change while it is copied, so ask again.
+has_switched() {
+    local logs
+    logs=$(replay_logs "$replay_log") && grep -q hashes <<<"$logs" &&
+        [ "$(grep " format $(newest_format)\$" <<<"$logs" | sort -u | wc -l)" = "$(grep -c hashes <<<"$logs")" ]
+}
+
+await_interrupted_operations() {
+    local verb path
+    settled a
+    [ "$kind" = embedded ] || check "the move ends" grep -q '^1 103 serving ' "$m/.ctrl/shards"
+    while read -r verb path _; do
+        [[ $verb != @(rename|expire) ]] || check "$verb $path ends" wait_until 60 test ! -e "$m/$path"
+    done <"$evidence/in-flight"
+}
+
+# Status 2 means that a replica still lags. Every other status is the verdict, which this stores in $verdict.
+verify_has_verdict() {
+    "$rgkvfs" verify "$m" >"$work/verified" 2>&1
+    verdict=$?
+    [ $verdict != 2 ]
+}
+
+check_files() {
+    local verdict
+    check "$1: all files and attributes" listing compare "$m" "$evidence/listing" "$evidence/in-flight"
+    wait_until 60 verify_has_verdict
+    check_same "$1: the replicas agree ($(<"$work/verified"))" "$verdict" 0
+    [ -e "$evidence/volume-listing" ] || return 0
+    mount_start prefix prefix=db,timeout=60
+    check "$1: the volume's snapshots" listing compare "$work/prefix" "$evidence/volume-listing" <(echo recount .)
+}
+
+# append_to PATH: changes an old file, and updates only that file in the listing.
+append_to() {
+    { cat "$m/$1" && echo appended; } >"$work/wanted" && echo appended >>"$m/$1" && cmp "$work/wanted" "$m/$1" &&
+        listing record "$m" "$1" >>"$evidence/listing" && echo "recount ${1%%/*}" >>"$evidence/in-flight"
+}
+
+change_files() {
+    local path
+    for path in "$m"/{log,large/clone,moving*/changed}; do
+        [ ! -e "$path" ] || check "$path can be changed" append_to "${path#"$m"/}"
+    done
+    check "a new file" cp "$evidence/claims" "$m/dir/new"
+    must listing record "$m" dir/new >>"$evidence/listing"
+    echo "create dir/new" >>"$evidence/in-flight"
+}
+
+# These features show only when they are used. An archive has those of its release.
+check_features() {
+    if [ -e "$work/web.key" ]; then
+        mount_start web "key=$work/web.key"
+        check_same "the credential shows its directory" "$(ls "$work/web")" page
+    fi
+    [ ! -e "$m/later" ] || check "the dead mount's lock passes on" wait_until 60 flock -n "$m/later/locked" true
+    [ ! -e "$m/later" ] || check_same "the schedule" "$(<"$m/.ctrl/schedule")" "every 1w keep 3"
+    [ -e "$m/db" ] || return 0
+    mount_start db volume=db,wait=60
+    check "a new owner reads the volume" diff -r "$m/db" "$work/db"
+    check_errno EDQUOT "its limit holds" fallocate -l 40M "$work/db/beyond"
+}
+
+check_archive() {
+    use_layout "$1"
+    unpack "$top_srcdir/tests/data/$1-$2.tar.xz"
+    check "each log replays as in its release" diff "$evidence/logs" <(replay_logs "$replay_log")
+    start_archive
+    await_interrupted_operations
+    check "each group switches to today's format" wait_until 60 has_switched
+    check_files "as recorded"
+    change_files
+    kill_all
+    start_archive
+    check_files "after changes and a kill"
+    check_features
+}
