@@ -130,14 +130,16 @@ static enum rgkv_err keep_present(const struct journal *j, char ret_name[static 
 
 /* ---- checks, and the root's own rights ---- */
 
-/* True if any program has a lock on the file. A file that cannot be opened has none. */
+/* True if any program has a lock on the file. A file that cannot be opened has none. The test's own lock is released
+ * explicitly, because the kernel reports a close in the background, and an unmount may drop that report. */
 static bool is_locked(const char *name)
 {
     struct flock range = {.l_type = F_WRLCK};
     int fd = open(local_path(ALL_FILES, name).text, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return false;
-    bool locked = fcntl(fd, F_OFD_GETLK, &range) || range.l_type != F_UNLCK || flock(fd, LOCK_EX | LOCK_NB);
+    bool locked = fcntl(fd, F_OFD_GETLK, &range) || range.l_type != F_UNLCK || flock(fd, LOCK_EX | LOCK_NB) ||
+                  flock(fd, LOCK_UN);
     close(fd);
     return locked;
 }
@@ -284,6 +286,18 @@ static enum rgkv_err undo(struct run *r, const struct names *files, struct buf *
 
 /* ---- the mount ---- */
 
+/* Unmounts after work that has ended with `err`, and returns the result of both. It also does so after a refusal: a
+ * killed mount would keep the files that it has tested for locks, and the next attempt would find them in use. */
+static enum rgkv_err finish_mount(struct private_mount *m, enum rgkv_err err, struct buf *why)
+{
+    if (err != RGKV_BUSY)
+        return err ? err : private_mount_finish(m, why);
+    struct buf unused = {0};
+    (void)!private_mount_finish(m, &unused);
+    buf_release(&unused);
+    return err;
+}
+
 static enum rgkv_err with_mount(struct run *r, enum rgkv_err (*work)(struct run *, const struct names *, struct buf *),
                                 struct buf *why)
 {
@@ -294,8 +308,8 @@ static enum rgkv_err with_mount(struct run *r, enum rgkv_err (*work)(struct run 
         return file_failure("the workspace of the restore", "read", why);
     if (files.n || !*r->journal.path) {
         private_mount_start(r->c, NULL, ALL_FILES, &m);
-        if (!(err = private_mount_await(&m, r->job->stop, why)) && !(err = work(r, &files, why)))
-            err = private_mount_finish(&m, why);
+        if (!(err = private_mount_await(&m, r->job->stop, why)))
+            err = finish_mount(&m, work(r, &files, why), why);
     }
     private_mount_kill(&m);
     names_release(&files);

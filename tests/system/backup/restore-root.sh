@@ -32,6 +32,8 @@ check "the root has its owner and mode" wait_until 20 has_rights "750 0:55"
 chown 0:0 "$m" && chmod 711 "$m"
 echo new | tee "$m"/{db/file,a.db,a.db-wal} >/dev/null
 check_status 1 "a locked file of the root is refused" flock -s "$m/a.db" "$rgkvfs" restore --config "$settings" --all
+check_status 1 "so is the second one" flock "$m/a.db-wal" "$rgkvfs" restore --config "$settings" --resume
+check "the tests for locks leave no lock behind" flock -n "$m/a.db" true
 check_same "and nothing has changed" "$(rights) $(cat "$m"/{db/file,a.db} | xargs)" "711 0:0 new new"
 must restores --undo
 
