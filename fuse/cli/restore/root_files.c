@@ -138,8 +138,8 @@ static bool is_locked(const char *name)
     int fd = open(local_path(ALL_FILES, name).text, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return false;
-    bool locked = fcntl(fd, F_OFD_GETLK, &range) || range.l_type != F_UNLCK || flock(fd, LOCK_EX | LOCK_NB) ||
-                  flock(fd, LOCK_UN);
+    bool locked =
+        fcntl(fd, F_OFD_GETLK, &range) || range.l_type != F_UNLCK || flock(fd, LOCK_EX | LOCK_NB) || flock(fd, LOCK_UN);
     close(fd);
     return locked;
 }
