@@ -1,8 +1,6 @@
 # The folder of a test decides its target, so a new test needs no line here. tests/README.md describes the tiers.
 
 in_source = $(sort $(patsubst $(top_srcdir)/%,%,$(wildcard $(addprefix $(top_srcdir)/,$1))))
-test_files = $(shell cd '$(top_srcdir)' && find tests -name corpus -prune -o -type f -print | \
-	grep -E '(\.(c|h|sh|py|md|mk|ini|gz|xz|old|known)|/(mutants|scripts|commits|costs))$$')
 
 # Arguments of make that run TESTS and build no other test program. Each target has its own summary file, so that two
 # can run at once.
