@@ -485,8 +485,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
         if (e->kind == NODE_DELETE_REPLICA && s->recovery)
             recover_sim_check_deletion(s, m, disk_stored(m, e->replica));
         else if (e->kind == NODE_DELETE_REPLICA && !sickness_has_damaged(s, disk_stored(m, e->replica)->member)) /* P68 */
-            members_check_delete(s, disk_stored(m, e->replica)->gid, disk_stored(m, e->replica)->incarnation,
-                                 disk_stored(m, e->replica)->member);
+            members_check_delete(s, m, disk_stored(m, e->replica));
         job_add(s, m, disk_stored(m, e->replica), e);
         return true;
     default: return false;

@@ -3,6 +3,7 @@
  * with it must be no more than any group can bear. Then the administrator puts it right, as one would. */
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "tests/sim/sim.h"
 
 #define GAP_US 2500000u
@@ -244,7 +245,19 @@ static bool known_to(const struct ctrl_view *v, const struct manifest_replica *r
     return false;
 }
 
-/* A replica in somebody's manifest that would stay there for ever. */
+/* True for a copy that was removed in its absence, and must stay because its group has no second voter (P152). */
+static bool is_last_spare(const struct sim *s, const struct ctrl_view *v, const struct manifest_replica *r)
+{
+    struct ctrl_group g;
+    unsigned voters = 0;
+    if (!r->kept || !ctrl_view_copy_group(v, r->gid, &g) || g.incarnation != r->incarnation)
+        return false;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g.members, g.n)
+        voters += !m->non_voter && node_alive(s, m->node);
+    return voters < 2;
+}
+
+/* A replica in somebody's manifest that should go, but would stay there indefinitely. */
 static const struct sim_machine *stray(const struct sim *s, const struct ctrl_view *v, struct manifest_replica *ret_r)
 {
     struct manifest manifest;
@@ -253,7 +266,7 @@ static const struct sim_machine *stray(const struct sim *s, const struct ctrl_vi
         if (!m->node || !m->has_manifest || manifest_decode(buf_bytes(&m->manifest), &manifest))
             continue;
         for (unsigned k = 0; k < manifest.n_replicas; k++)
-            if (!known_to(v, &manifest.replicas[k])) {
+            if (!known_to(v, &manifest.replicas[k]) && !is_last_spare(s, v, &manifest.replicas[k])) {
                 *ret_r = manifest.replicas[k];
                 return m;
             }
@@ -386,6 +399,8 @@ static void note_config(struct sim *s, const struct node_replica_info *i, const 
     check_new_votes(s, c, raft_config(i->raft));
     c->index = index;
     c->config = *raft_config(i->raft);
+    if (raft_config_voters(&c->config) >= 2)
+        c->redundant = c->config;
 }
 
 void members_check(struct sim *s, const struct node_replica_info *i, const struct raft_status *st)
@@ -400,16 +415,33 @@ void members_check(struct sim *s, const struct node_replica_info *i, const struc
         check_changes(s, i, st);
 }
 
-/* Nobody deletes what its group still counts on. */
-void members_check_delete(struct sim *s, uint64_t gid, uint64_t incarnation, uint64_t member)
+static bool is_kept(const struct sim_machine *machine, uint64_t member)
 {
+    struct manifest manifest;
+    if (!machine->has_manifest || manifest_decode(buf_bytes(&machine->manifest), &manifest))
+        return false;
+    ARRAY_FOR_EACH(const struct manifest_replica, r, manifest.replicas, manifest.n_replicas)
+        if (r->member == member)
+            return r->kept;
+    return false;
+}
+
+/* Nobody deletes what its group still counts on. A kept copy goes only if its group has had two voters without it
+ * (P152), unless the administrator of a scenario discards it. */
+void members_check_delete(struct sim *s, const struct sim_machine *machine, const struct sim_stored *st)
+{
+    const uint64_t gid = st->gid, incarnation = st->incarnation, member = st->member;
     const struct ctrl_view *v = newest(s);
     const struct ctrl_group *g = v && gid ? ctrl_view_group(v, gid) : NULL;
     if (!v || (gid && (!g || g->incarnation != incarnation)))
         return; /* the whole group is over */
     if (s->histories_fork) /* No configuration is recorded meanwhile. */
         return;
-    const struct raft_member *m = raft_config_member(&config_of(&s->members, gid, incarnation)->config, member);
+    const struct sim_config *c = config_of(&s->members, gid, incarnation);
+    const struct raft_member *m = raft_config_member(&c->config, member);
+    if (s->members.on && is_kept(machine, member) && (!c->redundant.n || raft_config_member(&c->redundant, member)))
+        sim_fail(s, "group %" PRIu64 ": the kept copy of member %" PRIu64 " is deleted beside a single voter", gid,
+                 member);
     if (m && m->voter)
         sim_fail(s, "group %" PRIu64 ": member %" PRIu64 " deletes what it holds while its group counts on it", gid, member);
 }

@@ -543,6 +543,7 @@ void ghosts_trickle(struct sim *s, unsigned machine);
 struct sim_config {            /* the newest configuration that a group is known to have committed */
     uint64_t gid, incarnation, index;
     struct raft_config config;
+    struct raft_config redundant; /* the newest one with several voters */
 };
 struct sim_members {
     struct prng prng;
@@ -563,7 +564,7 @@ void members_tell(const struct sim *s, struct buf *out);        /* … who still
 bool members_wiped(const struct sim *s, uint64_t node);
 bool members_told_apart(const struct sim *s); /* the controller cannot take a machine for the one that it was before it lost its disk */
 void members_check(struct sim *s, const struct node_replica_info *i, const struct raft_status *st);
-void members_check_delete(struct sim *s, uint64_t gid, uint64_t incarnation, uint64_t member);
+void members_check_delete(struct sim *s, const struct sim_machine *m, const struct sim_stored *st);
 
 /* ---- upgrades.c ---- */
 
