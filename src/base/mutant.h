@@ -387,6 +387,11 @@
     X(twin_inode_numbers,    "P151: two recoveries give out the same inode numbers")                             \
     X(twin_empty_shards,     "P151: a shard that begins empty in two histories has the same numbers")            \
     X(twin_controllers,      "P151: two recovered controllers give out the same ids")                            \
+    X(twin_lives,           "P151: two recoveries give a shard the same life")                                   \
+    X(rival_chosen,         "P151: a shard continues with another history's copy")                               \
+    X(rival_unnoticed,      "P151: a recovery ends although a shard has a rival")                                \
+    X(rival_dropped,        "P151: a frozen copy is dropped during a recovery")                                  \
+    X(rival_serves,         "P151: a rival is still served")                                                     \
     X(lost_node_marks,       "P151: a node obeys the marks of a node that it has given up")                      \
     X(lost_node_orders,      "P151: a node obeys the orders of a node that it has given up")                     \
     X(lost_marks_relayed,    "P151: an earlier history retires the copies of a later one")                       \

@@ -20,6 +20,22 @@ bool ctrl_recovery_runs(const struct ctrl_view *v)
     return v->recovery.running;
 }
 
+bool ctrl_recovery_doubts(const struct ctrl_view *v)
+{
+    for (uint32_t i = 0; i < v->nshards; i++)
+        if (v->shards[i].recovery.in_doubt)
+            return true;
+    return false;
+}
+
+uint64_t ctrl_recovery_version(const struct ctrl_view *v)
+{
+    uint64_t version = v->recovery.version;
+    for (unsigned i = 0; i < v->n_groups; i++)
+        version = MAX(version, v->groups[i].recovery.version);
+    return version;
+}
+
 bool ctrl_recovery_defers(const struct ctrl_view *v, const struct ctrl_command *k)
 {
     if (k->op == CTRL_RETIRE) /* A group that has left may have the only copy of a shard. */
@@ -200,11 +216,17 @@ static enum shard_loss loss_of(const struct ctrl_shard *s, const struct ctrl_com
     return !k->gid ? SHARD_LOSS_ALL : k->gid == s->holder ? SHARD_LOSS_RECENT : SHARD_LOSS_OTHER_COPY;
 }
 
+/* True if the command only raises the epoch of a resting shard, as the planner does to get above a rival's. */
+static bool only_raises_epoch(const struct ctrl_view *v, const struct ctrl_shard *s, const struct ctrl_command *k)
+{
+    return v->format >= FORMAT_HISTORIES && k->op == CTRL_KEEP_SHARD && k->gid == s->holder && s->active && !s->target;
+}
+
 static void place(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct ctrl_shard *s = k->shard < c->view.nshards ? &c->view.shards[k->shard] : NULL;
-    if (!s || !s->recovery.in_doubt || s->epoch != k->epoch || k->next_epoch <= s->epoch ||
-        (k->gid && !ctrl_view_group(&c->view, k->gid))) {
+    if (!s || !(s->recovery.in_doubt || only_raises_epoch(&c->view, s, k)) || s->epoch != k->epoch ||
+        k->next_epoch <= s->epoch || (k->gid && !ctrl_view_group(&c->view, k->gid))) {
         ctrl_refuse(r, RGKV_STALE, "shard %u is not in doubt at epoch %lu", k->shard, k->epoch);
         return;
     }
@@ -214,20 +236,13 @@ static void place(struct ctrl *c, const struct ctrl_command *k, struct ctrl_resu
     s->holder = k->gid;
     s->target = k->op == CTRL_REVIVE_SHARD ? k->gid : 0;
     s->epoch = k->next_epoch;
+    s->active = false;
     ctrl_drops_remove(c, k->gid, k->shard);
     ctrl_rows_put_shard(c, k->shard);
     c->view_changed = true;
 }
 
 /* ---- the end ---- */
-
-static bool any_in_doubt(const struct ctrl_view *v)
-{
-    for (uint32_t i = 0; i < v->nshards; i++)
-        if (v->shards[i].recovery.in_doubt)
-            return true;
-    return false;
-}
 
 /* Founders that were removed in the lost part of the log must not found their group a second time (P1). */
 static void forget_founders(struct ctrl *c)
@@ -245,7 +260,7 @@ static void end(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result
     if (!ctrl_members_named(c, k, &owner, r))
         return;
     struct ctrl_recovery *recovery = recovery_of(c, &owner);
-    if (!recovery->running || recovery->id != k->recovery_id || any_in_doubt(&c->view)) {
+    if (!recovery->running || recovery->id != k->recovery_id || ctrl_recovery_doubts(&c->view)) {
         ctrl_refuse(r, RGKV_STALE, "this recovery of group %lu cannot end now", k->gid);
         return;
     }
@@ -253,6 +268,23 @@ static void end(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result
     if (!k->gid)
         forget_founders(c);
     ctrl_members_store(c, &owner);
+}
+
+/* Ends all recoveries on the user's order, whereupon the groups delete their rivals. The order names the recovery that
+ * the user has seen, because a later one may have other rivals (P152). */
+static void give_up_rivals(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
+{
+    struct ctrl_group g;
+    if (k->epoch != ctrl_recovery_version(&c->view) || !ctrl_recovery_runs(&c->view)) {
+        ctrl_refuse(r, RGKV_STALE, "no running recovery has this number: .ctrl/status has the current command");
+        return;
+    }
+    r->config_num = c->config.num;
+    for (unsigned i = 0; ctrl_view_group_at(&c->view, i, &g); i++) {
+        const struct ctrl_command last = {.gid = g.gid, .incarnation = g.incarnation, .recovery_id = g.recovery.id};
+        if (g.recovery.running)
+            end(c, &last, r);
+    }
 }
 
 static void acknowledge(struct ctrl *c, struct ctrl_result *r)
@@ -288,6 +320,8 @@ void ctrl_apply_recovery(struct ctrl *c, const struct ctrl_command *k, struct ct
         adopt(c, k, r);
     else if (k->op == CTRL_RECOVERED)
         end(c, k, r);
+    else if (k->op == CTRL_ACKNOWLEDGE && k->epoch && c->view.format >= FORMAT_HISTORIES)
+        give_up_rivals(c, k, r);
     else if (k->op == CTRL_ACKNOWLEDGE)
         acknowledge(c, r);
     else

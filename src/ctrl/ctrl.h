@@ -172,7 +172,8 @@ enum ctrl_op {
     CTRL_KEEP_SHARD,   /* shard, epoch, next_epoch, gid: the group that serves it */
     CTRL_REVIVE_SHARD, /* shard, epoch, next_epoch, gid: the group with the newest copy; 0: there is none */
     CTRL_RECOVERED,    /* gid, incarnation, recovery_id */
-    CTRL_ACKNOWLEDGE,  /* admin: `status` no longer shows the losses of recoveries */
+    CTRL_ACKNOWLEDGE,  /* admin: `status` no longer shows the losses of recoveries. With `epoch`, which must be
+                        * ctrl_recovery_version(), it ends the recoveries instead, so that the rivals are deleted. */
     /* Since FORMAT_MACHINES: */
     CTRL_INVENTORY, /* inventory */
     CTRL_MACHINES,      /* admin: machines (machines/command.h) */

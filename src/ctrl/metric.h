@@ -95,7 +95,8 @@ enum ctrl_metric_label {
     X(FORK_PARENT,     gauge,   PRIVATE, NULL, NULL) \
     X(FORK_INDEX,      gauge,   PRIVATE, NULL, NULL) \
     X(FORK_TERM,       gauge,   PRIVATE, NULL, NULL) \
-    X(WRITERS_SLOWED,  gauge,   SHARD,   "rgkv_shard_writers_slowed", "1: writers of a moving shard are slowed, so that the move can end.")
+    X(WRITERS_SLOWED,  gauge,   SHARD,   "rgkv_shard_writers_slowed", "1: writers of a moving shard are slowed, so that the move can end.") \
+    X(DROPPED_EPOCH,   gauge,   PRIVATE, NULL, NULL)
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

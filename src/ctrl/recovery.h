@@ -9,7 +9,8 @@
  *                       ── report: the id ──▶  CTRL_RECOVER: the group's shards are in doubt
  *                       ── report: copies ──▶  CTRL_REVIVE_SHARD: the shard moves from the group with the newest copy
  *     KV_REVIVE: a new life, prepared  ◀──       to that same group; it ends like any move. Without a copy it is empty
- *     KV_DISCARD of the other copies   ◀──     CTRL_RECOVERED, once every group has reported
+ *     KV_DISCARD of the other copies   ◀──     CTRL_RECOVERED, once every group has reported. If a shard has a
+ *                                              rival (P151), only the user's CTRL_ACKNOWLEDGE ends the recovery
  *
  * The survivor of the controller logs its CTRL_RECOVER itself, and all shards are in doubt. A shard that a group serves
  * stays there (CTRL_KEEP_SHARD). Members and groups that the survivor has missed are taken from the nodes' reports
@@ -53,6 +54,8 @@ struct shard_recovery {
 struct ctrl_view;
 struct ctrl_command;
 bool ctrl_recovery_runs(const struct ctrl_view *v); /* Of the controller, or of any group. */
+bool ctrl_recovery_doubts(const struct ctrl_view *v); /* Some shard is in doubt. */
+uint64_t ctrl_recovery_version(const struct ctrl_view *v); /* The version at which the newest recovery has begun. */
 /* True if the command rests on a placement, or on members, that may be out of date. */
 bool ctrl_recovery_defers(const struct ctrl_view *v, const struct ctrl_command *k);
 bool ctrl_recovery_adopts(const struct ctrl_view *v, const struct ctrl_command *k); /* A CTRL_ADOPT would succeed. */

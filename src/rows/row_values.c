@@ -403,7 +403,7 @@ bool xattr_row_shaped_within(struct bytes in, size_t bytes_max)
 
 /* ---- totals ---- */
 
-enum { NAMES_INDEXED = 1, HAS_GRANTS = 2 };
+enum { NAMES_INDEXED = 1, HAS_GRANTS = 2, HAS_LINEAGE = 4 };
 
 void kv_root_attrs_encode(const struct kv_root_attrs *a, struct buf *out)
 {
@@ -433,16 +433,23 @@ void kv_root_attrs_decode(struct reader *r, struct kv_root_attrs *ret_a)
 
 bool totals_are_empty(const struct shard_totals *t)
 {
-    return !t->next_number && !t->root_changes && !t->root.version && !t->names_indexed && !t->has_grants;
+    return !t->next_number && !t->root_changes && !t->root.version && !t->names_indexed && !t->has_grants &&
+           !t->lineage.life;
 }
 
 void totals_encode(const struct shard_totals *t, struct buf *out)
 {
-    buf_put_u8(out, (t->names_indexed ? NAMES_INDEXED : 0) | (t->has_grants ? HAS_GRANTS : 0));
+    buf_put_u8(out, (t->names_indexed ? NAMES_INDEXED : 0) | (t->has_grants ? HAS_GRANTS : 0) |
+                        (t->lineage.life ? HAS_LINEAGE : 0));
     buf_put_le64(out, t->next_number);
     buf_put_le64(out, t->root_changes);
     buf_put_le64(out, (uint64_t)t->root_changed_ns);
     kv_root_attrs_encode(&t->root, out);
+    if (!t->lineage.life)
+        return;
+    buf_put_le64(out, t->lineage.life);
+    buf_put_le64(out, t->lineage.parent);
+    buf_put_le64(out, t->lineage.parent_epoch);
 }
 
 void totals_decode(struct reader *r, struct shard_totals *ret_t)
@@ -454,4 +461,10 @@ void totals_decode(struct reader *r, struct shard_totals *ret_t)
     ret_t->root_changes = read_le64(r);
     ret_t->root_changed_ns = (int64_t)read_le64(r);
     kv_root_attrs_decode(r, &ret_t->root);
+    ret_t->lineage = (struct shard_lineage){0};
+    if (!(flags & HAS_LINEAGE))
+        return;
+    ret_t->lineage.life = read_le64(r);
+    ret_t->lineage.parent = read_le64(r);
+    ret_t->lineage.parent_epoch = read_le64(r);
 }

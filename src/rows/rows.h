@@ -137,6 +137,7 @@
 #define RGKV_ROWS_ROWS_H
 
 #include "base/format.h"
+#include "base/lineage.h"
 #include "rows/attr.h"
 #include "rows/key.h"
 
@@ -338,6 +339,7 @@ struct shard_totals {
     struct kv_root_attrs root; /* in KV_ROOT_SHARD */
     bool names_indexed;        /* the alias index is complete, or its filling is queued */
     bool has_grants;           /* there may be grant rows */
+    struct shard_lineage lineage;
 };
 bool totals_are_empty(const struct shard_totals *t);
 void totals_encode(const struct shard_totals *t, struct buf *out);

@@ -2,14 +2,16 @@
  *
  * Both nest (replicas have shards, groups have members), so both are flattened: the outer rows carry how many of the
  * inner table's rows are theirs, in order. The tables keep their shape for older releases, so the real sizes are in the
- * bulk: for each replica that has them, le64 of its table and of each of its shards. */
+ * bulk: for each replica that has them, le64 of its table and of each of its shards. The lineages of its shards follow
+ * if any has one, which needs FORMAT_HISTORIES. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
 /* ---- POLL ---- */
 
 enum { TABLE_REPLICAS, TABLE_REPORT_SHARDS, TABLE_REPORT_MEMBERS, TABLE_METRICS };
-enum { REPLICA_CONFIGURED = 1, REPLICA_LOST = 2, REPLICA_HAS_SIZES = 4, REPLICA_FLAGS_ALL = 7 };
+enum { REPLICA_CONFIGURED = 1, REPLICA_LOST = 2, REPLICA_HAS_SIZES = 4, REPLICA_HAS_LINEAGES = 8 };
+#define REPLICA_FLAGS_ALL 15u
 static const struct ctrl_report no_report;
 
 static const struct ctrl_report *report_of(const struct msg *m) { return m->poll.has_report ? &m->poll.report : &no_report; }
@@ -47,18 +49,34 @@ static void put_report_shard(struct body_out *o, const struct ctrl_report_shard 
     put_row(o, TABLE_REPORT_SHARDS, (uint64_t[]){pair_of(s->shard, s->state), s->epoch, s->keys, s->bytes, s->progress});
 }
 
-static void put_size(struct body_out *o, uint64_t bytes)
+static void put_le64(struct body_out *o, uint64_t number)
 {
-    uint8_t room[sizeof(bytes)];
-    struct buf size = {.data = room, .cap = sizeof(room)};
-    buf_put_le64(&size, bytes);
-    put_bulk(o, buf_bytes(&size));
+    uint8_t room[sizeof(number)];
+    struct buf b = {.data = room, .cap = sizeof(room)};
+    buf_put_le64(&b, number);
+    put_bulk(o, buf_bytes(&b));
+}
+
+static bool has_lineages(const struct ctrl_report_shard *shards, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (shards[i].lineage.life)
+            return true;
+    return false;
+}
+
+static void put_lineage(struct body_out *o, const struct shard_lineage *l)
+{
+    put_le64(o, l->life);
+    put_le64(o, l->parent);
+    put_le64(o, l->parent_epoch);
 }
 
 static void put_report_replica(struct body_out *o, const struct ctrl_report_replica *r, bool fits)
 {
     unsigned n_shards = fits ? r->n_shards : 0;
-    uint32_t flags = r->configured * REPLICA_CONFIGURED | r->lost * REPLICA_LOST | r->has_sizes * REPLICA_HAS_SIZES;
+    uint32_t flags = r->configured * REPLICA_CONFIGURED | r->lost * REPLICA_LOST | r->has_sizes * REPLICA_HAS_SIZES |
+                     has_lineages(r->shards, n_shards) * REPLICA_HAS_LINEAGES;
     put_row(o, TABLE_REPLICAS,
             (uint64_t[]){r->gid, r->incarnation, r->member, pair_of(fits && r->leader, n_shards), r->term, r->applied,
                          r->leader_member, r->log_bytes, r->disk_bytes, pair_of(flags, r->n_members)});
@@ -66,11 +84,12 @@ static void put_report_replica(struct body_out *o, const struct ctrl_report_repl
         put_report_member(o, &r->members[i]);
     for (unsigned i = 0; i < n_shards; i++)
         put_report_shard(o, &r->shards[i]);
-    if (!r->has_sizes)
-        return;
-    put_size(o, r->table_bytes);
-    for (unsigned i = 0; i < n_shards; i++)
-        put_size(o, r->shards[i].table_bytes);
+    if (r->has_sizes)
+        put_le64(o, r->table_bytes);
+    for (unsigned i = 0; r->has_sizes && i < n_shards; i++)
+        put_le64(o, r->shards[i].table_bytes);
+    for (unsigned i = 0; flags & REPLICA_HAS_LINEAGES && i < n_shards; i++)
+        put_lineage(o, &r->shards[i].lineage);
 }
 
 static void poll_encode(const struct msg *m, struct body_out *o)
@@ -116,10 +135,17 @@ static void take_report_member(struct body_in *in, struct ctrl_report_member *m)
     m->recent = in_bool(in, row[2] >> 32);
 }
 
-static uint64_t take_size(struct body_in *in)
+static uint64_t take_le64(struct body_in *in)
 {
-    struct reader size = reader_of(take_bulk(in, sizeof(uint64_t), sizeof(uint64_t)));
-    return read_le64(&size);
+    struct reader r = reader_of(take_bulk(in, sizeof(uint64_t), sizeof(uint64_t)));
+    return read_le64(&r);
+}
+
+static void take_lineage(struct body_in *in, struct shard_lineage *l)
+{
+    l->life = take_le64(in);
+    l->parent = take_le64(in);
+    l->parent_epoch = take_le64(in);
 }
 
 /* The rows of shards that no replica took yet bound its number before any memory is taken. */
@@ -140,17 +166,21 @@ static void take_report_replica(struct body_in *in, struct ctrl_report_replica *
     r->configured = flags & REPLICA_CONFIGURED;
     r->lost = flags & REPLICA_LOST;
     r->has_sizes = flags & REPLICA_HAS_SIZES;
-    r->table_bytes = r->has_sizes ? take_size(in) : 0;
+    r->table_bytes = r->has_sizes ? take_le64(in) : 0;
     r->n_members = (unsigned)in_range(in, row[9] >> 32, 0, MEMBERS_MAX);
     for (unsigned i = 0; i < r->n_members && in->ok; i++)
         take_report_member(in, &r->members[i]);
     struct ctrl_report_shard *shards = take_array(in, n, sizeof(*shards));
     for (unsigned i = 0; shards && i < n; i++) {
         take_report_shard(in, &shards[i]);
-        shards[i].table_bytes = r->has_sizes ? take_size(in) : 0;
+        shards[i].table_bytes = r->has_sizes ? take_le64(in) : 0;
+        shards[i].lineage = (struct shard_lineage){0};
     }
+    for (unsigned i = 0; shards && flags & REPLICA_HAS_LINEAGES && i < n; i++)
+        take_lineage(in, &shards[i].lineage);
     r->shards = shards;
     r->n_shards = shards ? n : 0;
+    in_refuse(in, flags & REPLICA_HAS_LINEAGES && !has_lineages(shards, r->n_shards));
 }
 
 static void take_report_metrics(struct body_in *in, struct ctrl_report *r)
@@ -210,7 +240,8 @@ const struct codec codec_poll = {
                          [TABLE_REPORT_SHARDS] = {.columns = 5, .rows_max = REPORT_SHARDS_MAX},
                          [TABLE_REPORT_MEMBERS] = {.columns = 3, .rows_max = REPLICAS_MAX * MEMBERS_MAX},
                          [TABLE_METRICS] = {.columns = 3, .rows_max = METRICS_PER_REPORT_MAX}}},
-    .bulk_max = ADDR_BYTES_MAX + 32 + (REPLICAS_MAX + REPORT_SHARDS_MAX) * sizeof(uint64_t),
+    .bulk_max = ADDR_BYTES_MAX + 32 + (REPLICAS_MAX + REPORT_SHARDS_MAX) * sizeof(uint64_t) +
+                REPORT_SHARDS_MAX * sizeof(struct shard_lineage),
     .rows = poll_rows,
     .encode = poll_encode,
     .decode = poll_decode,

@@ -216,7 +216,8 @@ static bool replica_eq(const struct ctrl_report_replica *a, const struct ctrl_re
         eq = EQ(members[i].id) && EQ(members[i].behind) && EQ(members[i].voter) && EQ(members[i].recent);
     for (unsigned i = 0; eq && i < a->n_shards; i++)
         eq = EQ(shards[i].shard) && EQ(shards[i].state) && EQ(shards[i].epoch) && EQ(shards[i].keys) && EQ(shards[i].bytes) &&
-             EQ(shards[i].progress) && EQ(shards[i].table_bytes);
+             EQ(shards[i].progress) && EQ(shards[i].table_bytes) && EQ(shards[i].lineage.life) &&
+             EQ(shards[i].lineage.parent) && EQ(shards[i].lineage.parent_epoch);
     return eq;
 }
 

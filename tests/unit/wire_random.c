@@ -625,6 +625,9 @@ static struct ctrl_report_replica random_report_replica(struct prng *p, struct a
     r.table_bytes = r.has_sizes ? random_number(p) : 0;
     for (unsigned i = 0; r.has_sizes && i < r.n_shards; i++)
         shards[i].table_bytes = random_number(p);
+    for (unsigned i = 0; i < r.n_shards; i++)
+        if (prng_chance(p, 1, 4))
+            shards[i].lineage = (struct shard_lineage){random_number(p) | 1, random_number(p), random_number(p)};
     r.shards = shards;
     return r;
 }

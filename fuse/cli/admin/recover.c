@@ -307,6 +307,8 @@ static enum rgkv_err check_arguments(const struct invocation *in, struct buf *wh
         return FAILURE(why, RGKV_INVALID,
                        "recover takes one cluster. --lost and --discard cannot be combined with each other, or with "
                        "--export or --data; see rgkvfs recover --help");
+    if (in->given & ARG_ALL && !in->export_dir)
+        return FAILURE(why, RGKV_INVALID, "--all needs --export");
     if (in->export_dir && (in->n_words || in->cluster))
         return FAILURE(why, RGKV_INVALID, "--export reads this machine's disk, so it takes no cluster or mount point");
     if (in->export_dir && (in->export_dir[0] != '/' || strchr(in->export_dir, ',')))
@@ -322,7 +324,7 @@ int command_recover(const struct invocation *in)
     if (check_arguments(in, &why))
         return command_end(RGKV_INVALID, &why);
     if (in->export_dir)
-        return recover_export(in->data ? in->data : host_data_dir(), in->export_dir);
+        return recover_export(in->data ? in->data : host_data_dir(), in->export_dir, in->given & ARG_ALL);
     /* For the service's own directory, ask the cluster first, so that a node that works is not stopped. */
     if (in->data && !recover_is_service_dir(in->data))
         return recover_local(in, in->data);

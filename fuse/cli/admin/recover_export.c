@@ -180,7 +180,7 @@ static enum rgkv_err make_store(struct old_store *x, struct buf *why)
     if (file_exists(store, ".") || file_exists(draft, "."))
         return FAILURE(why, RGKV_EXISTS, "%s exists. Remove it, or name another directory",
                        file_exists(store, ".") ? store : draft);
-    printf("Duplicating the old copy of group %" PRIu64 "...\n", x->copy->gid);
+    printf("Duplicating the %s copy of group %" PRIu64 "...\n", x->copy->old ? "old" : "current", x->copy->gid);
     fflush(stdout);
     enum rgkv_err err = fill_draft(x, why);
     if (err || (err = inspect_draft(x, why)))
@@ -199,8 +199,8 @@ static void print_mount_command(struct old_store *x)
     buf_release(&quoted);
 }
 
-/* Selects the replica, and returns true if it is an old copy of files that the node has not deleted yet. */
-static bool select_old_copy(struct old_store *x, const struct manifest_replica *r, const char *dir)
+/* Selects the replica, and returns true if it is a copy of files that the node has not deleted yet. */
+static bool select_copy(struct old_store *x, const struct manifest_replica *r, const char *dir)
 {
     char name[64];
     snprintf(name, sizeof(name), "%" PRIu64 "-%" PRIu64 "-%" PRIu64, r->gid, r->incarnation, r->member);
@@ -211,11 +211,11 @@ static bool select_old_copy(struct old_store *x, const struct manifest_replica *
     buf_string(&x->draft);
     buf_clear(&x->source);
     buf_printf(&x->source, "%s/replicas/%s", x->data, name);
-    return r->gid && r->old && !r->alone && file_exists(buf_string(&x->source), ".");
+    return r->gid && !r->alone && file_exists(buf_string(&x->source), ".");
 }
 
-/* Exports each old copy that the node's manifest lists. If one export fails, the others still run. */
-int recover_export(const char *data, const char *dir)
+/* If one export fails, the others still run. */
+int recover_export(const char *data, const char *dir, bool all)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));
     struct old_store x = {data, m};
@@ -224,7 +224,7 @@ int recover_export(const char *data, const char *dir)
     const enum rgkv_err unreadable = host_read_manifest(data, m, &why);
     int code = COMMAND_OK;
     for (unsigned i = 0; !unreadable && i < m->n_replicas; i++) {
-        if (!select_old_copy(&x, &m->replicas[i], dir))
+        if (!(all || m->replicas[i].old) || !select_copy(&x, &m->replicas[i], dir))
             continue;
         const enum rgkv_err err = make_store(&x, &why);
         found = true;
@@ -234,7 +234,7 @@ int recover_export(const char *data, const char *dir)
             print_mount_command(&x);
     }
     if (!unreadable && !found)
-        buf_printf(&why, "%s has no old copy. Run this on the machine that status names", data);
+        buf_printf(&why, "%s has no %scopy. Run this on the machine that status names", data, all ? "" : "old ");
     if (!found)
         code = command_end(RGKV_NOT_FOUND, &why);
     buf_release(&x.source);

@@ -233,7 +233,7 @@ const struct command commands[] = {
     },
     {
         .name = "recover",
-        .operands = "[--lost MACHINE,... | --discard MACHINE | --export DIR] [--data DIR] [--yes] "
+        .operands = "[--lost MACHINE,... | --discard MACHINE | --export DIR [--all]] [--data DIR] [--yes] "
                     "[--cluster=HOST | MOUNTPOINT]",
         .summary = "continue with the best copies if a group cannot work any more",
         .details =
@@ -242,9 +242,10 @@ const struct command commands[] = {
             "  --lost MACHINE,...   give these unreachable machines up\n"
             "  --discard MACHINE    delete the old copies that this machine has kept after a recovery\n"
             "  --export DIR         duplicate this machine's old copies into DIR, so that you can mount them\n"
+            "  --all                export the current copies too, to read the rival of a shard\n"
             "  --data DIR           recover a private store, or a stopped node without peers\n"
             "  --yes                do not ask\n",
-        .syntax = ARG_RECOVER | ARG_DATA | ARG_CLUSTER,
+        .syntax = ARG_RECOVER | ARG_ALL | ARG_DATA | ARG_CLUSTER,
         .own_operands = true,
         .run = command_recover,
     },

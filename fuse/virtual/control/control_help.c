@@ -34,6 +34,7 @@ static const struct help {
     {CONTROL_QUERY, "-1", "a config by its number, read through the same descriptor"},
     {CONTROL_ABANDONS, "101 101", "gives up a group whose machines never come back: all its files are lost"},
     {CONTROL_ACKNOWLEDGE, "recovery", "ends the notice in status about what a recovery may have lost"},
+    {CONTROL_ACKNOWLEDGE, "discard NUMBER", "deletes the rival copies of shards; status prints the number"},
     {CONTROL_INVITE, "web write projects/web",
      "lets another machine mount that directory: then read its key file here, once. Also `read`, `admin`. "
      "Scripts use `rgkvfs invite`, which does both"},

@@ -40,9 +40,7 @@ static enum rgkv_err understand_abandon(struct bytes text, struct control_writte
 static enum rgkv_err understand_acknowledge(struct bytes text, struct control_written *w, struct buf *why)
 {
     w->command.op = CTRL_ACKNOWLEDGE;
-    if (bytes_eq(bytes_take_word(&text, " \t\r\n"), bytes_str("recovery")) && !bytes_take_word(&text, " \t\r\n").len)
-        return RGKV_OK;
-    return FAILURE(why, RGKV_INVALID, "write the word recovery to end the notice about a recovery");
+    return ctrl_parse_acknowledge(text, &w->command.epoch, why);
 }
 
 static enum rgkv_err understand_member(uint64_t gid, struct bytes text, struct control_written *w, struct buf *why)

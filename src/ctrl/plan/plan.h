@@ -17,6 +17,7 @@ struct ctrl_report_shard {
     uint64_t keys, bytes;
     uint64_t progress;             /* of an import: a change says that it goes on */
     uint64_t table_bytes;          /* Its real size (kv/move/table_bytes.h). 0 unless the replica `has_sizes`. */
+    struct shard_lineage lineage;
 };
 /* Estimates the size of the rows of so many keys and bytes of values. */
 static inline uint64_t ctrl_row_bytes(uint64_t keys, uint64_t value_bytes) { return keys * 192 + value_bytes; }

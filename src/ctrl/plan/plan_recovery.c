@@ -19,14 +19,6 @@ static uint64_t reported(const struct plan_leader *l, enum ctrl_metric id)
     return l->replica ? plan_replica_metric(l->node, l->replica, id) : 0;
 }
 
-static uint64_t newest_beginning(const struct ctrl_view *v)
-{
-    uint64_t version = v->recovery.version;
-    for (unsigned i = 0; i < v->n_groups; i++)
-        version = MAX(version, v->groups[i].recovery.version);
-    return version;
-}
-
 /* The shards of such a report change only by later decisions of this controller. */
 static bool is_reliable(const struct plan_leader *l, const struct ctrl_group *g, uint64_t version)
 {
@@ -72,7 +64,7 @@ bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, 
                           uint64_t now_us)
 {
     struct plan_leader l = plan_leader(p, g, now_us);
-    return !is_reliable(&l, g, newest_beginning(v)) &&
+    return !is_reliable(&l, g, ctrl_recovery_version(v)) &&
            (l.replica || (may_have_shards(v, g) && !plan_recovery_is_dissolved(p, v, g, now_us)));
 }
 
@@ -100,44 +92,20 @@ static void begin_reported(struct plan_round *r)
 
 /* ---- groups and members that the controller has missed ---- */
 
-/* True if the view lacks the replica's group, and the history that the controller's survivor continues has not founded
- * it (P151). A survivor with an empty log has no history, and a clock id does not show in incarnations. */
-static bool is_foreign(const struct ctrl_view *v, const struct ctrl_report_replica *replica)
+/* True if another history than the one that the controller's survivor continues has given the number of a known group
+ * to the replica's group. Incarnations of two histories do not tell which group has replaced the other. A survivor with
+ * an empty log has no history, and a clock id does not show in incarnations. */
+static bool is_namesake(const struct ctrl_view *v, const struct ctrl_report_replica *replica)
 {
     const struct ctrl_group *g = ctrl_view_group(v, replica->gid);
     const struct recovery_fork *fork = &v->recovery.fork;
     if (!history_is_random(v->recovery.id) || !fork->term || history_is_ambiguous(fork->parent))
         return false;
-    return (!g || g->incarnation != replica->incarnation) && !history_has_founded(fork->parent, replica->incarnation);
+    return g && g->incarnation != replica->incarnation && !history_has_founded(fork->parent, replica->incarnation);
 }
 
-static bool is_complete(const struct ctrl_report_shard *s) { return s->state != KV_NONE && s->state != KV_IMPORTING; }
-
-/* True if the recovery has yet to place the shard, and no group of the view has a copy of it. */
-static bool is_missing(const struct plan_round *r, uint32_t shard)
-{
-    for (unsigned i = 0; i < r->v->n_groups; i++) {
-        const struct ctrl_report_shard *s = plan_shard(&r->groups[i].leader, shard);
-        if (s && is_complete(s))
-            return false;
-    }
-    return shard < r->v->nshards && r->v->shards[shard].recovery.in_doubt;
-}
-
-/* True if the report of this foreign replica shows that its group would displace no known group, and no shard of one.
- * Epochs of two histories do not tell which copy has all changes, so neither copy may cause the other's deletion. */
-static bool displaces_nothing(const struct plan_round *r, const struct plan_node *n,
-                              const struct ctrl_report_replica *replica)
-{
-    ARRAY_FOR_EACH(const struct ctrl_report_shard, s, replica->shards, replica->n_shards)
-        if (is_complete(s) && !is_missing(r, s->shard))
-            return false;
-    return replica->leader && plan_replica_metric(n, replica, CTRL_METRIC_SHARDS_EXACT) &&
-           !ctrl_view_group(r->v, replica->gid);
-}
-
-/* Adopts the members of either the foreign groups or the others. True if some member has yet to be adopted. */
-static bool adopt_members(struct plan_round *r, bool foreign)
+/* True if some member has yet to be adopted. */
+static bool adopt_members(struct plan_round *r)
 {
     bool due = false;
     ARRAY_FOR_EACH(const struct plan_node, n, r->p->nodes, r->p->n_nodes) {
@@ -149,9 +117,8 @@ static bool adopt_members(struct plan_round *r, bool foreign)
                                      .member = replica->member,
                                      .node = n->report.node};
             memcpy(k.addr, n->report.addr, sizeof(k.addr));
-            if (!ctrl_recovery_adopts(r->v, &k) || ctrl_command_check(&k, NULL) || MUTANT(lost_members_unadopted))
-                continue;
-            if (is_foreign(r->v, replica) != foreign || (foreign && !displaces_nothing(r, n, replica)))
+            if (!ctrl_recovery_adopts(r->v, &k) || ctrl_command_check(&k, NULL) || is_namesake(r->v, replica) ||
+                MUTANT(lost_members_unadopted))
                 continue;
             plan_ask(r, &k);
             due = true;
@@ -166,13 +133,20 @@ struct copy {
     uint64_t gid; /* 0: no group has one. */
     enum kv_shard_state state;
     uint64_t epoch; /* Of its contents. A frozen copy has those of the epoch before its move. */
+    const struct shard_lineage *lineage; /* NULL if `gid` is 0. */
 };
 
 static struct copy copy_of(uint64_t gid, const struct ctrl_report_shard *s)
 {
-    if (!is_complete(s))
+    if (!s || s->state == KV_NONE || s->state == KV_IMPORTING)
         return (struct copy){0};
-    return (struct copy){gid, s->state, s->epoch - (s->state == KV_FROZEN)};
+    return (struct copy){gid, s->state, s->epoch - (s->state == KV_FROZEN), &s->lineage};
+}
+
+/* True if `a` belongs to the life of `b` or descends from `b`, or if there is no `b`. */
+static bool continues(struct copy a, struct copy b)
+{
+    return !b.gid || (a.gid && lineage_continues(a.lineage, b.lineage->life, b.epoch));
 }
 
 static bool is_better(struct copy a, struct copy b)
@@ -182,24 +156,44 @@ static bool is_better(struct copy a, struct copy b)
     return a.gid && (!b.gid || (a.epoch > b.epoch && !MUTANT(lost_any_copy)));
 }
 
-/* True if no silent group can have a better copy. */
+/* True if no silent group can have a better copy. Another history may have revived a copy that a group other than the
+ * holder serves, so that copy waits for the comparison with the holder's. */
 static bool is_newest(const struct ctrl_view *v, const struct ctrl_shard *s, struct copy c)
 {
-    return c.state == KV_SERVING || (!v->recovery.running && c.gid && c.gid == s->holder && c.epoch >= s->epoch);
+    if (c.state == KV_SERVING)
+        return c.gid == s->holder || !c.lineage->life;
+    return !v->recovery.running && c.gid && c.gid == s->holder && c.epoch >= s->epoch;
 }
 
+/* Returns a new epoch for a shard whose known copies have at most `epoch`. A group imports a shard only above the epoch
+ * at which it has dropped that shard, and an unknown history may have used more epochs than the margin covers. */
+static uint64_t next_epoch(const struct plan_round *r, uint64_t epoch)
+{
+    if (!r->v->recovery.running)
+        return epoch + 1;
+    epoch += LOST_EPOCHS_MAX;
+    for (unsigned i = 0; i < r->v->n_groups; i++)
+        epoch = MAX(epoch, reported(&r->groups[i].leader, CTRL_METRIC_DROPPED_EPOCH));
+    return epoch + 1;
+}
+
+/* Places the shard with the best copy that continues its holder's. */
 static void place(struct plan_round *r, uint32_t shard, const bool *reliable, bool all_reported)
 {
     const struct ctrl_shard *s = &r->v->shards[shard];
-    struct copy best = {0};
+    struct copy best = {0}, held = {0};
     uint64_t epoch = s->epoch;
+    for (unsigned i = 0; i < r->v->n_groups; i++)
+        if (reliable[i] && r->v->groups[i].gid == s->holder && !MUTANT(rival_chosen))
+            held = copy_of(s->holder, plan_shard(&r->groups[i].leader, shard));
     for (unsigned i = 0; i < r->v->n_groups; i++) {
         const struct ctrl_report_shard *found = reliable[i] ? plan_shard(&r->groups[i].leader, shard) : NULL;
         if (!found)
             continue;
         epoch = MAX(epoch, found->epoch);
-        if (is_better(copy_of(r->v->groups[i].gid, found), best))
-            best = copy_of(r->v->groups[i].gid, found);
+        const struct copy c = copy_of(r->v->groups[i].gid, found);
+        if (continues(c, held) && is_better(c, best))
+            best = copy_of(c.gid, found);
     }
     /* A recovered controller may not know the group that has the shard, so it waits longer before it finds none. */
     const bool may_turn_up = !best.gid && r->v->recovery.running && r->now_us < r->p->began_us + SEARCH_US;
@@ -208,7 +202,72 @@ static void place(struct plan_round *r, uint32_t shard, const bool *reliable, bo
                                            .shard = shard,
                                            .epoch = s->epoch,
                                            .gid = best.gid,
-                                           .next_epoch = epoch + 1 + (r->v->recovery.running ? LOST_EPOCHS_MAX : 0)});
+                                           .next_epoch = next_epoch(r, epoch)});
+}
+
+/* ---- rivals ---- */
+
+/* True if the shard's holder may lack changes of this copy. An empty shard that waits for its first holder has none. */
+static bool is_rival(const struct ctrl_shard *s, struct copy held, struct copy c)
+{
+    const bool is_arriving = !s->holder && c.gid == s->target && c.state == KV_PREPARED && c.epoch == s->epoch;
+    return !is_arriving && !continues(held, c) && !MUTANT(rival_unnoticed);
+}
+
+bool plan_recovery_next_rival(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us,
+                              struct plan_rival *at)
+{
+    for (; at->group_at < v->n_groups; at->group_at++, at->shard_at = 0) {
+        const struct plan_leader l = plan_leader(p, &v->groups[at->group_at], now_us);
+        while (l.replica && at->shard_at < l.replica->n_shards) {
+            at->gid = v->groups[at->group_at].gid;
+            at->copy = &l.replica->shards[at->shard_at++];
+            if (at->copy->shard >= v->nshards || v->shards[at->copy->shard].holder == at->gid)
+                continue;
+            const struct ctrl_shard *s = &v->shards[at->copy->shard];
+            const struct ctrl_group *g = ctrl_view_group(v, s->holder);
+            const struct plan_leader holder = g ? plan_leader(p, g, now_us) : (struct plan_leader){0};
+            if (is_rival(s, copy_of(s->holder, plan_shard(&holder, at->copy->shard)), copy_of(at->gid, at->copy)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A group obeys only an epoch above that of its copy, and another history may have used higher ones than this. */
+static bool outranks_placement(const struct ctrl_view *v, const struct plan_rival *at)
+{
+    return copy_of(at->gid, at->copy).epoch >= v->shards[at->copy->shard].epoch;
+}
+
+/* Raises the epoch of each shard above those of its rivals. False: no shard has a rival. */
+static bool fence_rivals(struct plan_round *r)
+{
+    bool found = false;
+    for (struct plan_rival at = {0}; plan_recovery_next_rival(r->p, r->v, r->now_us, &at); found = true) {
+        const struct ctrl_shard *s = &r->v->shards[at.copy->shard];
+        if (outranks_placement(r->v, &at) && s->active && !s->target)
+            plan_ask(r, &(struct ctrl_command){.op = CTRL_KEEP_SHARD,
+                                               .shard = at.copy->shard,
+                                               .epoch = s->epoch,
+                                               .gid = s->holder,
+                                               .next_epoch = at.copy->epoch + 1});
+    }
+    return found;
+}
+
+bool plan_recovery_awaits_user(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us)
+{
+    bool found = false;
+    if (!ctrl_recovery_runs(v) || ctrl_recovery_doubts(v) || !ctrl_plan_settled_in(p, now_us))
+        return false;
+    ARRAY_FOR_EACH(const struct ctrl_group, g, v->groups, v->n_groups)
+        if (plan_recovery_awaits(p, v, g, now_us))
+            return false;
+    for (struct plan_rival at = {0}; plan_recovery_next_rival(p, v, now_us, &at); found = true)
+        if (at.copy->state == KV_SERVING || outranks_placement(v, &at))
+            return false;
+    return found;
 }
 
 /* ---- the round ---- */
@@ -231,19 +290,18 @@ void plan_recovery(struct plan_round *r)
     if (!ctrl_recovery_runs(v))
         return;
     /* A node of an unknown group needs some time to find this leader. */
-    bool all_reported = !adopt_members(r, false) && ctrl_plan_settled_in(r->p, r->now_us), in_doubt = false;
+    bool all_reported = !adopt_members(r) && ctrl_plan_settled_in(r->p, r->now_us), in_doubt = false;
     bool reliable[GROUPS_MAX];
-    uint64_t version = newest_beginning(v);
+    uint64_t version = ctrl_recovery_version(v);
     for (unsigned i = 0; i < v->n_groups; i++) {
         reliable[i] = is_reliable(&r->groups[i].leader, &v->groups[i], version);
         all_reported &= reliable[i] || !plan_recovery_awaits(r->p, v, &v->groups[i], r->now_us);
     }
-    all_reported = all_reported && !adopt_members(r, true); /* They are compared with the reports of all others. */
     for (uint32_t s = 0; s < v->nshards; s++) {
         in_doubt |= v->shards[s].recovery.in_doubt;
         if (v->shards[s].recovery.in_doubt)
             place(r, s, reliable, all_reported);
     }
-    if (all_reported && !in_doubt)
+    if (all_reported && !in_doubt && !fence_rivals(r))
         end_all(r);
 }

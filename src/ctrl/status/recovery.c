@@ -48,6 +48,29 @@ static void judge_running(struct status *s)
         remedy_add(p, REMEDY_WAIT, NULL, "That takes a few seconds.");
 }
 
+static void judge_rivals(struct status *s)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_RIVAL_SHARDS, NULL,
+                                    "the recovery has found shards that were changed in two histories");
+    uint64_t gid = 0;
+    unsigned n = 0;
+    for (struct plan_rival at = {0}; plan_recovery_next_rival(s->plan, s->view, s->now_us, &at); gid = at.gid) {
+        n = at.gid == gid ? n + 1 : 0;
+        if (!n)
+            buf_printf(&p->detail, "%sGroup %lu keeps a rival copy of shard", gid ? ". " : "", at.gid);
+        if (n < SHARDS_NAMED_MAX)
+            buf_printf(&p->detail, "%s %u", n ? "," : "", at.copy->shard);
+        else if (n == SHARDS_NAMED_MAX)
+            buf_printf(&p->detail, " and more");
+    }
+    buf_printf(&p->detail, ". Such a copy may have files that the mounts do not show. Until it is discarded, the "
+                           "recovery does not end, and lost copies may not be replaced.");
+    remedy_add(p, REMEDY_INSPECT, NULL, "To read a rival copy, see \"A shard has a rival\" in rgkv-recovery(7).");
+    struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "If you need nothing from the rival copies, delete them.");
+    r->loses_data = true;
+    remedy_set_script(r, "echo discard %lu > .ctrl/acknowledge", ctrl_recovery_version(s->view));
+}
+
 static void print_groups(const struct status *s, struct buf *out)
 {
     const char *separator = " by ";
@@ -98,7 +121,9 @@ static void judge_losses(struct status *s)
 
 void judge_recovery(struct status *s)
 {
-    if (ctrl_recovery_runs(s->view))
+    if (s->plan && plan_recovery_awaits_user(s->plan, s->view, s->now_us))
+        judge_rivals(s);
+    else if (ctrl_recovery_runs(s->view))
         judge_running(s);
     if (has_news(s))
         judge_losses(s);

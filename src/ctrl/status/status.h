@@ -67,6 +67,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(NODE_MISSING, "node_missing", DEGRADED)                                                                          \
     X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
     X(RECOVERY_OPEN, "recovery_open", DEGRADED)                                                                        \
+    X(RIVAL_SHARDS, "rival_shards", DEGRADED)                                                                          \
     X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
     X(SNAPSHOT_FAILED, "snapshot_failed", DEGRADED)                                                                    \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \

@@ -328,6 +328,20 @@ enum rgkv_err ctrl_parse_leave(struct bytes text, uint64_t *gids, unsigned max, 
     return parse_found_some(err, n, ret_n, why);
 }
 
+enum rgkv_err ctrl_parse_acknowledge(struct bytes text, uint64_t *ret_epoch, struct buf *why)
+{
+    static const char blanks[] = " \t\r\n";
+    const struct bytes verb = bytes_take_word(&text, blanks);
+    uint64_t number = 0;
+    const bool discards = bytes_eq(verb, bytes_str("discard")) &&
+                          number_parse(bytes_take_word(&text, blanks), &number) == PARSE_OK && number;
+    if (!(discards || bytes_eq(verb, bytes_str("recovery"))) || bytes_take_word(&text, blanks).len)
+        return INVALID(why, "write the word recovery to end the notice about a recovery, or the discard command that "
+                            "status prints");
+    *ret_epoch = number;
+    return RGKV_OK;
+}
+
 enum rgkv_err ctrl_parse_abandon(struct bytes text, uint64_t *ret_gid, struct buf *why)
 {
     uint64_t gids[2];

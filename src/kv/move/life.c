@@ -52,6 +52,14 @@ static void jump_inode_numbers(struct kv *k, uint32_t shard)
     s->totals.next_number = MAX(s->totals.next_number, above);
 }
 
+/* Gives the new life its id. `parent_epoch` is the epoch of the copy that is revived, or 0 for an empty shard. */
+static void begin_lineage(struct kv *k, uint32_t shard, uint64_t parent_epoch)
+{
+    struct shard_lineage *l = &k->shards[shard].totals.lineage;
+    if (k->format >= FORMAT_HISTORIES)
+        *l = (struct shard_lineage){MUTANT(twin_lives) ? 1 : draw(k, shard) | 1, l->life, parent_epoch};
+}
+
 void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch)
 {
     struct shard *s = &k->shards[shard];
@@ -64,8 +72,10 @@ void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch)
         jump_inode_numbers(k, shard);
     }
     index_backfill_begin(k, shard, true);
-    if (epoch > 1)
+    if (epoch > 1) {
+        begin_lineage(k, shard, 0);
         catalog_note_abandoned(k, shard);
+    }
 }
 
 /* ---- a new life with the old files ---- */
@@ -120,8 +130,9 @@ static void end_lock_sessions(struct kv *k, uint32_t shard)
     buf_release(&data);
 }
 
-void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch)
+void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch, uint64_t parent_epoch)
 {
+    begin_lineage(k, shard, parent_epoch);
     jump_revision(k, shard, epoch);
     jump_inode_numbers(k, shard);
     if (!MUTANT(lost_sessions_stay))

@@ -98,12 +98,12 @@ static bool upload_row_valid(uint32_t format, struct bytes value)
     return upload_row_decode(value, &s) && meta_fits(format, &s.meta);
 }
 
-static bool totals_row_valid(struct bytes value)
+static bool totals_row_valid(uint32_t format, struct bytes value)
 {
     struct reader r = reader_of(value);
     struct shard_totals totals;
     totals_decode(&r, &totals);
-    return reader_done(&r);
+    return reader_done(&r) && (!totals.lineage.life || format >= FORMAT_HISTORIES);
 }
 
 static bool old_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
@@ -255,7 +255,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_USAGE:
         return format >= usage_row_format(key, value) && usage_row_valid(key, value);
     case ROW_TOTALS:
-        return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
+        return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(format, value);
     case ROW_PREFIX:
         return format >= FORMAT_DIR_PREFIXES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) &&
                value.len == 8;

@@ -421,9 +421,10 @@ static enum rgkv_err shard_revive(struct kv *k, const struct kv_command *c)
     if (!is_whole(s))
         return shard_import(k, &(struct kv_command){.shard = c->shard, .epoch = c->epoch});
     if (c->epoch > s->epoch) {
+        const uint64_t parent_epoch = s->epoch - (s->state == KV_FROZEN);
         shard_suspend(k, c->shard, c->epoch);
         buf_clear(&s->cursor);
-        life_begin_revived(k, c->shard, c->epoch);
+        life_begin_revived(k, c->shard, c->epoch, parent_epoch);
     }
     if (s->state != KV_SUSPENDED || c->epoch != s->epoch)
         return RGKV_STALE;

@@ -207,6 +207,18 @@ static void put_replica(const struct node *n, const struct replica *r, uint32_t 
 #define OLD_LEASES_US LEASE_TRUST_US
 static_assert(READ_LEASE_US + READ_LEASE_KERNEL_MARGIN_US <= OLD_LEASES_US, "read leases lapse before locks");
 
+/* Returns the highest epoch of the shards that the group no longer has. Its report does not list those. */
+static uint64_t dropped_epoch(const struct kv *k)
+{
+    uint64_t epoch = 0;
+    for (uint32_t s = 0; s < kv_nshards(k); s++) {
+        struct kv_shard_status status;
+        kv_shard_status(k, s, &status);
+        epoch = status.state == KV_NONE ? MAX(epoch, status.epoch) : epoch;
+    }
+    return epoch;
+}
+
 /* A recovery relies on a leader's report of its shards only if no entry in flight changes them (ctrl/recovery.h). A
  * survivor's KV_RECOVER is in its own term, and before its configuration. */
 static void put_recovery(const struct node *n, const struct replica *r, uint32_t scope, struct rows *to)
@@ -223,6 +235,8 @@ static void put_recovery(const struct node *n, const struct replica *r, uint32_t
         put(to, scope, CTRL_METRIC_FORK_INDEX, 0, fork->index);
         put(to, scope, CTRL_METRIC_FORK_TERM, 0, fork->term);
     }
+    if (n->view.recovery.running)
+        put(to, scope, CTRL_METRIC_DROPPED_EPOCH, 0, dropped_epoch(r->kv));
     if (!old_leases_may_hold && r->applied.index >= r->moves.phase_index)
         put(to, scope, CTRL_METRIC_SHARDS_EXACT, 0, 1);
 }

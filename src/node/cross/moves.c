@@ -9,8 +9,11 @@
  *                                               importing or prepared, e > ep       drop(e)
  *   h = t = us (ctrl/recovery.h)                e > ep, or suspended at ep = e      revive(e)
  *   h ≠ us, and our recovery has ended          suspended, e > ep                   discard(e)
+ *   h ≠ us, and a recovery runs                 serving, e > ep                     freeze(e)        (P151)
  *
- * and when the destination asks (MSG_PULL at the epoch e of the view's move) and we serve at ep < e: copy(e), and once only
+ * While a recovery runs, no complete copy is dropped or overwritten by an import, because it may be a rival (P151).
+ *
+ * And when the destination asks (MSG_PULL at the epoch e of the view's move) and we serve at ep < e: copy(e), and once only
  * little is left freeze(e) (P16, kv/move/copy.c). Its first question waits here until the view or the entry that it needs has come.
  * A destination that cannot take a piece reports that, and the controller aborts the move at once. The next attempt freezes the shard only
  * after the destination has taken a first copy of it.
@@ -63,6 +66,33 @@ static bool discard(struct node *n, struct replica *r, uint32_t s, const struct 
     return true;
 }
 
+/* A new leader may have pieces in its log that it has not applied. If it asked for them again, the end of the new answer would be applied
+ * to the older pieces. */
+static bool knows_what_came(const struct replica *r)
+{
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    return raft_term_at(r->raft, r->applied.index) == s.term;
+}
+
+/* Keeps a complete copy of another group's shard while a recovery runs. Only another history can have left such a copy
+ * serving, and the mounts of that history must not write to it any more. */
+static bool keep_for_recovery(struct node *n, struct replica *r, uint32_t s, const struct ctrl_shard *v,
+                              const struct kv_shard_status *st)
+{
+    if (st->state != KV_SERVING || v->epoch <= st->epoch || MUTANT(rival_serves))
+        return false;
+    if (knows_what_came(r)) /* Else the freeze of an earlier move may be in the log. */
+        log_shard(n, r, KV_FREEZE, s, v->epoch, 0);
+    return true;
+}
+
+static bool may_be_rival(const struct node *n, const struct kv_shard_status *st)
+{
+    return n->view.format >= FORMAT_HISTORIES && st->state != KV_NONE && st->state != KV_IMPORTING &&
+           ctrl_recovery_runs(&n->view) && !(MUTANT(rival_dropped) && st->state == KV_FROZEN);
+}
+
 static bool react(struct node *n, struct replica *r, uint32_t s)
 {
     const struct ctrl_shard *v = &n->view.shards[s];
@@ -75,6 +105,8 @@ static bool react(struct node *n, struct replica *r, uint32_t s)
         return discard(n, r, s, v, &st);
     } else if (v->holder == us) {
         return react_as_holder(n, r, s, v, &st);
+    } else if (may_be_rival(n, &st)) {
+        return keep_for_recovery(n, r, s, v, &st);
     } else if (v->target == us) {
         if (v->epoch <= st.epoch)
             return false;
@@ -140,15 +172,6 @@ bool moves_renew_time(struct node *n, struct replica *r)
     if (stands)
         log_clock(n, r, true);
     return stands;
-}
-
-/* A new leader may have pieces in its log that it has not applied. If it asked for them again, the end of the new answer would be applied
- * to the older pieces. */
-static bool knows_what_came(const struct replica *r)
-{
-    struct raft_status s;
-    raft_status(r->raft, &s);
-    return raft_term_at(r->raft, r->applied.index) == s.term;
 }
 
 /* False: nothing is to be done for any shard until a view or a command changes one. */

@@ -14,6 +14,7 @@
 #include "ctrl/machines/watch.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/plan/plan_probe.h"
+#include "ctrl/plan/plan_recovery.h"
 #include "ctrl/repair/repair_text.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/overview.h"
@@ -138,6 +139,21 @@ static enum rgkv_err check_repair(const struct node *n, const struct replica *r,
     return err;
 }
 
+/* Lets the user give up rivals only while the recovery waits for nothing else. As in check_gone(), a refusal needs all
+ * of the log. */
+static enum rgkv_err check_rivals(const struct node *n, const struct replica *r, const struct ctrl_command *c,
+                                  struct ctrl_result *result)
+{
+    if (c->op != CTRL_ACKNOWLEDGE || !c->epoch || ctrl_has_result(r->ctrl, c))
+        return RGKV_OK;
+    if (!can_judge(n, r))
+        return RGKV_BUSY;
+    if (plan_recovery_awaits_user(r->plan, ctrl_view(r->ctrl), n->now_us))
+        return RGKV_OK;
+    snprintf(result->why, sizeof(result->why), "no recovery waits for this command now: see .ctrl/status");
+    return RGKV_BUSY;
+}
+
 /* Refuses a loopback address in a cluster of real machines. Returns BUSY until the whole log is applied, because a
  * leader of an older release may have logged an earlier copy of the request, which would then succeed. */
 static enum rgkv_err check_loopback(const struct replica *r, const struct ctrl_command *c, struct ctrl_result *result)
@@ -180,6 +196,8 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
             result.err = check_gone(n, r, &c, &result);
         if (!result.err)
             result.err = check_repair(n, r, &c, &result);
+        if (!result.err)
+            result.err = check_rivals(n, r, &c, &result);
         if (!result.err)
             result.err = resolve_machines(n, r, &c, &result);
         if (!result.err)

@@ -49,7 +49,8 @@ static unsigned report_shards(const struct replica *r, struct ctrl_report_shard 
         if (status.state != KV_NONE)
             to[count++] = (struct ctrl_report_shard){.shard = s, .state = status.state, .epoch = status.epoch, .keys = status.keys,
                                                      .bytes = bytes, .progress = status.import_steps + pulls_steps(r, s),
-                                                     .table_bytes = r->table_sizes.shards ? r->table_sizes.shards[s] : 0};
+                                                     .table_bytes = r->table_sizes.shards ? r->table_sizes.shards[s] : 0,
+                                                     .lineage = status.lineage};
     }
     return count;
 }

@@ -142,6 +142,13 @@ bool troubles_draw_mishap(struct sim *s, unsigned one_in);
 void recovery_on_both_sides(struct sim *s);
 void given_up_machine_returns(struct sim *s);
 void machine_of_lost_history_returns(struct sim *s);
+void other_history_has_moved(struct sim *s);
+void other_history_was_moving(struct sim *s);
+void other_history_was_moving_back(struct sim *s);
+void other_history_has_moved_back(struct sim *s);
+void twin_history_has_moved(struct sim *s);
+void both_histories_have_moved(struct sim *s);
+void only_other_history_has_shard(struct sim *s);
 
 /* ---- admin.c ---- */
 

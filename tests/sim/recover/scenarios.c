@@ -234,5 +234,12 @@ const struct scenario scenarios_guided[] = {
     {"GU5", "The survivor of an earlier recovery returns", 3, -1, SCRIPT(given_up_machine_returns), TWICE},
     {"GU6", "A machine that has joined only the lost history returns", 4, -1, SCRIPT(machine_of_lost_history_returns),
      TWICE},
+    {"GU7", "Another history has moved a shard to a known group", 4, -1, SCRIPT(other_history_has_moved), TWICE},
+    {"GU8", "Another history has half moved a shard", 4, -1, SCRIPT(other_history_was_moving), TWICE},
+    {"GU9", "Another history was moving a shard back", 4, -1, SCRIPT(other_history_was_moving_back), TWICE},
+    {"GU10", "Two histories revive a shard, and one moves it", 4, -1, SCRIPT(twin_history_has_moved), TWICE},
+    {"GU11", "Two histories move a shard to two groups", 5, -1, SCRIPT(both_histories_have_moved), TWICE},
+    {"GU12", "Only another history's copy of a shard is left", 5, -1, SCRIPT(only_other_history_has_shard), TWICE},
+    {"GU13", "Another history has moved a shard there and back", 4, -1, SCRIPT(other_history_has_moved_back), TWICE},
     {0},
 };

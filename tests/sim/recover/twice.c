@@ -7,6 +7,7 @@
 
 #define FIRST BED_FIRST_GROUP
 #define SECOND (BED_FIRST_GROUP + 1) /* It has one member, and the second shard. */
+#define THIRD (BED_FIRST_GROUP + 2)  /* It has one member, and at first no shard. */
 #define SHARDS 2u /* As in the table of scenarios. */
 #define ADMIN 0u      /* The caller of bed_command(). */
 #define APART 1000u   /* Numbers that are closer would soon be given out by both histories. */
@@ -281,4 +282,184 @@ void machine_of_lost_history_returns(struct sim *s)
     machine_up(s, 3);
     pass(s, SETTLE_MS);
     check_return_of_machine_0(s, continues, yields);
+}
+
+/* ---- a shard that the other history has moved to a group that both know ---- */
+
+static enum kv_shard_state first_shard_on(const struct sim *s, unsigned machine, uint64_t gid)
+{
+    const struct replica *r = current_copy(s, machine, gid);
+    struct kv_shard_status status = {0};
+    if (r)
+        kv_shard_status(r->kv, 0, &status);
+    return status.state;
+}
+
+/* Moves the first shard to `gid`, and returns as soon as the copy of `watched` on `machine` has this state. */
+static void move_until(struct sim *s, uint64_t gid, unsigned machine, uint64_t watched, enum kv_shard_state state)
+{
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_MOVE, .gid = gid}), "the shard is moved");
+    for (unsigned ms = 0; ms < 4 * SETTLE_MS && !s->failed && first_shard_on(s, machine, watched) != state; ms++)
+        pass(s, 1);
+    check(s, first_shard_on(s, machine, watched) == state, "the move gets that far");
+}
+
+/* Machine 0 is recovered, reaches the second group on machine 3, and writes to the first shard. */
+static void begin_other_history(struct sim *s)
+{
+    stop_all(s);
+    recover_on(s, 0);
+    machine_up(s, 3);
+    pass(s, SETTLE_MS);
+    if (s->n_machines > 4)
+        check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_ABANDON, .gid = THIRD}), "a group is abandoned");
+    create(s, caller_new(s, LIE_NONE), "first", 0);
+}
+
+static void found_groups(struct sim *s)
+{
+    join_on(s, FIRST, 0, 3);
+    join_on(s, SECOND, 3, 1);
+    if (s->n_machines > 4)
+        join_on(s, THIRD, 4, 1);
+}
+
+/* The machines that the other history has given up still have their quorum, and write to the first shard. */
+static void continue_without_recovery(struct sim *s)
+{
+    stop_all(s);
+    for (unsigned i = 1; i < s->n_machines; i++)
+        if (i != 3)
+            machine_up(s, i);
+    pass(s, SETTLE_MS);
+    create(s, caller_new(s, LIE_NONE), "second", 0);
+}
+
+static void recover_with_second_group(struct sim *s)
+{
+    stop_all(s);
+    recover_on(s, 1);
+    machine_up(s, 3);
+    pass(s, 2 * SETTLE_MS);
+}
+
+static enum rgkv_err give_up_rivals(struct sim *s, uint64_t version)
+{
+    return bed_command(s, &(struct ctrl_command){.op = CTRL_ACKNOWLEDGE, .epoch = version});
+}
+
+/* The survivor's copy must continue, and the second group must keep its own until the user gives that up. */
+static void check_rival_is_kept(struct sim *s)
+{
+    const unsigned caller = caller_new(s, LIE_NONE);
+    check(s, exists(s, caller, "second"), "the survivor keeps its acknowledged file");
+    check(s, !exists(s, caller, "first"), "no history is merged");
+    check(s, first_shard_on(s, 3, SECOND) != KV_NONE, "the other history's copy is kept");
+    check(s, first_shard_on(s, 3, SECOND) != KV_SERVING, "but not served");
+    if (s->failed)
+        return;
+    const struct ctrl_view *v = ctrl_view(current_copy(s, 1, 0)->ctrl);
+    const uint64_t version = ctrl_recovery_version(v);
+    check(s, give_up_rivals(s, 0) && give_up_rivals(s, version - 1), "only the order for this recovery counts");
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_MOVE, .gid = SECOND}), "the shard is to move there");
+    pass(s, SETTLE_MS);
+    check(s, first_shard_on(s, 3, SECOND) != KV_NONE && v->shards[0].holder != SECOND, "no move overwrites the rival");
+    check(s, !give_up_rivals(s, version), "the user gives the rival up");
+    move_until(s, SECOND, 3, SECOND, KV_SERVING);
+    check(s, exists(s, caller, "second") && !exists(s, caller, "first"), "the survivor's files have moved");
+}
+
+void other_history_has_moved(struct sim *s)
+{
+    found_groups(s);
+    begin_other_history(s);
+    move_until(s, SECOND, 3, SECOND, KV_SERVING);
+    continue_without_recovery(s);
+    recover_with_second_group(s);
+    check_rival_is_kept(s);
+}
+
+void other_history_was_moving(struct sim *s)
+{
+    found_groups(s);
+    begin_other_history(s);
+    move_until(s, SECOND, 3, SECOND, KV_PREPARED);
+    continue_without_recovery(s);
+    recover_with_second_group(s);
+    check_rival_is_kept(s);
+}
+
+void other_history_was_moving_back(struct sim *s)
+{
+    found_groups(s);
+    begin_other_history(s);
+    move_until(s, SECOND, 3, SECOND, KV_SERVING);
+    move_until(s, FIRST, 3, SECOND, KV_FROZEN);
+    continue_without_recovery(s);
+    recover_with_second_group(s);
+    check_rival_is_kept(s);
+}
+
+/* The second group has dropped its copy again, at an epoch that the survivor has never seen. */
+void other_history_has_moved_back(struct sim *s)
+{
+    found_groups(s);
+    begin_other_history(s);
+    move_until(s, SECOND, 3, SECOND, KV_SERVING);
+    move_until(s, FIRST, 3, SECOND, KV_NONE);
+    pass(s, 2000);
+    continue_without_recovery(s);
+    recover_with_second_group(s);
+    check(s, !s->failed && !ctrl_recovery_runs(&s->machines[1].node->view), "the recovery ends by itself");
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_MOVE, .gid = SECOND}), "the shard is moved");
+    pass(s, 2000);
+    check(s, first_shard_on(s, 3, SECOND) == KV_SERVING, "the first attempt succeeds");
+    check(s, exists(s, caller_new(s, LIE_NONE), "second"), "the survivor keeps its acknowledged file");
+}
+
+/* Both histories have revived the shard at the same epoch. */
+void twin_history_has_moved(struct sim *s)
+{
+    found_groups(s);
+    recover_with_second_group(s);
+    create(s, caller_new(s, LIE_NONE), "second", 0);
+    machine_up(s, 2); /* It gets a vote, so that machine 1 needs another recovery later. */
+    pass(s, 2 * SETTLE_MS);
+    begin_other_history(s);
+    move_until(s, SECOND, 3, SECOND, KV_SERVING);
+    recover_with_second_group(s);
+    check_rival_is_kept(s);
+}
+
+static void move_in_both_histories(struct sim *s)
+{
+    found_groups(s);
+    begin_other_history(s);
+    move_until(s, SECOND, 3, SECOND, KV_SERVING);
+    continue_without_recovery(s);
+    move_until(s, THIRD, 1, FIRST, KV_NONE);
+    pass(s, 2000);
+}
+
+/* The survivor's copy is served, so it is placed before the second group has reported its higher epoch. */
+void both_histories_have_moved(struct sim *s)
+{
+    move_in_both_histories(s);
+    stop_all(s);
+    recover_on(s, 1);
+    machine_up(s, 4);
+    pass(s, SETTLE_MS);
+    machine_up(s, 3);
+    pass(s, 2 * SETTLE_MS);
+    check_rival_is_kept(s);
+}
+
+void only_other_history_has_shard(struct sim *s)
+{
+    move_in_both_histories(s);
+    recover_with_second_group(s);
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_ABANDON, .gid = THIRD}), "a group is abandoned");
+    pass(s, SETTLE_MS);
+    check(s, exists(s, caller_new(s, LIE_NONE), "first"), "the only copy continues");
+    check(s, !s->failed && !ctrl_recovery_runs(&s->machines[1].node->view), "the recovery ends by itself");
 }
