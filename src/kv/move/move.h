@@ -32,7 +32,8 @@ void copy_release(struct kv *k);
 
 /* ---- life.c: numbers above all that the shard has given out before `epoch` ---- */
 void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch);
-void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch, uint64_t parent_epoch); /* The shard is suspended. */
+/* The shard is suspended. `parent_epoch` is the epoch of its contents. */
+void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch, uint64_t parent_epoch);
 
 /* ---- renumber.c ---- */
 bool renumber_some(struct kv *k, uint32_t shard); /* From the suspended shard's cursor on. True: all files are done. */
