@@ -13,8 +13,8 @@ struct shard_lineage {     /* {0}: the first life, or one that began before FORM
     uint64_t parent_epoch; /* The epoch of that copy. 0: the life began empty. */
 };
 
-/* True if a copy with this lineage belongs to `life`, or has left `life` only after `epoch` had ended. A more distant
- * ancestor is not recorded, so it counts as unrelated. */
+/* True if a copy with lineage `l` belongs to `life`, or was revived from a copy of `life` whose epoch was above
+ * `epoch`. A more distant ancestor is not recorded, so it counts as unrelated. */
 static inline bool lineage_continues(const struct shard_lineage *l, uint64_t life, uint64_t epoch)
 {
     return l->life == life || (l->parent == life && l->parent_epoch > epoch);

@@ -216,7 +216,7 @@ static enum shard_loss loss_of(const struct ctrl_shard *s, const struct ctrl_com
     return !k->gid ? SHARD_LOSS_ALL : k->gid == s->holder ? SHARD_LOSS_RECENT : SHARD_LOSS_OTHER_COPY;
 }
 
-/* True if the command only raises the epoch of a resting shard, as the planner does to get above a rival's. */
+/* True if the command only raises the epoch of a served shard that is not moving. That is how rivals are fenced. */
 static bool only_raises_epoch(const struct ctrl_view *v, const struct ctrl_shard *s, const struct ctrl_command *k)
 {
     return v->format >= FORMAT_HISTORIES && k->op == CTRL_KEEP_SHARD && k->gid == s->holder && s->active && !s->target;

@@ -12,9 +12,9 @@
  *     KV_DISCARD of the other copies   ◀──     CTRL_RECOVERED, once every group has reported. If a shard has a
  *                                              rival (P151), only the user's CTRL_ACKNOWLEDGE ends the recovery
  *
- * The survivor of the controller logs its CTRL_RECOVER itself, and all shards are in doubt. A shard that a group serves
- * stays there (CTRL_KEEP_SHARD). Members and groups that the survivor has missed are taken from the nodes' reports
- * (CTRL_ADOPT). Until CTRL_RECOVERED no node creates a replica of a group, and no group changes its members. */
+ * The survivor of the controller logs its CTRL_RECOVER itself, and all shards are in doubt. A served copy continues
+ * (CTRL_KEEP_SHARD), unless it is a rival. Members and groups that the survivor has missed are taken from the nodes'
+ * reports (CTRL_ADOPT). Until CTRL_RECOVERED no node creates a group's replica, and no group changes its members. */
 #ifndef RGKV_CTRL_RECOVERY_H
 #define RGKV_CTRL_RECOVERY_H
 

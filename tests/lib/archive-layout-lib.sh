@@ -8,7 +8,7 @@
 #     evidence/volume-listing   the same for the volume `db` and its own snapshots, since 0.13.0
 #     evidence/moves            the release's own report of the move, just before the kill
 #     evidence/in-flight        the operations that the kill interrupted (listing.py)
-#     evidence/logs             what the release's own libraries make of each log (replay_log.c)
+#     evidence/logs             the result of replaying each log with the release's own libraries (replay_log.c)
 #     evidence/claims           the facts that the recording has verified, and what the release cannot do
 m=$work/a evidence=$work/evidence mount_options=
 ip link set lo up || skip "no loopback"
@@ -27,7 +27,7 @@ use_layout() {
 
 listing() { python3 -B "$top_srcdir/tests/lib/listing.py" "$@"; }
 
-# replay_logs PROGRAM: prints what a build of replay_log.c makes of each log. Each line begins with `NODE/GROUP`.
+# replay_logs PROGRAM: runs PROGRAM, a build of replay_log.c, on each log. Each output line begins with `NODE/GROUP`.
 replay_logs() {
     local wal group node
     for wal in "$work"/{node?,store/node}/replicas/*/wal; do

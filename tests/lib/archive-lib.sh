@@ -25,7 +25,8 @@ start_archive() {
     fi
 }
 
-# True if each whole log has an entry with today's format. A live log may change while it is copied, so ask again.
+# True if each uncompacted log has switched to today's format. A live log may change while it is copied, so callers
+# retry after a failure.
 has_switched() {
     local logs
     logs=$(replay_logs "$replay_log") && grep -q hashes <<<"$logs" &&
@@ -41,7 +42,7 @@ await_interrupted_operations() {
     done <"$evidence/in-flight"
 }
 
-# Status 2 means that a replica still lags. Every other status is the verdict, which this stores in $verdict.
+# Runs `rgkvfs verify`, and stores its exit status in $verdict. Fails for status 2, which means that a replica lags.
 verify_has_verdict() {
     "$rgkvfs" verify "$m" >"$work/verified" 2>&1
     verdict=$?
@@ -74,7 +75,7 @@ change_files() {
     echo "create dir/new" >>"$evidence/in-flight"
 }
 
-# These features show only when they are used. An archive has those of its release.
+# Checks the features that a listing cannot show, as far as the archive's release had them.
 check_features() {
     if [ -e "$work/web.key" ]; then
         mount_start web "key=$work/web.key"

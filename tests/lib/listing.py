@@ -1,6 +1,6 @@
 """Lists every file of a mount with all its attributes, and compares a mount with such a listing.
 
-    listing.py record MOUNT [DIRECTORY]     prints a line of JSON for each file, also for those of the snapshots
+    listing.py record MOUNT [DIRECTORY]     prints a line of JSON for each file; without DIRECTORY, also for snapshots
     listing.py compare MOUNT LISTING [IN_FLIGHT]    prints each difference, and fails if there is one
 
 A later line of a listing replaces an earlier one with the same path. IN_FLIGHT has a line for each operation that was
@@ -35,7 +35,7 @@ CHANGED_BY_A_RENAME = ["ctime", "user.rgkv.etag"]
 
 
 def hash_contents(path: Path, size: int) -> str:
-    """A huge file must be sparse. Its hash covers the blocks that are not zero, with their offsets."""
+    """Hashes a file. A huge file must be sparse: only its nonzero blocks are hashed, with their offsets."""
     if size <= HASHED_BYTES_MAX:
         return hashlib.sha256(path.read_bytes()).hexdigest()[:16]
     digest = hashlib.sha256()
@@ -123,7 +123,7 @@ def finish_operation(words: list[str], wanted: Listing, found: Listing) -> None:
 
 
 def differences(wanted: Listing, found: Listing) -> Iterator[str]:
-    """Scheduled snapshots may be added, because the schedule continues."""
+    """Yields a line for each difference. New scheduled snapshots are allowed, because the schedule continues."""
     for path in sorted(wanted.keys() | found.keys()):
         if path not in found:
             yield f"{path}: is missing"

@@ -61,7 +61,8 @@ write_0.4.1() {
     echo "last" >>links/two # This entry is only in the log.
 }
 
-# The rows that came with 0.8.0. This shell keeps a lock, and its mount an ephemeral file.
+# Writes the kinds of rows that 0.8.0 introduced. Afterwards this shell holds a lock, and its mount owns an ephemeral
+# file.
 write_later_files() {
     chmod 751 .
     mkdir later

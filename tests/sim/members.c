@@ -245,7 +245,7 @@ static bool known_to(const struct ctrl_view *v, const struct manifest_replica *r
     return false;
 }
 
-/* True for a copy that was removed in its absence, and must stay because its group has no second voter (P152). */
+/* True for a copy that was removed while unreachable, and must stay because its group has no second voter (P152). */
 static bool is_last_spare(const struct sim *s, const struct ctrl_view *v, const struct manifest_replica *r)
 {
     struct ctrl_group g;
@@ -426,8 +426,8 @@ static bool is_kept(const struct sim_machine *machine, uint64_t member)
     return false;
 }
 
-/* Nobody deletes what its group still counts on. A kept copy goes only if its group has had two voters without it
- * (P152), unless the administrator of a scenario discards it. */
+/* Fails the run if a node deletes a replica that its group still needs. A kept copy may be deleted only after its group
+ * has had two voters without it (P152), or if the administrator of a scenario discards it. */
 void members_check_delete(struct sim *s, const struct sim_machine *machine, const struct sim_stored *st)
 {
     const uint64_t gid = st->gid, incarnation = st->incarnation, member = st->member;

@@ -1,8 +1,8 @@
-/* Preloaded into a node, this holds a chosen write to a log indefinitely. That replica then stops before a known entry,
+/* Preloaded into a node, this blocks a chosen log write indefinitely. That replica then stops before a known entry,
  * while the node's other replicas continue.
  *
- * A hold is a file in the directory $RGKV_HOLDS, named after the group. It contains `N TEXT`: the Nth write that has
- * TEXT is held, counting from the creation of the file. The file is removed when the write is held. */
+ * A hold is a file in the directory $RGKV_HOLDS, named after the group. It contains `N TEXT`: the Nth write that
+ * contains TEXT blocks, counting from the creation of the file, and the file is then removed. N is a single digit. */
 #include <dlfcn.h>
 #include <limits.h>
 #include <stdbool.h>

@@ -7,8 +7,9 @@
 #     cluster      three nodes that were killed with unequal logs, during a move and during renames between shards
 #     recovered    the same, in a cluster that had lost two machines and was recovered on the third
 #
-# archive-layout-lib.sh lists the files of an archive. The archive is written only if the release's own libraries find
-# that state in the logs. A busy machine can spoil a recording, because the controller aborts the move after 10 seconds.
+# archive-layout-lib.sh lists the files of an archive. The archive is written only if a replay of the logs, with the
+# release's own libraries, confirms the state described above. A busy machine can spoil a recording, because the
+# controller aborts the move after 10 seconds.
 [ $# = 3 ] || { echo "usage: $0 embedded|cluster|recovered VERSION DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
 if [ -z "${RGKV_RECORDING:-}" ]; then
     RGKV_RECORDING=1 exec unshare --uts --net --mount --propagation private --pid --fork --kill-child --mount-proc \
@@ -219,7 +220,8 @@ place_shards() {
 # name_in SHARD PREFIX: prints a top-level name of that shard.
 name_in() { "$builddir/key_shard" "$shards" "$2"{1..50} | awk -v shard="$1" '$1 == shard { print $2; exit }'; }
 
-# The shard that moves is larger than one piece, and has the text `held-piece` in its middle.
+# Writes the files that will be moved or renamed at the kill. The moving shard is larger than one piece of a move, and
+# has the text `held-piece` in its middle.
 write_travellers() {
     mkdir "$moving" "$target" "$source" "$tree" "$tree/held-tree" "$tree/held-tree/inner"
     { yes first half | head -c 1500000; echo held-piece; yes second half | head -c 1500000; } >"$moving/large"
@@ -236,7 +238,8 @@ await_hold() { wait_until 8 test ! -e "$work/holds$1/$2" || die "node $1 has not
 
 has_logged() { grep -rqaF "$2" "$work/node$1"/replicas/101-*/wal; } # NODE TEXT
 
-# hold_rename NODE GROUP FROM TO: the source's log has the name twice, in the request and in the entry that ends it.
+# hold_rename NODE GROUP FROM TO: starts a rename, and blocks its last entry in the source's log. That entry is the
+# second one with the name, after the request.
 hold_rename() {
     hold "$1" "$2" 2 "${3##*/}"
     python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$m/$3" "$m/$4" 2>/dev/null &

@@ -1,6 +1,6 @@
 /* replay-log NSHARDS WAL_DIRECTORY: applies a replica's whole log to an empty table, and prints the result.
  *
- *     log first=1 last=412 term=3          the extent of the log; no other line follows unless it begins at 1
+ *     log first=1 last=412 term=3          the log's range; a compacted log (first > 1) prints only this line
  *     format 39                            each logged format
  *     shard 2 importing epoch=3 rows=17    the unfinished moves and renames after the last entry
  *     hashes results=… table=…             of the results of all entries, and of all rows

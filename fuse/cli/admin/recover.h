@@ -7,8 +7,8 @@
 
 bool recover_is_service_dir(const char *dir); /* True for any path to the data directory of the service rgkvd. */
 int recover_local(const struct invocation *in, const char *dir); /* Returns the exit code. */
-/* Makes a private store below `dir` for each old copy in the data directory `data`, or with `all` for each copy
- * of files. Returns the exit code. */
+/* Makes a private store below `dir` for each old copy in the data directory `data`. With `all` it does so for the
+ * current copies too. The controller's copies are left out. Returns the exit code. */
 int recover_export(const char *data, const char *dir, bool all);
 
 /* Prints the question, and reads one line without its newline. False: there is no terminal, or no answer. */

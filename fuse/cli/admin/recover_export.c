@@ -1,6 +1,6 @@
-/* `rgkvfs recover --export`: makes the files of old copies readable (P146).
+/* `rgkvfs recover --export`: makes the files of old copies readable (P146), and with --all those of current copies.
  *
- * Each old copy is duplicated into its own private store (fuse/mount/embedded.h). The store's manifest says that all
+ * Each such copy is duplicated into its own private store (fuse/mount/embedded.h). The store's manifest says that all
  * other nodes are lost, and names a blank controller. At the first mount the copy therefore continues alone, and the
  * controller adopts it, as in any recovery (P34). The store has a new cluster secret and knows no address, so it cannot
  * disturb the real cluster. The node's own directory is only read, and the node may keep running. */
@@ -98,7 +98,7 @@ static enum rgkv_err write_keys(struct old_store *x, struct buf *why)
     return err;
 }
 
-/* Returns a hash of the names, sizes and times of all files below `dir`. */
+/* Returns a stamp: a hash of the name, inode number, size and mtime of each file below `dir`. */
 static uint64_t tree_stamp(const char *dir)
 {
     FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -114,7 +114,7 @@ static uint64_t tree_stamp(const char *dir)
     return sum;
 }
 
-/* Waits until no file below `dir` has changed for a second, or for SETTLE_S_MAX. Returns the last stamp. */
+/* Waits until no file below `dir` has changed for a second, but at most SETTLE_S_MAX. Returns the last stamp. */
 static uint64_t wait_until_settled(const char *dir, uint64_t stamp)
 {
     for (unsigned s = 0; s < SETTLE_S_MAX; s++) {
@@ -126,9 +126,9 @@ static uint64_t wait_until_settled(const char *dir, uint64_t stamp)
     return stamp;
 }
 
-/* Duplicates the old copy into `replicas`, a new directory of the draft. A node opens its old copies at each start,
- * which replaces files of their tables, and may compact them. A duplicate from that time can mix two states even if cp
- * succeeds, so only an attempt during which no file has changed counts. */
+/* Duplicates the copy into `replicas`, a new directory of the draft, and starts over if a file changes meanwhile. Even
+ * an old copy can change: a starting node opens it, which replaces files of its table and may compact the table. The
+ * duplicate could then mix two states although cp succeeds. */
 static enum rgkv_err duplicate_files(struct old_store *x, const char *replicas, struct buf *why)
 {
     const char *from = path_of(&x->source), *draft = path_of(&x->draft);
@@ -199,7 +199,7 @@ static void print_mount_command(struct old_store *x)
     buf_release(&quoted);
 }
 
-/* Selects the replica, and returns true if it is a copy of files that the node has not deleted yet. */
+/* Selects the replica, and returns true if it stores files, unlike the controller's, and is not yet deleted. */
 static bool select_copy(struct old_store *x, const struct manifest_replica *r, const char *dir)
 {
     char name[64];

@@ -130,8 +130,8 @@ static enum rgkv_err keep_present(const struct journal *j, char ret_name[static 
 
 /* ---- checks, and the root's own rights ---- */
 
-/* True if any program has a lock on the file. A file that cannot be opened has none. The test's own lock is released
- * explicitly, because the kernel reports a close in the background, and an unmount may drop that report. */
+/* True if any program has a lock on the file. A file that cannot be opened has none. The probe takes a flock, and
+ * unlocks it explicitly: after close(2) the kernel sends RELEASE in the background, and an unmount may drop that. */
 static bool is_locked(const char *name)
 {
     struct flock range = {.l_type = F_WRLCK};
@@ -286,8 +286,9 @@ static enum rgkv_err undo(struct run *r, const struct names *files, struct buf *
 
 /* ---- the mount ---- */
 
-/* Unmounts after work that has ended with `err`, and returns the result of both. It also does so after a refusal: a
- * killed mount would keep the files that it has tested for locks, and the next attempt would find them in use. */
+/* Unmounts cleanly if the work has succeeded, or was refused with BUSY. Returns `err`, the work's result, or else the
+ * error of the unmount. If the mount were killed after a refusal, it would keep its hold on the files that it has
+ * probed for locks, and the next attempt would find them in use. */
 static enum rgkv_err finish_mount(struct private_mount *m, enum rgkv_err err, struct buf *why)
 {
     if (err != RGKV_BUSY)

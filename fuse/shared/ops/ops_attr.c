@@ -45,8 +45,9 @@ static void reply_with_timeout(struct call *c, const struct stat *st)
     timeouts_replied(m);
 }
 
-/* Fails a GETATTR that got no attributes. When the kernel checks modes, it sends one within the open(2) that has just
- * created the file, and that open fails with it. The creator must therefore not be told that nothing was changed. */
+/* Replies to a GETATTR that has failed. If the kernel checks permissions, it sends a GETATTR within the open(2) that
+ * has just created the file, and the open returns the GETATTR's error. If the cluster has not replied, the creating
+ * thread therefore gets UNKNOWN, because the usual error would mean that nothing was changed. */
 static void reply_failure(struct call *c, const struct client_effect *e)
 {
     bool is_unanswered = e->err == RGKV_CANCELLED || rgkv_err_errno(e->err) == EHOSTDOWN;

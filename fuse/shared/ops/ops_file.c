@@ -133,8 +133,8 @@ static void open_done(struct call *call, const struct client_effect *e)
     }
 }
 
-/* A lost block near the beginning of the file must not keep programs from reading the rest, or from overwriting that
- * block. So the open is repeated without asking for bytes. */
+/* Handles the reply to an open's GET, which prefetches the beginning of the file. If a block there is lost, the GET is
+ * repeated for the attributes alone, so that programs can still read the other blocks, or overwrite the lost one. */
 static void open_fetched(struct call *call, const struct client_effect *e)
 {
     if (e->err == RGKV_DAMAGED)

@@ -92,9 +92,10 @@ static void begin_reported(struct plan_round *r)
 
 /* ---- groups and members that the controller has missed ---- */
 
-/* True if another history than the one that the controller's survivor continues has given the number of a known group
- * to the replica's group. Incarnations of two histories do not tell which group has replaced the other. A survivor with
- * an empty log has no history, and a clock id does not show in incarnations. */
+/* True if the replica's group has the number of a known group, but was not founded in the history that the controller's
+ * survivor continues. Such a group is not adopted, because incarnations of two histories do not tell which group is
+ * newer. Returns false if that history cannot be recognised: a survivor with an empty log has none, and an incarnation
+ * does not contain a clock id (P151). */
 static bool is_namesake(const struct ctrl_view *v, const struct ctrl_report_replica *replica)
 {
     const struct ctrl_group *g = ctrl_view_group(v, replica->gid);
@@ -104,7 +105,7 @@ static bool is_namesake(const struct ctrl_view *v, const struct ctrl_report_repl
     return g && g->incarnation != replica->incarnation && !history_has_founded(fork->parent, replica->incarnation);
 }
 
-/* True if some member has yet to be adopted. */
+/* Proposes CTRL_ADOPT for each reported member that the controller has missed. True if there is such a member. */
 static bool adopt_members(struct plan_round *r)
 {
     bool due = false;
@@ -156,8 +157,8 @@ static bool is_better(struct copy a, struct copy b)
     return a.gid && (!b.gid || (a.epoch > b.epoch && !MUTANT(lost_any_copy)));
 }
 
-/* True if no silent group can have a better copy. Another history may have revived a copy that a group other than the
- * holder serves, so that copy waits for the comparison with the holder's. */
+/* True if no group that has yet to report can have a better copy than `c`. A served copy normally qualifies. But if it
+ * was revived, and its group is not the holder, it may be from another history, so it awaits the holder's report. */
 static bool is_newest(const struct ctrl_view *v, const struct ctrl_shard *s, struct copy c)
 {
     if (c.state == KV_SERVING)
@@ -165,8 +166,9 @@ static bool is_newest(const struct ctrl_view *v, const struct ctrl_shard *s, str
     return !v->recovery.running && c.gid && c.gid == s->holder && c.epoch >= s->epoch;
 }
 
-/* Returns a new epoch for a shard whose known copies have at most `epoch`. A group imports a shard only above the epoch
- * at which it has dropped that shard, and an unknown history may have used more epochs than the margin covers. */
+/* Returns a new epoch for a shard whose known copies have at most `epoch`. After a recovery of the controller, the
+ * result also exceeds each epoch at which a group has dropped a shard, because the group imports that shard only at a
+ * higher one. An unknown history may have used more epochs than LOST_EPOCHS_MAX covers. */
 static uint64_t next_epoch(const struct plan_round *r, uint64_t epoch)
 {
     if (!r->v->recovery.running)
@@ -177,7 +179,7 @@ static uint64_t next_epoch(const struct plan_round *r, uint64_t epoch)
     return epoch + 1;
 }
 
-/* Places the shard with the best copy that continues its holder's. */
+/* Assigns the shard to the group with the best copy, among the holder's copy and its descendants. */
 static void place(struct plan_round *r, uint32_t shard, const bool *reliable, bool all_reported)
 {
     const struct ctrl_shard *s = &r->v->shards[shard];
@@ -207,7 +209,8 @@ static void place(struct plan_round *r, uint32_t shard, const bool *reliable, bo
 
 /* ---- rivals ---- */
 
-/* True if the shard's holder may lack changes of this copy. An empty shard that waits for its first holder has none. */
+/* True if `c` may have changes that the holder's copy `held` lacks. An empty copy that is prepared for the shard's
+ * first holder has no changes, so it is no rival. */
 static bool is_rival(const struct ctrl_shard *s, struct copy held, struct copy c)
 {
     const bool is_arriving = !s->holder && c.gid == s->target && c.state == KV_PREPARED && c.epoch == s->epoch;
@@ -234,7 +237,8 @@ bool plan_recovery_next_rival(const struct ctrl_plan *p, const struct ctrl_view 
     return false;
 }
 
-/* A group obeys only an epoch above that of its copy, and another history may have used higher ones than this. */
+/* True if the rival's epoch is at least the shard's epoch in the view, which another history can cause. The rival's
+ * group then ignores the view, because it obeys only an epoch above that of its copy. */
 static bool outranks_placement(const struct ctrl_view *v, const struct plan_rival *at)
 {
     return copy_of(at->gid, at->copy).epoch >= v->shards[at->copy->shard].epoch;

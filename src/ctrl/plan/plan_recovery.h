@@ -19,7 +19,8 @@ struct plan_rival { /* {0} is before the first. */
     const struct ctrl_report_shard *copy;
     unsigned group_at, shard_at;
 };
-/* Visits the rivals. The result is reliable once all groups have reported, and no shard is in doubt. */
+/* Advances the iterator `at` to the next rival, or returns false if none is left. The result is reliable once all
+ * groups have reported, and no shard is in doubt. */
 bool plan_recovery_next_rival(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us,
                               struct plan_rival *at);
 /* True if only rivals keep the recovery from ending, and none of them is served any more. */

@@ -90,7 +90,7 @@ struct kv_span value_read(struct overlay *o, uint32_t shard, const struct meta *
                           uint64_t len, struct buf *out);
 /* The same for a command. Before FORMAT_HISTORIES it reports no lost bytes, because older members see none. */
 struct kv_span value_read_for_command(const struct value *v, uint64_t offset, uint64_t len, struct buf *out);
-/* True if the tail can hold a result of `size` bytes that keeps the first `kept` bytes. A tail has no lost bytes. */
+/* True if a value of `size` bytes fits into the tail, and its first `kept` bytes, which stay, include no lost byte. */
 bool value_fits_tail(const struct value *v, uint64_t size, uint64_t kept);
 
 /* ---- sparse.c: holes (FORMAT_LARGE) ---- */

@@ -253,7 +253,8 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
     len = MIN(len, m->attr.size - offset);
     const size_t before = out->len;
     if (value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out).to) {
-        out->len = before; /* A result, and no error of the table: each member has the same lost bytes (P135). */
+        /* This is an ordinary reply, not a table error, because all members have the same lost bytes (P135). */
+        out->len = before;
         return RGKV_DAMAGED;
     }
     r->more = offset + len < m->attr.size;

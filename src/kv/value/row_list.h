@@ -40,7 +40,7 @@ struct chunk_write {
     uint32_t head, len;   /* As if the write were a single data row. */
     uint32_t slice_bytes; /* At most SLICE_BYTES, at least REWRITE_SLICE_BYTES. */
 
-    struct chunk_span lost; /* These bytes get slices of their own, with DATA_IS_LOST. Needs SLICE_BYTES. */
+    struct chunk_span lost; /* Gets its own slices, with DATA_IS_LOST. Needs slice_bytes == SLICE_BYTES. */
 };
 
 bool row_list_decode(struct bytes value, struct row_list *ret_l); /* False: it is malformed. */

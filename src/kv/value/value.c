@@ -18,8 +18,8 @@
  *
  * Since FORMAT_LARGE the hole map hides them instead (holes.h), and the first row in a hole hides all older ones.
  *
- * Lost bytes (P135) stay lost until a write replaces them. A rewrite keeps only one span of them for each chunk, so it
- * also gives up any bytes that were written between two lost parts. */
+ * Lost bytes (P135) stay lost until a write replaces them. The rewrite of a chunk tracks them as a single span, so
+ * any bytes that were written between two lost parts of that chunk become lost too. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 #include "kv/pin/pins.h"
@@ -207,7 +207,7 @@ static uint32_t chunk_bytes(const struct value *v, uint32_t chunk)
     return v->meta->attr.size <= start ? 0 : (uint32_t)MIN(v->meta->attr.size - start, CHUNK);
 }
 
-/* Puts the bytes into k->chunk, and shortens the span of its lost bytes if they replace an end of that span. */
+/* Copies `bytes` into k->chunk at `from`. If they overwrite either end of the span `lost`, that span shrinks. */
 static void rewrite_put(struct value *v, uint32_t from, struct bytes bytes, struct chunk_span *lost)
 {
     const uint32_t to = from + (uint32_t)bytes.len;

@@ -11,10 +11,12 @@
  *   h ≠ us, and our recovery has ended          suspended, e > ep                   discard(e)
  *   h ≠ us, and a recovery runs                 serving, e > ep                     freeze(e)        (P151)
  *
- * While a recovery runs, no complete copy is dropped or overwritten by an import, because it may be a rival (P151).
+ * From FORMAT_HISTORIES on, no complete copy is dropped, or overwritten by an import, while a recovery runs, because
+ * the copy may be a rival (P151).
  *
- * And when the destination asks (MSG_PULL at the epoch e of the view's move) and we serve at ep < e: copy(e), and once only
- * little is left freeze(e) (P16, kv/move/copy.c). Its first question waits here until the view or the entry that it needs has come.
+ * When the destination sends MSG_PULL at the epoch e of the view's move, and we serve at ep < e, the leader logs
+ * copy(e), and freeze(e) once little is left (P16, kv/move/copy.c). The destination's first request waits here until
+ * the view or the entry that it needs has arrived.
  * A destination that cannot take a piece reports that, and the controller aborts the move at once. The next attempt freezes the shard only
  * after the destination has taken a first copy of it.
  * All of it is level-triggered: the same view gives the same command until the state has changed; apply decides (P11, P17). */
@@ -66,8 +68,8 @@ static bool discard(struct node *n, struct replica *r, uint32_t s, const struct 
     return true;
 }
 
-/* A new leader may have pieces in its log that it has not applied. If it asked for them again, the end of the new answer would be applied
- * to the older pieces. */
+/* True if the leader has applied all entries of earlier terms. Until then its log may contain unapplied pieces of a
+ * shard. If it requested them again, the end of the new reply would be applied to the older pieces. */
 static bool knows_what_came(const struct replica *r)
 {
     struct raft_status s;
@@ -75,8 +77,9 @@ static bool knows_what_came(const struct replica *r)
     return raft_term_at(r->raft, r->applied.index) == s.term;
 }
 
-/* Keeps a complete copy of another group's shard while a recovery runs. Only another history can have left such a copy
- * serving, and the mounts of that history must not write to it any more. */
+/* Keeps a complete copy of another group's shard while a recovery runs, and freezes the copy if it is still served.
+ * Only another history can have left it served, and the mounts of that history must not write to it any more. Returns
+ * true while the freeze is pending. */
 static bool keep_for_recovery(struct node *n, struct replica *r, uint32_t s, const struct ctrl_shard *v,
                               const struct kv_shard_status *st)
 {

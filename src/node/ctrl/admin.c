@@ -139,8 +139,8 @@ static enum rgkv_err check_repair(const struct node *n, const struct replica *r,
     return err;
 }
 
-/* Lets the user give up rivals only while the recovery waits for nothing else. As in check_gone(), a refusal needs all
- * of the log. */
+/* Refuses a command that discards rivals, unless the recovery waits for nothing else. As in check_gone(), the refusal
+ * is final only once the whole log is applied, because the log may contain an earlier copy of the request. */
 static enum rgkv_err check_rivals(const struct node *n, const struct replica *r, const struct ctrl_command *c,
                                   struct ctrl_result *result)
 {

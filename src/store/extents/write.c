@@ -100,7 +100,7 @@ static bool candidate_of(const struct extent_table *t, const struct write *w, si
     struct reader value = reader_of(c->kind == TABLE_PUT ? c->value : BYTES_EMPTY);
     const uint32_t head = read_le32(&value);
     const struct bytes data = value.rest;
-    if (head & DATA_IS_LOST) /* A mount reads an extent without seeing the row's head. */
+    if (head & DATA_IS_LOST) /* Keep it in the table: a mount that reads an extent would not see the flag. */
         return false;
     if (data.len < t->o.sizes.row_bytes_min || data.len > VALUE_CHUNK_BYTES || head & EXTENT_FLAG ||
         !extent_key_fits(c->key) || !looks_incompressible(data))

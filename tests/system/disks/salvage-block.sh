@@ -43,7 +43,7 @@ differing_chunks() {
     cmp -l "$2" "$work/rescued" 2>&1 | awk '{ print int(($1 - 1) / 65536) }' | uniq
 }
 
-# check_lost PLACE DIRECTORY [FILE]: of each file that has lost a block, exactly that block cannot be read.
+# check_lost PLACE DIRECTORY [FILE]: checks that only the lost block is unreadable, in FILE and in `head`.
 check_lost() {
     local file=$2/${3:-written}
     check_errno EIO "$1: a lost block cannot be read" md5sum "$file"
@@ -61,7 +61,8 @@ overwrite() {
 shard_of() { getfattr --absolute-names --only-values -n user.rgkv.shard "$1"; }
 rename() { python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$@"; }
 
-# The cluster has no other lost block, so its shards can move.
+# Checks lost blocks in a clone, a snapshot, a rename, a moved shard and a transaction. The shards can move only because
+# the cluster has given up all its bad blocks.
 check_lost_everywhere() {
     local other value
     must cp "$m/shared/written" "$m/shared/clone"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A recovery deletes no copy of a shard that another history has changed (P151). Node 1 is recovered, moves a shard to
-# each of two groups on node 4, and dies. Both histories know group 102, but only that one knows group 103. The nodes 2
-# and 3 know nothing of all that, and write to the same shards. Then node 2 is recovered while node 4 answers.
+# each of two groups on node 4, and dies. Both histories know group 102, but only node 1's history knows group 103.
+# Nodes 2 and 3 miss all that, and write to the same shards. Then node 2 is recovered while node 4 is reachable.
 . "${top_srcdir:-.}/tests/lib/recover-lib.sh" || exit 1
 limit 300
 nodes_start 4 3 8

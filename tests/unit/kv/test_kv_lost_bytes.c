@@ -68,7 +68,7 @@ static void only_a_read_that_includes_a_lost_byte_fails(void **state)
     rig_free(r);
 }
 
-/* So many writes make the store rewrite the chunk several times. */
+/* The number of writes is high enough to make the store rewrite the chunk several times. */
 static void small_writes_from_both_ends_repair_exactly_their_bytes(void **state)
 {
     struct rig *r = with_lost_chunk(rig_new(1), 1);
