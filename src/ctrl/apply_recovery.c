@@ -276,7 +276,7 @@ static void give_up_rivals(struct ctrl *c, const struct ctrl_command *k, struct 
 {
     struct ctrl_group g;
     if (k->epoch != ctrl_recovery_version(&c->view) || !ctrl_recovery_runs(&c->view)) {
-        ctrl_refuse(r, RGKV_STALE, "no running recovery has this number: .ctrl/status has the current command");
+        ctrl_refuse(r, RGKV_STALE, "no running recovery has this number: .ctrl/status shows the current command");
         return;
     }
     r->config_num = c->config.num;

@@ -170,7 +170,7 @@ static void note_salvage(struct manifest *m, struct buf *out)
                "A group without another voter then continues, and the changes that were cut off are lost for "
                "ever.\nAny other group fetches those changes from its other members.\n");
     if (m->format >= FORMAT_MENDING)
-        buf_printf(out, "If a change in the log of an only voter needs a lost block, that block is given up.\n"
+        buf_printf(out, "If a change in the log of a sole voter needs a lost block, that block is given up.\n"
                         "Reading it then fails until it is overwritten.\n");
     if (m->format < FORMAT_BAD_DISKS)
         buf_printf(out, "Until all nodes run release %s, this works only for damage at the end of a log.\n",

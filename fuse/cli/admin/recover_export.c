@@ -143,8 +143,8 @@ static enum rgkv_err duplicate_files(struct old_store *x, const char *replicas, 
             return RGKV_OK;
         if (after == before || attempt == ATTEMPTS_MAX || !PROGRAM_RUN(PROGRAM_LOUD, "rm", "-r", "--", replicas))
             return FAILURE(why, RGKV_IO, "%s %s. Remove %s before you try again", from,
-                           after == before ? "cannot be copied" : "keeps changing", draft);
-        printf("The node has changed files of that copy meanwhile. Duplicating it again...\n");
+                           after == before ? "cannot be copied" : "keeps changing, so stop its node", draft);
+        printf("The node changed that copy while it was being duplicated. Duplicating it again...\n");
         fflush(stdout);
         before = wait_until_settled(from, after);
     }

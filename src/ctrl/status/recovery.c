@@ -64,7 +64,7 @@ static void judge_rivals(struct status *s)
             buf_printf(&p->detail, " and more");
     }
     buf_printf(&p->detail, ". Such a copy may have files that the mounts do not show. Until it is discarded, the "
-                           "recovery does not end, and lost copies may not be replaced.");
+                           "recovery does not end, and the cluster may be unable to replace lost copies.");
     remedy_add(p, REMEDY_INSPECT, NULL, "To read a rival copy, see \"A shard has a rival\" in rgkv-recovery(7).");
     struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "If you need nothing from the rival copies, delete them.");
     r->loses_data = true;
