@@ -214,7 +214,9 @@ static void recover_alone(struct node *n, struct replica *r)
     unsigned votes = surviving_voters(n, r, c);
     if (votes || !raft_lacks_entries(r->raft)) /* A member that has lost entries votes only for others. */
         votes += raft_config_has_voter(c, r->desc.member);
-    if ((votes * 2 > raft_config_voters(c) && !r->order.is_chosen) || !raft_config_member(c, r->desc.member)) {
+    /* An old copy needs a new history even if it is its own quorum, because its group may have continued elsewhere. */
+    const bool just_resumes = votes * 2 > raft_config_voters(c) && !r->order.is_chosen && !r->desc.old;
+    if (just_resumes || !raft_config_member(c, r->desc.member)) {
         lifecycle_end_recovery(n, r);
         return;
     }

@@ -54,6 +54,7 @@ static void make_manifest(const struct old_store *x, struct manifest *m)
     m->replicas[0] = (struct manifest_replica){.member = self.id, .nshards = x->copy->nshards, .blank = true};
     m->replicas[0].founding = (struct raft_config){.n = 1, .members = {self}};
     m->replicas[1] = *x->copy;
+    m->replicas[1].old = true; /* Even a sole voter then drops its learners, and so never contacts their nodes. */
     m->replicas[1].kept = false;
     m->replicas[1].salvages = m->format >= FORMAT_BAD_DISKS;
     m->replicas[0].alone = m->replicas[1].alone = true;
