@@ -54,6 +54,8 @@ check_same "and it works" "$(cat "$work/a/greeting")" hello
 
 # ---- the same as commands ----
 says() { [ "$(cd "$work/a" && "$rgkvfs" "${@:2}" 2>&1)" = "$1" ]; }
+# The last lines of health change until all nodes have reported the new group, so two earlier reads could differ.
+check "the controller knows all three copies" wait_until 10 grep -qx "survives 101 1" "$c/health"
 check "health, from inside the mount" says "$(cat "$c/health")" health
 for word in status health nodes shards moves settled join leave move umount; do
     check "--$word names the command" grep -q "rgkvfs $word;" <("$rgkvfs" "--$word" 2>&1)
