@@ -23,14 +23,19 @@ def opened(a, b, value, flags):
 
 @case
 def writes_at_the_position_follow_each_other_or_fail(a, b):
-    for flags in 0, IOSQE_ASYNC:
-        ring, fd = opened(a, b, b"", os.O_WRONLY | os.O_TRUNC)
-        results = [ring.write(fd, word, POSITION, flags) for word in (b"one", b"two", b"six")]
-        os.close(fd)
-        if position_works: wanted = [3, 3, 3], b"onetwosix"
-        elif sees_callers: wanted = [REFUSED] * 3, b""
-        else: wanted = [3, REFUSED, REFUSED], b"one"
-        equal((results, read(f"{b}/f")), wanted)
+    for old in b"", b".........":
+        for flags in 0, IOSQE_ASYNC:
+            ring, fd = opened(a, b, old, os.O_WRONLY if old else os.O_WRONLY | os.O_TRUNC)
+            results = [ring.write(fd, b"one", POSITION, flags)]
+            # Some kernels that lose the position inside a file do advance it after a write that extends the file.
+            advanced = not old and os.lseek(fd, 0, os.SEEK_CUR) == 3
+            results += [ring.write(fd, word, POSITION, flags) for word in (b"two", b"six")]
+            os.close(fd)
+            if position_works: wanted = [3, 3, 3], b"onetwosix"
+            elif sees_callers: wanted = [REFUSED] * 3, old
+            elif advanced: wanted = [3, 3, 3], b"onetwosix"
+            else: wanted = [3, REFUSED, REFUSED], b"one" + old[3:]
+            equal((results, read(f"{b}/f")), wanted)
 
 @case
 def reads_at_the_position_follow_each_other_or_fail(a, b):
