@@ -2,9 +2,9 @@
 # src/README.md draws the layers, and tests/source/check-layers.sh keeps them.
 
 AM_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir) -D_GNU_SOURCE
-AM_CFLAGS = -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
-	-Werror=implicit-function-declaration -Werror=incompatible-pointer-types -Werror=int-conversion -Werror=switch \
-	-Wno-unused-parameter -Wno-missing-field-initializers $(CHAR_CFLAGS) $(COPY_CFLAGS) $(SANITIZER_CFLAGS)
+AM_CFLAGS = -std=gnu23 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
+	-Werror=switch -Wno-unused-parameter -Wno-missing-field-initializers \
+	$(UNION_CFLAGS) $(CHAR_CFLAGS) $(COPY_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 # Automake's default is "cru". An ar that writes no time stamps warns about the "u" for each library.
 ARFLAGS = cr

@@ -3,6 +3,7 @@ AC_CONFIG_AUX_DIR([.build-aux])
 AC_CONFIG_SRCDIR([src/raft/raft.h])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects no-dist-gzip dist-xz -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
+AS_IF([test -z "$CC"], [CC=$(sh "$srcdir/fuse/compiler.sh")])
 AC_PROG_CC
 AC_USE_SYSTEM_EXTENSIONS
 
@@ -10,12 +11,15 @@ AC_USE_SYSTEM_EXTENSIONS
 AC_DEFUN([RGKV_REQUIRE],
   [AC_MSG_CHECKING([for $1])
    AC_LINK_IFELSE([AC_LANG_PROGRAM([$2], [$3])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no]); AC_MSG_ERROR([$4])])])
+RGKV_REQUIRE([GCC 16 or clang 22], [[
+@%:@if __GNUC__ < 16 && __clang_major__ < 22
+@%:@error
+@%:@endif]], [],
+  [rgkvfs needs GCC 16 or clang 22, or a later one: it is written in C23. Put one in PATH, or name it with CC=])
 RGKV_REQUIRE([Linux], [], [[(void)__linux__;]],
   [rgkvfs needs Linux: it uses that kernel's FUSE protocol, /proc and mount calls])
 RGKV_REQUIRE([64 bits], [], [[_Static_assert(__SIZEOF_POINTER__ == 8, "");]],
   [rgkvfs needs a 64-bit system, such as x86-64 or arm64: the compiler builds for 32 bits])
-RGKV_REQUIRE([__int128], [], [[volatile unsigned __int128 n = 1; return n >> 64;]],
-  [rgkvfs needs a compiler with __int128, such as gcc or clang])
 RGKV_REQUIRE([glibc 2.36], [[@%:@include <features.h>]], [[_Static_assert(__GLIBC_PREREQ(2, 36), "");]],
   [rgkvfs needs glibc 2.36 or later, as Debian 12 has: it calls arc4random and close_range])
 RGKV_REQUIRE([the headers of Linux 5.17], [[@%:@include <linux/version.h>]],
@@ -89,6 +93,10 @@ given_CFLAGS=$CFLAGS
 CFLAGS="$CFLAGS -Werror -mstringop-strategy=libcall"
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM()], [AC_SUBST([COPY_CFLAGS], [-mstringop-strategy=libcall])])
 CFLAGS=$given_CFLAGS
+
+# The code expects that an initializer which names one member of a union zeroes the rest of that union. clang always
+# does that, but GCC needs an option.
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([], [[(void)__clang__;]])], [], [AC_SUBST([UNION_CFLAGS], [-fzero-init-padding-bits=unions])])
 
 # Replicas on different processors must parse and compare text alike, and on arm64 `char` is unsigned.
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert((char)-1 < 0, "");]])], [], [AC_SUBST([CHAR_CFLAGS], [-fsigned-char])])

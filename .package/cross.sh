@@ -21,6 +21,8 @@ aarch64) processor=x86_64 architecture=amd64 ;;
 esac
 triplet=$processor-linux-gnu
 root=$cross/sysroot
+# Debian's cross GCC is too old for C23. So clang compiles, and uses only the linker and the libgcc of that toolchain.
+compiler="clang-22 --target=$triplet --gcc-toolchain=/usr -Qunused-arguments"
 libraries=(libc6-dev libfuse3-dev libuv1-dev libtpl-dev librocksdb-dev uthash-dev libxxhash-dev libssl-dev
     libjansson-dev libmicrohttpd-dev libnghttp2-dev libprotobuf-c-dev libcmocka-dev)
 
@@ -63,19 +65,20 @@ update_sysroot() {
 configure() {
     local root=../sysroot
     echo "progress: configuring for $architecture"
-    "$source/configure" -q --host=$triplet CC="$triplet-gcc --sysroot=$root -Wl,-rpath-link,$root/usr/lib/$triplet" \
+    "$source/configure" -q --host=$triplet CC="$compiler --sysroot=$root -Wl,-rpath-link,$root/usr/lib/$triplet" \
         PKG_CONFIG="env PKG_CONFIG_SYSROOT_DIR=$root pkg-config" \
         PKG_CONFIG_LIBDIR="$root/usr/lib/$triplet/pkgconfig:$root/usr/share/pkgconfig" "$@"
 }
 
-command -v $triplet-gcc >/dev/null ||
-    fail "The cross compiler $triplet-gcc is missing. As root, run: sh tests/packages.sh --cross"
+for tool in clang-22 $triplet-gcc; do
+    command -v "$tool" >/dev/null || fail "The cross build needs $tool. As root, run: sh tests/packages.sh --cross"
+done
 update_sysroot
 mkdir -p "$cross/build" "$output"
 cd "$cross/build"
-if [ ! -e Makefile ] || [ "$(cat options 2>/dev/null)" != "${*:4}" ]; then
+if [ ! -e Makefile ] || [ "$(cat options 2>/dev/null)" != "$compiler ${*:4}" ]; then
     configure "${@:4}"
-    echo "${*:4}" >options
+    echo "$compiler ${*:4}" >options
 fi
 echo "files: $(make -n packed-programs | grep -c '"  CC  ')" # fuse/build.sh shows the progress from such lines.
 make -j"$(nproc)" packed-programs

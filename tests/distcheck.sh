@@ -21,5 +21,5 @@ fi
 options=('TESTS=$(library_tests)' 'DISTCHECK_CONFIGURE_FLAGS=-q --disable-dependency-tracking CFLAGS="-O0 -g0"')
 [ -z "${RGKVFS_FULL:-}" ] || options=('DISTCHECK_CONFIGURE_FLAGS=-q CFLAGS="-O1 -g0"')
 # distcheck packs the sources twice, and the default `xz -e` takes eight times as long.
-$as_user env -i PATH=/usr/bin:/bin HOME="$work" XZ_OPT=-0 sh -c \
+$as_user env -i PATH=/usr/local/bin:/usr/bin:/bin HOME="$work" XZ_OPT=-0 sh -c \
     './configure -q --disable-dependency-tracking && make -s -j"$(nproc)" distcheck "$@"' sh "${options[@]}"

@@ -11,15 +11,17 @@
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
+sh "$(dirname "$0")/../fuse/compiler.sh" >/dev/null && has_compiler=true || has_compiler=false
+$has_compiler || packages="$packages clang-22"
 pack_packages="dpkg-dev patchelf" # for `make deb` and `make bundle`
 driver_packages="libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler" # configure leaves rgkvfs-csi out without them.
 case $(uname -m) in
-aarch64) cross_packages="gcc-x86-64-linux-gnu libc6-dev-amd64-cross" ;;
-*) cross_packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
+aarch64) cross_packages="clang-22 gcc-x86-64-linux-gnu libc6-dev-amd64-cross" ;;
+*) cross_packages="clang-22 gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
 esac
 basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
 test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
- restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck pyflakes3 mypy curl chromium
+ restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy-22 shellcheck pyflakes3 mypy curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static xfsprogs btrfs-progs
  locales qemu-utils qemu-system-x86 python3-tdb tdb-tools mergerfs bindfs"
 case ${1:-} in
@@ -37,9 +39,9 @@ case ${1:-} in
 *) want="$packages $driver_packages $basic_packages $test_packages" ;;
 esac
 if ! command -v apt-get >/dev/null; then
-    command -v gcc >/dev/null && command -v pkg-config >/dev/null && pkg-config --exists fuse3 libuv libxxhash openssl && exit 0
+    $has_compiler && command -v pkg-config >/dev/null && pkg-config --exists fuse3 libuv libxxhash openssl && exit 0
     cat >&2 <<'TEXT'
-There is no apt here. These are needed, with their headers: a C compiler, make, autoconf, automake, pkg-config, libfuse 3.14 or newer
+There is no apt here. These are needed, with their headers: GCC 16 or clang 22, make, autoconf, automake, pkg-config, libfuse 3.14 or newer
 and its fusermount3, libuv 1.44, RocksDB 7.8, OpenSSL 3, xxhash 0.8, uthash, tpl (troydhanson/tpl),
 Jansson 2.14, libmicrohttpd 0.9.75, lowdown; for the CSI driver nghttp2 and protobuf-c; for the tests cmocka 1.1.
 TEXT

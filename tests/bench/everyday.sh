@@ -75,7 +75,7 @@ rgkvfs_start() {
 
 # Every process that starts from now on waits after each sync of the disk that holds $work.
 slow_down_syncs() {
-    ${CC:-cc} -std=gnu17 -D_GNU_SOURCE -O2 -shared -fPIC -o "$work/slow_sync.so" \
+    ${CC:-$(sh "$top_srcdir/fuse/compiler.sh")} -std=gnu23 -D_GNU_SOURCE -O2 -shared -fPIC -o "$work/slow_sync.so" \
         "$top_srcdir/tests/bench/slow_sync.c" -ldl || die "slow_sync.c does not compile"
     SLOW_SYNC_DEVICE=$(stat -c %d "$work")
     export SLOW_SYNC_DEVICE SLOW_SYNC_MS=$commit_delay_ms LD_PRELOAD=$work/slow_sync.so

@@ -34,7 +34,7 @@ shape_links() {
 }
 
 slow_down_syncs() {
-    ${CC:-cc} -std=gnu17 -D_GNU_SOURCE -O2 -shared -fPIC -o "$work/slow_sync.so" \
+    ${CC:-$(sh "$top_srcdir/fuse/compiler.sh")} -std=gnu23 -D_GNU_SOURCE -O2 -shared -fPIC -o "$work/slow_sync.so" \
         "$top_srcdir/tests/bench/slow_sync.c" -ldl || die "slow_sync.c does not compile"
     sed -i "1a export SLOW_SYNC_MS=$SYNC_MS LD_PRELOAD=$work/slow_sync.so" "$rgkvd"
 }

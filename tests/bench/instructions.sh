@@ -27,8 +27,8 @@ node_is_ready() { true; } # The nodes start side by side, since valgrind needs s
 # A client sends a request again after 200 ms of silence, and such copies would be counted. So slow_clock.so slows the
 # client's clock down.
 slowdown=50
-${CC:-cc} -std=gnu17 -D_GNU_SOURCE -O2 -shared -fPIC -DSLOWDOWN=$slowdown -o "$work/slow_clock.so" \
-    "$top_srcdir/tests/bench/slow_clock.c" || die "slow_clock.c does not compile"
+${CC:-$(sh "$top_srcdir/fuse/compiler.sh")} -std=gnu23 -D_GNU_SOURCE -O2 -shared -fPIC -DSLOWDOWN=$slowdown \
+    -o "$work/slow_clock.so" "$top_srcdir/tests/bench/slow_clock.c" || die "slow_clock.c does not compile"
 
 bench() { "${counter[@]}" "$build/tests/bench/rgkv-bench" --controllers "$controllers" --timeout 120 "$@"; }
 

@@ -6,8 +6,8 @@
 #
 # With "merge" in the place of the amount it does not fuzz, but copies the inputs of fuzz-new/NAME that reach new code into the corpus.
 set -eu
-flags="-std=gnu17 -g -O1 -fsanitize=address,undefined -fno-sanitize-recover=undefined -DPACKAGE_VERSION=\"0\" -DSBINDIR=\"/\""
-cc=${CC:-clang}
+flags="-std=gnu23 -g -O1 -fsanitize=address,undefined -fno-sanitize-recover=undefined -DPACKAGE_VERSION=\"0\" -DSBINDIR=\"/\""
+cc=${CC:-clang-22}
 amount=$1
 shift
 

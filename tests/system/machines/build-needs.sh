@@ -27,7 +27,7 @@ lock = open('$1', 'w'); fcntl.lockf(lock, fcntl.LOCK_EX); open('/run/held', 'w')
 
 machines_start 1
 mkdir "$root"/{mirror,clone}
-tar -C "$source" -c fuse/build.sh tests/packages.sh | tar -C "$root/clone" -x
+tar -C "$source" -c fuse/build.sh fuse/compiler.sh tests/packages.sh | tar -C "$root/clone" -x
 echo nothing: >"$root/clone/Makefile"
 rm -rf "$root"/etc/apt/{sources.list,apt.conf}.d/* "$root"/var/lib/apt/lists/*
 echo 'deb [trusted=yes] file:/mirror ./' >"$root/etc/apt/sources.list"

@@ -130,6 +130,28 @@ static void a_secret_spreads_colliding_names_over_a_table(void **state)
     secret_hash_use(NULL);
 }
 
+struct tagged {
+    int kind;
+    union {
+        uint8_t small;
+        uint64_t large[3];
+    };
+};
+
+static void assign_small(struct tagged *t)
+{
+    *t = (struct tagged){.kind = 1, .small = 0};
+}
+
+/* C leaves this open, and GCC does it only with the option that configure adds. */
+static void an_initializer_zeroes_the_rest_of_a_union(void **state)
+{
+    void (*volatile assign)(struct tagged *) = assign_small; /* The compiler must not see the old bytes. */
+    struct tagged t = {.large = {UINT64_MAX, UINT64_MAX, UINT64_MAX}};
+    assign(&t);
+    assert_int_equal(t.large[0] | t.large[1] | t.large[2], 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +163,7 @@ int main(void)
         cmocka_unit_test(the_same_seed_gives_the_same_numbers),
         cmocka_unit_test(hashes_equal_those_of_scalar_code_at_any_length_and_alignment),
         cmocka_unit_test(a_secret_spreads_colliding_names_over_a_table),
+        cmocka_unit_test(an_initializer_zeroes_the_rest_of_a_union),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,10 @@
+#!/bin/sh
+# Prints the path of the compiler for our C23: the first GCC 16 or later in PATH. A system without one, such as a plain
+# Debian container, uses clang 22, which Debian 12 and 13 supply. Fails if there is neither.
+IFS=:
+for directory in $PATH; do
+    for gcc in "$directory/gcc" "$directory/gcc-16"; do
+        version=$("$gcc" -dumpversion 2>/dev/null) && [ "${version%%.*}" -ge 16 ] && echo "$gcc" && exit
+    done
+done
+command -v clang-22
