@@ -17,11 +17,12 @@
 set -eu
 cd "${top_srcdir:-.}"
 unset top_srcdir
-for tool in clang-format clang-tidy shellcheck pyflakes3 mypy pkg-config protoc-c; do
+for tool in clang-format clang-tidy-22 shellcheck pyflakes3 mypy pkg-config protoc-c; do
     command -v $tool >/dev/null && continue
     echo "skipped: $tool is not installed (as root, tests/packages.sh installs it)"
     exit 77
 done
+gcc=$(sh fuse/compiler.sh | grep '/gcc[^/]*$') || { echo "skipped: the analyser needs GCC 16" && exit 77; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 bad=0
@@ -41,11 +42,12 @@ fi
 printf '#define PACKAGE_VERSION "0"\n#define SBINDIR "/"\n' >"$work/config.h" # as configure says it
 pkg-config --atleast-version=9 rocksdb || echo '#define ROCKSDB_CAN_FORCE_DELETIONS' >>"$work/config.h"
 protoc-c --c_out="$work" fuse/csi/*.proto # As system headers, the generated ones are not judged.
-cflags="-std=gnu17 -D_GNU_SOURCE -Isrc -I. -isystem $work -include $work/config.h"
+cflags="-std=gnu23 -D_GNU_SOURCE -Isrc -I. -isystem $work -include $work/config.h"
 cflags="$cflags $(pkg-config --cflags fuse3 libuv cmocka)"
 # The analyser is for programs: tests need not check what calloc gives.
 analyse="-O1 -Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fanalyzer -Werror -c -o /dev/null"
-export cflags analyse
+analyse="$analyse -Wno-analyzer-fd-leak" # It takes each dup2 to a standard stream for a leak.
+export gcc cflags analyse
 
 # Prints the C files that differ from the base at most in their place, their includes and whole-line comments.
 # It prints none outside a clone, or if the checks themselves have changed.
@@ -65,9 +67,9 @@ check_c() {
     <"$work/analysed" xargs -r -P "$(nproc)" -n 10 sh -c '
         status=0
         complain() { printf "%s\n" "$out"; status=1; }
-        out=$(clang-tidy --quiet "$@" -- $cflags 2>/dev/null) || complain
+        out=$(clang-tidy-22 --quiet "$@" -- $cflags 2>/dev/null) || complain
         for file; do
-            case $file in tests/*) ;; *) out=$(gcc $cflags $analyse "$file" 2>&1) || complain ;; esac
+            case $file in tests/*) ;; *) out=$("$gcc" $cflags $analyse "$file" 2>&1) || complain ;; esac
         done
         exit $status' sh
 }

@@ -88,8 +88,12 @@ static inline void *buf_grow(struct buf *b, size_t len)
 
 static inline void buf_put(struct buf *b, struct bytes content)
 {
-    if (content.len)
-        memcpy(buf_grow(b, content.len), content.data, content.len);
+    if (!content.len)
+        return;
+    void *to = buf_grow(b, content.len);
+    if (!to)
+        unreachable(); /* GCC's analyser does not see that an empty buffer always grows. */
+    memcpy(to, content.data, content.len);
 }
 
 /* Replaces the content. `content` must not lie in the buffer. */

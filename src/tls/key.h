@@ -37,7 +37,7 @@ struct key_text {
     uint8_t replaces[ED25519_BYTES], pin[ED25519_BYTES];
     char name[KEY_NAME_BYTES_MAX + 1]; /* Of the credential, or "". */
     char path[KEY_BYTES_MAX + 1];
-    unsigned n_at;
+    uint8_t n_at; /* One byte, so that the struct has no padding, and memcmp can compare it. */
     char at[MEMBERS_MAX][ADDR_BYTES_MAX];
 };
 

@@ -70,7 +70,9 @@ int tool_run_for_status(struct tool_command *c)
 static bool redirect_streams(const struct tool_command *c, int output)
 {
     int input = memfd_create("input", 0), errors = c->is_quiet ? open("/dev/null", O_WRONLY) : STDERR_FILENO;
-    return input >= 0 && (!c->input.len || pwrite(input, c->input.data, c->input.len, 0) == (ssize_t)c->input.len) &&
+    if (input < 0 || errors < 0)
+        return false;
+    return (!c->input.len || pwrite(input, c->input.data, c->input.len, 0) == (ssize_t)c->input.len) &&
            dup2(input, STDIN_FILENO) >= 0 && dup2(output, STDOUT_FILENO) >= 0 && dup2(errors, STDERR_FILENO) >= 0;
 }
 

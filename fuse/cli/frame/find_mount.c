@@ -85,7 +85,7 @@ bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *wh
 
 bool command_mount_any(void)
 {
-    char unused[PATH_MAX];
+    char unused[PATH_MAX] = "";
     struct found_mounts all = {0};
     scan_mounts(false, unused, &all);
     buf_release(&all.names);
@@ -112,7 +112,7 @@ bool command_mount_covers(const char *name)
 
 bool command_mount_exists(const char *path)
 {
-    char unused[PATH_MAX];
+    char unused[PATH_MAX] = "";
     struct found_mounts usable = {0};
     if (path)
         return probe_control_files(path) != ENOENT;

@@ -120,9 +120,9 @@ void claim_store(struct kv *k, struct claim *c)
 
 static void wants_read(struct reader *r, struct claim *c)
 {
-    c->n_wants = read_at_most(r, 2, LOCK_WANTS_MAX);
-    c->wants = c->n_wants ? mem_alloc(c->n_wants * sizeof(*c->wants)) : NULL;
-    for (unsigned i = 0; i < c->n_wants; i++) {
+    unsigned n = c->n_wants = read_at_most(r, 2, LOCK_WANTS_MAX);
+    c->wants = n ? mem_alloc(n * sizeof(*c->wants)) : NULL;
+    for (unsigned i = 0; i < n; i++) {
         struct claim_want *w = &c->wants[i];
         w->want.id = read_le64(r);
         w->want.range = lock_range_read(r);
@@ -136,9 +136,9 @@ static void wants_read(struct reader *r, struct claim *c)
 
 static void renames_read(struct reader *r, struct claim *c)
 {
-    c->n_renames = read_at_most(r, 1, CLAIM_RENAMES_MAX);
-    c->renames = c->n_renames ? mem_alloc(c->n_renames * sizeof(*c->renames)) : NULL;
-    for (unsigned i = 0; i < c->n_renames; i++) {
+    unsigned n = c->n_renames = read_at_most(r, 1, CLAIM_RENAMES_MAX);
+    c->renames = n ? mem_alloc(n * sizeof(*c->renames)) : NULL;
+    for (unsigned i = 0; i < n; i++) {
         c->renames[i].client = read_le64(r);
         c->renames[i].seq = read_le64(r);
         c->renames[i].revision = read_le64(r);

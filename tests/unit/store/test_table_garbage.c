@@ -177,7 +177,7 @@ static void a_crash_after_the_deletion_does_not_keep_the_space(void **state)
     delete_files(0, 6, 1);
     assert_int_equal(table_rocks_flush(t), RGKV_OK);
     snprintf(command, sizeof(command), "cp -r %s %s", in_store_dir("t"), in_store_dir("crashed"));
-    assert_int_equal(system(command), 0);
+    assert_int_equal(system(command), 0); /* NOLINT(bugprone-command-processor): the paths are the test's own. */
     table_free(t);
     assert_int_equal(table_rocks_open(in_store_dir("crashed"), shared, &t, NULL), RGKV_OK);
     assert_true(trim(TABLE_HAS_ROOM) > 11000000);
