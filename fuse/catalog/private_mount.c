@@ -28,7 +28,7 @@ enum rgkv_err private_mounts_enter(struct buf *why)
 
 /* Executes the mount in a session of its own, so that the terminal's signals do not reach it: it keeps its lease during
  * Ctrl-Z, and Ctrl-C does not unmount it while it is in use. */
-_Noreturn static void exec_mount(const struct cluster *c, const char *volume, const char *path)
+[[noreturn]] static void exec_mount(const struct cluster *c, const char *volume, const char *path)
 {
     char program[PATH_MAX];
     struct buf controllers = {0}, options = {0};

@@ -2,7 +2,6 @@
 #ifndef RGKV_FUSE_CATALOG_SAME_BYTES_H
 #define RGKV_FUSE_CATALOG_SAME_BYTES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum same_bytes { BYTES_SAME, BYTES_DIFFER, BYTES_UNREADABLE, BYTES_STOPPED };

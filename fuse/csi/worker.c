@@ -23,7 +23,7 @@ static void write_reply(int fd, enum grpc_status status, struct bytes content)
     buf_release(&reply);
 }
 
-_Noreturn static void run(const struct csi_method *method, const void *request, int fd)
+[[noreturn]] static void run(const struct csi_method *method, const void *request, int fd)
 {
     struct csi_call call = {.request = request, .connection = fd};
     (void)close_range(STDERR_FILENO + 1, (unsigned)fd - 1, 0);

@@ -3,7 +3,6 @@
 #define RGKV_FUSE_MOUNT_TABLE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/types.h>
 
@@ -15,7 +14,7 @@ struct mount_entry {
     uid_t owner; /* Only of a FUSE mount. */
     gid_t group; /* The group with which the owner has mounted it. */
     char path[PATH_MAX];
-    char root[PATH_MAX]; /* The directory of the file system that is at `path`. */
+    char root[PATH_MAX];       /* The directory of the file system that is at `path`. */
     char source[NAME_MAX + 1]; /* Its beginning, with the escapes of the table. Only of an rgkvfs mount. */
 };
 

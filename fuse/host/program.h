@@ -16,7 +16,7 @@ enum program_output { PROGRAM_LOUD, PROGRAM_QUIET };
 pid_t program_start(enum program_output output, const char *const *argv);
 /* These are its two halves, for a child that needs another preparation. The first returns as fork(2) does. */
 pid_t program_fork(void);
-_Noreturn void program_exec(const char *const *argv);
+[[noreturn]] void program_exec(const char *const *argv);
 
 bool program_has_ended(pid_t child);
 /* Waits for the end, and reaps the child. Returns its exit status, or -1 after a signal or a failed fork. */

@@ -61,7 +61,7 @@ void archive_leave(struct archive *part);                /* Also for the outermo
 bool archive_has(const struct archive *a, unsigned tag); /* Loading, and such a field is left. */
 
 /* For any integer, enum, bool or bit field. */
-#define ARCHIVE_NUMBER(a, tag, field) ((field) = (__typeof__((field) + 0))archive_number(a, tag, (uint64_t)(field)))
+#define ARCHIVE_NUMBER(a, tag, field) ((field) = (typeof((field) + 0))archive_number(a, tag, (uint64_t)(field)))
 
 /* Calls `describe(part, …)` for a record inside `a`. */
 #define ARCHIVE_PART(a, tag, describe, ...)                                                                            \

@@ -8,7 +8,7 @@
 #define ARRAY_SEARCH(array, n, member, key)                                                                            \
     array_search(array, n, sizeof *(array),                                                                            \
                  _Generic((array)->member, uint64_t                                                                    \
-                          : offsetof(__typeof__(*(array)), member)),                                                   \
+                          : offsetof(typeof(*(array)), member)),                                                       \
                  key)
 
 static inline unsigned array_search(const void *array, unsigned n, size_t size, size_t key_at, uint64_t key)

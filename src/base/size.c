@@ -1,6 +1,7 @@
 #include "base/size.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 
 #define FRACTION_SCALE_MAX 1000000000u /* Further digits of a fraction are ignored. */
 #define DOUBTFUL_BYTES_MAX 4095u
@@ -62,7 +63,7 @@ enum rgkv_err size_parse(struct bytes text, uint64_t *ret_bytes)
         return RGKV_INVALID;
     uint64_t value = 0;
     for (size_t i = 0; i < whole.len; i++)
-        if (__builtin_mul_overflow(value, 10u, &value) || __builtin_add_overflow(value, whole.data[i] - '0', &value))
+        if (ckd_mul(&value, value, 10u) || ckd_add(&value, value, whole.data[i] - '0'))
             return RGKV_RANGE;
     if (value > (uint64_t)INT64_MAX >> shift)
         return RGKV_RANGE;

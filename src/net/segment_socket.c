@@ -17,7 +17,7 @@ struct reply {
     struct msghdr header;
     struct iovec data;
     uint8_t byte;
-    _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int))];
+    alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int))];
 };
 
 static void reply_init(struct reply *r)

@@ -16,6 +16,6 @@ int disk_wait_run(void); /* rgkvd --await-disk. Returns the exit status. */
 /* True if `data` is the service's directory and must not be used now. The notice is then appended to `why`. */
 bool disk_wait_is_on(const char *data, struct buf *why);
 /* Reports the service as started, with the notice as its status, and sleeps until a signal ends the process. */
-_Noreturn void disk_wait_idle(const char *notice);
+[[noreturn]] void disk_wait_idle(const char *notice);
 
 #endif

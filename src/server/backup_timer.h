@@ -2,7 +2,6 @@
 #ifndef RGKV_SERVER_BACKUP_TIMER_H
 #define RGKV_SERVER_BACKUP_TIMER_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* True if this machine has the link that `systemctl enable rgkvfs-backup.timer` makes, and the unit exists. */

@@ -57,7 +57,7 @@ static long peak_kib(void)
 
 static long peak_before_kib;
 
-_Noreturn static void exit_child(void)
+[[noreturn]] static void exit_child(void)
 {
     ASSERT(peak_kib() - peak_before_kib <= GROWTH_KIB_MAX);
     copy_coverage(result->coverage, counters_begin);
@@ -91,7 +91,7 @@ static void save(struct program *p)
     result->state_bytes = pass.out.len;
 }
 
-_Noreturn static void run_child(struct bytes state)
+[[noreturn]] static void run_child(struct bytes state)
 {
     struct program *p = mem_zalloc(sizeof *p);
     struct archive_pass pass;

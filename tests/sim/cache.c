@@ -343,7 +343,7 @@ static void probe_ended(struct kv *k, struct bytes missed)
         loop.sim->counts.probes_guarded++;
 }
 
-__typeof__(kv_is_cached) __real_kv_is_cached, __wrap_kv_is_cached;
+typeof(kv_is_cached) __real_kv_is_cached, __wrap_kv_is_cached;
 bool __wrap_kv_is_cached(struct kv *k, const struct kv_command *c, unsigned asked, struct buf *cold)
 {
     size_t before = cold->len;
@@ -352,7 +352,7 @@ bool __wrap_kv_is_cached(struct kv *k, const struct kv_command *c, unsigned aske
     return cached;
 }
 
-__typeof__(kv_read_now) __real_kv_read_now, __wrap_kv_read_now;
+typeof(kv_read_now) __real_kv_read_now, __wrap_kv_read_now;
 enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r,
                                  struct buf *cold)
 {
@@ -363,7 +363,7 @@ enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struc
     return err;
 }
 
-__typeof__(fetched_seek) __real_fetched_seek, __wrap_fetched_seek;
+typeof(fetched_seek) __real_fetched_seek, __wrap_fetched_seek;
 bool __wrap_fetched_seek(const struct fetched *f, struct bytes from, struct fetched_cursor *ret_c)
 {
     bool found = __real_fetched_seek(f, from, ret_c);
@@ -372,7 +372,7 @@ bool __wrap_fetched_seek(const struct fetched *f, struct bytes from, struct fetc
     return found;
 }
 
-__typeof__(kv_apply) __real_kv_apply, __wrap_kv_apply;
+typeof(kv_apply) __real_kv_apply, __wrap_kv_apply;
 enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *ret_r)
 {
     bool is_audited = c->kind == KV_REQUEST && loop.sim && loop.sim->credentials;
@@ -461,7 +461,7 @@ static void note_named_file(const struct op *batch, uint64_t dir, struct bytes n
 
 /* The probe of a batch cannot foresee the rows to which only its earlier changes lead. The model of watches compares
  * the files after each change, because a batch has an event for each. */
-__typeof__(change_execute) __real_change_execute, __wrap_change_execute;
+typeof(change_execute) __real_change_execute, __wrap_change_execute;
 enum rgkv_err __wrap_change_execute(const struct op *batch, uint64_t volume, const struct change *c,
                                     uint64_t *credit_bytes)
 {
@@ -486,7 +486,7 @@ enum rgkv_err __wrap_change_execute(const struct op *batch, uint64_t volume, con
 
 /* Defines the wrapper of a function that may read from disk. */
 #define EXCEPTED(type, name, parameters, arguments)                                                                    \
-    __typeof__(name) __real_##name, __wrap_##name;                                                                     \
+    typeof(name) __real_##name, __wrap_##name;                                                                         \
     type __wrap_##name parameters                                                                                      \
     {                                                                                                                  \
         loop.excepted = true;                                                                                          \

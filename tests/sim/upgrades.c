@@ -15,7 +15,7 @@
 static const uint32_t formats[] = {FORMAT_FIRST,        FORMAT_UNREAD,      FORMAT_WATCHES,
                                    FORMAT_APPLICATIONS, FORMAT_ROLLBACK,    FORMAT_EXTENTS,
                                    FORMAT_SURVEY,       FORMAT_LOCAL_FILES, FORMAT_NEWEST};
-_Static_assert(ARRAY_LEN(formats) == SIM_RELEASES, "SIM_RELEASES counts the formats");
+static_assert(ARRAY_LEN(formats) == SIM_RELEASES, "SIM_RELEASES counts the formats");
 
 static unsigned oldest_release_with(uint32_t format)
 {

@@ -5,7 +5,6 @@
  * as free. The disk is then as large as its data plus that size. Scripts use tests/lib/free-space-lib.sh. */
 #include <dlfcn.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,7 +24,7 @@ static bool find_file(const char *path, struct stat *ret_file)
 __attribute__((visibility("default"))) int statvfs(const char *restrict path, struct statvfs *restrict ret_fs)
 {
     struct stat file;
-    int result = ((__typeof__(&statvfs))dlsym(RTLD_NEXT, "statvfs"))(path, ret_fs);
+    int result = ((typeof(&statvfs))dlsym(RTLD_NEXT, "statvfs"))(path, ret_fs);
     if (result || !find_file(path, &file))
         return result;
     fsblkcnt_t used = ret_fs->f_blocks - ret_fs->f_bfree;

@@ -5,7 +5,6 @@
  * contains TEXT blocks, counting from the creation of the file, and the file is then removed. N is a single digit. */
 #include <dlfcn.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -8,13 +8,12 @@
 #include <errno.h>
 #include <linux/fuse.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 #define HOUR_S 3600
 
 /* True if the process has been stopped. */

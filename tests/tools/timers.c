@@ -11,7 +11,6 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -19,7 +18,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 /* No other timer of the mount has this period (fuse/shared/open/commit.c). staging.sh fails if it changes. */
 #define IDLE_CHECK_MS 200
 #define RENEW_MS 2003 /* MULTIPART_RENEW_MS. slow-upload.sh fails if it changes. */
@@ -59,7 +58,7 @@ int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_
 
 static int read_clock(clockid_t clock_id, struct timespec *tp)
 {
-    static __typeof__(&clock_gettime) real;
+    static typeof(&clock_gettime) real;
     if (!real)
         real = REAL(clock_gettime);
     const char *path = clock_id == CLOCK_MONOTONIC || clock_id == CLOCK_BOOTTIME ? getenv("RGKV_AHEAD") : NULL;

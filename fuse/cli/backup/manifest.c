@@ -1,6 +1,7 @@
 #include "fuse/cli/backup/manifest.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -94,7 +95,7 @@ static uint64_t number_of(struct reader *line, struct bytes text, unsigned base)
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.data[i];
         unsigned digit = isdigit(c) ? (unsigned)c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10u : base;
-        line->ok &= digit < base && !__builtin_mul_overflow(n, base, &n) && !__builtin_add_overflow(n, digit, &n);
+        line->ok &= digit < base && !ckd_mul(&n, n, base) && !ckd_add(&n, n, digit);
     }
     return n;
 }

@@ -4,8 +4,6 @@
 #ifndef RGKV_FUSE_COMMAND_UMOUNT_HELPER_H
 #define RGKV_FUSE_COMMAND_UMOUNT_HELPER_H
 
-#include <stdbool.h>
-
 bool umount_helper_is(const char *program);
 int umount_helper_run(int argc, char **argv); /* Returns an exit code of umount(8). */
 

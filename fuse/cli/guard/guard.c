@@ -30,7 +30,7 @@ struct guard {
 };
 
 /* The exit statuses are those of flock(1), so program_exec() does not fit. */
-_Noreturn static void exec_command(const struct guard_options *o)
+[[noreturn]] static void exec_command(const struct guard_options *o)
 {
     sigaction(SIGCHLD, &o->command_sigchld, NULL);
     sigprocmask(SIG_SETMASK, &o->command_mask, NULL);

@@ -39,6 +39,6 @@ struct guard_report {
 };
 
 /* Call it in a new child, with all signals blocked. */
-_Noreturn void guard_run(const struct guard_options *o);
+[[noreturn]] void guard_run(const struct guard_options *o);
 
 #endif

@@ -52,7 +52,7 @@ struct lease_source lease_source_of_lock(int fd)
 
 /* Its own session keeps it running after Ctrl-Z. It closes the standard streams because it may outlive its parent in a
  * frozen mount, and their reader would wait for it. */
-_Noreturn static void poll_forever(const struct lease_source *source, int out, pid_t parent)
+[[noreturn]] static void poll_forever(const struct lease_source *source, int out, pid_t parent)
 {
     prctl(PR_SET_NAME, "rgkvfs-poller");
     prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -25,13 +25,13 @@
 static volatile sig_atomic_t timed_out;
 static struct patience patience; /* It runs only with -n or -w. */
 
-_Noreturn static void fail(const struct invocation *a, int status, const char *what, const char *why)
+[[noreturn]] static void fail(const struct invocation *a, int status, const char *what, const char *why)
 {
     guard_complain("%s %s: %s", what, a->words[0], patience.expired ? PATIENCE_SILENT : why);
     exit(status);
 }
 
-_Noreturn static void refuse(const struct invocation *a, const char *why)
+[[noreturn]] static void refuse(const struct invocation *a, const char *why)
 {
     guard_complain("a lock on %s would not hold across machines: %s", a->words[0], why);
     exit(EX_CONFIG);

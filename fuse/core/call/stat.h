@@ -4,6 +4,8 @@
 
 #include "fuse/core/state/mount.h"
 
+#include <stdckdint.h>
+
 static inline struct timespec timespec_of_ns(int64_t ns)
 {
     int64_t part = ns % 1000000000;
@@ -13,8 +15,7 @@ static inline struct timespec timespec_of_ns(int64_t ns)
 static inline int64_t ns_of_timespec(struct timespec t)
 {
     int64_t ns;
-    if (__builtin_mul_overflow((int64_t)t.tv_sec, (int64_t)1000000000, &ns) ||
-        __builtin_add_overflow(ns, (int64_t)t.tv_nsec, &ns))
+    if (ckd_mul(&ns, (int64_t)t.tv_sec, (int64_t)1000000000) || ckd_add(&ns, ns, (int64_t)t.tv_nsec))
         return t.tv_sec < 0 ? INT64_MIN : INT64_MAX;
     return ns;
 }

@@ -145,7 +145,7 @@ int procfs_process_of(int tid)
     int fd = make_path(path, tid, "task") ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0)
         return 0;
-    _Alignas(struct dirent64) char entries[96]; /* Enough for the two dots and one number. */
+    alignas(struct dirent64) char entries[96]; /* Enough for the two dots and one number. */
     ssize_t bytes = getdents64(fd, entries, sizeof entries);
     close(fd);
     for (ssize_t at = 0; at < bytes;) {

@@ -23,7 +23,7 @@ struct reader_thread {
     _Atomic int tid; /* 0 until it has begun. */
     sem_t go, done;  /* Between these two the thread owns the next four members. */
     reader_work *work;
-    _Alignas(max_align_t) uint8_t arg[READER_ARG_BYTES_MAX];
+    alignas(max_align_t) uint8_t arg[READER_ARG_BYTES_MAX];
     struct buf out;
     enum answer answer;
     bool given_up; /* The loop has yet to take `done`. */

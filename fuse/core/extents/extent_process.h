@@ -17,7 +17,7 @@
 #include "net/segment_socket.h"
 
 struct extent_slot {
-    _Alignas(PLAN_ALIGN_BYTES) uint8_t buffer[PLAN_BUFFER_BYTES];
+    alignas(PLAN_ALIGN_BYTES) uint8_t buffer[PLAN_BUFFER_BYTES];
     sem_t start;
     struct segment_pass pass;
     struct extent_plan plan;
@@ -29,7 +29,7 @@ struct extent_slot {
 
 /* Turns a forked copy of the mount into the helper. `slots_fd` is a file with the slots. `mount_point` is used only for
  * the command line that ps(1) shows. The helper ends when the socket ends, or after a minute without reads. */
-_Noreturn void extent_process_start(int socket, int slots_fd, const char *mount_point);
-_Noreturn void extent_process_main(void); /* For main(), if the program runs under EXTENT_PROCESS_NAME. */
+[[noreturn]] void extent_process_start(int socket, int slots_fd, const char *mount_point);
+[[noreturn]] void extent_process_main(void); /* For main(), if the program runs under EXTENT_PROCESS_NAME. */
 
 #endif

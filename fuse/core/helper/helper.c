@@ -46,7 +46,7 @@ void helper_close_others(int keep, int keep_too)
 }
 
 /* The helper is a grandchild, so that the mount need not wait for its end. Its pid is the first thing on the socket. */
-_Noreturn static void fork_again(const struct helper_hooks *hooks, int socket)
+[[noreturn]] static void fork_again(const struct helper_hooks *hooks, int socket)
 {
     (void)signal(SIGTERM, SIG_IGN);
     (void)signal(SIGINT, SIG_IGN);

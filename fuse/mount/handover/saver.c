@@ -28,7 +28,7 @@ static bool write_all(int fd, struct bytes data)
     return true;
 }
 
-_Noreturn static void child_exit(int code, struct bytes output)
+[[noreturn]] static void child_exit(int code, struct bytes output)
 {
     _exit(write_all(STDERR_FILENO, output) ? code : CHILD_FAILED);
 }
@@ -44,7 +44,7 @@ static void child_begin(int output)
         _exit(CHILD_FAILED);
 }
 
-_Noreturn static void child_end(const struct archive_pass *pass, int file)
+[[noreturn]] static void child_end(const struct archive_pass *pass, int file)
 {
     if (pass->failure[0])
         child_exit(CHILD_REFUSED, bytes_str(pass->failure));

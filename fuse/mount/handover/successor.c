@@ -40,7 +40,7 @@ static void die_with_writer(int lifeline)
     (void)fcntl(lifeline, F_SETFD, 0);
 }
 
-_Noreturn static void trial_run(const char *program, int output, int lifeline)
+[[noreturn]] static void trial_run(const char *program, int output, int lifeline)
 {
     (void)setpgid(0, 0);
     die_with_writer(lifeline);

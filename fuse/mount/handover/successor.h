@@ -17,6 +17,6 @@ void successor_run(const char *program, char *const *argv, const struct saved_st
 bool successor_begin(struct buf *state);
 /* Call it when the pass has loaded all. A failure ends the process, and so does a successful trial. */
 void successor_loaded(const struct archive_pass *loaded, int argc, char *const *argv);
-_Noreturn void successor_fail(const char *sentence);
+[[noreturn]] void successor_fail(const char *sentence);
 
 #endif

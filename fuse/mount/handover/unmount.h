@@ -13,8 +13,6 @@
 #ifndef RGKV_FUSE_HANDOVER_UNMOUNT_H
 #define RGKV_FUSE_HANDOVER_UNMOUNT_H
 
-#include <stdbool.h>
-
 enum unmount_request { UNMOUNT_AWAIT_END = '?', UNMOUNT_AWAIT_STORED = 's' };
 enum unmount_outcome {
     UNMOUNT_DONE = '0',

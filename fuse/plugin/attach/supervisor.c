@@ -107,7 +107,7 @@ static enum rgkv_err open_descriptors(struct supervisor *sv, struct buf *why)
 }
 
 /* A mount without its supervisor could lose its volume unnoticed, so it dies with it. */
-_Noreturn static void exec_mount(const struct supervisor *sv, const json_t *order)
+[[noreturn]] static void exec_mount(const struct supervisor *sv, const json_t *order)
 {
     char program[PATH_MAX], fsname[sizeof sv->source + 8];
     program_unblock_signals();
@@ -365,7 +365,7 @@ bool supervisor_release(const struct slot *s, bool counts_accesses, uint64_t unt
 /* ---- its start ---- */
 
 /* The second fork lets the supervisor outlive this process. */
-_Noreturn static void exec_detached(const struct slot *s, int ready)
+[[noreturn]] static void exec_detached(const struct slot *s, int ready)
 {
     char program[PATH_MAX];
     program_find("rgkvfs", program);

@@ -6,7 +6,6 @@
 #ifndef RGKV_FUSE_PLUGIN_ATTACH_UNUSED_H
 #define RGKV_FUSE_PLUGIN_ATTACH_UNUSED_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 enum unused_result {

@@ -2,8 +2,6 @@
 #ifndef RGKV_FUSE_PLUGIN_KUBERNETES_FLEXVOLUME_H
 #define RGKV_FUSE_PLUGIN_KUBERNETES_FLEXVOLUME_H
 
-#include <stdbool.h>
-
 /* argv[0] is the kubelet's call. Prints the reply, and returns true for a success. */
 bool flexvolume_call(int argc, char *const *argv);
 

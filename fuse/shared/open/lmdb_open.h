@@ -2,8 +2,6 @@
 #ifndef RGKV_FUSE_LMDB_OPEN_H
 #define RGKV_FUSE_LMDB_OPEN_H
 
-#include <stdbool.h>
-
 struct lmdb_open {
     bool tried_early;      /* A size check is due: at F_SETLK the file was empty, or another handle's was due. */
     bool initialized_here; /* This mount got the exclusive lock, and no other mount has taken the lock since. */

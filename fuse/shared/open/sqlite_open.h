@@ -2,8 +2,6 @@
 #ifndef RGKV_FUSE_SQLITE_OPEN_H
 #define RGKV_FUSE_SQLITE_OPEN_H
 
-#include <stdbool.h>
-
 struct sqlite_open {
     bool saw_holder; /* The last F_GETLK of byte 128 found a shared lock. */
 };

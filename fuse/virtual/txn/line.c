@@ -1,6 +1,7 @@
 #include "fuse/virtual/txn/line.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 
 #include "base/quote.h"
 #include "base/suggest.h"
@@ -77,8 +78,7 @@ static uint64_t take_number(struct cursor *c, const char *otherwise)
     uint64_t n = 0;
     bool valid = word.len > 0;
     for (size_t i = 0; valid && i < word.len; i++)
-        valid = isdigit(word.data[i]) && !__builtin_mul_overflow(n, 10, &n) &&
-                !__builtin_add_overflow(n, word.data[i] - '0', &n);
+        valid = isdigit(word.data[i]) && !ckd_mul(&n, n, 10) && !ckd_add(&n, n, word.data[i] - '0');
     if (valid)
         skip(c, word);
     else

@@ -3,6 +3,8 @@
 #include "base/duration.h"
 #include "ctrl/snapshot/schedule.h"
 
+#include <stdckdint.h>
+
 #define SPACES " \t\r\n"
 
 static const char *const verbs[BACKUP_ACTION_COUNT] = {
@@ -16,8 +18,7 @@ static bool take_number(struct bytes *text, uint64_t *ret_n)
     struct bytes word = bytes_take_word(text, SPACES);
     uint64_t n = 0;
     for (size_t i = 0; i < word.len; i++)
-        if (word.data[i] < '0' || word.data[i] > '9' || __builtin_mul_overflow(n, 10, &n) ||
-            __builtin_add_overflow(n, word.data[i] - '0', &n))
+        if (word.data[i] < '0' || word.data[i] > '9' || ckd_mul(&n, n, 10) || ckd_add(&n, n, word.data[i] - '0'))
             return false;
     *ret_n = n;
     return word.len > 0;

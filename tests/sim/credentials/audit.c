@@ -44,7 +44,7 @@ static struct audit audit_take(struct kv *k, uint32_t shard, uint64_t dir)
 /* A write that has waited for a count in vain is judged by an estimate, and may exceed the limit by its own size. */
 static uint64_t estimated_bytes;
 
-__typeof__(quota_charge) __real_quota_charge, __wrap_quota_charge;
+typeof(quota_charge) __real_quota_charge, __wrap_quota_charge;
 enum quota_verdict __wrap_quota_charge(struct quota *q, uint64_t max, const struct kv_request *r,
                                        const struct quota_leader *w)
 {

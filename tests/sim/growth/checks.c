@@ -182,7 +182,7 @@ void steps_end(struct sim *s)
 /* ---- the linker sends the nodes' calls here ---- */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-__typeof__(ctrl_command_encode) __real_ctrl_command_encode, __wrap_ctrl_command_encode;
+typeof(ctrl_command_encode) __real_ctrl_command_encode, __wrap_ctrl_command_encode;
 struct blob *__wrap_ctrl_command_encode(const struct ctrl_command *k)
 {
     struct sickness_scope node = sickness_current();
@@ -195,7 +195,7 @@ struct blob *__wrap_ctrl_command_encode(const struct ctrl_command *k)
     return __real_ctrl_command_encode(k);
 }
 
-__typeof__(ctrl_apply) __real_ctrl_apply, __wrap_ctrl_apply;
+typeof(ctrl_apply) __real_ctrl_apply, __wrap_ctrl_apply;
 enum rgkv_err __wrap_ctrl_apply(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *ret_r)
 {
     struct sim *s = sickness_current().sim;

@@ -244,7 +244,7 @@ static struct placement present_placement(void)
 
 static bool some_steps_heal(struct placement start)
 {
-    search = (__typeof__(search)){.slots = mem_zalloc(SEEN_SLOTS * sizeof(*search.slots))};
+    search = (typeof(search)){.slots = mem_zalloc(SEEN_SLOTS * sizeof(*search.slots))};
     visit(start);
     for (unsigned i = 0; i < search.n && !search.is_healed; i++)
         visit_neighbours(search.queue[i]);

@@ -12,7 +12,7 @@ static void (*site_watch)(struct outside *w, uint64_t conn, const struct msg *m)
 static unsigned pulls;
 static uint64_t pretended_import_bytes;
 
-__typeof__(kv_shard_status) __real_kv_shard_status, __wrap_kv_shard_status;
+typeof(kv_shard_status) __real_kv_shard_status, __wrap_kv_shard_status;
 
 void __wrap_kv_shard_status(const struct kv *k, uint32_t shard, struct kv_shard_status *ret_status)
 {

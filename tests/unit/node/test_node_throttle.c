@@ -99,7 +99,7 @@ static int setup(void **state)
     struct site *s = *state;
     for (unsigned i = 0; i < FILE_BYTES / WRITE_BYTES; i++)
         assert_int_equal(write_to(s, ALICE, "f"), RGKV_OK);
-    destination = (__typeof__(destination)){.site_watch = s->w.watch, .table = table_mem_new()};
+    destination = (typeof(destination)){.site_watch = s->w.watch, .table = table_mem_new()};
     s->w.watch = watch;
     assert_int_equal(kv_open(destination.table, 4, SHARDS, &destination.kv), RGKV_OK);
     destination_apply((struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_NEWEST});
@@ -322,7 +322,7 @@ static enum rgkv_err read_through_cache(const struct table *t, struct bytes key,
 
 static void make_cold(struct site *s)
 {
-    cache = (__typeof__(cache)){.w = &s->w};
+    cache = (typeof(cache)){.w = &s->w};
     table_mem_before_read(s->w.tables[0], read_through_cache);
 }
 

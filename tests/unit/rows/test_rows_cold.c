@@ -15,7 +15,7 @@ static struct table_rocks_shared *shared;
 static struct table *table;
 static struct overlay overlay;
 static struct buf misses;
-static _Thread_local unsigned readaheads;
+static thread_local unsigned readaheads;
 
 /* Overrides the C library's function, to count RocksDB's calls. */
 ssize_t readahead(int fd, off64_t offset, size_t count)

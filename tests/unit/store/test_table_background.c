@@ -314,7 +314,7 @@ static unsigned walks_over_files;
 
 int rocksdb_property_int(rocksdb_t *db, const char *name, uint64_t *ret_value)
 {
-    __typeof__(rocksdb_property_int) *real = dlsym(RTLD_NEXT, "rocksdb_property_int");
+    typeof(rocksdb_property_int) *real = dlsym(RTLD_NEXT, "rocksdb_property_int");
     walks_over_files += strcmp(name, "rocksdb.estimate-table-readers-mem") == 0;
     return real(db, name, ret_value);
 }

@@ -28,7 +28,7 @@ static uint8_t versions[ROWS]; /* Of each row in the table; 0: it is deleted. */
 
 /* ---- a disk that counts the reads of this thread, and fails one ---- */
 
-static _Thread_local uint64_t reads, failing_read;
+static thread_local uint64_t reads, failing_read;
 
 ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
 {
