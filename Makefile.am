@@ -78,7 +78,7 @@ help:
 	@echo 'make check-long                  every test in its long form, on Linux 6.1 and 6.12, and on arm64: hours, with a network'
 	@echo 'make check-sim SEEDS=1..9        the simulator with these seeds'
 	@echo 'make check-mutants               does the simulator catch every known bug?'
-	@echo 'make check-fuzz TIME=60          every parser, 60 s each, with clang'
+	@echo 'make check-fuzz TIME=60          every parser, 60 s each, with clang 22'
 	@echo 'make check-asan                  the whole suite with address and undefined-behaviour sanitizers'
 	@echo 'make check-timing                the benchmarks that have limits, such as the 10 s of a takeover; on a quiet machine'
 	@echo 'make bench-everyday              a short form of the speed table, beside MooseFS and GlusterFS; as root'

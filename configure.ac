@@ -3,7 +3,7 @@ AC_CONFIG_AUX_DIR([.build-aux])
 AC_CONFIG_SRCDIR([src/raft/raft.h])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects no-dist-gzip dist-xz -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
-AS_IF([test -z "$CC"], [CC=$(sh "$srcdir/fuse/compiler.sh")])
+AS_IF([test -z "$CC$host_alias"], [CC=$(sh "$srcdir/fuse/compiler.sh")])
 AC_PROG_CC
 AC_USE_SYSTEM_EXTENSIONS
 
@@ -15,7 +15,7 @@ RGKV_REQUIRE([GCC 16 or clang 22], [[
 @%:@if __GNUC__ < 16 && __clang_major__ < 22
 @%:@error
 @%:@endif]], [],
-  [rgkvfs needs GCC 16 or clang 22, or a later one: it is written in C23. Put one in PATH, or name it with CC=])
+  [rgkvfs needs GCC 16 or clang 22 or later, because it is written in C23: put gcc, gcc-16 or clang-22 in PATH, or set CC])
 RGKV_REQUIRE([Linux], [], [[(void)__linux__;]],
   [rgkvfs needs Linux: it uses that kernel's FUSE protocol, /proc and mount calls])
 RGKV_REQUIRE([64 bits], [], [[_Static_assert(__SIZEOF_POINTER__ == 8, "");]],

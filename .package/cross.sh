@@ -21,7 +21,7 @@ aarch64) processor=x86_64 architecture=amd64 ;;
 esac
 triplet=$processor-linux-gnu
 root=$cross/sysroot
-# Debian's cross GCC is too old for C23. So clang compiles, and uses only the linker and the libgcc of that toolchain.
+# Debian's cross GCC is older than 16, so clang compiles, with that toolchain's linker and libgcc.
 compiler="clang-22 --target=$triplet --gcc-toolchain=/usr -Qunused-arguments"
 libraries=(libc6-dev libfuse3-dev libuv1-dev libtpl-dev librocksdb-dev uthash-dev libxxhash-dev libssl-dev
     libjansson-dev libmicrohttpd-dev libnghttp2-dev libprotobuf-c-dev libcmocka-dev)

@@ -28,10 +28,11 @@ mv "$output/build/all" "$top/files"
 # ---- the libraries ----
 
 # native_libraries PROGRAM…: prints the paths of all libraries that the programs load, including the loader. It prefers
-# the distribution's copies, whose licences dpkg knows: a GCC that was installed by hand brings its own libstdc++.
+# the distribution's copies, because dpkg knows no licence for the libstdc++ of a GCC that was installed by hand.
+# Fails if a library or a symbol is missing.
 native_libraries() {
     local needed
-    needed=$(env -u LD_PRELOAD LD_LIBRARY_PATH="/usr/lib/$processor-linux-gnu" ldd -r "$@" 2>&1) &&
+    needed=$(env -u LD_PRELOAD LD_LIBRARY_PATH="/usr/lib/$processor-linux-gnu" ldd -r "$@") &&
         ! grep -E 'not found|undefined symbol' <<<"$needed" >&2 &&
         sed -nE 's,^\t(.* => )?(/.*) \(0x.*,\2,p' <<<"$needed"
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Prints the path of the compiler for our C23: the first GCC 16 or later in PATH. A system without one, such as a plain
-# Debian container, uses clang 22, which Debian 12 and 13 supply. Fails if there is neither.
+# Prints the path of the C compiler: the first `gcc` or `gcc-16` in PATH whose version is 16 or later. A system without
+# one, such as a plain Debian container, uses `clang-22`, which Debian 12 and 13 supply. Fails if there is neither.
 IFS=:
 for directory in $PATH; do
     for gcc in "$directory/gcc" "$directory/gcc-16"; do

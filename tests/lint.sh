@@ -46,7 +46,7 @@ cflags="-std=gnu23 -D_GNU_SOURCE -Isrc -I. -isystem $work -include $work/config.
 cflags="$cflags $(pkg-config --cflags fuse3 libuv cmocka)"
 # The analyser is for programs: tests need not check what calloc gives.
 analyse="-O1 -Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fanalyzer -Werror -c -o /dev/null"
-analyse="$analyse -Wno-analyzer-fd-leak" # It takes each dup2 to a standard stream for a leak.
+analyse="$analyse -Wno-analyzer-fd-leak" # That check reports each dup2 to a standard stream as a leak.
 export gcc cflags analyse
 
 # Prints the C files that differ from the base at most in their place, their includes and whole-line comments.

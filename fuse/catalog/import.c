@@ -223,7 +223,7 @@ static uint64_t relay_errors(struct run *r, FILE *errors)
     uint64_t devices = 0;
     char *line = NULL;
     size_t size = 0;
-    rewind(errors); /* NOLINT(bugprone-unsafe-functions): it is a file in memory that is only read. */
+    rewind(errors); /* NOLINT(bugprone-unsafe-functions): seeking in a memfd cannot fail. */
     while (getline(&line, &size, errors) > 0) {
         line[strcspn(line, "\n")] = '\0';
         if (r->tree.devices && text_starts(line, "cp: cannot create special file "))

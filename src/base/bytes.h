@@ -92,7 +92,7 @@ static inline void buf_put(struct buf *b, struct bytes content)
         return;
     void *to = buf_grow(b, content.len);
     if (!to)
-        unreachable(); /* GCC's analyser does not see that an empty buffer always grows. */
+        unreachable(); /* Tells GCC's analyser that buf_grow never returns NULL for a length above 0. */
     memcpy(to, content.data, content.len);
 }
 

@@ -142,7 +142,7 @@ void data_disk_probe(struct data_disk *ret_d)
     FILE *fstab = setmntent(DATA_DISK_FSTAB, "re");
     if (fstab) {
         find_source(fstab, ret_d);
-        rewind(fstab); /* NOLINT(bugprone-unsafe-functions): it is a regular file that is only read. */
+        rewind(fstab); /* NOLINT(bugprone-unsafe-functions): seeking in a regular file cannot fail. */
         find_unmounted(fstab, ret_d);
         endmntent(fstab);
     }

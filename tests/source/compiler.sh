@@ -10,7 +10,7 @@ bad=0
 # add PROGRAM VERSION
 add() { printf '#!/bin/sh\necho %s\n' "$2" >"$work/$1" && chmod +x "$work/$1"; }
 
-# selects PROGRAM: "none" stands for a failure.
+# selects PROGRAM: checks that compiler.sh prints PROGRAM, or that it fails if PROGRAM is "none".
 selects() {
     selected=$(PATH=$work/first:$work/second /bin/sh "$source/fuse/compiler.sh") || selected=$work/none
     [ "$selected" = "$work/$1" ] || { echo "FAIL: wanted $1, and got $selected" && bad=1; }

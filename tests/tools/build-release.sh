@@ -20,10 +20,10 @@ mkdir -p "$2"
 cd "$2"
 git -C "$repository" archive "$commit" | tar -x
 unset MAKEFLAGS MFLAGS MAKELEVEL
-# The releases up to 0.16.0 were written for the compilers of Debian 12 and 13, so the distribution's GCC builds them.
+# Releases before 0.17.0 do not select a compiler, and were written for the distribution's GCC.
+[ -e fuse/compiler.sh ] || export CC="${CC:-/usr/bin/gcc}"
 build() {
-    autoreconf -fi && ./configure --disable-dependency-tracking CC="${CC:-/usr/bin/gcc}" CFLAGS="$cflags $1" &&
-        make rgkvd rgkvfs || return
+    autoreconf -fi && ./configure --disable-dependency-tracking CFLAGS="$cflags $1" && make rgkvd rgkvfs || return
     if grep -q '^S\["CSI_TRUE"\]=""' config.status; then make rgkvfs-csi; fi
 }
 if ! build "${3:-}" >build.log 2>&1; then

@@ -52,12 +52,11 @@ in_mount() {
     cd "$top_srcdir" || exit
 }
 
-# replay-log includes the headers of the old release, which are C17.
 build_tools() {
-    cc -std=gnu17 -D_GNU_SOURCE -I/run/release/src -o "$work/replay-log" "$top_srcdir/tests/tools/replay_log.c" \
+    local cc=("$(sh "$top_srcdir/fuse/compiler.sh")" -std=gnu23 -D_GNU_SOURCE)
+    "${cc[@]}" -I/run/release/src -o "$work/replay-log" "$top_srcdir/tests/tools/replay_log.c" \
         -Wl,--start-group /run/release/lib{ctrl,kv,raft,wire,store,base}.a -Wl,--end-group -ltpl -lrocksdb -lcrypto &&
-        "$(sh "$top_srcdir/fuse/compiler.sh")" -std=gnu23 -D_GNU_SOURCE -shared -fPIC -o "$work/hold_log.so" \
-            "$top_srcdir/tests/tools/hold_log.c"
+        "${cc[@]}" -shared -fPIC -o "$work/hold_log.so" "$top_srcdir/tests/tools/hold_log.c"
 }
 
 # ---- files ----

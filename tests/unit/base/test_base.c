@@ -143,7 +143,7 @@ static void assign_small(struct tagged *t)
     *t = (struct tagged){.kind = 1, .small = 0};
 }
 
-/* C leaves this open, and GCC does it only with the option that configure adds. */
+/* C does not require this, and GCC does it only with -fzero-init-padding-bits=unions, which configure adds. */
 static void an_initializer_zeroes_the_rest_of_a_union(void **state)
 {
     void (*volatile assign)(struct tagged *) = assign_small; /* The compiler must not see the old bytes. */
