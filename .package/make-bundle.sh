@@ -27,12 +27,13 @@ mv "$output/build/all" "$top/files"
 
 # ---- the libraries ----
 
-# native_libraries PROGRAM…: prints the paths of all libraries that the programs load, including the loader. It prefers
-# the distribution's copies, because dpkg knows no licence for the libstdc++ of a GCC that was installed by hand.
-# Fails if a library or a symbol is missing.
+# native_libraries PROGRAM…: prints the paths of all libraries that the programs load, including the loader. Fails if a
+# library or a symbol is missing. A GCC that was installed by hand brings runtime libraries whose licences dpkg does not
+# know, and may even take over the link libstdc++.so.6. So the loader is given the distribution's copies.
 native_libraries() {
-    local needed
-    needed=$(env -u LD_PRELOAD LD_LIBRARY_PATH="/usr/lib/$processor-linux-gnu" ldd -r "$@") &&
+    local packaged needed
+    packaged=$(dpkg-query -L "libstdc++6:$(dpkg --print-architecture)" | grep '/libstdc++\.so\.6\.[0-9.]*$') &&
+        needed=$(LD_PRELOAD=$packaged LD_LIBRARY_PATH="/usr/lib/$processor-linux-gnu" ldd -r "$@") &&
         ! grep -E 'not found|undefined symbol' <<<"$needed" >&2 &&
         sed -nE 's,^\t(.* => )?(/.*) \(0x.*,\2,p' <<<"$needed"
 }
@@ -59,7 +60,9 @@ mapfile -t libraries < <(sort -u <<<"$needed")
 # to the new set by the one rename that installs it.
 home=/usr/local/lib/rgkvfs/$(cat "${libraries[@]}" | md5sum | cut -c 1-12)
 mkdir -p "$top/files$home"
-install -m 755 "${libraries[@]}" "$top/files$home"
+for library in "${libraries[@]}"; do
+    install -m 755 "$library" "$top/files$home/$(patchelf --print-soname "$library")"
+done
 
 # LD_LIBRARY_PATH would reach the programs that ours start. Unlike RUNPATH, RPATH holds for all libraries.
 for program in "${programs[@]/#/$prefix/sbin/}"; do
@@ -89,7 +92,7 @@ origin=$(. /etc/os-release && echo "$PRETTY_NAME")
     for library in "${libraries[@]}"; do
         package=$(owner_of "$library")
         cp "$root/usr/share/doc/${package%:*}/copyright" "$doc/licences/${package%:*}"
-        query -W -f "${library##*/} \${source:Package} \${source:Version}\n" "$package"
+        query -W -f "$(patchelf --print-soname "$library") \${source:Package} \${source:Version}\n" "$package"
     done
 } >"$doc/libraries"
 cp -rL /usr/share/common-licenses "$doc/licences"
