@@ -22,10 +22,14 @@ pack_image() {
         >"$1.parts/manifest.json"
     tar -C "$1.parts" -cf "$1.tar" manifest.json config.json layer.tar
 }
+# libraries_of FILE…: prints the paths of their shared libraries. It prefers the loader's default directory, because an
+# image has no ld.so.cache that could lead to another one, such as that of a GCC in /opt.
+libraries_of() {
+    LD_LIBRARY_PATH=/lib/$(uname -m)-linux-gnu ldd "$@" 2>/dev/null | grep -o '/[^ ]* (' | cut -d' ' -f1 | sort -u
+}
 # add_programs ROOT FILE…: copies the programs and their shared libraries into ROOT.
 add_programs() {
-    { printf '%s\n' "${@:2}"; ldd "${@:2}" 2>/dev/null | grep -o '/[^ ]* (' | cut -d' ' -f1 || true; } | sort -u |
-        xargs cp -L --parents -t "$1"
+    { printf '%s\n' "${@:2}"; libraries_of "${@:2}" || true; } | sort -u | xargs cp -L --parents -t "$1"
 }
 # The database behaves like the official image: it initialises an empty directory, so a missing volume shows as
 # missing rows. That needs a password. There is no tag `latest`, because that version has its data at another path.

@@ -49,6 +49,7 @@ make_bare() (
         usr/bin/{cc,c++,gcc*,g++*,clang*,*-linux-gnu-*} usr/sbin/{mount.fuse*,dpkg*} \
         {etc,var/lib,var/cache}/{apt,dpkg} etc/{debian_version,fuse.conf,needrestart}
     printf '%s\n' 'NAME="Bare Linux"' 'PRETTY_NAME="Bare Linux 1"' ID=bare VERSION_ID=1 >usr/lib/os-release
+    find etc/ld.so.conf.d -type f ! -name '*-linux-gnu.conf' -delete # A GCC in /opt has a libstdc++, too.
     ldconfig -X -r .
 )
 

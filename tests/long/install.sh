@@ -89,7 +89,7 @@ complete_engine() {
     local psql
     psql=$(find /usr/lib/postgresql -name psql | sort -V | tail -n 1)
     ln -s "$psql" "$work/$1/root/usr/local/bin/psql" &&
-        ldd /usr/bin/{podman,crun,conmon} "$psql" | grep -o '/[^ ]* (' | cut -d ' ' -f 1 | sort -u |
+        libraries_of /usr/bin/{podman,crun,conmon} "$psql" |
         while read -r library; do [ -e "$work/$1/root$library" ] || cp "$library" "$work/$1/root$library" || exit; done
 }
 
