@@ -2,6 +2,7 @@
 #include "tests/unit/unit.h"
 
 #define XXH_INLINE_ALL
+#define XXH_NO_INLINE_HINTS 1 /* With -Og, GCC cannot inline what xxHash demands. */
 #define XXH_VECTOR XXH_SCALAR
 #include <xxhash.h>
 
