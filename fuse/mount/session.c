@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "fuse/core/call/call.h"
 #include "fuse/mount/handover/quiet.h"
@@ -41,6 +42,7 @@ struct session {
     struct polling *polling;       /* until it drains */
     uv_timer_t drain;
     uv_timer_t names;              /* runs while the kernel learns names again */
+    struct learning *learnings;    /* the lookups of names that have not finished */
     unsigned handles;              /* of the loop, still open */
     enum session_state state;
     uint64_t drain_until_us;
@@ -104,14 +106,17 @@ struct learning {
     struct mount *m;
     void (*done)(struct mount *m);
     int fd;
+    struct learning *next;
 };
 
-static void learning_closed(uv_handle_t *h)
+static void learning_free(struct learning *l)
 {
-    struct learning *l = h->data;
+    LL_DELETE(l->m->session->learnings, l);
     close(l->fd);
     mem_free(l);
 }
+
+static void learning_closed(uv_handle_t *h) { learning_free(h->data); }
 
 /* The other end was closed, by the end of who asked. */
 static void learned(uv_poll_t *poll, int status, int events)
@@ -150,6 +155,7 @@ void kernel_learn_names(struct mount *m, void (*done)(struct mount *m))
     struct learning *l = mem_zalloc(sizeof *l);
     *l = (struct learning){.m = m, .done = done, .fd = fds[0]};
     l->poll.data = l;
+    LL_PREPEND(m->session->learnings, l);
     uv_poll_init(m->loop, &l->poll, l->fd);
     uv_poll_start(&l->poll, UV_READABLE | UV_DISCONNECT, learned);
 }
@@ -505,6 +511,8 @@ void kernel_free(struct session *s)
     if (!connected(s))
         fuse_session_unmount(s->fuse);
     fuse_session_destroy(s->fuse);
+    while (s->learnings) /* The mount has ended before these lookups, and the loop has closed their handles. */
+        learning_free(s->learnings);
     free(s->request.mem); /* libfuse's own */
     buf_release(&s->init);
     mem_free(s);
