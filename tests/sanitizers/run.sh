@@ -17,7 +17,8 @@ status=$?
 
 for report in "$reports"/*; do
     # A process that is killed during its leak check leaves a file with mere warnings.
-    grep -qsE 'Sanitizer|runtime error' "$report" || continue
+    # So may one that ignores SIGCHLD, because LeakSanitizer then cannot wait for the child with which it tests ptrace.
+    grep -sv 'WARNING: ptrace appears to be blocked' "$report" | grep -qE 'Sanitizer|runtime error' || continue
     cat "$report"
     echo "FAIL: ${report##*/}: $(grep -m 1 -E 'SUMMARY|runtime error' "$report")"
     status=1
