@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/array.h"
+#include "tests/sim/health/health.h"
 #include "tests/sim/sim.h"
 
 #define GAP_US 2500000u
@@ -257,6 +258,15 @@ static bool is_last_spare(const struct sim *s, const struct ctrl_view *v, const 
     return voters < 2;
 }
 
+/* True for such a copy whose group has retired since, if the status tells the user to discard it (P152). */
+static bool awaits_discard(const struct sim *s, const struct ctrl_view *v, const struct sim_machine *m,
+                           const struct manifest_replica *r)
+{
+    struct ctrl_group g;
+    const bool has_group = ctrl_view_copy_group(v, r->gid, &g) && g.incarnation == r->incarnation;
+    return r->kept && !has_group && health_reports_old_copy(s, m);
+}
+
 /* A replica in somebody's manifest that should go, but would stay there indefinitely. */
 static const struct sim_machine *stray(const struct sim *s, const struct ctrl_view *v, struct manifest_replica *ret_r)
 {
@@ -266,7 +276,8 @@ static const struct sim_machine *stray(const struct sim *s, const struct ctrl_vi
         if (!m->node || !m->has_manifest || manifest_decode(buf_bytes(&m->manifest), &manifest))
             continue;
         for (unsigned k = 0; k < manifest.n_replicas; k++)
-            if (!known_to(v, &manifest.replicas[k]) && !is_last_spare(s, v, &manifest.replicas[k])) {
+            if (!known_to(v, &manifest.replicas[k]) && !is_last_spare(s, v, &manifest.replicas[k]) &&
+                !awaits_discard(s, v, m, &manifest.replicas[k])) {
                 *ret_r = manifest.replicas[k];
                 return m;
             }

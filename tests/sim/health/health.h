@@ -37,6 +37,8 @@ void health_call_lost(struct sim *s, unsigned party);
 void health_observe(struct sim *s);                        /* Called before each event of a run that has s->health. */
 const struct sim_state *health_state(const struct sim *s); /* At most half a second old. */
 bool health_line_names(const struct sim *s, const struct sim_machine *m);
+/* True if the status now says that the machine keeps an old copy. It does not need s->health. */
+bool health_reports_old_copy(const struct sim *s, const struct sim_machine *m);
 
 /* ---- probes.c ---- */
 

@@ -82,6 +82,21 @@ static struct sim_state state_now(const struct sim *s)
     return now;
 }
 
+bool health_reports_old_copy(const struct sim *s, const struct sim_machine *m)
+{
+    const struct replica *r = NULL;
+    struct status status;
+    bool is_reported = false;
+    const struct sim_machine *leader = controller_leader(s, &r);
+    if (!leader)
+        return false;
+    status_init(&status, ctrl_view(r->ctrl), r->plan, machine_clock_us(s, leader));
+    ARRAY_FOR_EACH(const struct problem, p, status.problems.all, status.problems.n)
+        is_reported |= p->kind == PROBLEM_OLD_COPY_KEPT && strcmp(p->machine, m->addr) == 0;
+    status_release(&status);
+    return is_reported;
+}
+
 static void sample(struct sim *s)
 {
     struct sim_state now = state_now(s), *before = &s->health->now;
