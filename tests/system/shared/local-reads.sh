@@ -23,6 +23,12 @@ reads_unaligned_from_extents() {
     cmp "$work/v/unaligned" "$work/data" || die "the file of unaligned writes has wrong bytes"
     (($(counter v extent_reads) >= before + 8))
 }
+# Local reads may pause while node 1 catches up with a write. The other files first push this one out of the cache.
+pass_uses_helper() {
+    cat "$work/v/cached"{1,2} >/dev/null
+    cmp "$work/v/file" "$work/data" || die "a whole pass has wrong bytes"
+    has_helper v
+}
 helper_memory_kib() { awk '/^RssAnon/ { print $2 }' "/proc/$(helpers v | head -n 1)/status"; }
 guest() { python3 -B "$top_srcdir/tests/system/shared/local_reads.py" "$work/v" "$work/data"; }
 
@@ -67,8 +73,7 @@ mount_start v prefix=disks || exit 1
 head -c 15M /dev/zero | tr '\0' x | tee "$work/v/cached"{1,2} >/dev/null
 cat "$work/v/cached"{1,2} >/dev/null
 check "a mount has filled its cache" test "$(counter v cache_bytes)" -gt $((24 << 20))
-cmp "$work/v/file" "$work/data" || fail "a whole pass has wrong bytes"
-check "its helper runs" has_helper v
+check "its helper runs" wait_until 40 pass_uses_helper
 sanitized || check "and keeps no copy of that cache" test "$(helper_memory_kib)" -lt 8192
 mount_stop v
 
