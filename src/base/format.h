@@ -1,15 +1,29 @@
-/* How a new log entry, row, message or rule comes into a cluster that is upgraded node by node.
+/* Data formats, and the window of releases that work together.
  *
- * A cluster has a format, a number that only grows. Format 1 is what release 0.1.0 writes, and a new release decides
- * exactly as 0.1.0 did until the cluster has a newer format:
+ * A cluster has a format, a number that only grows. The format decides what the nodes log, store and send.
+ *
+ * THE WINDOW. A release works together with the previous release only. That release's format is FORMAT_FLOOR.
+ *
+ * At and above the floor, a cluster is upgraded node by node:
  *
  *     each node reports the newest format that it knows
  *         ──▶ when all of them know a newer one, the controller logs it (CTRL_FORMAT): ctrl_view()->format
  *             ──▶ each node writes it into its manifest, so that an older release refuses the data directory
  *             ──▶ the leader of each group logs it in its group (KV_FORMAT): kv_format()
  *
- * Until the controller has logged it, every node can go back to the older release. `status` names the nodes that delay
- * the switch.
+ * Until the controller has logged it, every node can go back to the previous release. `status` names the nodes that
+ * delay the switch.
+ *
+ * Below the floor, a replica only replays and replicates its log, by the rules of each entry's own format. Every log
+ * begins in FORMAT_FIRST, so new clusters and new groups take the same steps as the data of an old release (P153):
+ *
+ *     a node raises its manifest to the floor when it starts; in a cluster, the user must agree (rgkvd/datadir.h)
+ *         ──▶ a leader logs the floor, and serves nobody until that entry is applied (node/core/floor.h)
+ *
+ * Programs of earlier releases are refused at their HELLO (net/handshake.c). Therefore no manifest in use, no view, and
+ * no replica that serves has a format below the floor. Only the state machines, the rows, the store and the manifest's
+ * reader may name the older formats, and tests/source/check-floor.sh enforces that. Old *rows* outlive their format,
+ * so code that tests a row, or a field that old rows lack, must stay.
  *
  * How to add a format:
  *   1. Append a line to FORMATS, with the coming release and a few words for `status`, and raise the version
@@ -21,9 +35,15 @@
  *   4. Accept a new row of an arriving shard only if the group has its format (src/kv/move/row_check.c), because the
  *      other group may have switched first. The piece is then sent again.
  *   5. Send a new message or field to a node only if the view has the format, and to a client only in reply to
- *      something new. Clients of 0.1.0 keep working for ever, so the messages that they know keep their shape.
- *   6. Test it. The hashes of test_kv_format1 and test_ctrl_format1 must not change. rig_format()
- *      (tests/unit/kv_help.h) switches a machine. */
+ *      something new, because mounts of the previous release stay connected after the switch.
+ *   6. Test it. The replay hashes of the archives in tests/data, of test_kv_format1 and of test_ctrl_format1 must not
+ *      change. rig_format() (tests/unit/kv_help.h) switches a machine.
+ *
+ * How to raise the floor, after a release:
+ *   1. Record the archives of that release (tests/README.md).
+ *   2. Set FORMAT_FLOOR to that release's last format.
+ *   3. Run tests/source/check-floor.sh. Delete each condition that it names, and the code that served the older side.
+ *   4. Replace the scripts of tests/releases with those for the new previous release. */
 #ifndef RGKV_BASE_FORMAT_H
 #define RGKV_BASE_FORMAT_H
 
@@ -69,7 +89,8 @@
     X(GUIDED, "0.16.0", "comparing old copies with the survivor of a recovery")                                        \
     X(ABSENCES, "0.16.0", "locks and uploads that outlast an absence; exact block counts; unique file handles")        \
     X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")           \
-    X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")
+    X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")                   \
+    X(FIELDS, "0.17.0", "reports and views with a field for each fact")
 
 enum format {
     FORMAT_NONE, /* not known yet */
@@ -78,11 +99,14 @@ enum format {
 #undef X
         FORMAT_END,
     FORMAT_NEWEST = FORMAT_END - 1,
+    FORMAT_FLOOR = FORMAT_LOCAL_FILES, /* the format of the previous release */
 };
 
 /* The first release that has a format, as a string. Messages name no other versions. */
 #define FORMAT_RELEASE(format) ((const char *const[]){FORMATS(FORMAT_RELEASE_ENTRY)}[format])
 #define FORMAT_RELEASE_ENTRY(name, release, what) [FORMAT_##name] = (release),
+/* The previous release, which is the oldest one whose programs work with ours. */
+#define FLOOR_RELEASE FORMAT_RELEASE(FORMAT_FLOOR)
 /* The arguments of printf for a refusal. `subject` is like "snapshots need". */
 #define FORMAT_NEEDED(subject, format)                                                                                 \
     subject " release %s on every node: .ctrl/status names the nodes to upgrade", FORMAT_RELEASE(format)
