@@ -1,7 +1,7 @@
 /* Top-level directories that are near their size limits. A warning about such a directory takes this path:
  *
- *     kv/usage/limit_scan.h ──▶ node/ctrl/limit_monitor.h ──▶ ctrl/near_limit_rows.h ──▶ ctrl/status/judge_limits.c
- *     a group's rows            its leader's list            in the node's report       the controller's notices */
+ *     kv/usage/limit_scan.h ──▶ node/ctrl/limit_monitor.h ──▶ ctrl_report_directory ──▶ ctrl/status/judge_limits.c
+ *     a group's rows            its leader's list            in the node's report      the controller's notices */
 #ifndef RGKV_BASE_NEAR_LIMIT_H
 #define RGKV_BASE_NEAR_LIMIT_H
 

@@ -63,11 +63,11 @@ struct ctrl_member {
     enum ctrl_member_state state;
     uint64_t replaces;             /* JOINING: the member that leaves once this one votes; 0: none. Not told to nodes */
     char addr[ADDR_BYTES_MAX];
-    bool non_voter;                /* JOINING: it copies, and has no vote until this is cleared (P80). Since FORMAT_MACHINES */
-    bool unsound;                  /* It is damaged, differs or is disputed (V14). Since FORMAT_PAGES */
+    bool non_voter;                /* JOINING: it copies, and has no vote until this is cleared (P80) */
+    bool unsound;                  /* It is damaged, differs or is disputed (V14) */
     bool shares_machine;           /* Set on a member and its successor on another node of its machine, until one of the two
-                                      is gone. Only one of them votes at a time (P93). Since FORMAT_HEALTH */
-    bool paced;                    /* JOINING for balancing, so its copy leaves time for programs. Since FORMAT_GROWTH */
+                                      is gone. Only one of them votes at a time (P93). */
+    bool paced;                    /* JOINING for balancing, so its copy leaves time for programs. */
 };
 struct ctrl_group {
     uint64_t gid, incarnation;
@@ -96,8 +96,8 @@ struct ctrl_view {
     uint64_t config_num;
     uint32_t format;               /* an enum format, or a newer release's: what all nodes know */
     uint32_t founding_format;      /* the format that the cluster began with; 0: one before FORMAT_RESERVES */
-    uint64_t abandon_version;      /* the version in which a group was last abandoned, or 0. Since FORMAT_GROWTH */
-    uint64_t balancing_target;     /* The group to which balancing moves data, or 0. Sent since FORMAT_UPKEEP */
+    uint64_t abandon_version;      /* the version in which a group was last abandoned, or 0 */
+    uint64_t balancing_target;     /* The group to which balancing moves data, or 0. */
     uint32_t nshards;
     struct ctrl_shard *shards;
     unsigned n_groups;             /* sorted by gid */
@@ -108,6 +108,9 @@ struct ctrl_view {
     struct ctrl_tombstone *tombstones;
     struct ctrl_recovery recovery; /* of the controller */
 };
+/* True if the cluster's file handles carry a generation that derives from its id. Clients keep handles indefinitely, so
+ * a cluster that was founded without such generations never gets them. */
+static inline bool ctrl_view_has_handle_generations(const struct ctrl_view *v) { return v->founding_format >= FORMAT_ABSENCES; }
 void ctrl_view_release(struct ctrl_view *v);
 void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to);
 const struct ctrl_group *ctrl_view_group(const struct ctrl_view *v, uint64_t gid); /* or NULL */

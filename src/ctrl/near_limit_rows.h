@@ -13,6 +13,27 @@
 #include "base/near_limit.h"
 #include "ctrl/metric.h"
 
+/* The numbers of the rows that carry facts, and are not printed. */
+#define CTRL_METRIC_NEAR_LIMIT ((enum ctrl_metric)45)
+#define CTRL_METRIC_NEAR_LIMIT_NAME ((enum ctrl_metric)46)
+#define CTRL_METRIC_ROLLBACK ((enum ctrl_metric)49)
+#define CTRL_METRIC_DISK_FLAGS ((enum ctrl_metric)50)
+#define CTRL_METRIC_DISK_WAIT_READS ((enum ctrl_metric)51)
+#define CTRL_METRIC_DISK_WRITE_MIN ((enum ctrl_metric)52)
+#define CTRL_METRIC_DISK_WRITE_MAX ((enum ctrl_metric)53)
+#define CTRL_METRIC_MACHINE_ID ((enum ctrl_metric)55)
+#define CTRL_METRIC_RETURNING_STAMP ((enum ctrl_metric)57)
+#define CTRL_METRIC_LARGEST_DIRECTORY ((enum ctrl_metric)59)
+#define CTRL_METRIC_SILENT_OWNER ((enum ctrl_metric)60)
+#define CTRL_METRIC_AWAITS_SPACE ((enum ctrl_metric)61)
+#define CTRL_METRIC_MENDED_BOOT ((enum ctrl_metric)65)
+#define CTRL_METRIC_COPIES_ON_WRITE ((enum ctrl_metric)69)
+#define CTRL_METRIC_OLD_COPY ((enum ctrl_metric)70)
+#define CTRL_METRIC_FORK_PARENT ((enum ctrl_metric)71)
+#define CTRL_METRIC_FORK_INDEX ((enum ctrl_metric)72)
+#define CTRL_METRIC_FORK_TERM ((enum ctrl_metric)73)
+#define CTRL_METRIC_DROPPED_EPOCH ((enum ctrl_metric)75)
+
 /* Returns the number of rows. 0: more than `room` rows would be needed. */
 unsigned near_limit_to_rows(const struct near_limit *d, uint32_t scope, struct ctrl_report_metric *ret_rows,
                             unsigned room);

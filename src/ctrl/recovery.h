@@ -1,4 +1,4 @@
-/* Recovery after a lost majority (P34, FORMAT_RECOVERY), as the controller stores it.
+/* Recovery after a lost majority (P34), as the controller stores it.
  *
  * A survivor may lack any part of its group's log, and the controller may be such a survivor too. So neither the
  * placement nor the survivor's shards can be believed. The controller compares the copies that the groups report, and
@@ -22,7 +22,7 @@
 
 #define RECOVERY_NEEDS_UPGRADE FORMAT_NEEDED("the record of a recovery needs", FORMAT_RECOVERY)
 
-/* The point at which a survivor has left its group's earlier history (FORMAT_GUIDED). {0}: unknown. */
+/* The point at which a survivor has left its group's earlier history. {0}: unknown. */
 struct recovery_fork {
     uint64_t parent;      /* The id of the survivor's previous recovery, or 0. */
     uint64_t index, term; /* The survivor's last entry. */

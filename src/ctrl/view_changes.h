@@ -1,4 +1,4 @@
-/* A delta view has only the shards that changed since the receiver's view (since FORMAT_DELTAS). A whole view of 4,096
+/* A delta view has only the shards that changed since the receiver's view. A whole view of 4,096
  * shards takes 160 kB, and each step of a move sends a view to every node and mount.
  *
  * A delta is a struct ctrl_view whose `shards` and `nshards` cover the changed shards, together with a struct

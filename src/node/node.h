@@ -39,6 +39,7 @@ struct node_options {
     char version[32];
     char host[HOST_BYTES_MAX];     /* The machine's host name. "": the node stays out of the inventory. */
     uint64_t machine_id;           /* Equal for the nodes of one machine (P93). 0: the node counts as a machine of its own. */
+    bool copies_on_write;          /* The data directory is on ZFS or btrfs. */
     uint32_t format;               /* the newest that it knows (base/format.h): less than the release's own only in tests; 0: that */
     unsigned n_controllers;        /* the command line's list; may be empty if the manifest knows some */
     char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];

@@ -15,6 +15,7 @@
 #include "net/listener.h"
 #include "net/local.h"
 #include "store/extents/extent_table.h"
+#include "ctrl/near_limit_rows.h"
 
 #define SWEEP_MS 1000u
 #define DISK_THREADS 24u      /* long jobs (compact.c, prefetch.c) and installations take some of them, logs need the others */

@@ -33,7 +33,7 @@
 #define VIEW_TOMBSTONES_MAX 2047u           /* a view carries the first so many: the others come when those are buried */
 #define EPOCH_TAG_MAX ((1u << 29) - 1)
 #define BOOT_EPOCHS_MAX 256u                     /* of the nodes that one node has groups with */
-#define REPORT_SHARDS_MAX (3 * NSHARDS_MAX) /* of all replicas of a report; see codec_view.c for what happens beyond */
+#define REPORT_SHARDS_MAX (3 * NSHARDS_MAX) /* of all replicas of a report; see codec_poll.c for what happens beyond */
 
 enum msg_kind {
     MSG_HELLO = 1,      /* first on every connection, both ways: who I am */
@@ -56,29 +56,29 @@ enum msg_kind {
     MSG_FOUND_ACK,
     MSG_REFUSED,        /* any request: why it was not even looked at */
     MSG_TRANSFER,       /* controller's leader -> node of a group's leader: hand leadership over; no answer, the next report tells */
-    MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest boot epochs that it knows of; answered if its receiver's newest is not among them */
+    MSG_BOOT_EPOCHS,         /* node -> node: the newest boot epochs that it knows of; answered if its receiver's newest is not among them */
     MSG_NOTICE,         /* group's leader -> client that has a lock session there: statuses of its claims; no answer */
     MSG_RECALL,         /* group's leader -> client that has read leases there; its next renewal acknowledges */
-    MSG_FS_SNAPSHOT,    /* controller's leader -> group's leader, since FORMAT_SNAPSHOTS (fs_snapshot.h) */
+    MSG_FS_SNAPSHOT,    /* controller's leader -> group's leader (fs_snapshot.h) */
     MSG_FS_SNAPSHOT_REPLY,
-    MSG_VERIFY,         /* controller's leader -> member, since FORMAT_SNAPSHOTS (ctrl/verify/verify.h) */
+    MSG_VERIFY,         /* controller's leader -> member (ctrl/verify/verify.h) */
     MSG_VERIFY_REPLY,   /* also when the reading ends */
     MSG_RETIRE,         /* controller's leader -> member that is to be repaired; no reply, the next report shows it */
-    MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/core/identity.c) */
-    MSG_RANGE,          /* leader's replica -> follower's, since FORMAT_LARGE (node/catch_up/pass.c) */
+    MSG_IDENTITY,       /* node -> node: which of two processes keeps a node id (node/core/identity.c) */
+    MSG_RANGE,          /* leader's replica -> follower's (node/catch_up/pass.c) */
     MSG_RANGE_REPLY,
-    MSG_PRESENCE,       /* node or mount -> controller's leader, since FORMAT_MACHINES; no reply */
-    MSG_TRIAL,          /* leader's replica -> another voter's, since FORMAT_HEALTH (node/request/trial.h) */
+    MSG_PRESENCE,       /* node or mount -> controller's leader; no reply */
+    MSG_TRIAL,          /* leader's replica -> another voter's (node/request/trial.h) */
     MSG_TRIAL_REPLY,
-    MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/space/shortage.h) */
-    MSG_CHANNEL,        /* mount <-> node on its machine, since FORMAT_DATA_PATH (net/channel.h) */
-    MSG_RANGE_WIDE_REPLY, /* a MSG_RANGE_REPLY with all words of its sets, since FORMAT_MENDING */
-    MSG_MEND,           /* replica -> replica, since FORMAT_MENDING (node/health/mender.h) */
+    MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk (node/space/shortage.h) */
+    MSG_CHANNEL,        /* mount <-> node on its machine (net/channel.h) */
+    MSG_RANGE_WIDE_REPLY, /* a MSG_RANGE_REPLY with all words of its sets */
+    MSG_MEND,           /* replica -> replica (node/health/mender.h) */
     MSG_MEND_REPLY,
-    MSG_DELETE_TABLE,   /* as MSG_RETIRE and with its fields, since FORMAT_MENDING: the member keeps its log and its vote (P133) */
-    MSG_SURVEY,         /* controller's leader -> node, since FORMAT_SURVEY: probe this peer (P142); no reply */
-    MSG_EXTENTS_READ,   /* mount -> node on its machine, since FORMAT_SURVEY: for the node's metrics (V17); no reply */
-    MSG_RECOVER,        /* `rgkvfs recover` or the controller's leader -> a node that knows FORMAT_GUIDED (wire/recover.h) */
+    MSG_DELETE_TABLE,   /* as MSG_RETIRE and with its fields: the member keeps its log and its vote (P133) */
+    MSG_SURVEY,         /* controller's leader -> node: probe this peer (P142); no reply */
+    MSG_EXTENTS_READ,   /* mount -> node on its machine: for the node's metrics (V17); no reply */
+    MSG_RECOVER,        /* `rgkvfs recover` or the controller's leader -> node (wire/recover.h) */
     MSG_KIND_COUNT
 };
 
@@ -86,7 +86,7 @@ struct msg_hello {
     uint64_t node;                /* node id; 0: a client */
     uint64_t client;
     char addr[ADDR_BYTES_MAX];    /* where it listens; "" for clients */
-    char version[32];             /* The sender's release, and perhaps the words below. "" for clients before 0.6.0. */
+    char version[32];             /* The sender's release, and perhaps the words below. */
 };
 #define HELLO_LOCKS_LOCAL " locks=local" /* The client is a mount with that option. */
 
@@ -97,19 +97,19 @@ struct msg_envelope {             /* P1, P3: all compared, a mismatch is dropped
 struct msg_disk {                 /* A member's disk, for its leader (V12, V13). All zeros: not reported. */
     uint64_t free_bytes, total_bytes;
     uint64_t volumes;             /* The owned ones of all groups on it. */
-    uint64_t returning_bytes;     /* Since FORMAT_SURVEY: space that is about to be freed (P96). */
+    uint64_t returning_bytes;     /* Space that is about to be freed (P96). */
 };
 
 struct msg_raft {
     struct msg_envelope envelope;
-    uint32_t epoch_tag;           /* Tag of the sender's boot epoch, at most EPOCH_TAG_MAX. 0 before FORMAT_BOOT_EPOCHS. */
+    uint32_t epoch_tag;           /* Tag of the sender's boot epoch, at most EPOCH_TAG_MAX. */
     uint32_t leader_epoch_tag;    /* RAFT_RELAYED: the `epoch_tag` of the leader's order. */
-    bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
-    bool avoids_leading;          /* The sender would hand leadership on, or is stopping. Since FORMAT_REPORTS. */
-    bool serves_programs;         /* Programs use the sender's node (P138). Since FORMAT_UPKEEP. */
-    bool wants_space;             /* The sender's disk needs the space of idle uploads (P27). Since FORMAT_ABSENCES. */
-    struct msg_disk disk;         /* Since FORMAT_RESERVES. */
-    struct disk_signs signs;      /* Since FORMAT_HEALTH. */
+    bool full;                    /* the sender's disk: it should not lead. */
+    bool avoids_leading;          /* The sender would hand leadership on, or is stopping. */
+    bool serves_programs;         /* Programs use the sender's node (P138). */
+    bool wants_space;             /* The sender's disk needs the space of idle uploads (P27). */
+    struct msg_disk disk;
+    struct disk_signs signs;
     struct raft_message message;
 };
 
@@ -131,14 +131,14 @@ struct msg_snapshot_ack {
     uint64_t log_index;           /* the snapshot's; of another one, or of another term, it is nobody's */
 };
 
-#define RANGES_IN_FLIGHT 16u /* Ranges whose rows are on the link. Before FORMAT_MENDING also the window. */
+#define RANGES_IN_FLIGHT 16u /* Ranges whose rows are on the link. */
 #define RANGE_WINDOW 1024u   /* From the first unfinished range to the last one that is offered. */
 #define RANGE_KEY_BYTES_MAX 65536u /* The longest key of snapshot_rows.h, and a zero. */
 enum range_step {
     RANGE_STEP_PROBE = 1, /* It begins a pass, and is repeated. `number` counts the probes; `data` is the row `applied`. */
     RANGE_STEP_DIGEST,    /* `data` is the SHA-256 of the range's rows. */
     RANGE_STEP_ROWS,      /* `data` is the rows. */
-    RANGE_STEP_LIST,      /* Since FORMAT_MENDING. `data` lists adjacent ranges (range_list_put); no `to`, no `bytes`. */
+    RANGE_STEP_LIST,      /* `data` lists adjacent ranges (range_list_put); no `to`, no `bytes`. */
 };
 struct msg_range {
     struct msg_envelope envelope;
@@ -223,27 +223,26 @@ enum ctrl_read {
     CTRL_READ_LEADER,             /* number = gid */
     CTRL_READ_GROUP_SHARDS, CTRL_READ_GROUP_KEYS, CTRL_READ_GROUP_BYTES, /* number = gid */
     CTRL_READ_METRICS,            /* Prometheus text of all nodes */
-    CTRL_READ_LOSSES,             /* the last lines of `health`. Since FORMAT_BOOT_EPOCHS */
-    CTRL_READ_SNAPSHOTS,          /* not text: ctrl/snapshot/list.h. Since FORMAT_SNAPSHOTS */
-    CTRL_READ_SCHEDULE,           /* of snapshots. Since FORMAT_SNAPSHOTS */
-    CTRL_READ_VERIFY,             /* Since FORMAT_SNAPSHOTS */
-    CTRL_READ_STATE,              /* STATUS_JSON_STATE (ctrl/status/status_json.h). Since FORMAT_REPORTS */
-    CTRL_READ_JSON,               /* number = an enum status_json_part. Since FORMAT_REPORTS */
-    CTRL_READ_MACHINES,           /* Since FORMAT_MACHINES */
-    CTRL_READ_BACKUP,             /* Since FORMAT_APPLICATIONS */
-    CTRL_READ_ALL_SNAPSHOTS,      /* not text: ctrl/snapshot/list.h. Since FORMAT_ROLLBACK */
+    CTRL_READ_LOSSES,             /* the last lines of `health`. */
+    CTRL_READ_SNAPSHOTS,          /* not text: ctrl/snapshot/list.h. */
+    CTRL_READ_SCHEDULE,           /* of snapshots. */
+    CTRL_READ_VERIFY,
+    CTRL_READ_STATE,              /* STATUS_JSON_STATE (ctrl/status/status_json.h). */
+    CTRL_READ_JSON,               /* number = an enum status_json_part. */
+    CTRL_READ_MACHINES,
+    CTRL_READ_BACKUP,
+    CTRL_READ_ALL_SNAPSHOTS,      /* not text: ctrl/snapshot/list.h. */
     CTRL_READ_COUNT
 };
-/* The number of a CTRL_READ_NODES that any node answers with its account (ctrl/status/roll_call.h). Older releases ignore
- * the number and reply as usual, so a client can send this without knowing the cluster's format. */
+/* The number of a CTRL_READ_NODES that any node answers with its account (ctrl/status/roll_call.h). */
 #define CTRL_READ_OWN_ACCOUNT 0x6f776eu
-/* With this `number`, the lines of CTRL_READ_NODES have the stamps of node/space/returning.h (FORMAT_HEALTH). */
+/* With this `number`, the lines of CTRL_READ_NODES have the stamps of node/space/returning.h. */
 #define CTRL_READ_WITH_STAMPS 0x7374616du
 struct msg_ctrl_read {
     enum ctrl_read what;
     uint64_t number;
 };
-/* The upper half of `number` in STATUS and JSON, since FORMAT_MACHINES: the reader may see the names of top-level
+/* The upper half of `number` in STATUS and JSON: the reader may see the names of top-level
  * directories. It is no single bit, because other readers of STATUS send UINT64_MAX. */
 #define CTRL_READ_DIRECTORIES (UINT64_C(1) << 32)
 static inline bool ctrl_read_shows_directories(enum ctrl_read what, uint64_t number)
@@ -259,7 +258,9 @@ struct msg_ctrl_text {
 struct msg_poll {
     uint64_t version;             /* of the view I have; 0: none. Answered at once if there is a newer one, else within hold_us */
     uint64_t hold_us;             /* at most 5 s (P30); 0: answer at once */
-    bool delta;                   /* the view may be a delta. Since FORMAT_DELTAS */
+    bool delta;                   /* the view may be a delta. */
+    bool fields;                  /* The report and the view have a field for each fact, and no disguises (wire/disguises.h).
+                                     Set only if the sender knows that the cluster has FORMAT_FIELDS. */
     bool has_report;
     struct ctrl_report report;
 };
@@ -268,6 +269,7 @@ struct msg_view {
     char leader_addr[ADDR_BYTES_MAX];
     uint64_t time_us;             /* group 0's logged time: what an administrator's command is born with */
     bool changed;                 /* false: the held version is still the newest, `view` is empty */
+    bool fields;                  /* As in the poll, if `changed`. */
     struct view_changes changes;  /* of a delta */
     struct ctrl_view view;        /* arrays from the arena */
 };
@@ -304,7 +306,7 @@ struct msg_pull {
     uint32_t shard;
     uint64_t epoch, round;
     struct bytes after;
-    uint64_t received, granted;   /* Pieces of the stream (node/cross/pulls.h). Both are 0 before FORMAT_UPKEEP. */
+    uint64_t received, granted;   /* Pieces of the stream (node/cross/pulls.h). */
 };
 enum pull_demand {
     PULL_DEMAND_NONE,
@@ -493,15 +495,15 @@ struct manifest_replica {
     uint64_t gid, incarnation, member;
     uint32_t nshards;
     bool blank;                   /* created, its first sync not yet done: may be made anew */
-    bool old;                     /* since FORMAT_BOOT_EPOCHS: its data is an older copy, or has failed verification: it takes no part any more */
-    bool alone;                   /* since FORMAT_BOOT_EPOCHS: at the next start it goes on without the members that are lost for ever */
-    bool rebuilding;              /* since FORMAT_LARGE: its table may be marked (P63) */
-    bool sealed;                  /* since FORMAT_BAD_DISKS: its log has a seal, so a missing one is damage (P117) */
-    bool salvages;                /* since FORMAT_BAD_DISKS, with `alone`: a damaged log is cut off (P119) */
-    bool log_only;                /* since FORMAT_MENDING: its table is not opened any more (P133) */
-    bool table_deleted;           /* since FORMAT_MENDING, with `log_only`: each opening deletes what is left of its table */
-    bool kept;                    /* since FORMAT_GUIDED, with `old`: it is no member any more, but its files stay (P146) */
-    struct {                      /* stored since FORMAT_GUIDED */
+    bool old;                     /* its data is an older copy, or has failed verification: it takes no part any more */
+    bool alone;                   /* at the next start it goes on without the members that are lost for ever */
+    bool rebuilding;              /* its table may be marked (P63) */
+    bool sealed;                  /* its log has a seal, so a missing one is damage (P117) */
+    bool salvages;                /* with `alone`: a damaged log is cut off (P119) */
+    bool log_only;                /* its table is not opened any more (P133) */
+    bool table_deleted;           /* with `log_only`: each opening deletes what is left of its table */
+    bool kept;                    /* with `old`: it is no member any more, but its files stay (P146) */
+    struct {
         uint64_t id;              /* of the last recovery that it has taken part in, or 0 */
         struct recovery_fork fork; /* {0} unless it is the survivor of that recovery */
     } history;
@@ -519,12 +521,12 @@ struct manifest {
                                      might still give us that member (P4) */
     unsigned n_replicas;
     struct manifest_replica replicas[REPLICAS_MAX];
-    unsigned n_epochs;            /* since FORMAT_BOOT_EPOCHS: the newest that were heard of, and the own */
+    unsigned n_epochs;            /* the newest that were heard of, and the own */
     struct boot_epoch epochs[BOOT_EPOCHS_MAX];
 };
 /* True if the node has met another node, which could repair its copies. The boot epochs list this node and each node
- * that it has met, so a second entry shows a peer. False before FORMAT_HEALTH. A node without peers exits on damage. */
-static inline bool manifest_has_peers(const struct manifest *m) { return m->format >= FORMAT_HEALTH && m->n_epochs > 1; }
+ * that it has met, so a second entry shows a peer. A node without peers exits on damage. */
+static inline bool manifest_has_peers(const struct manifest *m) { return m->n_epochs > 1; }
 void manifest_encode(const struct manifest *m, struct buf *out);
 /* DAMAGED. RANGE: only a newer release knows its format. */
 MUST_USE enum rgkv_err manifest_decode(struct bytes in, struct manifest *ret_m);

@@ -1,4 +1,4 @@
-/* Backups, as the controller records them (FORMAT_APPLICATIONS). The controller copies nothing: it lets one run of
+/* Backups, as the controller records them. The controller copies nothing: it lets one run of
  * `rgkvfs backup` go on at a time, and keeps the outcome. Pure.
  *
  *     idle ──BEGIN, if a backup is due──▶ running ──END──────────────────────────▶ idle, and a success or a failure

@@ -1,4 +1,4 @@
-/* Growth: the cluster spreads its data over all its machines (since FORMAT_GROWTH; P100 to P102).
+/* Growth: the cluster spreads its data over all its machines (P100 to P102).
  *
  *     view, reports ──input.h──▶ layout ──planner.h──▶ a step ──round.h──▶ CTRL_GROWTH_STEP ──record.h──▶ config
  *                                   └──outlook.h──▶ status, and the refusals of `remove`
@@ -22,7 +22,7 @@ enum growth_mode {
 };
 
 /* One step runs in each slot. Steps that move empty shards or found an empty group share the second slot, so they do
- * not wait for a long copy. Since FORMAT_UPKEEP, a drain may take SLOT_DATA from a running step. That step goes on in
+ * not wait for a long copy. A drain may take SLOT_DATA from a running step. That step goes on in
  * SLOT_ASIDE, and returns when SLOT_DATA is free (P137). */
 enum step_slot { SLOT_DATA, SLOT_EMPTY_SHARDS, SLOT_ASIDE, SLOT_COUNT };
 

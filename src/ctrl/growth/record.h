@@ -13,7 +13,7 @@ void ctrl_apply_growth(struct ctrl *c, const struct ctrl_command *k, struct ctrl
 /* Call it after each successful command of an administrator. If the command places data, balancing pauses (P102). */
 void growth_note_command(struct ctrl *c, const struct ctrl_command *k);
 /* Call it when a machine's healing has begun or was cancelled. If a step adds a member to one of that machine's groups,
- * the new member replaces the dead member for as long as the healing lasts (P137). Since FORMAT_UPKEEP. */
+ * the new member replaces the dead member for as long as the healing lasts (P137). */
 void growth_redirect_joiners(struct ctrl *c, struct ctrl_result *r);
 void growth_store(struct ctrl *c); /* Writes the row. The view gets a new version, so steps in flight become stale. */
 void growth_load(struct ctrl *c, struct reader *key, struct reader *value); /* An error clears value->ok. */

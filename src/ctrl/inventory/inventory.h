@@ -1,5 +1,5 @@
 /* The inventory: the machines with their host names, the mounts, and the latest events. It is a part of the
- * controller's state machine since FORMAT_MACHINES. The safety of files does not depend on it.
+ * controller's state machine. The safety of files does not depend on it.
  *
  *     MSG_PRESENCE, polls ──▶ sightings.h ──▶ reconcile.h ──CTRL_INVENTORY──▶ struct inventory ──▶ status/roster.h
  *                             in the leader   the changes     records.h    in each controller   text and JSON
@@ -28,7 +28,7 @@ struct inventory_machine {
     enum inventory_standing standing;
     uint64_t successor;      /* The node that is replacing it, or 0. */
     uint64_t silent_since_s; /* When the machine fell silent. 0: it is not lost. */
-    uint64_t machine_id;     /* See plan/plan_machines.h. 0: not known. Since FORMAT_HEALTH. */
+    uint64_t machine_id;     /* See plan/plan_machines.h. 0: not known. */
 };
 
 struct inventory_mount {

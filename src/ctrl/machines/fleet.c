@@ -3,6 +3,7 @@
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_machines.h"
+#include "ctrl/near_limit_rows.h"
 
 #define CAUGHT_UP_BYTES (2 * INFLIGHT_BYTES_MAX) /* A follower of a busy group always lacks less than this. */
 

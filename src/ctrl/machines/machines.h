@@ -1,4 +1,4 @@
-/* Adds, replaces and removes whole machines (since FORMAT_MACHINES). The controller stores one policy, and a record for
+/* Adds, replaces and removes whole machines. The controller stores one policy, and a record for
  * each machine. Its leader turns them into changes of the groups' members, one step at a time:
  *
  *                 silent for the healing time,          its successor

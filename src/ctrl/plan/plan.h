@@ -28,6 +28,39 @@ struct ctrl_report_member {        /* of the raft configuration in force, as its
     bool recent;                   /* was heard of lately */
     uint64_t behind;               /* entries that it lacks */
 };
+
+enum directory_fact {              /* The numbers are sent. */
+    DIRECTORY_NEAR_LIMIT,
+    DIRECTORY_FULL,
+    DIRECTORY_LARGEST,             /* It is the largest one of the group's largest shard. */
+    DIRECTORY_ROLLBACK,            /* It is a volume whose rollback was interrupted. */
+    DIRECTORY_SILENT_OWNER,        /* It is a volume whose owner does not reply. */
+    DIRECTORY_FACT_COUNT,
+};
+/* A top-level directory that `status` may have to mention (base/near_limit.h). Fields that do not apply are 0. */
+struct ctrl_report_directory {
+    enum directory_fact fact;
+    uint32_t shard;                /* LARGEST */
+    uint64_t used_bytes;           /* NEAR_LIMIT, FULL, LARGEST */
+    uint64_t limit_bytes;          /* NEAR_LIMIT, FULL */
+    char name[KEY_COMPONENT_BYTES_MAX + 1];
+    char snapshot[UINT8_MAX + 1];  /* ROLLBACK */
+};
+#define REPORT_DIRECTORIES_MAX 256u /* Of all replicas of a report. */
+
+enum {                             /* The numbers are sent. */
+    OLD_COPY_INSPECTED = 1,        /* `change_index` and `change_term` are valid. */
+    OLD_COPY_USABLE = 2,           /* The inspection has found that the copy could continue its group. */
+    OLD_COPY_DELETING = 4,
+};
+struct old_copy {                  /* A copy that has files, but takes no part in its group (ctrl/repair/old_copies.h). */
+    uint64_t gid, incarnation, member;
+    uint64_t history;              /* The id of the last recovery that the copy has taken part in, or 0. */
+    uint64_t stamp;                /* For RECOVER_DISCARD. */
+    uint64_t change_index, change_term; /* No later entry of its log changes a file or a setting. */
+    uint64_t flags;
+};
+
 struct ctrl_report_replica {
     uint64_t gid, incarnation, member;
     bool leader;                   /* only a leader that heard of a quorum lately says so; its shards are believed */
@@ -39,8 +72,15 @@ struct ctrl_report_replica {
     struct ctrl_report_member members[MEMBERS_MAX];
     unsigned n_shards;             /* only of leaders; shards that are not KV_NONE */
     const struct ctrl_report_shard *shards;
-    bool has_sizes;                /* The table has been measured. Since FORMAT_GROWTH */
+    bool has_sizes;                /* The table has been measured. */
     uint64_t table_bytes;          /* Of the whole table, with garbage. 0 unless `has_sizes`. */
+    uint64_t disk_flags;           /* Of enum disk_flag. A replica that has halted reports them too. */
+    bool awaits_space;             /* The member has stopped for lack of disk space. */
+    uint64_t returning_stamp_us;   /* See node/space/returning.h. */
+    struct recovery_fork fork;     /* Only of a leader that is the survivor of its group's last recovery. */
+    uint64_t dropped_epoch;        /* Only while the controller recovers: the highest epoch of the leader's KV_NONE shards. */
+    unsigned n_directories;        /* only of leaders */
+    const struct ctrl_report_directory *directories;
 };
 struct ctrl_report {
     uint64_t node;                 /* node id */
@@ -55,6 +95,14 @@ struct ctrl_report {
     const struct ctrl_report_replica *replicas;
     unsigned n_metrics;            /* at most METRICS_PER_REPORT_MAX */
     const struct ctrl_report_metric *metrics;
+    uint32_t format;               /* The newest one that the node knows. At most UINT8_MAX. */
+    uint64_t machine_id;           /* See plan_machines.h. 0: not known. */
+    uint64_t mended_boot;          /* Identifies the process that has counted CTRL_METRIC_MENDED_ROWS. 0 with that count. */
+    uint64_t write_min_us, write_max_us; /* As in struct disk_signs. */
+    bool waits_for_read;           /* CTRL_METRIC_DISK_WAIT is the age of a read, not of a write. */
+    bool copies_on_write;          /* The data directory is on ZFS or btrfs. */
+    unsigned n_old_copies;         /* at most REPLICAS_MAX */
+    const struct old_copy *old_copies;
 };
 uint64_t ctrl_report_metric(const struct ctrl_report *r, uint32_t scope, enum ctrl_metric id); /* 0 if it has none. */
 

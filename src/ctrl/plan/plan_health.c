@@ -1,6 +1,7 @@
 #include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/near_limit_rows.h"
 
 #define US_PER_SECOND UINT64_C(1000000)
 

@@ -2,6 +2,7 @@
 
 #include "ctrl/inventory/inventory.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/near_limit_rows.h"
 
 static uint64_t stored_id(const struct ctrl_plan *p, uint64_t node)
 {

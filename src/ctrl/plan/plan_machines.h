@@ -8,7 +8,7 @@
 /* 0: the node reports no machine, or is not known. A reboot changes the id of all nodes of the machine. */
 uint64_t plan_machine_id(const struct ctrl_plan *p, uint64_t node, uint64_t now_us);
 
-/* True if the two nodes count as one machine. Before FORMAT_HEALTH, or if the whole cluster runs on one machine, each
+/* True if the two nodes count as one machine. If the whole cluster runs on one machine, each
  * node counts as a machine of its own. Node 0 shares a machine with no node. */
 bool plan_share_machine(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t a, uint64_t b, uint64_t now_us);
 

@@ -4,6 +4,7 @@
 #include "base/history_id.h"
 #include "base/mutant.h"
 #include "ctrl/incarnation.h"
+#include "ctrl/near_limit_rows.h"
 
 /* An epoch numbers a shard's revisions only when the shard is abandoned or revived. The reports show the epochs that
  * the remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch

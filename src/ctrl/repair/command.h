@@ -1,4 +1,4 @@
-/* The fields of CTRL_REPAIR (damages.h). Only the controller's leader logs it, since FORMAT_HEALTH. */
+/* The fields of CTRL_REPAIR (damages.h). Only the controller's leader logs it. */
 #ifndef RGKV_CTRL_REPAIR_COMMAND_H
 #define RGKV_CTRL_REPAIR_COMMAND_H
 
@@ -32,9 +32,9 @@ enum repair_action {
     REPAIR_ORDER,        /* gid, member, witnesses: the member's copy may be deleted. */
     REPAIR_CALL_SPARE,   /* node, addr, spare: the node's disk is failing, so the machine leaves. */
     REPAIR_CHECK,        /* check_id: changes nothing. It marks the index at which the controllers are compared. */
-    REPAIR_MENDED,       /* node, mended, wall_s: the node has mended rows (mends.h). Since FORMAT_MENDING. */
+    REPAIR_MENDED,       /* node, mended, wall_s: the node has mended rows (mends.h). */
     REPAIR_DELETE_TABLE, /* gid, member: the member's table may go before its successor is complete (P133). */
-    REPAIR_SAVE_AUDIT,   /* audit. Since FORMAT_MENDING (P128). */
+    REPAIR_SAVE_AUDIT,   /* audit (P128). */
     REPAIR_ACTION_COUNT
 };
 

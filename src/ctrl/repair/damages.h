@@ -1,4 +1,4 @@
-/* The controller's record of damaged copies (FORMAT_HEALTH). A damaged copy may hold the only good version of another
+/* The controller's record of damaged copies. A damaged copy may hold the only good version of another
  * row. So it is deleted only after an *audit*, a fresh check of all shards of its group, has found *witnesses*: a
  * majority of all voters whose copies are whole and equal. Witnesses are ordinary members with data, not the
  * vote-only members that other raft systems call so.

@@ -1,4 +1,4 @@
-/* The controller's record of mended rows (FORMAT_MENDING, P131). Mending needs no order, so the record only keeps the
+/* The controller's record of mended rows (P131). Mending needs no order, so the record only keeps the
  * event visible, and counts it against the disk like a damage (damages.h).
  *
  * All rows that a node mends during one run of verification are one *incident*. Between runs an incident lasts a day.

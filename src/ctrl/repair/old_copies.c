@@ -6,6 +6,7 @@
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/repair/repair_plan.h"
+#include "ctrl/near_limit_rows.h"
 
 /* ---- reports. Each copy has one row for each of its fields, whose label is the field's position. ---- */
 

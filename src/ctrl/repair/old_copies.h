@@ -12,19 +12,6 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/repair/repair_audit.h"
 
-enum {                         /* The numbers are sent. */
-       OLD_COPY_INSPECTED = 1, /* `change_index` and `change_term` are valid. */
-       OLD_COPY_USABLE = 2,    /* The inspection has found that the copy could continue its group. */
-       OLD_COPY_DELETING = 4,
-};
-
-struct old_copy { /* As its node reports it. */
-    uint64_t gid, incarnation, member;
-    uint64_t history;                   /* The id of the last recovery that the copy has taken part in, or 0. */
-    uint64_t stamp;                     /* For RECOVER_DISCARD. */
-    uint64_t change_index, change_term; /* No later entry of its log changes a file or a setting. */
-    uint64_t flags;
-};
 #define OLD_COPY_ROWS 8u
 unsigned old_copy_to_rows(const struct old_copy *c, struct ctrl_report_metric rows[static OLD_COPY_ROWS]);
 

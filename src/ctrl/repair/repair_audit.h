@@ -1,5 +1,5 @@
 /* An audit (damages.h): which shards of the group are still to be checked, and which members were whole and equal in
- * all checks so far. The controller's leader has it in memory. Since FORMAT_MENDING the leader also logs checkpoints
+ * all checks so far. The controller's leader has it in memory. The leader also logs checkpoints
  * (REPAIR_SAVE_AUDIT), and a new leader continues from the last checkpoint (P128). */
 #ifndef RGKV_CTRL_REPAIR_AUDIT_H
 #define RGKV_CTRL_REPAIR_AUDIT_H

@@ -6,6 +6,7 @@
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/verify/record.h"
+#include "ctrl/near_limit_rows.h"
 
 #define BACKOFF_MIN_US UINT64_C(2000000)
 #define BACKOFF_MAX_US UINT64_C(3600000000)

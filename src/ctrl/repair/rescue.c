@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
+#include "ctrl/near_limit_rows.h"
 
 #define MEASURED_US 10000000u /* A node that reports no disk size so long after its start cannot measure its disk. */
 

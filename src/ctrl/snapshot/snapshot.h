@@ -1,4 +1,4 @@
-/* Snapshots of the file system, as the controller stores them (FORMAT_SNAPSHOTS). Raft has snapshots too, hence `fs_`.
+/* Snapshots of the file system, as the controller stores them. Raft has snapshots too, hence `fs_`.
  *
  *     TAKE, DUE ──▶ pending ──END(OK)──▶ complete ──DROP, or the schedule's retention──▶ gone
  *                   │ ▲   └───END(error)──▶ gone
@@ -7,7 +7,7 @@
  * One snapshot is pending at a time, and an id is never used twice. So an id that is at most `last_id`, and neither
  * complete nor pending, is gone for ever, and a group may delete its rows. node/ctrl/fs_snapshots.c takes it.
  *
- * A snapshot with a scope is one of a single top-level directory (FORMAT_ROLLBACK). Only that directory's shard has it.
+ * A snapshot with a scope is one of a single top-level directory. Only that directory's shard has it.
  * It shares the ids and FS_SNAPSHOT_COUNT_MAX with the cluster's snapshots, but each directory has its own names. Only
  * a DROP with the same shard and inode number drops it, also after the directory is gone. */
 #ifndef RGKV_CTRL_SNAPSHOT_SNAPSHOT_H

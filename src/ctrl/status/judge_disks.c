@@ -6,6 +6,7 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/room.h"
+#include "ctrl/near_limit_rows.h"
 
 static bool is_nearly_full(const struct ctrl_report *r)
 {

@@ -10,6 +10,7 @@
 #include "ctrl/status/outage_advice.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/verify/verify_text.h"
+#include "ctrl/near_limit_rows.h"
 
 #define REPAIRED_NOTICE_S (UINT64_C(7) * 86400)
 #define REPAIRED_ADVICE "Check the disk and the memory of that machine. This notice ends after 7 days."

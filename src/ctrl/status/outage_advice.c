@@ -3,6 +3,7 @@
 #include "base/health.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
+#include "ctrl/near_limit_rows.h"
 
 /* ---- single remedies ---- */
 

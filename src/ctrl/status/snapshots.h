@@ -9,6 +9,6 @@
 void judge_snapshots(struct status *s);
 void snapshots_print_line(const struct status *s, struct buf *out); /* Nothing without snapshots and schedule. */
 void snapshots_print_metrics(const struct status *s, struct buf *out);
-json_t *snapshots_json(const struct status *s); /* null before FORMAT_SNAPSHOTS, and without a plan. */
+json_t *snapshots_json(const struct status *s); /* null without a plan. */
 
 #endif

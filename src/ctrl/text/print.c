@@ -6,6 +6,7 @@
 #include "ctrl/status/outage_advice.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
+#include "ctrl/near_limit_rows.h"
 
 void ctrl_print_config(const struct ctrl_config *c, struct buf *out)
 {

@@ -21,7 +21,7 @@ struct metric_row {
     enum ctrl_metric_label label;
 };
 static const struct metric_row rows[CTRL_METRIC_COUNT] = {
-#define X(id, type, label, name, help) [CTRL_METRIC_##id] = {name, #type, help, CTRL_LABEL_##label},
+#define X(number, id, type, label, name, help) [CTRL_METRIC_##id] = {name, #type, help, CTRL_LABEL_##label},
     CTRL_METRICS(X)
 #undef X
 };
@@ -73,7 +73,6 @@ static bool label_text(enum ctrl_metric_label of, uint64_t label, char text[LABE
     case CTRL_LABEL_PEER: return snprintf(text, LABEL_BYTES, ",peer=\"%lu\"", label) > 0;
     case CTRL_LABEL_NODE: return snprintf(text, LABEL_BYTES, ",peer=\"%016lx\"", label) > 0;
     case CTRL_LABEL_BUCKET: return false; /* print_latency prints whole histograms */
-    case CTRL_LABEL_PRIVATE: return false;
     }
     return false;
 }
@@ -292,7 +291,7 @@ static void print_reports(const struct ctrl_plan *p, uint64_t now_us, struct buf
     for (unsigned i = 0; i < ARRAY_LEN(replica_fields); i++)
         print_replica_field(p, &replica_fields[i], now_us, out);
     for (int id = 1; id < CTRL_METRIC_COUNT; id++)
-        if (rows[id].label != CTRL_LABEL_PRIVATE)
+        if (rows[id].name)
             print_metric(p, (enum ctrl_metric)id, now_us, out);
 }
 

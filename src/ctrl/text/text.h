@@ -43,7 +43,7 @@ MUST_USE enum rgkv_err ctrl_print_json(const struct ctrl_view *v, const struct c
 void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
 /* As ctrl_print_nodes(), for statfs: a line may end with stamps=GID:TIME,… (node/space/returning.h).
  * Unless growth is off, the first line is `growth copies=N`. While it is on, a node's line has tables=BYTES, and
- * machine=NUMBER if balancing may use the node. From FORMAT_UPKEEP on, filling=GID:N,… names the node's members that
+ * machine=NUMBER if balancing may use the node. filling=GID:N,… names the node's members that
  * are getting their copies; N is an enum ctrl_filling. */
 void ctrl_print_disks(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
 /* ID addr=… node=… state=… role=voter|learner behind=ENTRIES …, and why="…" for who comes or goes. gid 0: controllers */

@@ -1,4 +1,4 @@
-/* A position of a run or an audit within a shard (FORMAT_MENDING, P127). {0} is the start of the shard.
+/* A position of a run or an audit within a shard (P127). {0} is the start of the shard.
  *
  *     as bytes    le64 horizon, le64 bytes, le16 length of the key, the key */
 #ifndef RGKV_CTRL_VERIFY_CURSOR_H

@@ -1,7 +1,7 @@
-/* Verification compares the replicas of every shard, and reads their checksums from disk (FORMAT_SNAPSHOTS, P50).
+/* Verification compares the replicas of every shard, and reads their checksums from disk (P50).
  *
- * A run goes through the shards in order. A check covers some consecutive shards of one group. Since FORMAT_MENDING
- * a check also has a *budget* of bytes (pace.h), so it may begin and end within a shard (P127).
+ * A run goes through the shards in order. A check covers some consecutive shards of one group.
+ * A check also has a *budget* of bytes (pace.h), so it may begin and end within a shard (P127).
  *
  *     controller's leader                group's leader            each member
  *     MSG_VERIFY, repeated ────────────▶ logs KV_VERIFY ─────────▶ snapshots its table at that entry
@@ -10,7 +10,7 @@
  *
  * The controller stores the record of runs and findings (record.h), so a new leader repeats at most one check. A repair
  * retires a faulty member, and the planner replaces it on the same node like a member with an older disk (P20).
- * Since FORMAT_HEALTH a damaged member is repaired as drawn in ctrl/repair/damages.h. */
+ * A damaged member is repaired as drawn in ctrl/repair/damages.h. */
 #ifndef RGKV_CTRL_VERIFY_VERIFY_H
 #define RGKV_CTRL_VERIFY_VERIFY_H
 
@@ -24,7 +24,6 @@ struct verify_check {
     uint64_t id;           /* Random and not 0. A repeated check has a new one. */
     uint32_t first, count; /* The shards. */
     uint64_t rate;         /* Bytes per second that a member reads. 0: no limit. */
-    /* Since FORMAT_MENDING: */
     uint64_t budget;           /* Bytes of rows. 0: the check reads whole shards, and digests whole rows. */
     bool audits_counters;      /* Verify the usage counters even of a shard that needs several checks. */
     struct verify_cursor from; /* In shard `first`. A check that begins within a shard covers no further shard. */
@@ -61,7 +60,7 @@ struct verify_reading { /* One member's part of a check. */
     uint64_t index; /* Log index of the check's entry. */
     uint64_t bytes; /* Read so far. */
     uint64_t digests[VERIFY_SHARDS_MAX];
-    uint64_t miscounted; /* Bit i: the usage counters of shard `first` + i do not match its files (FORMAT_LARGE). */
+    uint64_t miscounted; /* Bit i: the usage counters of shard `first` + i do not match its files. */
     struct reading_range range;
 };
 
@@ -73,7 +72,7 @@ enum verify_fault {
     FAULT_DISPUTED,   /* The members differ, and no majority agrees. */
     FAULT_UNCHECKED,  /* The member did not finish a check. */
     FAULT_MISCOUNTED, /* The member agrees with the others, but its usage counters are wrong. */
-    FAULT_BAD_ROWS,   /* Since FORMAT_MENDING: the member had bad rows. It mends them itself, and stays sound. */
+    FAULT_BAD_ROWS,   /* The member had bad rows. It mends them itself, and stays sound. */
     FAULT_COUNT
 };
 
@@ -94,7 +93,7 @@ enum verify_action {
     VERIFY_SCHEDULE,     /* Sets the time of the first automatic run. */
     VERIFY_DUE,          /* Starts an automatic run, if one is due. */
     VERIFY_CHECKED,      /* STALE unless `first` is the next shard of `run`. */
-    VERIFY_FORCE_REPAIR, /* An administrator's VERIFY_REPAIR that accepts the risk of P133. Since FORMAT_MENDING. */
+    VERIFY_FORCE_REPAIR, /* An administrator's VERIFY_REPAIR that accepts the risk of P133. */
 };
 static inline bool verify_action_is_admin(enum verify_action a)
 {
@@ -112,7 +111,7 @@ struct verify_command {
     uint32_t first, count; /* The finished shards. */
     unsigned n_verdicts;
     struct verify_verdict verdicts[VERIFY_VERDICTS_MAX];
-    const struct verify_cursor *cursor; /* Since FORMAT_MENDING: the end within the next shard, or NULL. Borrowed. */
+    const struct verify_cursor *cursor; /* The end within the next shard, or NULL. Borrowed. */
 };
 
 #endif

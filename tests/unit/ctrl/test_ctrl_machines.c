@@ -8,6 +8,7 @@
 #include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
 #include "tests/unit/unit.h"
+#include "ctrl/near_limit_rows.h"
 
 #define NODES 7u
 #define GIB (UINT64_C(1) << 30)

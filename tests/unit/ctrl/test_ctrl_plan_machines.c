@@ -4,6 +4,7 @@
 #include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"
 #include "tests/unit/unit.h"
+#include "ctrl/near_limit_rows.h"
 
 #define NOW_US 1000000u
 

@@ -8,6 +8,7 @@
 #include "ctrl/status/remedy.h"
 #include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
+#include "ctrl/near_limit_rows.h"
 
 #define GID 101u
 #define OTHER_GID 102u

@@ -1,5 +1,6 @@
 /* A leader whose disk has no free byte serves as long as it can, and reports when it has stopped (P29). */
 #include "tests/unit/node_site.h"
+#include "ctrl/near_limit_rows.h"
 
 #define SECOND_US 1000000u
 
