@@ -513,9 +513,8 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
     s->caches = what->caches;
     s->reuses_segments = what->reuses_segments;
     s->host_names = what->host_names;
-    s->upgrades.on = what->release_0_14 || what->release_0_13 || what->oldest_release; /* `installed` 0 is the oldest. */
-    for (unsigned i = 0; (what->release_0_14 || what->release_0_13) && i < s->n_machines; i++)
-        s->machines[i].installed = what->release_0_13 ? SIM_RELEASE_0_13 : SIM_RELEASE_0_14;
+    if (what->previous_release)
+        upgrades_found_with_previous(s);
     if (what->as_daemons)
         s->chunk_bytes = 0;
     if (what->grows)

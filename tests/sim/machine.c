@@ -434,7 +434,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     if (s->host_names)
         snprintf(o.host, sizeof(o.host), "host%u", m->index);
     o.machine_id = m->host ? (uint64_t)m->host_boots << 32 | m->host : 0;
-    o.avoid_leading = m->avoids_leading && format >= FORMAT_REPORTS;
+    o.avoid_leading = m->avoids_leading;
     for (unsigned i = 0; i < s->n_controllers; i++)
         memcpy(o.controllers[i], s->machines[i].addr, ADDR_BYTES_MAX);
     if (m->told[0]) {
@@ -490,7 +490,7 @@ void machines_told(struct sim *s)
 void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const struct msg *msg)
 {
     if (from < SIM_MACHINES_MAX)
-        upgrades_count_frame(s, &s->machines[from], m);
+        s->counts.mixed_frames += s->machines[from].node && m->node && s->machines[from].release != m->release;
     struct sim_caller *c = from < SIM_MACHINES_MAX ? NULL : &s->callers[from - SIM_MACHINES_MAX];
     if (c && c->key && !(msg = gate_admit(s, m, c, msg)))
         return;

@@ -112,7 +112,6 @@ static void add(struct sim_counts *total, const struct sim_counts *c)
 /* So that an idle run is seen: returns what never happened, or NULL. */
 static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uint64_t failed)
 {
-    static char idle_release[SIM_COUNT_NAME_BYTES];
     const char *never = NULL;
     const struct { const char *name; uint64_t count; } fields[] = {
         {"elections", c->elections}, {"crashes", c->crashes}, {"kills", c->kills}, {"stops", c->stops}, {"pauses", c->pauses},
@@ -126,7 +125,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"operations", c->ops}, {"renames", c->renames}, {"top_dir_renames", c->top_dir_renames}, {"lost_tails", c->lost_tails}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},
         {"by_number", c->by_number}, {"confined", c->confined}, {"root_changes", c->root_changes},
-        {"upgrades", c->upgrades}, {"downgrades", c->downgrades},
+        {"upgrades", c->upgrades}, {"downgrades", c->downgrades}, {"format_switches", c->format_switches},
+        {"mixed_frames", c->mixed_frames},
         {"probes_guarded", c->probes_guarded}, {"disk_reads_excepted", c->disk_reads_excepted},
         {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
         {"fenced_writes", c->fenced_writes}, {"mount_upgrades", c->mount_upgrades}, {"outages", c->outages},
@@ -163,9 +163,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         printf(" %s=%llu", fields[i].name, (unsigned long long)fields[i].count);
         never = fields[i].count ? never : fields[i].name;
     }
-    upgrades_print_counts(c, idle_release);
     printf("\n");
-    return idle_release[0] ? idle_release : never;
+    return never;
 }
 
 /* A fault that is never there tries nothing, and nothing fails. Chosen workloads exclude others. */

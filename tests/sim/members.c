@@ -173,7 +173,7 @@ static bool may_wipe(const struct sim *s, const struct ctrl_view *v, const struc
 static void wipe(struct sim *s, const struct ctrl_view *v)
 {
     struct sim_machine *m = &s->machines[prng_below(&s->members.prng, s->n_machines)];
-    if (!may_wipe(s, v, m) || !upgrades_allow_disk_loss(s, m, v->format))
+    if (!may_wipe(s, v, m))
         return;
     s->members.wiped[s->members.n_wiped++] = node_id(m->node);
     s->members.wiped_us = s->now_us;

@@ -1,6 +1,5 @@
 #include "tests/sim/reuse.h"
 
-#include "base/format.h"
 #include "store/wal/spares.h"
 
 void reuse_boot(const struct sim *s, struct sim_machine *m)
@@ -18,8 +17,6 @@ void reuse_manifest_saved(const struct sim_machine *m)
 static void count_reuses(struct sim *s, struct sim_machine *m)
 {
     uint64_t reuses = wal_spares_reuses(m->spares);
-    if (reuses && !m->reuses_counted && machine_manifest_format(m) < FORMAT_DATA_PATH)
-        sim_fail(s, "%s has reused a segment, although an older release may still open its disk", m->addr);
     s->counts.segments_reused += reuses - m->reuses_counted;
     m->reuses_counted = reuses;
 }

@@ -30,9 +30,7 @@ struct scenario {
     bool grows;                /* Only the controllers boot, and all disks are small (growth/growth.h). */
     bool reuses_segments;      /* The logs have spare segments (reuse.h). */
     bool has_extents;          /* The shard groups have extent tables (extents/tables.h). */
-    bool release_0_14;         /* The last release without FORMAT_BAD_DISKS founds the cluster. */
-    bool release_0_13;         /* Likewise the last release without FORMAT_DATA_PATH. */
-    bool oldest_release;       /* Likewise the first release. */
+    bool previous_release;     /* The previous release founds the cluster (upgrades.c). */
     unsigned controllers, nshards; /* 0: three and ten. */
     void (*vary)(struct scenario *copy, uint64_t seed); /* Changes these fields for one seed. May be NULL. */
 };

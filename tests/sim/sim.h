@@ -53,10 +53,6 @@
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_BUSY_CHUNK_BYTES_MIN 1000u /* Smaller pieces make the moves of a busy run too slow. */
-#define SIM_RELEASES 9u
-#define SIM_RELEASE_0_13 4u /* Its index in upgrades.c. */
-#define SIM_RELEASE_0_14 5u
-#define SIM_COUNT_NAME_BYTES 32u
 #define SIM_WALL_START_US (1800000000ull * 1000000) /* in 2027 */
 #define SIM_RING 64u
 #define SIM_NSHARDS_MAX 12u
@@ -165,6 +161,7 @@ struct sim_rot {               /* a bit that has turned over */
     uint64_t offset;
     unsigned bit;
 };
+enum sim_release { RELEASE_THIS, RELEASE_PREVIOUS }; /* upgrades.c */
 enum sim_duplicate { SIM_NOT_REFUSED, SIM_REFUSED, SIM_REFUSED_COPY }; /* By NODE_DUPLICATE and its `is_copy`. */
 struct sim_machine {
     unsigned index, boot;
@@ -180,9 +177,8 @@ struct sim_machine {
     struct sim_stored stored[SIM_STORED_MAX];
     struct node *node;         /* NULL: down */
     uint64_t id;               /* of the node that it has or had last */
-    unsigned release;          /* Release that runs or ran last; 0 is the oldest (upgrades.c). */
-    bool was_upgraded;         /* It has run another release than the oldest. */
-    unsigned installed;        /* Release of the next start. */
+    enum sim_release release;  /* Release that runs or ran last. */
+    enum sim_release installed; /* Release of the next start. */
     struct sim_read *reads;    /* under way */
     uint64_t tick_at_us;
     bool collect_due, slow_disk, ending;
@@ -570,24 +566,16 @@ void members_check_delete(struct sim *s, const struct sim_machine *m, const stru
 
 struct sim_upgrades {
     struct prng prng;
-    bool on;                   /* False: every start is one of the newest release. */
-    bool in_order;             /* All machines get one release before any gets the next. */
+    bool on;                   /* False: every start is one of this release. */
     uint64_t gap_us;           /* Longest time between two installations. */
-    uint32_t format_seen;      /* Newest format of the cluster so far. */
-    uint32_t founding_format;
-    bool may_have_stray_files; /* The cluster has filled its alias index under a format that leaves some (usage.c). */
 };
 void upgrades_init(struct sim *s);  /* Chooses the release that founds the cluster. */
+void upgrades_found_with_previous(struct sim *s);
 void upgrades_begin(struct sim *s);
 void upgrades_event(struct sim *s);
-void upgrades_end(struct sim *s);   /* Kills the processes of older releases; the caller starts them again. */
+void upgrades_end(struct sim *s);   /* Kills the processes of the previous release; the caller starts them again. */
 uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_format); /* Returns the newest format of its release. */
-bool upgrades_needed(struct sim_machine *m, const char *why); /* True if the node failed because its release is too old. Installs the next. */
-bool upgrades_allow_disk_loss(const struct sim *s, const struct sim_machine *m, uint32_t cluster_format);
-void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const struct sim_machine *to);
-struct sim_counts;
-/* Prints the counters of each release and each pair of releases. If one is 0, copies its name to `never`. */
-void upgrades_print_counts(const struct sim_counts *c, char never[SIM_COUNT_NAME_BYTES]);
+bool upgrades_needed(struct sim_machine *m, const char *why); /* True if the node failed because its release is too old. Installs this one. */
 
 /* ---- sim.c ---- */
 
@@ -598,8 +586,8 @@ struct sim_counts {
     uint64_t top_dir_renames, lost_tails;
     uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
-    uint64_t upgrades, downgrades, switches_to[SIM_RELEASES]; /* Only those during the faults count. */
-    uint64_t frames_between[SIM_RELEASES][SIM_RELEASES];      /* The older release is the first index. */
+    uint64_t upgrades, downgrades, format_switches; /* Only those during the faults count. */
+    uint64_t mixed_frames; /* Between nodes of different releases. */
     uint64_t probes_guarded, disk_reads_excepted;
     uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_upgrades;
     uint64_t cache_hits, kernel_hits, recalls, outages;

@@ -26,21 +26,13 @@ void usage_check(struct sim *s, struct kv *k, uint32_t shard)
 {
     enum recount_result result = usage_recount(k, shard);
     s->counts.usage_recounts += result == RECOUNT_EQUAL;
-    if (result == RECOUNT_DIFFERS && !(s->upgrades.may_have_stray_files && usage_has_stray_file(k, shard)))
+    if (result == RECOUNT_DIFFERS)
         sim_fail(s, "the usage counters of shard %u differ from a recount", shard);
-}
-
-/* The formats with counters but without usage_name_indexed are released, and must go on deciding as they did. */
-static void note_format(struct sim_upgrades *u, uint64_t format)
-{
-    u->may_have_stray_files |= u->founding_format < FORMAT_INODES && format >= FORMAT_LARGE && format < FORMAT_HEALTH;
 }
 
 /* A recount reads rows, which hides gaps in the probes (cache.c). So most seeds recount only at their end. */
 void usage_applied(struct sim *s, struct kv *k, const struct kv_command *c)
 {
-    if (c->kind == KV_FORMAT)
-        note_format(&s->upgrades, c->epoch);
     if (s->mover && sim_one_in(s->seed, "recounts often", 2))
         usage_check(s, k, c->kind == KV_REQUEST ? c->request.shard : s->mover->shard);
 }

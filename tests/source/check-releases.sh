@@ -1,7 +1,7 @@
 #!/bin/sh
-# Messages name only real releases: the present one, and those from which an upgrade is tested. A message is any text
-# in double quotes in src/ and fuse/. That includes the column of releases in FORMATS.
-# The simulator runs each of those releases, too.
+# Messages name only real releases: the present one, and those of tests/releases/commits. A message is any text in double
+# quotes in src/ and fuse/. That includes the column of releases in FORMATS.
+# FORMAT_FLOOR is the last format of a release from which the upgrade is tested, and the simulator plays that format.
 set -eu
 cd "${top_srcdir:-.}"
 bad=0
@@ -26,22 +26,14 @@ found=$(versions)
 echo "$found" | grep -q '^src/base/format.h:' || { echo "the releases of FORMATS were not found"; bad=1; }
 for place in $found; do
     version=${place##*:}
-    grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac || [ -e "tests/releases/upgrade-$version.sh" ] ||
+    grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac || grep -q "^$version " tests/releases/commits ||
         { echo "${place%:*}: $version is no release"; bad=1; }
 done
 
-# The name of the newest format that release $1 knows.
-newest_format() {
-    sed -n 's/^ *X(\([A-Z_]*\), "\([0-9.]*\)".*/\2 \1/p' src/base/format.h | awk -v release="$1" '
-        function number(version) { split(version, v, "."); return (v[1] * 1000 + v[2]) * 1000 + v[3] }
-        number($1) <= number(release) { name = $2 }
-        END { print "FORMAT_" name }'
-}
-
-simulated=$(sed -n '/ formats\[\] = /,/};/p' tests/sim/upgrades.c)
-while read -r release _; do
-    format=$(newest_format "$release")
-    echo "$simulated" | grep -qw "$format" ||
-        { echo "tests/sim/upgrades.c: formats[] lacks $format, the format of release $release"; bad=1; }
-done <tests/releases/commits
+floor=$(sed -n 's/^ *FORMAT_FLOOR = FORMAT_\([A-Z_]*\),.*/\1/p' src/base/format.h)
+formats=$(sed -n 's/^ *X(\([A-Z_]*\), "\([0-9.]*\)".*/\2 \1/p' src/base/format.h)
+release=$(echo "$formats" | sed -n "s/ $floor\$//p")
+[ "$(echo "$formats" | grep "^$release " | tail -n 1)" = "$release $floor" ] ||
+    { echo "FORMAT_FLOOR is not the last format of a release"; bad=1; }
+[ -e "tests/releases/upgrade-$release.sh" ] || { echo "no script tests the upgrade from $release, the floor"; bad=1; }
 exit $bad

@@ -107,7 +107,8 @@ static bool has_name_in(struct ledger l, uint64_t ino, uint64_t top)
     return found;
 }
 
-bool usage_has_stray_file(struct kv *k, uint32_t shard)
+/* True if a file with several names counts for a directory that has none of the names in the alias index. */
+static bool has_stray_file(struct kv *k, uint32_t shard)
 {
     struct usage_tag t;
     struct bytes below;
@@ -167,5 +168,5 @@ enum recount_result usage_recount(struct kv *k, uint32_t shard)
     buf_release(&r.counted);
     if (equal && nothing_else_counts(k, shard, all))
         return RECOUNT_EQUAL;
-    return gc_has_backfill(k, shard) && usage_has_stray_file(k, shard) ? RECOUNT_POSTPONED : RECOUNT_DIFFERS;
+    return gc_has_backfill(k, shard) && has_stray_file(k, shard) ? RECOUNT_POSTPONED : RECOUNT_DIFFERS;
 }

@@ -12,8 +12,6 @@ enum recount_result {
     RECOUNT_POSTPONED,
 };
 enum recount_result usage_recount(struct kv *k, uint32_t shard); /* It may run between two commands. */
-/* True if a file with several names counts for a directory that has none of the names in the alias index. */
-bool usage_has_stray_file(struct kv *k, uint32_t shard);
 uint64_t usage_nameless_bytes(struct kv *k, uint32_t shard, uint64_t top); /* Those that count for `top`. */
 
 #endif

@@ -212,9 +212,9 @@ static void power_fails(struct sim *s)
 static void rolling_upgrade(struct sim *s)
 {
     begin_either(s);
-    check(s, caller_newest_view(s)->format < FORMAT_UPKEEP, "the step has begun in an older format");
+    check(s, caller_newest_view(s)->format == FORMAT_FLOOR, "the step has begun in the previous format");
     for (unsigned i = 0; i < s->n_machines; i++) {
-        s->machines[i].installed = SIM_RELEASES - 1;
+        s->machines[i].installed = RELEASE_THIS;
         reboot(s, i);
     }
     goes_on(s, 5000);
@@ -410,16 +410,6 @@ static void dead_receiver_gives_way(struct sim *s)
     cluster_end(s);
 }
 
-static void old_format_has_one_slot(struct sim *s)
-{
-    begin_replacement(s);
-    const unsigned dead = staying_machine(s);
-    dies(s, dead);
-    gets_cancelled(s, "the step gives way to healing");
-    heals(s, dead);
-    cluster_end(s);
-}
-
 /* ---- the length of a silence ---- */
 
 static void silence_outlives_elections(struct sim *s)
@@ -443,7 +433,7 @@ static void silence_outlives_elections(struct sim *s)
 const struct scenario scenarios_progress[] = {
     {"KP1", "a step outlives reboots of all leaders", 6, 20000, SCRIPT(leaders_reboot), GROWS},
     {"KP2", "a step outlives a power failure", 6, 20000, SCRIPT(power_fails), GROWS},
-    {"KP3", "a step outlives a rolling upgrade", 6, 20000, SCRIPT(rolling_upgrade), GROWS, .release_0_14 = true},
+    {"KP3", "a step outlives a rolling upgrade", 6, 20000, SCRIPT(rolling_upgrade), GROWS, .previous_release = true},
     {"KP4", "any machine heals beside a move", 8, 20000, SCRIPT(move_outlives_a_night), GROWS},
     {"KP5", "any machine heals beside a new member", 5, 20000, SCRIPT(copy_outlives_a_night), GROWS},
     {"KP6", "a step waits for its receiver, and says so", 6, 20000, SCRIPT(step_waits_for_its_receiver), GROWS},
@@ -453,8 +443,6 @@ const struct scenario scenarios_progress[] = {
     {"KP9", "a full disk cancels a step", 6, 20000, SCRIPT(full_disk_cancels), GROWS},
     {"KP10", "a command cancels a waiting step", 6, 20000, SCRIPT(command_cancels), GROWS},
     {"KP11", "a stuck healing gives way only to another machine", 5, 20000, SCRIPT(stuck_healing_gives_way), GROWS},
-    {"KP12", "in an older format a step gives way to healing", 4, 20000, SCRIPT(old_format_has_one_slot), GROWS,
-     .release_0_14 = true},
     {"KP13", "the length of a silence outlives elections", 4, 20000, SCRIPT(silence_outlives_elections), GROWS},
     {"KP14", "a move that stalls without a cause is a problem", 6, 20000, SCRIPT(unexplained_stall_is_a_problem),
      GROWS},

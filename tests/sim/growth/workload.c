@@ -170,7 +170,7 @@ void growth_sim_draw(struct sim *s)
     uint64_t shares = 0;
     growth_sim_init(s, connected);
     struct sim_growth *z = s->growth;
-    s->upgrades = (struct sim_upgrades){.founding_format = FORMAT_NEWEST};
+    s->upgrades = (struct sim_upgrades){0};
     for (unsigned i = 0; i < s->n_machines; i++)
         z->disks[i].total_bytes = MIB((i < connected ? DISK_MIB : DISK_MIB / 4) + below(s, DISK_MIB));
     if (s->n_machines > connected + 1 && !below(s, 3))

@@ -173,7 +173,7 @@ static void continues(struct sim *s)
 static void upgrade(struct sim *s, unsigned machine)
 {
     machine_down(s, machine);
-    s->machines[machine].installed = SIM_RELEASES - 1;
+    s->machines[machine].installed = RELEASE_THIS;
     machine_up(s, machine);
     pass(s, 2000);
 }
@@ -181,7 +181,7 @@ static void upgrade(struct sim *s, unsigned machine)
 static bool has_switched(struct sim *s)
 {
     for (unsigned machine = 3; machine <= MEMBER; machine++)
-        if (machine_manifest_format(&s->machines[machine]) < FORMAT_MENDING)
+        if (machine_manifest_format(&s->machines[machine]) < FORMAT_NEWEST)
             return false;
     return true;
 }
@@ -192,17 +192,13 @@ static void pass_and_switch(struct sim *s)
     for (unsigned machine = 0; machine < MEMBER; machine++)
         upgrade(s, machine);
     run_until(s, 100);
-    check(s, !gate.sent[RANGE_STEP_LIST], "a member of the old release gets no list");
     upgrade(s, MEMBER);
     within(s, 60000, has_switched, "the cluster switches its format");
     run_until(s, 200);
-    check(s, !gate.sent[RANGE_STEP_LIST] && !gate.wide_replies, "the pass goes on with the old messages");
-    const bool elects = draw(s, 2);
-    if (elects)
+    if (draw(s, 2))
         check(s, transfer(s, GROUP, replica_on(s, follower(s)).member) == RGKV_OK, "leadership is transferred");
     pass(s, 1000);
     finish(s);
-    check(s, !elects || gate.sent[RANGE_STEP_LIST], "the next pass sends lists");
 }
 
 static void restart_survivors(struct sim *s)
@@ -543,8 +539,8 @@ const struct scenario scenarios_rebuild[] = {
      SCRIPT(removal_waits_for_room), .extra_s = 200},
     {"P129", "a pass of more ranges than its window survives lost messages", 6, SNAPSHOT_BYTES,
      SCRIPT(lists_survive_losses), .extra_s = 300},
-    {"P129-upgrade", "a pass outlasts the switch to fingerprints", 6, SNAPSHOT_BYTES, SCRIPT(pass_and_switch),
-     .extra_s = 300, .release_0_14 = true},
+    {"P129-upgrade", "a pass outlasts a rolling upgrade", 6, SNAPSHOT_BYTES, SCRIPT(pass_and_switch),
+     .extra_s = 300, .previous_release = true},
     {"P129-mend", "a pass continues after the mend of a bad row", 6, SNAPSHOT_BYTES, SCRIPT(continues_after_mends),
      .extra_s = 300, .has_extents = true},
     {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, SCRIPT(waits_for_lost_rows),

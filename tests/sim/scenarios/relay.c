@@ -315,15 +315,6 @@ static void late_entries_delay_no_election(struct sim *s)
     check(s, status_at(s, run.target).term > term, "the followers elect a leader");
 }
 
-static void old_member(struct sim *s)
-{
-    for (unsigned i = FIRST; i < s->n_machines - 1; i++)
-        s->machines[i].installed = SIM_RELEASES - 1;
-    begin(s);
-    write_pieces(s, 80);
-    check(s, !run.last.orders, "nothing is relayed beside a node of an older release");
-}
-
 const struct scenario scenarios_relay[] = {
     {"RY1", "Each byte of a large write leaves each of three machines once", 6, -1, SCRIPT(fills_the_link), true},
     {"RY2", "Each byte of a large write leaves each of five machines once", 8, -1, SCRIPT(fills_the_link), true},
@@ -333,8 +324,6 @@ const struct scenario scenarios_relay[] = {
     {"RY6", "A member that avoids leading does not relay", 6, -1, SCRIPT(unwilling_third), true},
     {"RY7", "A target checks the identity of the relay and of the leader", 6, -1, SCRIPT(both_senders_count), true},
     {"RY8", "Relayed entries delay no election", 6, -1, SCRIPT(late_entries_delay_no_election), true},
-    {"RY9", "An older release among the members prevents relaying", 6, -1, SCRIPT(old_member), true,
-     .release_0_13 = true},
     {"RY10", "Relayed entries do not overtake direct ones", 6, -1, SCRIPT(nothing_overtakes), true},
     {0},
 };

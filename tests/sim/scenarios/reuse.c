@@ -19,17 +19,12 @@ static bool has_reused(struct sim *s)
     return s->machines[VICTIM].spares && wal_spares_reuses(s->machines[VICTIM].spares);
 }
 
-static void write_a_while(struct sim *s)
+static void write_until_reuse(struct sim *s)
 {
     for (unsigned i = 0; i < 100 && !s->failed && !has_reused(s); i++) {
         key_put(s, 0, 2000);
         pass(s, 50);
     }
-}
-
-static void write_until_reuse(struct sim *s)
-{
-    write_a_while(s);
     check(s, has_reused(s), "the log reuses a segment");
 }
 
@@ -78,18 +73,9 @@ static void damage_is_found(struct sim *s)
     keys_check(s);
 }
 
-static void old_format(struct sim *s)
-{
-    begin(s);
-    write_a_while(s);
-    check(s, !has_reused(s), "no segment is reused");
-}
-
 const struct scenario scenarios_reuse[] = {
     {"SP1", "power cuts while a log reuses its segments", 6, SNAPSHOT_BYTES, SCRIPT(power_cuts),
      .reuses_segments = true},
     {"SP2", "damage in a reused segment is found", 6, SNAPSHOT_BYTES, SCRIPT(damage_is_found), .reuses_segments = true},
-    {"SP3", "an older format reuses no segment", 6, SNAPSHOT_BYTES, SCRIPT(old_format), .reuses_segments = true,
-     .release_0_13 = true},
     {0},
 };

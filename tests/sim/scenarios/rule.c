@@ -224,18 +224,20 @@ static void snapshot_overtakes(struct sim *s)
     keys_check_append(s);
 }
 
-/* Only old formats send a whole table in chunks. The end of the scenario compares the members' rows. */
+/* Only the controller sends its whole table in chunks. The end of the scenario compares the members' rows. */
 static void snapshot_in_chunks(struct sim *s)
 {
-    small_pieces(s);
+    s->chunk_bytes = 200;
+    for (unsigned i = 0; i < s->n_controllers; i++)
+        machine_down(s, i);
+    machine_up(s, 0);
+    machine_up(s, 1);
     join(s, GIDS(100));
     settled(s);
-    keys_choose(s, 1);
-    machine_down(s, 5);
-    for (unsigned round = 0; round < 10; round++)
-        keys_put(s, 1000);
+    for (unsigned round = 0; round < 100; round++)
+        move(s, round % s->nshards, 100);
     pass(s, 2000);
-    machine_up(s, 5);
+    machine_up(s, 2);
     pass(s, 3000);
     check(s, s->counts.installs && s->counts.chunks > 2, "the member has installed a snapshot of several chunks");
 }
@@ -518,7 +520,7 @@ const struct scenario scenarios_rule[] = {
     {"B30", "A destination that is prepared for an earlier move", 12, 4000, SCRIPT(earlier_move)},
     {"P17", "A piece of a shard is logged twice", 12, 4000, SCRIPT(piece_logged_twice)},
     {"B27", "A snapshot overtakes entries that wait to be applied", 12, 4000, SCRIPT(snapshot_overtakes)},
-    {"B28", "A snapshot in chunks arrives whole", 6, 1000, SCRIPT(snapshot_in_chunks), .oldest_release = true},
+    {"B28", "A snapshot in chunks arrives whole", 6, 1000, SCRIPT(snapshot_in_chunks)},
     {"B24", "A power cut follows the trimming of a log", 6, 6000, SCRIPT(power_cut_after_trim)},
     {"P19", "A group that is given up", 9, 4000, SCRIPT(group_abandoned)},
     {"P21", "The last group leaves", 9, 4000, SCRIPT(last_group_leaves)},

@@ -263,14 +263,11 @@ static void disk_becomes_short(struct sim *s)
 static void upgrade(struct sim *s, unsigned machine)
 {
     machine_down(s, machine);
-    s->machines[machine].installed = SIM_RELEASES - 1;
+    s->machines[machine].installed = RELEASE_THIS;
     machine_up(s, machine);
     pass(s, 2000);
 }
 
-static bool checks_have_budgets(struct sim *s) { return s->checks.budget; }
-
-/* A member that replays the entry may finish the old check. A new leader of the controller repeats the check. */
 static void format_switches(struct sim *s)
 {
     large_shards(s);
@@ -279,13 +276,12 @@ static void format_switches(struct sim *s)
     s->checks.delay_us = 1000000;
     start(s);
     pass(s, 3000);
-    check(s, !run_has_ended(s) && !checks_have_budgets(s), "a member of the old release gets no budget");
+    check(s, !run_has_ended(s), "the run lasts until the last upgrade");
     upgrade(s, s->n_machines - 1);
     pass(s, 5000);
-    if (draw(s, 2)) {
+    check(s, caller_newest_view(s)->format == FORMAT_NEWEST, "the format has switched");
+    if (draw(s, 2))
         boot_controllers(s, 0);
-        within(s, 60000, checks_have_budgets, "the run goes on with bounded checks");
-    }
     s->checks.delay_us = 0;
     run_ends_with(s, RESULT_AGREE);
 }
@@ -300,7 +296,7 @@ const struct scenario scenarios_verify[] = {
     {"V7", "A run ends although a member has died meanwhile", 6, -1, SCRIPT(run_outlasts_a_death), .extra_s = 800},
     {"V8", "An audit outlasts reboots", 6, -1, SCRIPT(audit_outlasts_reboots), .extra_s = 400},
     {"V9", "A short disk makes the checks short", 6, -1, SCRIPT(disk_becomes_short), .extra_s = 400},
-    {"V10", "A run outlasts the switch to bounded checks", 6, -1, SCRIPT(format_switches), .extra_s = 200,
-     .release_0_14 = true},
+    {"V10", "A run outlasts the switch of the format", 6, -1, SCRIPT(format_switches), .extra_s = 200,
+     .previous_release = true},
     {0},
 };

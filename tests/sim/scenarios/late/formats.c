@@ -1,9 +1,9 @@
-/* An old release meets the entry of a newer format before the view with that format. */
+/* The previous release meets the entry of a newer format before the view with that format. */
 #include "tests/sim/scenarios/late/late.h"
 
 #include <limits.h>
 
-static void restart_with(struct sim *s, unsigned machine, unsigned release)
+static void restart_with(struct sim *s, unsigned machine, enum sim_release release)
 {
     machine_down(s, machine);
     s->machines[machine].installed = release;
@@ -19,7 +19,7 @@ static bool leader_is_upgraded(struct sim *s)
 
 static bool follower_needs_upgrade(struct sim *s)
 {
-    return s->machines[s->bed->late.follower].installed == SIM_RELEASES - 1;
+    return s->machines[s->bed->late.follower].installed == RELEASE_THIS;
 }
 
 static bool follower_gets_no_log(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
@@ -43,24 +43,24 @@ static void late_format(struct sim *s)
     struct bed_late *late = &s->bed->late;
     if (!idle_group(s))
         return;
-    restart_with(s, late->follower, SIM_RELEASES - 1);
+    restart_with(s, late->follower, RELEASE_THIS);
     pass(s, 3000);
     late->passes = follower_gets_neither;
     keys_put(s, 10);
     for (unsigned i = 0; i < s->n_machines; i++)
         if (i != late->follower)
-            restart_with(s, i, SIM_RELEASES - 1);
+            restart_with(s, i, RELEASE_THIS);
     within(s, 20000, leader_is_upgraded, "the group gets the newest format");
     late->passes = follower_gets_no_view;
-    restart_with(s, late->follower, SIM_RELEASE_0_14);
+    restart_with(s, late->follower, RELEASE_PREVIOUS);
     s->compares_all_states = true;
-    within(s, 20000, follower_needs_upgrade, "the old release gives up");
+    within(s, 20000, follower_needs_upgrade, "the previous release gives up");
     s->compares_all_states = false;
     late->passes = NULL;
 }
 
 const struct scenario scenarios_late_formats[] = {
-    {"L16", "An old release gives up at the entry of a newer format", 6, -1, SCRIPT(late_format), true,
-     .release_0_14 = true},
+    {"L16", "The previous release gives up at the entry of a newer format", 6, -1, SCRIPT(late_format), true,
+     .previous_release = true},
     {0},
 };

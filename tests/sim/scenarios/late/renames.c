@@ -24,7 +24,7 @@ static void redirected_dir(struct sim *s, char first[NAME_BYTES], char second[NA
 }
 
 /* The request that removed a redirect must not remove a newer one of the same name. */
-static void release_0_14(struct sim *s)
+static void late_release(struct sim *s)
 {
     char first[NAME_BYTES], second[NAME_BYTES];
     redirected_dir(s, first, second);
@@ -61,8 +61,8 @@ static bool follows_no_redirects(struct sim *s, unsigned from, unsigned to, stru
     return true;
 }
 
-/* The client is of 0.1.0, or its view is older than the cluster's upgrade. */
-static void rename_of_old_client(struct sim *s)
+/* A stored intent lacks KV_FOLLOWS_REDIRECTS if its rename began in an old format. */
+static void old_intent(struct sim *s)
 {
     char first[NAME_BYTES], second[NAME_BYTES], file[NAME_BYTES], target[2 * NAME_BYTES];
     redirected_dir(s, first, second);
@@ -122,9 +122,9 @@ static void write_during_rename(struct sim *s)
 }
 
 const struct scenario scenarios_late_renames[] = {
-    {"L2", "A late release leaves a newer redirect alone", 6, -1, SCRIPT(release_0_14), true},
+    {"L2", "A late release leaves a newer redirect alone", 6, -1, SCRIPT(late_release), true},
     {"L3", "A redirected rename is not done again by a late copy", 6, -1, SCRIPT(old_rename_target), true},
-    {"L13", "An old client's rename into a redirected directory ends", 6, -1, SCRIPT(rename_of_old_client), true},
+    {"L13", "An old intent of a rename into a redirected directory ends", 6, -1, SCRIPT(old_intent), true},
     {"L26", "A write by number waits for the file's cross-shard rename", 6, -1, SCRIPT(write_during_rename), true},
     {0},
 };
