@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/format.h"
 #include "fuse/host/option_slips.h"
 #include "fuse/host/private_store.h"
 
@@ -152,12 +153,22 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     _exit(127);
 }
 
+/* Lets the node raise an old store to the floor (base/format.h). A cluster needs the user's agreement for that, but a
+ * private store has no other nodes. A new store has no such directory yet, and the node reports any other failure. */
+static void agree_to_upgrade(const char *node_dir)
+{
+    char path[PATH_BYTES + 32];
+    snprintf(path, sizeof path, "%s/" UPGRADE_AGREED_NAME, node_dir);
+    (void)!mknod(path, S_IFREG | 0600, 0);
+}
+
 MUST_USE static enum rgkv_err start_child(struct embedded *e, const char *dir, struct buf *why)
 {
     char node_dir[PATH_BYTES + 8], program[PATH_MAX];
     snprintf(node_dir, sizeof node_dir, "%s/node", dir);
     snprintf(e->log, sizeof e->log, "%s/log", dir);
     snprintf(e->key, sizeof e->key, "%s/key", dir);
+    agree_to_upgrade(node_dir);
     find_program(program);
     pid_t parent = getpid(), child = fork();
     if (!child)

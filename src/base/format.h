@@ -107,6 +107,8 @@ enum format {
 #define FORMAT_RELEASE_ENTRY(name, release, what) [FORMAT_##name] = (release),
 /* The previous release, which is the oldest one whose programs work with ours. */
 #define FLOOR_RELEASE FORMAT_RELEASE(FORMAT_FLOOR)
+/* The file in a node's data directory by which the user agrees to an upgrade from below the floor. */
+#define UPGRADE_AGREED_NAME "upgrade-agreed"
 /* The arguments of printf for a refusal. `subject` is like "snapshots need". */
 #define FORMAT_NEEDED(subject, format)                                                                                 \
     subject " release %s on every node: .ctrl/status names the nodes to upgrade", FORMAT_RELEASE(format)

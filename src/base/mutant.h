@@ -34,6 +34,7 @@
     X(relayed_is_heartbeat,  "P107: relayed entries count as a sign of the leader's life")                       \
     X(relay_acks_for_target, "P107: the acknowledgement of a relay also counts for its target")                  \
     X(relay_before_format,   "P107: the leader sends orders before all nodes know them")                         \
+    X(serves_below_floor,    "P153: a group serves before it has logged the floor")                              \
     X(relay_unmeasured,      "P108: a slow follower relays")                                                     \
     X(relay_unwilling,       "P108: a member that avoids leading relays")                                        \
     X(relay_never_late,      "P108: a target waits for its relay without end")                                   \

@@ -197,7 +197,10 @@ void outcome_give_up(struct client *c, struct request *r)
 {
     struct buf b = {0};
     bool not_done = request_surely_not_done(r) || MUTANT(silence_is_not_done);
-    if (not_done)
+    if (c->is_below_floor && !c->has_view)
+        buf_printf(&b, "the cluster's data format is older than release %s: upgrade its nodes as rgkv-upgrade(7) describes",
+                   FLOOR_RELEASE);
+    else if (not_done)
         say_not_done(c, r, &b);
     else
         say_unknown(c, r, &b);

@@ -126,7 +126,7 @@ static bool misses_key(void *arg)
 static bool needs_proof(void *arg, const char *addr)
 {
     const struct client_key *k = arg;
-    return k->distrusts_forwarders || (k->keyed && k->nodes_give_proof && !addr_names_loopback(addr));
+    return k->distrusts_forwarders || (k->keyed && !addr_names_loopback(addr));
 }
 
 /* Nodes of any user admit root without a key. A mount that knows of a secret distrusts other users, because they can
@@ -136,7 +136,7 @@ static bool trusts_user(void *arg, uid_t user)
     struct client_key *k = arg;
     if (geteuid() != 0 || k->named || k->identity)
         return false;
-    if (!k->keyed || k->lacks_node_user)
+    if (!k->keyed)
         k->node_user = user;
     return k->keyed && user == k->node_user && misses_key(k);
 }
@@ -197,8 +197,8 @@ void client_key_archive(struct archive *a, struct client_key *k)
     if (archive_number(a, 4, k->identity != NULL) && archive_is_loading(a))
         archive_check(a, identity(k, &loaded) && loaded, "the mount's key file cannot be read any more");
     ARCHIVE_NUMBER(a, 5, k->node_user);
-    /* Release 0.8.0 saves no user. Such a mount learns the user at its next connection, as a new mount does. */
-    k->lacks_node_user = !archive_number(a, ARCHIVE_OPTIONAL, !k->lacks_node_user) && !k->node_user;
+    archive_number(a, ARCHIVE_OPTIONAL,
+                   true); /* Without this tag, release 0.16.0 would trust the next user it meets. */
     if (loaded && k->keyed)
         note_accepted(k);
 }
@@ -238,7 +238,6 @@ void client_key_received(struct client_key *k, const char *addr, const struct co
     struct buf why = {0};
     if (m->kind == MSG_HELLO && m->hello.node) {
         k->keyed |= m->hello.client != 0;
-        k->lacks_node_user = false;
         if (k->identity && conn_node(c))
             note_accepted(k);
         buf_release(&k->trouble);
@@ -259,12 +258,15 @@ bool client_key_trouble(struct client_key *k, const char *addr, enum conn_troubl
 {
     struct buf sentence = {0};
     bool meant = k->named || addr_listed(k->text.at, k->text.n_at, addr);
-    if (what == CONN_LOCAL_SPEAKS_CLEAR || (!meant && (!k->keyed || what == CONN_LOCAL_OTHER_KEY)))
+    bool may_lack_keys = what == CONN_LOCAL_SPEAKS_CLEAR || (!meant && (!k->keyed || what == CONN_LOCAL_OTHER_KEY));
+    if (may_lack_keys && what != CONN_OLD_RELEASE)
         return true;
     bool other_key = what == CONN_OTHER_KEY || what == CONN_LOCAL_OTHER_KEY;
     if (!strcmp(k->accepted_by, addr))
         k->accepted_by[0] = 0;
-    if (other_key && k->accepted_by[0])
+    if (what == CONN_OLD_RELEASE)
+        buf_printf(&sentence, CONN_OLD_RELEASE_SENTENCE(addr));
+    else if (other_key && k->accepted_by[0])
         buf_printf(&sentence,
                    "%s has another cluster key than %s, which %s accepts: copy the key file of the majority to each "
                    "machine that has another",

@@ -6,11 +6,10 @@
  * the file does not list that node, and no node of this cluster has reported a key.
  *
  * A credential limits the mount, so nodes of the same user get it, too. The mount falls back to clear text with such a
- * node if the node answers in clear text, as those before 0.8.0 do, or if it has another cluster's key and the first
- * two conditions hold.
+ * node if the node answers in clear text, or if it has another cluster's key and the first two conditions hold.
  *
- * A TCP listener of the same user may be a forwarder to anywhere, but older nodes and those without keys have no better
- * proof. So the mount demands one only beyond loopback, and once it knows that the cluster has neither. */
+ * A TCP listener of the same user may be a forwarder to anywhere, but nodes without keys have no better proof. The
+ * mount therefore demands one only beyond loopback, and once it knows that the cluster has keys. */
 #ifndef RGKV_NET_CLIENT_KEY_H
 #define RGKV_NET_CLIENT_KEY_H
 
@@ -24,9 +23,7 @@ struct client_key {
     bool named;                    /* the user has named the file */
     bool keyed;                    /* a node has shown a key: this cluster has one */
     bool distrusts_forwarders;     /* see net_client_options */
-    bool nodes_give_proof;         /* the cluster has FORMAT_RECOVERY */
     uid_t node_user;               /* the other user whose node has admitted us without a key; 0: none */
-    bool lacks_node_user;          /* an older program has handed over, and no node has answered since */
     struct key_text text;          /* the file's content at the last read */
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */

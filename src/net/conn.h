@@ -40,7 +40,12 @@ enum conn_trouble {           /* why a connection of ours cannot be used */
     CONN_WANTS_KEY,           /* our user listens here, but may only forward what we send: keys are needed */
     CONN_LOCAL_OTHER_KEY,     /* as the first two, but the peer runs as our user, and so admits us without a key */
     CONN_LOCAL_SPEAKS_CLEAR,
+    CONN_OLD_RELEASE,         /* the peer is a node of a release before FLOOR_RELEASE */
 };
+
+/* The arguments of printf that explain CONN_OLD_RELEASE. */
+#define CONN_OLD_RELEASE_SENTENCE(addr) \
+    "%s runs a release before %s, which this release does not work with: upgrade that node as rgkv-upgrade(7) describes", (addr), FLOOR_RELEASE
 
 enum conn_mode { CONN_MODE_AUTO, CONN_MODE_CLEAR, CONN_MODE_KEY }; /* as handshake.c finds best; in clear text; with the key, if there is one */
 

@@ -43,6 +43,8 @@ struct conns {
     uint8_t *input; /* shared read buffer (INPUT_BYTES) for all stages but CONN_CLEAR */
 };
 
+enum rejection { REJECTED_NO, REJECTED_KEY, REJECTED_RELEASE };
+
 struct conn {
     union {
         uv_handle_t handle;
@@ -80,7 +82,7 @@ struct conn {
     struct tls *tls;               /* in CONN_HANDSHAKE and CONN_ENCRYPTED */
     struct tls_identity *identity; /* ours in `tls`; a twin has it from the start */
     bool unauthenticated;          /* the connection is in the set's list of that name */
-    bool rejected;                 /* the peer has no valid key, and gets only refusals */
+    enum rejection rejected;       /* why the peer gets only refusals */
     enum owner peer_user;          /* the user of the process that connected to us */
     size_t unauthenticated_bytes;  /* bytes received before authentication */
     bool pending;                  /* conn_admit has not been called yet */

@@ -13,6 +13,8 @@
  * A set with a local socket (local.h) believes the user only there. Its refusal of a HELLO over TCP names that socket,
  * and a peer on the same machine moves to it.
  *
+ * A HELLO of a release before FLOOR_RELEASE makes an accepted connection rejected, and closes one of our own (P153).
+ *
  * A handshake costs a third of a millisecond. So peers may begin only CONN_HANDSHAKES_MAX in each turn of the loop, and
  * the others wait for the next turn. A handshake that has begun never waits, and neither does an outgoing one. */
 #include "net/conn_internal.h"
@@ -24,7 +26,6 @@
 #include "net/local.h"
 
 #define INPUT_BYTES FRAME_SCRATCH_BYTES
-#define LOCAL_SOCKET_RELEASE "0.12.0" /* the first whose mounts move to a local socket */
 
 void conns_guard(struct conns *s, const struct conns_handshake *handshake, void *arg)
 {
@@ -83,7 +84,7 @@ bool handshake_charge(struct conn *c, size_t n)
     if (!c->unauthenticated || (c->unauthenticated_bytes += n) <= CONN_UNAUTHENTICATED_BYTES)
         return true;
     conn_refuse(c, &c->set->counters.strangers,
-                c->rejected ? "it has no valid key, and keeps sending" : "it sent too much data before authenticating");
+                c->rejected ? "it was refused, and keeps sending" : "it sent too much data before authenticating");
     return false;
 }
 
@@ -337,7 +338,7 @@ void conn_admit(struct conn *c, bool admitted)
         return;
     c->pending = false;
     c->early = (struct buf){0};
-    c->rejected = !admitted;
+    c->rejected = admitted ? REJECTED_NO : REJECTED_KEY;
     if (admitted) {
         untrack(c);
         conn_ready(c);
@@ -362,7 +363,8 @@ static void take_first(struct conn *c, struct bytes in)
         take_records(c, in);
         return;
     }
-    c->rejected = !(is_privileged(c->peer_user) && believes_user(c)) && !c->set->handshake->open;
+    const bool needs_no_key = (is_privileged(c->peer_user) && believes_user(c)) || c->set->handshake->open;
+    c->rejected = needs_no_key ? REJECTED_NO : REJECTED_KEY;
     if (c->rejected) {
         c->stage = CONN_CLEAR;
         c->connected = true;
@@ -400,17 +402,19 @@ struct refusal {
 
 static struct refusal refusal_of(const struct conn *c)
 {
+    if (c->rejected == REJECTED_RELEASE)
+        return (struct refusal){"this program is too old for the cluster: unmount, install the cluster's release of "
+                                "rgkvfs, and mount again",
+                                "its release is too old for this node: upgrade it as rgkv-upgrade(7) describes"};
     if (conn_key(c))
         return (
             struct refusal){"this cluster does not know the key: it was removed or renewed, or is a used invite. A new "
                             "one comes from rgkvfs invite, or rgkvfs connect --client --fresh",
                             "its key was removed or renewed, or is a used invite"};
     if (is_privileged(c->peer_user))
-        return (struct refusal){
-            "this cluster wants a key from a mount behind a forwarder, or older than " LOCAL_SOCKET_RELEASE
-            ": copy the key file of one of its nodes (/etc/rgkvfs/key), or "
-            "give -o key=FILE",
-            "it has shown no key, and is a forwarder or a mount older than " LOCAL_SOCKET_RELEASE};
+        return (struct refusal){"this cluster wants a key from a mount behind a forwarder: copy the key file of one of "
+                                "its nodes (/etc/rgkvfs/key), or give -o key=FILE",
+                                "it has shown no key, and is a forwarder"};
     return (
         struct refusal){"this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or give "
                         "-o key=FILE",
@@ -425,32 +429,30 @@ static bool is_local_roll_call(const struct conn *c, const struct msg *m)
            m->ctrl_read.number == CTRL_READ_OWN_ACCOUNT;
 }
 
-/* A HELLO in clear text is no fault: its sender may move to the local socket, or come back with its key. But an older
- * mount that has lost its place without a key sends nothing else. */
+/* A HELLO in clear text is no fault: its sender may move to the local socket, or come back with its key. */
 static bool is_worth_logging(const struct conn *c, const struct msg *m)
 {
-    if (m->kind != MSG_HELLO)
-        return !is_local_roll_call(c, m);
-    return is_privileged(c->peer_user) && strverscmp(m->hello.version, LOCAL_SOCKET_RELEASE) < 0;
+    return m->kind == MSG_HELLO ? c->rejected == REJECTED_RELEASE : !is_local_roll_call(c, m);
 }
 
 static void log_refusal(struct conn *c, const struct msg *m)
 {
-    c->mute |= m->kind == MSG_HELLO && m->hello.node; /* A node does not wait for our HELLO before it sends more. */
+    /* A node without our key sends more before it has read our HELLO. */
+    c->mute |= m->kind == MSG_HELLO && m->hello.node && c->rejected == REJECTED_KEY;
     if (c->mute || !is_worth_logging(c, m))
         return;
     c->mute = true;
     line_limit_printf(&c->set->log, clock_now_us(), "refused %s: %s", c->peer, refusal_of(c).to_log);
 }
 
-/* Older mounts wait for a HELLO before they send a request. They show the text of its refusal to the user. */
+/* Mounts wait for a HELLO before they send a request. They show the text of its refusal to the user. */
 static void send_refusal(struct conn *c, const struct msg *m)
 {
     struct msg answer = {.kind = m->kind == MSG_HELLO ? MSG_HELLO : MSG_REFUSED, .id = m->id};
     if (answer.kind == MSG_REFUSED) {
         answer.refused.err = RGKV_NOT_PERMITTED;
         snprintf(answer.refused.why, sizeof(answer.refused.why), "%s", refusal_of(c).to_peer);
-        c->set->counters.unproven += !is_local_roll_call(c, m);
+        c->set->counters.unproven += c->rejected == REJECTED_KEY && !is_local_roll_call(c, m);
     } else if (!c->tls && !believes_user(c)) {
         snprintf(answer.hello.addr, sizeof(answer.hello.addr), "%s", c->set->handshake->local_addr);
     }
@@ -483,10 +485,27 @@ static bool admits_clear_hello(struct conn *c, const struct msg_hello *hello)
     return false;
 }
 
+/* True for the HELLO of a program that is too old to work with. The HELLO of a refusal has no release. */
+static bool is_below_floor(const struct conn *c, const struct msg *m)
+{
+    return m->kind == MSG_HELLO && (!c->own || m->hello.node) && strverscmp(m->hello.version, FLOOR_RELEASE) < 0;
+}
+
+static void leave_old_node(struct conn *c)
+{
+    report_trouble(c, CONN_OLD_RELEASE);
+    conn_close(c, NULL);
+}
+
 bool handshake_admits(struct conn *c, const struct msg *m)
 {
+    const bool is_too_old = c->set->handshake && is_below_floor(c, m);
+    if (is_too_old && !c->own)
+        c->rejected = REJECTED_RELEASE;
     if (c->rejected)
         send_refusal(c, m);
+    else if (is_too_old)
+        leave_old_node(c);
     else if (m->kind == MSG_HELLO && c->own && !c->tls && !c->greeted)
         return admits_clear_hello(c, &m->hello);
     else if (m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls))

@@ -107,6 +107,7 @@ static void on_trouble(void *owner, struct conn *c, enum conn_trouble what)
     struct link *l = owner;
     struct links *s = l->set;
     bool clear = what != CONN_WANTS_KEY && s->events->trouble && s->events->trouble(s->arg, l->addr, what);
+    clear &= what != CONN_OLD_RELEASE;
     l->mode = clear ? CONN_MODE_CLEAR : what == CONN_WANTS_KEY ? CONN_MODE_KEY : l->mode;
     if (what != CONN_WANTS_KEY) /* That one recurs while the key is missing, so its back-off must grow. */
         l->backoff_us = clear ? LINK_BACKOFF_MIN_US : LINK_TROUBLE_US;

@@ -151,7 +151,7 @@ void net_client_report_extents_read(struct net_client *c, const char *addr, uint
 {
     const struct ctrl_view *view = client_view(c->engine);
     struct conn *conn = links_conn(c->links, addr);
-    if (conn && view && view->format >= FORMAT_SURVEY)
+    if (conn && view)
         conn_send_msg(conn, &(struct msg){.kind = MSG_EXTENTS_READ, .cluster = view->cluster, .extents_read = {bytes}});
 }
 
@@ -237,7 +237,7 @@ static void send_presence(struct net_client *c)
     const struct announcer *a = &c->announcer;
     const struct ctrl_view *view = client_view(c->engine);
     struct conn *conn = a->describe && a->polled[0] ? links_conn(c->links, a->polled) : NULL;
-    if (!conn || !view || view->format < FORMAT_MACHINES)
+    if (!conn || !view)
         return;
     struct msg m = {.kind = MSG_PRESENCE, .cluster = view->cluster, .presence = {0}};
     a->describe(a->arg, &m.presence);
@@ -247,9 +247,8 @@ static void send_presence(struct net_client *c)
 /* `first` is the link's connection. */
 static struct conn *conn_for(struct net_client *c, const struct client_effect *e, struct conn *first)
 {
-    const struct ctrl_view *view = client_view(c->engine);
     bool is_local_read = e->message->kind == MSG_KV_REQUEST && kv_is_local_read(&e->message->kv_request.request);
-    if (is_local_read && view && view->format >= FORMAT_DATA_PATH)
+    if (is_local_read)
         return channels_choose(&c->channels, e->addr, first, clock_now_us());
     return express_choose(&c->express, e->addr, first, e->message);
 }
@@ -337,8 +336,6 @@ static void round_end(struct net_client *c)
 {
     if (c->closing)
         return;
-    const struct ctrl_view *view = client_view(c->engine);
-    c->key.nodes_give_proof = view && view->format >= FORMAT_RECOVERY;
     client_lock_out(c->engine, net_client_locked_out(c) != NULL);
     while (take_turns(c))
         ;

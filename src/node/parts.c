@@ -1,6 +1,7 @@
 #include "node/parts.h"
 
 #include "node/cache/lease_holders.h"
+#include "node/core/floor.h"
 #include "node/ctrl/handover.h"
 #include "node/internal.h"
 
@@ -23,6 +24,7 @@ struct part {
     {elected, tick, applied, deadline_us, conn_closed, step_down, release}
 
 #define PEER_PARTS \
+    PART(NULL, floor_tick, floor_tick, NULL, NULL, NULL, NULL), \
     PART(NULL, transfer_tick, NULL, transfer_deadline_us, NULL, NULL, transfer_free), \
     PART(NULL, install_tick, NULL, install_deadline_us, NULL, NULL, install_free), \
     PART(NULL, members_tick, NULL, members_deadline_us, NULL, NULL, NULL), \

@@ -147,16 +147,11 @@ static void receive_chunk(struct node *n, uint64_t peer, const struct msg_snapsh
         install_chunk(n, r, c);
 }
 
-/* The message proves the cluster's format, also while no controller replies. */
 static void receive_range(struct node *n, uint64_t peer, const struct msg_range *m)
 {
-    const enum format needed = m->step == RANGE_STEP_LIST ? FORMAT_MENDING : FORMAT_LARGE;
-    bool known = m->envelope.gid && n->options.format >= needed;
-    struct replica *r = known ? accepting(n, peer, &m->envelope, &m->header) : NULL;
-    if (!r)
-        return;
-    view_learn_format(n, FORMAT_LARGE);
-    rebuild_receive(n, r, m);
+    struct replica *r = m->envelope.gid ? accepting(n, peer, &m->envelope, &m->header) : NULL;
+    if (r)
+        rebuild_receive(n, r, m);
 }
 
 static void receive_room(struct node *n, uint64_t peer, const struct msg_room *m)

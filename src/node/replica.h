@@ -206,6 +206,7 @@ static inline bool replica_has_files(const struct replica *r) /* False once thei
     return r->files == FILES_KEPT && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
 }
 bool replica_is_leader(const struct replica *r);
+/* Below the floor these two are false, and nothing can be proposed (node/core/floor.h). */
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
 bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */
 bool replica_serves_shard(const struct replica *r, uint32_t shard); /* By the applied state. Any number is fine. */

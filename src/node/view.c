@@ -31,15 +31,12 @@ static void learn_controllers(struct node *n)
 }
 
 /* Once the manifest has the format, an older release refuses the data directory. */
-void view_learn_format(struct node *n, uint32_t format)
+static void learn_format(struct node *n)
 {
-    if (n->manifest.format >= format)
+    if (n->manifest.format >= n->view.format)
         return;
-    n->manifest.format = format;
-    if (!n->manifest.n_epochs)
-        boot_epoch_begin(n);
-    if (format > FORMAT_FIRST)
-        node_save_manifest(n);
+    n->manifest.format = n->view.format;
+    node_save_manifest(n);
 }
 
 static void create_replica(struct node *n, const struct ctrl_group *g, const struct ctrl_member *me)
@@ -138,11 +135,11 @@ static void take_view(struct node *n, const struct msg *m)
     if (!adopt_cluster(n, m) || m->view.view.version <= n->view.version || m->view.view.version < n->manifest.view)
         return;
     bool fits = view_adopt(&n->view, &m->view.view, &m->view.changes);
-    n->view_state.accepts_delta = fits && n->view.format >= FORMAT_DELTAS;
+    n->view_state.accepts_delta = fits;
     if (!fits)
         return;
     learn_controllers(n);
-    view_learn_format(n, n->view.format);
+    learn_format(n);
     create_replicas(n);
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];

@@ -11,7 +11,6 @@ struct view_state {
 };
 
 void view_receive(struct node *n, const struct msg *m);
-void view_learn_format(struct node *n, uint32_t format); /* Raises the format of the manifest. */
 void view_manifest_saved(struct node *n);
 
 #endif

@@ -40,7 +40,7 @@ static enum rgkv_err make_and_lock(struct vfs *v, const char *dir, struct buf *w
 static bool harmless(const char *name)
 {
     static const char *const names[] = {"lock", "manifest.tmp", "replicas", "lost+found", "lost-addresses",
-                                        "groups", "groups.tmp", HEADROOM_NAME, WAL_SPARES_NAME};
+                                        "groups", "groups.tmp", UPGRADE_AGREED_NAME, HEADROOM_NAME, WAL_SPARES_NAME};
     for (unsigned i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(name, names[i]) == 0)
             return true;
@@ -90,6 +90,19 @@ enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_
 {
     enum rgkv_err err = make_and_lock(v, dir, why);
     return err ? err : load(v, dir, ret_m, why);
+}
+
+enum rgkv_err datadir_raise_format(const char *dir, struct manifest *m, struct buf *why)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, UPGRADE_AGREED_NAME);
+    if (m->format < FORMAT_FLOOR && m->cluster && access(path, F_OK) != 0)
+        return FAILURE(why, RGKV_CONFLICT,
+                       "this node's data is older than release %s, so its cluster must be upgraded with one stop: run "
+                       "install.sh, or unmount the old mounts, stop all nodes and create %s; see rgkv-upgrade(7)",
+                       FLOOR_RELEASE, path);
+    m->format = MAX(m->format, FORMAT_FLOOR);
+    return RGKV_OK;
 }
 
 enum rgkv_err datadir_mark_cloned(struct vfs *v, const char *dir, struct buf *why)

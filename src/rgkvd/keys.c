@@ -256,7 +256,9 @@ void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool
 {
     if (logged_recently(k, addr, what, now_us))
         return;
-    if (what == CONN_OTHER_KEY && (blank || k->follows))
+    if (what == CONN_OLD_RELEASE)
+        buf_printf(out, CONN_OLD_RELEASE_SENTENCE(addr));
+    else if (what == CONN_OTHER_KEY && (blank || k->follows))
         buf_printf(out,
                    "%s has another cluster key: copy its key file here, to %s, and this node goes on by itself. "
                    "If each machine has made its own, copy one of them to all others",

@@ -7,10 +7,9 @@
 #include <unistd.h>
 
 #include "net/addr.h"
-#include "node/core/recovery.h"
+#include "node/node.h"
 #include "rgkvd/datadir.h"
 #include "rgkvd/known_groups.h"
-#include "rgkvd/machines.h"
 #include "rgkvd/survivor.h"
 #include "store/headroom.h"
 #include "store/smallfile.h"
@@ -118,44 +117,27 @@ static void print_lacking(const struct options *o, const struct manifest *m, str
     }
 }
 
-/* ---- the format ---- */
-
-static void warn_of_old_format(const struct manifest *m, const struct machines *others, struct buf *out)
-{
-    const char *release = FORMAT_RELEASE(FORMAT_RECOVERY);
-    buf_printf(out, "WARNING: the cluster has not been upgraded to release %s, and this node knows other machines:",
-               release);
-    for (unsigned i = 1; i < m->n_epochs; i++)
-        if (m->epochs[i].boot)
-            buf_printf(out, " %s", m->epochs[i].addr);
-    for (unsigned i = 0; i < others->n; i++)
-        buf_printf(out, " %s", others->addrs[i]);
-    buf_printf(
-        out,
-        "\nThe recovery therefore changes only the members. If this node has missed changes, later ones can go wrong: "
-        "see\n\"Before the upgrade to %s\" in rgkv-releases(7). Better, install %s or later on those machines, "
-        "and add --upgraded.\nIf they are gone too, add them to --lost.\n",
-        release, release);
-}
-
-/* A node of an older release stops when it meets the new format. */
-static void choose_format(const struct options *o, struct manifest *m, const struct machines *others, struct buf *out)
-{
-    if (o->upgraded || m->format >= FORMAT_RECOVERY)
-        m->format = MAX(m->format, (uint32_t)FORMAT_RECOVERY);
-    else if (others->n || !recovery_choose_format(m))
-        warn_of_old_format(m, others, out);
-}
-
 /* ---- changing the manifest ---- */
 
-/* The other machines share no group with this node, so the manifest has nothing to record about them. */
-static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct machines *others, struct buf *why)
+/* True if a known group has a member at `addr`, but the manifest has no boot epoch with that address. Such a machine
+ * shares no group with this node, so the manifest has nothing to record about it. */
+static bool is_distant(struct bytes groups, const struct manifest *m, const char *addr)
+{
+    ARRAY_FOR_EACH(const struct boot_epoch, e, m->epochs, m->n_epochs)
+        if (strcmp(e->addr, addr) == 0)
+            return false;
+    for (struct known_group g; known_groups_next(&groups, &g);)
+        if (addr_listed(g.members.addrs, g.members.n, addr))
+            return true;
+    return false;
+}
+
+static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct bytes groups, struct buf *why)
 {
     char lost[OPTIONS_LOST_MAX][ADDR_BYTES_MAX];
     unsigned n = 0;
     for (unsigned i = 0; i < o->n_lost; i++)
-        if (!machines_remove(others, o->lost[i]))
+        if (!is_distant(groups, m, o->lost[i]))
             memcpy(lost[n++], o->lost[i], ADDR_BYTES_MAX);
     return node_give_up(m, lost, n, why);
 }
@@ -164,17 +146,13 @@ static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct
 static void note_salvage(struct manifest *m, struct buf *out)
 {
     ARRAY_FOR_EACH(struct manifest_replica, r, m->replicas, m->n_replicas)
-        r->salvages = r->alone && m->format >= FORMAT_BAD_DISKS;
+        r->salvages = r->alone;
     buf_printf(out,
                "At its next start this node cuts each damaged log off at the damage. Whole logs stay as they are.\n"
                "A group without another voter then continues, and the changes that were cut off are lost for "
-               "ever.\nAny other group fetches those changes from its other members.\n");
-    if (m->format >= FORMAT_MENDING)
-        buf_printf(out, "If a change in the log of a sole voter needs a lost block, that block is given up.\n"
-                        "Reading it then fails until it is overwritten.\n");
-    if (m->format < FORMAT_BAD_DISKS)
-        buf_printf(out, "Until all nodes run release %s, this works only for damage at the end of a log.\n",
-                   FORMAT_RELEASE(FORMAT_BAD_DISKS));
+               "ever.\nAny other group fetches those changes from its other members.\n"
+               "If a change in the log of a sole voter needs a lost block, that block is given up.\n"
+               "Reading it then fails until it is overwritten.\n");
 }
 
 /* Root runs this command, but the service's user must be able to read the file. */
@@ -230,24 +208,17 @@ static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest
 static enum rgkv_err recover(struct vfs *v, const struct options *o, struct manifest *m, struct buf *out,
                              struct buf *why)
 {
-    struct machines others = {0};
     struct buf groups = {0};
     known_groups_load(v, o->data, &groups);
     enum rgkv_err err = RGKV_OK;
-    if (!m->n_epochs) {
-        buf_printf(why, "%s",
-                   m->cluster ? "this works only after all nodes of the cluster were upgraded from release 0.1.0"
-                              : NO_NODE);
-        err = RGKV_CONFLICT;
-    }
+    if (!m->cluster)
+        err = FAILURE(why, RGKV_CONFLICT, NO_NODE);
+    else if (!m->n_epochs)
+        err = FAILURE(why, RGKV_CONFLICT, "this node has recorded no other machines: start it, and run rgkvfs recover");
     if (!err)
         err = check_gone(o, why);
-    if (!err && m->format < FORMAT_RECOVERY)
-        err = machines_find(v, o->data, m, &others, why);
-    else if (!err)
-        machines_add_known(buf_bytes(&groups), m, &others);
     if (!err)
-        err = give_up(o, m, &others, why);
+        err = give_up(o, m, buf_bytes(&groups), why);
     if (!err) {
         print_heading(o, m, out);
         err = survivor_check(v, o, m, buf_bytes(&groups), out, why);
@@ -257,14 +228,12 @@ static enum rgkv_err recover(struct vfs *v, const struct options *o, struct mani
     if (!err && o->n_lost) {
         print_consequences(out);
         print_lacking(o, m, buf_bytes(&groups), out);
-        choose_format(o, m, &others, out);
     }
     if (!err && o->yes)
         err = save(v, o->data, m, why);
     if (!err)
         buf_printf(out, o->yes ? "Noted. Start the node now.\n" : "Nothing was changed. To do it, add --yes.\n");
     buf_release(&groups);
-    machines_release(&others);
     return err;
 }
 
@@ -285,6 +254,8 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         return FAILURE(why, RGKV_CONFLICT, NO_NODE);
     struct manifest *m = mem_zalloc(sizeof(*m));
     enum rgkv_err err = datadir_open(v, o->data, m, why);
+    if (!err && !o->inspect)
+        err = datadir_raise_format(o->data, m, why);
     if (!err)
         err = o->inspect ? survivor_describe(v, o->data, m, out, why) : recover(v, o, m, out, why);
     mem_free(m);

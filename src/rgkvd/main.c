@@ -345,6 +345,8 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
     d->address = (struct address_watch){.given = d->options, .vfs = d->vfs, .changed = on_address, .arg = d};
     lost_addresses_load(d->vfs, d->options.data, &d->address.lost);
     if (!err)
+        err = datadir_raise_format(d->options.data, &d->manifest, why);
+    if (!err)
         err = self_find(&d->options, &d->manifest, &d->address.lost, why);
     if (!err)
         err = keys_open(&d->keys, &d->options, &d->manifest, &identity, why);

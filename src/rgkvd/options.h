@@ -30,7 +30,6 @@ struct options {
     bool yes;
     bool salvage;               /* Of OPTIONS_LOST: damaged logs are cut off, and `lost` may be empty. */
     bool inspect;               /* Of OPTIONS_LOST: the copies are only described. */
-    bool upgraded;              /* Of OPTIONS_LOST: all machines that are left know FORMAT_RECOVERY. */
     uint32_t nshards;
     int64_t snapshot_bytes;     /* -1: never */
     uint64_t memory_bytes;

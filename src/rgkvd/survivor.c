@@ -117,7 +117,7 @@ static enum rgkv_err check_copy(const struct options *o, const struct manifest *
             "%s cannot continue here, because %s. Nothing was changed. Start all machines that are left, and "
             "run: rgkvfs recover",
             name, copy_defect_phrase(f->defect));
-    if (f->log_is_damaged && (!o->salvage || m->format < FORMAT_BAD_DISKS))
+    if (f->log_is_damaged && !o->salvage)
         return FAILURE(why, RGKV_CONFLICT,
                        "the log of %s is damaged. Nothing was changed. If no other machine reaches further, --salvage "
                        "cuts the log off at the damage",

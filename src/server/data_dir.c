@@ -1,5 +1,7 @@
 #include "server/data_dir.h"
 
+#include <unistd.h>
+
 #include "server/internal.h"
 #include "store/smallfile.h"
 
@@ -28,11 +30,22 @@ static enum rgkv_err write_manifest(void *arg)
     return small_file_write(s->vfs, path, buf_bytes(&s->manifest), &s->save_why);
 }
 
+/* The user's agreement has been used once the manifest is durable. It must not count for a later release's floor. */
+static void forget_agreement(const struct server *s)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, s->data_dir, UPGRADE_AGREED_NAME);
+    if (access(path, F_OK) == 0)
+        (void)unlink(path);
+}
+
 static void save_work(struct disk_job *j)
 {
     struct server *s = CONTAINER_OF(j, server, save);
     s->save_err = headroom_run(s->headroom, HEADROOM_ALL, write_manifest, s);
     buf_put_u8(&s->save_why, 0);
+    if (!s->save_err)
+        forget_agreement(s);
 }
 
 static void save_done(struct disk_job *j)

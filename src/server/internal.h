@@ -38,7 +38,6 @@ struct server {
     uv_tcp_t listener;
     uv_pipe_t local;              /* listens only if handshake.local_addr is set */
     char local_addr[ADDR_BYTES_MAX];
-    bool peers_give_proof;        /* the cluster is new, or has FORMAT_RECOVERY */
     struct conns_handshake handshake;
     struct conns *conns;
     struct links *links;

@@ -170,16 +170,10 @@ static void on_renewed(void *arg)
 }
 static void authorize_key(void *arg, struct conn *c) { key_list_authorize(((struct server *)arg)->keys, c); }
 
-/* Older nodes of our user have no local socket, and may have different secrets. */
-static void note_format(struct server *s, const struct manifest *m)
-{
-    s->peers_give_proof |= !m->cluster || m->format >= FORMAT_RECOVERY;
-}
-
 static bool needs_proof(void *arg, const char *addr)
 {
     const struct server *s = arg;
-    return s->handshake.local_addr && s->peers_give_proof;
+    return s->handshake.local_addr;
 }
 
 void server_rekey(struct server *s, struct tls_identity *identity)
@@ -223,7 +217,6 @@ static void on_connection(uv_stream_t *listener, int status)
 
 static void save_manifest(struct server *s, const struct manifest *m)
 {
-    note_format(s, m);
     if (s->keys)
         key_list_follow(s->keys, m);
     buf_clear(&s->manifest);
@@ -500,7 +493,6 @@ static void start_loop(struct server *s, const struct server_options *o)
     uv_pipe_init(s->loop, &s->local, 0);
     s->local.data = s;
     s->handshake = (struct conns_handshake){own_identity, authorize_key, .needs_proof = needs_proof, .open = s->both};
-    note_format(s, o->node.manifest);
     if (s->identity)
         conns_guard(s->conns, &s->handshake, s);
     conns_limit(s->conns, o->conns_max ? o->conns_max : CONNS_MAX, o->conns_bytes ? o->conns_bytes : CONNS_BYTES_MAX);

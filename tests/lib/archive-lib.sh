@@ -8,6 +8,7 @@ poll_seconds=0.3
 
 unpack() {
     tar -C "$work" --no-overwrite-dir -xJf "$1" || die "$1 does not unpack"
+    [ "$kind" = embedded ] || agree_to_upgrade "$work"/node?
     [ "$kind" = embedded ] || chown -R --reference="$work/keys" "$work"/node? "$work/keys"
     cat "$evidence/claims"
 }

@@ -38,6 +38,7 @@ open_release() {
     nodes_as_another_user # A node would let its own user in without a key.
     mkdir "$work/want" "$work/web"
     tar -C "$work/node1" -xzf "$top_srcdir/tests/data/release-$1.tar.gz" || die "the archive does not unpack"
+    agree_to_upgrade "$work/node1"
     mv "$work/node1/web.key" "$work/web.key"
     chown -R --reference="$work/keys" "$work/node1"
     cp -p "$work/node1/key" "$RGKVFS_KEY"

@@ -5,23 +5,11 @@
 #include "node/core/first_command.h"
 #include "node/internal.h"
 
-bool recovery_choose_format(struct manifest *m)
-{
-    bool alone = true;
-    for (unsigned i = 1; i < m->n_epochs; i++)
-        alone &= !m->epochs[i].boot;
-    if (alone)
-        m->format = MAX(m->format, (uint32_t)FORMAT_RECOVERY);
-    return m->format >= FORMAT_RECOVERY;
-}
-
 /* The survivor may have missed the entry of the format, so that comes first. */
-static unsigned encode_entries(const struct node *n, const struct replica *r, struct blob *ret_entries[static 2])
+static unsigned encode_entries(const struct replica *r, struct blob *ret_entries[static 2])
 {
     const uint64_t id = r->desc.history.id;
-    const enum format format = history_is_random(id) ? FORMAT_HISTORIES : FORMAT_RECOVERY;
-    if (n->manifest.format < FORMAT_RECOVERY)
-        return 0;
+    const enum format format = history_is_random(id) ? FORMAT_HISTORIES : FORMAT_FLOOR;
     if (r->kv) {
         ret_entries[0] = kv_command_encode(&(struct kv_command){.kind = KV_FORMAT, .epoch = format});
         ret_entries[1] = kv_command_encode(&(struct kv_command){.kind = KV_RECOVER, .recovery_id = id});
@@ -76,11 +64,8 @@ static void begin_history(struct node *n, struct replica *r)
     struct raft_status s;
     raft_status(r->raft, &s);
     const uint64_t parent = r->desc.history.id;
-    if (n->manifest.format < FORMAT_RECOVERY)
-        return;
     r->desc.history.id = choose_id(n, r, MAX(parent, r->order.newest_history));
-    if (n->manifest.format >= FORMAT_GUIDED)
-        r->desc.history.fork = (struct recovery_fork){parent, s.last_index, raft_term_at(r->raft, s.last_index)};
+    r->desc.history.fork = (struct recovery_fork){parent, s.last_index, raft_term_at(r->raft, s.last_index)};
     r->order.begun_us = n->now_us;
     replica_save_flags(n, r);
     boot_epoch_raise_marks(n, r->desc.history.id);
@@ -109,7 +94,7 @@ void recovery_go_on_alone(struct node *n, struct replica *r)
     struct blob *entries[3];
     begin_history(n, r);
     unsigned count = encode_first_command(n, r, entries);
-    count += encode_entries(n, r, entries + count);
+    count += encode_entries(r, entries + count);
     replica_step(n, r, &(struct raft_input){.kind = RAFT_ALONE, .n_payloads = count, .payloads = entries});
     for (unsigned i = 0; i < count; i++)
         blob_unref(entries[i]);

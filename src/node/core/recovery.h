@@ -13,11 +13,6 @@ struct recovery_order { /* The last order of `rgkvfs recover` that a replica has
     uint64_t begun_us;       /* When the replica became the only member. */
 };
 
-/* For a manifest in which node_give_up() has marked the lost nodes. Lost nodes would hold the cluster's format back, so
- * the manifest gets FORMAT_RECOVERY if it knows no other node that is left. False: the format stays older, and the
- * recovery changes only the members. */
-bool recovery_choose_format(struct manifest *m);
-
 /* Makes the replica the only member of its group. The entries that begin the recovery are logged together with that. */
 void recovery_go_on_alone(struct node *n, struct replica *r);
 

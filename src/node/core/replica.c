@@ -1,4 +1,5 @@
 #include "base/disk_marks.h"
+#include "node/core/floor.h"
 #include "node/internal.h"
 
 struct replica *replica_create(struct node *n, const struct manifest_replica *desc)
@@ -151,8 +152,10 @@ bool replica_is_leader(const struct replica *r) { return r->role == RAFT_LEADER;
 bool replica_serves(const struct node *n, const struct replica *r)
 {
     struct raft_status s;
-    if (!replica_is_leader(r) || !n->stopping)
-        return replica_is_leader(r);
+    if (!replica_is_leader(r) || !floor_is_reached(r))
+        return false;
+    if (!n->stopping)
+        return true;
     raft_status(r->raft, &s);
     return !s.transferring;
 }
@@ -168,7 +171,7 @@ bool replica_serves_shard(const struct replica *r, uint32_t shard)
 bool replica_leads(const struct node *n, const struct replica *r)
 {
     struct raft_status s;
-    if (!replica_is_leader(r))
+    if (!replica_is_leader(r) || !floor_is_reached(r))
         return false;
     raft_status(r->raft, &s);
     return raft_config_voters(raft_config(r->raft)) == 1 || s.lease_contact_us + n->options.election_us >= n->now_us;
@@ -225,7 +228,7 @@ enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *pa
     raft_status(r->raft, &s);
     struct raft_input in = {.kind = RAFT_PROPOSED, .n_payloads = 1, .payloads = &payload};
     bool was_dirty = r->dirty;
-    enum rgkv_err err = replica_try_step(n, r, &in);
+    enum rgkv_err err = floor_is_reached(r) ? replica_try_step(n, r, &in) : RGKV_NOT_LEADER;
     if (err)
         r->dirty = was_dirty; /* Else a waiting request that proposes would be tried again in this turn, for ever. */
     if (!err && conn)

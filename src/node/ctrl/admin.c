@@ -1,7 +1,6 @@
 /* The controller's leader: administrators' commands, the nodes' polls, reads of the controller, and the plan.
  *
  * Views are answers to polls: held until there is a newer one (P30), given only by a leader that heard of a quorum lately. */
-#include "node/core/first_command.h"
 #include "node/internal.h"
 
 #include <stdio.h>
@@ -67,16 +66,7 @@ static enum rgkv_err check(const struct ctrl_command *c, uint32_t format, struct
     struct buf why = {0};
     enum rgkv_err err = ctrl_op_admin(c->op) ? ctrl_command_check(c, &why) : RGKV_INVALID;
     /* Older members cannot read the entry. A client waits for the format, so this leader lags. */
-    if ((ctrl_op_snapshot(c->op) || ctrl_op_verify(c->op)) && format < FORMAT_SNAPSHOTS)
-        err = RGKV_NOT_LEADER;
-    if ((c->op == CTRL_ACKNOWLEDGE && format < FORMAT_RECOVERY) || (c->op == CTRL_MACHINES && format < FORMAT_MACHINES))
-        err = RGKV_NOT_LEADER;
-    if (c->op == CTRL_VERIFY && c->verify.action == VERIFY_FORCE_REPAIR && format < FORMAT_MENDING)
-        err = RGKV_NOT_LEADER;
-    if (c->op == CTRL_GROWTH && format < FORMAT_GROWTH)
-        err = RGKV_NOT_LEADER;
-    if ((c->op == CTRL_BACKUP && format < backup_action_format(c->backup.action)) ||
-        (c->snapshot.scope.ino && format < FORMAT_ROLLBACK))
+    if (c->op == CTRL_BACKUP && format < backup_action_format(c->backup.action))
         err = RGKV_NOT_LEADER;
     if (err)
         snprintf(result->why, sizeof(result->why), "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
@@ -154,8 +144,8 @@ static enum rgkv_err check_rivals(const struct node *n, const struct replica *r,
     return RGKV_BUSY;
 }
 
-/* Refuses a loopback address in a cluster of real machines. Returns BUSY until the whole log is applied, because a
- * leader of an older release may have logged an earlier copy of the request, which would then succeed. */
+/* Refuses a loopback address in a cluster of real machines. Returns BUSY until the whole log is applied, because the
+ * log may contain an earlier copy of the request, which would then succeed. */
 static enum rgkv_err check_loopback(const struct replica *r, const struct ctrl_command *c, struct ctrl_result *result)
 {
     const char *addr = ctrl_stray_loopback(ctrl_view(r->ctrl), c);
@@ -290,7 +280,7 @@ static void hold_poll(struct node *n, struct replica *r, uint64_t conn, const st
     pending_set_deadline(n, &p->pending, n->now_us + MIN(m->poll.hold_us, HOLD_US_MAX));
     if (at_once && !answer_poll(n, r, p))
         pending_free(n, &p->pending);
-    else if (!at_once && p->node && ctrl_view(r->ctrl)->format >= FORMAT_GATE && !out_is_full(&n->out, conn)) /* it repeats a poll that nobody has heard of */
+    else if (!at_once && p->node && !out_is_full(&n->out, conn)) /* it repeats a poll that nobody has heard of */
         node_reply(n, conn, m->id, &(struct msg){.kind = MSG_VIEW, .view = {.err = RGKV_PENDING}});
 }
 
@@ -300,7 +290,7 @@ bool admin_poll(struct node *n, uint64_t conn, const struct msg *m)
     struct held_poll *earlier = poll_of_conn(n, conn);
     if (earlier && earlier->node && earlier->pending.request_id > m->id)
         return false; /* The network has changed the order. */
-    if (!r || !replica_leads(n, r) || !ctrl_initialised(r->ctrl) || !replica_serves(n, r)) {
+    if (!r || !replica_leads(n, r) || !replica_serves(n, r)) {
         admin_redirect(n, r, conn, m->id, MSG_POLL);
         return false;
     }
@@ -364,15 +354,12 @@ static enum rgkv_err print_group(struct node *n, struct replica *r, const struct
 static void print_status(struct node *n, struct replica *r, uint64_t number, struct buf *out)
 {
     const struct ctrl_view *v = ctrl_view(r->ctrl);
-    /* Before that format all mounts lock locally, and an old node's own client looks like an old mount. */
-    bool has_locks = v->format >= FORMAT_LOCKS;
     if (number == CTRL_READ_OVERVIEW) {
-        overview_print(v, r->plan, n->now_us, has_locks && n->local_lockers.n, out);
+        overview_print(v, r->plan, n->now_us, n->local_lockers.n, out);
         return;
     }
     ctrl_print_status(v, r->plan, n->now_us, out);
-    if (has_locks)
-        local_lockers_print(&n->local_lockers, out);
+    local_lockers_print(&n->local_lockers, out);
 }
 
 static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_ctrl_read *q, struct buf *out)
@@ -466,17 +453,6 @@ void admin_step_down(struct node *n, struct replica *r)
     r->plan = NULL;
 }
 
-static void initialise(struct node *n, struct replica *r)
-{
-    struct first_members founders;
-    struct raft_status s;
-    raft_status(r->raft, &s);
-    if (s.commit < s.last_index)
-        return; /* it may be under way */
-    struct ctrl_command init = first_command(n, r, &founders);
-    replica_propose_ctrl(n, r, &init);
-}
-
 /* A new leader may apply entries of its predecessor after it has set its clock. */
 static void catch_up_clock(const struct node *n, struct replica *r)
 {
@@ -498,7 +474,7 @@ static void run_plan(struct node *n, struct replica *r)
     mem_free(commands);
 }
 
-/* Nodes of all releases reply to this request on its own connection, with their id. */
+/* Nodes reply to this request on its own connection, with their id. */
 static void probe(struct node *n, const char *addr)
 {
     struct msg m = {.kind = MSG_FOUND_ASK, .id = n->next_request++, .found_ask = {.node = n->manifest.node}};
@@ -552,10 +528,6 @@ void admin_tick(struct node *n, struct replica *r)
     if (!replica_leads(n, r) || !r->plan || n->now_us < r->admin.plan_next_us || n->stopping)
         return;
     r->admin.plan_next_us = n->now_us + 10 * PLAN_GAP_US;
-    if (!ctrl_initialised(r->ctrl)) {
-        initialise(n, r);
-        return;
-    }
     probe_silent_nodes(n, r);
     probe_candidates(n, r);
     run_plan(n, r);

@@ -153,7 +153,7 @@ void handover_request(struct node *n, uint64_t conn, const struct msg *m)
 
 void handover_tick(struct node *n, struct replica *r)
 {
-    if (!r->plan || !replica_serves(n, r) || r->handovers.n || !ctrl_initialised(r->ctrl))
+    if (!r->plan || !replica_serves(n, r) || r->handovers.n)
         return;
     const struct fleet f = fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
     struct leader_transfer t = leaders_next_transfer(&r->leaders, &f);

@@ -1,7 +1,7 @@
 /* This node and the controller: a long poll for the newest view, carrying a report of what is here.
  *
  * One poll is under way at a time. Something worth telling ends the wait: a new poll replaces the held one (the
- * controller answers the old one, which we no longer know). A controller says at once that it holds a poll (RGKV_PENDING, since FORMAT_GATE): one that
+ * controller answers the old one, which we no longer know). A controller says at once that it holds a poll (RGKV_PENDING): one that
  * nobody has heard of is sent again. A controller that does not answer in time is left for the next in the list (P30). */
 #include "node/internal.h"
 #include "node/member/old_copy_report.h"
@@ -116,13 +116,10 @@ const char *poll_controller(const struct node *n)
     return at < known ? n->manifest.controllers[at] : n->options.controllers[at - known];
 }
 
-/* Release 0.1.0 says nothing until it answers. */
-static bool controller_acks_polls(const struct node *n) { return n->view.format >= FORMAT_GATE; }
-
 /* It is repeated, because any frame may be lost and a new leader may not have the name. */
 static void send_presence(struct node *n)
 {
-    if (n->view.format < FORMAT_MACHINES || !n->options.host[0] || n->now_us < n->poll.presence_next_us)
+    if (!n->view.version || !n->options.host[0] || n->now_us < n->poll.presence_next_us)
         return;
     struct msg m = {.kind = MSG_PRESENCE, .presence.node = n->manifest.node};
     memcpy(m.presence.host, n->options.host, sizeof(m.presence.host));
@@ -141,8 +138,7 @@ static void poll_send(struct node *n)
     n->poll.id = m.id;
     n->poll.sent_us = n->now_us;
     n->poll.held = false;
-    n->poll.deadline_us = n->now_us + (controller_acks_polls(n) ? MIN(MAX(HEARD_US_MIN, HEARD_TIMES * n->poll.round_trip_us) << n->poll.silences, HEARD_US_MAX)
-                                                           : POLL_HOLD_US + POLL_TIMEOUT_US);
+    n->poll.deadline_us = n->now_us + MIN(MAX(HEARD_US_MIN, HEARD_TIMES * n->poll.round_trip_us) << n->poll.silences, HEARD_US_MAX);
     if (n->report_due)
         n->poll.report_next_us = n->now_us + REPORT_GAP_US + REPORT_SHARD_US * n->view.nshards;
     n->report_due = false;
@@ -173,7 +169,7 @@ void poll_peer_ended(struct node *n, const char *addr)
 /* One message may be lost: the same controller is asked once more. */
 static void poll_silent(struct node *n)
 {
-    if (controller_acks_polls(n) && n->poll.silences++ < SILENCES_MAX)
+    if (n->poll.silences++ < SILENCES_MAX)
         poll_send(n);
     else
         poll_elsewhere(n, "");
@@ -287,7 +283,7 @@ bool poll_take_reply(struct node *n, const struct msg *m)
         poll_elsewhere(n, m->view.leader_addr);
         return false;
     }
-    if (m->view.changed && !view_makes_sense(n, &m->view)) {
+    if (m->view.changed && (m->view.view.format < FORMAT_FLOOR || !view_makes_sense(n, &m->view))) {
         n->dropped++;
         poll_elsewhere(n, "");
         return false;

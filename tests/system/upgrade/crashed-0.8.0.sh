@@ -4,11 +4,13 @@
 . "${top_srcdir:-.}/tests/lib/own-net.sh" # The nodes need the addresses that they had.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/crashed-lib.sh"
+. "$top_srcdir/tests/lib/format-lib.sh"
 limit 150
 m=$work/a
 
 start_again() {
     tar -C "$work" --strip-components 2 -xzf "$archive" "./$1" || die "the archive does not unpack"
+    agree_to_upgrade "$work"/node?
     mv "$work/$(basename "$RGKVFS_KEY")" "$RGKVFS_KEY"
     chown -R --reference="$work/keys" "$work"/node[123] "$RGKVFS_KEY"
     for i in 1 2 3; do node_start "$i"; done

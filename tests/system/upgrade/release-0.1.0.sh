@@ -4,6 +4,7 @@
 # releases in one cluster.
 . "${top_srcdir:-.}/tests/lib/own-net.sh" # The node needs the address that it had.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/format-lib.sh"
 ip link set lo up || skip "no loopback"
 limit 100
 
@@ -11,6 +12,7 @@ limit 100
 
 mkdir "$work/node1"
 tar -C "$work/node1" -xzf "$top_srcdir/tests/data/release-0.1.0.tar.gz" || die "the old data"
+agree_to_upgrade "$work/node1"
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=4
 node_start 1 --snapshot-bytes 20000 --memory-bytes 67108864 --prefault --nice 1 --election-ms 250 --heartbeat-ms 50 \
     --insecure

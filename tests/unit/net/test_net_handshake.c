@@ -53,7 +53,7 @@ static void on_message(void *owner, struct conn *c, const struct msg *m)
 
 static void send_hello(struct conn *c, uint64_t node)
 {
-    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1}});
+    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1, .version = PACKAGE_VERSION}});
 }
 
 static void on_moved(void *owner, struct conn *c, struct conn *local)
@@ -394,7 +394,7 @@ static void processes_of_one_user_need_no_key(void **state)
     connect_as_same_user(w, &lenient);
     int fd = connect_raw(w);
     assert_int_equal(w->in.ready, 0); /* It may still present a credential. */
-    send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
+    send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1, .version = PACKAGE_VERSION}});
     UNTIL(w, w->in.hellos == 1);
     assert_int_equal(w->in.ready, 1);
     connect_out(w);
@@ -440,7 +440,7 @@ static void a_node_with_a_local_socket_refuses_our_user_over_tcp(void **state)
     struct world *w = *state;
     conns_guard(w->in.conns, &w->with_local, &w->in);
     int fd = connect_raw(w);
-    send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
+    send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1, .version = PACKAGE_VERSION}});
     send_raw(fd, &(struct msg){.kind = MSG_CTRL_READ, .ctrl_read = {.what = CTRL_READ_STATUS}});
     UNTIL(w, conns_counters(w->in.conns)->unproven || w->in.messages);
     assert_int_equal(w->in.hellos + w->in.messages + w->in.ready, 0);

@@ -1,0 +1,43 @@
+#include "node/core/floor.h"
+
+#include "base/mutant.h"
+#include "node/core/first_command.h"
+#include "node/internal.h"
+
+static bool is_below_floor(const struct replica *r)
+{
+    return (r->kv ? kv_format(r->kv) : ctrl_view(r->ctrl)->format) < FORMAT_FLOOR;
+}
+
+bool floor_is_reached(const struct replica *r)
+{
+    return (r->kv || r->ctrl) && (!is_below_floor(r) || (r->kv && MUTANT(serves_below_floor)));
+}
+
+/* Encodes the next entry on the way to the floor. A shard group goes straight to the cluster's format, if it is known. */
+static struct blob *next_entry(const struct node *n, const struct replica *r)
+{
+    const uint64_t time_us = replica_time_us(n, r);
+    if (r->kv)
+        return kv_command_encode(
+            &(struct kv_command){.kind = KV_FORMAT, .time_us = time_us, .epoch = MAX(n->view.format, FORMAT_FLOOR)});
+    struct first_members founders;
+    struct ctrl_command c = ctrl_initialised(r->ctrl) ? (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_FLOOR}
+                                                      : first_command(n, r, &founders);
+    c.time_us = time_us;
+    return ctrl_command_encode(&c);
+}
+
+void floor_tick(struct node *n, struct replica *r)
+{
+    if (!replica_is_leader(r) || !is_below_floor(r))
+        return;
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    if (r->applied.index < s.last_index) /* The rest of the log may contain the entry already. */
+        return;
+    struct blob *entry = next_entry(n, r);
+    struct raft_input in = {.kind = RAFT_PROPOSED, .n_payloads = 1, .payloads = &entry};
+    (void)replica_try_step(n, r, &in); /* After a refusal, the next tick tries again. */
+    blob_unref(entry);
+}
