@@ -3,7 +3,7 @@
 # man/README.md has the same list, and the pages that it marks for new users have at most 15,000 words together.
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
 # rgkv-status(7) has each kind of problem in the table of its state, and no other kinds.
-# Only rgkv-releases(7) names older releases, and only those from which an upgrade is tested.
+# Only rgkv-releases(7) names releases before the previous one, and only those that have a data format.
 # Each heading that the sources cite on one line, as "Heading" in rgkv-page(7) or in man/rgkv-page.7.md, exists.
 set -eu
 for tool in man lexgrog lowdown python3; do
@@ -61,13 +61,15 @@ awk -F '`' '!/^\|/ { state = "" }
 diff -U 0 --label $problems --label man/rgkv-status.7.md "$work/code" "$work/manual" ||
     complain "man/rgkv-status.7.md and PROBLEM_KINDS differ in these kinds"
 
+formats=src/base/format.h
+floor=$(sed -n 's/^ *FORMAT_FLOOR = FORMAT_\([A-Z_]*\),.*/\1/p' $formats)
 for source in man/rgkv*.md; do
     for version in $(grep -oE '[0-9][0-9.]*[0-9]' "$source" | grep -xE '0\.[0-9]+\.[0-9]+' | sort -u); do
-        if grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac; then
+        if grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac || grep -qF "X($floor, \"$version\"" $formats; then
             continue
         elif [ "$source" != $notes ]; then
-            complain "$source names $version, which is not the present release: move that to $notes, and link to it"
-        elif [ ! -e "tests/releases/upgrade-$version.sh" ]; then
+            complain "$source names $version, which is neither this release nor the previous one: move that to $notes"
+        elif ! grep -qF ", \"$version\"," $formats; then
             complain "$source names $version, which is no release"
         fi
     done
