@@ -41,7 +41,6 @@
 #include "fuse/host/private_store.h"
 #include "fuse/host/unit_scope.h"
 #include "fuse/core/call/root.h"
-#include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/state.h"
 #include "fuse/shared/open/orphan.h"
@@ -432,7 +431,6 @@ static void ended(struct mount *m)
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)&p->shared.idle, NULL);
     uv_close((uv_handle_t *)&p->shared.renew_timer, NULL);
-    uv_close((uv_handle_t *)&p->shared.retain_timer, NULL);
     for (size_t i = 0; i < ARRAY_LEN(p->signals); i++)
         uv_close((uv_handle_t *)&p->signals[i], NULL);
 }
@@ -508,8 +506,7 @@ static void init_mount(struct program *p)
     m->shared = &p->shared;
     uv_timer_init(&p->loop, &p->shared.idle);
     uv_timer_init(&p->loop, &p->shared.renew_timer);
-    uv_timer_init(&p->loop, &p->shared.retain_timer);
-    p->shared.idle.data = p->shared.renew_timer.data = p->shared.retain_timer.data = m;
+    p->shared.idle.data = p->shared.renew_timer.data = m;
     m->interrupts = interrupts_new(m);
     p->handover = handover_new(m, &(struct handover_hooks){p->argv, save_program, kernel_pause, kernel_repeat});
 }
@@ -534,7 +531,6 @@ static void reach_and_mount(struct program *p)
 {
     boot_seal_mountpoint(&p->options);
     init_mount(p);
-    p->shared.retain_dir = retain_open_dir();
     handover_prepare(p->handover);
     if (standby_is_meant(&p->options))
         standby_upgrade_listen(&p->standby.upgrade, &p->mount,
@@ -642,6 +638,7 @@ static void load_program(struct archive *a, struct program *p)
     ARCHIVE_PART(a, SECTION_EMBEDDED, embedded_archive, &p->embedded);
     p->options.embedded = p->embedded.addr[0]; /* Words without controllers may have led to the machine's cluster. */
     init_mount(p);
+    ARCHIVE_PART(a, SECTION_HANDOVER, handover_archive, p->handover); /* Early, because it checks the old release. */
     if (archive_check(a, !new_client(p), "the saved state has no controllers"))
         ARCHIVE_PART(a, SECTION_BASE, state_base_archive, m);
     if (archive_has_failed(a))
@@ -653,7 +650,6 @@ static void load_program(struct archive *a, struct program *p)
     }
     ARCHIVE_PART(a, SECTION_PARTS, state_parts_archive, m);
     ARCHIVE_PART(a, SECTION_KERNEL, kernel_archive, m, ended);
-    ARCHIVE_PART(a, SECTION_HANDOVER, handover_archive, p->handover);
     archive_leave(a);
 }
 
@@ -684,7 +680,6 @@ static bool take_over(struct program *p, int argc, char **argv)
         reach_and_mount(p);
         return true;
     }
-    unit_scope_record(&p->options); /* Releases before 0.16.0 have recorded nothing. */
     p->taking_over = true;
     p->mount.health = health_new(&p->mount, tell_event);
     p->taking_over = false;

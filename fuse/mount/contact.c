@@ -107,11 +107,11 @@ static void pause_look(struct contact *c)
 static bool is_just_founded(const struct contact *c)
 {
     const struct ctrl_view *v = client_view(net_client_engine(c->client));
-    return v && v->format == FORMAT_FIRST && !v->config_num;
+    return v && v->format < FORMAT_NEWEST && !v->config_num;
 }
 
-/* A cluster is founded in the first format, and switches when its nodes have reported. Until then the mount would
- * refuse all later features, and ask for an upgrade. The wait has an end, because release 0.1.0 never switches. */
+/* Waits until a new cluster has the newest format, which it adopts when its nodes have reported. Until then the mount
+ * would refuse the newest features. The wait is limited, because nodes of the previous release never switch. */
 static void wait_for_format(struct contact *c)
 {
     uint64_t until_us = now_us() + FORMAT_WAIT_US;

@@ -15,7 +15,7 @@ void new_volume_place(struct mount *m, const char *key_file)
     struct cluster c = {0};
     struct buf unused = {0};
     struct kv_attr attr;
-    if (!v || v->n_groups < 2 || v->format < FORMAT_GROWTH || !volume_driver_may_create(o))
+    if (!v || v->n_groups < 2 || !volume_driver_may_create(o))
         return;
     addr_list_add_all(&controllers, o->controllers, o->n_controllers);
     if (contact_directory(m->loop, m->client, o->volume, REQUEST_US, &attr, &unused) == RGKV_NOT_FOUND &&

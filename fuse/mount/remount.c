@@ -56,7 +56,6 @@ struct fixed_options {
     enum control_access control;
 };
 
-/* An older release names neither option: it locks locally, and its control files are writable. */
 static struct fixed_options fixed_options_of(const struct options *o)
 {
     char path[OPTION_BYTES_MAX + 32], line[OPTION_BYTES_MAX + 32];

@@ -7,7 +7,7 @@
 struct writers {
     uint64_t ino;
     uint64_t count;
-    uint64_t n_mappable; /* Those that may also read. Release 0.12.0 did not count them. */
+    uint64_t n_mappable; /* Those that may also read. Too low for files that release 0.12.0 has opened. */
     bool announced;      /* setid.h */
     uint32_t announcer_uid;
     bool lost_capability; /* Since the last SETATTR. */

@@ -111,7 +111,7 @@ static void change(struct request *r, fuse_ino_t id, const char *name, struct vo
         call_reply_errno(&r->call, foreign);
     else if (xattr_is_oversized_acl(name, c.data.len))
         call_reply_errno(&r->call, E2BIG);
-    else if (c.op == VOLUME_REMOVEXATTR || !xattr_refused_by_format(&r->call, name))
+    else
         request_run(r, &c, xattr_is_acl(name) ? reply_list_changed : request_reply_ok);
 }
 

@@ -56,6 +56,8 @@ static void view_load(struct archive *a, struct client *c)
     struct msg *m = mem_zalloc(sizeof *m);
     m->view.changed = true;
     view_archive(a, &m->view.view);
+    if (m->view.view.format < FORMAT_FLOOR)
+        archive_fail(a, "the cluster's data format is too old: upgrade its nodes first, or remount a private store");
     if (!archive_has_failed(a))
         archive_check(a, !view_take(c, m), "the saved placement is invalid");
     c->takes_delta = false; /* The next view brings what was not saved. */

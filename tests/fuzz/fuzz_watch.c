@@ -12,7 +12,7 @@
 /* The watcher needs only these of the engine. */
 const struct ctrl_view *client_view(const struct client *c)
 {
-    static const struct ctrl_view view = {.nshards = 1, .format = FORMAT_WATCHES};
+    static const struct ctrl_view view = {.nshards = 1, .format = FORMAT_NEWEST};
     return &view;
 }
 uint32_t client_key_shard(const struct client *c, struct bytes key) { return 0; }

@@ -52,7 +52,7 @@ listing = os.scandir("d")
 next(listing)
 PY
 
-# Open files at a size limit. Release 0.15.0 keeps the refused write to `kept`, and drops the one whose lock passes on.
+# Open files at a size limit. The lock on `dropped` passes to another mount.
 save refused cache=0 <<'PY'
 from contextlib import suppress
 os.mkdir("full")

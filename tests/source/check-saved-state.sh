@@ -11,7 +11,7 @@ fuse/mount/handover/state.c
         gid request_clears_suid calls last_call interrupts parked control_forgotten stopping snapshots watch_nodes
         volume volume_loss extent_reader extent_reason lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
-        renew_timer mapped retained retain_timer ahead_bytes orphan_bytes refused_bytes multipart_bytes background
+        renew_timer mapped ahead_bytes orphan_bytes refused_bytes multipart_bytes background
         resident_heads cached_heads write_buffers dir_rounds open_dirs growth
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
@@ -94,10 +94,8 @@ fuse/shared/lock/takers.c
     fuse/shared/lock/takers.c lock_taker cluster_locks
 fuse/shared/open/multipart.c
     fuse/shared/open/multipart.c multipart first_key queue in_flight grew ended dropped waiters
-fuse/shared/open/retain.c
-    fuse/shared/open/retain.c retained m node reader busy prev next
 fuse/shared/open/orphan.c
-    fuse/shared/open/orphan.c orphan
+    fuse/shared/open/orphan.c orphan m
 fuse/shared/open/refused_pages.c
     fuse/shared/open/refused_pages.c refused_pages m
     fuse/shared/open/refused_pages.c refused_page
@@ -133,7 +131,7 @@ fuse/core/caller/identity.c
 src/client/handover.c
     src/client/engine.h client now_us prng timers requests ready waiting done handed n_hints hints locked_out poll
         polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence
-        lease notices stats extents
+        lease notices stats extents is_below_floor
     src/client/engine.h session shard window queue contact_wait contact
     src/ctrl/ctrl.h ctrl_view n_tombstones tombstones recovery founding_format abandon_version balancing_target
     src/ctrl/ctrl.h ctrl_group recovery

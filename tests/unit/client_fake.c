@@ -14,6 +14,7 @@ static void fake_member(struct ctrl_member *m, uint64_t id, const char *addr)
 static void fake_placement(struct fake *f)
 {
     f->view = (struct ctrl_view){.cluster = 77, .version = 1, .config_num = 1, .nshards = FAKE_SHARDS, .shards = f->shards,
+                                 .format = FORMAT_FLOOR,
                                  .n_groups = 2, .groups = f->groups, .n_controllers = 3};
     for (unsigned i = 0; i < 3; i++)
         fake_member(&f->view.controllers[i], i + 1, fake_controllers[i]);

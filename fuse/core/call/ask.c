@@ -3,13 +3,10 @@
 #include "fuse/core/call/owned.h"
 #include "fuse/core/call/root.h"
 
-/* Before FORMAT_INODES a read of a file that is gone reaches whatever has its name now. */
+/* True if a request by number has failed because its key leads to a file of another type. */
 static bool found_another(const struct call *c, const struct client_effect *e)
 {
-    if (!c->about)
-        return false;
-    return e->err ? e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR
-                  : c->reads && e->reply->has_attr && e->reply->attr.ino != c->about;
+    return c->about && (e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR);
 }
 
 static const struct client_effect file_gone = {.kind = CLIENT_DONE, .err = RGKV_NOT_FOUND, .why = ""};

@@ -63,7 +63,7 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
 {
     struct kv_request copy = *q;
     struct key room;
-    enum rgkv_err err = tree_address(n, call_numbers(c) ? call_format(c) : FORMAT_FIRST, &room, &copy);
+    enum rgkv_err err = tree_address(n, &room, &copy);
     if (!err && !n->ino)
         err = restrict_to_creation(c, n, &copy, &done);
     c->asked_nameless = n->nameless && !c->needs_name && kv_by_number(&copy);
@@ -75,5 +75,4 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
         call_ask_about(c, &copy, n->ino, done);
     c->about = n->ino;
     c->about_creation = !n->ino;
-    c->reads = kv_op_reads(q->op);
 }

@@ -43,12 +43,12 @@ void call_path(struct call *c, struct bytes key)
     c->path_kind = PATH_PRIVATE;
 }
 
-/* The directory of a prefix is addressed by its number as soon as the cluster's format allows it. */
+/* The directory of a prefix is addressed by its number once the store has indexed it. */
 static void number_root(const struct call *c)
 {
     struct inode *root = c->m->inodes.root;
     if (!root->numbered && !inode_is_top(root))
-        root->numbered = root->last.indexed && call_numbers(c);
+        root->numbered = root->last.indexed;
 }
 
 void call_node(struct call *c, struct inode *n)
@@ -144,11 +144,8 @@ void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_do
 uint32_t call_format(const struct call *c)
 {
     const struct ctrl_view *v = client_view(net_client_engine(c->m->client));
-    return v ? v->format : FORMAT_FIRST;
+    return v ? v->format : FORMAT_NONE;
 }
-
-/* Before FORMAT_INODES the rights of an invited key are about paths. */
-bool call_numbers(const struct call *c) { return call_format(c) >= (net_client_has_own_key(c->m->client) ? FORMAT_INODES : FORMAT_DIR_PREFIXES); }
 
 void call_end(struct call *c)
 {

@@ -42,7 +42,6 @@ struct call {
     uint64_t node_id;              /* the id by which the kernel names `node`; 0: it named none */
     uint64_t about;                /* the store's number of the file that the last request was for (call_ask_node); 0: it was for a name */
     bool about_creation;           /* that request was for a buffered creation (inode/creation.h) */
-    bool reads;                    /* that request was a read */
     int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
     bool clears_suid;              /* a write by this caller clears setuid and setgid */
     bool changes;                  /* it may change the store: a lock passes on only after its end (lock/flush.h) */
@@ -95,13 +94,6 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
 /* The part of call_ask that adds the fence and sends. `q` must have its time. `ino` is the request's file, or 0. */
 void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done);
 uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
-static inline bool call_has_holes(const struct call *c) { return call_format(c) >= FORMAT_LARGE; }
-static inline bool call_has_margins(const struct call *c) { return call_format(c) >= FORMAT_MARGINS; }
-static inline uint64_t call_size_max(const struct call *c) /* of a file */
-{
-    return call_has_holes(c) ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX;
-}
-bool call_numbers(const struct call *c);           /* may this mount address files by their numbers? */
 /* The same, but given up after so long, if that is before the timeout of the mount. */
 void call_ask_within(struct call *c, const struct client_request *q, uint64_t within_us, call_done *done);
 void call_ask_any(struct call *c, const struct client_request *q, call_done *done); /* admin, texts, views */

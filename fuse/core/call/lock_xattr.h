@@ -4,9 +4,8 @@
  *     unlocked
  *     leased AGE_MS   they hold across machines, and the last confirmed renewal is that old
  *     lost
- *     local           they hold only on this mount: the file is gone, or was locked before the cluster's upgrade
+ *     local           they hold only on this mount: the file is gone
  *     local option    the mount has -o locks=local; also for a file without locks
- *     local format    the cluster lacks FORMAT_LOCKS; also for a file without locks
  *
  * The kernel checks no permission in the namespace `system`, so it needs no attributes from the cluster first. */
 #ifndef RGKV_FUSE_LOCK_STATE_H

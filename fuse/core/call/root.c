@@ -68,12 +68,6 @@ bool root_is_missing(const struct root *r) { return r && r->missing; }
 
 static const struct ctrl_view *view_of(const struct root *r) { return client_view(net_client_engine(r->m->client)); }
 
-static bool cluster_stores_root(const struct root *r)
-{
-    const struct ctrl_view *v = view_of(r);
-    return v && v->format >= FORMAT_INODES;
-}
-
 /* ---- the attributes ---- */
 
 /* Own changes are counted as the groups will count them, so that the times stay the same when the groups report
@@ -162,7 +156,7 @@ static void drop_unwanted(struct root *r)
 static void follow_view(struct root *r)
 {
     const struct ctrl_view *v = view_of(r);
-    if (!is_top(r) || !cluster_stores_root(r) || (r->sources && v->version == r->view_version))
+    if (!is_top(r) || !v || (r->sources && v->version == r->view_version))
         return;
     r->view_version = v->version;
     for (struct source *s = r->sources; s; s = s->next)
@@ -424,10 +418,7 @@ void root_set(struct call *c, const struct kv_request *setattr, call_then *then)
     w->setattr = *setattr;
     w->setattr.flags = 0;
     w->setattr.now_ns = mount_wall_ns();
-    if (!cluster_stores_root(r)) {
-        set_locally(r, &w->setattr);
-        set_succeeded(w);
-    } else if (setattr->set & KV_SET_MTIME)
+    if (setattr->set & KV_SET_MTIME)
         await_reads(w, mount_now_us(c->m), LONG_WAIT_MS, set_send);
     else
         set_send(w);

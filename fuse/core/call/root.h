@@ -24,8 +24,7 @@ bool root_is_current(struct root *r);
 /* For the cluster's root: how long the kernel may keep the attributes; 0: not at all. The mount invalidates them as
  * soon as it learns of a change. */
 uint64_t root_give_timeout_us(struct root *r);
-/* Stores the attributes that `setattr` sets for the cluster's root; `then` may be called at once. Before FORMAT_INODES
- * only this mount sees them. */
+/* Stores the attributes that `setattr` sets for the cluster's root; `then` may be called at once. */
 void root_set(struct call *c, const struct kv_request *setattr, call_then *then);
 /* This mount has changed a name in the cluster's root by a request with this time. The times change at once, without a
  * request. */

@@ -43,17 +43,3 @@ void xattr_reply_safe_list(struct call *c, size_t size, uint32_t safe_mode)
     xattr_reply(c, size, buf_bytes(&list));
     buf_release(&list);
 }
-
-bool xattr_refused_by_format(struct call *c, const char *name)
-{
-    if (private_is_xattr(bytes_str(name)) && call_format(c) < FORMAT_RESERVES) {
-        call_refuse_errno(c, EOPNOTSUPP, "private directories need an upgrade of the nodes that .ctrl/status names");
-        return true;
-    }
-    if (!is_security(name) || call_format(c) >= FORMAT_APPLICATIONS)
-        return false;
-    call_refuse_errno(c, EOPNOTSUPP,
-                      "access control lists and file capabilities need all nodes upgraded; "
-                      ".ctrl/status names those that are not");
-    return true;
-}

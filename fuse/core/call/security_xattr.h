@@ -20,7 +20,5 @@ bool xattr_is_stored(bool with_lists, const char *name);
 void xattr_reply_names(struct call *c, bool with_lists, bool with_mark, size_t size, struct bytes names);
 /* Ends a getxattr of an access list that cannot be read. The reply allows no more than the file's safe mode. */
 void xattr_reply_safe_list(struct call *c, size_t size, uint32_t safe_mode);
-/* True: the cluster cannot store the attribute yet, and the call has ended with the reason. */
-MUST_USE bool xattr_refused_by_format(struct call *c, const char *name);
 
 #endif

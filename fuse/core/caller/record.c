@@ -166,7 +166,7 @@ enum rgkv_err retry_take_failure(int tid, uint64_t dir, const char *name, uint64
 
 /* ---- an upgrade in place ---- */
 
-/* Each cause has its own tags. Two of them save the start of the window, which is 0 in an unused slot of 0.8.0. */
+/* Each cause has its own tags. Two of them save the start of the window. */
 static void retry_archive(struct archive *a, struct retry *r, struct buf *name)
 {
     ARCHIVE_NUMBER(a, 1, r->first.tid);
@@ -183,7 +183,7 @@ static void retry_archive(struct archive *a, struct retry *r, struct buf *name)
         ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, r->moved.call);
     }
     uint64_t began_us = archive_number(a, r->first.cause == RETRY_DIR_MOVED ? 5 : 2, r->until_us - window_us(r->first));
-    r->until_us = began_us ? began_us + window_us(r->first) : 0;
+    r->until_us = began_us + window_us(r->first);
 }
 
 static void retry_load(struct archive *a, enum retry_cause cause, uint64_t now_us)

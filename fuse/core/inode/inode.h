@@ -91,7 +91,7 @@ struct inode {                 /* small: the kernel may know millions */
     uint64_t opened;           /* no reader was opened in an older version; 0: there is no reader */
     struct lineage lineage;
     struct kept_pages kept_pages;
-    struct orphan *orphan;     /* the contents of a file that this mount removed while it is open (open/orphan.h); or NULL */
+    struct orphan *orphan;     /* the contents of a removed file that was never stored (open/orphan.h); or NULL */
     struct refused_pages *refused; /* pages of a mapping that are not stored (open/refused_pages.h); or NULL */
     struct inode *chain[2];    /* in the same slot of by_id, by_ino */
 };

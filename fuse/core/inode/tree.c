@@ -60,21 +60,17 @@ static void key_of_number(uint64_t ino, struct key *ret_k)
     ret_k->len = (size_t)snprintf(ret_k->text, sizeof ret_k->text, "/%016llx", (unsigned long long)ino);
 }
 
-enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *room, struct kv_request *q)
+enum rgkv_err tree_address(const struct inode *n, struct key *room, struct kv_request *q)
 {
     enum rgkv_err err = tree_key(n, room);
-    bool by_flag = n->ino && format >= (uint32_t)kv_op_info(q->op)->ino, stale = err == RGKV_STALE || (n->names && n->names->stale);
-    /* Without the flag, a node finds the top-level directory of a link's source only by its path, once it has had two names. */
-    bool prefers_number = n->last.indexed && q->op != KV_HARD_LINK;
-    bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || prefers_number)));
-    if (by_key)
+    if (n->ino && err == RGKV_STALE)
         key_of_number(n->ino, room);
-    else if (err || (stale && !by_flag))
+    else if (err || (!n->ino && inode_name_is_stale(n)))
         return err ? err : RGKV_STALE;
     q->key = key_bytes_of(room);
     if (n->ino && (kv_op_does(q->op, KV_DOES_WRITE) || q->op == KV_GET || q->op == KV_STAT))
         q->flags |= KV_MUST_EXIST;
-    if (by_flag) {
+    if (n->ino) {
         q->flags |= KV_IF_INO;
         q->ino = n->ino;
     } else if (inode_reserved(n) && kv_op_does(q->op, KV_DOES_WRITE)) {

@@ -4,7 +4,7 @@
  *     a name         by the directory and the name: "/<number>/name", or "name" in the cluster's root
  *     a file         by its number (KV_IF_INO). The key is the name seen last, and only leads the request to the file's shard
  *
- * Paths remain for directories of format 1, which have no number that the store could find. */
+ * Paths remain for directories that release 0.1.0 created, until the store has indexed their numbers. */
 #ifndef RGKV_FUSE_TREE_H
 #define RGKV_FUSE_TREE_H
 
@@ -25,9 +25,9 @@ MUST_USE enum rgkv_err tree_child_key(const struct inode *dir, const char *name,
 /* The same two as paths, for people. */
 MUST_USE enum rgkv_err tree_path(const struct inode *n, struct key *ret_k);
 MUST_USE enum rgkv_err tree_child_path(const struct inode *dir, const char *name, struct key *ret_k);
-/* Makes `q` a request for the node itself, as far as `format` allows: sets its key, which borrows from `room`, flags and number. A file that is not
+/* Makes `q` a request for the node itself: sets its key, which borrows from `room`, flags and number. A file that is not
  * stored yet is addressed by its name. The errors of tree_key; STALE also if only the name could address the file, and the file has lost it. */
-MUST_USE enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *room, struct kv_request *q);
+MUST_USE enum rgkv_err tree_address(const struct inode *n, struct key *room, struct kv_request *q);
 /* CONTROL_DIR at the root? */
 bool tree_is_ctrl(const struct inode *dir, const char *name);
 

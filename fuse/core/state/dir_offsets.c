@@ -11,7 +11,8 @@
  * it, the rest, and a NUL.
  *
  * The names of a run ascend, and runs do not overlap. So a name can only be in the first run that does not end before
- * it. The runs that release 0.12.0 has saved break both rules; a name in them may get a second offset. */
+ * it. Runs that upgrades have passed on from release 0.12.0 break both rules, so their names may get a second
+ * offset. */
 struct dir_run {
     struct name_node node;
     uint64_t dir;
@@ -257,7 +258,7 @@ static void run_load(struct archive *a, struct dir_offsets *t)
 void dir_offsets_archive(struct archive *a, struct dir_offsets *t)
 {
     ARCHIVE_NUMBER(a, 1, t->last);
-    archive_bytes(a, 2, t->runs ? run_last_name(t->runs->prev) : BYTES_EMPTY); /* Only older releases need it. */
+    archive_bytes(a, 2, BYTES_EMPTY); /* Release 0.16.0 saves a name here that no program needs. */
     for (struct dir_run *run = t->runs; run; run = run->next)
         ARCHIVE_PART(a, 3, run_archive, run);
     while (archive_has(a, 3))

@@ -75,7 +75,6 @@ static void privacy_archive(struct archive *a, struct errlog_line *line)
     ARCHIVE_PART(a, 2, audience_archive, &line->audience);
 }
 
-/* The lines of release 0.8.0 have no audience, so only root reads them. */
 void errlog_archive(struct archive *a, struct errlog *l)
 {
     ARCHIVE_NUMBER(a, 1, l->total);

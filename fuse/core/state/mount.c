@@ -19,17 +19,16 @@ int64_t mount_wall_ns(void)
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
-/* Returns the generation for the cluster's file handles. A cluster that was founded with FORMAT_ABSENCES or later
- * derives it from its random id. Clients keep file handles indefinitely, so this formula must never change, and older
- * clusters keep their generation. */
+/* Returns the generation for the cluster's file handles. A cluster that was founded by release 0.16.0 or later derives
+ * it from its random id. Clients keep file handles indefinitely, so this formula must never change, and older clusters
+ * keep their generation. */
 static uint32_t generation_of_cluster(const struct ctrl_view *v)
 {
-    if (!v || v->founding_format < FORMAT_ABSENCES)
+    if (!v || !ctrl_view_has_handle_generations(v))
         return GENERATION_OF_OLD_CLUSTERS;
     return (uint32_t)(v->cluster >> 32) | 2; /* Avoids 0 (not chosen yet) and 1 (old clusters). */
 }
 
-/* The generation is chosen at its first use, because a mount can start before a new cluster has its founding format. */
 uint32_t mount_stored_generation(struct mount *m)
 {
     if (!m->stored_generation)

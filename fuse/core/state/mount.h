@@ -83,7 +83,7 @@ void mount_record(struct mount *m, const char *op, int number, const char *sente
 uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */
 int64_t mount_wall_ns(void);
 
-#define GENERATION_OF_OLD_CLUSTERS 1u /* Mounts before release 0.16.0 use it in every cluster. */
+#define GENERATION_OF_OLD_CLUSTERS 1u /* Of the clusters that were founded before release 0.16.0. */
 
 /* Returns the generation of all files of the store. It never changes during a mount, not even at an upgrade in place,
  * because the kernel fails the open files of an inode whose generation has changed. */

@@ -212,8 +212,7 @@ void handover_archive(struct archive *a, struct handover *h)
     archive_descriptor(a, 2, &h->listener);
     archive_descriptor(a, 3, &h->connection);
     ARCHIVE_NUMBER(a, 4, h->stage_us);
-    (void)snprintf(h->old_version, sizeof h->old_version, "%s", PACKAGE_VERSION);
-    archive_text(a, 5, h->old_version, sizeof h->old_version);
+    successor_release_archive(a, 5, h->old_version, sizeof h->old_version);
     for (const struct call *c = h->m->calls; c; c = c->next)
         if (c->request.len)
             ARCHIVE_PART(a, 6, waiting_call_archive, &(struct waiting_call){c->request, c->interrupted});
@@ -257,12 +256,11 @@ void handover_complete(struct handover *h)
     for (unsigned i = 0; i < h->n_waiting; i++)
         repeat(h, &h->waiting[i]);
     locker_resume(h->m->locker);
-    if (strverscmp(h->old_version, "0.17.0") < 0) /* Older releases gave directories a timeout of a day. */
+    if (strverscmp(h->old_version, "0.17.0") < 0) /* Release 0.16.0 gave directories a timeout of a day. */
         snap_expire_directory_names(h->m);
     mem_free(h->waiting);
     h->waiting = NULL;
     h->n_waiting = 0;
-    upgrade_socket_keep(h->dir, h->m->device);
     watch_listener(h);
     h->stage = STAGE_PAUSE;
     buf_printf(&sentence, "upgraded from %s to %s, with a pause of %llu ms", h->old_version, PACKAGE_VERSION,

@@ -68,10 +68,8 @@ static void pending_archive(struct archive *a, struct handle *h)
     ARCHIVE_NUMBER(a, 5, b->unlocked);
     ARCHIVE_PART(a, 6, deferred_archive, &b->deferred);
     ARCHIVE_NUMBER(a, 7, b->unanswered);
-    ARCHIVE_PART(a, 8, mark_archive, &b->mark); /* Do not reuse the tag ARCHIVE_OPTIONAL (0.15.0). */
+    ARCHIVE_PART(a, 8, mark_archive, &b->mark);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, b->growth_bytes);
-    if (!b->growth_bytes && !write_buffer_is_value(&b->buffer)) /* Older releases do not save it. */
-        b->growth_bytes = b->buffer.data.len;
 }
 
 static void dirty_archive(struct archive *a, struct dirty *d)
@@ -86,20 +84,6 @@ static void dirty_archive(struct archive *a, struct dirty *d)
     ARCHIVE_NUMBER(a, 8, d->touched_us);
 }
 
-/* Up to release 0.15.0, writes in place could set `failed`, too. Those that are still pending are now sent like any
- * acknowledged writes. If the old program has dropped some, as it did after a time-out, they count as lost. */
-static void convert_old_failure(struct handle *h, bool has_dropped_writes)
-{
-    struct commit *c = &h->commit;
-    if (!c->failed || c->value_discarded || write_buffer_is_value(&h->pending.buffer))
-        return;
-    bool may_have_dropped = (c->failed == RGKV_UNKNOWN || c->failed == RGKV_FENCED) && !(h->flags & O_APPEND);
-    if (has_dropped_writes || may_have_dropped ||
-        (!c->reported && !handle_has_pending(h) && !is_lack_of_space(c->failed)))
-        commit_note_loss(h->node, c->failed);
-    c->failed = RGKV_OK;
-}
-
 static void commit_archive(struct archive *a, struct handle *h)
 {
     struct commit *c = &h->commit;
@@ -108,8 +92,6 @@ static void commit_archive(struct archive *a, struct handle *h)
     ARCHIVE_NUMBER(a, 2, c->reported);
     ARCHIVE_NUMBER(a, 3, c->value_discarded);
     archive_check(a, c->failed < RGKV_ERR_COUNT, "a saved error is unknown");
-    if (archive_is_loading(a))
-        convert_old_failure(h, archive_number(a, ARCHIVE_OPTIONAL, 0));
 }
 
 static void close_notice_archive(struct archive *a, struct close_notice *n)
@@ -156,12 +138,10 @@ static void version_archive(struct archive *a, struct handle *h)
     ARCHIVE_PART(a, 1, pin_archive, &h->version.pin);
     ARCHIVE_PART(a, 2, pin_archive, &h->version.opened);
     ARCHIVE_NUMBER(a, 3, h->version.paged);
-    if (h->retained || archive_has(a, 4))
-        ARCHIVE_PART(a, 4, retain_archive, h->m, h->node, &h->version, &h->retained);
+    if (archive_bytes(a, 4, BYTES_EMPTY).len) /* Release 0.16.0 saves a local copy of a replaced version here. */
+        archive_fail(a, "a file that was replaced before the cluster's upgrade is still open: close it, or remount");
 }
 
-/* Releases up to 0.8.0 save none of this. The next lock then takes the kernel's pages for outdated, also those of a
- * mapping whose descriptor is closed. */
 static void freshness_archive(struct archive *a, struct handle *h)
 {
     struct freshness *f = &h->fresh;
@@ -173,14 +153,8 @@ static void freshness_archive(struct archive *a, struct handle *h)
     ARCHIVE_NUMBER(a, 6, f->reader);
     ARCHIVE_NUMBER(a, 7, f->buffered);
     ARCHIVE_NUMBER(a, 8, f->has_descriptor);
-    bool paged = archive_number(a, 9, f->prev != NULL);
-    if (!archive_number(a, 10, true)) {
-        f->pages_at = f->read_at;
-        f->has_descriptor = true;
-        f->buffered = h->m->options->cache_s > 0;
-        paged = f->buffered || h->may_be_mapped || h->version.paged;
-    }
-    if (paged)
+    archive_number(a, 10, true); /* Release 0.16.0 ignores this record without that field. */
+    if (archive_number(a, 9, f->prev != NULL))
         handle_note_paged(h);
 }
 
@@ -216,7 +190,6 @@ static void uring_archive(struct archive *a, struct handle *h)
     ARCHIVE_NUMBER(a, 5, u->latest.tid);
     ARCHIVE_NUMBER(a, 6, u->latest.end);
     ARCHIVE_NUMBER(a, 7, u->latest.refused);
-    h->failed_direct.has_failed |= archive_number(a, 8, 0); /* Up to release 0.15.0, io_uring had its own flag. */
     ARCHIVE_NUMBER(a, 9, u->polled);
     ARCHIVE_NUMBER(a, 10, u->read_end);
 }
@@ -265,8 +238,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
-    /* Do not reuse ARCHIVE_OPTIONAL + 2 and + 3 (0.15.0). */
-    h->failed_direct.has_failed |= archive_number(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 4, h->failed_direct.has_failed);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 5, h->failed_direct.latest_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 6, h->failed_direct.own_end);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 7, h->sqlite.saw_holder);

@@ -83,7 +83,6 @@ static void remove_if_dead(struct sockaddr_un a)
         (void)unlink(a.sun_path);
 }
 
-void upgrade_socket_keep(int dir, dev_t device) { keep(upgrade_address(dir, device)); }
 int upgrade_socket_connect(int dir, dev_t device) { return connect_to(upgrade_address(dir, device)); }
 void upgrade_socket_remove(int dir, dev_t device) { remove_if_dead(upgrade_address(dir, device)); }
 

@@ -22,8 +22,6 @@ int upgrade_socket_dir(uid_t owner, bool create);
 /* These return a descriptor, or -1 with errno. Listening replaces the socket of a mount that has ended. */
 int upgrade_socket_listen(int dir, dev_t device);
 int upgrade_socket_connect(int dir, dev_t device);
-/* Protects the socket from the cleaning of /tmp. Listening does so too, but that of an older release did not. */
-void upgrade_socket_keep(int dir, dev_t device);
 /* Removes the socket, unless a newer mount listens there. The caller has closed its own. */
 void upgrade_socket_remove(int dir, dev_t device);
 /* The same for the socket volume-DEVICE in that directory, which only the mount of a volume has (unmount.h). */

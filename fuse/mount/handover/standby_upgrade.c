@@ -86,8 +86,7 @@ void standby_upgrade_archive(struct archive *a, struct standby_upgrade *u)
     archive_descriptor(a, 2, &u->dir);
     archive_descriptor(a, 3, &u->listener);
     archive_descriptor(a, 4, &u->connection);
-    (void)snprintf(u->old_version, sizeof u->old_version, "%s", PACKAGE_VERSION);
-    archive_text(a, 5, u->old_version, sizeof u->old_version);
+    successor_release_archive(a, 5, u->old_version, sizeof u->old_version);
 }
 
 void standby_upgrade_pause(struct standby_upgrade *u)

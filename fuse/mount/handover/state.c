@@ -64,9 +64,7 @@ static void control_kinds_archive(struct archive *a, uint64_t count)
     archive_check(a, archive_number(a, 2, hash) == hash, "the mount has other control files than this program");
 }
 
-/* Saves or loads the generation of the store's files. GENERATION_OF_OLD_CLUSTERS is saved as 0, so that the state is
- * compatible with older releases, which know no other generation. They refuse a state with any other value, because a
- * change of the generation would make the kernel fail all open files. */
+/* Saves or loads the generation of the store's files. GENERATION_OF_OLD_CLUSTERS is saved as 0. */
 static void stored_generation_archive(struct archive *a, unsigned tag, struct mount *m)
 {
     bool is_own = !archive_is_loading(a) && mount_stored_generation(m) != GENERATION_OF_OLD_CLUSTERS;
@@ -81,7 +79,7 @@ void state_base_archive(struct archive *a, struct mount *m)
     ARCHIVE_NUMBER(a, 3, m->started_ns);
     ARCHIVE_NUMBER(a, 4, m->device);
     ARCHIVE_NUMBER(a, 5, m->generation);
-    archive_descriptor(a, 6, &m->shared->retain_dir);
+    archive_descriptor(a, 6, &(int){-1}); /* Release 0.16.0 passes on a directory, which the next exec closes. */
     ARCHIVE_PART(a, 7, control_kinds_archive, CONTROL_KIND_COUNT);
     ARCHIVE_PART(a, 8, nodes_archive, m);
     stored_generation_archive(a, 9, m);

@@ -9,10 +9,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/format.h"
 #include "base/quote.h"
 #include "loop/clock.h"
 
-/* All releases must agree on these. A release that cannot take over refuses the option, and so mounts nothing. */
+/* All releases must agree on these. */
 #define STATE_VARIABLE "RGKVFS_HANDOVER"
 #define TRIAL_OPTION "--handover-trial"
 #define TRIAL_PASSED "rgkvfs: ready to take over\n"
@@ -82,8 +83,6 @@ static void explain(bool ended, int status, struct bytes output, struct buf *why
         buf_printf(why, "the new program was not ready in time (a second try may find it in the page cache)");
     else if (WIFSIGNALED(status) && WTERMSIG(status) != SIGKILL)
         buf_printf(why, "the new program has crashed (%s)", strsignal(WTERMSIG(status)));
-    else if (memmem(line.data ? line.data : (const uint8_t *)"", line.len, TRIAL_OPTION, strlen(TRIAL_OPTION)))
-        buf_printf(why, "the new program is of a release that cannot take a mount over");
     else
         buf_printf(why, "the new program has failed");
     if (line.len) {
@@ -168,6 +167,19 @@ void successor_fail(const char *sentence)
 {
     (void)fprintf(stderr, "%s\n", sentence);
     _exit(1);
+}
+
+void successor_release_archive(struct archive *a, unsigned tag, char *release, size_t size)
+{
+    (void)snprintf(release, size, "%s", PACKAGE_VERSION);
+    archive_text(a, tag, release, size);
+    if (strverscmp(release, FLOOR_RELEASE) >= 0)
+        return;
+    struct buf why = {0};
+    buf_printf(&why, "a mount of a release before %s cannot be upgraded in place: unmount it and mount it again",
+               FLOOR_RELEASE);
+    archive_fail(a, buf_string(&why));
+    buf_release(&why);
 }
 
 bool successor_begin(struct buf *state)

@@ -13,6 +13,9 @@ void successor_run(const char *program, char *const *argv, const struct saved_st
 
 /* ---- the new program ---- */
 
+/* Saves this program's release, or loads that of the old program into `release`. Loading fails for a release that is
+ * older than the previous one (base/format.h). */
+void successor_release_archive(struct archive *a, unsigned tag, char *release, size_t size);
 /* True if this process is a successor or its trial. `state` then gets the saved bytes. */
 bool successor_begin(struct buf *state);
 /* Call it when the pass has loaded all. A failure ends the process, and so does a successful trial. */

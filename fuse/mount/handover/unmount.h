@@ -3,7 +3,7 @@
  *
  *     UNMOUNT_AWAIT_END      UNMOUNT_IN_USE comes if the file system is still in use, for example through a bind.
  *     UNMOUNT_AWAIT_STORED   UNMOUNT_DONE comes when the changes so far are stored, and UNMOUNT_FAILED if the ownership
- *                            ends meanwhile. UNMOUNT_LOST: it ended before. Release 0.12.0 takes this for AWAIT_END.
+ *                            ends meanwhile. UNMOUNT_LOST: it ended before.
  *
  * At its end the mount replies on all connections, also on those without a packet: UNMOUNT_DONE if the volume is stored
  * and released, UNMOUNT_UNRELEASED if the volume is only stored, and otherwise UNMOUNT_FAILED.

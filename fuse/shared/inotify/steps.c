@@ -233,6 +233,5 @@ void steps_archive(struct archive *a, struct steps *q)
         ARCHIVE_PART(a, 1, step_archive, s);
     while (archive_has(a, 1))
         ARCHIVE_PART(a, 1, step_archive, append(q, &(struct step){0}));
-    archive_number(a, 2, 0); /* Release 0.8.0 has saved a hash of the last event. */
     archive_buf(a, ARCHIVE_OPTIONAL, &q->last_event);
 }

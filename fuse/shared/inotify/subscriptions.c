@@ -74,7 +74,7 @@ static void start_for_node(struct subscription *s, enum catch_up catch_up)
     struct kv_request address = {.op = KV_STAT};
     struct key room;
     s->catch_up = MAX(s->catch_up, catch_up);
-    if (n && !tree_address(n, FORMAT_WATCHES, &room, &address))
+    if (n && !tree_address(n, &room, &address))
         start(s, address.key);
 }
 
@@ -172,22 +172,14 @@ static void write_ended(void *arg)
 
 /* ---- the watches of programs ---- */
 
-bool subscriptions_are_possible(const struct mount *m)
-{
-    const struct ctrl_view *v = client_view(net_client_engine(m->client));
-    return v && v->format >= FORMAT_WATCHES && !m->options->read_only && !m->stopping;
-}
+bool subscriptions_are_possible(const struct mount *m) { return !m->options->read_only && !m->stopping; }
 
 static void tell_refusal(struct subscriptions *all)
 {
     if (all->told_refusal || all->m->stopping)
         return;
     all->told_refusal = true;
-    if (all->m->options->read_only)
-        replay_record(all->m, EROFS,
-                      "a mount with -o ro cannot report other mounts' changes; use a read-only bind mount");
-    else
-        replay_record(all->m, EOPNOTSUPP, "other mounts' changes are not reported until all nodes are upgraded");
+    replay_record(all->m, EROFS, "a mount with -o ro cannot report other mounts' changes; use a read-only bind mount");
 }
 
 bool subscriptions_expect(struct subscriptions *all, struct watch_file file, struct bytes key)

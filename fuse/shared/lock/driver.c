@@ -24,7 +24,7 @@ struct lock_driver {
     struct net_driver driver;
     struct lock_flush *flushes;
     struct lock_wait *spare; /* The tag of the next call, so that an immediate result allocates nothing. */
-    bool old_format_reported, stopped;
+    bool stopped;
 };
 
 /* ---- effects ---- */
@@ -132,15 +132,6 @@ void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then)
 }
 
 bool lock_driver_is_waiting(const struct call *c) { return c->cancel == wait_cancel; }
-
-void lock_driver_note_local(struct mount *m, const struct inode *n)
-{
-    struct lock_driver *d = m->shared->lock_driver;
-    if (d->old_format_reported || m->options->locks_local || lock_cluster_is_used(m))
-        return;
-    d->old_format_reported = true;
-    lock_report_old_format(m, n);
-}
 
 /* ---- start and end ---- */
 

@@ -22,7 +22,5 @@ MUST_USE struct lock_wait *lock_driver_call(struct mount *m, struct lock_call *q
 /* `then` is called from the loop. A cancelled call gets EINTR. */
 void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then);
 bool lock_driver_is_waiting(const struct call *c); /* It is in lock_driver_wait. */
-/* A program locks `n` locally. The mount says once that the cluster is too old, if that is the reason. */
-void lock_driver_note_local(struct mount *m, const struct inode *n);
 
 #endif

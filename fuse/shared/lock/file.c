@@ -2,12 +2,6 @@
 
 #define SHARED_MEMORY_SUFFIX "-shm" /* SQLite locks this file before it maps it. */
 
-bool lock_cluster_is_used(const struct mount *m)
-{
-    const struct ctrl_view *v = client_view(net_client_engine(m->client));
-    return !m->options->locks_local && v && v->format >= FORMAT_LOCKS;
-}
-
 /* No control file has the id of a node. */
 struct lock_file lock_file_of(const struct inode *n)
 {
@@ -25,7 +19,7 @@ enum lock_health lock_file_health(const struct mount *m, const struct inode *n)
 /* No other mount can open a file that was removed before it was stored. */
 bool lock_file_is_shared(const struct mount *m, const struct inode *n)
 {
-    if (!lock_cluster_is_used(m) || (n->orphan && !n->ino))
+    if (m->options->locks_local || (n->orphan && !n->ino))
         return false;
     return !n->locks.local || lock_file_health(m, n) == LOCK_UNLOCKED;
 }
@@ -61,12 +55,11 @@ enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struct key *ro
     n->locks.local = !lock_file_is_shared(m, n);
     n->locks.used = true;
     ret_c->file = lock_file_of(n);
-    ret_c->old_format = n->locks.local && !m->options->locks_local && !lock_cluster_is_used(m);
     if (n->locks.local)
         return RGKV_OK;
     ASSERT(n->ino);
     struct kv_request q = {.op = KV_LOCK};
-    enum rgkv_err err = tree_address(n, FORMAT_LOCKS, room, &q);
+    enum rgkv_err err = tree_address(n, room, &q);
     ret_c->key = q.key;
     ret_c->removed_here = inode_removed_here(n);
     ret_c->temporary = n->removed_here && !n->names;
@@ -77,8 +70,8 @@ enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struct key *ro
 void lock_file_print_state(const struct mount *m, const struct inode *n, struct buf *out)
 {
     uint64_t confirmed_us = 0;
-    if (!lock_cluster_is_used(m)) {
-        buf_printf(out, "local %s", m->options->locks_local ? "option" : "format");
+    if (m->options->locks_local) {
+        buf_printf(out, "local option");
         return;
     }
     switch (locker_health(m->locker, lock_file_of(n), &confirmed_us)) {

@@ -4,8 +4,6 @@
 
 #include "fuse/shared/open/handle.h"
 
-/* True if the mount takes new locks in the cluster. */
-bool lock_cluster_is_used(const struct mount *m);
 /* The file under which the node's present locks were taken. */
 struct lock_file lock_file_of(const struct inode *n);
 /* True if a new lock on the node belongs in the cluster. A file keeps its local locks until all are released. */

@@ -75,16 +75,6 @@ void lock_report_loss(struct mount *m, const struct locker_effect *lost)
     buf_release(&sentence);
 }
 
-void lock_report_old_format(struct mount *m, const struct inode *n)
-{
-    struct buf path = {0}, sentence = {0};
-    path_of(n, &path);
-    buf_printf(&sentence, "locks hold only on this mount until the cluster is upgraded to format %d", FORMAT_LOCKS);
-    report(m, n, &path, ENOLCK, &sentence);
-    buf_release(&path);
-    buf_release(&sentence);
-}
-
 void lock_report_refused_read(struct call *c)
 {
     call_record(c, ENOLCK, rgkv_err_sentence(RGKV_FENCED));

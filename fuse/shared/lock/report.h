@@ -7,8 +7,6 @@
 void lock_reply_conflict(fuse_req_t req, const struct lock *held);    /* Answers F_GETLK. */
 void lock_reply_outcome(struct call *c, const struct lock_result *r); /* Ends the call with the result's errno, or 0. */
 void lock_report_loss(struct mount *m, const struct locker_effect *lost);
-/* The file is locked locally because the cluster lacks FORMAT_LOCKS. */
-void lock_report_old_format(struct mount *m, const struct inode *n);
 /* Ends a read that fails because of a lost lock, with ENOLCK. SQLite's unixRead() takes EIO, ENXIO and ERANGE for a
  * corrupt database, which many programs then delete. */
 void lock_report_refused_read(struct call *c);

@@ -91,7 +91,6 @@ static void taker_archive(struct archive *a, struct lock_taker *taker)
     ARCHIVE_NUMBER(a, 2, taker->lock);
 }
 
-/* Releases up to 0.8.0 also save unused entries. */
 void lock_takers_archive(struct archive *a, unsigned tag, struct lock_takers **t)
 {
     for (struct lock_taker *taker = *t && !archive_is_loading(a) ? (*t)->by_program : NULL; taker;
@@ -100,7 +99,6 @@ void lock_takers_archive(struct archive *a, unsigned tag, struct lock_takers **t
     while (archive_has(a, tag)) {
         struct lock_taker loaded = {0};
         ARCHIVE_PART(a, tag, taker_archive, &loaded);
-        if (loaded.lock)
-            lock_takers_note(t, loaded.program, loaded.lock);
+        lock_takers_note(t, loaded.program, loaded.lock);
     }
 }

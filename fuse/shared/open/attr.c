@@ -39,7 +39,7 @@ bool attr_whole(const struct kv_attr *a) { return a->type != 0 && (a->mode || a-
 void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a)
 {
     if (n->ino && a->ino && a->ino != n->ino)
-        return; /* format 1: a put reached another file under this name */
+        return; /* These are the attributes of another file. */
     if (attr_whole(a)) {
         n->last = *a;
     } else if (a->version) {
@@ -50,9 +50,6 @@ void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a)
     inode_is(&m->inodes, n, a->ino);
 }
 
-uint32_t attr_in_place_flag(const struct call *c) { return call_format(c) >= FORMAT_INODES ? KV_BASE_BEFORE : 0; }
-
-/* An older cluster does not report the base, so the last one that this mount saw has to do until it is upgraded. */
 void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, enum attr_change how)
 {
     if (!r || !r->has_attr)
@@ -60,7 +57,7 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
     if (how == ATTR_REPLACED)
         n->lineage.replaced = MAX(n->lineage.replaced, r->attr.version);
     else if (how == ATTR_IN_PLACE)
-        lineage_add(&n->lineage, r->base_before ? r->base_before : n->last.base, r->attr.version);
+        lineage_add(&n->lineage, r->base_before, r->attr.version);
     else if (attr_whole(&r->attr)) /* an append keeps the base */
         lineage_add(&n->lineage, r->attr.base, r->attr.version);
     if (r->attr.version == n->lineage.to)
@@ -154,7 +151,7 @@ uint32_t attr_new_gid(const struct inode *dir, const struct fuse_ctx *who) { ret
 
 bool attr_passes_acl_on(const struct inode *dir) { return dir && dir->last.security & SECURITY_DEFAULT_ACL; }
 
-/* The store applies the umask if the list has gone meanwhile. Older formats know no umask. */
+/* The store applies the umask if the list has gone meanwhile. */
 void attr_new_mode(const struct inode *dir, const struct fuse_ctx *who, struct kv_request *q)
 {
     q->umask = attr_passes_acl_on(dir) ? who->umask & ACCESSPERMS : 0;

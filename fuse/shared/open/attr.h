@@ -9,10 +9,9 @@ void attr_stat(const struct mount *m, const struct kv_attr *a, const struct inod
 void attr_stat_as(const struct mount *m, const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st);
 /* Notes what was seen of the node; an answer to a retried command knows only version, size and ino. */
 void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a);
-/* The reply to a change of the contents by this mount. A change in place must have had attr_in_place_flag. */
+/* The reply to a change of the contents by this mount. A change in place must have had KV_BASE_BEFORE. */
 enum attr_change { ATTR_REPLACED, ATTR_IN_PLACE, ATTR_APPENDED };
 void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, enum attr_change how);
-uint32_t attr_in_place_flag(const struct call *c);  /* KV_BASE_BEFORE, or 0 */
 bool attr_whole(const struct kv_attr *a);          /* not such a short answer */
 /* What thread `tid` sees of the node: the store's attributes `a` (NULL: the store has no such key), with what is buffered here on top:
  * a creation and changes in place for everybody on this mount, a replacement for its writer. false: there is no such file. */

@@ -7,12 +7,10 @@
 #define WATCHED_PATIENCE_US (3600ull * 1000000u) /* A watch outlasts an outage, so its events have to. */
 #define UNWATCHED_PATIENCE_US 5000000u           /* A notice that is hardly needed does not hold up an unmount. */
 
-uint32_t close_notice_flag(const struct call *c) { return call_format(c) >= FORMAT_RECOVERY ? KV_UNCLOSED : 0; }
-
-uint32_t close_notice_commit_flag(struct close_notice *n, const struct call *c, bool is_last)
+uint32_t close_notice_commit_flag(struct close_notice *n, bool is_last)
 {
     n->in_last_commit = n->closed && is_last;
-    return n->in_last_commit ? 0 : close_notice_flag(c);
+    return n->in_last_commit ? 0 : KV_UNCLOSED;
 }
 
 static uint64_t name_hash(const struct inode *file)
@@ -24,7 +22,7 @@ static uint64_t name_hash(const struct inode *file)
 void close_notice_stored(struct close_notice *n, const struct call *c, const struct inode *file,
                          const struct kv_reply *r)
 {
-    n->due = !n->in_last_commit && close_notice_flag(c);
+    n->due = !n->in_last_commit;
     n->unwatched_us = r->unwatched ? mount_now_us(c->m) : 0;
     n->name_hash = r->unwatched ? name_hash(file) : 0;
 }
@@ -47,7 +45,7 @@ struct close_notice_call *close_notice_submit(struct mount *m, struct inode *fil
 {
     struct kv_request q = {.op = KV_SETATTR, .flags = KV_CLOSED};
     struct key room;
-    if (file->orphan || file->nameless || tree_address(file, FORMAT_RECOVERY, &room, &q))
+    if (file->orphan || file->nameless || tree_address(file, &room, &q))
         return NULL;
     struct close_notice_call *c = call_begin(m, NULL, "release", sizeof *c);
     c->watched = watched;

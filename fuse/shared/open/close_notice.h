@@ -17,9 +17,8 @@ struct close_notice {
     uint64_t name_hash;    /* Of the file's name at that time. Another name may be in another shard. */
 };
 
-uint32_t close_notice_flag(const struct call *c); /* KV_UNCLOSED, or 0 if the cluster lacks it. */
-/* The same for a commit. `is_last`: the handle has no further writes. */
-uint32_t close_notice_commit_flag(struct close_notice *n, const struct call *c, bool is_last);
+/* Returns KV_UNCLOSED for a commit, or 0 if the commit reports the close. `is_last`: no further writes are pending. */
+uint32_t close_notice_commit_flag(struct close_notice *n, bool is_last);
 /* A write to the file was stored. */
 void close_notice_stored(struct close_notice *n, const struct call *c, const struct inode *file,
                          const struct kv_reply *r);

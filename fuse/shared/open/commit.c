@@ -116,22 +116,22 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
     if (h->dirty.clear_suid)
         ret_q->flags |= KV_CLEAR_SUID;
     if (is_in_place(h))
-        ret_q->flags |= attr_in_place_flag(h->commit.call);
+        ret_q->flags |= KV_BASE_BEFORE;
     if (h->commit.batch.upload) {
         multipart_request(h->commit.batch.upload, ret_q);
         write_buffer_condition(&h->commit.batch.buffer, ret_q);
     } else
         write_buffer_request(&h->commit.batch.buffer, ret_q);
-    if (write_buffer_has_gaps(&h->commit.batch.buffer) && call_has_holes(h->commit.call))
+    if (write_buffer_has_gaps(&h->commit.batch.buffer))
         ret_q->flags |= KV_PUNCH;
-    ret_q->asks_margin = call_has_margins(h->commit.call);
-    ret_q->acknowledged = ret_q->asks_margin && ret_q->op == KV_PATCH && !h->commit.batch.unanswered;
+    ret_q->asks_margin = true;
+    ret_q->acknowledged = ret_q->op == KV_PATCH && !h->commit.batch.unanswered;
     if (h->commit.stall && h->released) { /* The writer is gone, so its late writes must not go into newer contents. */
         ret_q->flags |= KV_IF_VERSION;
         ret_q->version = h->commit.stalled_version;
     }
     deferred_request(&h->commit.batch.deferred, ret_q);
-    ret_q->flags |= close_notice_commit_flag(&h->notice, h->commit.call, !handle_has_pending(h));
+    ret_q->flags |= close_notice_commit_flag(&h->notice, !handle_has_pending(h));
 }
 
 /* `r` is NULL if nothing had to be sent. */
@@ -611,7 +611,7 @@ void commit_to_orphan(struct inode *n)
         if (handle_committing(h) || write_buffer_empty(b))
             continue;
         if (b->whole && b->fresh && orphan_size(n))
-            write_buffer_lost_race(b); /* Another mount has begun the value. */
+            write_buffer_lost_race(b); /* Another handle has begun the value. */
         if (h->pending.upload || orphan_apply(n, b))
             commit_note_loss(n, RGKV_TOO_LARGE);
         h->commit.failed = RGKV_OK;

@@ -50,9 +50,9 @@ void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes
                  call_done *done)
 {
     struct kv_request q = {.op = KV_PATCH,
-                           .flags = close_notice_flag(c) | attr_in_place_flag(c) | (c->clears_suid ? KV_CLEAR_SUID : 0),
-                           .asks_margin = call_has_margins(c),
-                           .acknowledged = acknowledged && call_has_margins(c),
+                           .flags = KV_UNCLOSED | KV_BASE_BEFORE | (c->clears_suid ? KV_CLEAR_SUID : 0),
+                           .asks_margin = true,
+                           .acknowledged = acknowledged,
                            .n_ranges = 1,
                            .ranges = &(struct kv_range){offset, (uint32_t)data.len},
                            .data = data};

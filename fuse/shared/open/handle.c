@@ -104,7 +104,6 @@ static void handle_free(struct handle *h)
     pin_release(&h->version.pin);
     pin_release(&h->version.opened);
     heads_release(h);
-    retain_release(h->retained);
     held_release(h);
     ahead_release(&h->ahead);
     inode_unref(&h->m->inodes, h->node);

@@ -19,7 +19,6 @@
 #include "fuse/shared/open/lmdb_open.h"
 #include "fuse/shared/open/margin.h"
 #include "fuse/shared/open/program_files.h"
-#include "fuse/shared/open/retain.h"
 #include "fuse/shared/open/sqlite_open.h"
 #include "fuse/shared/open/state.h"
 #include "fuse/shared/open/version.h"
@@ -60,7 +59,6 @@ struct handle {
     struct read_version version; /* The version being read. */
     struct head_charges heads;   /* The memory of that version's first bytes. */
     struct freshness fresh;      /* The locks that it has followed. */
-    struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
     struct held held;            /* Its pins in the store. */
     struct ahead ahead;          /* Prefetched blocks. */
     struct cloned_prefix cloned; /* What copy_file_range has cloned into it so far. */

@@ -14,10 +14,10 @@ static void charge_heads(struct handle *h)
     budget_charge(&s->cached_heads, &h->heads.cached, h, cached_bytes(&v->pin) + cached_bytes(&v->opened));
 }
 
-static void try_make_resident(struct handle *h, struct pin *p, bool store_has_pins)
+static void try_make_resident(struct handle *h, struct pin *p)
 {
     bool has_room = h->m->shared->resident_heads.bytes + p->head.cap <= RESIDENT_HEADS_BYTES_MAX;
-    if (!p->head_is_cache || p->head.len < p->size || (store_has_pins && !has_room))
+    if (!p->head_is_cache || p->head.len < p->size || !has_room)
         return;
     p->head_is_cache = false;
     charge_heads(h);
@@ -29,11 +29,11 @@ static void drop_if_cached(struct pin *p)
         buf_release(&p->head);
 }
 
-void heads_update(struct handle *h, bool store_has_pins)
+void heads_update(struct handle *h)
 {
     charge_heads(h);
-    try_make_resident(h, &h->version.pin, store_has_pins);
-    try_make_resident(h, &h->version.opened, store_has_pins);
+    try_make_resident(h, &h->version.pin);
+    try_make_resident(h, &h->version.opened);
     for (struct handle *old; (old = budget_evict(&h->m->shared->cached_heads, CACHED_HEADS_BYTES_MAX));) {
         drop_if_cached(&old->version.pin);
         drop_if_cached(&old->version.opened);

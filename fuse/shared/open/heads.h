@@ -3,9 +3,7 @@
  *     inline     a value of up to VALUE_INLINE_BYTES. The store keeps no old version of it, so the head always stays
  *     resident   another whole value, while RESIDENT_HEADS_BYTES_MAX has room. The file needs no checks (held.h), so
  *                the store may collect the version unnoticed, and the head must stay
- *     cached     any other head. The store keeps the version, so the least recently used heads are dropped
- *
- * Before FORMAT_LARGE the store has no pins, so every whole value is resident. */
+ *     cached     any other head. The store keeps the version, so the least recently used heads are dropped */
 #ifndef RGKV_FUSE_HEADS_H
 #define RGKV_FUSE_HEADS_H
 
@@ -21,7 +19,7 @@ struct head_charges {
 };
 
 /* Call this after the handle's pins have changed or were read. It may drop cached heads of other handles. */
-void heads_update(struct handle *h, bool store_has_pins);
+void heads_update(struct handle *h);
 void heads_release(struct handle *h);
 
 #endif

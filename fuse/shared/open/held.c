@@ -23,19 +23,13 @@ struct held_files {
     bool checking; /* The last poll has let the due checks begin. Later ones wait, so a short open costs nothing. */
 };
 
-bool held_by_store(const struct mount *m)
-{
-    const struct ctrl_view *v = client_view(net_client_engine(m->client));
-    return v && v->format >= FORMAT_LARGE;
-}
-
 /* ---- pins ---- */
 
 static bool want(struct mount *m, const struct inode *n, uint64_t version)
 {
     struct kv_request q = {.op = KV_PIN};
     struct key room;
-    if (tree_address(n, FORMAT_LARGE, &room, &q))
+    if (tree_address(n, &room, &q))
         return false;
     pinner_want(m->shared->held_files->pinner, (struct pin_target){n->ino, version}, q.key);
     return true;
@@ -43,7 +37,7 @@ static bool want(struct mount *m, const struct inode *n, uint64_t version)
 
 bool held_nameless(struct mount *m, struct inode *n)
 {
-    if (!n->nameless && n->type == KV_FILE && n->ino && n->handles && !n->orphan && held_by_store(m))
+    if (!n->nameless && n->type == KV_FILE && n->ino && n->handles && !n->orphan)
         n->nameless = want(m, n, 0);
     return n->nameless;
 }
@@ -130,7 +124,7 @@ static void check_send(struct held_files *f, struct check *c)
     struct kv_request q = {.op = KV_STAT, .flags = n->nameless ? KV_NAMELESS : 0};
     struct key room;
     c->nameless = n->nameless;
-    c->in_flight = n->ino && !n->orphan && !tree_address(n, FORMAT_LARGE, &room, &q);
+    c->in_flight = n->ino && !n->orphan && !tree_address(n, &room, &q);
     c->h->held.check = c->in_flight ? c : NULL;
     if (c->in_flight)
         net_driver_submit(&f->check_driver, (uint64_t)(c - f->checks), &q, PINNER_TIMEOUT_US);
@@ -180,7 +174,7 @@ void held_update(struct handle *h)
 {
     struct held_files *f = h->m->shared->held_files;
     bool watch = handle_may_write(h), moved = !h->held.prev;
-    heads_update(h, held_by_store(h->m));
+    heads_update(h);
     for (unsigned i = 0; i < HELD_VERSIONS; i++) {
         const struct pin *p = version_needed(h, i);
         watch |= p != NULL;

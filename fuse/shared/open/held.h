@@ -1,5 +1,4 @@
-/* Keeps the files and versions that this mount has open in the store, by pins (src/kv/pin/protocol.h). Clusters before
- * FORMAT_LARGE have none: retain.h and orphan.h make copies there.
+/* Keeps the files and versions that this mount has open in the store, by pins (src/kv/pin/protocol.h).
  *
  * An open file is checked once after its open, and again whenever a poll names its slot. A reader whose whole value
  * stays in memory (heads.h) is not checked. A node whose file has no name left is `nameless` until its last close, and
@@ -23,13 +22,12 @@ struct held {
 void held_start(struct mount *m); /* Sets m->shared->held_files. The client must exist. */
 void held_stop(struct mount *m);  /* For the end of the mount, after its commits: its pins end. */
 bool held_has_stopped(const struct mount *m);
-void held_free(struct mount *m);           /* After the loop has ended, and all files are released. */
-bool held_by_store(const struct mount *m); /* The cluster has FORMAT_LARGE. */
+void held_free(struct mount *m); /* After the loop has ended, and all files are released. */
 
 void held_update(struct handle *h);  /* After the open, and after a read or a lock, which may change its version. */
 void held_release(struct handle *h); /* After it has left the list of its node. */
 
-/* The store has not found this node's file. False: it is not open, or the cluster cannot keep it. */
+/* The store has not found this node's file. False: it is not open, or was never stored. */
 bool held_nameless(struct mount *m, struct inode *n);
 /* Takes the reply to call_ask_node for an open file. True: the file has lost its name, and the caller repeats the
  * request. */

@@ -361,7 +361,7 @@ static void drop(struct multipart *u)
     c->call.needs_name = true; /* The file may be closed by now, and must not be pinned again. */
     call_node(&c->call, u->node);
     u->refs++;
-    if (q.key.len && tree_address(u->node, call_format(&c->call), &(struct key){0}, &(struct kv_request){.op = q.op}))
+    if (q.key.len && tree_address(u->node, &(struct key){0}, &(struct kv_request){.op = q.op}))
         call_ask(&c->call, &q, drop_done);
     else
         call_ask_node(&c->call, u->node, &q, drop_done);

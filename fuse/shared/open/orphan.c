@@ -1,14 +1,11 @@
 #include "fuse/shared/open/orphan.h"
 
-#include "fuse/core/inode/attr_archive.h"
-#include "fuse/shared/open/held.h"
 #include "fuse/shared/open/state.h"
 #include "fuse/shared/open/write_buffer.h"
 
 struct orphan {
     struct mount *m;
     struct buf content;
-    struct kv_attr attr;
 };
 
 static enum rgkv_err fits(const struct orphan *o, uint64_t bytes)
@@ -27,103 +24,10 @@ static void set_size(struct orphan *o, uint64_t bytes)
     o->m->shared->orphan_bytes += bytes - before;
 }
 
-static void release(struct orphan *o)
+void orphan_begin(struct mount *m, struct inode *n)
 {
-    o->m->shared->orphan_bytes -= o->content.len;
-    buf_release(&o->content);
-    mem_free(o);
-}
-
-static void next_piece(struct orphan_call *c);
-
-static void give_up(struct orphan_call *c)
-{
-    orphan_fetch_release(c);
-    c->fetch.then(&c->call);
-}
-
-static void piece_done(struct call *call, const struct client_effect *e)
-{
-    struct orphan_call *c = (struct orphan_call *)call;
-    struct orphan *o = c->fetch.orphan;
-    if (e->err == RGKV_CANCELLED) {
-        call_reply_err(call, e->err, e->why); /* the name does not go */
-        return;
-    }
-    if (e->err || !e->reply || !e->reply->has_attr || fits(o, e->reply->attr.size)) {
-        give_up(c);
-        return;
-    }
-    c->fetch.attr = e->reply->attr;
-    buf_put(&o->content, e->reply->data);
-    o->m->shared->orphan_bytes += e->reply->data.len;
-    if (o->content.len < c->fetch.attr.size && e->reply->data.len)
-        next_piece(c);
-    else
-        c->fetch.then(call);
-}
-
-static void next_piece(struct orphan_call *c)
-{
-    struct kv_request q = {.op = KV_GET, .offset = c->fetch.orphan->content.len, .length = DATA_BYTES_MAX};
-    if (q.offset) {
-        q.flags = KV_IF_VERSION;
-        q.version = c->fetch.attr.version;
-    }
-    call_ask_node(&c->call, c->fetch.node, &q, piece_done);
-}
-
-static void format_awaited(struct call *call, const struct client_effect *e)
-{
-    if (e->err == RGKV_CANCELLED)
-        call_reply_err(call, e->err, e->why);
-    else
-        ((struct orphan_call *)call)->fetch.then(call);
-}
-
-void orphan_fetch(struct orphan_call *c, struct inode *n, orphan_then *then)
-{
-    c->fetch.then = then;
-    c->fetch.node = n;
-    if (n && n->type == KV_FILE && n->handles && n->ino && held_by_store(c->call.m)) {
-        /* The file's group may not have the format yet. This request waits for that. */
-        call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT, .flags = KV_NAMELESS}, format_awaited);
-        return;
-    }
-    if (n && (n->type == KV_DIR || (n->type == KV_FILE && n->handles))) {
-        c->fetch.orphan = mem_zalloc(sizeof *c->fetch.orphan);
-        c->fetch.orphan->m = c->call.m;
-    }
-    if (c->fetch.orphan && n->type == KV_FILE && n->ino)
-        next_piece(c);
-    else
-        then(&c->call); /* a file that never reached the store: all there is is buffered */
-}
-
-bool orphan_begin(struct orphan_call *c)
-{
-    struct inode *n = c->fetch.node;
-    if (!c->fetch.orphan || n->orphan || (n->type == KV_FILE && !n->handles)) /* the last one may have been closed meanwhile */
-        return false;
-    n->orphan = c->fetch.orphan;
-    n->orphan->attr = c->fetch.attr;
-    c->fetch.orphan = NULL;
-    return true;
-}
-
-bool orphan_begin_stored(struct orphan_call *c)
-{
-    if (orphan_begin(c))
-        return true;
-    c->fetch.node->removed_here = held_nameless(c->call.m, c->fetch.node);
-    return false;
-}
-
-void orphan_fetch_release(struct orphan_call *c)
-{
-    if (c->fetch.orphan)
-        release(c->fetch.orphan);
-    c->fetch.orphan = NULL;
+    n->orphan = mem_zalloc(sizeof *n->orphan);
+    n->orphan->m = m;
 }
 
 enum rgkv_err orphan_apply(struct inode *n, const struct write_buffer *s)
@@ -167,25 +71,25 @@ struct bytes orphan_read(const struct inode *n, uint64_t offset, size_t size)
     return bytes_first(bytes_from(content, offset), MIN(size, content.len - offset));
 }
 
-const struct kv_attr *orphan_attr(const struct inode *n) { return &n->orphan->attr; }
 uint64_t orphan_size(const struct inode *n) { return n->orphan->content.len; }
 
 void orphan_free(struct inode *n)
 {
     if (!n->orphan)
         return;
-    release(n->orphan);
+    n->orphan->m->shared->orphan_bytes -= n->orphan->content.len;
+    buf_release(&n->orphan->content);
+    mem_free(n->orphan);
     n->orphan = NULL;
 }
 
 void orphan_archive(struct archive *a, struct mount *m, struct inode *n)
 {
-    if (archive_is_loading(a)) {
-        n->orphan = mem_zalloc(sizeof *n->orphan);
-        n->orphan->m = m;
-    }
+    if (archive_is_loading(a))
+        orphan_begin(m, n);
     archive_buf(a, 1, &n->orphan->content);
-    ARCHIVE_PART(a, 2, attr_archive, &n->orphan->attr);
+    if (archive_bytes(a, 2, BYTES_EMPTY).len) /* Release 0.16.0 saves attributes here if it has copied a stored file. */
+        archive_fail(a, "a file that was removed before the cluster's upgrade is still open: close it, or remount");
     if (archive_is_loading(a))
         m->shared->orphan_bytes += n->orphan->content.len;
 }

@@ -30,9 +30,6 @@ struct shared_mount {
     uv_timer_t idle;           /* Runs while `dirty` is not empty. */
     uv_timer_t renew_timer;    /* Runs while a file in `dirty` may have a multipart upload. */
     struct handle *mapped;     /* Open files with `may_be_mapped` (handle.h). */
-    struct retained *retained; /* Readers whose version may have to be retained (retain.h). */
-    uv_timer_t retain_timer;   /* Runs while `retained` is not empty. */
-    int retain_dir;            /* The directory for retained versions; -1: none. */
     uint64_t ahead_bytes;      /* The most that the prefetched blocks take (ahead.h). */
     uint64_t orphan_bytes;     /* Bytes in unlinked files that are open (orphan.h). */
     uint64_t refused_bytes;    /* Bytes in copies of pages that are not stored (refused_pages.h). */

@@ -24,7 +24,6 @@ void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head
     struct inode *n = h->node;
     pin_take(&h->version.pin, a, 0, head, mount_now_us(h->m));
     n->opened = n->opened ? MIN(n->opened, a->version) : a->version;
-    h->retained = retain_new(h->m, n, &h->version);
 }
 
 static bool changes_in_place(const struct handle *h)

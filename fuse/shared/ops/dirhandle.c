@@ -291,7 +291,7 @@ static unsigned page_entries(const struct dirhandle *d)
 static bool request_for_group(struct dirhandle *d, uint32_t part)
 {
     const struct ctrl_view *v = is_root(d) ? client_view(net_client_engine(d->m->client)) : NULL;
-    if (!v || v->format < FORMAT_ROOT || v->nshards != d->n_parts || d->parts[part].state != PART_FRESH)
+    if (!v || v->nshards != d->n_parts || d->parts[part].state != PART_FRESH)
         return false;
     for (uint32_t i = part; i < d->n_parts; i++) {
         struct dir_part *p = &d->parts[i];

@@ -4,8 +4,7 @@
  *
  * Below the root a round is one page of names. The root is spread over all shards: a round merges a small page of each,
  * and ends with the first page that has more. If a shard cannot be reached the round fails, so a listing is never
- * silently short. In the first round each group gets one request for all of its shards, if the cluster's format allows
- * it. */
+ * silently short. In the first round each group gets one request for all of its shards. */
 #ifndef RGKV_FUSE_DIRHANDLE_H
 #define RGKV_FUSE_DIRHANDLE_H
 

@@ -30,9 +30,6 @@ static int add_caller(struct call *c, struct buf *value)
 int lifetime_prepare_set(struct call *c, const char *name, struct buf *value)
 {
     bool owner = lifetime_is_owner_xattr(bytes_str(name));
-    if (call_format(c) < FORMAT_WATCHES)
-        return refuse(c, EOPNOTSUPP,
-                      "files cannot expire until all nodes are upgraded; .ctrl/status names those that are not");
     if (!lifetime_value_normalize(bytes_str(name), value))
         return refuse(c, EINVAL,
                       owner ? LIFETIME_OWNER_XATTR " has only one value: " LIFETIME_OWNER_VALUE

@@ -55,9 +55,8 @@ static bool source_of(fuse_req_t req, const struct virtual_tree *tree, fuse_ino_
 
 static bool can_clone(const struct clone_source *from, const struct handle *to)
 {
-    const struct ctrl_view *v = client_view(net_client_engine(to->m->client));
     bool itself = !from->snapshot && from->clone.ino == to->node->ino;
-    return v && v->format >= FORMAT_CLONES && !itself && has_its_name(to->node) && !to->node->write_loss;
+    return !itself && has_its_name(to->node) && !to->node->write_loss;
 }
 
 /* True if the call may make the copy the source's bytes up to `end`. */
@@ -65,8 +64,8 @@ static bool is_next_prefix(const struct copy_call *c, const struct clone_source 
 {
     const struct cloned_prefix *last = &c->to->cloned;
     if (!c->offset)
-        return is_blank(c->to) && (end == from->size || (end >= PREFIX_BYTES_MIN && call_has_holes(&c->call)));
-    return c->offset == last->size && c->offset < end && !c->to->node->dirty && call_has_holes(&c->call) &&
+        return is_blank(c->to) && (end == from->size || end >= PREFIX_BYTES_MIN);
+    return c->offset == last->size && c->offset < end && !c->to->node->dirty &&
            last->source.ino == from->clone.ino && last->source.version == from->clone.version;
 }
 
@@ -107,7 +106,7 @@ static void copy_send(struct copy_call *c, const struct clone_source *from)
                            .mode = dirty_mode(to, &c->call),
                            .uid = to->dirty.uid,
                            .gid = to->dirty.gid,
-                           .flags = KV_CLONE | close_notice_flag(&c->call)};
+                           .flags = KV_CLONE | KV_UNCLOSED};
     if (c->result.size < from->size) {
         q.flags |= KV_TRUNCATE;
         q.new_size = c->result.size;

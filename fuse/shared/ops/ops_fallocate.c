@@ -1,8 +1,5 @@
 /* fallocate(2). The store reserves no space, so the call only makes a file longer, or a range of it zeros.
- *
- * A step reads the file first, and sends no Patch that would change nothing. Since FORMAT_LARGE one Patch does it all.
- * Before, no request says "at least this long", or "these bytes, but only inside the file". So a step then zeroes at
- * most one message of bytes, with a Patch that needs the version which it has read. It is repeated if that fails. */
+ * It reads the file first, and sends one Patch unless that would change nothing. */
 #include <fcntl.h>
 
 #include "fuse/core/call/park.h"
@@ -18,9 +15,7 @@ struct fallocate_call {
     struct call call; /* node: the file */
     struct handle *h;
     uint64_t size_min;
-    uint64_t from, to; /* The range that is still to be zeroed. */
-    uint64_t step_to;  /* The value of `from` after the Patch in flight. */
-    bool has_holes;    /* The cluster had FORMAT_LARGE when the call began. */
+    uint64_t from, to; /* The range to be zeroed. */
     bool left_unsent;  /* The handle's new value was not committed, since it ends before the range. */
 };
 
@@ -43,7 +38,7 @@ static void change_orphan(struct fallocate_call *c)
     call_reply_err(&c->call, err, NULL);
 }
 
-/* ---- one step ---- */
+/* ---- a stored file ---- */
 
 static void step(struct call *call, enum rgkv_err err, const char *why);
 
@@ -54,17 +49,12 @@ static void note_not_empty(struct inode *n)
         h->dirty.empty = false;
 }
 
-static void step_done(struct fallocate_call *c, uint64_t size)
+static void reply_done(struct fallocate_call *c, uint64_t size)
 {
     if (size)
         note_not_empty(c->call.node);
-    refused_pages_zeroed(c->call.node, c->from, c->step_to);
-    c->from = c->step_to;
-    c->call.since_us = mount_now_us(c->call.m); /* Each step has a timeout of its own. */
-    if (c->from < MIN(c->to, size))
-        step(&c->call, RGKV_OK, "");
-    else
-        call_reply_errno(&c->call, 0);
+    refused_pages_zeroed(c->call.node, c->from, c->to);
+    call_reply_errno(&c->call, 0);
 }
 
 static void patched(struct call *call, const struct client_effect *e)
@@ -72,38 +62,24 @@ static void patched(struct call *call, const struct client_effect *e)
     struct fallocate_call *c = (struct fallocate_call *)call;
     struct mount *m = call->m;
     call->bypasses_buffer = false;
-    if ((e->err == RGKV_VERSION && call_has_time(call)) || held_retries(call, call->node, e)) {
+    if (held_retries(call, call->node, e)) {
         step(call, RGKV_OK, "");
-    } else if (e->err == RGKV_VERSION) {
-        call_refuse_errno(call, ETIMEDOUT, "other mounts have changed the file without a pause");
     } else if (e->err) {
         call_reply_err(call, e->err, e->why);
     } else {
         pin_drop(&c->h->version.pin); /* The handle reads its own changes. */
         close_notice_stored(&c->h->notice, call, call->node, e->reply);
         attr_changed(m, call->node, e->reply, ATTR_IN_PLACE);
-        step_done(c, e->reply->attr.size);
+        reply_done(c, e->reply->attr.size);
     }
     park_check(m); /* A removal may wait for the Patch. */
 }
 
-static void patch(struct fallocate_call *c, const struct kv_attr *a, uint32_t n_zeros)
+static void patch(struct fallocate_call *c)
 {
     struct call *call = &c->call;
-    struct kv_request q = {.op = KV_PATCH,
-                           .flags = KV_IF_VERSION | close_notice_flag(call) | attr_in_place_flag(call),
-                           .version = a->version,
-                           .n_ranges = n_zeros > 0,
-                           .ranges = &(struct kv_range){c->from, n_zeros},
-                           .data = zeros(n_zeros)};
-    if (c->has_holes) {
-        q.flags = (q.flags & ~(uint32_t)KV_IF_VERSION) | (c->from < c->to ? KV_PUNCH : 0) | (c->size_min ? KV_GROW : 0);
-        q.span = (struct kv_span){c->from, MAX(c->to, c->size_min)};
-        c->step_to = c->to;
-    } else if (a->size < c->size_min) {
-        q.flags |= KV_TRUNCATE;
-        q.new_size = c->size_min;
-    }
+    struct kv_request q = {.op = KV_PATCH, .span = {c->from, MAX(c->to, c->size_min)}};
+    q.flags = KV_UNCLOSED | KV_BASE_BEFORE | (c->from < c->to ? KV_PUNCH : 0) | (c->size_min ? KV_GROW : 0);
     if (call->clears_suid)
         q.flags |= KV_CLEAR_SUID;
     call->bypasses_buffer = true;
@@ -123,18 +99,15 @@ static void fetched(struct call *call, const struct client_effect *e)
         return;
     }
     const struct kv_attr *a = &e->reply->attr;
-    struct bytes data = c->has_holes ? BYTES_EMPTY : e->reply->data;
     struct reader extent = reader_of(e->reply->data);
-    bool has_data = c->has_holes && read_le64(&extent) < MIN(c->to, a->size);
-    uint32_t n_zeros = bytes_eq(data, zeros(data.len)) ? 0 : (uint32_t)data.len;
-    c->step_to = data.len ? c->from + data.len : c->to;
+    bool has_data = read_le64(&extent) < MIN(c->to, a->size);
     attr_seen(call->m, call->node, a);
-    if (!n_zeros && !has_data && a->size >= c->size_min)
-        step_done(c, a->size);
+    if (!has_data && a->size >= c->size_min)
+        reply_done(c, a->size);
     else if (c->left_unsent)
         commit_own(c->h, call, step);
     else
-        patch(c, a, n_zeros);
+        patch(c);
 }
 
 static bool is_unblocked(const struct mount *m, const struct inode *n) { return !inode_writeback_blocked(n); }
@@ -167,7 +140,7 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
         change_orphan(c);
     } else {
         struct kv_request q = {.op = KV_GET, .offset = c->from, .length = MIN(c->to - c->from, DATA_BYTES_MAX)};
-        q.flags = c->has_holes && c->from < c->to ? KV_EXTENT : 0;
+        q.flags = c->from < c->to ? KV_EXTENT : 0;
         call_ask_node(call, call->node, &q, fetched);
     }
 }
@@ -201,11 +174,10 @@ void fs_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t 
     struct fallocate_call *c = ops_begin_node(req, ino, "fallocate", sizeof *c);
     if (!c)
         return;
-    if (end > call_size_max(&c->call) && !(mode & FALLOC_FL_PUNCH_HOLE)) {
+    if (end > VALUE_BYTES_MAX && !(mode & FALLOC_FL_PUNCH_HOLE)) {
         call_reply_errno(&c->call, EFBIG);
         return;
     }
-    c->has_holes = call_has_holes(&c->call);
     c->h = handle_ref(handle_of(fi));
     c->call.release = fallocate_release;
     c->call.changes = true;
@@ -213,7 +185,7 @@ void fs_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t 
     c->size_min = mode & FALLOC_FL_KEEP_SIZE ? 0 : end;
     if (mode & zeroing) {
         c->from = (uint64_t)offset;
-        c->to = MAX(c->from, MIN(end, call_size_max(&c->call)));
+        c->to = MAX(c->from, MIN(end, VALUE_BYTES_MAX));
     }
     fallocate_begin(c);
 }

@@ -302,8 +302,8 @@ static void create_numbers_came(struct call *call, const struct client_effect *e
 static void create_numbered(struct open_call *c, const struct key *k)
 {
     c->shard = client_key_shard(net_client_engine(c->call.m->client), key_bytes_of(k));
-    uint64_t number = call_numbers(&c->call) ? numbers_next(&c->call.m->shared->numbers, c->shard) : 0;
-    if (number || !call_numbers(&c->call))
+    uint64_t number = numbers_next(&c->call.m->shared->numbers, c->shard);
+    if (number)
         create_buffered(c, number);
     else
         call_ask(&c->call, &(struct kv_request){.op = KV_NUMBERS, .key = key_bytes_of(k), .n_numbers = NUMBERS_AT_ONCE}, create_numbers_came);
@@ -320,7 +320,7 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
     c->call.changes = true;
     c->mode = mode & ~who->umask;
     memcpy(c->name, name, strlen(name) + 1);
-    struct kv_request q = {.op = KV_PUT, .flags = KV_CREATE_ONLY | close_notice_flag(&c->call), .key = key_bytes_of(&k),
+    struct kv_request q = {.op = KV_PUT, .flags = KV_CREATE_ONLY | KV_UNCLOSED, .key = key_bytes_of(&k),
                            .mode = mode & 07777, .uid = who->uid, .gid = attr_new_gid(c->call.node, who)};
     attr_new_mode(c->call.node, who, &q);
     if (fi->flags & O_EXCL || (c->call.m->options->acl && attr_passes_acl_on(c->call.node))) /* Only the store inherits lists. */
@@ -364,7 +364,7 @@ void fs_tmpfile(fuse_req_t req, fuse_ino_t parent, mode_t mode, struct fuse_file
     c->call.changes = true;
     c->mode = mode & ~who->umask;
     attr_new_mode(c->call.node, who, &q);
-    if (!held_by_store(c->call.m) || inode_is_top(c->call.node))
+    if (inode_is_top(c->call.node))
         call_reply_errno(&c->call, EOPNOTSUPP);
     else
         call_ask(&c->call, &q, tmpfile_done);

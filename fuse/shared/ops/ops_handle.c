@@ -94,7 +94,7 @@ static void above_found(struct call *call, const struct client_effect *e)
 static uint64_t visible_directory(const struct call *call)
 {
     const struct inode *root = call->m->inodes.root;
-    return inode_is_top(root) || call_format(call) < FORMAT_INODES ? 0 : root->ino;
+    return inode_is_top(root) ? 0 : root->ino;
 }
 
 void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
@@ -105,7 +105,7 @@ void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
     c->call.release = release;
     c->ino = n ? n->ino : ino;
     bool shows_snapshot = c->call.m->options->snapshot[0]; /* A number would open the current file instead. */
-    if (shows_snapshot || !call_numbers(&c->call) || c->ino < INODE_STORED_MIN) {
+    if (shows_snapshot || c->ino < INODE_STORED_MIN) {
         call_reply_errno(&c->call, ESTALE);
         return;
     }

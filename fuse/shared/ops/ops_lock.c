@@ -240,8 +240,6 @@ static enum rgkv_err address(const struct request *r, struct key *room, struct l
     enum rgkv_err err = lock_file_address(r->h->m, r->h->node, room, ret_q);
     if (r->opens_lmdb)
         ret_q->mapped = ret_q->shared_fallback = true;
-    if (ret_q->file.local)
-        lock_driver_note_local(r->h->m, r->h->node);
     return err;
 }
 

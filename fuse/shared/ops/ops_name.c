@@ -21,10 +21,7 @@ static void *begin(fuse_req_t req, fuse_ino_t parent, const char *name, const ch
 }
 
 /* A directory stays in the shard that its number names, whatever its path becomes. */
-static bool found_by_number(const struct name_call *c, const struct kv_attr *a)
-{
-    return a->type == KV_DIR && a->indexed && call_numbers(&c->call);
-}
+static bool found_by_number(const struct kv_attr *a) { return a->type == KV_DIR && a->indexed; }
 
 /* A file on its way to another shard has both names for a moment. If both gave one id, the kernel would take a rename between them for one between
  * hard links, and report success without asking. */
@@ -64,7 +61,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
         attr_seen(m, known, a); /* the count of links decides which names stay */
     struct inode *n = inode_lookup(&m->inodes, call->node, c->name, a->ino, a->type);
     struct stat st;
-    n->numbered = found_by_number(c, a);
+    n->numbered = found_by_number(a);
     n->kernel_parent = call->node_id;
     attr_seen(m, n, a);
     attr_seen_by(c->call.m, n, a, call_thread(call), &st);
@@ -353,10 +350,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
         return;
     call_node2(&c->call, n);
     c->call.needs_name = !n->removed_here; /* only a file of O_TMPFILE gets this far without a name */
-    if (call_format(&c->call) >= FORMAT_DIR_PREFIXES)
-        link_send(&c->call, RGKV_OK, "");
-    else
-        call_reply_errno(&c->call, EPERM);
+    link_send(&c->call, RGKV_OK, "");
 }
 
 static void readlink_done(struct call *c, const struct client_effect *e)

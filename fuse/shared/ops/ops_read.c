@@ -29,15 +29,13 @@ struct read_call {
     bool overtaken;  /* a reply to this read was older than what the mount knew by then */
     bool had_pages;  /* the kernel had pages of the node id's version; set only with `last_lock` */
     enum read_choice choice;
-    uint64_t last_lock;  /* the mount's, if the read follows a lock; else 0 */
-    struct buf retained; /* bytes from retain.h */
-    struct seek seek;    /* `whence` is 0 unless the call is an lseek */
+    uint64_t last_lock; /* the mount's, if the read follows a lock; else 0 */
+    struct seek seek;   /* `whence` is 0 unless the call is an lseek */
 };
 
 static void read_release(struct call *call)
 {
     struct read_call *c = (struct read_call *)call;
-    buf_release(&c->retained);
     held_update(c->h);
     if (!c->of_page && !c->seek.whence)
         ops_uring_read_ended(c->h);
@@ -145,8 +143,6 @@ static void read_pinned(struct read_call *c)
     struct bytes data;
     if (pin_cached(&c->h->version.pin, c->offset, c->size, &data))
         reply(c, data);
-    else if (retain_read(c->h->retained, c->offset, pinned_length(c), &c->retained))
-        reply(c, buf_bytes(&c->retained));
     else if (c->sequential)
         ahead_read(&c->h->ahead, &c->call, &c->h->version.pin, c->offset, pinned_length(c), prefetched);
     else
@@ -227,28 +223,17 @@ static void newest_done(struct call *call, const struct client_effect *e)
     }
 }
 
-/* An orphan is the newest version, and this mount changes it only in place. */
-static void read_orphan(struct read_call *c)
-{
-    const struct inode *n = c->h->node;
-    struct pin *p = &c->h->version.pin;
-    if (p->set && c->choice != READ_NEWEST && pin_replaced(p, &n->lineage, orphan_attr(n))) {
-        read_pinned(c);
-        return;
-    }
-    pin_drop(p);
-    reply(c, orphan_read(n, c->offset, c->size));
-}
-
 static void read_newest(struct read_call *c)
 {
     struct kv_range range = pin_range(c->offset, c->size);
     struct kv_request q = {.op = KV_GET, .offset = range.offset, .length = range.len};
     q.hints.may_be_overtaken = may_be_overtaken(c);
-    if (c->h->node->orphan)
-        read_orphan(c);
-    else
+    if (c->h->node->orphan) {
+        pin_drop(&c->h->version.pin);
+        reply(c, orphan_read(c->h->node, c->offset, c->size));
+    } else {
         call_ask_node(&c->call, c->h->node, &q, newest_done);
+    }
 }
 
 /* ---- the choice ---- */
@@ -326,7 +311,7 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 
 /* ---- lseek: only SEEK_DATA and SEEK_HOLE come here ---- */
 
-/* A version that the store no longer has is read from a copy, without holes. */
+/* A version that the store no longer has counts as having no holes. */
 static void extent_done(struct call *call, const struct client_effect *e)
 {
     struct read_call *c = (struct read_call *)call;
@@ -436,7 +421,7 @@ static void delegated(struct call *call, const struct lock_result *r)
 static void map_begin(struct read_call *c, enum lock_call_kind kind, lock_then *then)
 {
     struct key room;
-    struct lock_call q = {.kind = kind, .format = call_format(&c->call)};
+    struct lock_call q = {.kind = kind};
     struct lock_result r;
     enum rgkv_err err = lock_file_address(c->call.m, c->h->node, &room, &q);
     if (err) {

@@ -15,46 +15,55 @@
  * to that name arrives first, and nothing is sent there until the outcome is known: a late Put would bring the name back. */
 
 struct remove_call {
-    struct orphan_call orphan;     /* its call's node is the directory, node2 the file */
+    struct call call;              /* node: the directory; node2: the file */
     struct inode *file;            /* a reference, or NULL: the kernel does not know it. Also node2, once write-back is blocked */
     enum kv_op op;
     struct key key;
     char name[KEY_COMPONENT_BYTES_MAX + 1];
 };
 
-/* The name is gone from the store. The node that had it here need not be the file that lost it: another mount may have renamed that, or it has
- * further names. So an open file becomes an orphan only if the store no longer finds it by its number. */
+/* Keeps a node that has lost its last name usable for the programs that have it open. */
+static void keep_removed(struct mount *m, struct inode *n)
+{
+    if (n->type != KV_DIR && (n->ino || !n->handles)) {
+        n->removed_here = held_nameless(m, n);
+    } else if (!n->orphan) {
+        orphan_begin(m, n);
+        commit_to_orphan(n);
+    }
+}
+
 static void victim_checked(struct call *call, const struct client_effect *e)
 {
-    struct orphan_call *c = (struct orphan_call *)call;
-    if (e->err == RGKV_NOT_FOUND && orphan_begin_stored(c))
-        commit_to_orphan(c->fetch.node);
+    if (e->err == RGKV_NOT_FOUND)
+        keep_removed(call->m, call->node2);
     call_reply_errno(call, 0);
 }
 
-static void reply_removed(struct orphan_call *c)
+/* Ends a call that has taken a name away from node2, which may be NULL. That file may have other names, or another
+ * mount may have renamed it. It therefore counts as removed only if the store no longer finds it by its number. */
+static void reply_removed(struct call *call)
 {
-    struct inode *n = c->fetch.node;
-    if (n && n->ino && (c->fetch.orphan || n->handles)) {
-        call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, victim_checked);
+    struct inode *n = call->node2;
+    if (n && n->ino && (n->type == KV_DIR || n->handles)) {
+        call_ask_node(call, n, &(struct kv_request){.op = KV_STAT}, victim_checked);
         return;
     }
-    if (orphan_begin(c))
-        commit_to_orphan(n);
-    call_reply_errno(&c->call, 0);
+    if (n)
+        keep_removed(call->m, n);
+    call_reply_errno(call, 0);
 }
 
 /* The open file whose commit must precede the removal of its name, or NULL. The store keeps only what it has. */
-static struct handle *handle_to_store(const struct mount *m, const struct inode *n)
+static struct handle *handle_to_store(const struct inode *n)
 {
-    return handle_uploading(n) ? handle_uploading(n) : held_by_store(m) ? handle_creating(n) : NULL;
+    return handle_uploading(n) ? handle_uploading(n) : handle_creating(n);
 }
 
 /* ---- unlink, rmdir ---- */
 
 static void remove_release(struct call *c)
 {
-    orphan_fetch_release((struct orphan_call *)c);
     writeback_unblock(c->m, c->node2);
     inode_unref(&c->m->inodes, ((struct remove_call *)c)->file);
     timeouts_removal_ended(c->m);
@@ -77,13 +86,7 @@ static void remove_done(struct call *call, const struct client_effect *e)
         return;
     }
     inode_name_remove(&call->m->inodes, call->node, c->name);
-    reply_removed(&c->orphan);
-}
-
-static void remove_send(struct call *call)
-{
-    struct remove_call *c = (struct remove_call *)call;
-    call_ask(call, &(struct kv_request){.op = c->op, .key = key_bytes_of(&c->key)}, remove_done);
+    reply_removed(call);
 }
 
 static void remove_drained(struct call *call, enum rgkv_err err, const char *why)
@@ -92,18 +95,18 @@ static void remove_drained(struct call *call, enum rgkv_err err, const char *why
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else
-        orphan_fetch(&c->orphan, call->node2, remove_send);
+        call_ask(call, &(struct kv_request){.op = c->op, .key = key_bytes_of(&c->key)}, remove_done);
 }
 
-/* What went ahead in pieces is committed first: the orphan is made of what the store has. */
+/* What went ahead in pieces is committed first: the open file keeps what the store has. */
 static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     struct remove_call *c = (struct remove_call *)call;
     struct inode *n = c->file;
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
-    else if (n && handle_to_store(call->m, n))
-        commit_await(handle_to_store(call->m, n), call, remove_begin);
+    else if (n && handle_to_store(n))
+        commit_await(handle_to_store(n), call, remove_begin);
     else if (n && c->op == KV_RMDIR && handle_created_below(call->m, n))
         commit_await(handle_created_below(call->m, n), call, remove_begin); /* then the directory is not empty */
     else {
@@ -122,7 +125,7 @@ static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, con
     struct remove_call *c = ops_begin_name(req, parent, name, op, sizeof *c, &k);
     if (!c)
         return;
-    struct call *call = &c->orphan.call;
+    struct call *call = &c->call;
     call->release = remove_release;
     call->changes = true;
     c->op = kv;
@@ -139,7 +142,7 @@ void fs_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name) { remove_name
 /* ---- rename ---- */
 
 struct rename_call {
-    struct orphan_call orphan;     /* its call's node is the source, if the kernel knows it */
+    struct call call;              /* node: the source, if the kernel knows it; node2: the file that it has replaced */
     bool crosses;                  /* source and target are in different shards */
     struct inode *dir, *newdir;    /* references */
     struct inode *source, *target; /* references, or NULL: the kernel does not know it */
@@ -153,7 +156,6 @@ static void rename_release(struct call *call)
 {
     struct rename_call *c = (struct rename_call *)call;
     struct inodes *t = &call->m->inodes;
-    orphan_fetch_release(&c->orphan);
     if (c->blocked) {
         writeback_unblock(call->m, c->source);
         writeback_unblock(call->m, c->target);
@@ -176,7 +178,7 @@ static void arrives(struct inodes *t, struct inode *n, struct inode *dir, uint64
 /* `a`: the file that the store renamed, if the reply says. A lookup beside the rename may have found another one under the old name. */
 static void moved(struct rename_call *c, const struct kv_attr *a)
 {
-    struct inodes *t = &c->orphan.call.m->inodes;
+    struct inodes *t = &c->call.m->inodes;
     bool exchange = c->flags & RENAME_EXCHANGE;
     bool other = !exchange && a && a->ino && c->source && c->source->ino != a->ino;
     inode_name_remove(t, c->dir, c->name);
@@ -187,15 +189,6 @@ static void moved(struct rename_call *c, const struct kv_attr *a)
 }
 
 static void rename_send(struct call *call);
-
-/* Before FORMAT_INODES a file gets unrelated versions in another shard, so its readers go on with the newest. */
-static void forget_pins(struct inode *n)
-{
-    for (struct handle *h = n ? n->handles : NULL; h; h = h->node_next)
-        pin_drop(&h->version.pin);
-    if (n)
-        n->lineage = (struct lineage){0};
-}
 
 static void again(struct call *c)
 {
@@ -221,10 +214,10 @@ static void rename_done(struct call *call, const struct client_effect *e)
         call_reply_err(call, e->err, e->why);
         return;
     }
-    if (c->crosses && call_format(call) < FORMAT_INODES)
-        forget_pins(c->source);
+    if (c->target && !(c->flags & (RENAME_EXCHANGE | RENAME_NOREPLACE)))
+        call_node2(call, c->target);
     moved(c, e->reply && e->reply->has_attr ? &e->reply->attr : NULL);
-    reply_removed(&c->orphan);
+    reply_removed(call);
 }
 
 static void rename_send(struct call *call)
@@ -243,12 +236,10 @@ static void rename_send(struct call *call)
 
 static void rename_drained(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct rename_call *c = (struct rename_call *)call;
-    bool replaces = c->target && !(c->flags & (RENAME_EXCHANGE | RENAME_NOREPLACE));
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else
-        orphan_fetch(&c->orphan, replaces ? c->target : NULL, rename_send);
+        rename_send(call);
 }
 
 static void source_drained(struct call *call, enum rgkv_err err, const char *why)
@@ -273,8 +264,8 @@ static void source_settled(struct call *call, enum rgkv_err err, const char *why
         commit_await(of_shard, call, source_settled);
         return;
     }
-    if (c->target && handle_to_store(call->m, c->target)) {
-        commit_await(handle_to_store(call->m, c->target), call, source_settled);
+    if (c->target && handle_to_store(c->target)) {
+        commit_await(handle_to_store(c->target), call, source_settled);
         return;
     }
     if (c->target && c->target->type == KV_DIR && handle_created_below(call->m, c->target)) {
@@ -322,7 +313,7 @@ static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fu
     struct inodes *t = &mount_of(req)->inodes;
     struct inode *dir = inode_find(t, parent), *newdir = inode_find(t, newparent);
     struct rename_call *c = call_begin(mount_of(req), req, "rename", sizeof *c);
-    struct call *call = &c->orphan.call;
+    struct call *call = &c->call;
     call->release = rename_release;
     c->dir = inode_ref(dir);
     c->newdir = inode_ref(newdir);

@@ -166,20 +166,6 @@ static void set_checked(struct call *call, const struct client_effect *e)
         set_ask(c);
 }
 
-static void set_send(struct call *call, enum rgkv_err err, const char *why);
-
-static void mode_fetched(struct call *call, const struct client_effect *e)
-{
-    struct setattr_call *c = (struct setattr_call *)call;
-    uint32_t mode = e->err ? 0 : e->reply->attr.mode;
-    c->clears = false;
-    if (kv_mode_cleared(mode) != mode && !(c->set & KV_SET_MODE)) {
-        c->set |= KV_SET_MODE;
-        c->mode = kv_mode_cleared(mode);
-    }
-    set_send(call, e->err, e->why);
-}
-
 static void set_send(struct call *call, enum rgkv_err err, const char *why)
 {
     struct setattr_call *c = (struct setattr_call *)call;
@@ -191,8 +177,6 @@ static void set_send(struct call *call, enum rgkv_err err, const char *why)
         set_detached(c);
     else if (needs_owner(c) && race_refuses_non_owner(call)) /* The file may have joined another during this call. */
         return;
-    else if (c->clears && call_format(call) < FORMAT_OWNERS) /* as the kernel would do it: in two steps */
-        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, mode_fetched);
     else if (is_worth_checking(c))
         call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, set_checked);
     else
@@ -407,9 +391,9 @@ static void resize_path_send(struct call *call, enum rgkv_err err, const char *w
     }
     if (race_refuses_access(call, W_OK))
         return;
-    uint32_t flags = (c->clears ? KV_CLEAR_SUID : 0) | close_notice_flag(call); /* truncate(2) closes no file */
+    uint32_t flags = (c->clears ? KV_CLEAR_SUID : 0) | KV_UNCLOSED; /* truncate(2) closes no file */
     struct kv_request put = {.op = KV_PUT, .flags = KV_MUST_EXIST | flags};
-    struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | flags | attr_in_place_flag(call), .new_size = c->size};
+    struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | flags | KV_BASE_BEFORE, .new_size = c->size};
     call_ask_node(call, call->node, c->size ? &cut : &put, resize_done);
 }
 
@@ -428,7 +412,7 @@ static void resize(struct setattr_call *c)
     struct inode *n = c->call.node;
     if (c->h)
         c->h->failed_direct = (struct failed_direct){0};
-    if (c->size > call_size_max(&c->call))
+    if (c->size > VALUE_BYTES_MAX)
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
     else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))
         call_reply_err(&c->call, RGKV_FENCED, NULL);

@@ -162,7 +162,7 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
     }
     struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = dirty_mode(c->h, call),
                            .uid = c->h->dirty.uid, .gid = c->h->dirty.gid};
-    q.flags |= close_notice_flag(call);
+    q.flags |= KV_UNCLOSED;
     if (handle_has_pending(c->h)) /* The append carries the buffered creation. */
         call->stamp = MIN(call->stamp, c->h->pending.stamp);
     call->bypasses_buffer = true;
@@ -281,13 +281,12 @@ static void write_to_buffer(struct write_call *c)
     uint64_t offset = write_offset(c);
     bool is_short = write_buffer_is_short_write(offset, c->data.len);
     bool commits = commits_at_once(c, is_short) || !(is_new || dirty_may_buffer(h, offset, c->data.len));
-    enum rgkv_err err = offset + c->data.len > call_size_max(call) ? RGKV_TOO_LARGE : dirty_write(h, offset, data_of(c), commits);
+    enum rgkv_err err = offset + c->data.len > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : dirty_write(h, offset, data_of(c), commits);
     if (err == RGKV_BUSY)
         commit_make_room(h, call, write_begin);
     else if (err) {
         commit_fail_value(h, err);
-        call_reply_err(call, err, call_has_holes(call) ? "a file holds at most 16 TiB"
-                                                       : "a file holds at most 4 GiB until all nodes are upgraded");
+        call_reply_err(call, err, "a file holds at most 16 TiB");
     } else
         write_buffered(c, is_short, commits);
 }

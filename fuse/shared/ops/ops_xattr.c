@@ -161,10 +161,6 @@ static void settled(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (mount_answers(c->name))
         get_own(c);
-    else if (usage_is_xattr(bytes_str(c->name)) && call_format(call) < usage_xattr_format(bytes_str(c->name)))
-        call_reply_errno(call, c->op == KV_XATTR_SET ? EOPNOTSUPP : ENODATA);
-    else if (text_starts(c->name, OWN) && call_format(call) < FORMAT_WATCHES)
-        call_reply_errno(call, ENODATA);
     else
         ask(c);
 }
@@ -237,8 +233,7 @@ static void get_rights(struct xattr_call *c, uint16_t flag)
     bool seen = n->last.security & flag;
     if (n->id == INODE_ROOT)
         c->call.patience_us = ROOT_LIST_TIMEOUT_US;
-    if (!seen && (n->id == INODE_ROOT || handle_creating(n) || call_format(&c->call) < FORMAT_APPLICATIONS ||
-                  is_probe_of_writer(c, flag)))
+    if (!seen && (n->id == INODE_ROOT || handle_creating(n) || is_probe_of_writer(c, flag)))
         call_reply_errno(&c->call, ENODATA);
     else if (seen && flag == SECURITY_CAPABILITY)
         handles_settle(n, &c->call, settled);
@@ -338,7 +333,7 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
     }
     bool unmarks = private_is_xattr(bytes_str(name)) && bytes_eq(bytes_of(value, size), bytes_str("0"));
     struct xattr_call *c = begin(req, ino, "setxattr", unmarks ? KV_XATTR_REMOVE : KV_XATTR_SET, name);
-    if (!c || xattr_refused_by_format(&c->call, name))
+    if (!c)
         return;
     if (unmarks) {
         handles_settle(c->call.node, &c->call, settled);

@@ -111,7 +111,7 @@ void top_mkdir_ask(struct top_mkdir *t, const struct kv_request *q, call_done *d
     struct call *c = &t->named.call;
     const struct client *engine = net_client_engine(c->m->client);
     struct client_stats stats;
-    if (call_format(c) < FORMAT_GROWTH || client_view(engine)->n_groups < 2) {
+    if (!client_view(engine) || client_view(engine)->n_groups < 2) {
         call_ask(c, q, done);
         return;
     }

@@ -11,7 +11,7 @@ void owner_driver_note_file(struct mount *m, uint32_t shard, uint64_t version);
 void owner_driver_stop(struct mount *m); /* For the end of the mount, after its commits: its files are removed. */
 bool owner_driver_has_stopped(const struct mount *m);
 void owner_driver_free(struct mount *m); /* After the loop has ended. */
-/* A mount that never had such a file saves nothing, so that an older program can take over from it. */
+/* A mount that never had such a file saves nothing. */
 void owner_driver_archive(struct archive *a, unsigned tag, struct mount *m);
 
 void owner_value_add_host(struct buf *value); /* Completes a user's value of the owner attribute. */

@@ -118,16 +118,6 @@ static void check_lost_locks(struct report *r)
     buf_printf(&r->why, HOLDS_LOST_LOCK ": cat .ctrl/error\n");
 }
 
-static void check_early_locks(struct report *r)
-{
-    unsigned n = r->view && r->view->format >= FORMAT_LOCKS ? locker_count_old_format(r->m->locker) : 0;
-    if (n)
-        buf_printf(&r->why,
-                   "the locks on %u %s hold only on this mount: programs have held locks there since before the "
-                   "cluster's upgrade, and must release all of them\n",
-                   n, n == 1 ? "file" : "files");
-}
-
 /* The caller releases `why`. */
 static struct report report_of(const struct mount *m, const json_t *state)
 {
@@ -147,7 +137,6 @@ static struct report report_of(const struct mount *m, const json_t *state)
         check_group(&r, &v->groups[i]);
     if (state && r.reached)
         check_verdict(&r, state);
-    check_early_locks(&r);
     return r;
 }
 

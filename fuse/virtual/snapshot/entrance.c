@@ -16,8 +16,6 @@ struct entrance_call {
     off_t off;
 };
 
-/* Also before FORMAT_SNAPSHOTS. A take then says what is missing, and `mkdir -p` makes no directory of this name, which
- * would hide the snapshots for ever. */
 void snap_lookup_in_root(struct call *c, const char *name)
 {
     if (strcmp(name, c->m->options->snapdir) != 0)
@@ -36,8 +34,7 @@ void snap_reply_entrance(struct call *c, enum snap_entrance entrance)
 static bool may_have_own(struct mount *m)
 {
     const struct snap_nodes *t = &snapshots_of(m)->nodes;
-    const struct ctrl_view *v = client_view(net_client_engine(m->client));
-    return t->dir && !strchr(t->prefix, '/') && v && v->format >= FORMAT_ROLLBACK;
+    return t->dir && !strchr(t->prefix, '/');
 }
 
 static void list_read(struct call *call, enum ctrl_read what, uint64_t number, call_done *done)

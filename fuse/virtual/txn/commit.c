@@ -10,7 +10,7 @@
 #include "kv/lifetime.h"
 #include "kv/lock/fence.h"
 
-static struct call *call_of(struct txn_commit *c) { return &c->victims.orphan.call; }
+static struct call *call_of(struct txn_commit *c) { return &c->victims.call; }
 static struct bytes lines_of(const struct txn_commit *c) { return buf_bytes(&c->text->lines); }
 
 /* ---- the nodes that this mount has for a path ---- */
@@ -173,7 +173,7 @@ static void replied(struct call *call, const struct client_effect *e)
         return;
     }
     forget_changed(c);
-    victims_orphan(&c->victims, await_kernel);
+    victims_keep(&c->victims, await_kernel);
 }
 
 /* ---- before it ---- */
@@ -227,12 +227,12 @@ static void send_request(struct call *call)
     buf_release(&data);
 }
 
-static void fetch_victims(struct txn_commit *c)
+static void drain_victims(struct txn_commit *c)
 {
     for (unsigned i = 0; i < c->nodes.n; i++)
         if (c->nodes.paths[i].loses_file)
             victims_add(&c->victims, c->nodes.paths[i].node);
-    victims_fetch(&c->victims, send_request);
+    victims_drain(&c->victims, send_request);
 }
 
 static struct handle *unsynced_handle(struct txn_commit *c)
@@ -257,7 +257,7 @@ static void store_buffered_writes(struct call *call, enum rgkv_err err, const ch
     else if (h)
         commit_await(h, call, store_buffered_writes);
     else
-        fetch_victims(c);
+        drain_victims(c);
 }
 
 static void nodes_are_known(struct call *call, enum rgkv_err err, const char *why)

@@ -215,8 +215,6 @@ void txn_text_archive(struct archive *a, struct txn_text *t)
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, t->follows_value);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, t->has_warned);
     archive_buf(a, ARCHIVE_OPTIONAL + 2, &t->warning);
-    if (!t->encoding.kind && (t->lines_read || t->line.len)) /* Release 0.8.0 knew no other. */
-        t->encoding.kind = ENCODING_UTF8;
 }
 
 /* ---- messages ---- */

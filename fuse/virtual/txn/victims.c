@@ -9,50 +9,28 @@ void victims_add(struct victims *v, struct inode *n)
     if (!n || n->type != KV_FILE || !n->handles || !n->ino || n->orphan || handle_uploading(n))
         return;
     ARRAY_RESERVE_ONE(v->files, v->n, v->cap);
-    v->files[v->n++] = (struct orphan_fetch){.node = inode_ref(n)};
-    writeback_block(v->orphan.call.m, n);
-}
-
-static void take_up(struct victims *v, unsigned i)
-{
-    v->orphan.fetch = v->files[i];
-    v->files[i].orphan = NULL;
+    v->files[v->n++] = inode_ref(n);
+    writeback_block(v->call.m, n);
 }
 
 /* ---- before the commit ---- */
 
-static void fetch_next(struct victims *v);
-
-static void fetched(struct call *c)
-{
-    struct victims *v = (struct victims *)c;
-    v->files[v->next++] = v->orphan.fetch;
-    v->orphan.fetch.orphan = NULL;
-    fetch_next(v);
-}
-
-static void drained(struct call *c, enum rgkv_err err, const char *why)
+static void drain_next(struct call *c, enum rgkv_err err, const char *why)
 {
     struct victims *v = (struct victims *)c;
     if (err)
         call_reply_err(c, err, why);
+    else if (v->next < v->n)
+        writeback_drain(v->files[v->next++], c, drain_next);
     else
-        orphan_fetch(&v->orphan, v->files[v->next].node, fetched);
+        v->then(c);
 }
 
-static void fetch_next(struct victims *v)
-{
-    if (v->next < v->n)
-        writeback_drain(v->files[v->next].node, &v->orphan.call, drained);
-    else
-        v->then(&v->orphan.call);
-}
-
-void victims_fetch(struct victims *v, void (*then)(struct call *c))
+void victims_drain(struct victims *v, void (*then)(struct call *c))
 {
     v->next = 0;
     v->then = then;
-    fetch_next(v);
+    drain_next(&v->call, RGKV_OK, "");
 }
 
 /* ---- after it ---- */
@@ -63,10 +41,9 @@ static void check_next(struct victims *v);
 static void checked(struct call *c, const struct client_effect *e)
 {
     struct victims *v = (struct victims *)c;
-    take_up(v, v->next++);
-    if (e->err == RGKV_NOT_FOUND && orphan_begin_stored(&v->orphan))
-        commit_to_orphan(v->orphan.fetch.node);
-    orphan_fetch_release(&v->orphan);
+    struct inode *n = v->files[v->next++];
+    if (e->err == RGKV_NOT_FOUND)
+        n->removed_here = held_nameless(c->m, n);
     if (e->err && e->err != RGKV_NOT_FOUND)
         v->then(c);
     else
@@ -76,12 +53,12 @@ static void checked(struct call *c, const struct client_effect *e)
 static void check_next(struct victims *v)
 {
     if (v->next < v->n)
-        call_ask_node(&v->orphan.call, v->files[v->next].node, &(struct kv_request){.op = KV_STAT}, checked);
+        call_ask_node(&v->call, v->files[v->next], &(struct kv_request){.op = KV_STAT}, checked);
     else
-        v->then(&v->orphan.call);
+        v->then(&v->call);
 }
 
-void victims_orphan(struct victims *v, void (*then)(struct call *c))
+void victims_keep(struct victims *v, void (*then)(struct call *c))
 {
     v->next = 0;
     v->then = then;
@@ -90,15 +67,12 @@ void victims_orphan(struct victims *v, void (*then)(struct call *c))
 
 void victims_release(struct victims *v)
 {
-    struct mount *m = v->orphan.call.m;
-    orphan_fetch_release(&v->orphan);
+    struct mount *m = v->call.m;
     for (unsigned i = 0; i < v->n; i++) {
-        take_up(v, i);
-        orphan_fetch_release(&v->orphan);
-        writeback_unblock(m, v->files[i].node);
-        inode_unref(&m->inodes, v->files[i].node);
+        writeback_unblock(m, v->files[i]);
+        inode_unref(&m->inodes, v->files[i]);
     }
-    mem_free(v->files);
+    mem_free((void *)v->files);
     v->files = NULL;
     v->n = v->cap = 0;
 }

@@ -178,7 +178,7 @@ static void reply_child(struct lookup_call *c, struct bytes name, const struct k
     if (privacy_guards(c->call.m, a) && privacy_refuses(&c->call, NULL))
         return;
     put_joined(buf_bytes(&c->dir.path), name, &child.path);
-    if (a->indexed && call_numbers(&c->call))
+    if (a->indexed)
         buf_put(&child.key, key_for_ino(a->ino, room));
     else
         put_joined(buf_bytes(&c->dir.key), name, &child.key);

@@ -302,8 +302,6 @@ static int errno_of(const struct watch_report *end)
     switch (end->end) {
     case WATCH_END_FAILED:
         return rgkv_err_errno(end->err);
-    case WATCH_END_OLD_FORMAT:
-        return EOPNOTSUPP;
     case WATCH_END_NOT_RESUMABLE: /* After ESTALE the kernel would repeat the open. */
         return ERANGE;
     case WATCH_END_LOST:

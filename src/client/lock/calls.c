@@ -96,7 +96,6 @@ static int grant(struct locker *l, const struct waiter *w, struct lock_result *r
     recent_note_grant(f, &w->call);
     f->mapped |= w->call.mapped;
     f->bars_writers |= w->call.kind == LOCK_CALL_MAP_BESIDE;
-    f->old_format |= w->call.old_format;
     r->from_cluster = c->grown;
     c->grown = false;
     return 0;
@@ -170,10 +169,6 @@ static int map_beside(struct locker *l, struct waiter *w, struct lock_result *r)
 {
     struct own_file *f = w->file;
     struct lock_range *want = &w->call.want.range;
-    if (w->call.format < FORMAT_RECOVERY) {
-        f->map_refused = true;
-        return EAGAIN;
-    }
     f->maps_alone = range_set_has_mapping(&f->claim.holdings);
     if (lock_range_is_mapping(*want) == f->maps_alone) {
         *want = f->maps_alone ? lock_everything(LOCK_SHARED) : lock_mapping(LOCK_EXCLUSIVE);

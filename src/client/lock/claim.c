@@ -73,7 +73,7 @@ static uint64_t submit_update(struct locker *l, struct own_file *f, struct range
     u.holdings = keep;
     u.root_epoch = r->root_epoch = l->root_epoch;
     u.host = c->session ? BYTES_EMPTY : buf_bytes(&l->host);
-    u.flags = recent_update_flags(l, f);
+    u.flags = recent_update_flags(f);
     list_wants(f, &u);
     lock_update_put(&r->data, &u);
     if (!c->session) {

@@ -93,7 +93,7 @@ void own_file_count(struct locker *l, struct own_file *f, unsigned count_before,
     if (count_before == 0)
         f->busy_us = l->now_us;
     if (count == 0) {
-        f->mapped = f->maps_alone = f->bars_writers = f->map_refused = f->old_format = false;
+        f->mapped = f->maps_alone = f->bars_writers = f->map_refused = false;
         f->released_stamp = l->stamp;
     }
     if (released)

@@ -139,7 +139,6 @@ struct own_file {
     bool maps_alone;            /* A LOCK_CALL_MAP_BESIDE has got LOCK_MAPPING since then, */
     bool bars_writers;          /* and shared holdings of everything, */
     bool map_refused;           /* or has failed to get those. */
-    bool old_format;            /* lock_call.old_format of a lock that was granted since then. */
     bool evicted;               /* Its claim is to be given back, unless it is used first. */
     uint64_t busy_us, used_us;  /* When it last got its first lock; when it last changed. */
     struct claim claim;
@@ -267,7 +266,7 @@ void recall_compact(const struct own_file *f, struct range_set *keep);  /* Drops
 void recall_held(const struct own_file *f, struct range_set *ret_held);
 
 /* ---- recent.c ---- */
-uint8_t recent_update_flags(const struct locker *l, const struct own_file *f); /* For the claim's next update. */
+uint8_t recent_update_flags(const struct own_file *f); /* For the claim's next update. */
 /* Must follow an unlock, and a growth of the holdings. It does nothing while a period runs. */
 void recent_begin_period(const struct locker *l, struct own_file *f);
 void recent_note_call(const struct locker *l, struct own_file *f, const struct lock_call *c); /* A new lock or test. */

@@ -313,14 +313,6 @@ bool locker_downgrades(const struct locker *l, struct lock_file file, const stru
            !lock_table_conflict(f->table, want);
 }
 
-unsigned locker_count_old_format(const struct locker *l)
-{
-    unsigned n = 0;
-    for (const struct own_file *f = l->files; f; f = f->hh.next)
-        n += f->old_format;
-    return n;
-}
-
 void locker_stats(const struct locker *l, struct locker_stats *ret_s)
 {
     *ret_s = l->stats;

@@ -12,7 +12,7 @@
 #define LOCKS_HELD_MAX 65536u  /* By the programs of one mount. */
 #define LOCK_TRY_US 1000000u   /* A non-blocking call waits so long for a recall, and any call for earlier wants. */
 #define LOCK_IDLE_US 60000000u /* A claim or session that is unused for so long is given back. */
-/* Positions that no program has locked for so long are given back (FORMAT_ABSENCES). */
+/* Positions that no program has locked for so long are given back. */
 #define LOCK_RECENT_US 5000000u
 
 struct locker;
@@ -42,8 +42,8 @@ enum lock_call_kind {
      * the file counts as `mapped`, until its programs hold no lock. */
     LOCK_CALL_MAP,
     /* Follows a LOCK_CALL_MAP that has failed with EAGAIN. It waits until no other mount maps the file, and keeps them
-     * from it until the programs hold no lock. So it does with their exclusive locks; EAGAIN: one is held already, or
-     * the cluster lacks FORMAT_RECOVERY. The mapping may then be read, but not written. */
+     * from it until the programs hold no lock. So it does with their exclusive locks; EAGAIN: one is held already.
+     * The mapping may then be read, but not written. */
     LOCK_CALL_MAP_BESIDE,
 };
 
@@ -52,14 +52,12 @@ struct lock_call {
     struct lock_file file;
     struct bytes key; /* Leads a request by number to the file's shard. Copied. */
     bool mapped;      /* The file is locked only by delegation, and no recall is served while it has locks. */
-    bool old_format;  /* The file is local only because it was locked before the cluster had FORMAT_LOCKS. */
     struct lock want; /* `since_us` is ignored. */
     void *tag;        /* Comes back with the result. */
     /* This mount has removed the file. Once a removed file has no claims, the shard opens no further one. From then on
      * only this mount grants locks on it, and the calls of all others fail. */
     bool removed_here;
-    bool temporary;  /* The file is of O_TMPFILE and may yet get a name, so it is locked in the cluster. */
-    uint32_t format; /* LOCK_CALL_MAP_BESIDE: the cluster's. */
+    bool temporary; /* The file is of O_TMPFILE and may yet get a name, so it is locked in the cluster. */
     /* For an exclusive LOCK_CALL_WAIT: if other programs of this mount hold shared locks on the range, the call gets a
      * shared lock instead of waiting for those programs. */
     bool shared_fallback;
@@ -175,8 +173,6 @@ bool locker_has_owner(const struct locker *l, struct lock_file file, uint64_t ow
 bool locker_holds_exclusive(const struct locker *l, struct lock_file file, uint64_t first, uint64_t last);
 /* True if `want` turns an exclusive lock of its owner into a shared one. */
 bool locker_downgrades(const struct locker *l, struct lock_file file, const struct lock *want);
-/* The number of files that have locks with `old_format`. It visits all files. */
-unsigned locker_count_old_format(const struct locker *l);
 
 struct locker_stats {
     uint64_t held, waiting, lost; /* Now. Lost locks count as held until their programs release them. */

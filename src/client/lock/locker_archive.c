@@ -54,8 +54,7 @@ static void session_load(struct archive *a, struct locker *l)
         barrier_begin(l, &s->barrier, s, NULL);
 }
 
-/* Saves or loads `u`. Releases before 0.12.0 saved only whether the target differs from `shard`, so a differing target
- * from their state is loaded as ANY_SHARD. */
+/* Saves or loads `u`. A target that differs from `shard`, and has no field of its own, is ANY_SHARD. */
 static void unsettled_archive(struct archive *a, struct unsettled *u)
 {
     ARCHIVE_NUMBER(a, 1, u->shard);
@@ -132,7 +131,8 @@ static void file_archive(struct archive *a, struct own_file *f)
     ARCHIVE_NUMBER(a, 8, f->gone);
     ARCHIVE_NUMBER(a, 9, f->mapped);
     ARCHIVE_NUMBER(a, 10, f->map_refused);
-    ARCHIVE_NUMBER(a, 11, f->old_format);
+    if (archive_number(a, 11, false)) /* Release 0.16.0 marks the locks that an old cluster could not take. */
+        archive_fail(a, "a lock from before the cluster's upgrade is still held: release it, or remount");
     ARCHIVE_NUMBER(a, 12, f->evicted);
     ARCHIVE_NUMBER(a, 13, f->busy_us);
     ARCHIVE_NUMBER(a, 14, f->used_us);
@@ -165,8 +165,6 @@ static void file_load(struct archive *a, struct locker *l)
     struct own_session *s = f->claim.session = own_session_find(l, (uint32_t)shard, token);
     file_archive(a, f);
     archive_check(a, s || (!token && !flushes), "a saved claim has no session");
-    if (!s && f->fence_token && !f->lost_stamp) /* A predecessor before 0.13.0 has not saved that stamp. */
-        f->lost_stamp = f->released_stamp;
     if (s)
         DL_APPEND(s->files, f);
     if (s && flushes)

@@ -1,6 +1,6 @@
-/* Keeps a claim's holdings close to the locks that programs really use (FORMAT_ABSENCES). A mount that does not answer
- * cannot give holdings back, so any recall ends its session and all its locks in the directory. Unused holdings
- * could therefore cost the mount its locks without a real conflict.
+/* Keeps a claim's holdings close to the locks that programs really use. A mount that does not answer cannot give
+ * holdings back, so any recall ends its session and all its locks in the directory. Unused holdings could therefore
+ * cost the mount its locks without a real conflict.
  *
  * The mount asks for exactly the positions of each lock, and keeps them after the unlock, so that repeating a lock
  * needs no request. Time is divided into *periods*. At the end of each, the mount gives back the positions that no
@@ -17,21 +17,13 @@
 #define BUSY_CALLS 32u
 #define BUSY_EXCLUSIVE_LOCKS 4u
 
-static bool has_format(const struct locker *l)
-{
-    const struct ctrl_view *view = client_view(l->engine);
-    return view && view->format >= FORMAT_ABSENCES;
-}
-
 static bool is_busy(const struct recent *r)
 {
     return r->n_misses >= BUSY_CALLS || r->n_exclusive_misses >= BUSY_EXCLUSIVE_LOCKS;
 }
 
-uint8_t recent_update_flags(const struct locker *l, const struct own_file *f)
+uint8_t recent_update_flags(const struct own_file *f)
 {
-    if (!has_format(l))
-        return 0;
     bool is_exact = !is_busy(&f->recent) && !f->recent.was_busy && !MUTANT(lock_expands);
     bool stays = !f->evicted && !f->claim.renaming;
     return (is_exact ? UPDATE_EXACT : 0) | (stays ? UPDATE_STAYS : 0);
@@ -84,16 +76,16 @@ bool recent_end_period(const struct locker *l, struct own_file *f, struct range_
     add_current_use(f, &current);
     add_current_use(f, &r->used);
     range_set_copy(ret_keep, &f->claim.holdings);
-    if (has_format(l) && !is_busy(r) && !MUTANT(lock_hoards))
+    if (!is_busy(r) && !MUTANT(lock_hoards))
         range_set_intersect(ret_keep, &r->used);
 
-    /* Periods continue until nothing is left to give back. Before FORMAT_ABSENCES they only poll for it. */
+    /* Periods continue until nothing is left to give back. */
     bool is_final = !is_busy(r) && !f->waiters && range_set_equal(&r->used, &current);
-    uint64_t end_us = !has_format(l) ? l->now_us + LOCK_IDLE_US : is_final ? 0 : l->now_us + PERIOD_US;
+    uint64_t end_us = is_final ? 0 : l->now_us + PERIOD_US;
     range_set_release(&r->used);
     *r = (struct recent){.used = current, .was_busy = is_busy(r), .end_us = end_us};
 
-    bool becomes_exact = recent_update_flags(l, f) & UPDATE_EXACT && !f->claim.is_exact;
+    bool becomes_exact = recent_update_flags(f) & UPDATE_EXACT && !f->claim.is_exact;
     if (becomes_exact || !range_set_equal(ret_keep, &f->claim.holdings))
         return true;
     range_set_release(ret_keep);

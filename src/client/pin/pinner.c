@@ -150,7 +150,7 @@ static struct polled_group *group_polled(struct pinner *p, uint64_t gid)
 static void round_begin(struct pinner *p, uint64_t now_us)
 {
     const struct ctrl_view *view = client_view(p->engine);
-    bool polls = p->polls && view && view->format >= FORMAT_LARGE;
+    bool polls = p->polls && view;
     DL_CONCAT(p->ready, p->failed);
     p->failed = NULL;
     for (uint32_t shard = 0; polls && shard < view->nshards; shard++)

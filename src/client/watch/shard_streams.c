@@ -152,7 +152,7 @@ static uint64_t poll_begin(struct watcher *w, struct stream *s)
     watch_poll_put(&w->room.data, &(struct watch_poll){.after = s->position,
                                                        .filter = buf_bytes(&s->filter),
                                                        .batches = batching_is_on(&s->batching),
-                                                       .closes = client_view(w->engine)->format >= FORMAT_RECOVERY});
+                                                       .closes = true});
     w->room.request = (struct kv_request){.op = KV_WATCH_POLL,
                                           .shard = s->shard,
                                           .flags = KV_MAY_WAIT,

@@ -72,8 +72,6 @@ static void watch_begin(struct watcher *w, struct watch *t)
     bool spans = watch_spans_shards(&t->spec);
     if (!view)
         watch_end(w, t, WATCH_END_FAILED, RGKV_UNREACHABLE, "the cluster has not been reached yet");
-    else if (view->format < FORMAT_WATCHES)
-        watch_end(w, t, WATCH_END_OLD_FORMAT, RGKV_NOT_PERMITTED, "watches need release 0.8.0 on all nodes");
     else if (spans && t->spec.resumes)
         watch_end(w, t, WATCH_END_NOT_RESUMABLE, RGKV_STALE,
                   "a watch of the root cannot resume, because each top-level name counts its own revisions");

@@ -69,7 +69,6 @@ struct watch_event {
 
 enum watch_end {
     WATCH_END_FAILED = 1,    /* `err` says why: NOT_FOUND, NOT_DIR, NOT_PERMITTED, UNREACHABLE and so on. */
-    WATCH_END_OLD_FORMAT,    /* The cluster lacks FORMAT_WATCHES. */
     WATCH_END_NOT_RESUMABLE, /* The shard does not have the events after that revision. The root never has. */
     WATCH_END_LOST,          /* The watch fell so far behind that the shard no longer has its next events. */
     WATCH_END_GONE,          /* `ino` was removed, or has left the spec's root. That event came before. */

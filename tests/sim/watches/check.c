@@ -193,8 +193,6 @@ static bool may_end(struct sim *s, const struct watch_model *w, const struct wat
     switch (r->end) {
     case WATCH_END_FAILED:
         return !w->started && r->err == RGKV_NOT_FOUND;
-    case WATCH_END_OLD_FORMAT:
-        return !w->started;
     case WATCH_END_NOT_RESUMABLE:
         return !w->started && w->spec.resumes && (!w->must_resume || may_be_lost);
     case WATCH_END_GONE:

@@ -83,7 +83,6 @@ script crashes 'ulimit -c 0; kill -SEGV $$'
 script complains 'echo a library is missing >&2; exit 1'
 script silent 'exec sleep 600'
 script slow "sleep 1.6; exec $rgkvfs \"\$@\""
-script old 'echo "rgkvfs: unknown option $1" >&2; exit 1'
 with_field required '\x50\x01'
 with_field optional '\x64\x01'
 exec 7>"$m/half" 8>"$m/lock"
@@ -99,7 +98,6 @@ check_same "rgkvfs lock sits out several refused upgrades" $? 0
 check_same "silence" "$(grep -c "not ready in time" "$work/refusals")" 3
 check "another program" refused /bin/true "has failed"
 check "a file that is no program" refused /etc/passwd "Permission denied"
-check "an old release" refused "$work/old" "cannot take a mount over"
 check "a program that lacks a section" refused "$work/required" "unknown field 40"
 cp /bin/true "$m/program"
 check "a program on the mount itself" refused "$m/program" "on this very mount"
@@ -180,7 +178,7 @@ if has fusermount3 "the mount of a user"; then
     rmdir "/tmp/rgkvfs-$user" 2>/dev/null
 fi
 
-# ---- the embedded node, and a mount without a socket, as those of old releases are ----
+# ---- the embedded node, and a mount without a socket ----
 
 mkdir "$work/embedded"
 "$rgkvfs" "$work/embedded" -f -o "data=$work/data" &

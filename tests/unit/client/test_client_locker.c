@@ -159,21 +159,21 @@ static void a_file_that_was_removed_elsewhere_is_locked_only_while_it_has_claims
     assert_int_equal(stats_of(b).held, 0);
 }
 
-static void only_the_first_lock_of_an_unwanted_file_needs_a_request(void **state)
+static void only_the_first_lock_of_each_unwanted_range_needs_a_request(void **state)
 {
     struct mount *a = mount_at(state, 0);
     for (unsigned i = 0; i < 100; i++) {
-        assert_int_equal(try_lock(a, "d/f", i, i % 2 ? FLOCK_EX : shared(i, i)), 0);
+        assert_int_equal(try_lock(a, "d/f", i, i % 2 ? FLOCK_EX : shared(0, 9)), 0);
         release(a, "d/f", i);
     }
-    assert_int_equal(stats_of(a).updates, 1);
+    assert_int_equal(stats_of(a).updates, 2);
 }
 
 static void readers_on_two_mounts_soon_need_no_requests(void **state)
 {
     uint64_t updates = 0;
-    for (unsigned i = 0; i < 20; i++) {
-        if (i == 4)
+    for (unsigned i = 0; i < 100; i++) {
+        if (i == 66) /* Both files are busy by now (recent.c). */
             updates = stats_of(mount_at(state, 0)).updates + stats_of(mount_at(state, 1)).updates;
         assert_int_equal(try_lock(mount_at(state, i % 2), "d/f", 1, shared(i, i)), 0);
         release(mount_at(state, i % 2), "d/f", 1);
@@ -358,7 +358,12 @@ static void a_cancelled_call_leaves_the_queue(void **state)
     assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
     wait_for(b, "d/f", 1, FLOCK_EX, &o);
     assert_true(locker_cancel(b->locker, o.id, a->w->now_us));
-    settle(a->w);
+    pass(a->w, SECOND);
+    uint64_t updates = stats_of(a).updates;
+    release(a, "d/f", 1);
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    assert_int_equal(stats_of(a).updates, updates); /* Nobody wanted the lock, so it stayed with the mount. */
+    pass(a->w, LOCK_IDLE_US + SECOND);
     assert_int_equal(kv_lock_counts(a->w->rig->kv).claims, 1);
 }
 
@@ -385,7 +390,6 @@ static void beside_other_locks_one_mount_at_a_time_maps_a_file(void **state)
     struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
     struct lock_call map = call_of(a->w, "d/f", 1, shared(0, 0));
     struct outcome first, second;
-    map.format = FORMAT_RECOVERY;
     assert_int_equal(try_lock(a, "d/f", 1, shared(0, 0)), 0);
     assert_int_equal(try_lock(b, "d/f", 1, shared(0, 0)), 0);
     assert_int_equal(finish(a, LOCK_CALL_MAP, map, &first), EAGAIN);
@@ -401,18 +405,15 @@ static void beside_other_locks_one_mount_at_a_time_maps_a_file(void **state)
     assert_int_equal(second.err, 0);
 }
 
-static void a_mapping_beside_an_exclusive_lock_or_in_an_older_cluster_is_only_read(void **state)
+static void a_mapping_beside_an_exclusive_lock_is_only_read(void **state)
 {
     struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
     struct lock_call map = call_of(a->w, "d/f", 1, shared(0, 0));
     struct outcome o;
-    for (map.format = FORMAT_RECOVERY - 1; map.format <= FORMAT_RECOVERY; map.format++) {
-        assert_int_equal(try_lock(a, "d/f", 1, shared(0, 0)), 0);
-        assert_int_equal(try_lock(b, "d/f", 1, map.format < FORMAT_RECOVERY ? shared(9, 9) : exclusive(9, 9)), 0);
-        assert_int_equal(finish(a, LOCK_CALL_MAP_BESIDE, map, &o), EAGAIN);
-        assert_int_equal(locker_delegation(a->locker, map.file), DELEGATION_REFUSED);
-        release(a, "d/f", 1);
-    }
+    assert_int_equal(try_lock(a, "d/f", 1, shared(0, 0)), 0);
+    assert_int_equal(try_lock(b, "d/f", 1, exclusive(9, 9)), 0);
+    assert_int_equal(finish(a, LOCK_CALL_MAP_BESIDE, map, &o), EAGAIN);
+    assert_int_equal(locker_delegation(a->locker, map.file), DELEGATION_REFUSED);
 }
 
 /* Each record leaves a hole in the other mount's holdings. */
@@ -438,7 +439,7 @@ static void a_mount_that_is_cut_off_grants_nothing_after_its_lease(void **state)
     a->cut_off = true;
     pass(a->w, LEASE_TRUST_US - 1);
     assert_int_equal(try_lock(a, "d/f", 2, shared(0, 0)), 0);
-    assert_int_equal(try_lock(mount_at(state, 1), "d/f", 1, FLOCK_EX), EAGAIN);
+    assert_int_equal(try_lock(mount_at(state, 1), "d/f", 1, exclusive(0, 0)), EAGAIN);
     assert_int_equal(try_lock(a, "d/f", 3, shared(0, 0)), EHOSTDOWN);
     resume(a);
     assert_int_equal(try_lock(a, "d/f", 3, shared(0, 0)), 0);
@@ -563,7 +564,7 @@ static void the_renewals_of_idle_locks_soon_bring_no_statuses(void **state)
     pass(a->w, 20 * SECOND);
     assert_int_equal(a->status_bytes, 0);
     assert_int_equal(try_lock(a, "d/g", 1, FLOCK_EX), 0);
-    assert_true(stats_of(a).updates == 4 && a->n_flushes == 0);
+    assert_true(stats_of(a).updates == 5 && a->n_flushes == 1); /* The unused range was given back meanwhile. */
     assert_int_equal(try_lock(b, "d/f", 1, FLOCK_EX), EAGAIN);
 }
 
@@ -593,7 +594,7 @@ int main(void)
         TEST(the_limit_refuses_new_locks_and_lets_all_be_released),
         TEST(a_local_file_and_one_that_was_removed_here_need_no_claim),
         TEST(a_file_that_was_removed_elsewhere_is_locked_only_while_it_has_claims),
-        TEST(only_the_first_lock_of_an_unwanted_file_needs_a_request),
+        TEST(only_the_first_lock_of_each_unwanted_range_needs_a_request),
         TEST(readers_on_two_mounts_soon_need_no_requests),
         TEST(ranges_conflict_across_mounts_and_a_test_names_the_lock),
         TEST(a_lock_passes_on_only_after_the_flush),
@@ -609,7 +610,7 @@ int main(void)
         TEST(a_cancelled_call_leaves_the_queue),
         TEST(a_mapped_file_is_locked_by_one_mount_at_a_time),
         TEST(beside_other_locks_one_mount_at_a_time_maps_a_file),
-        TEST(a_mapping_beside_an_exclusive_lock_or_in_an_older_cluster_is_only_read),
+        TEST(a_mapping_beside_an_exclusive_lock_is_only_read),
         TEST(record_locks_on_two_mounts_never_run_out_of_ranges),
         TEST(a_mount_that_is_cut_off_grants_nothing_after_its_lease),
         TEST(a_lost_lock_fails_its_directory_until_it_is_released),

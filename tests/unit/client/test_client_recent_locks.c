@@ -3,7 +3,6 @@
 #include "tests/unit/locker_rig.h"
 
 #include "base/prng.h"
-#include "client/engine.h"
 
 #define RECENT_US (5 * SECOND) /* The manual promises this, so it is not taken from the product's header. */
 #define FILE_KEY "d/f"
@@ -14,21 +13,6 @@ static struct lock_range byte_at(uint64_t position, enum lock_type type)
 }
 
 static struct mount *mount_at(void **state, unsigned i) { return &((struct world *)*state)->mounts[i]; }
-
-static void set_format(struct world *w, uint32_t format)
-{
-    for (unsigned i = 0; i < MOUNTS; i++) {
-        w->mounts[i].engine->has_view = true;
-        w->mounts[i].engine->view.format = format;
-    }
-}
-
-static int setup(void **state)
-{
-    world_setup(state);
-    set_format(*state, FORMAT_ABSENCES);
-    return 0;
-}
 
 /* The claim as the shard has it. The result is valid until the next call. */
 static const struct lock_status *claim_of(const struct mount *m, uint64_t ino)
@@ -200,19 +184,6 @@ static void a_rename_needs_no_answer_from_a_mount_that_holds_nothing(void **stat
     assert_int_equal(stats_of(a).losses, 0);
 }
 
-static void a_delegation_from_an_older_format_shrinks_after_the_switch(void **state)
-{
-    struct mount *a = mount_at(state, 0);
-    set_format(a->w, FORMAT_ABSENCES - 1);
-    assert_int_equal(try_lock(a, FILE_KEY, 1, byte_at(1, LOCK_SHARED)), 0);
-    pass(a->w, 3 * LOCK_IDLE_US);
-    assert_true(is_delegated(a));
-    set_format(a->w, FORMAT_ABSENCES);
-    pass(a->w, LOCK_IDLE_US);
-    assert_true(holds(a, byte_at(1, LOCK_SHARED)));
-    assert_false(holds(a, byte_at(2, LOCK_SHARED)));
-}
-
 /* ---- against a model ---- */
 
 enum { POSITIONS = 6, OWNERS = 2 };
@@ -285,7 +256,7 @@ static void a_mount_holds_only_what_its_programs_have_used_recently(void **state
     }
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void)
 {
@@ -299,7 +270,6 @@ int main(void)
         TEST(unused_holdings_go_back_only_after_the_writes_under_them),
         TEST(a_removed_file_can_be_locked_for_a_minute_after_its_last_lock),
         TEST(a_rename_needs_no_answer_from_a_mount_that_holds_nothing),
-        TEST(a_delegation_from_an_older_format_shrinks_after_the_switch),
         TEST(a_mount_holds_only_what_its_programs_have_used_recently),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,8 +39,6 @@ static int setup(void **state)
     struct world *w = *state = mem_zalloc(sizeof *w);
     w->rig = rig_new(FAKE_SHARDS);
     w->engine = fake_connected();
-    w->engine->view.format = FORMAT_WATCHES;
-    fake_view_newer(w->engine);
     w->watcher = watcher_new(w->engine->c);
     const char *const dirs[] = {"d", "d/in", "d/in/sub", "d/out"};
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
@@ -84,7 +82,7 @@ static void print_event(struct buf *out, const struct watch_event *e)
 
 static void note(struct world *w, const struct watch_report *r)
 {
-    static const char *const ends[] = {"", "FAILED", "OLD_FORMAT", "NOT_RESUMABLE", "LOST", "GONE", "MOVED"};
+    static const char *const ends[] = {"", "FAILED", "NOT_RESUMABLE", "LOST", "GONE", "MOVED"};
     struct seen *s = w->watches;
     while (s->id != r->id)
         s++;
@@ -415,8 +413,6 @@ static void write_twice_and_close(struct world *w, const char *key)
 static void a_close_has_an_event_and_changes_nothing(void **state)
 {
     struct world *w = *state;
-    w->engine->view.format = FORMAT_RECOVERY;
-    fake_view_newer(w->engine);
     struct seen *s = watch(w, WATCH_TREE, "d");
     write_twice_and_close(w, "d/f");
     expect(w, s, "unclosed create d/f;unclosed write d/f;close d/f;");
@@ -425,14 +421,6 @@ static void a_close_has_an_event_and_changes_nothing(void **state)
     assert_int_equal(with_flag(w, KV_PUT, "d/f", KV_CLOSED), RGKV_INVALID);
     assert_int_equal(with_flag(w, KV_DELETE, "d/f", KV_UNCLOSED), RGKV_INVALID);
     expect(w, s, "");
-}
-
-static void an_older_watcher_gets_the_events_that_it_knows(void **state)
-{
-    struct world *w = *state;
-    struct seen *s = watch(w, WATCH_TREE, "d");
-    write_twice_and_close(w, "d/f");
-    expect(w, s, "create d/f;write d/f;");
 }
 
 static void only_an_unclosed_write_learns_that_nobody_watches(void **state)
@@ -651,17 +639,6 @@ static void a_start_without_a_timeout_is_repeated_if_its_outcome_is_unknown(void
     expect(w, s, "mkdir d/new;");
 }
 
-static void an_older_cluster_is_not_asked(void **state)
-{
-    struct world *w = *state;
-    struct fake *old = fake_connected();
-    watcher_free(w->watcher);
-    w->watcher = watcher_new(old->c);
-    expect(w, watch(w, WATCH_TREE, "d"), "OLD_FORMAT;");
-    assert_int_equal(history_rows(w), 0);
-    fake_free(old);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -677,7 +654,6 @@ int main(void)
         TEST(a_mount_of_a_directory_sees_nothing_outside),
         TEST(a_shard_sends_a_credential_nothing_from_outside),
         TEST(a_close_has_an_event_and_changes_nothing),
-        TEST(an_older_watcher_gets_the_events_that_it_knows),
         TEST(only_an_unclosed_write_learns_that_nobody_watches),
         TEST(a_watch_resumes_without_disturbing_the_others_of_its_shard),
         TEST(a_paused_watch_loses_events_only_beyond_the_history_and_is_told),
@@ -689,7 +665,6 @@ int main(void)
         TEST(a_malformed_page_ends_the_watch),
         TEST(a_page_that_was_too_long_loses_the_watch),
         TEST(a_start_without_a_timeout_is_repeated_if_its_outcome_is_unknown),
-        TEST(an_older_cluster_is_not_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

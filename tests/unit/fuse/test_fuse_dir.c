@@ -40,9 +40,10 @@ void call_ask(struct call *c, const struct kv_request *q, call_done *done)
 }
 
 static struct ctrl_shard shards[PARTS] = {{.holder = 101}, {.holder = 101}};
-static struct ctrl_view view = {.format = FORMAT_FIRST, .nshards = PARTS, .shards = shards};
+static struct ctrl_view view = {.nshards = PARTS, .shards = shards};
+static bool has_view; /* Without a view, each shard gets a request of its own. */
 const struct client *net_client_engine(const struct net_client *c) { return NULL; }
-const struct ctrl_view *client_view(const struct client *c) { return &view; }
+const struct ctrl_view *client_view(const struct client *c) { return has_view ? &view : NULL; }
 
 /* ---- the store's answers ---- */
 
@@ -147,7 +148,7 @@ static void rig_free(struct reader_rig *r)
     dirhandle_released(r->d);
     inodes_release(&r->m.inodes);
     dir_offsets_release(&r->m.dir_offsets);
-    view.format = FORMAT_FIRST;
+    has_view = false;
     mem_free(r);
 }
 
@@ -287,7 +288,7 @@ static void only_a_directory_with_a_number_is_known_to_be_removed(void **state)
 
 static void a_group_gets_one_request_for_all_of_its_shards(void **state)
 {
-    view.format = FORMAT_ROOT;
+    has_view = true;
     struct reader_rig *r = rig_new();
     more(r);
     assert_int_equal(n_requests, 1);
@@ -302,7 +303,7 @@ static void a_group_gets_one_request_for_all_of_its_shards(void **state)
 
 static void a_shard_that_a_group_leaves_out_is_requested_by_itself(void **state)
 {
-    view.format = FORMAT_ROOT;
+    has_view = true;
     struct reader_rig *r = rig_new();
     more(r);
     answer_all(0, "a", NULL, 0);
@@ -329,7 +330,7 @@ static void an_offset_holds_in_a_new_stream_although_a_group_lists_from_the_begi
 {
     struct reader_rig *r = rig_with_a_round();
     uint32_t offset = dirhandle_offset(r->d, 2);
-    view.format = FORMAT_ROOT;
+    has_view = true;
     reopen(r, r->m.inodes.root);
     dirhandle_seek(r->d, offset);
     more(r);

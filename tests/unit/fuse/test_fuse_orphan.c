@@ -4,11 +4,6 @@
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/orphan.h"
 
-void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done) { fail_msg("the store is asked"); }
-void call_reply_err(struct call *c, enum rgkv_err err, const char *why) { fail_msg("the call is answered"); }
-bool held_by_store(const struct mount *m) { return false; } /* The cluster has an older format. */
-bool held_nameless(struct mount *m, struct inode *n) { return false; }
-
 #define FILES 4
 
 struct rig {
@@ -17,8 +12,6 @@ struct rig {
     struct inode *nodes[FILES];
     struct handle handles[FILES];  /* one of each node */
 };
-
-static void goes_on(struct call *c) {}
 
 /* Files that never reached the store: all there is is buffered. */
 static struct rig *rig_new(void)
@@ -30,10 +23,8 @@ static struct rig *rig_new(void)
     r->m.inodes.gone = orphan_free;
     for (unsigned i = 0; i < FILES; i++) {
         struct inode *n = r->nodes[i] = inode_lookup(&r->m.inodes, r->m.inodes.root, names[i], 0, KV_FILE);
-        struct orphan_call c = {.call.m = &r->m};
         n->handles = &r->handles[i];
-        orphan_fetch(&c, n, goes_on);
-        assert_true(orphan_begin(&c));
+        orphan_begin(&r->m, n);
         assert_non_null(n->orphan);
     }
     return r;

@@ -22,11 +22,11 @@ static void assert_key(const struct inode *n, const char *wanted)
     assert_int_equal(k.len, strlen(wanted));
 }
 
-static enum rgkv_err address(const struct inode *n, uint32_t format, struct kv_request *q, enum kv_op op)
+static enum rgkv_err address(const struct inode *n, struct kv_request *q, enum kv_op op)
 {
     static struct key room;
     *q = (struct kv_request){.op = op};
-    return tree_address(n, format, &room, q);
+    return tree_address(n, &room, q);
 }
 
 static void a_key_is_the_path_without_the_leading_slash(void **state)
@@ -112,7 +112,8 @@ static void a_rename_detaches_what_it_replaces(void **state)
     inode_name_add(&t, a, t.root, "b");
     assert_key(a, "b");
     assert_ptr_equal(inode_child(&t, t.root, "b"), a);
-    assert_int_equal(address(b, FORMAT_FIRST, &q, KV_PUT), RGKV_STALE);
+    assert_int_equal(address(b, &q, KV_PUT), RGKV_OK);
+    assert_true(kv_by_number(&q) && q.ino == 11);
     assert_ptr_equal(inode_find(&t, b->id), b);
     inodes_release(&t);
 }
@@ -150,7 +151,7 @@ static void a_lookup_alone_never_makes_a_buffered_creation_another_file(void **s
     inodes_init(&t);
     struct inode *n = inode_create(&t, t.root, "f", STORE_INO(1), NULL);
     assert_ptr_not_equal(node(&t, t.root, "f", STORE_INO(2), KV_FILE), n);
-    assert_int_equal(address(n, FORMAT_INODES, &q, KV_PUT), RGKV_STALE);
+    assert_int_equal(address(n, &q, KV_PUT), RGKV_STALE);
     inodes_release(&t);
 }
 
@@ -292,27 +293,24 @@ static void every_request_for_a_file_is_by_its_number_also_when_another_has_its_
     d->numbered = true;
     node(&t, d, "f", STORE_INO(3), KV_FILE);
     for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
-        assert_int_equal(address(f, FORMAT_INODES, &q, ops[i]), RGKV_OK);
+        assert_int_equal(address(f, &q, ops[i]), RGKV_OK);
         assert_true(kv_by_number(&q) && q.ino == STORE_INO(2));
         assert_true(bytes_eq(q.key, bytes_str("/0018000000000001/f")));
     }
-    assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_PUT), RGKV_OK);
-    assert_true(q.flags == KV_MUST_EXIST && bytes_eq(q.key, bytes_str("/0018000000000002")));
     inodes_release(&t);
 }
 
-static void an_old_cluster_gets_the_source_of_a_link_by_its_path(void **state)
+static void a_file_in_an_unindexed_directory_is_routed_by_the_path_until_that_is_lost(void **state)
 {
     struct inodes t;
     struct kv_request q;
     inodes_init(&t);
     struct inode *d = node(&t, t.root, "d", STORE_INO(1), KV_DIR), *f = node(&t, d, "f", STORE_INO(2), KV_FILE);
-    f->last.indexed = true;
-    assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_HARD_LINK), RGKV_OK);
-    assert_true(bytes_eq(q.key, bytes_str("d/f")));
-    node(&t, d, "f", STORE_INO(3), KV_FILE); /* The path leads to another file now. */
-    assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_HARD_LINK), RGKV_OK);
-    assert_true(bytes_eq(q.key, bytes_str("/0018000000000002")));
+    assert_int_equal(address(f, &q, KV_PUT), RGKV_OK);
+    assert_true(kv_by_number(&q) && bytes_eq(q.key, bytes_str("d/f")));
+    inode_name_remove(&t, t.root, "d");
+    assert_int_equal(address(f, &q, KV_PUT), RGKV_OK);
+    assert_true(kv_by_number(&q) && bytes_eq(q.key, bytes_str("/0018000000000002")));
     inodes_release(&t);
 }
 
@@ -322,7 +320,7 @@ static void a_creation_that_met_another_file_is_found_by_that_number(void **stat
     struct kv_request q;
     inodes_init(&t);
     struct inode *f = inode_create(&t, t.root, "f", STORE_INO(1), NULL);
-    assert_int_equal(address(f, FORMAT_INODES, &q, KV_PUT), RGKV_OK);
+    assert_int_equal(address(f, &q, KV_PUT), RGKV_OK);
     assert_true(q.flags == KV_AS_INO && q.new_ino == STORE_INO(1));
     inode_is(&t, f, STORE_INO(2));
     assert_ptr_equal(node(&t, t.root, "g", STORE_INO(2), KV_FILE), f);
@@ -364,7 +362,7 @@ int main(void)
         cmocka_unit_test(only_the_roots_ctrl_is_the_control_tree),
         cmocka_unit_test(a_file_has_all_the_names_of_its_links_and_no_others),
         cmocka_unit_test(every_request_for_a_file_is_by_its_number_also_when_another_has_its_name),
-        cmocka_unit_test(an_old_cluster_gets_the_source_of_a_link_by_its_path),
+        cmocka_unit_test(a_file_in_an_unindexed_directory_is_routed_by_the_path_until_that_is_lost),
         cmocka_unit_test(a_creation_that_met_another_file_is_found_by_that_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
