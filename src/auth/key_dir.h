@@ -1,7 +1,7 @@
-/* Finds the number of the directory that a key is for. Since FORMAT_INODES
+/* Finds the number of the directory that a key is for. With the number,
  * a key follows its directory through renames.
  *
- * The number is an extended attribute of the list (access.h), because older mounts reject unknown words in a line and
+ * The number is an extended attribute of the list (access.h), because mounts reject unknown words in a line and
  * drop comments. The attribute has the key's name. Its value is le64 number, then the le64 ids of two keys for which it
  * is valid: an invite and its replacement. So a later key of the same name does not inherit it.
  *

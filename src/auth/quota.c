@@ -140,7 +140,7 @@ static uint64_t uploads_expire(struct quota *q, const struct quota_leader *w)
     uint64_t sum = 0;
     unsigned kept = 0;
     for (unsigned i = 0; i < q->n_uploads; i++) {
-        if (w->now_us - q->uploads[i].at_us >= (w->evict ? UPLOAD_KEPT_US : UPLOAD_TTL_US))
+        if (w->now_us - q->uploads[i].at_us >= UPLOAD_KEPT_US)
             continue;
         sum += q->uploads[i].bytes;
         q->uploads[kept++] = q->uploads[i];
@@ -215,11 +215,11 @@ static enum quota_verdict uploads_check(struct quota *q, uint64_t max, const str
                                         const struct quota_leader *w)
 {
     uint64_t excess = uploads_excess(q, max, piece, w);
-    while (excess && w->evict && uploads_evict(q, excess, piece, w))
+    while (excess && uploads_evict(q, excess, piece, w))
         excess = uploads_excess(q, max, piece, w);
     if (!excess)
         return QUOTA_FITS;
-    return w->evict && uploads_await(q, excess, piece, w->now_us) ? QUOTA_WAIT : QUOTA_OVER;
+    return uploads_await(q, excess, piece, w->now_us) ? QUOTA_WAIT : QUOTA_OVER;
 }
 
 static void uploads_record(struct quota *q, const struct kv_request *r, uint64_t now_us)

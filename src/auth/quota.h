@@ -1,5 +1,5 @@
 /* The account of a directory in which a key may store a limited number of bytes (access.h: max=). Pure.
- * It is for directories without a usage counter (kv/usage/usage.h): deeper ones, and all before FORMAT_LARGE.
+ * It is for directories without a usage counter (kv/usage/usage.h): those below the top level.
  *
  * The leader of the directory's group keeps the account in memory: the result of the last count, plus an upper bound of
  * the growth of every request that was admitted since. Nothing is ever subtracted. When the sum reaches the limit, the
@@ -56,7 +56,7 @@ struct quota_leader {
     uint64_t last_index, applied;
     /* Executes a KV_STAT on the applied state. False: there is no such file. */
     bool (*stat)(void *arg, const struct kv_request *q, struct kv_attr *ret_a);
-    /* Requests the eviction of an idle upload (kv/open_uploads.h). NULL before FORMAT_ABSENCES: they expire early. */
+    /* Requests the eviction of an idle upload (kv/open_uploads.h). */
     void (*evict)(void *arg, uint32_t shard, uint64_t id);
     void *arg;
 };

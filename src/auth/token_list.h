@@ -1,6 +1,6 @@
-/* Tokens (token.h) in the list of keys, and what their holders get. Pure. Since FORMAT_MACHINES.
+/* Tokens (token.h) in the list of keys, and what their holders get. Pure.
  *
- * The line of a token has the shape of an invite, so older mounts can still read and change the list:
+ * The line of a token has the shape of an invite:
  *
  *     token:node:WALL:MAC read / key=HEX once until=SECONDS
  *

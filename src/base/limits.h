@@ -17,7 +17,7 @@
 #define VALUE_CHUNK_BYTES 65536u   /* a value is stored in rows of this size */
 #define VALUE_INLINE_BYTES 4096u   /* up to here a value lives in its meta row */
 #define VALUE_BYTES_MAX (16ull << 40) /* a whole value */
-#define OLD_VALUE_BYTES_MAX (4ull << 30) /* the same before FORMAT_LARGE */
+#define OLD_VALUE_BYTES_MAX (4ull << 30) /* the same in old log entries, and for requests without `large` */
 #define VALUE_CHUNKS_MAX ((uint32_t)(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES))
 #define DATA_BYTES_MAX (1u << 20)  /* bytes one command may carry: a Put, Append, Patch, piece of a staged value, or read */
 #define PATCH_RANGES_MAX 256u
@@ -33,7 +33,7 @@
 #define TABLE_AGAIN_US 2000u                        /* when a table has refused a write because its disk is behind */
 #define APPLY_BYTES_MAX (256u << 10)                /* applied at a time: the loop looks at the clock in between */
 #define PULL_CHUNK_BYTES (128u << 10)               /* rows in one answer of a shard's holder */
-#define PULL_STREAM_PIECE_BYTES (256u << 10)        /* The same since FORMAT_UPKEEP. Such a piece is large enough for a relay. */
+#define PULL_STREAM_PIECE_BYTES (256u << 10)        /* A piece of a stream. It is large enough for a relay. */
 #define PULL_LINK_PIECES_MAX 12u                    /* Pieces of a moving shard that are requested and have not arrived. */
 #define LIST_BYTES_MAX (256u << 10)
 #define LIST_ENTRIES_MAX 4096u
@@ -51,7 +51,7 @@
 #define REPLICAS_MAX 64u           /* of one node */
 
 #define SESSION_WINDOW 1024u       /* requests of one client in flight in one shard */
-#define SESSIONS_PER_SHARD_MAX 65536u               /* in a cluster of 0.1.0; later only the disk bounds them */
+#define SESSIONS_PER_SHARD_MAX 65536u               /* in the oldest log entries; later only the disk bounds them */
 #define SESSION_TTL_US (3600ull * 1000000u)         /* logged time */
 /* A recovery increases the part of a shard's logged time from this bit upward (kv/move/life.c). The lower bits can
  * count more than four years. */
@@ -59,7 +59,7 @@
 /* The logged time since the last piece of an upload (kv/open_uploads.h), after which … */
 #define UPLOAD_OVERDUE_US 5000000u                  /* … its mount should have renewed it */
 #define UPLOAD_IDLE_US 20000000u                    /* … it is evicted if a writer needs its space */
-#define UPLOAD_TTL_US (300ull * 1000000u)           /* … it goes if a disk is low, or before FORMAT_ABSENCES */
+#define UPLOAD_TTL_US (300ull * 1000000u)           /* … it goes if a disk is low, or in old log entries */
 #define UPLOAD_KEPT_US (25ull * 3600u * 1000000u)   /* … it is collected, since that format */
 #define SHARD_KEPT_UPLOADS_MAX 4096u                /* While a shard has more uploads, UPLOAD_TTL_US applies. */
 #define XATTR_BYTES_MAX 65536u                      /* extended attributes of one file, names and values together */

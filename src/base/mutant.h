@@ -33,7 +33,6 @@
     X(relayed_any_leader,    "P107: relayed entries of a leader with another boot epoch are taken")              \
     X(relayed_is_heartbeat,  "P107: relayed entries count as a sign of the leader's life")                       \
     X(relay_acks_for_target, "P107: the acknowledgement of a relay also counts for its target")                  \
-    X(relay_before_format,   "P107: the leader sends orders before all nodes know them")                         \
     X(serves_below_floor,    "P153: a group serves before it has logged the floor")                              \
     X(relay_unmeasured,      "P108: a slow follower relays")                                                     \
     X(relay_unwilling,       "P108: a member that avoids leading relays")                                        \
@@ -119,7 +118,6 @@
     X(mend_unproven,         "P131: a table takes a mend that does not match its reference")                     \
     X(extent_hole_unsynced,  "P115: a sweep is recorded before its holes are durable")                           \
     X(extent_unlink_unsynced, "P115: a sweep is recorded before its unlink is durable")                          \
-    X(wal_spare_early,       "P109: segments are reused before the manifest has the format")                     \
     X(wal_spare_unsynced,    "P109: a spare gets a segment's name before its new header is durable")             \
     X(wal_old_batch_counts,  "P109: a batch of a file's earlier life counts as a later batch")                   \
     X(wal_damage_as_old,     "P109: damage in a reused segment is taken for old bytes")                          \

@@ -29,8 +29,7 @@ struct channels {
     struct pass_counts passes;
 };
 
-/* Returns the connection for a local read to `addr`: the channel if it is up, or else `parent`. The node must know
- * FORMAT_DATA_PATH. */
+/* Returns the connection for a local read to `addr`: the channel if it is up, or else `parent`. */
 struct conn *channels_choose(struct channels *all, const char *addr, struct conn *parent, uint64_t now_us);
 void channels_offered(struct channels *all, const char *addr, const struct msg_channel *offer); /* From the parent. */
 void channels_drop(struct channels *all, const char *addr); /* The parent has ended. */

@@ -234,10 +234,10 @@ static void recover_alone(struct node *n, struct replica *r)
     recovery_go_on_alone(n, r);
 }
 
-/* Each open log has a seal (P117). Before the format, an older release may still write the log without one. */
+/* Each open log has a seal (P117). The log of an old release gets one when it is opened. */
 static void follow_log(struct node *n, struct replica *r)
 {
-    if (!r->desc.sealed && n->manifest.format >= FORMAT_BAD_DISKS) {
+    if (!r->desc.sealed) {
         r->desc.sealed = true;
         replica_save_flags(n, r);
     }
@@ -346,7 +346,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
                    (unsigned long long)r->desc.gid, (unsigned long long)w->torn_bytes);
     if (r->desc.blank) { /* From here on a missing log means a lost disk, never a new member (P1). */
         r->desc.blank = false;
-        r->desc.sealed = n->manifest.format >= FORMAT_BAD_DISKS;
+        r->desc.sealed = true;
         replica_save_flags(n, r);
     }
     /* A new member must not vote before the manifest's `blank` is durably cleared. */
@@ -486,8 +486,7 @@ bool lifecycle_is_retiring(const struct replica *r) { return r->desc.old && !r->
 bool lifecycle_discard_files(struct node *n, struct replica *r)
 {
     bool is_idle = r->state == REPLICA_REFUSED || (r->state == REPLICA_OPENING && n->waits_for_space);
-    if (!is_idle || r->files != FILES_KEPT || n->manifest.format < FORMAT_LARGE || n->manifest_saving ||
-        r->trim.running || r->inspector.is_running)
+    if (!is_idle || r->files != FILES_KEPT || n->manifest_saving || r->trim.running || r->inspector.is_running)
         return false;
     r->files = FILES_DISCARDING;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});

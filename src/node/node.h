@@ -149,7 +149,7 @@ enum node_effect_kind {
     NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list, or kv_fetch if `fetches`.
                                  That it takes long holds up only who waits for it */
     NODE_MEASURE,             /* replica, from, to (taken): kv_prefetch of `from`, and forecast_measure of `to`. Only after a NODE_GARBAGE */
-    NODE_RECHECK,             /* replica, number (the format): disk_errors_recheck of its directory. Its files may be closed */
+    NODE_RECHECK,             /* replica: disk_errors_recheck of its directory. Its files may be closed */
     NODE_MEND,                /* replica, number, mend_job: mend_job_run it on the table, also after a halt */
     NODE_INSPECT,             /* replica, inspection: probe the table's files, then inspection_read_log. It waits for no other job */
     NODE_SIZE_TABLE,          /* replica, number: table_bytes_measure of so many shards */

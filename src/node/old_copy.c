@@ -16,17 +16,18 @@ static bool find_group(const struct node *n, const struct replica *r, struct ctr
 
 /* True if the copy has missed its group's last recovery. A returning machine may see a tombstone before it learns that
  * it was given up, so the history decides even for a copy that is not marked as old.
- * Older manifests store no history, and there only the mark can be trusted. The survivor of a recovery with a clock id
- * counts as former too, because another recovery may have had the same id (P151). */
+ * The manifest of an old release stores no history, so its copies count as former until their tables have shown it;
+ * that only keeps files. The survivor of a recovery with a clock id counts as former too, because another recovery may
+ * have had the same id (P151). */
 static bool is_former(const struct node *n, const struct replica *r)
 {
     struct ctrl_group g;
-    if (n->options.format < FORMAT_GUIDED || !replica_has_files(r) || r->desc.blank || MUTANT(former_copy_deleted))
+    if (!replica_has_files(r) || r->desc.blank || MUTANT(former_copy_deleted))
         return false;
     if (r->desc.kept || !n->view.version || !find_group(n, r, &g))
         return r->desc.old;
     const bool may_be_twin = history_is_ambiguous(r->desc.history.id) && r->desc.history.fork.term;
-    return (g.recovery.id != r->desc.history.id || may_be_twin) && (r->desc.old || n->manifest.format >= FORMAT_GUIDED);
+    return g.recovery.id != r->desc.history.id || may_be_twin;
 }
 
 bool old_copy_has_tombstone(const struct node *n, const struct replica *r)
@@ -51,7 +52,7 @@ static bool was_removed_in_absence(const struct node *n, const struct replica *r
 {
     struct ctrl_group g;
     const bool has_contact = r->healths.led_us && n->now_us < r->healths.led_us + TOMBSTONE_FRESH_US;
-    return n->manifest.format >= FORMAT_GUIDED && !has_contact && may_be_intact(r) && find_group(n, r, &g);
+    return !has_contact && may_be_intact(r) && find_group(n, r, &g);
 }
 
 /* A kept copy leaves the node's list of replicas in the reports, so the controller forgets the tombstone, and the node
@@ -75,7 +76,7 @@ void old_copy_obey_tombstone(struct node *n, struct replica *r)
     if (is_former(n, r)) {
         if (!r->desc.old && !r->desc.alone)
             lifecycle_step_aside(n, r);
-        else if (!r->desc.kept && !r->desc.alone && n->manifest.format >= FORMAT_GUIDED)
+        else if (!r->desc.kept && !r->desc.alone)
             keep(n, r);
     } else if (was_removed_in_absence(n, r)) {
         node_event(n, "group %lu: member %lu was removed while away: its files stay until the group is healthy",
@@ -86,14 +87,8 @@ void old_copy_obey_tombstone(struct node *n, struct replica *r)
     }
 }
 
-/* Before FORMAT_GUIDED only the table stores the history, so a replica that has been halted since its start does not
- * know it. MSG_RETIRE for a member that is not old shows that the member has the group's current history, so the
- * replica adopts that history from the view. */
 void old_copy_obey_retire(struct node *n, struct replica *r)
 {
-    struct ctrl_group g;
-    if (!r->desc.old && n->manifest.format < FORMAT_GUIDED && find_group(n, r, &g))
-        r->desc.history.id = g.recovery.id;
     if (!r->desc.old || !is_former(n, r))
         lifecycle_retire(n, r);
 }

@@ -142,8 +142,8 @@ static struct replica *accepting(struct node *n, uint64_t peer, const struct msg
 
 static void receive_chunk(struct node *n, uint64_t peer, const struct msg_snapshot_chunk *c)
 {
-    struct replica *r = accepting(n, peer, &c->envelope, &c->header);
-    if (r && r->rebuild.phase == REBUILD_NONE)
+    struct replica *r = c->envelope.gid ? NULL : accepting(n, peer, &c->envelope, &c->header);
+    if (r)
         install_chunk(n, r, c);
 }
 
@@ -227,7 +227,6 @@ void receive_message(struct node *n, const struct node_input *i)
         break;
     case MSG_CTRL_READ: serve_ctrl_read(n, i->conn, m); break;
     case MSG_POLL:
-        census_polled(n, i->conn);
         if ((!m->poll.has_report || identity_admit_report(n, i->conn, &m->poll.report)) && admin_poll(n, i->conn, m))
             serve_ctrl_read(n, i->conn, m);
         break;

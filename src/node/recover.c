@@ -127,7 +127,7 @@ static void reply(struct node *n, uint64_t conn, const struct msg *m)
 static bool order_fits(const struct node *n, const struct replica *r, const struct msg_recover *m)
 {
     return (m->stamp == inspector_stamp(n, r) || MUTANT(recover_ignores_stamp)) && m->ticket != r->order.ticket &&
-           !r->desc.alone && !n->epochs.set_back && n->manifest.format >= FORMAT_MENDING;
+           !r->desc.alone && !n->epochs.set_back;
 }
 
 static void step_aside(struct node *n, struct replica *r, const struct msg_recover *m)

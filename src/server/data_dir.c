@@ -59,8 +59,6 @@ static void save_done(struct disk_job *j)
         return; /* the next sweep tries again; the node waits for its answer meanwhile */
     }
     s->save_waits = false;
-    if (!s->save_err) /* Each start saves the manifest, for its boot epoch. */
-        replica_stores_set_format(s->stores, s->saving_format);
     step(s, &(struct node_input){.kind = NODE_MANIFEST_SAVED, .err = s->save_err, .why = (const char *)s->save_why.data});
 }
 

@@ -21,7 +21,6 @@ struct server {
     struct headroom *headroom;
     bool copies_on_write; /* The data directory is on ZFS or btrfs. */
     struct wal_spares *spares;
-    uint32_t saving_format; /* Of the manifest that is being saved. */
     struct server_events events;
     void *arg;
     char *data_dir;

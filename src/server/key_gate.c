@@ -90,8 +90,6 @@ static bool dir_is_gone(const struct admission *p)
 static bool find_scope(struct admission *p, const struct kv_request *q)
 {
     bool by_number = access_by_number(q);
-    if (p->target.group.format < FORMAT_INODES)
-        return !by_number || p->target.group.cluster_format < FORMAT_INODES || retry_later(p, RGKV_MOVING);
     if (!p->line->path[0] || q->op == KV_TIME || access_names_sessions(q)) {
         p->scope.numbers = true;
         return true;

@@ -183,11 +183,11 @@ void key_list_authorize(struct key_list *k, struct conn *c)
 
 static void note_own_key(void *arg, struct conn *c) { *(bool *)arg |= conn_key(c) != NULL; }
 
-/* Looks up the directory numbers of keys from before FORMAT_INODES, and of invites from older mounts, without waiting
- * for their first use. Only the leader of the list's group does that. Returns true if it must read the list first. */
+/* Looks up the directory numbers that the list lacks, as the list of an old release does, without waiting for each
+ * key's first use. Only the leader of the list's group does that. Returns true if it must read the list first. */
 static bool bind_keys(struct key_list *k, struct node *n)
 {
-    uint64_t version = peek_key_list(n, FORMAT_INODES);
+    uint64_t version = peek_key_list(n);
     if (!version || version == k->bound_version)
         return false;
     if (version != k->version)
@@ -284,7 +284,7 @@ static void on_get(void *arg, const struct client_effect *e)
     const struct access_line *l = access_by_key(&list, x->old_key);
     x->version = e->reply->attr.version;
     x->dir = (struct key_dir){.step = KEY_DIR_DONE};
-    if (l && l->path[0] && client_view(net_client_engine(x->k->client))->format >= FORMAT_INODES)
+    if (l && l->path[0])
         key_dir_init(&x->dir, l, x->new_key);
     const char *why = access_exchange(&list, x->old_key, x->new_key, x->now_s);
     access_print(&list, &x->text);
@@ -316,11 +316,10 @@ static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint
     submit(k, &q, on_touched, x);
 }
 
-/* Mounts before 0.8.0 show no key to a node of their own user. */
 static void refuse_exchange(struct conn *c, const struct msg *m, uint64_t cluster)
 {
     struct msg reply = {.kind = MSG_REFUSED, .id = m->id, .cluster = cluster, .refused.err = RGKV_NOT_PERMITTED};
-    snprintf(reply.refused.why, sizeof(reply.refused.why), "on a node's machine an invite needs rgkvfs 0.8.0 or later");
+    snprintf(reply.refused.why, sizeof(reply.refused.why), "only the holder of an invite can exchange it");
     conn_send_msg(c, &reply);
 }
 

@@ -89,7 +89,6 @@ struct pending {
 struct count {
     struct directory *of;
     struct node *node;
-    bool by_number;       /* Directories are listed by number, so their depth does not matter. */
     struct buf listed;    /* Key of the directory that is being listed. */
     struct buf path;      /* Its other key, if that is still to be tried. */
     struct buf after;     /* Last name of its previous page. */
@@ -164,9 +163,8 @@ static void add_pending(struct count *c, const struct kv_dirent *d)
 {
     char number[ACCESS_NUMBER_BYTES];
     struct pending *p = mem_zalloc(sizeof(*p));
-    struct buf *path = c->by_number ? &p->path : &p->key;
-    if (c->by_number)
-        buf_put(&p->key, access_number_key(d->attr.ino, number));
+    struct buf *path = &p->path;
+    buf_put(&p->key, access_number_key(d->attr.ino, number));
     buf_put(path, buf_bytes(&c->listed));
     buf_put_u8(path, '/');
     buf_put(path, d->name);
@@ -233,7 +231,6 @@ static void count_begin(struct directory *d, const struct quotas_target *p, bool
     struct kv_request barrier = client_no_change(p->dir);
     c->of = d;
     c->node = p->node;
-    c->by_number = p->group.format >= FORMAT_DIR_PREFIXES;
     buf_put(&c->listed, p->dir);
     buf_put(&c->path, p->path);
     quota_begin(&d->quota, urgent, clock_now_us());
@@ -266,7 +263,7 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
                              .last_index = p->group.last_index,
                              .applied = p->group.applied,
                              .stat = stat_applied,
-                             .evict = p->group.format >= FORMAT_ABSENCES ? evict_upload : NULL,
+                             .evict = evict_upload,
                              .arg = &target};
     switch (quota_charge(&d->quota, p->max_bytes, r, &w)) {
     case QUOTA_FITS:

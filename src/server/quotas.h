@@ -12,7 +12,7 @@ void quotas_free(struct quotas *s); /* None of its requests may be in flight. */
 
 /* A directory with a limit, at the leader of its group. */
 struct quotas_target {
-    struct bytes dir;  /* Its key: a number, or a path before FORMAT_INODES. */
+    struct bytes dir;  /* Its key: its number, or its path while the number is unknown. */
     struct bytes path; /* That of the credential. */
     uint64_t max_bytes;
     struct node *node;

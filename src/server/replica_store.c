@@ -21,7 +21,6 @@ struct replica_stores {
     char *dir;
     struct table_rocks_shared *shared;
     struct extents_shared *extents;
-    uint32_t format;              /* Of the durable manifest. */
     struct store *by_replica;     /* uthash */
     unsigned n_jobs, n_waiting;   /* All jobs, and those that wait for space. */
     bool closing;
@@ -69,7 +68,6 @@ struct job {
     struct range_job *range_job;
     struct mend_job *mend_job;
     struct inspection *inspection;
-    bool allows_own_segments;
     struct digest *digest;
     bool took_more;
     struct buf names;             /* of files that are not needed any more */
@@ -206,7 +204,7 @@ static enum rgkv_err replace_with_own_segments(struct range_job *job)
 
 static enum rgkv_err range_work(struct job *j)
 {
-    bool appends = j->allows_own_segments && j->range_job->work == RANGE_REPLACE;
+    bool appends = j->range_job->work == RANGE_REPLACE;
     enum rgkv_err err = appends ? replace_with_own_segments(j->range_job) : range_job_run(j->range_job);
     if (!err && j->range_job->work == RANGE_MARK)
         err = flush_work(j);
@@ -223,7 +221,7 @@ static enum rgkv_err scrub_files(struct digest *d, struct bytes from, struct byt
 
 static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct bytes to, struct buf *why)
 {
-    return extent_table_scrub(d->table, d->snapshot, from, to, d->check.budget ? &d->bad_rows : NULL, why);
+    return extent_table_scrub(d->table, d->snapshot, from, to, &d->bad_rows, why);
 }
 
 static enum rgkv_err scrub_end_work(struct job *j)
@@ -248,8 +246,7 @@ static enum rgkv_err recheck_work(struct job *j)
 {
     char manifest[VFS_PATH_BYTES];
     vfs_path(manifest, j->store->set->dir, "../manifest");
-    const char *mended = j->number >= FORMAT_MENDING ? EXTENT_FILE_SUFFIX : NULL;
-    return disk_errors_recheck(j->store->files.vfs, j->store->files.dir, manifest, mended, &j->why);
+    return disk_errors_recheck(j->store->files.vfs, j->store->files.dir, manifest, EXTENT_FILE_SUFFIX, &j->why);
 }
 
 static enum rgkv_err mend_work(struct job *j)
@@ -603,9 +600,8 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
                       .range_job = e->range_job, .mend_job = e->mend_job, .fetches = e->fetches, .offered = e->offered, .use = e->use,
-                      .n_offered = s->format >= FORMAT_EXTENTS ? e->n_offered : 0};
+                      .n_offered = e->n_offered};
     job.inspection = e->inspection;
-    job.allows_own_segments = s->format >= FORMAT_MENDING;
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
     if (e->kind == NODE_DIGEST)
@@ -650,12 +646,6 @@ struct table_rocks_returning replica_stores_returning(const struct replica_store
     struct table_rocks_returning returning = table_rocks_returning(s->shared);
     returning.dead_bytes += extents_shared_returning_bytes(s->extents);
     return returning;
-}
-
-void replica_stores_set_format(struct replica_stores *s, uint32_t manifest_format)
-{
-    s->format = manifest_format;
-    wal_spares_set_format(s->options.spares, manifest_format);
 }
 
 static void trims_end_work(struct disk_job *d)

@@ -34,8 +34,6 @@ struct replica_stores_options {
 };
 /* Makes the directory if need be and clears away what deletions left. IO, NO_SPACE with a sentence. Blocks. */
 MUST_USE enum rgkv_err replica_stores_new(const struct replica_stores_options *o, struct replica_stores **ret_s, struct buf *why);
-/* The manifest with this format is durable, so no older release opens the files any more (P109, P113). */
-void replica_stores_set_format(struct replica_stores *s, uint32_t manifest_format);
 /* Is it one of those that this module does? Takes a commit's batch. */
 bool replica_stores_effect(struct replica_stores *s, struct node_effect *e);
 void replica_stores_sweep(struct replica_stores *s, uint64_t now_us); /* now and then: what waits for space, what is gone */

@@ -221,7 +221,6 @@ static void save_manifest(struct server *s, const struct manifest *m)
         key_list_follow(s->keys, m);
     buf_clear(&s->manifest);
     manifest_encode(m, &s->manifest);
-    s->saving_format = m->format;
     data_dir_save(s);
 }
 

@@ -5,7 +5,7 @@
 #include <openssl/x509.h>
 
 #define CERTIFICATE_BYTES_MAX 4096
-/* AES-128 is preferred. AES-256 is still offered, because builds before 0.4.1 may lack AES-128. */
+/* AES-128 is preferred. AES-256 is offered too. */
 #define CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"
 
 struct tls_identity {

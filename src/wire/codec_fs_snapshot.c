@@ -1,4 +1,4 @@
-/* FS_SNAPSHOT and its reply. The fields of FORMAT_ROLLBACK end the bulk, and HAS_TAIL announces them. */
+/* FS_SNAPSHOT and its reply. The fields for the snapshots of one volume end the bulk, and HAS_TAIL announces them. */
 #include "ctrl/snapshot/list.h"
 #include "wire/codec.h"
 #include "wire/fields.h"

@@ -66,7 +66,7 @@ static void take_attr(struct body_in *in, struct kv_attr *a)
     a->ctime_ns = (int64_t)take_number(in);
 }
 
-#define IS_UNWATCHED 2u /* Beside `more`. Only the reply to a request of FORMAT_RECOVERY has it. */
+#define IS_UNWATCHED 2u /* Beside `more`. */
 
 static void kv_reply_encode(const struct msg *m, struct body_out *o)
 {
@@ -78,7 +78,7 @@ static void kv_reply_encode(const struct msg *m, struct body_out *o)
     put_pair(o, r->has_attr,
              r->more | (r->unwatched ? IS_UNWATCHED : 0) | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0) |
                  (r->attr.hole_bytes ? IS_LARGE : 0) | (r->margin_bytes ? HAS_MARGIN : 0) | (zeros ? OMITS_ZEROS : 0));
-    put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
+    put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32);
     put_without_zeros(o, r->data, zeros);
     put_text(o, r->leader_addr);
     put_tail(o, &r->base_before, 1);
@@ -110,7 +110,7 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_tail(in, more & IS_LARGE, &r->attr.hole_bytes, 1);
     take_tail(in, more & HAS_MARGIN, &r->margin_bytes, 1);
     r->facts = take_trailer(in, more & HAS_LEASE, FACTS_BYTES_MAX);
-    /* A watch page of release 0.8.0 can be longer. A refused frame would only make the client ask for it again. */
+    /* An oversized reply becomes an error, because a refused frame would only make the client ask again. */
     if (r->data.len > DATA_BYTES_MAX)
         *r = (struct kv_reply){.err = RGKV_TOO_LARGE};
 }

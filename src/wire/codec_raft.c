@@ -21,7 +21,7 @@ enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
     (KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS | KIND_HAS_LEADER | KIND_SERVES_PROGRAMS | KIND_HAS_RETURNING | \
      KIND_WANTS_SPACE)
 
-struct sender { /* The state of the sender's node. Release 0.1.0 wants zeros. */
+struct sender { /* The state of the sender's node. */
     uint32_t above_flags;
     bool avoids_leading, has_disk, has_signs, has_leader, serves_programs, has_returning, wants_space;
 };

@@ -2,9 +2,9 @@
 #include "wire/codec.h"
 #include "wire/fields.h"
 
-/* ---- what FORMAT_MENDING adds, in the bulk:
+/* ---- the fields in the bulk:
  *
- *     a check with a budget    le64 budget, u8 audits_counters, the cursor
+ *     a check                  le64 budget, u8 audits_counters, the cursor
  *     a reading of that check  u8 is_short, has_unmended, finished shards; le64 steps, held_us, bad_rows; the cursor
  *     a command                the cursor, if it has one ---- */
 
@@ -78,10 +78,9 @@ static void verify_encode(const struct msg *m, struct body_out *o)
     put_number(o, m->verify.incarnation);
     put_number(o, m->verify.member);
     put_number(o, m->verify.check.id);
-    put_pair(o, m->verify.check.first, m->verify.check.count | (m->verify.check.budget ? HAS_BULK : 0));
+    put_pair(o, m->verify.check.first, m->verify.check.count | HAS_BULK);
     put_number(o, m->verify.check.rate);
-    if (m->verify.check.budget)
-        put_budget(o, &m->verify.check);
+    put_budget(o, &m->verify.check);
 }
 
 static void verify_decode(struct body_in *in, struct msg *m)
@@ -92,12 +91,11 @@ static void verify_decode(struct body_in *in, struct msg *m)
     m->verify.member = take_number(in);
     check->id = in_range(in, take_number(in), 1, UINT64_MAX);
     take_pair(in, &check->first, &check->count);
-    bool has_budget = check->count & HAS_BULK;
+    in_refuse(in, !(check->count & HAS_BULK));
     check->count &= ~HAS_BULK;
     in_refuse(in, !check->count || check->count > VERIFY_SHARDS_MAX);
     check->rate = take_number(in);
-    if (has_budget)
-        take_budget(in, check);
+    take_budget(in, check);
 }
 
 const struct codec codec_verify = {

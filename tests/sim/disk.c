@@ -411,7 +411,7 @@ static void range_work(struct sim *s, const struct sim_machine *m, struct sim_re
     s->counts.ranges_read += j->work == RANGE_LIST ? j->n_batch : j->work == RANGE_READ;
     for (unsigned i = 0; !r->range_err && i < j->n_batch; i++) {
         const struct range *g = j->batch[i];
-        s->counts.ranges_skipped += (j->work == RANGE_COMPARE || j->work == RANGE_COMPARE_LIST) && g->agrees;
+        s->counts.ranges_skipped += j->work == RANGE_COMPARE_LIST && g->agrees;
         s->counts.ranges_replaced += j->work == RANGE_REPLACE && g->rows.len;
         s->counts.ranges_emptied += j->work == RANGE_REPLACE && !g->rows.len && g->bytes;
     }

@@ -518,7 +518,6 @@ static void manifest_saved(struct sim *s, struct sim_machine *m)
     m->manifest = m->manifest_pending;
     m->manifest_pending = (struct buf){0};
     m->has_manifest = true;
-    reuse_manifest_saved(m);
     machine_step(s, m, &(struct node_input){.kind = NODE_MANIFEST_SAVED});
 }
 

@@ -8,12 +8,6 @@ void reuse_boot(const struct sim *s, struct sim_machine *m)
         m->spares = wal_spares_new(m->disk, WAL_SPARES_NAME, SIM_SEGMENT_BYTES, s->now_us ^ m->clock_zero_us);
 }
 
-void reuse_manifest_saved(const struct sim_machine *m)
-{
-    if (m->spares)
-        wal_spares_set_format(m->spares, machine_manifest_format(m));
-}
-
 static void count_reuses(struct sim *s, struct sim_machine *m)
 {
     uint64_t reuses = wal_spares_reuses(m->spares);

@@ -10,7 +10,6 @@
 #define SIM_SEGMENT_BYTES 32768u
 
 void reuse_boot(const struct sim *s, struct sim_machine *m);
-void reuse_manifest_saved(const struct sim_machine *m);
 void reuse_sweep(struct sim *s, struct sim_machine *m, struct node_input *space); /* Corrects NODE_DISK_SPACE. */
 void reuse_process_ended(struct sim *s, struct sim_machine *m);
 

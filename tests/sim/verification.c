@@ -73,7 +73,7 @@ static enum rgkv_err scrub_extents(struct digest *d, struct bytes from, struct b
 {
     if (table_unresolved(d->table) == d->table)
         return RGKV_OK;
-    return extent_table_scrub(d->table, d->snapshot, from, to, d->check.budget ? &d->bad_rows : NULL, why);
+    return extent_table_scrub(d->table, d->snapshot, from, to, &d->bad_rows, why);
 }
 
 /* The tables here are small, so the budgets and the steps are made small too. The steps differ between the members. */

@@ -5,11 +5,22 @@
 
 #include "kv/machine.h"
 
+/* Opens a shard group's machine as if its log had reached the floor earlier, so that the tests need no entry for that. */
+static struct kv *open_at_floor(struct outside *w, uint32_t replica, struct table *t)
+{
+    const struct manifest_replica *desc = &node_replica(w->n, replica)->desc;
+    struct kv *k = NULL;
+    struct kv_result result;
+    if (desc->gid && !w->is_below_floor && kv_open(t, desc->gid, desc->nshards, &k) == RGKV_OK)
+        assert_int_equal(kv_apply(k, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_FLOOR}, &result), RGKV_OK);
+    return k;
+}
+
 static void open_replica(struct outside *w, uint32_t replica)
 {
     struct wal_recovered blank = {.created = true};
     struct table *t = w->kept ? w->tables[0] : (w->tables[w->n_tables++] = table_mem_new());
-    step(w, (struct node_input){.kind = NODE_REPLICA_OPENED, .replica = replica, .recovered = w->kept ? w->kept : &blank, .table = t});
+    step(w, (struct node_input){.kind = NODE_REPLICA_OPENED, .replica = replica, .recovered = w->kept ? w->kept : &blank, .table = t, .kv = open_at_floor(w, replica, t)});
 }
 
 static void heard(struct outside *w, uint64_t conn, struct bytes frames)
@@ -289,6 +300,7 @@ void table_is_held(struct outside *w)
 void answer_poll(struct outside *w, struct ctrl_view view)
 {
     tick(w, 100000);
+    view.format = view.format ? view.format : FORMAT_FLOOR;
     struct msg m = {.kind = MSG_VIEW, .id = w->n->poll.id, .cluster = CLUSTER, .view = {.changed = true, .view = view}};
     assert_int_not_equal(m.id, 0);
     receive(w, &m);

@@ -53,6 +53,7 @@ struct outside {
     unsigned records;          /* how often it told one of them the founding record */
     unsigned reports, reported, lost; /* …, and replicas in the last one */
     unsigned lands[8];         /* pieces of files that a rename moves to another shard, by the group that was asked to take them */
+    bool is_below_floor;       /* Its shard groups begin in the first format, as real ones do, and not at the floor. */
     bool saves_hang, opens_hang; /* the disk of the manifest; of replicas that are to be opened */
     /* If set, it sees each message of the node; `conn` is 0 for one to another node. It must not step the node. */
     void (*watch)(struct outside *w, uint64_t conn, const struct msg *m);

@@ -428,8 +428,6 @@ static void random_verify(struct prng *p, struct msg_verify *q)
 {
     *q = (struct msg_verify){random_number(p), random_number(p), random_number(p),
                              {random_number(p) | 1, random_u32(p), (uint32_t)prng_between(p, 1, VERIFY_SHARDS_MAX), random_number(p)}};
-    if (random_bool(p))
-        return;
     q->check.budget = random_number(p) | 1;
     q->check.audits_counters = random_bool(p);
     q->check.from = random_cursor(p);

@@ -1,8 +1,6 @@
 #include "node/catch_up/chunk.h"
 
-#include "base/mutant.h"
 #include "ctrl/ctrl.h"
-#include "kv/kv.h"
 #include "wire/snapshot_rows.h"
 
 #define CHANGES 256u           /* of a batch */
@@ -11,9 +9,9 @@ static uint64_t rows_hash(uint64_t hash, struct bytes rows) { return hash64_seed
 
 /* ---- read ---- */
 
-void chunk_source_open(struct chunk_source *s, struct table *t, uint64_t group, size_t bytes_max)
+void chunk_source_open(struct chunk_source *s, struct table *t, size_t bytes_max)
 {
-    *s = (struct chunk_source){.table = t, .snapshot = table_snapshot(t), .group = group, .bytes_max = bytes_max};
+    *s = (struct chunk_source){.table = t, .snapshot = table_snapshot(t), .bytes_max = bytes_max};
     s->iter = table_iter(t, s->snapshot, BYTES_EMPTY, BYTES_EMPTY);
 }
 
@@ -23,11 +21,6 @@ void chunk_source_close(struct chunk_source *s)
     table_snapshot_free(s->table, s->snapshot);
     buf_release(&s->applied);
     buf_release(&s->rows);
-}
-
-static bool is_session(const struct chunk_source *s, struct bytes key)
-{
-    return s->group && key.len > 2 && key.data[0] != 0xff && key.data[2] == 's';
 }
 
 void chunk_read(struct chunk_source *s)
@@ -42,8 +35,6 @@ void chunk_read(struct chunk_source *s)
             s->done = !s->err;
             continue;
         }
-        if (MUTANT(snapshot_no_sessions) && is_session(s, ops->iter_key(s->iter)))
-            continue;
         snapshot_row_put(&s->rows, ops->iter_key(s->iter), ops->iter_value(s->iter));
         s->n_rows++;
     }
@@ -74,10 +65,8 @@ static enum rgkv_err write_rows(struct chunk_sink *s)
 static enum rgkv_err check_opens(const struct chunk_sink *s)
 {
     struct ctrl *ctrl = NULL;
-    struct kv *kv = NULL;
-    enum rgkv_err err = s->group == 0 ? ctrl_open(s->table, &ctrl) : kv_open(s->table, s->group, s->nshards, &kv);
+    enum rgkv_err err = ctrl_open(s->table, &ctrl);
     ctrl_free(ctrl);
-    kv_free(kv);
     return err;
 }
 

@@ -10,7 +10,6 @@ struct chunk_source {
     struct table *table;
     struct table_snapshot *snapshot;
     struct table_iter *iter;
-    uint64_t group;
     size_t bytes_max;          /* of a chunk: that, and a part of the row that ends it */
     struct buf applied;        /* the row `applied`, once the first chunk is read */
     struct buf rows;           /* of the last chunk */
@@ -19,7 +18,7 @@ struct chunk_source {
     enum rgkv_err err;         /* the table cannot be read: there is no chunk, and none will come */
 };
 
-void chunk_source_open(struct chunk_source *s, struct table *t, uint64_t group, size_t bytes_max);
+void chunk_source_open(struct chunk_source *s, struct table *t, size_t bytes_max);
 void chunk_source_close(struct chunk_source *s);
 void chunk_read(struct chunk_source *s);
 
@@ -28,9 +27,7 @@ struct chunk_sink {
     struct table *table;
     struct buf rows;
     uint64_t n_rows, hash;     /* of all before it; then with it */
-    bool last;                 /* then the table must be a machine's, of … */
-    uint64_t group;
-    uint32_t nshards;
+    bool last;                 /* then the table must be a controller's */
 };
 
 /* Frees the rows, unless the table does not take them now: PENDING, and the same again, later. DAMAGED: they are none, or the table is not of ours. */

@@ -95,7 +95,7 @@ static void write_rows(struct node *n, struct replica *r, struct buf rows)
     struct incoming *in = r->install.incoming;
     in->writing = ++n->next_job;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_WRITE, .replica = r->id, .number = in->writing, .sink = {
-        .table = in->table, .rows = rows, .n_rows = in->rows, .hash = in->hash, .last = in->last, .group = r->desc.gid, .nshards = r->desc.nshards}});
+        .table = in->table, .rows = rows, .n_rows = in->rows, .hash = in->hash, .last = in->last}});
 }
 
 static void write_chunk(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)

@@ -10,7 +10,6 @@
  *
  * The digests cover fingerprints, so the leader reads the extents of wanted ranges only (P129). A round trip compares
  * up to 256 MiB, and sends about 64 bytes for each range. Where the member has no rows, the leader sends no list.
- * A pass that began before FORMAT_MENDING reads all rows, and offers each range in a DIGEST of its own.
  *
  * If the group has a damaged copy, the leader first lists its whole snapshot, and sends nothing until that *rehearsal*
  * has succeeded. The member may have the last intact copy, and a pass that cannot finish would leave that copy marked
@@ -32,7 +31,6 @@
 
 struct offer {
     struct range range;
-    enum range_step sent;  /* 0: nothing yet. */
     uint64_t probes;       /* Probes that were sent before it. */
     bool has_rows;         /* The rows are read. Otherwise the range is only listed. */
     bool received, wanted; /* As in the member's last reply. */
@@ -60,7 +58,6 @@ struct pass {
     bool rehearses;   /* `cursor` is that of the rehearsal. */
     uint64_t attempt; /* Of the member. 0: it has not replied yet. */
     bool member_is_empty;
-    bool lists;                  /* The pass began with FORMAT_MENDING. */
     uint64_t first, end;         /* The ranges that are offered, and not finished. */
     struct offer *offers;        /* A ring of RANGE_WINDOW. */
     struct buf cursor;           /* First key of range `end`. Empty behind the last range. */
@@ -169,20 +166,18 @@ static void probe(struct node *n, struct replica *r, struct pass *p)
     send(n, r, p, (struct msg_range){.step = RANGE_STEP_PROBE, .number = ++p->probes, .data = buf_bytes(&p->applied)});
 }
 
-static void send_range(struct node *n, struct replica *r, struct pass *p, uint64_t number, bool rows_wanted)
+static void send_rows(struct node *n, struct replica *r, struct pass *p, uint64_t number)
 {
     struct offer *o = offer_of(p, number);
     const struct range *g = &o->range;
-    bool rows = rows_wanted || !g->digest.len;
-    o->sent = rows ? RANGE_STEP_ROWS : RANGE_STEP_DIGEST;
     o->probes = p->probes;
     send(n, r, p,
-         (struct msg_range){.step = o->sent,
+         (struct msg_range){.step = RANGE_STEP_ROWS,
                             .number = number,
                             .bytes = g->bytes,
                             .from = buf_bytes(&g->from),
                             .to = buf_bytes(&g->to),
-                            .data = buf_bytes(rows ? &g->rows : &g->digest)});
+                            .data = buf_bytes(&g->rows)});
 }
 
 /* Offers the ranges [number, end). Long keys may need several messages. */
@@ -194,7 +189,6 @@ static void send_list(struct node *n, struct replica *r, struct pass *p, uint64_
         m.from = buf_bytes(&offer_of(p, number)->range.from);
         for (buf_clear(&list); number < end && list.len < SNAPSHOT_CHUNK_BYTES; number++) {
             struct offer *o = offer_of(p, number);
-            o->sent = RANGE_STEP_LIST;
             o->probes = p->probes;
             range_list_put(&list, &o->range);
         }
@@ -216,8 +210,8 @@ static void send_missing(struct node *n, struct replica *r, struct pass *p, cons
             continue;
         send_list(n, r, p, lost_from, number);
         lost_from = number + 1;
-        if (o->has_rows && (o->wanted ? lost || o->sent != RANGE_STEP_ROWS : lost && !o->received))
-            send_range(n, r, p, number, o->wanted);
+        if (o->has_rows && lost && (o->wanted || !o->received))
+            send_rows(n, r, p, number);
     }
     send_list(n, r, p, lost_from, p->end);
 }
@@ -310,8 +304,7 @@ static void read_rows(struct node *n, struct replica *r, struct pass *p, uint64_
     range_release(&p->read);
     buf_set(&p->read.from, buf_bytes(number == p->end ? &p->cursor : &offer_of(p, number)->range.from));
     p->job.range = &p->read;
-    p->job.bad_key = n->manifest.format >= FORMAT_MENDING ? &p->obstacle.key : NULL;
-    p->job.digests = !p->lists && !p->member_is_empty;
+    p->job.bad_key = &p->obstacle.key;
     run(n, r, p, RANGE_READ);
 }
 
@@ -342,17 +335,15 @@ static bool find_next_rows(struct pass *p, uint64_t *ret_number)
     return true;
 }
 
-static bool needs_list(const struct pass *p) { return p->lists && !p->member_is_empty; }
-
 /* True if ranges follow behind `end`, and the window has room for the job that offers them. */
 static bool may_offer_more(const struct pass *p)
 {
     const uint64_t open = p->end - p->first;
     if (p->end && !p->cursor.len)
         return false;
-    if (needs_list(p))
+    if (!p->member_is_empty)
         return open + RANGE_BATCH_MAX <= RANGE_WINDOW;
-    return open < (p->lists ? RANGES_UNWRITTEN : RANGES_IN_FLIGHT);
+    return open < RANGES_UNWRITTEN;
 }
 
 static void read_next(struct node *n, struct replica *r, struct pass *p)
@@ -362,7 +353,7 @@ static void read_next(struct node *n, struct replica *r, struct pass *p)
         return;
     if ((number == p->end && !may_offer_more(p)) || !pacing_admits(n, r, p, number))
         return;
-    if (number == p->end && needs_list(p))
+    if (number == p->end && !p->member_is_empty)
         read_list(n, r, p);
     else
         read_rows(n, r, p, number);
@@ -382,7 +373,7 @@ static void offer_rows(struct node *n, struct replica *r, struct pass *p)
         buf_set(&p->cursor, buf_bytes(&o->range.to));
         p->end++;
     }
-    send_range(n, r, p, number, false);
+    send_rows(n, r, p, number);
 }
 
 static void offer_list(struct node *n, struct replica *r, struct pass *p)
@@ -558,8 +549,8 @@ static bool group_has_damage(const struct node *n, const struct replica *r)
 static bool needs_rehearsal(const struct node *n, const struct replica *r, uint64_t peer)
 {
     struct raft_peer_status status;
-    return n->manifest.format >= FORMAT_MENDING && raft_config_has_voter(raft_config(r->raft), peer) &&
-           raft_peer_status(r->raft, peer, &status) && !status.mark_index && group_has_damage(n, r);
+    return raft_config_has_voter(raft_config(r->raft), peer) && raft_peer_status(r->raft, peer, &status) &&
+           !status.mark_index && group_has_damage(n, r);
 }
 
 static struct pass *add_pass(struct node *n, struct replica *r, uint64_t peer, uint64_t table_bytes)
@@ -571,7 +562,6 @@ static struct pass *add_pass(struct node *n, struct replica *r, uint64_t peer, u
                        .leader_term = r->role_term,
                        .table_bytes = table_bytes,
                        .rehearses = needs_rehearsal(n, r, peer),
-                       .lists = n->manifest.format >= FORMAT_MENDING,
                        .offers = mem_zalloc(RANGE_WINDOW * sizeof(*p->offers)),
                        .log_bytes = r->disk_bytes,
                        .index = save_index(r),

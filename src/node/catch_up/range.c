@@ -161,8 +161,6 @@ static enum rgkv_err read_range(const struct range_job *j)
     if (g->to.len)
         buf_put_u8(&g->to, 0);
     g->bytes = g->rows.len;
-    if (j->digests)
-        sha256_of(buf_bytes(&g->rows), buf_grow(&g->digest, SHA256_BYTES));
     enum rgkv_err err = j->table->ops->iter_error(j->iter);
     if (err && j->bad_key)
         find_bad_key(j);
@@ -259,19 +257,7 @@ static void walk_own_range(struct walk *w, const struct range *g)
     }
 }
 
-/* A range with an unreadable extent differs. */
-static bool whole_rows_agree(struct table *t, const struct range *g)
-{
-    struct table_iter *i = table_iter(t, NULL, buf_bytes(&g->from), buf_bytes(&g->to));
-    struct buf rows = {0};
-    read_rows(t, i, g->bytes + 1, &rows);
-    bool agree = iter_end(t, i) == RGKV_OK && digest_agrees(g, &rows);
-    buf_release(&rows);
-    return agree;
-}
-
-/* Compares the member's rows with each range of the batch, and sets `agrees`. Whole rows are read only if the sizes
- * agree, because a member must not read extents that it is only going to delete (P124). */
+/* Compares the member's rows with each range of the batch, and sets `agrees`. It reads no extent (P124). */
 static enum rgkv_err compare(struct range_job *j)
 {
     struct walk w = {table_unresolved(j->table),
@@ -282,7 +268,7 @@ static enum rgkv_err compare(struct range_job *j)
         walk_own_range(&w, g);
         g->agrees = w.bytes == g->bytes;
         if (g->agrees && !MUTANT(range_size_suffices))
-            g->agrees = j->work == RANGE_COMPARE ? whole_rows_agree(j->table, g) : digest_agrees(g, &w.fingerprints);
+            g->agrees = digest_agrees(g, &w.fingerprints);
     }
     j->n_batch = done;
     j->empty = !w.has_row;
@@ -402,7 +388,6 @@ enum rgkv_err range_job_run(struct range_job *j)
         return list(j);
     case RANGE_MARK:
         return write_mark(j);
-    case RANGE_COMPARE:
     case RANGE_COMPARE_LIST:
         return compare(j);
     case RANGE_REPLACE:

@@ -14,7 +14,7 @@
 struct range {
     struct buf from, to;
     uint64_t bytes;    /* Size of the leader's rows, with their extents. */
-    struct buf digest; /* The SHA-256 of the rows or of their fingerprints, or empty. */
+    struct buf digest; /* The SHA-256 of the fingerprints of the rows, or empty. */
     struct buf rows;   /* As in wire/snapshot_rows.h. */
     bool agrees;       /* Result of the member's comparison. */
 };
@@ -44,7 +44,6 @@ enum range_work {
     RANGE_LIST,         /* The leader fills the batch with the ranges from batch[0]->from on, without rows. */
     RANGE_MARK,         /* The member writes `mark`, and sets `empty`. */
     RANGE_COMPARE_LIST, /* The member compares the fingerprints of adjacent ranges, and sets `empty`. */
-    RANGE_COMPARE,      /* The same with whole rows, in a pass that began before FORMAT_MENDING. */
     /* The member replaces the batch's rows in one write. Fails with RGKV_PROTOCOL if a row is outside its range. */
     RANGE_REPLACE,
     /* The member writes `applied` and removes the mark. Fails with RGKV_PROTOCOL if kv_open() rejects the table. */
@@ -63,7 +62,7 @@ struct range_job {
     /* An iterator of the snapshot; for RANGE_LIST it comes from range_stored_iter(). Unless `seeks` is set, it is
      * already positioned before the job's first range. */
     struct table_iter *iter;
-    bool seeks, digests;
+    bool seeks;
     size_t bytes_max;    /* A range ends with the row that reaches this size. */
     struct buf *bad_key; /* After a failed RANGE_READ: the key of the bad row, or empty. May be NULL. */
 

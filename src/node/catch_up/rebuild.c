@@ -61,8 +61,7 @@ enum rgkv_err rebuild_load(struct node *n, struct replica *r)
 
 /* ---- replies ---- */
 
-/* Sends the reply, in the wide form if more than RANGES_IN_FLIGHT slots are in use. Only a leader with FORMAT_MENDING
- * fills that many slots, so an older leader never receives the wide form. */
+/* Sends the reply, in the wide form if more than RANGES_IN_FLIGHT slots are in use. */
 static void send_reply(struct node *n, struct replica *r, uint64_t leader, struct msg_range_reply reply)
 {
     struct buf *to = replica_out_to(n, r, leader);
@@ -160,19 +159,15 @@ static bool check_room(struct node *n, struct replica *r, struct rebuild_slot *s
 static void compare_ranges(struct node *n, struct replica *r)
 {
     struct rebuild *b = &r->rebuild;
-    enum slot_state state = SLOT_FREE;
     unsigned i = 0;
-    for (; i < b->n_slots; i++) {
-        state = slot_of(b, b->next + i)->state;
-        if (state == SLOT_FREE || state == SLOT_HAS_DIGEST || state == SLOT_LISTED)
-            break;
-    }
-    if (i == b->n_slots || state == SLOT_FREE)
-        return;
+    while (i < b->n_slots && slot_of(b, b->next + i)->state != SLOT_FREE &&
+           slot_of(b, b->next + i)->state != SLOT_LISTED)
+        i++;
     b->job.n_batch = 0;
-    for (; i < b->n_slots && b->job.n_batch < RANGE_BATCH_MAX && slot_of(b, b->next + i)->state == state; i++)
+    for (; i < b->n_slots && b->job.n_batch < RANGE_BATCH_MAX && slot_of(b, b->next + i)->state == SLOT_LISTED; i++)
         b->job.batch[b->job.n_batch++] = &slot_of(b, b->next + i)->range;
-    run(n, r, state == SLOT_LISTED ? RANGE_COMPARE_LIST : RANGE_COMPARE);
+    if (b->job.n_batch)
+        run(n, r, RANGE_COMPARE_LIST);
 }
 
 /* Starts a job that writes the received ranges. All rows that have arrived during the last job share one write, and
@@ -208,7 +203,7 @@ static void work_on_ranges(struct node *n, struct replica *r)
         compare_ranges(n, r);
 }
 
-/* Closes the state machine once it is idle and the manifest is saved. The manifest must durably have the format and the
+/* Closes the state machine once it is idle and the manifest is saved. The manifest must durably have the
  * flag `rebuilding` before the table is marked. */
 static void close_machine(struct node *n, struct replica *r)
 {
@@ -433,7 +428,7 @@ static void take_range(struct rebuild *b, const struct msg_range *m)
     buf_set(&s->range.to, m->to);
     buf_set(rows ? &s->range.rows : &s->range.digest, m->data);
     s->range.bytes = rows ? m->data.len : m->bytes;
-    s->state = rows ? SLOT_HAS_ROWS : m->step == RANGE_STEP_LIST ? SLOT_LISTED : SLOT_HAS_DIGEST;
+    s->state = rows ? SLOT_HAS_ROWS : SLOT_LISTED;
     b->n_slots = MAX(b->n_slots, (unsigned)(m->number - b->next) + 1);
     b->received_bytes += s->range.rows.len;
 }
@@ -461,7 +456,7 @@ void rebuild_receive(struct node *n, struct replica *r, const struct msg_range *
         b->probe = MAX(b->probe, m->number);
     else if (b->phase == REBUILD_REPLACING && m->step == RANGE_STEP_LIST)
         take_list(b, m);
-    else if (b->phase == REBUILD_REPLACING)
+    else if (b->phase == REBUILD_REPLACING && m->step == RANGE_STEP_ROWS)
         take_range(b, m);
     work(n, r);
     if (current && m->step == RANGE_STEP_PROBE && b->phase == REBUILD_REPLACING)

@@ -14,7 +14,7 @@ enum rebuild_phase {
     REBUILD_INSTALLING, /* The table is whole. The log must begin after it. */
 };
 
-enum slot_state { SLOT_FREE, SLOT_HAS_DIGEST, SLOT_LISTED, SLOT_DIFFERS, SLOT_HAS_ROWS, SLOT_TO_EMPTY, SLOT_FINISHED };
+enum slot_state { SLOT_FREE, SLOT_LISTED, SLOT_DIFFERS, SLOT_HAS_ROWS, SLOT_TO_EMPTY, SLOT_FINISHED };
 
 struct rebuild_slot {
     enum slot_state state;

@@ -1,5 +1,5 @@
 /* Raft snapshots, the leader's side: the whole table of a replica, chunk by chunk, one chunk under way at a time (install.c is who gets it).
- * Since FORMAT_LARGE only the controller does that. A shard group leaves the work to pass.c.
+ * Only the controller does that. A shard group leaves the work to pass.c.
  *
  *     asked for ─▶ NODE_SNAPSHOT_READ ─▶ NODE_SNAPSHOT_READ_DONE: the chunk goes out ─▶ the next one is asked for ─▶ NODE_SNAPSHOT_READ …
  *
@@ -167,20 +167,12 @@ static void give_up(struct node *n, struct replica *r, struct outgoing *o)
     drop(r, o);
 }
 
-/* A member's mark proves the format, too. */
-static bool sends_ranges(const struct node *n, const struct replica *r, uint64_t peer)
-{
-    struct raft_peer_status p;
-    bool marked = raft_peer_status(r->raft, peer, &p) && p.mark_index;
-    return r->kv && (n->manifest.format >= FORMAT_LARGE || marked);
-}
-
 void transfer_start(struct node *n, struct replica *r, uint64_t peer)
 {
     struct outgoing *o = outgoing_to(r, peer);
     if (o)
         drop(r, o);
-    if (sends_ranges(n, r, peer)) {
+    if (r->kv) {
         pass_start(n, r, peer, table_sizes_estimate(r));
         return;
     }
@@ -192,7 +184,7 @@ void transfer_start(struct node *n, struct replica *r, uint64_t peer)
     o->index = save_index(r);
     o->table_bytes = table_sizes_estimate(r);
     o->progress_us = n->now_us;
-    chunk_source_open(&o->source, r->table, r->desc.gid, n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES);
+    chunk_source_open(&o->source, r->table, n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES);
     read_next(n, r, o);
 }
 

@@ -44,7 +44,7 @@ static uint32_t tag_of(const struct boot_epoch *s)
 }
 
 /* This node's epoch is the first in the manifest. */
-static struct boot_epoch *own_epoch(struct node *n) { return n->manifest.n_epochs ? &n->manifest.epochs[0] : NULL; }
+static struct boot_epoch *own_epoch(struct node *n) { return &n->manifest.epochs[0]; }
 
 static unsigned index_of(const struct node *n, uint64_t node)
 {
@@ -96,8 +96,6 @@ static bool is_idle(const struct node *n) { return n->now_us >= n->epochs.last_l
 
 void boot_epoch_begin(struct node *n)
 {
-    if (n->manifest.format < FORMAT_BOOT_EPOCHS)
-        return;
     for (unsigned i = 0; i < n->manifest.n_epochs; i++) {
         n->epochs.peers[i].node = n->manifest.epochs[i].node;
         n->epochs.peers[i].tag = tag_of(&n->manifest.epochs[i]);
@@ -149,7 +147,7 @@ static void announce_to_all(struct node *n)
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (replica_votes(n->replicas[i]))
             announce_to_unknown(n, raft_config(n->replicas[i]->raft));
-    for (unsigned i = 0; n->manifest.format >= FORMAT_RECOVERY && i < n->view.n_controllers; i++)
+    for (unsigned i = 0; i < n->view.n_controllers; i++)
         if (n->view.controllers[i].node && !boot_epoch_of(n, n->view.controllers[i].node))
             announce_to(n, n->view.controllers[i].addr);
 }
@@ -179,10 +177,6 @@ void boot_epoch_manifest_saved(struct node *n)
     if (!n->epochs.saving)
         return;
     n->epochs.saving = false;
-    if (n->epochs.set_back && n->manifest.format < FORMAT_RECOVERY) {
-        restart(n);
-        return;
-    }
     if (!n->epochs.set_back)
         n->epochs.tag = tag_of(own_epoch(n));
     announce_to_all(n);
@@ -191,7 +185,7 @@ void boot_epoch_manifest_saved(struct node *n)
 
 void boot_epoch_tick(struct node *n)
 {
-    if (!own_epoch(n) || n->identity.holder[0])
+    if (n->identity.holder[0])
         return;
     if (n->epochs.set_back && !n->epochs.saving && n->now_us >= n->epochs.restart_us) {
         restart(n);
@@ -304,7 +298,6 @@ static void set_back(struct node *n, const struct boot_epoch *newer)
     struct manifest *m = &n->manifest;
     if (n->epochs.set_back)
         return;
-    m->format = MAX(m->format, (uint32_t)FORMAT_BOOT_EPOCHS);
     n->epochs.set_back = m->n_replicas > 0;
     n->epochs.given_up = !newer->boot;
     n->epochs.accepted = false;
@@ -314,12 +307,11 @@ static void set_back(struct node *n, const struct boot_epoch *newer)
     advance(n, newer->number);
 }
 
-/* True if `s` is later than `mine`, or has the same number from another process. `mine` is NULL before the first
- * epoch. */
+/* True if `s` is later than `mine`, or has the same number from another process. */
 static bool is_newer(const struct boot_epoch *s, const struct boot_epoch *mine)
 {
-    if (!mine || MUTANT(set_back_counts))
-        return !mine && s->number > 0;
+    if (MUTANT(set_back_counts))
+        return false;
     return s->number > mine->number || (s->number == mine->number && s->boot != mine->boot);
 }
 
@@ -412,9 +404,9 @@ void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg, bo
         take_newer(n, m, told);
         return;
     }
-    const bool known = told && mine && told->number == mine->number;
+    const bool known = told && told->number == mine->number;
     ARRAY_FOR_EACH(const struct boot_epoch, s, m->epochs, m->n)
-        if (mine && s->node && s->node != n->manifest.node && (trusted || s->node != m->node))
+        if (s->node && s->node != n->manifest.node && (trusted || s->node != m->node))
             learn(n, s, s->node == m->node);
     if (known) {
         n->epochs.accepted = !n->epochs.outdated;

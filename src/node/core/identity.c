@@ -34,7 +34,6 @@ static struct boot_epoch this_process(const struct node *n)
     return e;
 }
 
-static bool is_enabled(const struct node *n) { return n->manifest.format >= FORMAT_RECOVERY; }
 static bool is_ending(const struct node *n) { return n->identity.holder[0]; }
 
 bool identity_stands_by(const struct node *n) { return is_ending(n) || n->epochs.set_back; }
@@ -120,7 +119,7 @@ static void open_claim(struct node *n, const struct node_input *i, const struct 
 void identity_receive_epochs(struct node *n, const struct node_input *i)
 {
     const struct msg_boot_epochs *m = &i->message->epochs;
-    bool contests = is_enabled(n) && !MUTANT(clone_accepted), trusted = true;
+    bool contests = !MUTANT(clone_accepted), trusted = true;
     if (is_ending(n) || (contests && m->node == n->manifest.node))
         return;
     for (const struct boot_epoch *e = m->epochs; contests && e < m->epochs + m->n; e++) {
@@ -177,21 +176,10 @@ static void probe_old_address(struct node *n)
 {
     const struct node_options *o = &n->options;
     const struct boot_epoch self = this_process(n);
-    if (!is_enabled(n) || MUTANT(clone_accepted))
+    if (MUTANT(clone_accepted))
         return;
     if (n->manifest.n_epochs > 1 || addr_listed(o->controllers, o->n_controllers, n->manifest.addr))
         claim_for(n, &self, n->manifest.addr);
-}
-
-/* In an older format only the command line can say that a founder has moved. Without boot epochs the other controllers
- * would not find it. */
-static bool may_move(const struct node *n)
-{
-    const struct node_options *o = &n->options;
-    if (is_enabled(n) || !n->manifest.founding.cluster)
-        return true;
-    return n->manifest.n_epochs && (!addr_listed(o->controllers, o->n_controllers, n->manifest.addr) ||
-                                    addr_listed(o->controllers, o->n_controllers, o->addr));
 }
 
 /* A whole list with the new address was written for this move, and other controllers may have moved, too. Any other
@@ -207,21 +195,14 @@ static void move_among_controllers(struct manifest *m, const struct node_options
     m->n_controllers = addr_list_copy(&list, m->controllers);
 }
 
-enum rgkv_err identity_move(struct node *n, struct buf *why)
+void identity_move(struct node *n)
 {
     struct manifest *m = &n->manifest;
-    if (!may_move(n))
-        return FAILURE(why, RGKV_CONFLICT,
-                       "this data directory belongs to the controller at %s, not %s. If that controller has moved "
-                       "here, put the new address into --controllers, too. If this machine is a copy, see \"A machine "
-                       "was cloned\" in rgkv-recovery(7)",
-                       m->addr, n->options.addr);
     n->identity.moved = true;
     node_event(n, "this node was last at %s, and is at %s now", m->addr, n->options.addr);
     plan_addresses_add(&n->identity.addresses, m->node, m->addr, n->options.addr, n->now_us);
     probe_old_address(n);
     move_among_controllers(m, &n->options);
-    return RGKV_OK;
 }
 
 const struct ctrl_view *node_view(const struct node *n) { return &n->view; }
@@ -345,7 +326,7 @@ static bool has_lost_replica(const struct ctrl_report *r)
  * `status` can explain a node that no probe reaches. */
 bool identity_admit_report(struct node *n, uint64_t conn, const struct ctrl_report *r)
 {
-    const struct boot_epoch *known = is_enabled(n) && !MUTANT(clone_reports) ? boot_epoch_of(n, r->node) : NULL;
+    const struct boot_epoch *known = !MUTANT(clone_reports) ? boot_epoch_of(n, r->node) : NULL;
     uint64_t epoch = ctrl_report_metric(r, 0, CTRL_METRIC_START);
     if (!known || (strcmp(known->addr, r->addr) == 0 && (epoch == known->number || !has_lost_replica(r))))
         return true;

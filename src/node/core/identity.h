@@ -26,8 +26,8 @@ struct identity {
 };
 
 /* Prepares the start of a data directory that was last used at another address, and updates the manifest's
- * controllers. CONFLICT with a sentence: the cluster's format cannot tell this process from a copy. */
-MUST_USE enum rgkv_err identity_move(struct node *n, struct buf *why);
+ * controllers. */
+void identity_move(struct node *n);
 /* True if the process is about to end or restart. It then takes only MSG_IDENTITY and MSG_BOOT_EPOCHS. */
 bool identity_stands_by(const struct node *n);
 void identity_receive(struct node *n, uint64_t conn, const struct msg *m);

@@ -10,10 +10,6 @@
 #define STREAM_IDLE_US 5000000u /* A stream without requests is forgotten after this time. */
 #define STREAM_TURN_BYTES                                                                                              \
     (4ull * TURN_BYTES_MAX) /* Streams add no piece to a turn that has so many bytes of replies. */
-#define HURRY_FACTOR 4u /* Before FORMAT_UPKEEP, a piece is so many times as large while writers wait for the copy. */
-
-static_assert(HURRY_FACTOR * PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES <= DATA_BYTES_MAX,
-              "a destination takes such a piece");
 
 /* A shard has one stream at most. Any request can restore the stream, so the source may forget it at any time. */
 struct pull_stream {
@@ -23,7 +19,6 @@ struct pull_stream {
     uint64_t epoch, round;
     struct buf cursor;      /* The last row that was sent. */
     uint64_t sent, granted; /* Pieces. */
-    bool is_numbered;       /* The destination has FORMAT_UPKEEP. */
     bool is_done;           /* The round's last piece is sent. */
     uint64_t requested_us;  /* Time of the last request. */
     uint64_t held_state;    /* state_hash() when the first request of a copy was held. 0: none is held. */
@@ -42,13 +37,12 @@ static bool move_is_known(const struct node *n, const struct replica *r, const s
 
 /* A small shard is normally frozen at once and then sent. If the destination might refuse the shard, this function
  * turns that KV_FREEZE into a KV_COPY, so that the shard is still served while the destination tries the rows. A
- * refusal is likely after an aborted move, and nodes before FORMAT_INODES may not report one. */
+ * refusal is likely after an aborted move. */
 static void copy_first_if_in_doubt(const struct replica *r, struct kv_command *next)
 {
     struct kv_shard_status st;
     kv_shard_status(r->kv, next->shard, &st);
-    bool in_doubt = kv_format(r->kv) < FORMAT_INODES || shard_log_was_thawed(r, next->shard);
-    if (next->kind == KV_FREEZE && st.copy_epoch != next->epoch && in_doubt)
+    if (next->kind == KV_FREEZE && st.copy_epoch != next->epoch && shard_log_was_thawed(r, next->shard))
         *next = (struct kv_command){.kind = KV_COPY, .shard = next->shard, .epoch = next->epoch, .round = 1};
 }
 
@@ -56,9 +50,9 @@ static void copy_first_if_in_doubt(const struct replica *r, struct kv_command *n
 struct pull_read {
     struct kv *kv;
     struct kv_pull pull;
-    size_t piece_bytes; /* 0: no piece is sent now. */
-    bool is_known;      /* The view has the move. */
-    struct buf *rows;   /* This field and the following ones are results. */
+    size_t piece_bytes;
+    bool is_known;    /* The view has the move. */
+    struct buf *rows; /* This field and the following ones are results. */
     struct kv_pulled pulled;
     bool next_due;
     struct kv_command next;
@@ -71,7 +65,7 @@ static enum rgkv_err read_piece(void *arg, struct buf *misses)
     struct kv_pull piece = d->pull;
     piece.bytes_max = d->piece_bytes;
     buf_clear(d->rows);
-    return d->piece_bytes ? kv_pull_now(d->kv, &piece, d->rows, &d->pulled, misses) : RGKV_MOVING;
+    return kv_pull_now(d->kv, &piece, d->rows, &d->pulled, misses);
 }
 
 static enum rgkv_err find_command(void *arg, struct buf *misses)
@@ -119,16 +113,6 @@ static enum rgkv_err read_piece_and_command(struct node *n, struct replica *r, s
     return waits && err == RGKV_MOVING ? RGKV_PENDING : err;
 }
 
-/* The size of the next piece for a destination before FORMAT_UPKEEP, or 0 to send none now. Such a destination logs one
- * piece at a time, so only larger pieces make the copy faster. */
-static size_t single_piece_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q)
-{
-    if (throttle_just_sent_bytes(n, r, q, shard_log_position(q->round, q->after)) >
-        PULL_CHUNK_BYTES + VALUE_CHUNK_BYTES)
-        return 0; /* On a thin link a large piece is still on its way when the question is repeated. */
-    return throttle_slowed_lately(n, r, q->shard) ? MIN(q->bytes_max, PULL_CHUNK_BYTES) * HURRY_FACTOR : q->bytes_max;
-}
-
 /* Returns the size with which the piece counts for the throttle: the more the copy sends, the more the shard's writers
  * may change (throttle.h). A piece of deletions has few bytes, but counts as `piece_bytes`; otherwise a large deletion
  * would starve the writers (P141). */
@@ -148,18 +132,9 @@ static enum rgkv_err read_and_pace(struct node *n, struct replica *r, struct pul
     uint64_t counted = kv_copy_size(r->kv, d->pull.shard).counted_bytes;
     if (!err)
         throttle_sent(n, r, &d->pull, shard_log_position(d->pull.round, d->pull.after), earned_bytes(d));
-    else if (err == RGKV_MOVING && d->piece_bytes && counted > before)
+    else if (err == RGKV_MOVING && counted > before)
         throttle_sent(n, r, &d->pull, counted, counted - before);
     return err;
-}
-
-/* 0: no piece is sent now. */
-static size_t piece_bytes(const struct node *n, const struct replica *r, const struct pull_stream *s,
-                          const struct kv_pull *q)
-{
-    if (s->is_numbered)
-        return n->options.chunk_bytes ? n->options.chunk_bytes : PULL_STREAM_PIECE_BYTES;
-    return out_must_wait(&n->out, s->conn) ? 0 : single_piece_bytes(n, r, q);
 }
 
 /* Reads the stream's next piece into n->scratch, and proposes the command that the copy needs next. PENDING: rows are
@@ -168,9 +143,9 @@ static enum rgkv_err read_next(struct node *n, struct replica *r, struct pull_st
                                bool *ret_soon)
 {
     struct pull_read d = read_of(n, r, s);
-    d.piece_bytes = piece_bytes(n, r, s, &d.pull);
+    d.piece_bytes = n->options.chunk_bytes ? n->options.chunk_bytes : PULL_STREAM_PIECE_BYTES;
     enum rgkv_err err = read_and_pace(n, r, &d, s);
-    *ret_soon = err == RGKV_MOVING && d.piece_bytes && (d.next_due || !d.is_known);
+    *ret_soon = err == RGKV_MOVING && (d.next_due || !d.is_known);
     *ret_pulled = err ? (struct kv_pulled){.count = d.steps} : d.pulled;
     return err;
 }
@@ -197,7 +172,7 @@ static void reply(struct node *n, const struct replica *r, const struct pull_str
                                            .after = buf_bytes(&s->cursor),
                                            .rows = err ? BYTES_EMPTY : buf_bytes(&n->scratch),
                                            .sent = s->sent,
-                                           .demand = s->is_numbered ? demand_for(n, r, s->shard) : PULL_DEMAND_NONE};
+                                           .demand = demand_for(n, r, s->shard)};
     node_reply(n, s->conn, s->request_id, &m);
 }
 
@@ -238,7 +213,7 @@ static bool owes_piece(const struct pull_stream *s) { return s->sent < s->grante
 
 static bool awaits_room(const struct node *n, const struct pull_stream *s)
 {
-    return s->is_numbered && (n->out.replied_bytes >= STREAM_TURN_BYTES || out_is_full(&n->out, s->conn));
+    return n->out.replied_bytes >= STREAM_TURN_BYTES || out_is_full(&n->out, s->conn);
 }
 
 static void send_granted(struct node *n, struct replica *r, struct pull_stream *s)
@@ -274,15 +249,14 @@ static void stream_free(struct replica *r, struct pull_stream *s)
 static bool continues(const struct pull_stream *s, uint64_t conn, const struct msg *m)
 {
     const struct msg_pull *q = &m->pull;
-    return s->is_numbered && q->granted && s->conn == conn && s->request_id == m->id && s->epoch == q->epoch &&
-           s->round == q->round && s->sent >= q->received && !(MUTANT(piece_resent) && q->granted == s->granted);
+    return s->conn == conn && s->request_id == m->id && s->epoch == q->epoch && s->round == q->round &&
+           s->sent >= q->received && !(MUTANT(piece_resent) && q->granted == s->granted);
 }
 
 /* The new stream inherits the running prefetches, so a slow disk gets no further jobs. */
 static void stream_begin(struct pull_stream *s, uint64_t conn, const struct msg *m)
 {
     const struct msg_pull *q = &m->pull;
-    const uint64_t sent = q->granted ? q->received : 0;
     *s = (struct pull_stream){.next = s->next,
                               .conn = conn,
                               .request_id = m->id,
@@ -290,9 +264,8 @@ static void stream_begin(struct pull_stream *s, uint64_t conn, const struct msg 
                               .epoch = q->epoch,
                               .round = q->round,
                               .cursor = s->cursor,
-                              .sent = sent,
-                              .granted = sent + 1,
-                              .is_numbered = q->granted != 0,
+                              .sent = q->received,
+                              .granted = q->received + 1,
                               .piece_prefetch = s->piece_prefetch,
                               .command_prefetch = s->command_prefetch};
     buf_set(&s->cursor, q->after);

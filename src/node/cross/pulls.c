@@ -110,7 +110,7 @@ static void send_request(struct node *n, struct pulling *p)
                                .round = p->window.round,
                                .after = buf_bytes(&p->window.cursor),
                                .received = p->received,
-                               .granted = p->is_numbered ? p->granted : 0};
+                               .granted = p->granted};
     p->waiting = true;
     route->all = !route->addr[0] || route->silences > 1;
     if (!route->all)
@@ -211,10 +211,8 @@ static void grant(struct node *n, struct replica *r, struct pulling *p)
 {
     if (p->window.ends_round || n->now_us < p->paused_until_us || must_pause(n, r, p))
         return;
-    if (!p->call.id)
-        p->is_numbered = n->view.format >= FORMAT_UPKEEP;
     const struct pacing_input in = pacing_input_of(n, r, p);
-    unsigned link_max = p->is_numbered && !p->singles ? PULL_LINK_PIECES_MAX : 1;
+    unsigned link_max = p->singles ? 1 : PULL_LINK_PIECES_MAX;
     unsigned pieces = pacing_allow(&p->pacing, &in);
     if (!pieces || on_link(p) >= link_max)
         return;
@@ -374,14 +372,6 @@ static void window_add(const struct node *n, const struct replica *r, struct pul
     }
 }
 
-/* Before FORMAT_UPKEEP a source does not report its programs, and only a large piece shows that writers wait. */
-static enum pull_demand demand_of(const struct pulling *p, const struct msg_pull_reply *a)
-{
-    if (p->is_numbered)
-        return a->demand;
-    return a->rows.len > PULL_CHUNK_BYTES || a->round ? PULL_DEMAND_WAITS : PULL_DEMAND_BUSY;
-}
-
 static void take_piece(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
 {
     p->large |= !a->pulled.last;
@@ -390,11 +380,11 @@ static void take_piece(struct node *n, struct replica *r, struct pulling *p, con
         return;
     }
     window_add(n, r, &p->window, a);
-    p->demand = demand_of(p, a);
+    p->demand = a->demand;
     p->received++;
     p->singles -= p->singles > 0;
     p->call.due_us = n->now_us + PULL_AGAIN_US;
-    if (a->pulled.done || !p->is_numbered)
+    if (a->pulled.done)
         stream_end(p);
 }
 

@@ -8,8 +8,7 @@
  *     the same PULL again, after a silence      ──────▶
  *                                               ◀────── BUSY with the number of pieces sent, behind those pieces
  *
- * So a piece counts as lost only if a later message has arrived without it. A new stream then begins at the cursor.
- * Before FORMAT_UPKEEP a stream has one piece, and the source answers each repetition with that piece. */
+ * So a piece counts as lost only if a later message has arrived without it. A new stream then begins at the cursor. */
 #ifndef RGKV_NODE_PULLS_H
 #define RGKV_NODE_PULLS_H
 
@@ -46,7 +45,6 @@ struct pulling {
     uint64_t first_index;       /* What this leader had applied when it began to pull. */
     struct remote_call call;    /* Of the stream. It is due when the request must be repeated. */
     uint64_t granted, received; /* Pieces of the stream. */
-    bool is_numbered;           /* The stream began with FORMAT_UPKEEP. */
     bool waiting;               /* The source has not refused the last request. */
     unsigned singles;           /* While this countdown is above 0, only one piece is in flight. */
     uint64_t paused_until_us;

@@ -20,7 +20,6 @@ struct turn {
 
 struct throttle {
     uint64_t epoch, round, position; /* Of the last piece. */
-    size_t piece_bytes;
     uint64_t advanced_us;
     uint64_t first_freed_bytes; /* When this leader sent its first piece. Its count has not met those rows. */
     uint64_t shard_bytes;       /* The shard's size when the copy began, as far as it is counted. */
@@ -126,16 +125,7 @@ void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, u
     t->epoch = q->epoch;
     t->round = q->round;
     t->position = position;
-    t->piece_bytes = bytes;
     t->advanced_us = n->now_us;
-}
-
-size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q,
-                                uint64_t position)
-{
-    const struct throttle *t = r->moves.throttles.shards ? &r->moves.throttles.shards[q->shard] : NULL;
-    bool same = t && t->epoch == q->epoch && t->position == position;
-    return same && n->now_us < t->advanced_us + LATELY_US ? t->piece_bytes : 0;
 }
 
 bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard)

@@ -41,9 +41,7 @@ enum rgkv_err throttle_propose(struct node *n, struct replica *r, uint64_t conn,
                                const struct kv_request *q, throttle_proposer *propose);
 /* Records that the leader has answered the pull `q` with `bytes` bytes. `position` identifies its round and cursor. */
 void throttle_sent(struct node *n, struct replica *r, const struct kv_pull *q, uint64_t position, size_t bytes);
-/* These two functions consider only the last second. */
-size_t throttle_just_sent_bytes(const struct node *n, const struct replica *r, const struct kv_pull *q,
-                                uint64_t position); /* 0 unless the last piece sent was at `position`. */
+/* True if the shard's writers were slowed in the last second. */
 bool throttle_slowed_lately(const struct node *n, const struct replica *r, uint32_t shard);
 void throttle_tick(struct node *n, struct replica *r);
 void throttle_release(struct replica *r);

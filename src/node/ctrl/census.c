@@ -1,24 +1,19 @@
-#include <stdio.h>
-
 #include "base/hash_table.h"
 #include "ctrl/inventory/reconcile.h"
 #include "ctrl/plan/plan_state.h"
+#include "node/core/floor.h"
 #include "node/internal.h"
 
 #define RECONCILE_GAP_US 1000000u
-#define FIRST_RELEASE_WITH_PRESENCE FORMAT_RELEASE(FORMAT_MACHINES)
 
 struct greeting {
     uint64_t conn, client;
     char addr[ADDR_BYTES_MAX], release[RELEASE_BYTES_MAX];
-    bool has_credential, locks_local;
+    bool has_credential;
     UT_hash_handle hh;
 };
 
-static bool keeps_inventory(const struct replica *r)
-{
-    return r && r->plan && ctrl_view(r->ctrl)->format >= FORMAT_MACHINES;
-}
+static bool keeps_inventory(const struct replica *r) { return r && r->plan && floor_is_reached(r); }
 
 /* ---- connections ---- */
 
@@ -37,10 +32,7 @@ void census_greeted(struct node *n, const struct node_input *hello)
     const char *addr = text_starts(hello->addr, "localhost:") ? n->manifest.addr : hello->addr;
     const char *port = strrchr(addr, ':');
     struct greeting *g = mem_alloc(sizeof(*g));
-    *g = (struct greeting){.conn = hello->conn,
-                           .client = h->client,
-                           .has_credential = hello->key_name != NULL,
-                           .locks_local = !h->version[0] || strstr(h->version, HELLO_LOCKS_LOCAL)};
+    *g = (struct greeting){.conn = hello->conn, .client = h->client, .has_credential = hello->key_name != NULL};
     memcpy(g->addr, addr, MIN(port ? (size_t)(port - addr) : strlen(addr), sizeof(g->addr) - 1));
     memcpy(g->release, h->version, strcspn(h->version, " "));
     HASH_ADD(hh, n->census.greetings, conn, sizeof(g->conn), g);
@@ -139,30 +131,17 @@ struct msg_ctrl_read census_prepare_read(struct node *n, struct replica *r, stru
 
 /* ---- sightings ---- */
 
-/* `p` is NULL for a mount of an older release. */
 static void note_mount(struct node *n, struct replica *r, const struct greeting *g, const struct presence *p)
 {
-    struct mount_sighting heard = {.heard_us = n->now_us, .unmounted = p && p->unmounted};
+    struct mount_sighting heard = {.heard_us = n->now_us, .unmounted = p->unmounted};
     struct inventory_mount *m = &heard.mount;
-    *m = (struct inventory_mount){.client = g->client, .has_credential = g->has_credential, .is_described = p != NULL};
+    *m = (struct inventory_mount){.client = g->client, .has_credential = g->has_credential, .is_described = true};
     memcpy(m->name.addr, g->addr, sizeof(m->name.addr));
     memcpy(m->release, g->release, sizeof(m->release));
-    if (p) {
-        memcpy(m->name.host, p->host, sizeof(m->name.host));
-        m->description = p->mount;
-    } else if (g->locks_local) {
-        snprintf(m->description.options, sizeof(m->description.options), "locks=local");
-    }
+    memcpy(m->name.host, p->host, sizeof(m->name.host));
+    m->description = p->mount;
     if (sightings_note_mount(&n->census.sightings, &heard))
         reconcile_soon(n, r);
-}
-
-/* All nodes have a newer release, so an older client is a mount. A newer one may be a command, or a part of a node. */
-void census_polled(struct node *n, uint64_t conn)
-{
-    const struct greeting *g = greeting_of(&n->census, conn);
-    if (g && strverscmp(g->release, FIRST_RELEASE_WITH_PRESENCE) < 0 && keeps_inventory(node_group(n, 0)))
-        note_mount(n, node_group(n, 0), g, NULL);
 }
 
 void census_receive(struct node *n, const struct node_input *presence)

@@ -12,7 +12,6 @@ struct census {                 /* {0} is empty. */
 };
 
 void census_greeted(struct node *n, const struct node_input *hello);
-void census_polled(struct node *n, uint64_t conn);
 void census_receive(struct node *n, const struct node_input *presence);
 void census_conn_closed(struct census *c, uint64_t conn);
 void census_release(struct census *c);

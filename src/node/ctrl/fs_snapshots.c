@@ -62,7 +62,7 @@ static enum kv_cover cover_of(const struct replica *r)
     const struct fs_snapshot *s = &ctrl_snapshots(r->ctrl)->pending;
     if (s->scope.ino)
         return KV_COVER_SHARD;
-    return s->scheduled && ctrl_view(r->ctrl)->format >= FORMAT_ROLLBACK ? KV_COVER_SCHEDULED : KV_COVER_ALL;
+    return s->scheduled ? KV_COVER_SCHEDULED : KV_COVER_ALL;
 }
 
 /* ---- requests to the groups ---- */
@@ -234,7 +234,7 @@ static void end_phase(struct node *n, struct replica *r)
         fail_attempt(n, r, "no group holds shard %u yet: see .ctrl/status", shard);
     else if (t->phase == TAKE_CONFIRMING)
         end_snapshot(n, r, RGKV_OK, "");
-    else if (t->phase == TAKE_PROBING && t->failures && v->format >= FORMAT_WATCHES && t->cover != KV_COVER_SHARD)
+    else if (t->phase == TAKE_PROBING && t->failures && t->cover != KV_COVER_SHARD)
         begin_phase(n, r, TAKE_DRAINING);
     else
         begin_phase(n, r, t->phase == TAKE_PAUSING ? TAKE_CONFIRMING : TAKE_PAUSING);

@@ -7,20 +7,9 @@ struct local_locker {
     struct buf line;
 };
 
-/* NULL: the sender is a node, no mount, or a mount that locks across machines. */
-static const char *reason(const struct msg_hello *hello)
-{
-    if (hello->node)
-        return NULL;
-    if (!hello->version[0])
-        return "its release is older than 0.8.0";
-    return strstr(hello->version, HELLO_LOCKS_LOCAL) ? "it has -o locks=local" : NULL;
-}
-
 void local_lockers_greeted(struct local_lockers *l, const struct node_input *hello)
 {
-    const char *why = reason(&hello->message->hello);
-    if (!why || !hello->addr)
+    if (!strstr(hello->message->hello.version, HELLO_LOCKS_LOCAL) || !hello->addr)
         return;
     /* Without the port, all connections of a mount have the same line. The client id stays secret. */
     const char *port = strrchr(hello->addr, ':');
@@ -28,7 +17,7 @@ void local_lockers_greeted(struct local_lockers *l, const struct node_input *hel
     buf_printf(&line, "  %.*s", port ? (int)(port - hello->addr) : (int)ADDR_BYTES_MAX, hello->addr);
     if (hello->key_name)
         buf_printf(&line, ", key %s", hello->key_name);
-    buf_printf(&line, ": %s\n", why);
+    buf_printf(&line, ": it has -o locks=local\n");
     local_lockers_conn_closed(l, hello->conn);
     ARRAY_RESERVE_ONE(l->all, l->n, l->cap);
     l->all[l->n++] = (struct local_locker){hello->conn, hello->message->hello.client, line};

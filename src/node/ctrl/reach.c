@@ -117,7 +117,7 @@ static bool in_outage(const struct node *n) { return n->now_us >= n->poll.replie
 
 uint64_t reach_deadline_us(const struct node *n)
 {
-    bool probes = n->manifest.cluster && (n->view.format >= FORMAT_MACHINES || in_outage(n));
+    bool probes = n->manifest.cluster && (n->view.version || in_outage(n));
     return probes ? MAX(n->reach.next_us, n->now_us) : UINT64_MAX;
 }
 

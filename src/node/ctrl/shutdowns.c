@@ -116,7 +116,7 @@ static bool is_unfit(const struct node *n, const struct replica *r)
            write_waits(n, r, SLOW_WRITE_US) || is_stuck(n, r);
 }
 
-/* The leader reports its unfit voters, because nodes of older releases give no account of their own. */
+/* The leader reports its unfit voters, in addition to the accounts that those voters give themselves. */
 static void add_missed(const struct node *n, const struct replica *r, json_t *missed)
 {
     const struct raft_config *c = raft_config(r->raft);

@@ -78,8 +78,7 @@ static void assign_all(struct node *n, const struct replica *controller)
     struct running_nodes running = {0};
     struct fleet f = fleet_of(ctrl_view(controller->ctrl), controller->plan, n->now_us);
     ARRAY_FOR_EACH(const struct plan_node, other, f.plan->nodes, f.plan->n_nodes)
-        if (running.n < NODES_MAX && plan_fresh(other, n->now_us) && other->format >= FORMAT_SURVEY &&
-            !machines_is_removed(f.stored, other->report.node))
+        if (running.n < NODES_MAX && plan_fresh(other, n->now_us) && !machines_is_removed(f.stored, other->report.node))
             running.reports[running.n++] = &other->report;
     if (running.n < 2)
         return;
@@ -94,7 +93,7 @@ static void assign_all(struct node *n, const struct replica *controller)
 
 uint64_t survey_deadline_us(const struct node *n)
 {
-    return n->view.format >= FORMAT_SURVEY ? MAX(n->survey.next_us, n->now_us) : UINT64_MAX;
+    return n->view.version ? MAX(n->survey.next_us, n->now_us) : UINT64_MAX;
 }
 
 void survey_tick(struct node *n)

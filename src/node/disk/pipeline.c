@@ -19,13 +19,11 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
         .kind = MSG_RAFT, .cluster = n->manifest.cluster,
         .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .epoch_tag = n->epochs.tag,
                  .full = n->epochs.tag && replica_disk_full(n, r), .disk = member_disks_report(n, r), .message = *m,
-                 .avoids_leading = (n->options.avoid_leading || n->stopping || r->state == REPLICA_LOG_ONLY) &&
-                                   n->manifest.format >= FORMAT_REPORTS},
+                 .avoids_leading = n->options.avoid_leading || n->stopping || r->state == REPLICA_LOG_ONLY},
     };
-    wire.raft.serves_programs = r->desc.gid && n->manifest.format >= FORMAT_UPKEEP && demand_is_here(n);
-    wire.raft.wants_space = r->desc.gid && n->manifest.format >= FORMAT_ABSENCES && evictions_disk_wants_space(n, r);
-    if (n->manifest.format >= FORMAT_HEALTH)
-        wire.raft.signs = disk_watch_signs(n, r);
+    wire.raft.serves_programs = r->desc.gid && demand_is_here(n);
+    wire.raft.wants_space = r->desc.gid && evictions_disk_wants_space(n, r);
+    wire.raft.signs = disk_watch_signs(n, r);
     if (m->kind == RAFT_RELAYED)
         wire.raft.leader_epoch_tag = r->relays.leader_epoch_tag;
     msg_encode(&wire, to);

@@ -58,7 +58,7 @@ static bool check_ends(struct node *n, struct replica *r, const struct kv_reques
 {
     unapplied_begin(r->precheck.ahead, r->applied.index);
     *ret_err = kv_may_propose(r->kv, q);
-    if (*ret_err || n->manifest.format < FORMAT_MENDING || !r->table->ops->bad_rows || !kv_may_read_chunks(q))
+    if (*ret_err || !r->table->ops->bad_rows || !kv_may_read_chunks(q))
         return true;
     if (r->applied.index < unapplied_last_diversion(r->precheck.ahead, q)) {
         c->was_diverted = true;

@@ -22,7 +22,7 @@
  *       - rows below a directory that the same transaction makes
  *       - rows to which only the earlier changes of the same batch of a volume lead
  *       - rows of the garbage collection that its probe leaves out
- *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory */
+ *       - the ancestors of a renamed directory's target; in the oldest logs, everything below the directory */
 #include "base/mutant.h"
 #include "base/secret_hash.h"
 #include "node/internal.h"

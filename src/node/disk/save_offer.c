@@ -44,7 +44,7 @@ void save_offer_due(struct node *n, struct replica *r)
  * freed. */
 void save_offer_begin(struct node *n, struct replica *r, const struct kv_saving *saving)
 {
-    if (n->manifest.format >= FORMAT_EXTENTS && n->options.snapshot_bytes >= 0)
+    if (n->options.snapshot_bytes >= 0)
         collect_entries(n, r);
     r->save_offer.saving = *saving;
     r->save_offer.deadline_us = n->now_us + LOG_WAIT_US;

@@ -13,10 +13,9 @@ static bool has_damage(const struct node *n, const struct replica *r)
     return disk_watch_signs(n, r).flags & DISK_DAMAGED;
 }
 
-static bool may_change(const struct node *n, const struct replica *r)
+static bool may_change(const struct replica *r)
 {
-    return n->manifest.format >= FORMAT_MENDING && (has_halted(r) || replica_votes(r)) && !r->desc.old &&
-           !r->desc.alone && !r->desc.blank;
+    return (has_halted(r) || replica_votes(r)) && !r->desc.old && !r->desc.alone && !r->desc.blank;
 }
 
 static void give_up_table(struct node *n, struct replica *r)
@@ -57,7 +56,7 @@ static bool group_needs_member(const struct node *n, const struct replica *r)
 void log_only_heard(struct node *n, struct replica *r, enum raft_message_kind kind)
 {
     struct log_only *l = &r->log_only;
-    if ((kind != RAFT_PRE_VOTE && kind != RAFT_HEARTBEAT) || !has_halted(r) || !has_damage(n, r) || !may_change(n, r))
+    if ((kind != RAFT_PRE_VOTE && kind != RAFT_HEARTBEAT) || !has_halted(r) || !has_damage(n, r) || !may_change(r))
         return;
     l->leaderless_us = kind == RAFT_HEARTBEAT ? 0 : l->leaderless_us ? l->leaderless_us : n->now_us;
     if (!group_needs_member(n, r) || MUTANT(halted_stays_silent))
@@ -70,7 +69,7 @@ void log_only_heard(struct node *n, struct replica *r, enum raft_message_kind ki
 
 void log_only_delete_table(struct node *n, struct replica *r)
 {
-    if (!may_change(n, r) || replica_is_leader(r) || r->desc.table_deleted)
+    if (!may_change(r) || replica_is_leader(r) || r->desc.table_deleted)
         return;
     node_event(n, "group %lu: member %lu deletes its damaged table to make room for a new copy", r->desc.gid,
                r->desc.member);
@@ -95,7 +94,7 @@ static enum replica_files_use wanted_use(const struct node *n, const struct repl
 
 bool log_only_must_reopen(const struct node *n, const struct replica *r)
 {
-    return may_change(n, r) && !n->manifest_saving && wanted_use(n, r) != r->log_only.use;
+    return may_change(r) && !n->manifest_saving && wanted_use(n, r) != r->log_only.use;
 }
 
 enum replica_files_use log_only_begin_opening(const struct node *n, struct replica *r)

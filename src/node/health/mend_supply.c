@@ -28,7 +28,7 @@ void mend_supply_request(struct node *n, struct replica *r, uint64_t conn, const
     LL_COUNT(r->supplies, s, count);
     if (r->files == FILES_DISCARDED)
         reply(n, r, &(struct mend_supply){NULL, conn, m->envelope.from, m->id}, BYTES_EMPTY);
-    if (count == SUPPLIES_MAX || !mender_has_table(n, r))
+    if (count == SUPPLIES_MAX || !mender_has_table(r))
         return;
     s = mem_alloc(sizeof(*s));
     *s = (struct mend_supply){r->supplies, conn, m->envelope.from, m->id};

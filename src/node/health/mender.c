@@ -51,7 +51,7 @@ const struct bad_row *mender_collect(struct node *n, struct replica *r)
 {
     struct buf keys = {0}, why = {0};
     const struct bad_row *last = NULL;
-    if (n->manifest.format < FORMAT_MENDING || !replica_votes(r) || !r->table || !r->table->ops->bad_rows)
+    if (!replica_votes(r) || !r->table || !r->table->ops->bad_rows)
         return NULL;
     const bool was_busy = mender_is_busy(r);
     r->table->ops->bad_rows->take(r->table, &keys, &why);
@@ -122,18 +122,16 @@ enum rgkv_err mender_check_change(struct node *n, struct replica *r, const struc
 
 /* ---- jobs ---- */
 
-bool mender_has_table(const struct node *n, const struct replica *r)
+bool mender_has_table(const struct replica *r)
 {
-    return n->manifest.format >= FORMAT_MENDING && r->desc.gid && r->files == FILES_KEPT &&
-           (replica_votes(r) || r->state == REPLICA_REFUSED);
+    return r->desc.gid && r->files == FILES_KEPT && (replica_votes(r) || r->state == REPLICA_REFUSED);
 }
 
 /* True if the mender may write to the table. A replica that has halted for a cause other than a bad row must not change
  * its files. */
 static bool may_write(const struct node *n, const struct replica *r)
 {
-    return mender_has_table(n, r) && (!r->desc.old || r->desc.alone) &&
-           (replica_uses_table(r) || r->halt.mend.is_active);
+    return mender_has_table(r) && (!r->desc.old || r->desc.alone) && (replica_uses_table(r) || r->halt.mend.is_active);
 }
 
 void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work)

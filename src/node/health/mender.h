@@ -63,7 +63,7 @@ size_t mender_lost_rows(const struct replica *r, struct lost_row **ret_rows); /*
 
 /* ---- in any state of the replica ---- */
 
-bool mender_has_table(const struct node *n, const struct replica *r); /* True if NODE_MEND may begin. */
+bool mender_has_table(const struct replica *r); /* True if NODE_MEND may begin. */
 void mender_start_job(struct node *n, const struct replica *r, struct mend_job *j, enum mend_work work);
 void mender_job_done(struct node *n, struct replica *r, enum rgkv_err err); /* Of r->mender.job. */
 void mender_reply(struct node *n, struct replica *r, const struct msg_mend *m);

@@ -28,7 +28,7 @@ void recheck_tick(struct node *n, struct replica *r)
         return;
     c->due_us = 0;
     c->is_running = true;
-    out_effect(&n->out, &(struct node_effect){.kind = NODE_RECHECK, .replica = r->id, .number = n->manifest.format});
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_RECHECK, .replica = r->id});
 }
 
 void recheck_ended(struct node *n, struct replica *r, const struct node_input *i)

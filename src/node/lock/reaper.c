@@ -1,6 +1,7 @@
 #include "node/lock/reaper.h"
 
 #include "base/mutant.h"
+#include "node/core/floor.h"
 #include "node/internal.h"
 #include "node/lock/silences.h"
 
@@ -16,7 +17,7 @@ static bool may_have_ttl(const struct replica *r)
 {
     struct raft_status raft;
     raft_status(r->raft, &raft);
-    return kv_has_ttl(r->kv) || (kv_format(r->kv) >= FORMAT_WATCHES && raft.last_index > r->applied.index);
+    return kv_has_ttl(r->kv) || raft.last_index > r->applied.index;
 }
 
 /* No time may have passed, and if it has, nobody could renew or pin a file meanwhile. */
@@ -77,7 +78,7 @@ void reaper_tick(struct node *n, struct replica *r)
     if (!replica_is_leader(r))
         return;
     catch_up(n, r);
-    if (kv_format(r->kv) < FORMAT_WATCHES)
+    if (!floor_is_reached(r))
         return;
     if (r->reaper.sessions_opened != kv_owner_sessions_opened(r->kv)) {
         r->reaper.sessions_opened = kv_owner_sessions_opened(r->kv);

@@ -63,8 +63,7 @@ static void propose(struct node *n, struct replica *r, struct bytes entry)
 /* An entry of an earlier leader that is not applied yet may end a silence. */
 static bool may_propose(const struct replica *r)
 {
-    return r->leases.n_leases && kv_format(r->kv) >= FORMAT_RECOVERY && r->leases.silences_index <= r->applied.index &&
-           leases_are_own(r);
+    return r->leases.n_leases && r->leases.silences_index <= r->applied.index && leases_are_own(r);
 }
 
 void silences_tick(struct node *n, struct replica *r)

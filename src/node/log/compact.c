@@ -134,7 +134,7 @@ static bool log_exceeds_bound(const struct node *n, const struct replica *r)
  * that returns within a day still gets the log. A restart of this node begins that day again. */
 static bool absence_needs_pass(const struct node *n, const struct replica *r)
 {
-    if (n->manifest.format < FORMAT_MENDING || !r->kv || n->now_us < r->compact.absence.since_us + LONG_ABSENCE_US)
+    if (!r->kv || n->now_us < r->compact.absence.since_us + LONG_ABSENCE_US)
         return false;
     struct table *stored = table_unresolved(r->table);
     const uint64_t space = replica_log_space(r);

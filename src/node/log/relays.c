@@ -86,7 +86,7 @@ static enum raft_chain_place place_of(const struct node *n, const struct replica
 
 void relays_tick(struct node *n, struct replica *r)
 {
-    if (!replica_is_leader(r) || (n->manifest.format < FORMAT_DATA_PATH && !MUTANT(relay_before_format)))
+    if (!replica_is_leader(r))
         return;
     note_move_source(n, r);
     const struct raft_config *c = raft_config(r->raft);

@@ -2,10 +2,7 @@
 
 #define ROOM_GAP_US 1000000u
 
-static bool is_enabled(const struct node *n, const struct replica *r)
-{
-    return r->kv && replica_is_leader(r) && n->manifest.format >= FORMAT_HEALTH;
-}
+static bool is_enabled(const struct replica *r) { return r->kv && replica_is_leader(r); }
 
 static bool majority_has_room(const struct node *n, const struct replica *r)
 {
@@ -19,7 +16,7 @@ static bool majority_has_room(const struct node *n, const struct replica *r)
 void withhold_update(struct node *n, struct replica *r)
 {
     const struct raft_config *c = raft_config(r->raft);
-    for (unsigned i = 0; is_enabled(n, r) && i < c->n; i++) {
+    for (unsigned i = 0; is_enabled(r) && i < c->n; i++) {
         const struct raft_member *m = &c->members[i];
         struct raft_peer_status peer;
         if (m->id == r->desc.member || !raft_peer_status(r->raft, m->id, &peer))
@@ -43,7 +40,7 @@ static void send_data_bytes(struct node *n, struct replica *r, uint64_t member)
 void withhold_tick(struct node *n, struct replica *r)
 {
     withhold_update(n, r);
-    if (!is_enabled(n, r) || n->now_us < r->withhold.next_us)
+    if (!is_enabled(r) || n->now_us < r->withhold.next_us)
         return;
     r->withhold.next_us = n->now_us + ROOM_GAP_US;
     const struct raft_config *c = raft_config(r->raft);
@@ -57,7 +54,7 @@ void withhold_tick(struct node *n, struct replica *r)
 void withhold_data_fits(struct node *n, struct replica *r, uint64_t member)
 {
     struct raft_peer_status peer;
-    if (!is_enabled(n, r) || !raft_peer_status(r->raft, member, &peer) || peer.snapshotting)
+    if (!is_enabled(r) || !raft_peer_status(r->raft, member, &peer) || peer.snapshotting)
         return;
     /* A member with a full table may have more free space than the lowest threshold, and is then not paused. It gets
      * the snapshot too. */

@@ -1,6 +1,5 @@
 /* Every raft message says whether its sender avoids leading, and leadership only goes to a member that does not. So it
- * cannot circle among such nodes, and one of them keeps it while no other member can lead. The messages say so since
- * FORMAT_REPORTS; before that the option only delays the node's campaigns.
+ * cannot circle among such nodes, and one of them keeps it while no other member can lead.
  *
  * A transfer stops writes until it succeeds or times out. Therefore the successor must first show that it applies new
  * entries promptly, and attempts get rarer if leadership stays or comes back. */
@@ -58,7 +57,7 @@ static bool backs_off(const struct node *n, struct avoid_leading *a)
 void avoid_leading_tick(struct node *n, struct replica *r)
 {
     struct avoid_leading *a = &r->avoid_leading;
-    if (!n->options.avoid_leading || n->manifest.format < FORMAT_REPORTS || !replica_is_leader(r) || backs_off(n, a)) {
+    if (!n->options.avoid_leading || !replica_is_leader(r) || backs_off(n, a)) {
         a->round_index = 0;
         return;
     }

@@ -39,7 +39,7 @@ static bool wish_of(const struct node *n, const struct replica *r, struct wish *
         *ret_w = (struct wish){v->version, g->n, g->members};
     else
         return false;
-    ret_w->one_vote_per_machine = v->format >= FORMAT_HEALTH && !MUTANT(successor_votes_beside);
+    ret_w->one_vote_per_machine = !MUTANT(successor_votes_beside);
     return ret_w->n > 0;
 }
 

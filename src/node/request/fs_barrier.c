@@ -60,14 +60,9 @@ static enum rgkv_err propose(struct node *n, struct replica *r, struct kv_comman
 
 /* ---- taking ---- */
 
-static bool has_format(const struct replica *r, const struct msg_fs_snapshot *q)
-{
-    return kv_format(r->kv) >= (q->cover ? FORMAT_ROLLBACK : FORMAT_SNAPSHOTS);
-}
-
 static enum rgkv_err check_ready(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
 {
-    if (!replica_leads(n, r) || !has_format(r, q))
+    if (!replica_leads(n, r))
         return RGKV_MOVING;
     enum rgkv_err err = leadership_room(n, r);
     if (err)
@@ -110,7 +105,7 @@ static void begin(struct node *n, struct replica *r, const struct msg_fs_snapsho
     b->proposed_us = n->now_us;
     b->pause_us = q->pause_us;
     const struct kv_command barrier = {.kind = KV_BARRIER, .fs_snapshot = q->id, .cover = q->cover, .shard = q->shard};
-    bool logged = has_format(r, q) && !propose(n, r, barrier, &b->index);
+    bool logged = !propose(n, r, barrier, &b->index);
     b->state = logged ? BARRIER_LOGGING : BARRIER_FAILED;
     txns_hold_commits(&r->txns, 0);
 }
@@ -227,8 +222,7 @@ static void sync_snapshots(struct node *n, struct replica *r, uint64_t conn, con
         if (drops_left && !propose(n, r, drop, &r->fs_barrier.drop_index))
             drops_left--;
     }
-    if (kv_format(r->kv) >= FORMAT_ROLLBACK)
-        add_shard_notes(n, r, &a);
+    add_shard_notes(n, r, &a);
     reply(n, conn, m->id, &a);
     mem_free(usage);
 }

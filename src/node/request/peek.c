@@ -13,9 +13,7 @@ bool peek_replica(struct node *n, uint64_t gid, uint32_t shard, struct peek_grou
     raft_status(r->raft, &raft);
     if (shard < kv_nshards(r->kv))
         kv_shard_status(r->kv, shard, &status);
-    *ret_g = (struct peek_group){.format = kv_format(r->kv),
-                                 .cluster_format = n->view.format,
-                                 .nshards = kv_nshards(r->kv),
+    *ret_g = (struct peek_group){.nshards = kv_nshards(r->kv),
                                  .term = raft.term,
                                  .last_index = raft.last_index,
                                  .applied = r->applied.index,
@@ -55,13 +53,13 @@ uint64_t peek_nameless_bytes(struct node *n, uint64_t gid, uint64_t dir)
     return r ? kv_nameless_bytes(r->kv, dir) : 0;
 }
 
-uint64_t peek_key_list(struct node *n, uint32_t format)
+uint64_t peek_key_list(struct node *n)
 {
     struct kv_request q = {.op = KV_STAT, .key = bytes_str(KEY_LIST_FILE)};
     struct kv_attr a;
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct replica *r = node_kv_leader(n, n->replicas[i]->desc.gid);
-        if (!r || kv_format(r->kv) < format)
+        if (!r)
             continue;
         q.shard = kv_key_shard(q.key, kv_nshards(r->kv));
         if (!peek_stat(n, r->desc.gid, &q, &a))

@@ -6,8 +6,7 @@
 #include "node/node.h"
 
 struct peek_group {
-    uint32_t format, nshards;
-    uint32_t cluster_format; /* The cluster's format, which the group adopts soon. */
+    uint32_t nshards;
     uint64_t term;
     uint64_t last_index, applied; /* The next proposal gets last_index + 1. */
     bool serves;                  /* The group serves the shard. Otherwise it refuses changes. */
@@ -25,8 +24,8 @@ MUST_USE enum rgkv_err peek_stat(struct node *n, uint64_t gid, const struct kv_r
 bool peek_has_counter(struct node *n, uint64_t gid, uint64_t dir);
 uint64_t peek_nameless_bytes(struct node *n, uint64_t gid, uint64_t dir); /* kv_nameless_bytes, or 0. */
 
-/* Returns the version of the list of keys. Returns 0 if there is no list, if this node does not lead the list's group,
- * or if that group's format is older than `format`. */
-uint64_t peek_key_list(struct node *n, uint32_t format);
+/* Returns the version of the list of keys. Returns 0 if there is no list, or if this node does not lead the list's
+ * group. */
+uint64_t peek_key_list(struct node *n);
 
 #endif

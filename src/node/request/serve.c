@@ -41,8 +41,6 @@ static enum rgkv_err propose_checked(struct node *n, struct replica *r, uint64_t
     if (err)
         return space_refuse(n, r, conn, request_id, q, err);
     struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r), .request = *q};
-    if (kv_format(r->kv) < FORMAT_DIR_PREFIXES)
-        c.request.flags &= ~(uint32_t)KV_HERE; /* release 0.1.0 does not know it, and follows nothing */
     if (MUTANT(answer_uncommitted))
         serve_kv_reply(n, conn, request_id, &(struct kv_reply){0});
     err = replica_propose(n, r, kv_command_encode(&c), conn, request_id);
@@ -71,8 +69,6 @@ static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint
 static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
     const struct kv_request *q = &m->kv_request.request;
-    if ((kv_op_is_lock(q->op) || kv_op_does(q->op, KV_DOES_RENEW)) && kv_format(r->kv) < kv_op_info(q->op)->format)
-        return RGKV_MOVING; /* The machine, which checks the format of other reads, never sees these. */
     if (q->op == KV_TIME && q->data.len)
         return returning_serve(n, r, conn, m->id, q);
     if (q->op == KV_CACHE_RENEW)

@@ -140,7 +140,7 @@ enum rgkv_err space_refuse(struct node *n, struct replica *r, uint64_t conn, uin
                            const struct kv_request *q, enum rgkv_err err)
 {
     uint64_t bytes = q->op == KV_VOLUME_BATCH ? r->volume_space.growth.added_bytes : 0;
-    if (err != RGKV_NO_SPACE || kv_format(r->kv) < FORMAT_HEALTH)
+    if (err != RGKV_NO_SPACE)
         return err;
     if (!evictions_note_refusal(n, r, q, bytes) && !returning_is_expected(n, r, bytes))
         return err;

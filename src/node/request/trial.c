@@ -37,15 +37,15 @@ static void begin(struct node *n, struct replica *r, struct read_wait *read, con
 static bool runs_for(const struct replica *r, const struct pending *read) { return r->trial.read == read; }
 
 /* KV_LOCK_LIST and KV_DAMAGE_LIST also read the leader's memory, so no other member can try them. */
-static bool can_be_tried(const struct node *n, const struct kv_request *q)
+static bool can_be_tried(const struct kv_request *q)
 {
-    return n->manifest.format >= FORMAT_HEALTH && kv_op_reads(q->op) && !kv_op_does(q->op, KV_DOES_RENEW) &&
-           q->op != KV_LOCK_LIST && q->op != KV_DAMAGE_LIST && q->op != KV_WATCH_POLL;
+    return kv_op_reads(q->op) && !kv_op_does(q->op, KV_DOES_RENEW) && q->op != KV_LOCK_LIST &&
+           q->op != KV_DAMAGE_LIST && q->op != KV_WATCH_POLL;
 }
 
 void trial_read_is_slow(struct node *n, struct replica *r, struct read_wait *read, const struct kv_request *q)
 {
-    if (!r->trial.read && n->now_us >= r->trial.next_us && can_be_tried(n, q))
+    if (!r->trial.read && n->now_us >= r->trial.next_us && can_be_tried(q))
         begin(n, r, read, q);
 }
 
@@ -71,7 +71,7 @@ enum rgkv_err trial_read_failed(struct node *n, struct replica *r, struct read_w
                                 enum rgkv_err err)
 {
     struct trial *t = &r->trial;
-    if (!can_be_tried(n, q) || (t->read && t->failed && !runs_for(r, &read->pending)))
+    if (!can_be_tried(q) || (t->read && t->failed && !runs_for(r, &read->pending)))
         return RGKV_IO;
     if (!runs_for(r, &read->pending))
         begin(n, r, read, q); /* This ends the trial of a slow read, which might hang. */
@@ -181,7 +181,7 @@ void trial_request(struct node *n, struct replica *r, uint64_t conn, const struc
     if (r->state == REPLICA_LOG_ONLY)
         node_reply(n, conn, 0, &(struct msg){.kind = MSG_TRIAL_REPLY, .trial_reply = {back, m->id, RGKV_DAMAGED}});
     if (r->state != REPLICA_RUNNING || !r->kv || reads_count(&r->reads) >= TRIED_READS_MAX ||
-        kv_request_check(&m->request, kv_nshards(r->kv)) || !can_be_tried(n, &m->request))
+        kv_request_check(&m->request, kv_nshards(r->kv)) || !can_be_tried(&m->request))
         return;
     struct tried_read *t = pending_add(n, r, &r->reads.confirmed, &tried_kind, conn, 0);
     t->wait.index = m->index;

@@ -18,13 +18,13 @@ static struct msg_disk own_disk(const struct node *n, const struct replica *r)
     struct msg_disk d = {r->pipeline.disk_full ? 0 : n->disk_total ? n->disk_free : UINT64_MAX, n->disk_total};
     for (unsigned i = 0; i < n->n_replicas; i++)
         d.volumes += n->replicas[i]->kv ? kv_lock_counts(n->replicas[i]->kv).volumes : 0;
-    d.returning_bytes = n->manifest.format >= FORMAT_SURVEY ? n->returning.expected_bytes : 0;
+    d.returning_bytes = n->returning.expected_bytes;
     return r->save.table_full ? without_reserve(d) : d;
 }
 
 struct msg_disk member_disks_report(const struct node *n, const struct replica *r)
 {
-    bool is_wanted = r->desc.gid && n->manifest.format >= FORMAT_RESERVES && !replica_is_leader(r);
+    bool is_wanted = r->desc.gid && !replica_is_leader(r);
     return is_wanted && n->disk_total ? own_disk(n, r) : (struct msg_disk){0};
 }
 

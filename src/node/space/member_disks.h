@@ -9,7 +9,7 @@ struct member_disks {
     struct member_disk {
         uint64_t member;
         struct msg_disk disk;
-        bool full;     /* Older releases report only this. */
+        bool full;     /* The member refuses writes that need space. */
     } at[MEMBERS_MAX]; /* Indexed like the members of the raft configuration. */
 };
 

@@ -20,7 +20,7 @@ static unsigned jobs_in_flight(const struct node *n)
 void table_sizes_tick(struct node *n, struct replica *r)
 {
     struct table_sizes *s = &r->table_sizes;
-    if (!r->desc.gid || !replica_uses_table(r) || n->view.format < FORMAT_GROWTH || n->stopping)
+    if (!r->desc.gid || !replica_uses_table(r) || !n->view.version || n->stopping)
         return;
     s->is_stale |= !r->kv || r->applied.index != s->applied || r->compact.flushing;
     if (s->is_measuring || n->now_us < (s->is_stale ? s->next_us : s->idle_next_us) || jobs_in_flight(n) >= JOBS_MAX)

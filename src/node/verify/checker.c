@@ -30,7 +30,7 @@ void checker_begin(struct node *n, struct checker *c, const struct ctrl_view *v,
     }
     next.check.id = prng_next(&n->prng) | 1;
     next.check.count = check.from.len ? 1 : check.count;
-    next.check.budget = v->format >= FORMAT_MENDING ? pace_budget(&next.pace, check.rate, n->now_us) : 0;
+    next.check.budget = pace_budget(&next.pace, check.rate, n->now_us);
     *c = next;
 }
 
@@ -124,7 +124,7 @@ uint64_t checker_bytes_done(const struct checker *c)
 
 bool checker_take_reply(const struct node *n, struct checker *c, const struct msg_verify_reply *m)
 {
-    if (!c->check.id || m->id != c->check.id || (m->reading.range.is_set && !c->check.budget))
+    if (!c->check.id || m->id != c->check.id)
         return false;
     for (unsigned i = 0; i < c->readings.n; i++) {
         struct verify_reading *known = &c->readings.of[i];

@@ -175,14 +175,14 @@ static void charge_row(struct digest *d, struct bytes key, struct bytes stored, 
     d->disk_bytes += late ? 0 : whole_bytes + stored_bytes;
 }
 
-/* d->next is the row's key, and moves just behind that key. Without a budget, the rows do not show their extents. */
+/* d->next is the row's key, and moves just behind that key. */
 static void take_row(struct step *s, struct bytes key, struct bytes stored)
 {
     struct digest *d = s->d;
     uint8_t room[ROW_FINGERPRINT_BYTES];
     bool late = is_late(d, key, stored);
-    bool has_extent = d->check.budget ? extent_decode(key, stored, &(struct extent){0}) : extent_key_fits(key);
-    hash_row(d, key, d->check.budget ? row_fingerprint(key, stored, room) : stored);
+    bool has_extent = extent_decode(key, stored, &(struct extent){0});
+    hash_row(d, key, row_fingerprint(key, stored, room));
     charge_row(d, key, stored, late);
     if (has_extent && late)
         scrub_extents(s);
@@ -230,7 +230,7 @@ static void finish_shard(struct step *s)
 
 static bool ends_before(const struct digest *d, struct bytes key)
 {
-    return d->check.budget && d->bytes >= d->check.budget && key.len > SHARD_KEY_BYTES &&
+    return d->bytes >= d->check.budget && key.len > SHARD_KEY_BYTES &&
            key.len <= SHARD_KEY_BYTES + CURSOR_KEY_BYTES_MAX;
 }
 
@@ -276,7 +276,7 @@ static void read_shard(struct step *s)
     enum rgkv_err err = more ? RGKV_OK : s->table->ops->iter_error(i);
     s->table->ops->iter_free(i);
     scrub_extents(s);
-    if (err == RGKV_DAMAGED && d->check.budget) {
+    if (err == RGKV_DAMAGED) {
         skip_damage(s, rowkey_bytes(&end));
         more = bytes_cmp(buf_bytes(&d->next), rowkey_bytes(&end)) < 0;
     } else if (err) {
@@ -347,12 +347,8 @@ bool digest_needs_fresh_files(const struct digest *d)
 
 enum rgkv_err digest_step(struct digest *d, const struct digest_disk *disk, struct buf *why)
 {
-    struct step s = {d, disk, d->table, d->snapshot, d->bytes + d->step_bytes, .why = why};
+    struct step s = {d, disk, table_unresolved(d->table), d->plain_snapshot, d->bytes + d->step_bytes, .why = why};
     ASSERT(d->stage != DIGEST_ENDED && d->check.count && d->check.count <= VERIFY_SHARDS_MAX && d->step_bytes);
-    if (d->check.budget) {
-        s.table = table_unresolved(d->table);
-        s.snapshot = d->plain_snapshot;
-    }
     if (d->of_controller)
         read_controller(&s);
     else if (d->stage == DIGEST_ROWS)

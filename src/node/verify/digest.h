@@ -1,7 +1,7 @@
 /* The digests of a check in a snapshot of a table (ctrl/verify/verify.h). The outside computes them in steps, on a
  * thread of its pool (NODE_DIGEST). The node touches the struct only between steps.
  *
- * With a budget, the digests cover fingerprints (P129), and the range ends at the first row behind the budget. Rows
+ * The digests cover fingerprints (P129), and the range ends at the first row behind the budget. Rows
  * count with their whole length, so equal members find the same end, however they store the rows. */
 #ifndef RGKV_NODE_DIGEST_H
 #define RGKV_NODE_DIGEST_H

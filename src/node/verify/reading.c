@@ -17,7 +17,7 @@ static void reply(struct node *n, const struct replica *r)
     struct msg m = {.kind = MSG_VERIFY_REPLY, .verify_reply = {.id = g->request.id, .member = r->desc.member}};
     if (g->id == g->request.id)
         m.verify_reply.reading = g->result;
-    m.verify_reply.reading.range.is_set = g->request.budget != 0;
+    m.verify_reply.reading.range.is_set = true;
     m.verify_reply.reading.range.is_short = is_short(n, r);
     if (g->conn)
         node_reply(n, g->conn, 0, &m);
@@ -39,16 +39,13 @@ static void end(struct reading *g, enum reading_state state)
 
 /* ---- the entry ---- */
 
-/* Returns NULL if the group's format has no such entry. */
 static struct blob *entry_for(const struct node *n, const struct replica *r, uint64_t id)
 {
     uint64_t time_us = replica_time_us(n, r);
-    if (r->kv && kv_format(r->kv) >= FORMAT_SNAPSHOTS)
+    if (r->kv)
         return kv_command_encode(&(struct kv_command){.kind = KV_VERIFY, .time_us = time_us, .check_id = id});
-    if (r->ctrl && ctrl_view(r->ctrl)->format >= FORMAT_HEALTH)
-        return ctrl_command_encode(
-            &(struct ctrl_command){.op = CTRL_REPAIR, .time_us = time_us, .repair = {REPAIR_CHECK, .check_id = id}});
-    return NULL;
+    return ctrl_command_encode(
+        &(struct ctrl_command){.op = CTRL_REPAIR, .time_us = time_us, .repair = {REPAIR_CHECK, .check_id = id}});
 }
 
 static void propose(struct node *n, struct replica *r)
@@ -57,8 +54,7 @@ static void propose(struct node *n, struct replica *r)
     uint64_t id = g->request.id;
     if (g->id == id || (g->proposed_id == id && g->proposed_term == r->role_term))
         return;
-    struct blob *entry = entry_for(n, r, id);
-    if (!entry || replica_propose(n, r, entry, 0, 0))
+    if (replica_propose(n, r, entry_for(n, r, id), 0, 0))
         return;
     g->proposed_id = id;
     g->proposed_term = r->role_term;
@@ -218,7 +214,7 @@ static bool abandons_counters(struct node *n, const struct replica *r)
     return true;
 }
 
-/* A check with a budget goes on after damage, to find further damage and the end of its range. */
+/* A check goes on after damage, to find further damage and the end of its range. */
 static void account(struct node *n, struct replica *r, const struct node_input *i)
 {
     struct reading *g = &r->reading;
@@ -228,7 +224,7 @@ static void account(struct node *n, struct replica *r, const struct node_input *
     if (i->err)
         node_event(n, "group %" PRIu64 ": verification of member %" PRIu64 " %s: %s", r->desc.gid, r->desc.member,
                    is_damage ? "found damage" : "was interrupted", i->why);
-    if (i->err && (!is_damage || !g->digest->check.budget)) {
+    if (i->err && !is_damage) {
         end(g, READING_INTERRUPTED);
         reply(n, r);
     } else if (g->digest->stage == DIGEST_ENDED || abandons_counters(n, r)) {

@@ -49,7 +49,7 @@ static void save_audit(struct node *n, struct replica *r)
 /* An audit is saved only while a check remains, so the order of a new leader still rests on a fresh check. */
 static void save_audit_if_due(struct node *n, struct replica *r)
 {
-    if (ctrl_view(r->ctrl)->format >= FORMAT_MENDING && n->now_us >= r->repairer.save_us && !MUTANT(audit_not_saved))
+    if (n->now_us >= r->repairer.save_us && !MUTANT(audit_not_saved))
         save_audit(n, r);
 }
 
@@ -267,8 +267,7 @@ static void run_round(struct node *n, struct replica *r)
 
 static bool may_decide(const struct node *n, const struct replica *r)
 {
-    return replica_leads(n, r) && replica_serves(n, r) && ctrl_view(r->ctrl)->format >= FORMAT_HEALTH &&
-           r->applied.index >= r->repairer.proposed_index;
+    return replica_leads(n, r) && replica_serves(n, r) && r->applied.index >= r->repairer.proposed_index;
 }
 
 void repairer_tick(struct node *n, struct replica *r)

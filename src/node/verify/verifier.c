@@ -222,8 +222,7 @@ static void pause_checks(struct replica *r)
 void verifier_tick(struct node *n, struct replica *r)
 {
     struct verifier *v = &r->verifier;
-    if (!r->plan || !replica_leads(n, r) || !replica_serves(n, r) || ctrl_view(r->ctrl)->format < FORMAT_SNAPSHOTS ||
-        r->applied.index < v->proposed_index)
+    if (!r->plan || !replica_leads(n, r) || !replica_serves(n, r) || r->applied.index < v->proposed_index)
         return;
     const struct verify_record *record = ctrl_verification(r->ctrl);
     bool checks = record->running && !repairer_audits(&r->repairer);

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "base/disk_marks.h"
-#include "base/format.h"
 #include "base/mutant.h"
 #include "base/prng.h"
 
@@ -28,7 +27,6 @@ struct wal_spares {
     unsigned n_files, n_arriving;       /* An arriving file is being renamed, and has its place reserved. */
     uint64_t held_bytes;                /* Files, arriving files, and the slack of all logs. */
     uint64_t last_number, reuses;
-    uint32_t format;
     bool has_room;
     bool was_used; /* A file was kept or taken since the last sweep. */
     uint64_t used_us, not_before_us;
@@ -53,13 +51,6 @@ void wal_spares_free(struct wal_spares *s)
     pthread_mutex_destroy(&s->lock);
     mem_free(s->dir);
     mem_free(s);
-}
-
-void wal_spares_set_format(struct wal_spares *s, uint32_t manifest_format)
-{
-    pthread_mutex_lock(&s->lock);
-    s->format = manifest_format;
-    pthread_mutex_unlock(&s->lock);
 }
 
 static void path_of(const struct wal_spares *s, const struct spare_file *f, char path[static VFS_PATH_BYTES])
@@ -159,8 +150,7 @@ static bool is_reusable(struct vfs *v, const char *path, uint64_t *ret_bytes)
 static bool begin_arrival(struct wal_spares *s, struct spare_file *f)
 {
     pthread_mutex_lock(&s->lock);
-    bool is_wanted = (s->format >= FORMAT_DATA_PATH || MUTANT(wal_spare_early)) && s->has_room &&
-                     s->n_files + s->n_arriving < FILES_MAX && s->held_bytes + f->bytes <= s->bytes_max;
+    bool is_wanted = s->has_room && s->n_files + s->n_arriving < FILES_MAX && s->held_bytes + f->bytes <= s->bytes_max;
     if (is_wanted) {
         s->n_arriving++;
         s->held_bytes += f->bytes;

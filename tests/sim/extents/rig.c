@@ -1,6 +1,5 @@
 #include "tests/sim/extents/rig.h"
 
-#include "base/format.h"
 #include "store/table_mem.h"
 #include "store/wal/spares.h"
 
@@ -13,7 +12,6 @@ enum rgkv_err rig_open(struct extent_rig *r, struct wal_recovered *ret_recovered
     vfs_path(links, r->dir, "links");
     vfs_path(spares, r->dir, "spares");
     r->spares = wal_spares_new(r->vfs, spares, r->segment_bytes, ++r->starts);
-    wal_spares_set_format(r->spares, FORMAT_EXTENTS);
     wal_spares_sweep(r->spares, 1, AMPLE_BYTES, AMPLE_BYTES);
     r->places = wal_places_new(log, r->sizes.row_bytes_min);
     r->shared = extents_shared_new(r->cache_bytes);

@@ -189,20 +189,6 @@ static void P151_a_late_list_from_before_its_sender_obeyed_a_mark_is_ignored(voi
     stop(&w);
 }
 
-static void P34_only_the_last_node_raises_an_older_format(void **state)
-{
-    struct manifest *m = mem_zalloc(sizeof(*m));
-    m->format = FORMAT_WATCHES;
-    m->n_epochs = 3;
-    m->epochs[0].boot = m->epochs[2].boot = 1;
-    assert_false(recovery_choose_format(m));
-    assert_int_equal(m->format, FORMAT_WATCHES);
-    m->epochs[2].boot = 0;
-    assert_true(recovery_choose_format(m));
-    assert_int_equal(m->format, FORMAT_RECOVERY);
-    mem_free(m);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,7 +201,6 @@ int main(void)
         cmocka_unit_test(P34_a_member_does_not_go_on_alone_while_another_one_is_left),
         cmocka_unit_test(P151_a_node_that_was_given_up_is_obeyed_only_for_a_mark_that_is_not_earlier),
         cmocka_unit_test(P151_a_late_list_from_before_its_sender_obeyed_a_mark_is_ignored),
-        cmocka_unit_test(P34_only_the_last_node_raises_an_older_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,11 +51,11 @@ static void mark(struct table *t, uint64_t next, const char *cursor)
     buf_release(&m.cursor);
 }
 
-/* Reads the rows of a listed range. With `digests` their digest takes the place of the listed one. */
-static void read_listed(struct table *leader, size_t bytes_max, bool digests, struct range *g)
+/* Reads the rows of a listed range. */
+static void read_listed(struct table *leader, size_t bytes_max, struct range *g)
 {
     struct range read = {0};
-    struct range_job j = {RANGE_READ, leader, &read, .seeks = true, .digests = digests, .bytes_max = bytes_max};
+    struct range_job j = {RANGE_READ, leader, &read, .seeks = true, .bytes_max = bytes_max};
     j.iter = table_iter(leader, NULL, BYTES_EMPTY, BYTES_EMPTY);
     buf_set(&read.from, buf_bytes(&g->from));
     assert_int_equal(range_job_run(&j), RGKV_OK);
@@ -65,19 +65,18 @@ static void read_listed(struct table *leader, size_t bytes_max, bool digests, st
     leader->ops->iter_free(j.iter);
 }
 
-static unsigned compare_and_replace(const struct range_job *list, struct table *member, enum range_work comparison)
+static unsigned compare_and_replace(const struct range_job *list, struct table *member)
 {
-    struct range_job compare = {comparison, member, .n_batch = list->n_batch, .bytes_max = SNAPSHOT_CHUNK_BYTES};
+    struct range_job compare = {RANGE_COMPARE_LIST, member, .n_batch = list->n_batch,
+                                .bytes_max = SNAPSHOT_CHUNK_BYTES};
     struct range_job replace = {RANGE_REPLACE, member};
     memcpy(compare.batch, list->batch, sizeof(compare.batch));
-    for (unsigned i = 0; comparison == RANGE_COMPARE && i < list->n_batch; i++)
-        read_listed(list->table, list->bytes_max, true, list->batch[i]);
     assert_int_equal(range_job_run(&compare), RGKV_OK);
     assert_int_equal(compare.n_batch, list->n_batch);
     for (unsigned i = 0; i < list->n_batch; i++) {
         if (list->batch[i]->agrees)
             continue;
-        read_listed(list->table, list->bytes_max, false, list->batch[i]);
+        read_listed(list->table, list->bytes_max, list->batch[i]);
         replace.batch[replace.n_batch++] = list->batch[i];
     }
     assert_int_equal(range_job_run(&replace), RGKV_OK);
@@ -85,7 +84,7 @@ static unsigned compare_and_replace(const struct range_job *list, struct table *
 }
 
 /* Returns the number of ranges that differed. */
-static unsigned run_pass(struct table *leader, struct table *member, size_t bytes_max, enum range_work comparison)
+static unsigned run_pass(struct table *leader, struct table *member, size_t bytes_max)
 {
     struct table_snapshot *snapshot = table_snapshot(leader);
     struct range ranges[RANGE_BATCH_MAX] = {0};
@@ -96,7 +95,7 @@ static unsigned run_pass(struct table *leader, struct table *member, size_t byte
         for (list.n_batch = 0; list.n_batch < RANGE_BATCH_MAX; list.n_batch++)
             list.batch[list.n_batch] = &ranges[list.n_batch];
         assert_int_equal(range_job_run(&list), RGKV_OK);
-        differed += compare_and_replace(&list, member, comparison);
+        differed += compare_and_replace(&list, member);
         struct buf cursor = {0};
         buf_set(&cursor, buf_bytes(&ranges[list.n_batch - 1].to));
         for (unsigned i = 0; i < list.n_batch; i++)
@@ -117,12 +116,11 @@ static void a_pass_copies_all_rows_but_the_local_ones(void **state)
         struct table *leader = round ? random_table(&p) : table_mem_new(), *member = random_table(&p);
         struct buf wanted = {0}, got = {0};
         size_t bytes_max = prng_between(&p, 1, 5000);
-        enum range_work comparison = round % 2 ? RANGE_COMPARE : RANGE_COMPARE_LIST;
         put(leader, APPLIED, "the leader's");
         put(member, APPLIED, "the member's");
         mark(member, 0, "");
-        assert_true(run_pass(leader, member, bytes_max, comparison) > 0);
-        assert_int_equal(run_pass(leader, member, bytes_max + 100, comparison), 0);
+        assert_true(run_pass(leader, member, bytes_max) > 0);
+        assert_int_equal(run_pass(leader, member, bytes_max + 100), 0);
         put(leader, APPLIED, "the member's");
         mark(leader, 0, "");
         dump(leader, &wanted);
@@ -188,21 +186,19 @@ static void copies_close_unread(struct copies *c)
 static void a_row_is_deleted_without_a_read_of_its_extent(void **state)
 {
     struct table *leader = table_mem_new();
-    for (enum range_work comparison = RANGE_COMPARE_LIST; comparison <= RANGE_COMPARE; comparison++) {
-        struct copies c = copies_open();
-        mark(c.referring, 0, "");
-        assert_int_equal(run_pass(leader, c.referring, 1000, comparison), 1);
-        assert_int_equal(run_pass(leader, c.referring, 1000, comparison), 0);
-        copies_close_unread(&c);
-    }
+    struct copies c = copies_open();
+    mark(c.referring, 0, "");
+    assert_int_equal(run_pass(leader, c.referring, 1000), 1);
+    assert_int_equal(run_pass(leader, c.referring, 1000), 0);
+    copies_close_unread(&c);
     table_free(leader);
 }
 
 static void references_agree_with_whole_rows_without_a_read(void **state)
 {
     struct copies c = copies_open();
-    assert_int_equal(run_pass(c.whole, c.referring, 300, RANGE_COMPARE_LIST), 0);
-    assert_int_equal(run_pass(c.referring, c.whole, 300, RANGE_COMPARE_LIST), 0);
+    assert_int_equal(run_pass(c.whole, c.referring, 300), 0);
+    assert_int_equal(run_pass(c.referring, c.whole, 300), 0);
     copies_close_unread(&c);
 }
 
@@ -212,8 +208,8 @@ static void only_the_row_with_another_checksum_is_written(void **state)
     struct copies c = copies_open();
     unsigned references = 0;
     put_data_row(c.whole, DATA_ROWS / 2, bytes_str(OTHER_ROW));
-    assert_int_equal(run_pass(c.whole, c.referring, 300, RANGE_COMPARE_LIST), 1);
-    assert_int_equal(run_pass(c.whole, c.referring, 300, RANGE_COMPARE_LIST), 0);
+    assert_int_equal(run_pass(c.whole, c.referring, 300), 1);
+    assert_int_equal(run_pass(c.whole, c.referring, 300), 0);
     const struct table_ops *ops = c.options.inner->ops;
     struct table_iter *i = range_stored_iter(c.referring, NULL, BYTES_EMPTY, BYTES_EMPTY);
     while (ops->iter_next(i))

@@ -173,24 +173,6 @@ static void a_full_member_above_the_lowest_mark_gets_a_snapshot_unless_it_is_nee
     }
 }
 
-/* No member completes a handover here. The old format pauses for 30 s after an attempt, and the new one for 5 s. */
-static void a_full_leader_hands_over_again_soon_after_an_upgrade(void **state)
-{
-    stop(&node);
-    start_in_format(FORMAT_BOOT_EPOCHS - 1);
-    lead_after(&node, TERM - 1);
-    beat(1000000, AMPLE_BYTES, true);
-    own_disk_has(MIB);
-    beat(1000000, AMPLE_BYTES, true);
-    assert_true(handovers > 0);
-    handovers = 0;
-    beat(10000000, AMPLE_BYTES, true);
-    assert_int_equal(handovers, 0);
-    view_learn_format(node.n, FORMAT_NEWEST);
-    beat(6000000, AMPLE_BYTES, true);
-    assert_true(handovers > 0);
-}
-
 /* ---- the follower, whose files take 200 MiB ---- */
 
 static void leader_has(uint64_t data_bytes, uint64_t us)
@@ -559,7 +541,6 @@ int main(void)
         TEST(a_member_that_has_room_again_gets_entries),
         TEST(a_member_whose_disk_fits_the_data_gets_a_snapshot),
         TEST(a_full_member_above_the_lowest_mark_gets_a_snapshot_unless_it_is_needed),
-        TEST(a_full_leader_hands_over_again_soon_after_an_upgrade),
         TEST(a_follower_wants_a_snapshot_once_the_data_fits),
         TEST(P126_a_follower_needs_the_room_of_a_new_copy),
         TEST(a_marked_follower_wants_its_next_pass),

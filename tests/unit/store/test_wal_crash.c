@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "base/format.h"
 #include "store/wal/spares.h"
 #include "tests/sim/vfs_mem.h"
 #include "tests/unit/wal_model.h"
@@ -39,7 +38,6 @@ static void renew_spares(struct run *r)
 {
     end_spares(r);
     r->options.spares = wal_spares_new(r->vfs, WAL_SPARES_NAME, REUSED_SEGMENT_BYTES, prng_next(&r->prng));
-    wal_spares_set_format(r->options.spares, FORMAT_DATA_PATH);
     wal_spares_sweep(r->options.spares, 0, 1ull << 40, 1ull << 40);
 }
 

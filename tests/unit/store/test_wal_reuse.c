@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/disk_marks.h"
-#include "base/format.h"
 #include "store/wal/internal.h"
 
 #define SEGMENT_BYTES ((uint64_t)128 << 10)
@@ -27,7 +26,6 @@ static int set_up_spares(void **state)
     vfs_mem_preallocate_grows(w->vfs, true);
     w->options.segment_bytes = SEGMENT_BYTES;
     w->options.spares = wal_spares_new(w->vfs, WAL_SPARES_NAME, SEGMENT_BYTES, 1);
-    wal_spares_set_format(w->options.spares, FORMAT_DATA_PATH);
     sweep(w, 0);
     reopen(w);
     return 0;
@@ -345,16 +343,6 @@ static void nothing_is_kept_for_a_while_after_a_write_found_no_space(void **stat
     begin_reuse(w);
 }
 
-static void an_older_format_keeps_nothing_and_writes_version_1(void **state)
-{
-    struct world *w = *state;
-    wal_spares_set_format(w->options.spares, FORMAT_DATA_PATH - 1);
-    assert_nothing_is_kept(w);
-    struct buf file = read_segment(w, last(w).number);
-    assert_int_equal(le_read(file.data + 8, 4), 1);
-    buf_release(&file);
-}
-
 static bool cannot_overwrite(struct vfs_file *f) { return false; }
 
 static void a_file_that_cannot_be_overwritten_is_deleted(void **state)
@@ -412,7 +400,6 @@ int main(void)
         TEST(a_short_disk_gets_all_back_and_the_log_keeps_its_reserve),
         TEST(idle_logs_give_all_back),
         TEST(nothing_is_kept_for_a_while_after_a_write_found_no_space),
-        TEST(an_older_format_keeps_nothing_and_writes_version_1),
         TEST(a_file_that_cannot_be_overwritten_is_deleted),
         TEST(the_log_survives_the_deletion_of_its_spares),
         TEST(no_space_in_a_reused_file_leaves_the_log_usable),
