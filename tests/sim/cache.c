@@ -14,6 +14,7 @@
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/prehistory.h"
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/usage.h"
 #include "tests/sim/volumes/volumes.h"
@@ -132,7 +133,7 @@ static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
         return true;
     if (q->op == KV_TXN || q->op == KV_TXN_STEP)
         return txn_makes_directory(k, q);
-    return (q->op == KV_RENAME || q->op == KV_EXCHANGE) && kv_format(k) < FORMAT_DIR_PREFIXES;
+    return kv_format(k) < FORMAT_FLOOR; /* Only a prehistory has such requests. */
 }
 
 /* A directory must not be renamed into itself, so the loop follows the target's ancestors. */
@@ -358,6 +359,8 @@ enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struc
 {
     size_t before = cold->len;
     loop.prefetch_failed = false;
+    if (loop.sim)
+        truth_check_read(loop.sim, k);
     enum rgkv_err err = __real_kv_read_now(k, q, out, ret_r, cold);
     probe_ended(k, bytes_from(buf_bytes(cold), before));
     return err;
@@ -378,6 +381,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     bool is_audited = c->kind == KV_REQUEST && loop.sim && loop.sim->credentials;
     struct sickness_scope of_node = sickness_enter((struct sickness_scope){.reader = READER_CHECK});
     loop.excepted = true;
+    if (loop.sim)
+        truth_check_kv_command(loop.sim, k, c);
     if (is_audited)
         credentials_before_apply(loop.sim, k, &c->request);
     loop.command = c;
@@ -404,8 +409,10 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
         watches_applied(loop.sim, k, c);
     if (!err && loop.sim && loop.sim->volumes)
         volumes_applied(loop.sim, k, c);
-    if (!err && loop.sim)
+    if (!err && loop.sim) {
         usage_applied(loop.sim, k, c);
+        prehistory_applied(loop.sim, loop.machine->index, c);
+    }
     loop.excepted = loop.prefetch_failed = false;
     if (!err && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, c, ret_r);

@@ -381,6 +381,8 @@ void caller_unsettled(struct sim *s, char *to, size_t bytes)
 
 void caller_frame(struct sim *s, struct sim_caller *c, unsigned from, const struct msg *msg)
 {
+    if (msg->kind == MSG_VIEW)
+        truth_check_view(s, &msg->view);
     if (c->on_frame) {
         c->on_frame(s, c, from, msg);
         return;

@@ -28,12 +28,6 @@ struct sim_caller *call_caller_new(struct sim *s, const uint8_t *key)
     return c;
 }
 
-bool call_has_format(const struct sim_caller *c, uint32_t format)
-{
-    const struct ctrl_view *v = client_view(c->client);
-    return format <= (v ? v->format : FORMAT_FIRST);
-}
-
 static void submit(struct sim *s, struct sim_caller *c, struct call *call, struct client_request r, uint64_t timeout_us)
 {
     r.tag = call;

@@ -16,7 +16,6 @@ struct call {
 void call_release(struct call *call);
 
 struct sim_caller *call_caller_new(struct sim *s, const uint8_t *key); /* `key` is borrowed; NULL: the cluster's. */
-bool call_has_format(const struct sim_caller *c, uint32_t format);     /* By its view. */
 /* A timeout of 0 is none. The call may end before this returns. */
 void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q,
                 uint64_t timeout_us);

@@ -7,6 +7,7 @@
 #include "tests/sim/extents/rig.h"
 #include "tests/sim/extents/tables.h"
 #include "tests/sim/growth/growth.h"
+#include "tests/sim/prehistory.h"
 #include "tests/sim/recover/recover.h"
 #include "tests/sim/reuse.h"
 #include "tests/sim/sim.h"
@@ -231,7 +232,7 @@ static void save_begin(struct sim *s, struct sim_machine *m, struct sim_stored *
 {
     ASSERT(!st->save.under_way);
     st->save.what = e->saving;
-    stored_offer(m, st, e);
+    stored_offer(st, e);
     st->save.under_way = true;
     st->save.done = false;
     if (prng_chance(&s->streams.disk, 1, 2))
@@ -403,7 +404,7 @@ static void range_work(struct sim *s, const struct sim_machine *m, struct sim_re
     if (r->range_is_done)
         return;
     r->range_is_done = true;
-    r->range_err = stored_range_job(m, j);
+    r->range_err = stored_range_job(j);
     if (!r->range_err && j->work == RANGE_MARK && m->tables_full)
         r->range_err = RGKV_NO_SPACE;
     else if (!r->range_err && j->work == RANGE_MARK)
@@ -544,6 +545,7 @@ static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct s
     char dir[96];
     disk_dir(st, dir, sizeof(dir));
     struct wal_identity id = {node_cluster(m->node), st->gid, st->incarnation, st->member};
+    prehistory_write(s, m, st, &id);
     struct wal_options options = {.segment_bytes = SIM_SEGMENT_BYTES, .must_exist = !st->blank, .spares = m->spares,
                                   .must_have_seal = st->sealed, .salvages = st->salvages,
                                   .wanted_after = node_applied_in(st->table), .places = stored_extents_begin(s, st)};

@@ -79,8 +79,7 @@ static struct file *file_at_or_new(struct sim_files *f, unsigned name)
     for (struct file *file = f->files; !f->names[name]; file++)
         if (!file->n_names) {
             file->ino = file->version = 0;
-            file->small_number = f->all_have_inodes;
-            file->untracked = false;
+            file->small_number = true;
             buf_clear(&file->content);
             name_give(f, name, file);
         }
@@ -91,6 +90,15 @@ static void content_set(struct file *file, struct bytes content)
 {
     buf_clear(&file->content);
     buf_put(&file->content, content);
+}
+
+void files_begin_with_old(struct sim_files *f, struct bytes content)
+{
+    for (unsigned name = 0; name < NAMES; name++) {
+        struct file *file = file_at_or_new(f, name);
+        file->small_number = false;
+        content_set(file, content);
+    }
 }
 
 static void model_apply(struct sim_files *f)
@@ -120,7 +128,6 @@ static void model_apply(struct sim_files *f)
         name_give(f, f->second, file);
         break;
     case CHANGE_RENAME:
-        file->untracked |= !f->all_have_redirects && f->first / NAMES_PER_DIR != f->second / NAMES_PER_DIR;
         name_give(f, f->second, file);
         name_remove(f, f->first);
         break;
@@ -157,13 +164,13 @@ struct bytes files_path(const struct sim_files *f, unsigned name, char to[PATH_B
     return bytes_str(to);
 }
 
-bool files_has_format(const struct sim_files *f, enum format format)
+bool files_old_path(unsigned name, char to[static FILES_PATH_BYTES])
 {
-    const struct ctrl_view *v = client_view(f->changer->client);
-    return v && v->format >= format;
+    static const struct sim_files first;
+    return name < NAMES && files_path(&first, name, to).len;
 }
 
-/* After the switch of the format a shard indexes its older files in the background (places_begin). */
+/* A shard indexes the files of an old format in the background (places_begin). */
 static bool is_indexing(struct kv *k, uint32_t shard)
 {
     struct rowkey from = row_queue_at(shard, 0), to = row_queue_at(shard, UINT64_MAX);
@@ -177,16 +184,15 @@ static bool is_indexing(struct kv *k, uint32_t shard)
     return found;
 }
 
-/* The groups log a format one by one, after the controller. */
-static bool all_shards_have(const struct sim *s, enum format format)
+static bool all_shards_are_indexed(const struct sim *s)
 {
     struct node_replica_info r;
     unsigned ready = 0;
-    if (!files_has_format(s->files, format))
-        return false;
+    if (!s->prehistory.format)
+        return true;
     for (unsigned m = 0; m < s->n_machines; m++)
         for (unsigned i = 0; s->machines[m].node && node_replica_info(s->machines[m].node, i, &r); i++)
-            for (uint32_t shard = 0; r.kv && kv_format(r.kv) >= format && shard < s->nshards; shard++)
+            for (uint32_t shard = 0; r.kv && kv_format(r.kv) >= FORMAT_FLOOR && shard < s->nshards; shard++)
                 if (r.kv->shards[shard].state == KV_SERVING && !is_indexing(r.kv, shard))
                     ready |= 1u << shard;
     return ready == (1u << s->nshards) - 1;
@@ -202,7 +208,7 @@ void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const s
 unsigned files_draw_confinement(struct sim *s)
 {
     unsigned dir = draw_below(s, 3 * DIRS);
-    return dir < DIRS && s->files->dirs[dir].ino && files_has_format(s->files, FORMAT_INODES) ? dir : UNCONFINED;
+    return dir < DIRS && s->files->dirs[dir].ino ? dir : UNCONFINED;
 }
 
 static bool change_is_possible(const struct sim_files *f)
@@ -216,10 +222,9 @@ static bool change_is_possible(const struct sim_files *f)
     case CHANGE_XATTR:
     case CHANGE_DELETE:
         return file != NULL;
-    case CHANGE_CLONE:
-        return file && file != other && files_has_format(f, FORMAT_CLONES);
     case CHANGE_LINK:
-        return file && !other && files_has_format(f, FORMAT_DIR_PREFIXES);
+        return file && !other;
+    case CHANGE_CLONE:
     case CHANGE_RENAME:
         return file && file != other;
     case CHANGE_RENAME_DIR:
@@ -320,8 +325,7 @@ void files_step(struct sim *s, const struct sim_event *e)
                      &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
         break;
     case STEP_CHANGE:
-        f->all_have_inodes = f->all_have_inodes || all_shards_have(s, FORMAT_INODES);
-        f->all_have_redirects = f->all_have_redirects || all_shards_have(s, FORMAT_REDIRECTS);
+        f->is_indexed = f->is_indexed || all_shards_are_indexed(s);
         change_draw(s, f);
         files_open_begin(s, f);
         change_submit(s, f);
@@ -344,14 +348,11 @@ void files_step(struct sim *s, const struct sim_event *e)
 static bool refusal_is_allowed(const struct sim_files *f, enum rgkv_err err)
 {
     if (err == RGKV_NOT_FOUND) /* Confinement refuses what is not indexed yet. */
-        return f->within != UNCONFINED && !f->all_have_inodes;
+        return f->within != UNCONFINED && !f->is_indexed;
     /* The file may share too many generations, or have a newer version through another name. */
     if (f->change == CHANGE_CLONE)
         return err == RGKV_STALE;
-    if (f->change == CHANGE_RENAME_DIR)
-        return err == RGKV_CROSS_SHARD && !f->all_have_inodes;
-    return f->change == CHANGE_RENAME && err == RGKV_CROSS_SHARD &&
-           (!f->all_have_inodes || f->names[f->first]->n_names > 1);
+    return f->change == CHANGE_RENAME && err == RGKV_CROSS_SHARD && f->names[f->first]->n_names > 1;
 }
 
 static bool change_is_outside(const struct sim_files *f)
@@ -406,7 +407,7 @@ void files_compare(struct sim *s, struct sim_files *f, const char *path, struct 
     if (file->small_number && kv_ino_shown(r->attr.ino, s->nshards) > UINT32_MAX)
         sim_fail(s, "files: the new file %s has the number %llx, which does not fit into 32 bits", path,
                  (unsigned long long)r->attr.ino);
-    if (f->all_have_inodes && r->attr.version < file->version)
+    if (r->attr.version < file->version)
         sim_fail(s, "files: the version of %s went back from %llu to %llu", path, (unsigned long long)file->version,
                  (unsigned long long)r->attr.version);
     file->ino = r->attr.ino;

@@ -8,7 +8,7 @@
 #define DIRS 3u
 #define NAMES_PER_DIR 2u
 #define NAMES (DIRS * NAMES_PER_DIR)
-#define PATH_BYTES 48u
+#define PATH_BYTES FILES_PATH_BYTES
 #define UNCONFINED DIRS /* Stands for no directory where the index of one is expected. */
 
 enum { EVENT_STEP, EVENT_OPEN_WRITE, EVENT_ROOT }; /* The `replica` of a SIM_CALLER_OP event. */
@@ -28,8 +28,7 @@ enum change {
 struct file {
     unsigned n_names;      /* 0: this entry is free. */
     uint64_t ino, version; /* As read last; 0: the file has not been read yet. */
-    bool small_number;     /* The file was made after all groups had FORMAT_INODES. */
-    bool untracked;        /* It may have left a shard that had no FORMAT_REDIRECTS and so did not record where to. */
+    bool small_number;     /* False for the files of a prehistory. */
     struct buf content;
 };
 
@@ -51,8 +50,7 @@ struct sim_files {
     struct sim_caller *changer;
     struct sim_op op;
     enum step step;
-    bool all_have_inodes;        /* All shards had FORMAT_INODES, and their indexes, when the current change began. */
-    bool all_have_redirects;     /* The same for FORMAT_REDIRECTS. */
+    bool is_indexed;             /* All shards had indexed their old files when the current change began. */
     unsigned generation, n_dirs; /* The directories' names hold the generation. */
     struct {
         uint64_t ino; /* 0: not known. */
@@ -77,7 +75,6 @@ struct sim_files {
 /* ---- files.c ---- */
 
 struct bytes files_path(const struct sim_files *f, unsigned name, char to[PATH_BYTES]);
-bool files_has_format(const struct sim_files *f, enum format format);
 void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct kv_request *q);
 unsigned files_draw_confinement(struct sim *s); /* Returns a directory, or UNCONFINED. */
 /* Fails the run unless the reply of a KV_GET matches the model. */

@@ -56,16 +56,13 @@ static bool path_is_current(const struct sim_files *f)
 }
 
 /* The request was executed before the change or after it. A file with names on both sides of the confinement may be
- * refused. Until the shards have indexed their older files, only the path surely leads to one. The same holds for a
- * file that changed its shard before FORMAT_REDIRECTS, unless the confinement names its shard. */
+ * refused. Until the shards have indexed their old files, only the path surely leads to one. */
 static void check_result(struct sim *s, struct sim_files *f, enum rgkv_err err)
 {
     const struct open_file *o = &f->open;
     bool is_in = has_name(f, true), is_out = has_name(f, false);
     bool may_reach = o->was_in || is_in, must_reach = o->was_in && is_in && !o->was_out && !is_out;
-    const struct file *file = file_of_number(f, o->ino);
-    bool lost_track = file && file->untracked && o->within == UNCONFINED;
-    must_reach &= (f->all_have_inodes && !lost_track) || (o->within == UNCONFINED && path_is_current(f));
+    must_reach &= f->is_indexed || (o->within == UNCONFINED && path_is_current(f));
     bool allowed = err == RGKV_OK ? may_reach : err == RGKV_NOT_FOUND ? !must_reach : call_is_outage(err);
     if (!allowed)
         sim_fail(s, "files: a request for the number %llx, opened as %s and confined to %u, was answered %s",
@@ -78,8 +75,7 @@ void files_open_begin(struct sim *s, struct sim_files *f)
 {
     struct open_file *o = &f->open;
     unsigned name = prng_chance(&s->streams.files_open, 1, 4) ? f->second : f->first;
-    if (f->names[name] && files_has_format(f, FORMAT_INODES) &&
-        prng_chance(&s->streams.files_open, 1, file_of_number(f, o->ino) ? 4 : 2)) {
+    if (f->names[name] && prng_chance(&s->streams.files_open, 1, file_of_number(f, o->ino) ? 4 : 2)) {
         o->ino = f->names[name]->ino;
         files_path(f, name, o->path);
     }

@@ -8,12 +8,13 @@
  *   own term              a leader commits by entries of its own term, and what it commits a majority has on disk
  *   one owner             a shard is served by one group, and its epoch only grows (in what the groups have committed)
  *   equal state           at an equal applied index: of groups of shards and of the controllers
+ *   the floor             below it a group applies only the entries that lead there, and no client gets an answer or a view
  */
 #include <stdio.h>
 #include <uthash.h>
 
 #include "base/history_id.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/prehistory.h"
 #include "tests/sim/usage.h"
 
 #define LEADS_ALONE_US 1000000u
@@ -350,6 +351,32 @@ void truth_rewind(struct sim *s, uint64_t gid)
             s->members.configs[i] = (struct sim_config){gid, s->members.configs[i].incarnation};
     imports_free(t->imports);
     t->imports = imports_new();
+}
+
+/* A survivor begins its recovery with the entry of the format, too. */
+void truth_check_kv_command(struct sim *s, const struct kv *k, const struct kv_command *c)
+{
+    if (kv_format(k) < FORMAT_FLOOR && !prehistory_has(s, c) && (c->kind != KV_FORMAT || c->epoch < FORMAT_FLOOR))
+        sim_fail(s, "a shard group applies a command of kind %u in format %u, below the floor", c->kind, kv_format(k));
+}
+
+void truth_check_ctrl_command(struct sim *s, const struct ctrl *c, const struct ctrl_command *k)
+{
+    const uint32_t format = ctrl_view(c)->format;
+    if (format < FORMAT_FLOOR && k->op != CTRL_INIT && (k->op != CTRL_FORMAT || k->epoch < FORMAT_FLOOR))
+        sim_fail(s, "the controller applies command %u in format %u, below the floor", k->op, format);
+}
+
+void truth_check_read(struct sim *s, const struct kv *k)
+{
+    if (kv_format(k) < FORMAT_FLOOR)
+        sim_fail(s, "a shard group answers a read in format %u, below the floor", kv_format(k));
+}
+
+void truth_check_view(struct sim *s, const struct msg_view *v)
+{
+    if (!v->err && v->changed && v->view.format < FORMAT_FLOOR)
+        sim_fail(s, "a client gets a view of format %u, below the floor", v->view.format);
 }
 
 /* Nothing that the checks below look at is as it was. */

@@ -126,7 +126,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},
         {"by_number", c->by_number}, {"confined", c->confined}, {"root_changes", c->root_changes},
         {"upgrades", c->upgrades}, {"downgrades", c->downgrades}, {"format_switches", c->format_switches},
-        {"mixed_frames", c->mixed_frames},
+        {"mixed_frames", c->mixed_frames}, {"old_files", c->old_files},
         {"probes_guarded", c->probes_guarded}, {"disk_reads_excepted", c->disk_reads_excepted},
         {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
         {"fenced_writes", c->fenced_writes}, {"mount_upgrades", c->mount_upgrades}, {"outages", c->outages},

@@ -385,7 +385,7 @@ static bool on_one_machine(const struct sim *s, const struct raft_member *a, con
 /* No member gets a vote beside another voter of its machine (P93). A group's only voter cannot lose its vote first. */
 static void check_new_votes(struct sim *s, const struct sim_config *before, const struct raft_config *now)
 {
-    if (!s->members.health_version || now->wish < s->members.health_version || raft_config_voters(&before->config) < 2)
+    if (raft_config_voters(&before->config) < 2)
         return;
     ARRAY_FOR_EACH(const struct raft_member, m, now->members, now->n) {
         if (!m->voter || raft_config_has_voter(&before->config, m->id))
@@ -418,8 +418,6 @@ void members_check(struct sim *s, const struct node_replica_info *i, const struc
 {
     if (i->ctrl)
         s->members.version_seen = MAX(s->members.version_seen, ctrl_view(i->ctrl)->version);
-    if (i->ctrl && !s->members.health_version && ctrl_view(i->ctrl)->format >= FORMAT_HEALTH)
-        s->members.health_version = ctrl_view(i->ctrl)->version;
     check_in_force(s, i, st);
     note_config(s, i, st);
     if (st->role == RAFT_LEADER)

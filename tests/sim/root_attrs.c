@@ -70,7 +70,7 @@ static struct kv_request change_draw(struct sim *s, struct root_attrs *r)
 
 void root_attrs_step(struct sim *s, struct root_attrs *r)
 {
-    if ((!r->reading && r->caller->idle) || !s->files->all_have_inodes) {
+    if ((!r->reading && r->caller->idle) || !s->files->is_indexed) {
         step_later(s, r, PAUSE_US);
         return;
     }

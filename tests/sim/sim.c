@@ -10,6 +10,7 @@
 #include "tests/sim/usage.h"
 #include "tests/sim/verification.h"
 #include "tests/sim/outages.h"
+#include "tests/sim/prehistory.h"
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/txns/bank.h"
 #include "tests/sim/txns/verbs.h"
@@ -140,6 +141,8 @@ struct sim *sim_new(uint64_t seed, bool verbose)
         caching_give_cache(s, &s->callers[i]);
     if (sim_one_in(seed, "has growth", GROWTH_ONE_IN))
         growth_sim_draw(s);
+    else
+        prehistory_draw(s);
     return s;
 }
 
@@ -389,7 +392,7 @@ static bool upgraded(struct sim *s)
     return true;
 }
 
-/* Format 12 refuses some rows of a moving shard, so the last moves wait for the newest format. */
+/* Waits for the newest format, so that the calm phases and the last moves test that one. */
 static bool upgrade_ends(struct sim *s)
 {
     if (upgraded(s))
@@ -434,13 +437,13 @@ bool sim_has_locks_and_volumes(uint64_t seed) { return !has_credentials(seed) &&
 
 static void trace_plan(struct sim *s)
 {
-    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s",
+    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s%s",
               s->n_machines, s->n_controllers, s->nshards, (long long)s->snapshot_bytes, s->chunk_bytes,
               (unsigned long long)s->network.delay_max_us, s->files ? " files" : "", s->caches ? " caches" : "",
               s->credentials ? " credentials" : "", s->locks ? " locks" : "", s->readers ? " readers" : "",
               s->lifetimes ? " lifetimes" : "", s->mover ? " usage" : "", s->snapshots ? " snapshots" : "",
               s->bank ? " bank" : "", s->watches ? " watches" : "", s->volumes ? " volumes" : "",
-              s->growth ? " growth" : "");
+              s->growth ? " growth" : "", s->prehistory.format ? " prehistory" : "");
 }
 
 bool sim_run(struct sim *s, uint64_t fault_us)
@@ -500,6 +503,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
     if (s->mover)
         mover_end(s);
     last_moves_run(s);
+    if (s->prehistory.format)
+        prehistory_end(s);
     if (s->volumes)
         volumes_end(s);
     if (s->credentials) {

@@ -27,6 +27,7 @@
  *   recover/      administrators who run `rgkvfs recover` (recover.h)
  *   cache.c       the loop reads no row from disk
  *   upgrades.c    machines run different releases, and are upgraded
+ *   prehistory.c  the first group begins with a log of a release below the floor
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
  *   ghosts.c      old answers, short appends
  *   watch.c       the steps of a shard's move     moves.c       … and a crash at each of them
@@ -429,6 +430,11 @@ struct sim_truth;              /* what was ever committed, and who led when */
 struct sim_truth *truth_new(void);
 void truth_free(struct sim_truth *t);
 void truth_check_machine(struct sim *s, struct sim_machine *m);  /* after each step of its node */
+/* The floor's invariants (P153). Call the first two before a command is applied. */
+void truth_check_kv_command(struct sim *s, const struct kv *k, const struct kv_command *c);
+void truth_check_ctrl_command(struct sim *s, const struct ctrl *c, const struct ctrl_command *k);
+void truth_check_read(struct sim *s, const struct kv *k);
+void truth_check_view(struct sim *s, const struct msg_view *v); /* One that a client receives. */
 void truth_check_equal_state(struct sim *s);                     /* at the end */
 void truth_given_up(struct sim *s, uint64_t gid);                /* an administrator said that the group's machines are gone for ever */
 void truth_rewind(struct sim *s, uint64_t gid);                  /* The group's machines are down, and one that lags will go on alone. */
@@ -547,7 +553,6 @@ struct sim_members {
     unsigned n_wiped;          /* machines that lost their disks, and these node ids with them */
     uint64_t wiped[SIM_WIPES_MAX];
     uint64_t wiped_us;         /* when the last one did */
-    uint64_t health_version;   /* The first version that was seen with FORMAT_HEALTH, or 0. */
     bool hosts_may_double;     /* The scenario expects several votes on one `host`. */
     uint64_t version_seen;     /* the newest placement version that anybody applied */
     unsigned n_configs;
@@ -577,6 +582,15 @@ void upgrades_end(struct sim *s);   /* Kills the processes of the previous relea
 uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_format); /* Returns the newest format of its release. */
 bool upgrades_needed(struct sim_machine *m, const char *why); /* True if the node failed because its release is too old. Installs this one. */
 
+/* ---- prehistory.c ---- */
+
+struct sim_prehistory {
+    enum format format; /* FORMAT_NONE: this run has none. */
+    struct prng prng;
+    unsigned written;   /* A bit for each machine that has its old log. */
+    unsigned power_cuts;
+};
+
 /* ---- sim.c ---- */
 
 struct sim_counts {
@@ -587,6 +601,7 @@ struct sim_counts {
     uint64_t relayed_of_three, relayed_of_five; /* Messages, by the number of the group's voters. */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t upgrades, downgrades, format_switches; /* Only those during the faults count. */
+    uint64_t old_files;    /* Of a prehistory, that were read at the end. */
     uint64_t mixed_frames; /* Between nodes of different releases. */
     uint64_t probes_guarded, disk_reads_excepted;
     uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_upgrades;
@@ -635,6 +650,7 @@ struct sim {
     struct sim_watch watch;
     struct sim_members members;
     struct sim_upgrades upgrades;
+    struct sim_prehistory prehistory;
     struct bed *bed;           /* NULL: no scenario */
     struct sim_files *files;   /* NULL: this run does not have that workload. */
     struct sim_locks *locks;   /* NULL: this run has no mounts. */

@@ -191,7 +191,7 @@ static void rename_ended(struct sim *s, struct sim_caller *c, enum rgkv_err err)
     if (err == RGKV_OK)
         rename_succeeded(s, c);
     else if (err == RGKV_CROSS_SHARD)
-        c->top_dir.step = STEP_FILL; /* The group does not have FORMAT_REDIRECTS yet. */
+        sim_fail(s, "caller %u: the rename of %s to another shard is refused", c->index, c->top_dir.op.key);
     else
         fence(c);
 }

@@ -65,8 +65,8 @@ static void draw_patch(struct sim_mover *m, struct kv_request *q, struct kv_rang
     q->data = bytes_str("p");
     q->ranges = range;
     q->n_ranges = 1;
-    q->asks_margin = call_has_format(m->caller, FORMAT_MARGINS);
-    q->acknowledged = q->asks_margin && draw(m, 4);
+    q->asks_margin = true;
+    q->acknowledged = draw(m, 4);
 }
 
 /* A directory is never renamed to a deeper place than below a top-level one, so the trees stay shallow. */
@@ -87,10 +87,8 @@ static void request_begin(struct sim *s, struct sim_mover *m)
         q.data = bytes_first(bytes_str("0123456789"), draw(m, 10));
     if (q.op == KV_PATCH)
         draw_patch(m, &q, &range);
-    if (q.op == KV_XATTR_SET && call_has_format(m->caller, FORMAT_LARGE))
+    if (q.op == KV_XATTR_SET)
         draw_setting(m, &q);
-    else if (q.op == KV_XATTR_SET || !call_has_format(m->caller, kv_request_format(&q)))
-        q = (struct kv_request){.op = KV_MKDIR, .key = key_top(q.key), .mode = 0755};
     m->is_acknowledged = q.acknowledged;
     call_begin(s, m->caller, &m->call, &q, TIMEOUT_US);
 }

@@ -214,12 +214,6 @@ static void target_seen(struct sim *s, struct sim_caller *c, enum rgkv_err err, 
     v->step = v->step == STEP_LOOK_LAST ? STEP_SOURCE : STEP_TARGET;
 }
 
-static bool may_clone(const struct sim_caller *c)
-{
-    const struct ctrl_view *v = client_view(c->client);
-    return c->values.value && v && v->format >= FORMAT_CLONES;
-}
-
 static void clone_seen(struct sim *s, struct sim_caller *c, enum rgkv_err err, struct bytes data)
 {
     struct sim_values *v = &c->values;
@@ -227,7 +221,7 @@ static void clone_seen(struct sim *s, struct sim_caller *c, enum rgkv_err err, s
         return;
     if (!is_whole(s, data, v->clone))
         sim_fail(s, "caller %u: the copy of its value is not %u: %.*s", c->index, v->clone, (int)MIN(data.len, LABEL_BYTES), (const char *)data.data);
-    v->step = may_clone(c) ? STEP_CLONE : STEP_LOOK_LAST;
+    v->step = c->values.value ? STEP_CLONE : STEP_LOOK_LAST;
 }
 
 static void clone_ended(struct sim *s, struct sim_caller *c, enum rgkv_err err)

@@ -247,9 +247,7 @@ static void add(struct sim *s, struct sim_caller *c, struct sim_op *o, unsigned 
     buf_printf(&linked, "%s/.linked", o->key);
     struct kv_request make = {.op = KV_PUT, .flags = KV_CREATE_ONLY, .key = buf_bytes(&path)};
     struct kv_request link = {.op = KV_HARD_LINK, .key = buf_bytes(&linked), .key2 = buf_bytes(&path)};
-    const struct ctrl_view *v = client_view(c->client);
-    bool may_link = v && v->format >= FORMAT_DIR_PREFIXES;
-    submit(s, c, o, prng_chance(&s->streams.work, 1, 3) && may_link ? &link : &make, HISTORY_ADD, deadline(s));
+    submit(s, c, o, prng_chance(&s->streams.work, 1, 3) ? &link : &make, HISTORY_ADD, deadline(s));
     buf_release(&path);
     buf_release(&linked);
 }

@@ -1,4 +1,4 @@
-/* Random readers: three with caches, and one without, as an older mount. All of them change the tree. */
+/* Random readers: three with caches, and one without. All of them change the tree. */
 #include "tests/sim/caching/model.h"
 
 #define TINY_CACHE_BYTES 3000u
@@ -59,13 +59,6 @@ static const struct edit building[] = {{KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B},
                                        {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},
                                        {KV_PUT, PATH_X}};
 
-/* A client with an older view follows no file to another shard. */
-static bool has_format(const struct sim_reader *r)
-{
-    const struct ctrl_view *v = client_view(r->caller->client);
-    return v && v->format >= FORMAT_READ_LEASES;
-}
-
 /* Prefers the parts of an image, because most local reads are theirs. */
 static struct query *draw_query(struct sim *s, struct tree *t)
 {
@@ -82,7 +75,7 @@ static void read_something(struct sim_reader *r)
     struct tree *t = s->readers->trees;
     if (s->readers->tree_changes <= ARRAY_LEN(building) || draw(s, 16) == 0)
         t = t->next;
-    if (t && r->n_reads < READS_MAX && has_format(r))
+    if (t && r->n_reads < READS_MAX && client_view(r->caller->client))
         reader_read(r, draw_query(s, t));
 }
 
@@ -117,7 +110,7 @@ static struct edit draw_edit(struct sim *s, struct tree *t)
 
 static bool may_change(const struct sim_reader *r)
 {
-    return outage_is_running(r->sim, r->caller) && r->n_changes < 2 && has_format(r);
+    return outage_is_running(r->sim, r->caller) && r->n_changes < 2 && client_view(r->caller->client);
 }
 
 /* Returns the time until the next change. */

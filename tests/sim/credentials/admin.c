@@ -114,8 +114,7 @@ static void make_files(struct sim *s)
     while (kv_key_shard(bytes_str(z->sibling), s->nshards) != kv_key_shard(bytes_str(dir), s->nshards));
     make_outside(s, KV_MKDIR, z->sibling);
     make_outside(s, KV_PUT, join(z->sibling, SECRET, path));
-    if (call_has_format(z->admin, FORMAT_LOCKS))
-        lock_outside(s, &z->outside[z->n_outside - 1]);
+    lock_outside(s, &z->outside[z->n_outside - 1]);
     make_outside(s, KV_MKDIR, "other");
     make_outside(s, KV_PUT, "other/" SECRET);
     make_outside(s, KV_PUT, SECRET);
@@ -134,7 +133,7 @@ static void add_line(struct access_list *list, const uint8_t *key, const char *i
     buf_release(&why);
 }
 
-/* A mount does this for an invite. In an older format the nodes do it after the upgrade. */
+/* A mount does this for an invite. */
 static void store_dir_number(struct sim *s, const struct access_line *line)
 {
     struct sim_credentials *z = s->credentials;
@@ -171,7 +170,7 @@ static void make_list(struct sim *s)
     access_print(&list, &text);
     q = access_put(buf_bytes(&text), z->call.attr.version);
     expect(s, z->admin, &q, RGKV_OK, "writing the list");
-    for (unsigned i = 0; i < list.n && call_has_format(z->admin, FORMAT_INODES); i++)
+    for (unsigned i = 0; i < list.n; i++)
         if (list.lines[i].path[0])
             store_dir_number(s, &list.lines[i]);
     buf_release(&text);
@@ -233,11 +232,6 @@ void admin_step(struct sim *s, struct chore *chore)
 {
     struct sim_credentials *z = s->credentials;
     struct chore_room room = {0};
-    if (chore->kind == CHORE_RENAME && s->now_us < z->rename_from_us) {
-        if (!chore->over)
-            step_later(s, chore, TOUCH_GAP_US);
-        return;
-    }
     struct kv_request q = chore_request(z, chore, &room);
     call_begin(s, z->admin, &chore->call, &q, 0);
     buf_release(&room.data);
@@ -291,8 +285,6 @@ void admin_prepare(struct sim *s)
     z->admin = call_caller_new(s, NULL);
     make_files(s);
     make_list(s);
-    /* A credential follows its directory only once its number is stored. */
-    z->rename_from_us = call_has_format(z->admin, FORMAT_INODES) ? 0 : UINT64_MAX;
     for (unsigned kind = 0; kind < CHORES; kind++) {
         z->chores[kind] = (struct chore){.call.ended = chore_ended, .kind = kind};
         step_later(s, &z->chores[kind], kind == CHORE_TOUCH ? TOUCH_GAP_US : CHORES_BEGIN_US);

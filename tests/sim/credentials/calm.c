@@ -61,7 +61,7 @@ static void free_room(struct sim *s)
 static void writer_is_confined(struct sim *s, const struct kv_request *q)
 {
     struct sim_caller *c = s->credentials->tenants[WRITER].caller;
-    if (call_has_format(c, kv_request_format(q)) && !call_and_wait(s, c, &s->credentials->call, q))
+    if (!call_and_wait(s, c, &s->credentials->call, q))
         sim_fail(s, "credentials: operation %u reaches outside the directory", q->op);
 }
 
@@ -200,11 +200,8 @@ void calm_check_limit(struct sim *s)
     writer_expects(s, (struct kv_request){.op = KV_MKDIR}, "b", RGKV_QUOTA, "one more name");
     writer_expects(s, patch, "a", RGKV_OK, "overwriting in place");
     writer_expects(s, fill, "a", RGKV_OK, "replacing a file by one of its size");
-    bool has_txns = call_has_format(z->tenants[WRITER].caller, FORMAT_WATCHES);
-    if (has_txns)
-        replace_by_txn(s, fill.data);
-    writer_expects(s, (struct kv_request){.op = KV_DELETE}, has_txns ? "b" : "a", RGKV_OK,
-                   "deleting in a full directory");
+    replace_by_txn(s, fill.data);
+    writer_expects(s, (struct kv_request){.op = KV_DELETE}, "b", RGKV_OK, "deleting in a full directory");
     writer_expects(s, fill, "c", RGKV_OK, "using the space of a deleted file");
 
     empty_and_count(s, &too_large);

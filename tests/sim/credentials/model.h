@@ -83,7 +83,6 @@ struct sim_credentials {
     bool admin_locks; /* It holds a lock on a file outside. */
     struct call call; /* For call_and_wait. */
     struct chore chores[CHORES];
-    uint64_t rename_from_us; /* The directory is not renamed earlier. */
 
     struct tenant tenants[ROLES];
     unsigned requests_left;
@@ -121,7 +120,7 @@ struct drawn_request {
 extern const char *const tenant_files[6]; /* All names of files that tenants make, below the directory. */
 /* The key of the name `below` in the directory `f`, or with "" of `f` itself. */
 struct bytes known_file_key(const struct known_file *f, bool by_number, const char *below, char to[static PATH_BYTES]);
-/* Draws a request that the tenant's cluster has the format for, and says in the slot what it is. */
+/* Draws a request, and says in the slot what it is. */
 void request_draw(struct sim *s, struct tenant_slot *slot, struct drawn_request *r);
 void request_lock(struct sim *s, uint64_t ino, enum lock_type type, struct kv_request *q, struct buf *data);
 void request_learn(struct tenant *t, const struct client_effect *e); /* From a success. */

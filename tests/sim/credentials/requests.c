@@ -378,17 +378,15 @@ static void draw_read(struct sim *s, struct tenant_slot *slot, struct drawn_requ
 
 void request_draw(struct sim *s, struct tenant_slot *slot, struct drawn_request *r)
 {
-    do {
-        enum kv_op op = ops[credentials_draw(s, ARRAY_LEN(ops))];
-        buf_clear(&r->data);
-        r->q = (struct kv_request){.op = op, .shard = kv_ino_shard(s->credentials->dir.ino, s->nshards)};
-        slot->outside = slot->two_names = false;
-        slot->changes = !kv_op_reads(op);
-        r->q.mode = slot->changes ? 0755 : 0;
-        (slot->changes ? draw_change : draw_read)(s, slot, r);
-        if (r->data.len)
-            r->q.data = buf_bytes(&r->data);
-    } while (!call_has_format(slot->tenant->caller, kv_request_format(&r->q)));
+    enum kv_op op = ops[credentials_draw(s, ARRAY_LEN(ops))];
+    buf_clear(&r->data);
+    r->q = (struct kv_request){.op = op, .shard = kv_ino_shard(s->credentials->dir.ino, s->nshards)};
+    slot->outside = slot->two_names = false;
+    slot->changes = !kv_op_reads(op);
+    r->q.mode = slot->changes ? 0755 : 0;
+    (slot->changes ? draw_change : draw_read)(s, slot, r);
+    if (r->data.len)
+        r->q.data = buf_bytes(&r->data);
 }
 
 /* ---- replies ---- */

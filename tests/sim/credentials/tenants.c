@@ -8,7 +8,6 @@
 #define REQUESTS_AT_END 60u
 #define GAP_US 120000u
 #define TIMEOUT_US 2000000u
-#define NUMBER_STORED_US 2500000u /* After an upgrade the nodes have stored the directory's number by then. */
 #define END_US 40000000u
 
 static void step_later(struct sim *s, const struct tenant_slot *slot)
@@ -195,12 +194,7 @@ const uint8_t *credentials_key_for_all(const struct sim *s) { return s->credenti
 
 void credentials_run_calm(struct sim *s)
 {
-    struct sim_credentials *z = s->credentials;
-    z->requests_left = REQUESTS_AFTER_FAULTS;
-    if (call_has_format(z->admin, FORMAT_INODES))
-        z->rename_from_us = MIN(z->rename_from_us, s->now_us + NUMBER_STORED_US);
-    else
-        z->chores[CHORE_RENAME].over = true;
+    s->credentials->requests_left = REQUESTS_AFTER_FAULTS;
 }
 
 static bool tenants_are_done(struct sim *s)

@@ -108,9 +108,9 @@ static uint64_t held_bytes(const struct sim_extents *x)
     return rig_extent_bytes(x->table, BYTES_EMPTY, RIG_ROWS_END) + extents_shared_returning_bytes(x->shared);
 }
 
-void stored_offer(const struct sim_machine *m, const struct sim_stored *st, const struct node_effect *save)
+void stored_offer(const struct sim_stored *st, const struct node_effect *save)
 {
-    if (wrapper_of(st) && save->n_offered && machine_manifest_format(m) >= FORMAT_EXTENTS)
+    if (wrapper_of(st) && save->n_offered)
         extent_table_offer(wrapper_of(st), save->offered, save->n_offered);
 }
 
@@ -126,9 +126,9 @@ enum rgkv_err stored_save(struct sim *s, const struct sim_machine *m, struct sim
     return err;
 }
 
-enum rgkv_err stored_range_job(const struct sim_machine *m, struct range_job *j)
+enum rgkv_err stored_range_job(struct range_job *j)
 {
-    if (!j->table->ops->unresolved || j->work != RANGE_REPLACE || machine_manifest_format(m) < FORMAT_MENDING)
+    if (!j->table->ops->unresolved || j->work != RANGE_REPLACE)
         return range_job_run(j);
     extent_table_allow_own_segments(j->table, true);
     enum rgkv_err err = range_job_run(j);

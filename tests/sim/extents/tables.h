@@ -20,9 +20,9 @@ void stored_remove_links(const struct sim_machine *m, const struct sim_stored *s
 
 struct table *stored_table(const struct sim_stored *st); /* The table that the node uses. */
 void stored_table_flush(struct table *t);                /* The disk has space. */
-void stored_offer(const struct sim_machine *m, const struct sim_stored *st, const struct node_effect *save);
+void stored_offer(const struct sim_stored *st, const struct node_effect *save);
 MUST_USE enum rgkv_err stored_save(struct sim *s, const struct sim_machine *m, struct sim_stored *st);
-MUST_USE enum rgkv_err stored_range_job(const struct sim_machine *m, struct range_job *j);
+MUST_USE enum rgkv_err stored_range_job(struct range_job *j);
 /* True: the next step may follow at once. */
 bool stored_collect(struct sim *s, const struct sim_machine *m, struct sim_stored *st, enum table_pressure pressure);
 

@@ -2,6 +2,7 @@
  * The copies are counted after each command that the controller applies. */
 #include "base/disk_marks.h"
 #include "tests/sim/growth/model.h"
+#include "tests/sim/prehistory.h"
 
 #define QUIET_US (6 * US_PER_S)
 #define PLANNING_US_MAX (400 * US_PER_S)
@@ -199,7 +200,12 @@ typeof(ctrl_apply) __real_ctrl_apply, __wrap_ctrl_apply;
 enum rgkv_err __wrap_ctrl_apply(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *ret_r)
 {
     struct sim *s = sickness_current().sim;
+    if (s)
+        truth_check_ctrl_command(s, c, k);
     enum rgkv_err err = __real_ctrl_apply(c, k, ret_r);
+    struct ctrl_command end;
+    if (!err && !ret_r->err && s && prehistory_ends_move(s, k, &end))
+        err = __real_ctrl_apply(c, &end, ret_r);
     if (!err && s && s->growth && ctrl_view(c)->version > s->growth->view_version) {
         note_command(s, c, k);
         check_copies(s, ctrl_view(c));

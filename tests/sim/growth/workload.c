@@ -58,11 +58,8 @@ enum rgkv_err fleet_command(struct sim *s, const char *format, ...)
     return err;
 }
 
-static bool admin_knows_format(struct sim *s) { return call_has_format(s->growth->admin, FORMAT_GROWTH); }
-
 void fleet_order(struct sim *s, const char *line)
 {
-    within(s, 20000, admin_knows_format, "growth: the administrator learns the format");
     enum rgkv_err err = fleet_command(s, "%s", line);
     if (err)
         sim_fail(s, "growth: `%s` gives %s", line, rgkv_err_name(err));

@@ -223,8 +223,7 @@ void health_last_phase(struct sim *s)
     uint64_t gid = draw_group(s, &p);
     probes_run(s, STEP_US);
     wait_until_steady(s);
-    /* A member whose disk was lost can keep the cluster in an old format, which promises less. */
-    if (sim_one_in(s->seed, "falls sick", SICK_ONE_IN) && call_has_format(s->health->prober, FORMAT_HEALTH)) {
+    if (sim_one_in(s->seed, "falls sick", SICK_ONE_IN)) {
         sick = draw_machine(s, &p, gid, NULL);
         if (is_sound(s) && health_state(s)->may_fail && sim_one_in(s->seed, "moves first", MOVES_ONE_IN))
             move_machine(s, sick);

@@ -43,8 +43,7 @@ void lifetimes_sim_event(struct sim *s, const struct sim_event *e)
 {
     struct sim_lifetimes *l = s->lifetimes;
     struct sim_owner *m = s->callers[e->who - SIM_MACHINES_MAX].owner;
-    const struct ctrl_view *view = client_view(m->caller->client);
-    bool acts = l->random && !m->stopped && view && view->format >= FORMAT_WATCHES;
+    bool acts = l->random && !m->stopped && client_view(m->caller->client);
     owner_note_silence(m);
     owner_check_not_late(m);
     if (acts && prng_chance(&l->prng, 1, 100))

@@ -62,9 +62,9 @@ static void check_exclusion(struct program *p, struct session *session)
             struct hold *h = &other->holds[i];
             bool conflicts = i >= span.first && i <= span.last && types_conflict(h->type, span.type);
             bool is_near = other->mount == p->mount;
-            if (is_near && conflicts && other->local == p->local)
+            if (is_near && conflicts)
                 FAIL(p, "it is granted position %u, which m%u.%u holds", i, other->mount->index, other->index);
-            if (!is_near && conflicts && !p->local && !other->local && is_kept(session) && is_kept(h->session) &&
+            if (!is_near && conflicts && is_kept(session) && is_kept(h->session) &&
                 (!session || !h->session))
                 FAIL(p, "it shares position %u of a removed file with m%u.%u", i, other->mount->index, other->index);
             if (is_near || !session || session->end || !h->session || !(conflicts || p->mapped || other->mapped))
@@ -80,8 +80,6 @@ static struct session *session_of_grant(struct program *p)
 {
     struct file *f = p->file;
     uint64_t confirmed_us;
-    if (p->local)
-        return NULL;
     if (locker_health(p->mount->locker, (struct lock_file){.id = f->ino}, &confirmed_us) == LOCK_LOCAL) {
         if (f->remover != p->mount)
             FAIL(p, "its lock is local, but its mount has not removed the file, which has %u names", f->n_names);
@@ -125,7 +123,7 @@ static void granted(struct program *p)
         struct hold *h = &p->holds[i];
         if (!h->type)
             *h = (struct hold){.session = session,
-                               .dir = f->n_renames == p->call.n_renames && !f->spread_early ? f->dir : DIR_UNKNOWN,
+                               .dir = f->n_renames == p->call.n_renames ? f->dir : DIR_UNKNOWN,
                                .since_us = s->now_us,
                                .must_see = newest_foreign_write(p, i)};
         if (span.type == LOCK_EXCLUSIVE && h->type != LOCK_EXCLUSIVE)
@@ -183,7 +181,7 @@ static void check_refusal(const struct program *p, const char *what)
 static void check_no_conflict(const struct program *p)
 {
     const struct session *own = p->file->claims[p->mount->index];
-    if (p->local || (own && own->end == SESSION_BROKEN))
+    if (own && own->end == SESSION_BROKEN)
         return;
     for (const struct program *other = rival_after(p, NULL); other; other = rival_after(p, other))
         for (unsigned i = p->call.span.first; i <= p->call.span.last; i++) {
@@ -199,7 +197,7 @@ static void check_no_conflict(const struct program *p)
 static void check_gone(const struct program *p)
 {
     const struct file *f = p->file;
-    if (f->n_names && !(f->is_old && f->n_renames))
+    if (f->n_names)
         FAIL(p, "its call fails with ESTALE, but the file has %u names", f->n_names);
     for (const struct program *other = rival_after(p, NULL); other && !f->n_names; other = rival_after(p, other))
         for (const struct hold *h = other->holds; h < other->holds + POSITIONS; h++)

@@ -122,17 +122,6 @@ static void session_ended(struct sim *s, struct session *session, enum kv_op op)
                  (unsigned long long)session->token);
 }
 
-/* Older formats do not wait for the renames that have left the shard. */
-static void excuse_open_renames(struct sim_locks *l, const struct kv *k, const struct session *session)
-{
-    const struct kv_intent *intent;
-    for (unsigned i = 0; kv_format(k) < FORMAT_RESERVES && (intent = kv_intent_at(k, i)); i++)
-        for (struct write **w = l->writes; w < l->writes + l->n_writes; w++)
-            if (intent->shard == session->shard && (*w)->mount == session->mount &&
-                write_time_ns(*w) == intent->now_ns && (*w)->change.kind == WRITE_RENAME_DIR)
-                memset((*w)->locks, 0, sizeof((*w)->locks));
-}
-
 void sessions_applied(struct sim *s, const struct kv *k, const struct kv_request *q)
 {
     struct sim_locks *l = s->locks;
@@ -147,10 +136,8 @@ void sessions_applied(struct sim *s, const struct kv *k, const struct kv_request
     LL_FOREACH(l->sessions, session) {
         bool is_named = session->shard == q->shard && client_id(session->mount->caller->client) == target.client &&
                         (q->op == KV_LOCK_END || session->token == target.token);
-        if (is_named && !session->end) {
-            excuse_open_renames(l, k, session);
+        if (is_named && !session->end)
             session_ended(s, session, q->op);
-        }
     }
 }
 

@@ -150,7 +150,7 @@ static void change_applied(struct sim_locks *l, const struct write *w, const str
         break;
     case WRITE_CREATE:
         f = mem_alloc(sizeof(*f));
-        *f = (struct file){.ino = ino, .is_old = kv_format(k) < FORMAT_LOCKS};
+        *f = (struct file){.ino = ino};
         LL_PREPEND(l->files, f);
         name_set(l, c->to, f);
         break;
@@ -160,7 +160,6 @@ static void change_applied(struct sim_locks *l, const struct write *w, const str
         f->n_renames++;
         name_set(l, c->from, NULL);
         name_set(l, c->to, f);
-        f->spread_early |= kv_format(k) < FORMAT_RESERVES && dirs_with_names(l, f) != 1u << f->dir;
         break;
     case WRITE_LINK:
     case WRITE_REMOVE:

@@ -63,8 +63,6 @@ struct file {
     unsigned n_names;
     unsigned n_renames;
     bool was_mapped;
-    bool spread_early; /* It had names in two directories before FORMAT_RESERVES, which fenced only one of them. */
-    bool is_old;       /* It was created before FORMAT_LOCKS, so its number may not lead to it. */
     struct session *claims[MOUNTS_MAX];  /* The session of each mount's newest claim, or NULL. */
     struct session *lost[MOUNTS_MAX];    /* The same for its last earlier claim whose session was lost. */
     const struct sim_mount *last_holder; /* NULL: it was never locked. */
@@ -141,7 +139,7 @@ struct program {
     struct file *file; /* NULL: none is open. */
     struct name name;  /* At the time of opening. */
     uint64_t owner;
-    bool local, mapped;
+    bool mapped;
     struct hold holds[POSITIONS];
     struct call call;
     struct request *request; /* The one that it waits for, or NULL. */

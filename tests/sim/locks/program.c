@@ -46,10 +46,9 @@ static void opened(struct program *p, uint64_t ino)
     char path[PATH_BYTES];
     p->file = file_of(l, ino);
     p->owner = ++l->owners;
-    p->local = client_view(p->mount->caller->client)->format < FORMAT_LOCKS;
     ASSERT(p->file);
     name_path(l, p->name, false, path);
-    TRACE(p, "opens %s, %llx%s", path, (unsigned long long)ino, p->local ? ", local" : "");
+    TRACE(p, "opens %s, %llx", path, (unsigned long long)ino);
 }
 
 void program_read(struct program *p)
@@ -70,7 +69,7 @@ static void read_ended(struct program *p, const struct request *r, struct bytes 
     ASSERT(data.len == sizeof(serials));
     memcpy(serials, data.data, sizeof(serials));
     writes_check_read(p, serials);
-    if (cache->drops != r->cache_drops || p->local)
+    if (cache->drops != r->cache_drops)
         return;
     cache->valid = true;
     memcpy(cache->serials, serials, sizeof(serials));
@@ -118,7 +117,7 @@ static struct lock_range range_of(struct span span)
     return (struct lock_range){span.first * SLOT_BYTES, last, span.type};
 }
 
-static struct lock_file file_id(const struct program *p) { return (struct lock_file){p->file->ino, p->local}; }
+static struct lock_file file_id(const struct program *p) { return (struct lock_file){.id = p->file->ino}; }
 
 void program_submit_call(struct program *p)
 {

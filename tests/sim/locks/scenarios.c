@@ -40,7 +40,7 @@ static void open_file(struct program *p, struct name name)
         return;
     program_open(p, name);
     await(p, 5 * PROMPT_MS, "a file is opened");
-    check(p->mount->sim, p->file && !p->local, "the file is open, and its locks are the cluster's");
+    check(p->mount->sim, p->file, "the file is open");
 }
 
 static void call_begin(struct program *p, enum lock_call_kind kind, struct span span)
@@ -120,17 +120,6 @@ static uint64_t locked_group(const struct cast *c) { return group_of(c->holder->
 
 static enum dir draw_dir(struct sim *s) { return draw(s, 2) ? DIR_ROOT : DIR_A; }
 
-/* Waits until the new cluster has reached FORMAT_LOCKS, because a file that is opened earlier gets only local locks. */
-static void await_lock_format(const struct sim_mount *m)
-{
-    for (unsigned ms = 0; ms < TAKEOVER_MS; ms++) {
-        const struct ctrl_view *v = client_view(m->caller->client);
-        if (!v || v->format >= FORMAT_LOCKS)
-            return;
-        pass(m->sim, 1);
-    }
-}
-
 /* DIR_C is in another group than the file. The holder has locked the file, and has written and read it. */
 static struct cast begin(struct sim *s, enum dir dir, uint64_t timeout_us)
 {
@@ -149,8 +138,6 @@ static struct cast begin(struct sim *s, enum dir dir, uint64_t timeout_us)
     settled(s);
     for (enum dir new = DIR_A; new < DIRS; new ++)
         write_ends(c.rival, (struct change){.kind = WRITE_MKDIR, .to.dir = new}, RGKV_OK, "a directory is made");
-    await_lock_format(first);
-    await_lock_format(second);
     open_file(c.rival, c.name);
     open_file(c.holder, c.name);
     lock(c.rival, FLOCK);

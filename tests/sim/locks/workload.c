@@ -157,7 +157,7 @@ static void step_holding(struct program *p)
     p->steps_left--;
     struct span span = draw_span(s);
     uint64_t choice = locks_draw(s, 32);
-    if (choice < 9 && !p->local)
+    if (choice < 9)
         program_read(p);
     else if (choice == 9 || choice == 10)
         program_call(p, LOCK_CALL_TRY, span);
@@ -165,7 +165,7 @@ static void step_holding(struct program *p)
         program_call(p, LOCK_CALL_TRY, (struct span){span.first, span.last, LOCK_NONE});
     else if (choice == 12 && w->maps)
         program_call(p, LOCK_CALL_MAP, (struct span){0});
-    else if (choice == 13 && w->renames && !p->local)
+    else if (choice == 13 && w->renames)
         change_name(p);
     else
         write_something(p);
@@ -188,9 +188,9 @@ static void step_unlocked(struct program *p)
 {
     struct sim *s = p->mount->sim;
     uint64_t choice = locks_draw(s, 16);
-    if (choice == 0 || ((p->local || !p->file->n_names) && choice < 8))
+    if (choice == 0 || (!p->file->n_names && choice < 8))
         program_exit(p);
-    else if (choice == 1 && s->locks->workload.renames && !p->local)
+    else if (choice == 1 && s->locks->workload.renames)
         change_name(p);
     else if (choice == 2)
         write_something(p);

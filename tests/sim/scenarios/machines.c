@@ -36,11 +36,6 @@ static unsigned voters_of(const struct sim *s, uint64_t gid) { return members_of
 static unsigned learners_of(const struct sim *s, uint64_t gid) { return members_of(s, gid, false); }
 static unsigned count(unsigned set) { return (unsigned)__builtin_popcount(set); }
 static bool has_learner(struct sim *s) { return learners_of(s, GROUP); }
-static bool knows_format(struct sim *s)
-{
-    const struct ctrl_view *v = client_view(s->callers[0].client);
-    return v && v->format >= FORMAT_MACHINES;
-}
 
 static bool says(struct sim *s, const char *words) { return text_has(s, CTRL_READ_MACHINES, words); }
 
@@ -107,7 +102,6 @@ static void join_on(struct sim *s, uint64_t gid, unsigned set)
             memcpy(g->addrs[g->n++], s->machines[i].addr, ADDR_BYTES_MAX);
     check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = g}), "a group joins");
     settled(s);
-    within(s, WAIT_MS, knows_format, "the administrator learns the format");
 }
 
 static void start_writers(struct sim *s)

@@ -147,7 +147,7 @@ static void two_groups_that_save_often(struct sim *s)
     keys_choose(s, 3);
 }
 
-/* The destination's tables stall during a copy. Its leader then logs pieces twice, as releases before 0.15.0 do. */
+/* The destination's tables stall during a copy. Its leader then logs pieces twice, as in logs from before 0.15.0. */
 static bool repeats_pieces(struct sim *s)
 {
     unsigned leader = leader_machine(s, 101), repeated = 0;

@@ -349,8 +349,6 @@ static void tell(struct sim *s, void (*story)(struct sim *s))
     check(s, !call_and_wait(s, site.mount, &site.release, &q), "the cluster serves after the boot");
 }
 
-static bool has_volumes(struct sim *s) { return call_has_format(&s->callers[0], FORMAT_VOLUMES); }
-
 static void set_up(struct sim *s, unsigned members)
 {
     struct ctrl_join_group g = {.gid = GROUP};
@@ -360,7 +358,6 @@ static void set_up(struct sim *s, unsigned members)
             memcpy(g.addrs[g.n++], s->machines[i].addr, ADDR_BYTES_MAX);
     check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = &g}), "a group joins");
     settled(s);
-    within(s, 30000, has_volumes, "the cluster has volumes");
     site.mount = call_caller_new(s, NULL);
     for (unsigned i = 0; i < s->n_machines; i++) {
         site.systems[i].line = caller_add(s);

@@ -159,7 +159,7 @@ void snapshots_schedule(struct sim *s, const char *text)
 
 static bool is_expected(enum ctrl_op op, bool exists, enum rgkv_err err)
 {
-    if (err == RGKV_NOT_PERMITTED || err == RGKV_NO_SPACE) /* The old format; a controller's disk. */
+    if (err == RGKV_NO_SPACE) /* A controller's disk is full. */
         return true;
     if (op == CTRL_SNAPSHOT_TAKE)
         return exists ? err == RGKV_EXISTS : !err || err == RGKV_NO_GROUP || err == RGKV_FULL;
@@ -316,15 +316,6 @@ static void await_live_rows(struct sim *s)
     buf_release(&why);
 }
 
-/* True if the administrator's client knows a cluster format at least as new as the one that the tenant's client knows.
- * Until then the administrator may be unable to turn off the tenant's schedule: a client refuses commands that need a
- * newer format than its view has, and the view stays stale for some seconds after an outage. */
-static bool knows_tenants_format(struct sim *s)
-{
-    const struct ctrl_view *v = client_view(s->snapshots->tenant->caller->client);
-    return !v || call_has_format(s->snapshots->caller, v->format);
-}
-
 void snapshots_end(struct sim *s)
 {
     struct sim_snapshots *z = s->snapshots;
@@ -333,8 +324,6 @@ void snapshots_end(struct sim *s)
     z->scripted = z->caller->idle = true;
     if (z->tenant)
         tenant_end(s);
-    if (z->tenant && !knows_tenants_format(s) && !sim_until(s, s->now_us + WAIT_US, knows_tenants_format))
-        sim_fail(s, "the snapshots' administrator does not learn the cluster's format");
     snapshots_schedule(s, "off");
     snapshots_await(s);
     if (!nothing_is_pending(s) && !sim_until(s, s->now_us + WAIT_US, nothing_is_pending))

@@ -28,7 +28,7 @@ static struct kv_reply read_one(struct walk *w, struct kv_request q, struct buf 
     struct kv_reply reply;
     q.shard = w->shard;
     q.fs_snapshot = w->fs_snapshot;
-    q.acls = q.op == KV_STAT && w->kv->format >= FORMAT_APPLICATIONS; /* Only then a reply has the marks. */
+    q.acls = q.op == KV_STAT;
     if (!w->fs_snapshot && q.key.len)
         q.flags |= KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED;
     buf_clear(out);

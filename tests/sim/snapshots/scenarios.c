@@ -437,14 +437,11 @@ static bool all_but_puts_pass(struct sim *s, unsigned from, unsigned to, struct 
     return p->msg.kind != MSG_KV_REQUEST || p->msg.kv_request.request.op != KV_PUT;
 }
 
-static bool has_snapshots(struct sim *s) { return caller_newest_view(s)->format >= FORMAT_SNAPSHOTS; }
-
 /* A tenant may set a schedule before the writers have made their files. */
 static void older_than_the_files(struct sim *s)
 {
     join(s, GIDS(FIRST_GROUP, SECOND_GROUP));
     settled(s);
-    within(s, 5000, has_snapshots, "the new cluster gets its format");
     s->bed->late.passes = all_but_puts_pass;
     snapshots_new(s, true);
     snapshots_schedule(s, "every 1s keep 9");

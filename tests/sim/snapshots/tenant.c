@@ -57,12 +57,6 @@ void tenant_pause(struct sim *s, const struct client_effect *unused)
     tenant_later(s, delay_us);
 }
 
-static bool has_format(const struct tenant *t)
-{
-    const struct ctrl_view *v = client_view(t->caller->client);
-    return v && v->format >= FORMAT_ROLLBACK;
-}
-
 /* ---- the directory ---- */
 
 static void made(struct sim *s, const struct client_effect *e)
@@ -86,7 +80,6 @@ static void draw_path(struct tenant *t, bool of_directory, char path[static 32])
     snprintf(path, 32, "%s/%s", t->names[t->at], below[i]);
 }
 
-/* Before FORMAT_ROLLBACK, only the first three operations are used. */
 static void change(struct sim *s)
 {
     static const enum kv_op ops[] = {KV_PUT,   KV_MKDIR,   KV_APPEND,    KV_PUT,       KV_RENAME,       KV_DELETE,
@@ -94,7 +87,7 @@ static void change(struct sim *s)
     static uint8_t data[LARGE_BYTES];
     struct tenant *t = tenant_of(s);
     char path[32], other[32];
-    struct kv_request q = {.op = ops[tenant_draw(t, has_format(t) ? ARRAY_LEN(ops) : 3)]};
+    struct kv_request q = {.op = ops[tenant_draw(t, ARRAY_LEN(ops))]};
     bool of_directory = q.op == KV_MKDIR || q.op == KV_RMDIR || (q.op == KV_RENAME && !tenant_draw(t, 3));
     draw_path(t, of_directory, path);
     draw_path(t, of_directory, other);
@@ -182,8 +175,7 @@ static void command(struct sim *s, enum ctrl_op op, tenant_then *then)
 static void taken(struct sim *s, const struct client_effect *e)
 {
     struct tenant *t = tenant_of(s);
-    bool is_early = e->err == RGKV_NOT_PERMITTED && !t->n_listed;
-    if (e->err && !is_early && e->err != RGKV_NO_SPACE && e->err != RGKV_FULL && e->err != RGKV_NO_GROUP)
+    if (e->err && e->err != RGKV_NO_SPACE && e->err != RGKV_FULL && e->err != RGKV_NO_GROUP)
         sim_fail(s, "the take of the tenant's snapshot ends with %s: %s", rgkv_err_name(e->err), e->why);
     t->exists[t->name] = !e->err;
     s->counts.scoped_snapshots += !e->err;
@@ -280,7 +272,7 @@ static void begin_something(struct sim *s)
 {
     struct tenant *t = tenant_of(s);
     struct kv_request q = {.key = bytes_str(t->neighbour), .mode = 0644};
-    unsigned choice = tenant_draw(t, has_format(t) ? 20 : 9);
+    unsigned choice = tenant_draw(t, 20);
     if (choice < 6) {
         t->changes = 1 + tenant_draw(t, CHANGES_MAX);
         change(s);

@@ -99,19 +99,19 @@ static void open_book(struct sim *s, unsigned teller)
 }
 
 /* An engine gets its first view with its first request. */
-static bool has_format(struct sim *s, unsigned teller)
+static bool has_view(struct sim *s, unsigned teller)
 {
     const struct ctrl_view *v = client_view(s->bank->tellers[teller]->client);
     if (!v)
         teller_submit(s, teller, SLOT_TRANSFER, &(struct kv_request){.op = KV_STAT, .key = bytes_str("bank")}, 0);
-    return v && v->format >= FORMAT_WATCHES;
+    return v;
 }
 
 static void transfer_something(struct sim *s, unsigned teller)
 {
     struct sim_bank *b = s->bank;
     const struct book *book = b->n_books ? newest_book(b) : NULL;
-    if (!has_format(s, teller) || (book && book->transfers[0].outcome == RGKV_PENDING))
+    if (!has_view(s, teller) || (book && book->transfers[0].outcome == RGKV_PENDING))
         return;
     if (!book || book->transfers[0].outcome || book->n_transfers == BOOK_TRANSFERS) {
         if (b->n_books < b->books_max)

@@ -240,9 +240,9 @@ void verbs_event(struct sim *s)
     struct sim_verbs *v = s->verbs;
     if (v->must_read)
         reads_begin(s);
-    else if (v->txns_left && call_has_format(v->caller, FORMAT_WATCHES))
+    else if (v->txns_left)
         txn_begin(s);
-    else if (v->txns_left || !v->finishing)
+    else if (!v->finishing)
         step_later(s, IDLE_US);
 }
 
@@ -266,8 +266,6 @@ static bool is_done(struct sim *s) { return !s->verbs->txns_left && !s->verbs->t
 void verbs_end(struct sim *s)
 {
     s->verbs->finishing = true;
-    if (!call_has_format(s->verbs->caller, FORMAT_WATCHES)) /* A member without its disk holds the upgrade up. */
-        s->verbs->txns_left = 0;
     if (!sim_until(s, s->now_us + END_US, is_done))
         sim_fail(s, "verbs: a transaction or a read does not end");
 }

@@ -103,12 +103,6 @@ static bool draw_rename(struct drawing *d)
     return true;
 }
 
-/* Without one, write-back beyond a limit ends the ownership. */
-static bool has_overdraft(const struct volume_mount *m)
-{
-    return client_view(m->caller->client)->format >= FORMAT_RESERVES;
-}
-
 /* The write is too long for an inline value, and does not compress. */
 static void draw_extent(struct drawing *d)
 {
@@ -141,7 +135,7 @@ static bool draw_content(struct drawing *d)
         draw_extent(d);
     } else if (q->op == VOLUME_WRITE) {
         q->flags = size < d->z->file_bytes && one_in(d, 4) ? VOLUME_APPEND : 0;
-        if (q->offset + q->length <= size && has_overdraft(d->mount) && one_in(d, 2))
+        if (q->offset + q->length <= size && one_in(d, 2))
             q->flags = VOLUME_WRITE_BACK;
         draw_data(d, (uint32_t)q->length);
     }

@@ -188,9 +188,9 @@ void others_step(struct sim *s)
 {
     struct sim_volumes *z = s->volumes;
     bool acts = z->last_token && !z->paused;
-    if (acts && !z->intruder.call.busy && !volumes_draw(z, 3) && call_has_format(z->intruder.caller, FORMAT_VOLUMES))
+    if (acts && !z->intruder.call.busy && !volumes_draw(z, 3))
         intruder_step(s, &z->intruder);
-    if (acts && !z->observer.call.busy && call_has_format(z->observer.caller, FORMAT_VOLUMES))
+    if (acts && !z->observer.call.busy)
         observer_step(s, &z->observer);
     volumes_later(s, z->admin.caller, EVENT_OTHERS, 1 + volumes_draw(z, 40000));
 }

@@ -101,7 +101,7 @@ static void director_step(struct sim *s)
                                                             mount_upgrade_in_place};
     struct sim_volumes *z = s->volumes;
     struct volume_mount *owner = mount_in_state(z, VOLUME_OWNED);
-    if (!call_has_format(z->admin.caller, FORMAT_VOLUMES) || z->admin.call.busy)
+    if (z->admin.call.busy)
         return;
     if (sim_one_in(s->seed, "volume has a limit", 3) && !z->limited)
         limit_step(s);
@@ -239,7 +239,7 @@ void volumes_run_calm(struct sim *s)
     sim_until(s, z->roomy_us, NULL);
     z->paused = false;
     unmount_all(s);
-    if (s->failed || !call_has_format(z->admin.caller, FORMAT_VOLUMES)) /* A lost member can delay the format. */
+    if (s->failed)
         return;
     struct volume_mount *first = mount_start(s, NEVER);
     volumes_await_owner(first, s->now_us + END_US);

@@ -43,19 +43,9 @@ static bool has_new_name(const struct shard_model *m, const struct tree *now, ui
     return false;
 }
 
-/* What watches learn of a change to a file with hard links. */
-enum link_events { LINKS_REPORTED, LINKS_MAY_BE_LOST, LINKS_MAY_BE_OMITTED };
-
-/* Replicas must agree, so the released formats keep omitting the names that are not indexed yet. */
-static enum link_events link_events_of(struct kv *k, uint32_t shard)
-{
-    if (!gc_has_backfill(k, shard))
-        return LINKS_REPORTED;
-    return kv_format(k) >= FORMAT_UPKEEP ? LINKS_MAY_BE_LOST : LINKS_MAY_BE_OMITTED;
-}
-
-/* An empty directory that a redirect replaces has its event in the shard of the renamed one. */
-static void compare(struct shard_model *m, const struct tree *now, const struct kv_command *c, enum link_events links)
+/* An empty directory that a redirect replaces has its event in the shard of the renamed one. While a shard
+ * indexes old names, a change to a file with hard links may count as lost. */
+static void compare(struct shard_model *m, const struct tree *now, const struct kv_command *c, bool is_indexing)
 {
     bool takes_redirect =
         c->kind == KV_REQUEST && c->request.op == KV_RENAME_TARGET && c->request.target.type == KV_DIR;
@@ -66,10 +56,9 @@ static void compare(struct shard_model *m, const struct tree *now, const struct 
         bool same = !order && a[i].attr.ino == b[k].attr.ino;
         if (same && a[i].attr.version != b[k].attr.version) {
             bool renamed = b[k].shared && (exchanges || has_new_name(m, now, b[k].attr.ino));
-            bool omitted = b[k].shared && links == LINKS_MAY_BE_OMITTED;
-            if (b[k].shared && links == LINKS_MAY_BE_LOST)
+            if (b[k].shared && is_indexing)
                 m->lost_revision = m->revision;
-            change_add(m, FILE_CHANGED, &b[k], !renamed && !omitted && needs_event(&a[i], &b[k]));
+            change_add(m, FILE_CHANGED, &b[k], !renamed && needs_event(&a[i], &b[k]));
         }
         if (!same && order <= 0)
             change_add(m, NAME_REMOVED, &a[i], !takes_redirect);
@@ -91,7 +80,7 @@ void watches_applied(struct sim *s, struct kv *k, const struct kv_command *c)
             qsort(now.entries, now.n, sizeof *now.entries, entry_cmp);
         m->since = m->revision;
         m->revision = k->shards[shard].revision;
-        compare(m, &now, c, link_events_of(k, shard));
+        compare(m, &now, c, gc_has_backfill(k, shard));
         mem_free(m->entries);
         m->entries = now.entries;
         m->n_entries = now.n;
